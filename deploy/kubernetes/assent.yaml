@@ -564,7 +564,7 @@ metadata:
     app.kubernetes.io/component: record
     app.kubernetes.io/instance: assent
     app.kubernetes.io/name: assent
-  name: assent-record-1dc4247c
+  name: assent-record-b0fb6cb8
   namespace: assent
 spec:
   backoffLimit: 20

@@ -243,6 +243,14 @@ groups:
           summary: "{{ $labels.assent_cluster }}: Most calls to {{ $labels.target }} are failing."
           runbook: docs/operations/monitoring.md#assenttargetfailing
 
+      - alert: AssentCallsWaitLong
+        expr: max by (assent_cluster, target, limit) (assent_target_longest_wait_seconds{limit!~"pause|circuit|release"}) > 10
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.assent_cluster }}: Calls to {{ $labels.target }} wait for the limit {{ $labels.limit }}."
+          runbook: docs/operations/monitoring.md#assentcallswaitlong
+
       - alert: AssentTargetPausedLong
         expr: max by (assent_cluster) (assent_targets_paused) > 0
         for: 2h

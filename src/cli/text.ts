@@ -94,3 +94,8 @@ const STATE_LABELS = new Map([
 export function stateText(state: string): string {
   return STATE_LABELS.get(state) ?? state;
 }
+
+/** For a command about a target. Empty for the whole target. */
+export function pathOption(path: string | undefined): string {
+  return path === undefined ? '' : ` --path ${shellWord(path)}`;
+}

@@ -24,7 +24,7 @@ const GOOD = /^(ok|healthy|succeed|done|finished|leader|allowed|valid|intact|res
 const BAD =
   /^(problem|unavailable|failed|failing|down|denied|unreachable|empty|open|expired|broken)$/;
 const WARNING =
-  /^(warning|degraded|paused|aborting|behind|recovering|releasing|stopped|parked|older|unread)$/;
+  /^(warning|degraded|paused|aborting|behind|recovering|releasing|throttled|stopped|parked|older|unread)$/;
 
 export function textOf(lines: Lines): string {
   if (lines === false) return '';

@@ -57,6 +57,10 @@ export const filterFields = {
     .describe(
       'Matches unfinished transactions that wait for this target, and finished ones that called it.',
     ),
+  path: text(1_024)
+    .min(1)
+    .optional()
+    .describe('With target: only calls under this path prefix. * stands for one segment.'),
   errorKind: errorKind.optional(),
   stuck: z
     .boolean()

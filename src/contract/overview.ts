@@ -13,8 +13,10 @@ const complete = z
 
 const group = z.object({
   target: z.string().nullable(),
+  route: z.string().optional().describe('The path of the calls, with * in place of its ids.'),
   errorKind: z.string(),
   hold,
+  pausedPath: z.string().optional().describe('The prefix that is paused, if not the whole target.'),
   count: z.int(),
   oldestAgeMs: ageMs,
   attemptsMax: z.int(),
@@ -47,7 +49,7 @@ const index = z.int().describe('Raft index, which is also the event id.');
 export const OVERVIEW_ENDPOINTS = {
   'GET /v1/stuck': {
     needs: 'txn:read',
-    summary: 'Group stuck transactions by target and error kind.',
+    summary: 'Group stuck transactions by target, route and error kind.',
     input: z.strictObject({ limit }),
     answer: stuck.extend({ complete, nowMs: z.number(), index: z.int() }),
   },

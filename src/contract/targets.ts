@@ -28,11 +28,42 @@ const limits = z.object({
   ),
 });
 
+const waits = z
+  .array(
+    z.object({
+      limit: z
+        .enum([
+          'pause',
+          'circuit',
+          'concurrency',
+          'rate',
+          'release',
+          'adaptive',
+          'connections',
+          'node',
+        ])
+        .describe('What the calls wait for.'),
+      count: z.int().describe('How many transactions wait.'),
+      longestMs: z.number().describe('How long the oldest of them has waited.'),
+    }),
+  )
+  .describe('Calls that wait inside the leader, the longest wait first.');
+
+const route = z.object({
+  route: z.string().describe('A path with * in place of its ids, or a gRPC method.'),
+  isOfRetries: z.boolean().describe('Retries have their own queue, and a further adaptive limit.'),
+  inflight: z.int(),
+  adaptiveLimit: z.int().nullable().describe('Null: the route has not signalled overload lately.'),
+  waits,
+});
+
 const live = z.object({
   circuit: z.enum(['closed', 'open', 'halfOpen']),
   inflight: z.int().describe('Calls that are in flight or waiting for a connection.'),
   waiting: z.int().describe('Due transactions whose calls are being held.'),
   isReleasing: z.boolean().describe('It has recovered, and its backlog is draining.'),
+  waits: waits.optional(),
+  routes: z.array(route).optional().describe('Only for a single target: its 50 busiest routes.'),
   calls: z.int().describe('Calls completed in the last minute.'),
   errors: z.int().describe('How many of them got no usable response.'),
   errorsByKind: z.record(z.string(), z.int()),
@@ -47,11 +78,25 @@ const live = z.object({
 const target = z.object({
   target: z.string().describe('scheme://host:port for HTTP, and host:port for gRPC.'),
   health: z
-    .enum(['paused', 'down', 'failing', 'degraded', 'releasing', 'healthy', 'idle', 'unknown'])
+    .enum([
+      'paused',
+      'down',
+      'failing',
+      'degraded',
+      'throttled',
+      'releasing',
+      'healthy',
+      'idle',
+      'unknown',
+    ])
     .describe('The first that applies. A target is down while connections fail.'),
   summary: z.string().describe('A human-readable sentence.'),
   pause: pause.nullable(),
   limits,
+  paths: z
+    .array(z.object({ path: z.string(), pause: pause.nullable(), limits }))
+    .optional()
+    .describe('The path prefixes that have a pause or limits of their own.'),
   downSinceMs: z.number().nullable(),
   live: live.nullable().describe("The leader's view. Null if the leader could not be reached."),
 });
@@ -83,7 +128,11 @@ const alert = z.object({
     .describe('Delivery status of the latest notification.'),
 });
 
-const changing = { target: named, reason: reason.optional(), dryRun };
+const path = text(1_024)
+  .min(1)
+  .optional()
+  .describe('Only the calls under this path prefix or gRPC service. * stands for one segment.');
+const changing = { target: named, path, reason: reason.optional(), dryRun };
 const force = z.boolean().default(false).describe('Accept a target that has never been called.');
 
 const changed = z.object({

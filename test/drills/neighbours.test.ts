@@ -43,6 +43,13 @@ it('neighbours that fail raise alerts, and more of them when hours have passed',
         force: true,
       }),
     ),
+    site.raises(['AssentCallsWaitLong'], async () => {
+      const limited = service.on('limited', ONGOING);
+      const { pathname: path } = new URL(limited);
+      const limit = { target: limited, path, callsPerSecond: 0.01, force: true };
+      await v1('POST /v1/targets/{target}/limits', limit);
+      await Promise.all([site.saga(limited), site.saga(limited)]);
+    }),
     site.raises(['AssentAddressesStale'], async () => {
       names.hosts.set('shop.test', ['127.0.0.1']);
       await site.saga(service.on('busy', ONGOING).replace('127.0.0.1', 'shop.test'));

@@ -315,12 +315,12 @@ export class SchedulerNode {
   }
 
   /** As an operator. Returns the result of the admin command. */
-  changeTarget(target: string, change: TargetChange) {
+  changeTarget(target: string, change: TargetChange, path?: string) {
     const actor = { method: 'local', name: 'ada', roles: ['operator'], address: '' } as const;
-    const input = JSON.stringify({ target, change });
+    const input = JSON.stringify({ target, change, path });
     const command = this.request({
       kind: 'directive',
-      name: 'changeTarget',
+      name: path === undefined ? 'changeTarget' : 'changeTargetPath',
       input,
       actor,
       reason: '',

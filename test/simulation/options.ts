@@ -246,7 +246,11 @@ export function drawTargetOptions(random: Prng, nodes: number | undefined): Repl
     scheduler: { unfinishedMax: random.pick([5, 20]) },
     // The checks read the states of the nodes, and must not be the first to meet damage.
     faults: { ...faults, damageProbability: 0 },
-    participants: { ...options.participants, queueMeanMs: random.pick([0.2, 50]) },
+    participants: {
+      ...options.participants,
+      queueMeanMs: random.pick([0.2, 50]),
+      signalsOverload: true,
+    },
     workload: {
       ...workload,
       sagaMeanMs: random.pick([100, 300]),

@@ -374,6 +374,7 @@ export class ReplicaHost {
         ...DEFAULT_SCHEDULER_CONFIG,
         // A steeper ramp than in production. The pinned seeds of the mutants depend on it.
         runningMax: 16_384,
+        rampMax: 16_384,
         rampUpMs: 2_000,
         commitEachResult: options.commitEachResult,
         // What backed off during the faults ends soon after them.

@@ -37,6 +37,8 @@ export interface ParticipantOptions {
   /** The request takes up to `lateMaxMs` to reach its service. */
   readonly lateProbability: number;
   readonly lateMaxMs: number;
+  /** Timeouts and errors read as those of the real callers do, so they lower adaptive limits. */
+  readonly signalsOverload?: boolean;
 }
 
 export interface CallObserver {
@@ -53,6 +55,10 @@ type Serve = () => Answer | Promise<Answer>;
 
 const TIMED_OUT: Answer = { kind: 'unknown', detail: 'request timed out' };
 const DOWN: Answer = { kind: 'unknown', detail: 'status 500: the service is down' };
+const OVERLOADS = new Map<Answer, string>([
+  [TIMED_OUT, 'did not answer within its timeout'],
+  [DOWN, 'answered 503; only 200 means done'],
+]);
 /** Ops that nothing but success ends, as a message's actions (docs/protocol.md §5.7–§5.9). */
 const MUST_SUCCEED: ReadonlySet<string> = new Set([
   'compensate',
@@ -131,7 +137,9 @@ export class Participants {
   ): void {
     const beganMs = this.#time.nowMs;
     let answered = false;
-    const finish = ({ kind, detail }: Answer): void => {
+    const finish = (answer: Answer): void => {
+      const { kind } = answer;
+      const detail = (this.#options.signalsOverload && OVERLOADS.get(answer)) || answer.detail;
       if (!answered) {
         answered = true;
         cancelTimeout();

@@ -40,6 +40,7 @@ const BADGES: readonly (readonly [Tone, LucideIcon, readonly string[]])[] = [
     'warn',
     TriangleAlert,
     [
+      'throttled',
       'stuck',
       'parked',
       'degraded',

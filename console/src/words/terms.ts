@@ -19,6 +19,7 @@ const STATUSES: Pairs = {
   down: ['Down', '无法连接'],
   failing: ['Failing', '持续出错'],
   degraded: ['Degraded', '已降级'],
+  throttled: ['Throttled', '限流中'],
   releasing: ['Releasing', '积压释放中'],
   healthy: ['Healthy', '健康'],
   idle: ['Idle', '空闲'],

@@ -26,6 +26,7 @@ export const FILTER_OPTIONS = {
   target: optional(
     text('name', 'Only transactions that wait for this target, or that called it and finished.'),
   ),
+  path: optional(text('prefix', 'With --target: only calls under this path prefix.')),
   error: optional(text('kind', 'Filter by error kind, as shown by "assent stuck".')),
   status: optional(list(choice('status', 'Filter by status.', STATUSES))),
   type: optional(choice('type', 'Filter by pattern.', TYPES)),
@@ -73,6 +74,7 @@ export async function filterOf(
     name: given.name,
     labels: given.label,
     target,
+    path: given.path,
     errorKind: error,
     stuck: given.notStuck ? false : stuck || undefined,
     attemptsMin: attempts,

@@ -3,7 +3,7 @@
 import type { AnswerOf } from '../../contract/index.ts';
 import { command } from '../definition.ts';
 import { integer, orElse } from '../parameters.ts';
-import { counted, durationText, operand, shellWord } from '../text.ts';
+import { counted, durationText, operand, pathOption, shellWord } from '../text.ts';
 import { columnIfUsed, type View } from '../view.ts';
 
 /** An older node sends none. */
@@ -20,6 +20,7 @@ export function stuckTable(
 ): string[] {
   return view.table(groups, {
     target: ({ target }) => target,
+    ...columnIfUsed(groups, 'route', ({ target, route }) => target && route),
     error: ({ errorKind }) => view.colors.red(errorKind),
     stuck: ({ count }) => count,
     oldest: ({ oldestAgeMs }) => durationText(oldestAgeMs),
@@ -38,7 +39,7 @@ export function stuckTable(
 
 export const STUCK_COMMAND = command({
   name: 'stuck',
-  summary: 'Group stuck transactions by target and error.',
+  summary: 'Group stuck transactions by target, route and error.',
   options: { limit: orElse('30', integer('Maximum number of groups.', 1, 1_000)) },
   prints: ['GET /v1/stuck'],
   run: (input, { cluster }) => cluster.call('GET /v1/stuck', input),
@@ -51,6 +52,7 @@ export const STUCK_COMMAND = command({
       target,
       errorKind,
       hold,
+      pausedPath,
       sampleGids: [gid],
     } = largest;
     const filter = `${target === null ? '' : `--target ${shellWord(target)} `}--error ${errorKind}`;
@@ -63,7 +65,9 @@ export const STUCK_COMMAND = command({
         'Explain one': gid && `txn explain ${operand(gid)}`,
         'Pause the target': target !== null && hold === null && `target pause ${operand(target)}`,
         'Resume the target':
-          target !== null && hold === 'paused' && `target resume ${operand(target)}`,
+          target !== null &&
+          hold === 'paused' &&
+          `target resume ${operand(target)}${pathOption(pausedPath)}`,
         'If it was restored': errorKind === 'parked' && gid && `txn release ${operand(gid)}`,
         'Once it is fixed': hold !== 'quarantine' && `txn retry ${filter}`,
       }),

@@ -13,18 +13,29 @@ import {
   parsed,
   text,
 } from '../parameters.ts';
-import { counted, numberText, operand, shellWord, timeText } from '../text.ts';
-import type { Lines, View } from '../view.ts';
+import {
+  counted,
+  durationText,
+  numberText,
+  operand,
+  pathOption,
+  shellWord,
+  timeText,
+} from '../text.ts';
+import { columnIfUsed, type Lines, type View } from '../view.ts';
 
 type Target = AnswerOf<'GET /v1/targets'>['targets'][number];
 
 const args = {
   target: text('name', 'Target name from "assent target list", or any of its URLs.'),
 };
+const path = optional(text('prefix', 'Only calls under this path prefix or gRPC service.'));
 const force = flag('Accept a target that has never been called.');
 const limit = orElse('100', integer('Maximum number of results.', 1, 1_000));
 
-function limitsText({ limits: { callsPerSecond, concurrency, releasePerSecond } }: Target): string {
+function limitsText({
+  limits: { callsPerSecond, concurrency, releasePerSecond },
+}: Pick<Target, 'limits'>): string {
   return [
     callsPerSecond && `${numberText(callsPerSecond)}/s`,
     concurrency && `${numberText(concurrency)} concurrent`,
@@ -32,6 +43,31 @@ function limitsText({ limits: { callsPerSecond, concurrency, releasePerSecond } 
   ]
     .filter(Boolean)
     .join(', ');
+}
+
+type Waits = NonNullable<NonNullable<Target['live']>['waits']>;
+
+function longestWait([longest]: Waits = []): string | undefined {
+  return longest && `${durationText(longest.longestMs)} (${longest.limit})`;
+}
+
+function pathTable({ paths = [] }: Target, view: View): string[] {
+  return view.table(paths, {
+    path: (one) => one.path,
+    'paused by': ({ pause }) => pause?.by,
+    until: ({ pause }) => view.when(pause?.untilMs),
+    limits: limitsText,
+  });
+}
+
+function routeTable({ live }: Target, view: View): string[] {
+  return view.table(live?.routes ?? [], {
+    route: ({ route, isOfRetries }) => (isOfRetries ? `${route} (retries)` : route),
+    'in flight': ({ inflight }) => inflight,
+    'adaptive limit': ({ adaptiveLimit }) => adaptiveLimit,
+    held: ({ waits }) => waits.reduce((sum, { count }) => sum + count, 0),
+    'longest wait': ({ waits }) => longestWait(waits),
+  });
 }
 
 export function targetTable(targets: readonly Target[], view: View): string[] {
@@ -42,7 +78,11 @@ export function targetTable(targets: readonly Target[], view: View): string[] {
     errors: ({ live }) => live?.errors,
     'p99 ms': ({ live }) => live?.latencyMs && Math.round(live.latencyMs.p99),
     held: ({ live }) => live?.waiting,
+    ...columnIfUsed(targets, 'longest wait', ({ live }) => longestWait(live?.waits)),
     limits: limitsText,
+    ...columnIfUsed(targets, 'paths', ({ paths = [] }) =>
+      paths.map((one) => `${one.path} ${one.pause === null ? 'limited' : 'paused'}`).join(', '),
+    ),
   });
 }
 
@@ -105,6 +145,8 @@ const show = command({
         'last response': view.when(live?.lastAnswerMs),
         'look-up': shown.lookupError,
       }),
+      view.section(pathTable(shown, view)),
+      view.section(routeTable(shown, view)),
       view.section(
         view.table(shown.addresses ?? [], {
           address: ({ address }) => address,
@@ -133,13 +175,23 @@ function showChanged(
   view: View,
 ): Lines {
   const bounds = limitsText(target);
+  const whole = target.paths?.some(({ pause }) => pause !== null) === true ? ' as a whole' : '';
   return [
-    view.wrapped(target.pause === null ? `${target.target} is not paused.` : target.summary),
+    view.wrapped(
+      target.pause === null ? `${target.target} is not paused${whole}.` : target.summary,
+    ),
     bounds === ''
       ? target.pause === null && 'It has no limits of its own.'
       : `Its limits: ${bounds}.`,
     !changed && 'Nothing changed.',
+    view.section(pathTable(target, view)),
   ];
+}
+
+function resumeHint({ target, pause: own, paths = [] }: Target): Record<string, string> {
+  const paused = own === null ? paths.findLast((one) => one.pause !== null)?.path : undefined;
+  const what = paused === undefined ? 'Resume the target' : 'Resume the path';
+  return { [what]: `target resume ${operand(target)}${pathOption(paused)}` };
 }
 
 const pause = command({
@@ -149,6 +201,7 @@ const pause = command({
   example: 'http://bank:8081 --for 30m --reason "its database is being restored"',
   args,
   options: {
+    path,
     for: optional(duration('Resume automatically after this time.')),
     force,
     ...CHANGE_OPTIONS,
@@ -159,13 +212,11 @@ const pause = command({
       target,
       reason,
       dryRun,
+      path: more.path,
       forMs: more.for,
       force: more.force,
     }),
-  show: (changed, view) => [
-    showChanged(changed, view),
-    view.next({ 'Resume the target': `target resume ${operand(changed.target.target)}` }),
-  ],
+  show: (changed, view) => [showChanged(changed, view), view.next(resumeHint(changed.target))],
 });
 
 const resume = command({
@@ -173,10 +224,10 @@ const resume = command({
   summary: 'Resume calls to a target. Its backlog drains at a limited rate.',
   example: 'http://bank:8081',
   args,
-  options: CHANGE_OPTIONS,
+  options: { path, ...CHANGE_OPTIONS },
   prints: ['POST /v1/targets/{target}/resume'],
-  run: ({ target, reason, dryRun }, { cluster }) =>
-    cluster.call('POST /v1/targets/{target}/resume', { target, reason, dryRun }),
+  run: ({ target, reason, dryRun, ...more }, { cluster }) =>
+    cluster.call('POST /v1/targets/{target}/resume', { target, path: more.path, reason, dryRun }),
   show: (changed, view) => [
     showChanged(changed, view),
     view.next({
@@ -201,6 +252,7 @@ const limits = command({
   example: 'http://bank:8081 --rate 200 --concurrency none',
   args,
   options: {
+    path,
     rate: bound('Maximum calls per second.'),
     concurrency: bound('Maximum concurrent calls.'),
     releaseRate: bound('Calls per second at which its backlog drains.'),
@@ -214,6 +266,7 @@ const limits = command({
       throw usageFailure('give --rate, --concurrency or --release-rate');
     return cluster.call('POST /v1/targets/{target}/limits', {
       target,
+      path: more.path,
       ...given,
       reason,
       dryRun,

@@ -1,6 +1,7 @@
 // The filter by which operators select transactions, for lists and for jobs.
 
 import {
+  hasPrefix,
   isFinal,
   labelsOf,
   nameOfTransaction,
@@ -8,7 +9,7 @@ import {
   type TransactionStatus,
   type TransactionType,
 } from '../transaction/index.ts';
-import { awaitedRows, type IsHeld, obstaclesOf, targetOfRow } from './obstacles.ts';
+import { awaitedRows, type IsHeld, obstaclesOf, pathOfRow, targetOfRow } from './obstacles.ts';
 
 /** All that is given must hold. It can be written as JSON. */
 export interface TransactionFilter {
@@ -20,6 +21,8 @@ export interface TransactionFilter {
   readonly labels?: readonly string[] | undefined;
   /** An unfinished transaction waits for a call to it. A finished one has called it. */
   readonly target?: string | undefined;
+  /** The path of that call has this prefix. Only with `target`. */
+  readonly path?: string | undefined;
   /** It is stuck with this kind of error, and on `target` if that is given. */
   readonly errorKind?: string | undefined;
   readonly stuck?: boolean | undefined;
@@ -37,12 +40,14 @@ export function matches(
   isHeld?: IsHeld,
 ): boolean {
   if (!matchesState(filter, transaction) || !matchesNames(filter, transaction)) return false;
-  const { target, errorKind, stuck } = filter;
+  const { target, path = '/', errorKind, stuck } = filter;
   if (stuck === false && obstaclesOf(transaction, nowMs, isHeld).length > 0) return false;
   if (stuck === true || errorKind !== undefined) {
     return obstaclesOf(transaction, nowMs, isHeld).some(
       (one) =>
-        one.target === (target ?? one.target) && one.errorKind === (errorKind ?? one.errorKind),
+        one.target === (target ?? one.target) &&
+        hasPrefix(one.path, path) &&
+        one.errorKind === (errorKind ?? one.errorKind),
     );
   }
   if (target === undefined) return true;
@@ -50,7 +55,10 @@ export function matches(
   const rows = isFinal(status)
     ? branches.flatMap(({ attemptCount }, row) => (attemptCount > 0 ? [row] : []))
     : awaitedRows(transaction, nowMs);
-  return rows.some((row) => targetOfRow(transaction, row) === target);
+  return rows.some(
+    (row) =>
+      targetOfRow(transaction, row) === target && hasPrefix(pathOfRow(transaction, row), path),
+  );
 }
 
 function matchesNames(

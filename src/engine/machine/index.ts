@@ -49,15 +49,22 @@ export {
 } from './admin/settings.ts';
 export { signalWorkflow } from './admin/signals.ts';
 export {
+  allRulesOf,
+  type CallRules,
   changedTarget,
   changeTarget,
+  changeTargetPath,
+  isInForce,
   OTHER_TERM,
+  type PathRules,
+  pauseOf,
   plainTarget,
   type Reach,
   recordReaches,
   TARGETS,
   type TargetChange,
   type TargetRecord,
+  TOO_MANY_PATHS,
   targetAsOf,
   targetHistory,
 } from './admin/targets.ts';
@@ -101,6 +108,7 @@ export {
   obstacleOf,
   obstaclesOf,
   overdueAtMs,
+  pathOfRow,
   targetOfRow,
 } from './obstacles.ts';
 export { gidsOf } from './operations.ts';

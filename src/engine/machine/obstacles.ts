@@ -4,6 +4,7 @@
 import { isDurable, needsProgram } from '../patterns/index.ts';
 import {
   awaitsOperator,
+  calledPathOf,
   calledTargetOf,
   headerOptionsOf,
   isFinal,
@@ -17,6 +18,7 @@ export interface Obstacle {
   /** Undefined, and the target is empty: it was parked although no call had failed. */
   readonly row: number | undefined;
   readonly target: string;
+  readonly path: string;
   /** As `errorKindOf` gives it, or `parked`, or `not_called`. */
   readonly errorKind: string;
   readonly attemptCount: number;
@@ -24,8 +26,8 @@ export interface Obstacle {
   readonly nextTryMs: number | undefined;
 }
 
-/** Whether calls to a target are known to be held back. */
-export type IsHeld = (target: string) => boolean;
+/** Whether calls to a path of a target are known to be held back. */
+export type IsHeld = (target: string, path: string) => boolean;
 
 /** The time that a result may take to be recorded, beyond the timeout of its call. */
 const RECORDING_MS = 1_000;
@@ -74,6 +76,10 @@ export function targetOfRow({ definition }: Transaction, row: number): string {
   return calledTargetOf(definition.protocol, definition.branches[row]?.url ?? '');
 }
 
+export function pathOfRow({ definition }: Transaction, row: number): string {
+  return calledPathOf(definition.protocol, definition.branches[row]?.url ?? '');
+}
+
 /**
  * One per stuck row. A row without a failed attempt is `not_called` if its target is held back, or
  * a timely call would have been recorded by now.
@@ -91,20 +97,22 @@ export function obstaclesOf(
     if (progress === undefined) continue;
     const { attemptCount, retryAtMs } = progress;
     const target = targetOfRow(transaction, row);
+    const path = pathOfRow(transaction, row);
     const last = isFailing(transaction, row) ? lastAttempt(progress) : undefined;
     if (last !== undefined) {
       const errorKind = errorKindOf(last) ?? 'ongoing';
-      obstacles.push({ row, target, errorKind, attemptCount, nextTryMs: retryAtMs });
+      obstacles.push({ row, target, path, errorKind, attemptCount, nextTryMs: retryAtMs });
       continue;
     }
     overdue ??= overdueRows(transaction, nowMs);
-    if (overdue.has(row) || isHeld?.(target) === true) {
-      obstacles.push({ row, target, errorKind: 'not_called', attemptCount, nextTryMs: undefined });
+    if (overdue.has(row) || isHeld?.(target, path) === true) {
+      const errorKind = 'not_called';
+      obstacles.push({ row, target, path, errorKind, attemptCount, nextTryMs: undefined });
     }
   }
   if (parked === undefined) return obstacles;
   const places =
-    obstacles.length > 0 ? obstacles : [{ row: undefined, target: '', attemptCount: 0 }];
+    obstacles.length > 0 ? obstacles : [{ row: undefined, target: '', path: '/', attemptCount: 0 }];
   const nextTryMs = awaitsOperator(transaction.state) ? undefined : parked.untilMs;
   return places.map((place) => ({ ...place, errorKind: 'parked', nextTryMs }));
 }

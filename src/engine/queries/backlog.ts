@@ -9,6 +9,7 @@ import {
   type Obstacle,
   obstaclesOf,
   overdueAtMs,
+  pathOfRow,
   plannedActions,
   targetOfRow,
 } from '../machine/index.ts';
@@ -115,8 +116,11 @@ function overdueMs(transaction: Transaction, now: Circumstances): number {
   // What only waits for its client is not overdue.
   const planned = plannedActions(transaction, now.nowMs);
   if (planned?.call.length === 0 && planned.record === undefined) return 0;
-  const targets = awaitedRows(transaction, now.nowMs).map((row) => targetOfRow(transaction, row));
-  return targets.some((one) => now.isHeld(one) || now.isLimited?.(one) === true) ? 0 : lateMs;
+  const isHeldOnPurpose = (row: number): boolean => {
+    const [target, path] = [targetOfRow(transaction, row), pathOfRow(transaction, row)];
+    return now.isHeld(target, path) || now.isLimited?.(target, path) === true;
+  };
+  return awaitedRows(transaction, now.nowMs).some(isHeldOnPurpose) ? 0 : lateMs;
 }
 
 function add(group: BacklogGroup, ageMs: number): void {

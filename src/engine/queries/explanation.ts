@@ -3,18 +3,21 @@
 //
 // Invariants
 //   X1. The sentence has nothing that a participant has answered, and of a URL only the target. So
-//       everybody may read it.
+//       everybody may read it. (A paused prefix is an operator's text.)
 
 import {
   awaitedRows,
   isHeld as awaitsRelease,
+  type IsHeld,
   isRunByProgram,
   type Obstacle,
   obstaclesOf,
+  pathOfRow,
   plannedActions,
   targetOfRow,
 } from '../machine/index.ts';
 import { isDurable, openTimers } from '../patterns/index.ts';
+import { limitWords, type TransactionWait } from '../targets/index.ts';
 import {
   awaitsOperator,
   callTimeoutMs,
@@ -28,15 +31,25 @@ import { errorWords, rollbackWords, rowName, spanText, TYPE_NAMES } from './word
 /** Why calls to a target are held back. */
 export type Hold =
   | { readonly kind: 'quarantine' | 'circuit_open' }
-  | { readonly kind: 'paused'; readonly by: string; readonly untilMs: number | undefined };
+  | {
+      readonly kind: 'paused';
+      readonly by: string;
+      readonly untilMs: number | undefined;
+      /** The prefix that is paused. Undefined: the whole target is. */
+      readonly path?: string | undefined;
+    };
 
 export interface Circumstances {
   readonly nowMs: number;
   readonly isQuarantined: boolean;
-  readonly holdOf: (target: string) => Hold | undefined;
-  readonly isHeld: (target: string) => boolean;
+  readonly holdOf: (target: string, path: string) => Hold | undefined;
+  readonly isHeld: IsHeld;
   /** Whether an operator has limited its rate or its concurrency. */
-  readonly isLimited?: (target: string) => boolean;
+  readonly isLimited?: IsHeld;
+  /** Those for which an operator has set rules. */
+  readonly prefixesOf?: (target: string) => readonly string[];
+  /** Where the leader holds the calls of the transaction that is explained. */
+  readonly waits?: readonly TransactionWait[];
 }
 
 interface Explanation {
@@ -111,23 +124,41 @@ function waitOf(transaction: Transaction, circumstances: Circumstances): Wait {
     };
   }
   const [obstacle, ...others] = obstaclesOf(transaction, nowMs, isHeld);
-  if (obstacle === undefined) return ordinaryWait(transaction, circumstances);
+  if (obstacle === undefined)
+    return queuedWait(transaction, circumstances) ?? ordinaryWait(transaction, circumstances);
   const call = callName(transaction, obstacle.row ?? 0, others.length);
   if (awaitsOperator(transaction.state)) return limitWait(call, obstacle);
   if (obstacle.errorKind === 'parked') return parkedWait(obstacle);
   const hold = holdOn(transaction, obstacle, holdOf);
   const wait =
     hold === undefined ? failingWait(transaction, call, obstacle) : heldWait(call, obstacle, hold);
+  const queued = hold === undefined ? queuedWait(transaction, circumstances) : undefined;
+  if (queued !== undefined) return { ...queued, cause: wait.cause };
   return withOtherWaysOut(transaction, wait);
+}
+
+/** Undefined: the leader holds none of its calls. */
+function queuedWait(transaction: Transaction, { nowMs, waits }: Circumstances): Wait | undefined {
+  const [wait] = waits ?? [];
+  const rows = wait === undefined ? [] : awaitedRows(transaction, nowMs);
+  const row = rows.find((one) => targetOfRow(transaction, one) === wait?.target);
+  if (wait === undefined || row === undefined) return undefined;
+  const { limit, waitedMs, adaptiveLimit } = wait;
+  const size = limit === 'adaptive' && adaptiveLimit !== null ? `, now ${adaptiveLimit} calls` : '';
+  return withOtherWaysOut(transaction, {
+    cause: 'running',
+    waitsFor: `${callName(transaction, row, rows.length - 1)}, which has been queued for ${spanText(waitedMs)} because of ${limitWords(limit)}${size}`,
+    unblock: 'its turn comes ("assent target show")',
+  });
 }
 
 /** Only a pause holds a call that the program makes. */
 export function holdOn(
   transaction: Transaction,
-  { row, target }: Obstacle,
+  { row, target, path }: Obstacle,
   holdOf: Circumstances['holdOf'],
 ): Hold | undefined {
-  const hold = holdOf(target);
+  const hold = holdOf(target, path);
   return hold?.kind === 'paused' || !isRunByProgram(transaction, row) ? hold : undefined;
 }
 
@@ -159,10 +190,13 @@ function heldWait(call: string, { target }: Obstacle, hold: Hold): Wait {
   if (hold.kind === 'paused') {
     return {
       cause: 'paused',
-      waitsFor: `${call}, which is not called because ${hold.by} has paused the target`,
+      waitsFor: `${call}, which is not called because ${hold.by} has paused ${hold.path ?? 'the target'}`,
       untilMs: hold.untilMs,
       event: 'the pause ends',
-      unblock: 'the target is resumed ("assent target resume")',
+      unblock:
+        hold.path === undefined
+          ? 'the target is resumed ("assent target resume")'
+          : 'the path is resumed ("assent target resume --path")',
     };
   }
   return {
@@ -214,7 +248,7 @@ function ordinaryWait(transaction: Transaction, { nowMs, isLimited }: Circumstan
   if (row !== undefined) {
     const limit = spanText(callTimeoutMs(transaction.definition, row));
     const turn =
-      isLimited?.(targetOfRow(transaction, row)) === true
+      isLimited?.(targetOfRow(transaction, row), pathOfRow(transaction, row)) === true
         ? ' once the limits of the target let it be called'
         : '';
     return {

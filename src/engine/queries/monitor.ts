@@ -5,7 +5,7 @@
 //   I1. While nobody asks, applying an entry decodes and remembers no transaction for this. Only
 //       the flow is counted, from the index keys.
 
-import type { AppliedEntry, TargetRecord } from '../machine/index.ts';
+import { type AppliedEntry, allRulesOf, pauseOf, type TargetRecord } from '../machine/index.ts';
 import { gidOfBytes, statusOfIndexes } from '../state/index.ts';
 import type { Store } from '../store/index.ts';
 import { isFinal } from '../transaction/index.ts';
@@ -43,18 +43,22 @@ export class Monitor {
   circumstances(): Circumstances {
     const nowMs = this.#deps.nowMs();
     const isQuarantined = this.#deps.isQuarantined();
-    const holdOf = (target: string): Hold | undefined =>
-      isQuarantined ? { kind: 'quarantine' } : holdBy(this.#deps.conditionOf(target));
-    const isLimited = (target: string): boolean => {
-      const limits = this.#deps.conditionOf(target)?.limits;
-      return (limits?.callsPerSecond ?? limits?.concurrency ?? null) !== null;
+    const holdOf = (target: string, path: string): Hold | undefined =>
+      isQuarantined ? { kind: 'quarantine' } : holdBy(this.#deps.conditionOf(target), path);
+    const isLimited = (target: string, path: string): boolean => {
+      const condition = this.#deps.conditionOf(target);
+      const rules = condition === undefined ? [] : allRulesOf(condition, path);
+      return rules.some(({ limits }) => (limits.callsPerSecond ?? limits.concurrency) !== null);
     };
+    const prefixesOf = (target: string): readonly string[] =>
+      this.#deps.conditionOf(target)?.paths?.map(({ path }) => path) ?? [];
     return {
       nowMs,
       isQuarantined,
       holdOf,
       isLimited,
-      isHeld: (target) => holdOf(target) !== undefined,
+      prefixesOf,
+      isHeld: (target, path) => holdOf(target, path) !== undefined,
     };
   }
 
@@ -104,9 +108,10 @@ export class Monitor {
   }
 }
 
-function holdBy(condition: TargetRecord | undefined): Hold | undefined {
+function holdBy(condition: TargetRecord | undefined, path: string): Hold | undefined {
   if (condition === undefined) return undefined;
-  const { pause, downSinceMs } = condition;
-  if (pause !== null) return { kind: 'paused', by: pause.by, untilMs: pause.untilMs ?? undefined };
-  return downSinceMs === null ? undefined : { kind: 'circuit_open' };
+  const pause = pauseOf(condition, path);
+  if (pause !== undefined)
+    return { kind: 'paused', by: pause.by, untilMs: pause.untilMs ?? undefined, path: pause.path };
+  return condition.downSinceMs === null ? undefined : { kind: 'circuit_open' };
 }

@@ -119,7 +119,7 @@ export class Survey {
       !this.#hasDropped &&
       !this.#hasDroppedAsleep;
     return {
-      ...tallyOf(this.#sketches, circumstances().isHeld),
+      ...tallyOf(this.#sketches, circumstances()),
       isComplete,
       index: store.appliedIndex,
     };

@@ -4,16 +4,18 @@ import { type Obstacle, obstaclesOf, overdueAtMs, plannedActions } from '../mach
 import {
   isFinal,
   nameOfTransaction,
+  RouteNames,
   type Transaction,
   type TransactionStatus,
 } from '../transaction/index.ts';
+import type { Circumstances } from './explanation.ts';
 
 export interface Sketch {
   readonly status: TransactionStatus;
   readonly createdMs: number;
   /** Only if it is stuck, or can be. */
   readonly name: string | undefined;
-  /** One for each target and kind of error. */
+  /** One for each target, path and kind of error. */
   readonly obstacles: readonly Obstacle[];
   /** These count only while their target is held back. */
   readonly ifHeld: readonly Obstacle[];
@@ -23,6 +25,9 @@ export interface Sketch {
 
 interface StuckGroup {
   readonly target: string;
+  readonly route: string;
+  /** That of one of its calls. All have the same rules. */
+  readonly path: string;
   readonly errorKind: string;
   count: number;
   attemptsMax: number;
@@ -43,6 +48,14 @@ export interface Tally {
   readonly groups: readonly Readonly<StuckGroup>[];
 }
 
+interface TargetGroups {
+  readonly names: RouteNames;
+  readonly prefixes: readonly string[];
+  readonly routeOfPath: Map<string, string>;
+  readonly byKey: Map<string, StuckGroup>;
+}
+
+const ROUTE_NAMES_MAX = 64;
 const SAMPLES_MAX = 5;
 const REVIEW_MS_MIN = 1_000;
 const NONE: readonly Obstacle[] = [];
@@ -56,7 +69,7 @@ export function sketchOf(transaction: Transaction, nowMs: number): Sketch | unde
   const seen = new Set<string>();
   const distinct = (all: readonly Obstacle[]): readonly Obstacle[] => {
     const kept = all.filter(
-      ({ target, errorKind }) => seen.size < seen.add(`${errorKind} ${target}`).size,
+      ({ target, path, errorKind }) => seen.size < seen.add(`${errorKind} ${target} ${path}`).size,
     );
     return kept.length === 0 ? NONE : kept.slice();
   };
@@ -73,10 +86,10 @@ export function sketchOf(transaction: Transaction, nowMs: number): Sketch | unde
 
 export function tallyOf(
   sketches: ReadonlyMap<string, Sketch>,
-  isHeld: (target: string) => boolean,
+  { isHeld, prefixesOf }: Pick<Circumstances, 'isHeld' | 'prefixesOf'>,
 ): Tally {
   const byStatus = { prepared: 0, submitted: 0, aborting: 0, succeed: 0, failed: 0 };
-  const byTarget = new Map<string, StuckGroup[]>();
+  const byTarget = new Map<string, TargetGroups>();
   let oldestMs = Number.POSITIVE_INFINITY;
   let oldestStuckMs = oldestMs;
   let stuckCount = 0;
@@ -84,29 +97,48 @@ export function tallyOf(
     byStatus[status] += 1;
     oldestMs = Math.min(oldestMs, createdMs);
     const all =
-      ifHeld === NONE ? obstacles : obstacles.concat(ifHeld.filter(({ target }) => isHeld(target)));
+      ifHeld === NONE
+        ? obstacles
+        : obstacles.concat(ifHeld.filter(({ target, path }) => isHeld(target, path)));
     if (all.length === 0) continue;
     stuckCount += 1;
     oldestStuckMs = Math.min(oldestStuckMs, createdMs);
+    const counted: StuckGroup[] = [];
     for (const obstacle of all) {
-      const group = groupOf(byTarget, obstacle);
+      const group = groupOf(byTarget, obstacle, prefixesOf);
+      if (counted.includes(group)) continue;
+      counted.push(group);
       add(group, obstacle, gid, createdMs);
       if (name !== undefined) addName(group, name);
     }
   }
-  const groups = [...byTarget.values()].flat();
-  groups.sort(
-    (a, b) => b.count - a.count || (a.target + a.errorKind < b.target + b.errorKind ? -1 : 1),
-  );
+  const groups = [...byTarget.values()].flatMap(({ byKey }) => [...byKey.values()]);
+  const keyOf = ({ target, errorKind, route }: StuckGroup): string => target + errorKind + route;
+  groups.sort((a, b) => b.count - a.count || (keyOf(a) < keyOf(b) ? -1 : 1));
   return { byStatus, oldestMs, stuckCount, oldestStuckMs, groups };
 }
 
-function groupOf(byTarget: Map<string, StuckGroup[]>, { target, errorKind }: Obstacle): StuckGroup {
-  const groups = byTarget.get(target) ?? [];
-  const known = groups.find((group) => group.errorKind === errorKind);
+function groupOf(
+  byTarget: Map<string, TargetGroups>,
+  { target, path, errorKind }: Obstacle,
+  prefixesOf: Circumstances['prefixesOf'],
+): StuckGroup {
+  const groups = byTarget.get(target) ?? {
+    names: new RouteNames(() => ROUTE_NAMES_MAX),
+    prefixes: prefixesOf?.(target) ?? [],
+    routeOfPath: new Map<string, string>(),
+    byKey: new Map<string, StuckGroup>(),
+  };
+  byTarget.set(target, groups);
+  const route = groups.routeOfPath.get(path) ?? groups.names.routeOf(path, groups.prefixes);
+  if (groups.routeOfPath.size < ROUTE_NAMES_MAX) groups.routeOfPath.set(path, route);
+  const key = `${errorKind} ${route}`;
+  const known = groups.byKey.get(key);
   if (known !== undefined) return known;
   const group = {
     target,
+    route,
+    path,
     errorKind,
     count: 0,
     attemptsMax: 0,
@@ -114,7 +146,7 @@ function groupOf(byTarget: Map<string, StuckGroup[]>, { target, errorKind }: Obs
     names: [],
     samples: [],
   };
-  byTarget.set(target, [...groups, group]);
+  groups.byKey.set(key, group);
   return group;
 }
 

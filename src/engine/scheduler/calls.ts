@@ -16,8 +16,8 @@
 
 import type { Cancel } from '../../base/ports.ts';
 import type { Pattern } from '../patterns/index.ts';
-import type { BranchCall, CallOutcome, TargetThrottle } from '../targets/index.ts';
-import { type BranchResult, calledTargetOf } from '../transaction/index.ts';
+import type { BranchCall, CallOutcome, Route, TargetThrottle } from '../targets/index.ts';
+import { type BranchResult, calledPathOf, calledTargetOf } from '../transaction/index.ts';
 import {
   branchCall,
   type CallEnd,
@@ -30,7 +30,7 @@ import {
 import type { SchedulerConfig } from './config.ts';
 import type { SchedulerPorts } from './ports.ts';
 import type { Run } from './run.ts';
-import { type Room, TargetPlaces } from './target-places.ts';
+import { isLightRoute, type Room, TargetPlaces } from './target-places.ts';
 
 export interface CallEvents {
   /** `result` is undefined if nothing was sent, or the result is lost. */
@@ -129,13 +129,12 @@ export class Calls {
         break;
       }
       const { protocol, branches } = run.transaction.definition;
-      const target = calledTargetOf(protocol, branches[row]?.url ?? '');
-      if (
-        this.#hasRoom(run, target) &&
-        !this.#isDeferred(run, target, nowMs) &&
-        this.#isAdmitted(run, target, nowMs)
-      ) {
-        this.call(run, pattern, row, nowMs);
+      const url = branches[row]?.url ?? '';
+      const target = calledTargetOf(protocol, url);
+      if (this.#hasRoom(run, target)) {
+        const isRetry = progressOf(run.transaction, row).attemptCount > 0;
+        const route = this.#throttle.routeOf(target, calledPathOf(protocol, url), isRetry, nowMs);
+        if (this.#isAdmitted(run, route, nowMs)) this.#call(run, pattern, { row, route }, nowMs);
       }
       const deferredMs = run.deferred?.get(target);
       if (deferredMs !== undefined && deferredMs > nowMs) {
@@ -153,26 +152,43 @@ export class Calls {
   }
 
   /** True if the transaction must not call the target now: already deferred, or no slot (C3). */
-  #isDeferred(run: Run, target: string, nowMs: number): boolean {
+  #isDeferred(run: Run, target: string, route: Route, nowMs: number): boolean {
     if ((run.deferred?.get(target) ?? 0) > nowMs) return true;
-    if (run.callsAt.has(target) || this.#places.hasRoom(target, this.#events.room())) return false;
+    if (run.callsAt.has(target)) return false;
+    const free = this.#events.room();
+    if (this.#places.hasRoom(target, free)) return false;
+    if (isLightRoute(route.inflight, run.memoryBytes, free)) return false;
     this.#defer(run, target, 0);
     return true;
   }
 
-  #isAdmitted(run: Run, target: string, nowMs: number): boolean {
-    if (run.heldBackAt?.has(target) === true) return false;
-    const verdict = this.#throttle.admit(target, run.gid, run.stalledSinceMs, nowMs);
-    if (verdict === 'heldBack') run.heldBackAt = (run.heldBackAt ?? new Set<string>()).add(target);
-    if (verdict === 'noPlace') this.#defer(run, target, NO_PLACE_DELAY_MS);
-    if (verdict !== 'start') this.#ports.observer?.heldBack(run.gid, target);
-    return verdict === 'start';
+  #isAdmitted(run: Run, route: Route, nowMs: number): boolean {
+    if (run.heldBackAt?.has(route) === true) return false;
+    const { target } = route.target.record;
+    if (!this.#isDeferred(run, target, route, nowMs)) {
+      const verdict = this.#throttle.admit(route, run.gid, run.stalledSinceMs, nowMs);
+      if (verdict === 'start') return true;
+      this.#ports.observer?.heldBack(run.gid, target);
+      if (verdict === 'heldBack') {
+        run.heldBackAt = (run.heldBackAt ?? new Set<Route>()).add(route);
+        return false;
+      }
+      this.#defer(run, target, NO_PLACE_DELAY_MS);
+    }
+    run.isDeferred = true;
+    this.#throttle.deferred(route, run.gid, nowMs);
+    return false;
   }
 
-  call(run: Run, pattern: Pattern, row: number, nowMs: number): void {
+  #call(
+    run: Run,
+    pattern: Pattern,
+    { row, route }: { readonly row: number; readonly route: Route },
+    nowMs: number,
+  ): void {
     const bare = branchCall(run.transaction, pattern, row);
     const request = this.#ports.observer?.withContext(bare, run.transaction) ?? bare;
-    const target = calledTargetOf(request.protocol, request.url);
+    const { target } = route.target.record;
     const call: StartedCall = {
       row,
       attempt: progressOf(run.transaction, row).attemptCount + 1,
@@ -181,32 +197,26 @@ export class Calls {
       atMs: nowMs,
     };
     const leadershipId = this.#leadershipId;
-    const direction = run.transaction.state.status;
-    const askedAtMs = progressOf(run.transaction, row).retryAtMs;
-    const { rulesVersion } = this.#throttle;
-    const isWanted = (): boolean => {
-      if (!this.#throttle.mayWrite(target, rulesVersion)) return false;
-      const wanted =
-        leadershipId === this.#leadershipId && run.transaction.state.status === direction;
-      const writtenMs = this.#ports.logTimeNowMs();
-      const { retryAtMs } = progressOf(run.transaction, row);
-      const postponed = retryAtMs !== askedAtMs && (retryAtMs ?? 0) > writtenMs;
-      if (!wanted || postponed || isWithdrawn(run.transaction, call) || !this.#hasLease()) {
-        return false;
-      }
-      call.atMs = writtenMs;
-      return true;
+    const isWanted = this.#writeCheckOf(run, call, target);
+    const transport = { hasQueued: true };
+    const leaveQueue = (): void => {
+      if (transport.hasQueued && route.unsent.size > 0) route.unsent.delete(run.gid);
+      transport.hasQueued = false;
     };
-    const mayWrite = (): boolean => this.#events.guard(run, isWanted) === true;
+    const mayWrite = (): boolean => {
+      leaveQueue();
+      return this.#events.guard(run, isWanted) === true;
+    };
     run.started.add(row);
     this.#began(run, row, target);
-    const queue = this.#throttle.began(target);
+    const permits = route.began();
     let isUnderWay = true;
     const over = (outcome?: CallOutcome): void => {
       if (!isUnderWay) return;
       isUnderWay = false;
       this.#over(run, row, target, leadershipId === this.#leadershipId);
-      this.#throttle.ended(queue, request.url, outcome);
+      leaveQueue();
+      this.#throttle.ended(route, permits, request.url, outcome);
     };
     try {
       this.#ports.observer?.callBegan(request);
@@ -232,6 +242,29 @@ export class Calls {
       over();
       throw error;
     }
+    if (transport.hasQueued && !route.unsent.has(run.gid)) route.unsent.set(run.gid, nowMs);
+  }
+
+  /** C1, for a call that is asked for now. */
+  #writeCheckOf(run: Run, call: StartedCall, target: string): () => boolean {
+    const { row } = call;
+    const leadershipId = this.#leadershipId;
+    const direction = run.transaction.state.status;
+    const askedAtMs = progressOf(run.transaction, row).retryAtMs;
+    const { rulesVersion } = this.#throttle;
+    return () => {
+      if (!this.#throttle.mayWrite(target, rulesVersion)) return false;
+      const wanted =
+        leadershipId === this.#leadershipId && run.transaction.state.status === direction;
+      const writtenMs = this.#ports.logTimeNowMs();
+      const { retryAtMs } = progressOf(run.transaction, row);
+      const postponed = retryAtMs !== askedAtMs && (retryAtMs ?? 0) > writtenMs;
+      if (!wanted || postponed || isWithdrawn(run.transaction, call) || !this.#hasLease()) {
+        return false;
+      }
+      call.atMs = writtenMs;
+      return true;
+    };
   }
 
   #began(run: Run, row: number, target: string): void {

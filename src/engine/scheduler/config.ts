@@ -18,8 +18,9 @@ export interface SchedulerConfig extends ThrottleConfig, BacklogConfig {
   readonly dueEntriesMax: number;
   /** Entries read from an index at once. */
   readonly pageSize: number;
-  /** Transactions resumed at first after a leader change. Grows to the limit in `rampUpMs`. */
+  /** Transactions resumed at first after a leader change. Grows to `rampMax` in `rampUpMs`. */
   readonly rampInitial: number;
+  readonly rampMax: number;
   readonly rampUpMs: number;
   /** After a leader change, timeouts wait this long, so that client requests come first. */
   readonly timeoutGraceMs: number;
@@ -42,7 +43,7 @@ export interface SchedulerConfig extends ThrottleConfig, BacklogConfig {
 }
 
 export const DEFAULT_SCHEDULER_CONFIG: SchedulerConfig = {
-  runningMax: 10_000,
+  runningMax: 30_000,
   callsPerTransactionMax: 256,
   memoryBytesMax: 256 * 1024 * 1024,
   readyMax: 65_536,
@@ -51,6 +52,7 @@ export const DEFAULT_SCHEDULER_CONFIG: SchedulerConfig = {
   dueEntriesMax: 50_000,
   pageSize: 512,
   rampInitial: 64,
+  rampMax: 10_000,
   rampUpMs: 5_000,
   timeoutGraceMs: 300,
   commitEachResult: false,
@@ -60,6 +62,9 @@ export const DEFAULT_SCHEDULER_CONFIG: SchedulerConfig = {
   refusedCallDelayMsMin: 20,
   refusedCallsPerSecondMax: 500,
   releasePerSecond: 500,
+  callsPerTargetMax: 10_000,
+  callsMax: 16_384,
+  adaptiveConcurrency: true,
   heldBackMax: 400_000,
   unfinishedMax: 200_000,
   unfinishedBytesMax: 2 * 1024 ** 3,

@@ -162,6 +162,7 @@ export class Driver {
 
   #look(run: Run): void {
     run.heldBackAt = undefined;
+    run.isDeferred = false;
     if (run.isFinal && run.isAtRest) {
       this.#throttle.looked(run.gid);
       this.#events.resting(run, undefined);
@@ -173,7 +174,7 @@ export class Driver {
       lookMs = this.#park(run, run.fault, nowMs);
     }
     // Without the lease it keeps its turn, or the whole backlog would be read one by one.
-    if (!run.waitsForLease) this.#throttle.looked(run.gid, run.heldBackAt);
+    if (!run.waitsForLease) this.#throttle.looked(run.gid, run.heldBackAt, run.isDeferred);
     if (run.isAtRest) {
       this.#postpone(run, lookMs, nowMs);
     }

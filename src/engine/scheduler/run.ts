@@ -8,6 +8,7 @@
 
 import type { Command } from '../machine/index.ts';
 import { isSuperseded, type Knowledge, type NextActions } from '../patterns/index.ts';
+import type { Route } from '../targets/index.ts';
 import {
   type Attempt,
   type BranchResult,
@@ -53,8 +54,10 @@ export class Run implements Knowledge {
   readonly callsAt = new Map<string, { count: number; readonly bytes: number }>();
   /** Targets that did not take a call, and when to try them again. */
   deferred: Map<string, number> | undefined;
-  /** The targets whose throttle held back a call in the last evaluation. They wake it. */
-  heldBackAt: Set<string> | undefined;
+  /** The routes at which the throttle held back a call in the last evaluation. They wake it. */
+  heldBackAt: Set<Route> | undefined;
+  /** In the last evaluation, a call waited for one of `deferred`. */
+  isDeferred = false;
   /** Calls wait for the dispatch lease. */
   waitsForLease = false;
   /** What its pattern last asked for; undefined: this leader does not know the pattern. */

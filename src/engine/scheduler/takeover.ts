@@ -32,9 +32,10 @@ export class Takeover {
 
   /** How many resumed transactions may be in progress now. */
   allowance(monotonicMs: number): number {
-    const { rampInitial, rampUpMs, runningMax } = this.#config;
+    const { rampInitial, rampMax, rampUpMs, runningMax } = this.#config;
+    const most = Math.min(runningMax, rampMax);
     const share = rampUpMs <= 0 ? 1 : Math.min(1, (monotonicMs - this.#startedMs) / rampUpMs);
-    return Math.floor(rampInitial + share * Math.max(0, runningMax - rampInitial));
+    return Math.floor(rampInitial + share * Math.max(0, most - rampInitial));
   }
 
   /** The next gids to resume. One read at a time. */

@@ -6,10 +6,18 @@ import { GidQueue } from '../../base/unique-queue.ts';
 
 /** More than one, so that a recovered target is soon fully used. */
 const WOKEN_PER_CALL = 2;
+/** Beyond its target's slots, a route may have one such part of those that are free. */
+const LIGHT_ROUTE_PARTS = 16;
 
 export interface Room {
   readonly transactions: number;
   readonly bytes: number;
+}
+
+/** Its target may have used up its slots for another route, which hangs. */
+export function isLightRoute(callCount: number, bytesEach: number, free: Room): boolean {
+  const count = LIGHT_ROUTE_PARTS * (callCount + 1);
+  return count <= free.transactions && count * bytesEach <= free.bytes;
 }
 
 interface Taken {

@@ -1,44 +1,47 @@
-// The leader's queue and rate limiter for one target: whether a call may start now, and which is
-// next. Pure: the time is passed in.
+// The leader's queues and limits for one target: whether a call may start now, and which is next.
+// Pure: the time is passed in.
 //
-// Transactions wait in two queues, by their gids alone. The *backlog* has gathered while the target
-// was paused or down, and leaves at the rate of release. The *line* waits only for the limits. A
-// new call need not wait for the backlog, so a busy service that has come back is not held to the
-// rate of release.
-//
-// A transaction whose turn has come is *invited*. It must be read from the state first, and its
-// place is kept meanwhile. The limits are applied only when its call starts, so a slow read cannot
-// lead to a burst.
+// One host is often many services, so its routes take turns. Where they compete for a concurrency
+// limit, the one with the fewest calls goes first, because a route that hangs keeps what it gets.
 
-import { GidQueue } from '../../base/unique-queue.ts';
+import type { GidQueue } from '../../base/unique-queue.ts';
 import type { Reach, TargetRecord } from '../machine/index.ts';
-import { Health, type HealthStats } from './health.ts';
+import type { Gate } from './gate.ts';
+import { Health } from './health.ts';
+import type { RouteQueue, WaitLimit } from './route-queue.ts';
+import { RouteTable } from './route-table.ts';
 
 const NEVER = Number.POSITIVE_INFINITY;
 /** Those that are invited are read in the same queue as the transactions of all other targets. */
 const INVITED_MAX = 64;
-/** A rate may catch up by this much, because timers are late. */
-const BURST_MS = 50;
 /** A target counts as having gone down or come back when it has stayed so for this long. */
 export const STEADY_MS = 1_000;
+/** Of the node's calls, a target gets this share, and up to the larger one for its lighter routes. */
+const TARGET_SHARE = 1 / 2;
+const TARGET_SHARE_MAX = 3 / 4;
+const LIGHT_ROUTE_SHARE = 1 / 4;
 
-export interface LiveTarget extends HealthStats {
-  readonly circuit: 'closed' | 'open' | 'halfOpen';
-  readonly inflight: number;
-  readonly waiting: number;
-  readonly isReleasing: boolean;
+export type Route = RouteQueue<TargetQueue>;
+
+export interface QueueLimits {
+  /** How fast the backlog of a target is released, unless the target has a rate of its own. */
+  readonly releasePerSecond: number;
+  /** Concurrent calls to one target, and to all. */
+  readonly callsPerTargetMax: number;
+  readonly callsMax: number;
+  readonly adaptiveConcurrency: boolean;
 }
 
 interface TargetQueueConfig {
-  readonly releasePerSecond: () => number;
+  readonly limits: QueueLimits;
   /** How far apart the calls are that find out whether a target is back. */
   readonly probeGapMs: () => number;
+  readonly routeNamesMax: () => number;
 }
 
 export class TargetQueue {
   readonly health = new Health();
-  record: TargetRecord;
-  inflight = 0;
+  readonly routes: RouteTable<TargetQueue>;
   /** The throttle's `rulesVersion` when the pause or the limits last changed. */
   rulesVersion = 0;
   /** What the cluster has been told. */
@@ -46,27 +49,41 @@ export class TargetQueue {
   /** Of the last call that got a usable response. */
   answeredUrl: string | undefined;
   readonly #config: TargetQueueConfig;
-  readonly #backlog = new GidQueue();
-  readonly #line = new GidQueue();
-  /** True for those to which the rate of release applies. */
-  readonly #invited = new Map<string, boolean>();
-  readonly #rate = new Bucket();
-  readonly #release = new Bucket();
+  /** Those that hold transactions, in the order of their turns. */
+  readonly #holding = new Set<Route>();
+  #record: TargetRecord;
+  #waitingCount = 0;
   #isDown: boolean;
   #downMs: number;
   #upMs = 0;
   #probeAtMs = 0;
+  /** What `#waitMs` has last found to take the longest. */
+  #limit: WaitLimit = 'node';
 
   constructor(record: TargetRecord, config: TargetQueueConfig) {
-    this.record = record;
+    this.#record = record;
     this.#config = config;
+    this.routes = new RouteTable<TargetQueue>(this, record, config.routeNamesMax);
     this.#isDown = record.downSinceMs !== null;
     this.#downMs = record.downSinceMs ?? 0;
     this.isRecordedDown = this.#isDown;
   }
 
+  get record(): TargetRecord {
+    return this.#record;
+  }
+
+  set record(record: TargetRecord) {
+    this.#record = record;
+    this.routes.setRecord(record);
+  }
+
+  get inflight(): number {
+    return this.routes.gate.inflight;
+  }
+
   get waitingCount(): number {
-    return this.#backlog.size + this.#line.size + this.#invited.size;
+    return this.#waitingCount;
   }
 
   get isDown(): boolean {
@@ -78,51 +95,77 @@ export class TargetQueue {
     return { target: this.record.target, isDown: this.#isDown, sinceMs };
   }
 
+  /** Infinite: it has none. */
+  adaptiveLimitOf(route: Route): number {
+    return this.#config.limits.adaptiveConcurrency
+      ? Math.min(route.adaptive.limit, route.first.adaptive.limit)
+      : NEVER;
+  }
+
   /** True: the call may start, and counts against the rates. It has waited since `sinceMs`. */
-  admit(gid: string, sinceMs: number, nowMs: number): boolean {
-    const isEmpty = this.waitingCount === 0;
-    const invitation = isEmpty ? undefined : this.#invited.get(gid);
-    const isPaced = invitation ?? this.#isBacklog(sinceMs, nowMs);
-    const isNew = !isEmpty && invitation === undefined;
-    if (isNew && this.#mustQueue(gid, isPaced)) return false;
-    if (this.#waitMs(isNew ? this.#invited.size + 1 : 1, isPaced, nowMs) > 0) return false;
-    if (this.record.limits.callsPerSecond !== null) this.#rate.take();
-    if (isPaced) this.#release.take();
+  admit(route: Route, gid: string, sinceMs: number, nowMs: number): boolean {
+    const isEmpty = route.held.size === 0;
+    route.liftUnusedLimits(nowMs);
+    const invitation = isEmpty ? undefined : route.invited.get(gid);
+    const isPaced = invitation ?? this.#isBacklog(route, sinceMs, nowMs);
+    const isNew = invitation === undefined;
+    if (isNew && this.#waitingCount > 0 && this.#mustQueue(route, gid, isPaced)) return false;
+    if (this.#waitMs(route, isNew, isPaced, nowMs) > 0) return false;
+    for (const gate of route.gates) if (gate.rules.limits.callsPerSecond !== null) gate.rate.take();
+    if (isPaced) route.releasingGate?.release.take();
     if (this.#isDown) this.#probeAtMs = nowMs + this.#config.probeGapMs();
     return true;
   }
 
   /** One that waits already keeps its place. */
-  enqueue(gid: string, sinceMs: number, nowMs: number): void {
-    if (this.#backlog.has(gid) || this.#line.has(gid)) return;
-    const isPaced = this.#invited.get(gid) === true || this.#isBacklog(sinceMs, nowMs);
-    (isPaced ? this.#backlog : this.#line).add(gid);
+  enqueue(route: Route, gid: string, sinceMs: number, nowMs: number): void {
+    if (route.backlog.has(gid) || route.line.has(gid)) return;
+    const isPaced = route.invited.get(gid) === true || this.#isBacklog(route, sinceMs, nowMs);
+    (isPaced ? route.backlog : route.line).add(gid);
+    if (route.held.has(gid)) return;
+    route.held.set(gid, nowMs);
+    this.#waitingCount += 1;
+    this.#holding.add(route);
   }
 
   /** A transaction has been looked at, so its invitation is used up. */
-  looked(gid: string, stillWaits: boolean): void {
-    this.#invited.delete(gid);
-    if (stillWaits) return;
-    this.#backlog.delete(gid);
-    this.#line.delete(gid);
+  looked(route: Route, gid: string, stillWaits: boolean): void {
+    route.endInvitation(gid);
+    if (stillWaits || !route.held.delete(gid)) return;
+    route.backlog.delete(gid);
+    route.line.delete(gid);
+    this.#waitingCount -= 1;
+    if (route.held.size === 0) this.#holding.delete(route);
   }
 
   /** Returns those whose turn has come. */
   invite(nowMs: number): readonly string[] {
     const gids: string[] = [];
-    for (const queue of [this.#backlog, this.#line]) {
-      while (this.#turnInMs(queue, nowMs) === 0) {
-        const gid = queue.take() ?? '';
-        this.#invited.set(gid, this.#isPaced(queue));
-        gids.push(gid);
-      }
+    for (let route = this.#next(nowMs); route !== undefined; route = this.#next(nowMs)) {
+      const isOfBacklog = this.#turnInMs(route, route.backlog, nowMs) === 0;
+      gids.push(route.invite(isOfBacklog ? route.backlog : route.line));
+      this.#holding.delete(route);
+      this.#holding.add(route);
     }
     return gids;
   }
 
   /** Infinite: nobody can be invited before something else happens. */
   nextTurnInMs(nowMs: number): number {
-    return Math.min(this.#turnInMs(this.#backlog, nowMs), this.#turnInMs(this.#line, nowMs));
+    let turnInMs = NEVER;
+    for (const route of this.#holding) turnInMs = Math.min(turnInMs, this.#nextOf(route, nowMs));
+    return turnInMs;
+  }
+
+  /** What holds back the route's backlog, or its line. */
+  limitOf(route: Route, isPaced: boolean, nowMs: number): WaitLimit {
+    if (this.#waitMs(route, true, isPaced, nowMs) > 0) return this.#limit;
+    // Its turn is about to come.
+    if (isPaced) return 'release';
+    const limits = route.gates.findLast((gate) => gate.isLimited)?.rules.limits;
+    if (limits !== undefined) return limits.concurrency === null ? 'rate' : 'concurrency';
+    if (this.#isCrowded) return 'connections';
+    return this.adaptiveLimitOf(route) === NEVER ? 'node' : 'adaptive';
   }
 
   /**
@@ -130,10 +173,14 @@ export class TargetQueue {
    * last one to respond can mark the target down, or one bad URL would block everyone's calls.
    */
   circuitRefused(url: string, retryAfterMs: number, nowMs: number): void {
-    if (!this.#isDown && spellingOf(url) !== spellingOf(this.answeredUrl ?? url)) return;
+    if (!this.#isDown && !this.isUsualSpelling(url)) return;
     if (!this.#isDown && nowMs - this.#upMs >= STEADY_MS) this.#downMs = nowMs;
     this.#isDown = true;
     this.#probeAtMs = nowMs + Math.max(retryAfterMs, this.#config.probeGapMs());
+  }
+
+  isUsualSpelling(url: string): boolean {
+    return spellingOf(url) === spellingOf(this.answeredUrl ?? url);
   }
 
   reached(nowMs: number): void {
@@ -141,85 +188,108 @@ export class TargetQueue {
     this.#upMs = nowMs;
   }
 
-  live(nowMs: number): LiveTarget {
-    const open = this.inflight > 0 ? 'halfOpen' : 'open';
-    return {
-      circuit: this.#isDown ? open : 'closed',
-      inflight: this.inflight,
-      waiting: this.waitingCount,
-      isReleasing: this.#backlog.size > 0 && !this.#isDown && this.#pausedUntilMs <= nowMs,
-      ...this.health.stats(nowMs),
-    };
-  }
-
-  get #pausedUntilMs(): number {
-    const { pause } = this.record;
-    return pause === null ? 0 : (pause.untilMs ?? NEVER);
-  }
-
-  get #isLimited(): boolean {
-    const { callsPerSecond, concurrency } = this.record.limits;
-    return callsPerSecond !== null || concurrency !== null;
-  }
-
-  /** Derived from replicated times, so that a new leader continues a release at the same rate. */
-  #isBacklog(sinceMs: number, nowMs: number): boolean {
-    const untilMs = this.#pausedUntilMs;
-    if (this.#isDown || nowMs < untilMs) return true;
-    return sinceMs <= Math.max(untilMs, this.record.backMs, this.#upMs);
-  }
-
-  #mustQueue(gid: string, isPaced: boolean): boolean {
-    if (isPaced && this.#backlog.size > 0) return true;
-    if (this.#isLimited && this.#line.size > 0) return true;
-    return this.#backlog.has(gid) || this.#line.has(gid);
-  }
-
-  /** When the limits are taken away, the line must not leave all at once either. */
-  #isPaced(queue: GidQueue): boolean {
-    return queue === this.#backlog || !this.#isLimited;
-  }
-
-  #turnInMs(queue: GidQueue, nowMs: number): number {
-    if (queue.size === 0 || this.#invited.size >= INVITED_MAX) return NEVER;
-    return this.#waitMs(this.#invited.size + 1, this.#isPaced(queue), nowMs);
-  }
-
-  /** How long it is until `count` calls may start together. */
-  #waitMs(count: number, isPaced: boolean, nowMs: number): number {
-    const { callsPerSecond, concurrency, releasePerSecond } = this.record.limits;
-    if (this.inflight + count > (concurrency ?? NEVER) || (this.#isDown && count > 1)) return NEVER;
-    return Math.max(
-      this.#pausedUntilMs - nowMs,
-      this.#isDown ? this.#probeAtMs - nowMs : 0,
-      callsPerSecond === null ? 0 : this.#rate.waitMs(count, callsPerSecond, nowMs),
-      isPaced
-        ? this.#release.waitMs(count, releasePerSecond ?? this.#config.releasePerSecond(), nowMs)
-        : 0,
-      0,
+  /** Its routes may soon compete for the calls that the node allows it. */
+  get #isCrowded(): boolean {
+    const { callsPerTargetMax, callsMax } = this.#config.limits;
+    return (
+      callsPerTargetMax < TARGET_SHARE * callsMax && 2 * (this.inflight + 1) > callsPerTargetMax
     );
   }
+
+  #isBacklog(route: Route, sinceMs: number, nowMs: number): boolean {
+    if (this.#isDown || sinceMs <= this.#upMs) return true;
+    for (const gate of route.gates) if (gate.isBacklog(sinceMs, nowMs)) return true;
+    return false;
+  }
+
+  /** Whether others are before it, on its own route or on one with which it shares a limit. */
+  #mustQueue(route: Route, gid: string, isPaced: boolean): boolean {
+    if (route.line.size > 0 || route.backlog.has(gid)) return true;
+    const shared = route.gates.filter(
+      (gate, at) => gate.isLimited || (at === 0 && this.#isCrowded),
+    );
+    const releasing = isPaced ? route.releasingGate : undefined;
+    if (shared.length === 0 && releasing === undefined) return false;
+    for (const other of this.#holding) {
+      if (other.backlog.size > 0 && other.releasingGate === releasing) return true;
+      if (other.line.size > 0 && shared.some((gate) => other.gates.includes(gate))) return true;
+    }
+    return false;
+  }
+
+  #next(nowMs: number): Route | undefined {
+    let next: Route | undefined;
+    let leastLoad = NEVER;
+    for (const route of this.#holding) {
+      const competes =
+        this.#isCrowded ||
+        route.gates.some(hasConcurrency) ||
+        this.adaptiveLimitOf(route.first) < NEVER;
+      const load = competes ? route.inflight + route.invited.size : 0;
+      if (load >= leastLoad || this.#nextOf(route, nowMs) > 0) continue;
+      next = route;
+      leastLoad = load;
+    }
+    return next;
+  }
+
+  #nextOf(route: Route, nowMs: number): number {
+    return Math.min(
+      this.#turnInMs(route, route.backlog, nowMs),
+      this.#turnInMs(route, route.line, nowMs),
+    );
+  }
+
+  #turnInMs(route: Route, queue: GidQueue, nowMs: number): number {
+    if (queue.size === 0 || this.routes.gate.invitedCount >= INVITED_MAX) return NEVER;
+    return this.#waitMs(route, true, queue === route.backlog, nowMs);
+  }
+
+  /** How long it is until a call may start. A new one leaves room for those that are invited. */
+  #waitMs(route: Route, isNew: boolean, isPaced: boolean, nowMs: number): number {
+    const countAt = (gate: Gate): number => (isNew ? gate.invitedCount + 1 : 1);
+    for (const gate of route.gates)
+      if (gate.pausedUntilMs > nowMs) return this.#heldBy('pause', gate.pausedUntilMs - nowMs);
+    const count = countAt(this.routes.gate);
+    if (this.#isDown && (count > 1 || this.#probeAtMs > nowMs))
+      return this.#heldBy('circuit', count > 1 ? NEVER : this.#probeAtMs - nowMs);
+    let waitMs = 0;
+    for (const gate of route.gates) {
+      const { callsPerSecond, concurrency } = gate.rules.limits;
+      if (gate.inflight + countAt(gate) > (concurrency ?? NEVER))
+        return this.#heldBy('concurrency', NEVER);
+      if (callsPerSecond !== null)
+        waitMs = Math.max(waitMs, gate.rate.waitMs(countAt(gate), callsPerSecond, nowMs));
+    }
+    if (this.#config.limits.adaptiveConcurrency && route.adaptiveRoom(isNew) < 1)
+      return this.#heldBy('adaptive', NEVER);
+    const routeCalls = route.inflight + (isNew ? route.invited.size + 1 : 1);
+    if (!this.#fitsNode(this.inflight + count, routeCalls))
+      return this.#heldBy('connections', NEVER);
+    const gate = isPaced ? route.releasingGate : undefined;
+    if (waitMs > 0 || gate === undefined) return this.#heldBy('rate', waitMs);
+    const perSecond = gate.rules.limits.releasePerSecond ?? this.#config.limits.releasePerSecond;
+    return this.#heldBy('release', gate.release.waitMs(countAt(gate), perSecond, nowMs));
+  }
+
+  #fitsNode(calls: number, routeCalls: number): boolean {
+    const { callsPerTargetMax, callsMax } = this.#config.limits;
+    if (calls > callsPerTargetMax) return false;
+    if (calls <= Math.ceil(TARGET_SHARE * callsMax)) return true;
+    return routeCalls <= LIGHT_ROUTE_SHARE * (TARGET_SHARE_MAX * callsMax - calls);
+  }
+
+  #heldBy(limit: WaitLimit, waitMs: number): number {
+    this.#limit = limit;
+    return waitMs;
+  }
+}
+
+function hasConcurrency({ rules }: Gate): boolean {
+  return rules.limits.concurrency !== null;
 }
 
 /** The host and the port as they are written. */
 function spellingOf(url: string): string | undefined {
   return /^(?:https?:\/\/)?(?:[^/?#]*@)?([^/?#]*)/.exec(url)?.[1];
-}
-
-/** A token bucket whose rate may change at any time. */
-class Bucket {
-  #tokens = NEVER;
-  #filledMs = 0;
-
-  waitMs(count: number, perSecond: number, nowMs: number): number {
-    const perMs = perSecond / 1_000;
-    const capacity = 1 + BURST_MS * perMs;
-    this.#tokens = Math.min(capacity, this.#tokens + Math.max(0, nowMs - this.#filledMs) * perMs);
-    this.#filledMs = nowMs;
-    return count > capacity ? NEVER : Math.max(0, count - this.#tokens) / perMs;
-  }
-
-  take(): void {
-    this.#tokens -= 1;
-  }
 }

@@ -3,6 +3,8 @@
 
 import type { Cancel, Clock } from '../../base/ports.ts';
 import {
+  allRulesOf,
+  type CallRules,
   CLUSTER_ACTOR,
   recordReaches,
   TARGETS,
@@ -11,7 +13,15 @@ import {
 } from '../machine/index.ts';
 import type { Admin, Questions } from '../operations/index.ts';
 import type { ParticipantCaller, TargetAddresses } from './caller-port.ts';
-import { type LiveTarget, STEADY_MS } from './queue.ts';
+import {
+  type CallWait,
+  type LiveTarget,
+  liveRoutesOf,
+  liveTargetOf,
+  type TransactionWait,
+  waitsAt,
+} from './live.ts';
+import { STEADY_MS } from './queue.ts';
 import type { TargetThrottle } from './throttle.ts';
 
 const REACHES_AT_ONCE_MAX = 16;
@@ -50,10 +60,14 @@ export class Targets {
         .filter(([name]) => target === undefined || name === target)
         .map(([name, queue]) => [
           name,
-          queue.live(deps.nowMs()),
+          {
+            ...liveTargetOf(queue, deps.nowMs()),
+            ...(name === target && { routes: liveRoutesOf(queue, deps.nowMs()) }),
+          },
           (name === target ? deps.caller.addresses?.(name) : undefined) ?? null,
         ]),
     );
+    deps.questions.answerAsLeader('waits', ({ gid }) => deps.throttle().waitsOf(String(gid)));
   }
 
   /** As they are stored, so a pause may be over. */
@@ -84,13 +98,29 @@ export class Targets {
     return row?.[2] ?? undefined;
   }
 
+  /** Where the leader holds a transaction's calls. None also if it does not respond. */
+  async waitsOf(gid: string): Promise<readonly TransactionWait[]> {
+    const waits = await this.#deps.questions.askLeader({ kind: 'waits', gid });
+    return (waits ?? []) as readonly TransactionWait[];
+  }
+
+  /** Of this node, so there are none on a follower. */
+  waits(): readonly (CallWait & { readonly target: string })[] {
+    const { throttle, nowMs } = this.#deps;
+    return [...throttle().queues].flatMap(([target, queue]) =>
+      waitsAt(queue, nowMs()).map((wait) => ({ target, ...wait })),
+    );
+  }
+
   stats(): TargetStats {
-    const records = [...this.records().values()].map((one) => targetAsOf(one, this.#deps.nowMs()));
+    const rules = [...this.records().values()].map((one) =>
+      allRulesOf(targetAsOf(one, this.#deps.nowMs())),
+    );
+    const isLimited = ({ limits }: CallRules): boolean =>
+      (limits.callsPerSecond ?? limits.concurrency) !== null;
     return {
-      pausedCount: records.filter(({ pause }) => pause !== null).length,
-      limitedCount: records.filter(
-        ({ limits }) => (limits.callsPerSecond ?? limits.concurrency) !== null,
-      ).length,
+      pausedCount: rules.filter((all) => all.some(({ pause }) => pause !== null)).length,
+      limitedCount: rules.filter((all) => all.some(isLimited)).length,
       heldBackCount: this.#deps.throttle().heldBackCount,
     };
   }

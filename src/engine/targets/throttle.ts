@@ -13,11 +13,15 @@
 import type { Cancel, Clock } from '../../base/ports.ts';
 import { errorKindOf, isUnreached, plainTarget, type TargetRecord } from '../machine/index.ts';
 import type { CallOutcome } from './caller-port.ts';
-import { TargetQueue } from './queue.ts';
+import { type TransactionWait, transactionWaitAt } from './live.ts';
+import { type QueueLimits, type Route, TargetQueue } from './queue.ts';
+import type { Permits } from './route-queue.ts';
 
 const QUEUES_MAX = 2_000;
 /** So many queues are looked at to find one that can be forgotten. */
 const SPARE_LOOKS = 8;
+/** The names in the routes of a target. With many targets, each gets fewer. */
+const ROUTE_NAMES = { min: 8, max: 128, shared: 8_192 };
 const TURN_MS_MIN = 10;
 /** The rate of release can change, and cluster time can run faster than the clock of this node. */
 const TURN_MS_MAX = 1_000;
@@ -25,9 +29,7 @@ const PROBE_GAP_MS_MIN = 250;
 /** All targets that are down are together tried no more often than this. */
 const PROBES_PER_SECOND_MAX = 500;
 
-export interface ThrottleConfig {
-  /** How fast the backlog of a target is released, unless the target has a rate of its own. */
-  readonly releasePerSecond: number;
+export interface ThrottleConfig extends QueueLimits {
   /** Maximum number of held transactions (G3). */
   readonly heldBackMax: number;
 }
@@ -47,7 +49,8 @@ export class TargetThrottle {
   readonly #config: ThrottleConfig;
   readonly #queues = new Map<string, TargetQueue>();
   readonly #timers = new Map<TargetQueue, { readonly atMs: number; readonly cancel: Cancel }>();
-  readonly #lanesOfGid = new Map<string, readonly TargetQueue[]>();
+  readonly #routesOfGid = new Map<string, readonly Route[]>();
+  readonly #deferredAt = new Map<string, Route>();
   #records: ReadonlyMap<string, TargetRecord> = new Map();
   #heldBackCount = 0;
   #rulesVersion = 0;
@@ -62,7 +65,7 @@ export class TargetThrottle {
   }
 
   get heldBackCount(): number {
-    return this.#lanesOfGid.size;
+    return this.#routesOfGid.size;
   }
 
   get rulesVersion(): number {
@@ -91,43 +94,67 @@ export class TargetThrottle {
     for (const { cancel } of this.#timers.values()) cancel();
     this.#timers.clear();
     this.#queues.clear();
-    this.#lanesOfGid.clear();
+    this.#routesOfGid.clear();
+    this.#deferredAt.clear();
     this.#heldBackCount = 0;
+  }
+
+  /** The result is valid until the end of this turn, or while a call runs or waits there. */
+  routeOf(target: string, path: string, isRetry: boolean, nowMs: number): Route {
+    return this.#queueOf(target).routes.find(path, isRetry, nowMs);
   }
 
   /** `noPlace`: the call must not start, and the transaction will not be woken. */
   admit(
-    target: string,
+    route: Route,
     gid: string,
     sinceMs: number,
     nowMs: number,
   ): 'start' | 'heldBack' | 'noPlace' {
-    const queue = this.#queues.get(target);
-    if (queue === undefined || queue.admit(gid, sinceMs, nowMs)) return 'start';
-    const queues = this.#lanesOfGid.get(gid) ?? [];
-    if (!queues.includes(queue)) {
+    const queue = route.target;
+    if (queue.admit(route, gid, sinceMs, nowMs)) return 'start';
+    const routes = this.#routesOfGid.get(gid) ?? [];
+    if (!routes.includes(route)) {
       if (queue.waitingCount >= this.#config.heldBackMax - this.#heldBackCount) return 'noPlace';
-      this.#lanesOfGid.set(gid, queues.concat(queue));
+      this.#routesOfGid.set(gid, routes.concat(route));
       this.#heldBackCount += 1;
     }
-    queue.enqueue(gid, sinceMs, nowMs);
+    queue.enqueue(route, gid, sinceMs, nowMs);
     return 'heldBack';
   }
 
-  /** Call this after each evaluation of a transaction, with the targets that held it back in it. */
-  looked(gid: string, heldBackAt?: ReadonlySet<string>): void {
-    const queues = this.#heldBackCount === 0 ? undefined : this.#lanesOfGid.get(gid);
-    if (queues === undefined) return;
-    const stillWaits = (queue: TargetQueue): boolean =>
-      heldBackAt?.has(queue.record.target) === true;
-    for (const queue of queues) {
-      queue.looked(gid, stillWaits(queue));
-      this.#arm(queue);
+  /** Only for the statistics: the scheduler has no room for its call, and wakes it by itself. */
+  deferred(route: Route, gid: string, nowMs: number): void {
+    if (this.#deferredAt.has(gid) || this.#deferredAt.size >= this.#config.heldBackMax) return;
+    this.#deferredAt.set(gid, route);
+    route.deferred.set(gid, nowMs);
+  }
+
+  /** Call this after each evaluation of a transaction, with what held it back in it. */
+  looked(gid: string, heldBackAt?: ReadonlySet<Route>, isDeferred = false): void {
+    if (!isDeferred && this.#deferredAt.size > 0) {
+      this.#deferredAt.get(gid)?.deferred.delete(gid);
+      this.#deferredAt.delete(gid);
     }
-    const kept = queues.filter(stillWaits);
-    this.#heldBackCount -= queues.length - kept.length;
-    if (kept.length === 0) this.#lanesOfGid.delete(gid);
-    else if (kept.length < queues.length) this.#lanesOfGid.set(gid, kept);
+    const routes = this.#heldBackCount === 0 ? undefined : this.#routesOfGid.get(gid);
+    if (routes === undefined) return;
+    const stillWaits = (route: Route): boolean => heldBackAt?.has(route) === true;
+    for (const route of routes) {
+      route.target.looked(route, gid, stillWaits(route));
+      this.#arm(route.target);
+    }
+    const kept = routes.filter(stillWaits);
+    this.#heldBackCount -= routes.length - kept.length;
+    if (kept.length === 0) this.#routesOfGid.delete(gid);
+    else if (kept.length < routes.length) this.#routesOfGid.set(gid, kept);
+  }
+
+  /** For each route at which a call of the transaction waits inside this node. */
+  waitsOf(gid: string): readonly TransactionWait[] {
+    const nowMs = this.#ports.nowMs();
+    return [...this.#queues.values()]
+      .flatMap(({ routes }) => routes.all)
+      .flatMap((route) => transactionWaitAt(route, gid, nowMs) ?? []);
   }
 
   /** `rulesVersion`: as it was when the call was admitted (G1). */
@@ -136,17 +163,12 @@ export class TargetThrottle {
     return (this.#queues.get(target)?.rulesVersion ?? 0) <= rulesVersion;
   }
 
-  /** A call is handed to its caller. Exactly one `ended` follows. */
-  began(target: string): TargetQueue {
-    const queue = this.#queueOf(target);
-    queue.inflight += 1;
-    return queue;
-  }
-
-  ended(queue: TargetQueue, url: string, outcome: CallOutcome | undefined): void {
-    queue.inflight -= 1;
+  /** To be called once for each `began` of the route. */
+  ended(route: Route, permits: Permits, url: string, outcome: CallOutcome | undefined): void {
+    const queue = route.target;
     const nowMs = this.#ports.nowMs();
     const wasDown = queue.isDown;
+    let end: Parameters<Route['ended']>[1];
     if (outcome?.kind === 'notSent') {
       if (outcome.reason === 'circuitOpen')
         queue.circuitRefused(url, outcome.retryAfterMs ?? 0, nowMs);
@@ -155,8 +177,10 @@ export class TargetThrottle {
       const errorKind = kind === 'unknown' ? errorKindOf({ outcome: kind, detail }) : undefined;
       queue.health.count(nowMs, durationMs, errorKind);
       if (errorKind === undefined) queue.answeredUrl = url;
+      if (!isUnreached(errorKind) || queue.isUsualSpelling(url)) end = { errorKind, durationMs };
       if (wasDown && !isUnreached(errorKind)) queue.reached(nowMs);
     }
+    route.ended(permits, end, nowMs);
     if (queue.isDown !== wasDown) this.#ports.reachChanged();
     this.#arm(queue);
   }
@@ -166,7 +190,11 @@ export class TargetThrottle {
     if (queue === undefined) {
       const record = this.#records.get(target);
       queue = new TargetQueue(record ?? plainTarget(target), {
-        releasePerSecond: () => this.#config.releasePerSecond,
+        limits: this.#config,
+        routeNamesMax: () => {
+          const { min, max, shared } = ROUTE_NAMES;
+          return Math.min(max, Math.max(min, shared / this.#queues.size));
+        },
         probeGapMs: () =>
           Math.max(PROBE_GAP_MS_MIN, (1_000 * this.#timers.size) / PROBES_PER_SECOND_MAX),
       });
@@ -175,14 +203,14 @@ export class TargetThrottle {
     return queue;
   }
 
-  /** Lanes that are in use go to the end, so that the next search begins with others. */
+  /** Queues that are in use go to the end, so that the next search begins with others. */
   #makeRoom(): boolean {
     let lookCount = 0;
     for (const [target, queue] of this.#queues) {
       if (this.#queues.size < QUEUES_MAX || lookCount === SPARE_LOOKS) break;
       lookCount += 1;
       this.#queues.delete(target);
-      if (queue.inflight + queue.waitingCount > 0 || this.#records.has(target))
+      if (this.#records.has(target) || !queue.routes.all.every(({ isIdle }) => isIdle))
         this.#queues.set(target, queue);
     }
     return this.#queues.size < QUEUES_MAX;
@@ -208,6 +236,6 @@ export class TargetThrottle {
   }
 }
 
-function rulesOf({ pause, limits }: TargetRecord): string {
-  return JSON.stringify([pause, limits]);
+function rulesOf({ pause, limits, paths }: TargetRecord): string {
+  return JSON.stringify([pause, limits, paths]);
 }

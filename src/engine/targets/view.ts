@@ -1,9 +1,10 @@
 // Resolves the names that operators give to targets, and describes a target's status. Pure.
 
-import type { Alert, TargetRecord } from '../machine/index.ts';
+import { type Alert, isInForce, type PathRules, type TargetRecord } from '../machine/index.ts';
 import { INVALID_TARGET, targetNameOf } from '../transaction/index.ts';
 import { Health } from './health.ts';
-import type { LiveTarget } from './queue.ts';
+import type { LiveTarget } from './live.ts';
+import type { WaitLimit } from './route-queue.ts';
 
 /** Those that need attention come first. */
 export const HEALTHS = [
@@ -11,6 +12,7 @@ export const HEALTHS = [
   'down',
   'failing',
   'degraded',
+  'throttled',
   'releasing',
   'healthy',
   'idle',
@@ -20,6 +22,25 @@ export const HEALTHS = [
 /** Shares of the last minute's calls that gave no usable response. */
 const FAILING_SHARE = 0.5;
 const DEGRADED_SHARE = 0.01;
+
+/** The limits that no operator has asked for. A shorter wait for one is no news. */
+const AUTOMATIC_LIMITS: readonly WaitLimit[] = ['adaptive', 'connections', 'node'];
+const THROTTLED_MS = 100;
+
+const LIMIT_WORDS: Readonly<Record<WaitLimit, string>> = {
+  pause: 'a pause',
+  circuit: 'the open circuit',
+  concurrency: "an operator's concurrency limit",
+  rate: "an operator's rate limit",
+  release: 'the release rate of the backlog',
+  adaptive: 'the adaptive concurrency limit',
+  connections: "the node's limit of concurrent calls",
+  node: "the node's capacity for running transactions",
+};
+
+export function limitWords(limit: WaitLimit): string {
+  return LIMIT_WORDS[limit];
+}
 
 const NEVER_CALLED: LiveTarget = {
   circuit: 'closed',
@@ -33,6 +54,7 @@ export interface TargetView
   extends Pick<TargetRecord, 'target' | 'pause' | 'limits' | 'downSinceMs'> {
   readonly health: (typeof HEALTHS)[number];
   readonly summary: string;
+  readonly paths: readonly Omit<PathRules, 'backMs'>[];
   readonly live: LiveTarget | null;
 }
 
@@ -46,10 +68,29 @@ export function viewOfTarget(
   const live = stats === undefined ? null : (stats.get(target) ?? NEVER_CALLED);
   const alert = alerts.find((one) => one.target === target && one.count > 0);
   const [health, words] = judge(record, live, alert);
-  const count = live?.waiting ?? 0;
-  const waiting = count === 1 ? '1 transaction is' : `${count} transactions are`;
-  const summary = `${target} ${words}${count === 0 ? '' : `; ${waiting} held back`}.`;
-  return { target, health, summary, pause, limits, downSinceMs, live };
+  const paths = (record.paths ?? [])
+    .filter(isInForce)
+    .map((one) => ({ path: one.path, pause: one.pause, limits: one.limits }));
+  const paused = paths.filter((one) => one.pause !== null).map(({ path }) => path);
+  const clauses = [
+    `${target} ${words}`,
+    paused.length > 0 && `${paused.join(', ')} ${paused.length === 1 ? 'is' : 'are'} paused`,
+    live !== null && waitWords(live, health),
+  ];
+  const summary = `${clauses.filter(Boolean).join('; ')}.`;
+  return { target, health, summary, pause, limits, paths, downSinceMs, live };
+}
+
+function waitWords({ waiting, waits = [] }: LiveTarget, health: TargetView['health']): string {
+  const count = Math.max(
+    waiting,
+    waits.reduce((sum, wait) => sum + wait.count, 0),
+  );
+  if (count === 0) return '';
+  const held = `${count === 1 ? '1 transaction is' : `${count} transactions are`} held back`;
+  const [longest] = waits;
+  if (longest === undefined || health === 'paused' || health === 'down') return held;
+  return `${held}, the longest for ${(longest.longestMs / 1_000).toFixed(1)} s by ${limitWords(longest.limit)}`;
 }
 
 type Verdict = readonly [TargetView['health'], string];
@@ -82,6 +123,10 @@ function judgeCalls(live: LiveTarget): Verdict {
     const words = `failed in ${errors} of ${calls} calls of the last minute, mostly with ${kind}`;
     return [isFailing ? 'failing' : 'degraded', words];
   }
+  const isThrottled = live.waits?.some(
+    ({ limit, longestMs }) => AUTOMATIC_LIMITS.includes(limit) && longestMs >= THROTTLED_MS,
+  );
+  if (isThrottled === true) return ['throttled', 'gets fewer calls than are due'];
   if (live.isReleasing) return ['releasing', 'is back, and its backlog is being released'];
   if (calls === 0) return ['idle', 'has answered no call in the last minute'];
   return ['healthy', `answered ${calls - errors} of ${calls} calls in the last minute`];

@@ -6,6 +6,7 @@ export * from './json-pointer.ts';
 export * from './json-scan.ts';
 export * from './outcome-rule.ts';
 export * from './payloads.ts';
+export * from './routes.ts';
 export * from './service-url.ts';
 export * from './target-name.ts';
 export * from './texts.ts';

@@ -3,7 +3,11 @@
 
 import { randomBytes } from 'node:crypto';
 import type { AnswerOf, CheckedInputOf } from '../../contract/index.ts';
-import { AUTHORING_VERSION, INTEGRITY_VERSION } from '../../engine/machine/index.ts';
+import {
+  AUTHORING_VERSION,
+  INTEGRITY_VERSION,
+  ROUTES_VERSION,
+} from '../../engine/machine/index.ts';
 import { notFinalized } from '../../engine/operations/index.ts';
 import type { ReadableState } from '../../engine/state/index.ts';
 import { ApiError, type Call, type Handlers } from '../../server/admin/call.ts';
@@ -88,6 +92,7 @@ async function start(
   } = input;
   checkFilter(given, all);
   await checkNamesAreKnown(given, call);
+  if (action !== 'retry') await checkPathIsKnown(given, call);
   const filter = await withTargetName(given, call);
   // An operator who names a path may expect transactions on other paths to be spared, and this is
   // irreversible.
@@ -181,6 +186,12 @@ async function checkNamesAreKnown({ name, labels }: JobOrder['filter'], call: Ca
     'NOT_POSSIBLE',
     `the filter has a name or labels, and ${notFinalized(AUTHORING_VERSION)}`,
   );
+}
+
+async function checkPathIsKnown({ path }: JobOrder['filter'], call: Call): Promise<void> {
+  if (path === undefined) return;
+  if (await call.read(() => call.replica.admin.isAtLeast(ROUTES_VERSION))) return;
+  throw new ApiError('NOT_POSSIBLE', `the filter has a path, and ${notFinalized(ROUTES_VERSION)}`);
 }
 
 async function previewOf(

@@ -139,12 +139,15 @@ function stuckView(
     count: count.stuckCount,
     oldestAgeMs: ageOf(count.oldestStuckMs, nowMs),
     groupCount: count.groups.length,
-    groups: count.groups.slice(0, limit).map(({ target, samples, nextTryMs, ...group }) => {
-      const hold = holdOf(target)?.kind ?? null;
+    groups: count.groups.slice(0, limit).map(({ target, path, samples, nextTryMs, ...group }) => {
+      const held = holdOf(target, path);
+      const hold = held?.kind ?? null;
+      const pausedPath = held?.kind === 'paused' ? held.path : undefined;
       return {
         target: target || null,
         ...group,
         hold,
+        ...(pausedPath !== undefined && { pausedPath }),
         oldestAgeMs: ageOf(samples[0]?.createdMs ?? nowMs, nowMs) ?? 0,
         nextTryMs: hold === null ? (nextTryMs ?? null) : null,
         sampleGids: samples.map(({ gid }) => gid),

@@ -6,13 +6,16 @@ import {
   type Alert,
   changedTarget,
   changeTarget,
+  changeTargetPath,
   plainTarget,
   type TargetChange,
   type TargetRecord,
+  TOO_MANY_PATHS,
+  type TransactionFilter,
   targetHistory,
 } from '../../engine/machine/index.ts';
 import { findTarget, HEALTHS, type LiveTarget, viewOfTarget } from '../../engine/targets/index.ts';
-import { INVALID_TARGET } from '../../engine/transaction/index.ts';
+import { INVALID_TARGET, PREFIX_FORM, prefixOf } from '../../engine/transaction/index.ts';
 import { shownValue } from '../dtm/index.ts';
 import { ApiError, type Call, type Handlers } from './call.ts';
 
@@ -27,6 +30,7 @@ interface Survey {
 
 interface Changing {
   readonly target: string;
+  readonly path?: string | undefined;
   readonly reason?: string | undefined;
   readonly dryRun: boolean;
   readonly force?: boolean;
@@ -46,8 +50,9 @@ export const targetHandlers = {
     const name = nameOf(target, isKnown ? names : await withStuckTargets(names, call));
     const { admin, raft, targets } = call.replica;
     const found = stats?.has(name) === true ? await targets.addresses(name) : undefined;
+    const own = stats?.has(name) === true ? await targets.live(name) : undefined;
     return {
-      ...viewOfTarget(recordOf(call, name), stats, alerts),
+      ...viewOfTarget(recordOf(call, name), own ?? stats, alerts),
       ...found,
       alerts: alerts.filter((alert) => alert.target === name).map(shownAlert),
       history: targetHistory(admin.state, name, raft.logTimeNowMs()),
@@ -82,12 +87,15 @@ export const targetHandlers = {
   },
 } satisfies Partial<Handlers>;
 
-/** Normalizes the filter's target name, as for a pause. @throws ApiError */
-export async function withTargetName<F extends { readonly target?: string | undefined }>(
-  filter: F,
+/** Normalizes the filter's target name and path, as for a pause. @throws ApiError */
+export async function withTargetName<F extends Pick<TransactionFilter, 'target' | 'path'>>(
+  given: F,
   call: Call,
 ): Promise<F> {
-  const { target: text } = filter;
+  const { target: text, path } = given;
+  if (path !== undefined && text === undefined)
+    throw new ApiError('BAD_REQUEST', 'path needs a target');
+  const filter = path === undefined ? given : { ...given, path: checkedPrefix(path) };
   if (text === undefined || text === INVALID_TARGET) return filter;
   const { name } = findTarget(text, []);
   if (name?.includes('://') === true) return { ...filter, target: name };
@@ -95,6 +103,13 @@ export async function withTargetName<F extends { readonly target?: string | unde
   const known = await withStuckTargets(names, call);
   // A complete name need not be known, because finished transactions can have it.
   return { ...filter, target: nameOf(text, known, name === undefined ? undefined : true) };
+}
+
+/** @throws ApiError */
+function checkedPrefix(text: string): string {
+  const prefix = prefixOf(text);
+  if (prefix !== undefined) return prefix;
+  throw new ApiError('BAD_REQUEST', `path must be ${PREFIX_FORM}, got ${shownValue(text)}`);
 }
 
 /** A new leader does not know a target before the next attempt of what is stuck on it. */
@@ -146,22 +161,22 @@ function nameOf(text: string, known: readonly string[], force?: boolean): string
 
 async function change(
   call: Call,
-  { target: text, reason = '', dryRun, force }: Changing,
+  { target: text, path: prefix, reason = '', dryRun, force }: Changing,
   wanted: TargetChange,
 ): Promise<AnswerOf<'POST /v1/targets/{target}/pause'>> {
+  const path = prefix === undefined ? undefined : checkedPrefix(prefix);
   const { names, stats, alerts } = await survey(call);
   const { targets, raft } = call.replica;
   const target = nameOf(text, names, force);
   if (dryRun) {
     const before = recordOf(call, target);
-    const after = changedTarget(before, wanted, {
-      timeMs: Math.round(raft.logTimeNowMs()),
-      actor: call.actor,
-      reason,
-    });
+    const context = { timeMs: Math.round(raft.logTimeNowMs()), actor: call.actor, reason };
+    const after = changedTarget(before, wanted, context, path);
+    if (after === undefined) throw new ApiError('NOT_POSSIBLE', TOO_MANY_PATHS);
     return { target: viewOfTarget(after, stats, alerts), changed: after !== before, index: null };
   }
-  const { index, answer } = await call.propose(changeTarget, { target, change: wanted }, reason);
+  const command = path === undefined ? changeTarget : changeTargetPath;
+  const { index, answer } = await call.propose(command, { target, path, change: wanted }, reason);
   // This node can have applied a pause before the leader, which would then still start calls.
   const confirmed = await targets.live(target);
   if (confirmed === undefined && wanted.kind === 'pause') {

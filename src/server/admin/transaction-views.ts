@@ -28,6 +28,7 @@ import {
 import { type Circumstances, explain, holdOn, rollbackWords } from '../../engine/queries/index.ts';
 import {
   awaitsOperator,
+  hasPrefix,
   labelsOf,
   lastAttempt,
   nameOfTransaction,
@@ -117,12 +118,15 @@ function stepNameOf(transaction: Transaction, row: number): string | undefined {
 /** The step and the response on which a member of a stuck group is stuck. */
 export function exampleView(
   transaction: Transaction | undefined,
-  group: { readonly target: string | null; readonly errorKind: string },
+  group: Pick<AnswerOf<'GET /v1/stuck'>['groups'][number], 'target' | 'route' | 'errorKind'>,
   { nowMs, isHeld }: Circumstances,
   showsTexts: boolean,
 ): { readonly step: string | null; readonly answer: string | null } {
   const row = (transaction && obstaclesOf(transaction, nowMs, isHeld))?.find(
-    ({ target, errorKind }) => target === (group.target ?? '') && errorKind === group.errorKind,
+    ({ target, path, errorKind }) =>
+      target === (group.target ?? '') &&
+      hasPrefix(path, group.route ?? '/') &&
+      errorKind === group.errorKind,
   )?.row;
   const progress = transaction?.state.branches[row ?? -1];
   if (transaction === undefined || row === undefined || progress === undefined)

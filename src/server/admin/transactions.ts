@@ -1,6 +1,11 @@
 // Lists transactions, shows one, and explains it.
 
-import { countTransactions, searchTransactions } from '../../engine/queries/index.ts';
+import { awaitedRows } from '../../engine/machine/index.ts';
+import {
+  type Circumstances,
+  countTransactions,
+  searchTransactions,
+} from '../../engine/queries/index.ts';
 import { readTransaction } from '../../engine/store/index.ts';
 import { shownUrl, type Transaction } from '../../engine/transaction/index.ts';
 import { shownValue } from '../dtm/index.ts';
@@ -60,7 +65,7 @@ export function transactionHandlers() {
     },
 
     'GET /v1/transactions/{gid}': async ({ gid, payloads, fromRow, reason }, call) => {
-      const { store, monitor } = call.replica;
+      const { store } = call.replica;
       const texts = call.may('payload:read');
       if (payloads && !texts)
         throw new ApiError('FORBIDDEN', 'payloads are shown only with the permission payload:read');
@@ -68,8 +73,9 @@ export function transactionHandlers() {
         const index = store.appliedIndex;
         const transaction = await load(call, gid, payloads);
         if (payloads) await call.auditReveal(gid, reason);
+        const now = await circumstancesOf(transaction, call);
         return {
-          ...detailView(transaction, monitor.circumstances(), { texts, payloads, fromRow }),
+          ...detailView(transaction, now, { texts, payloads, fromRow }),
           index,
         };
       });
@@ -82,7 +88,7 @@ export function transactionHandlers() {
 
 async function explained(call: Call, gid: string) {
   const transaction = await load(call, gid, false);
-  const now = call.replica.monitor.circumstances();
+  const now = await circumstancesOf(transaction, call);
   const { name, labels, type, status, obstacle } = summaryView(transaction, now);
   const branch = transaction.definition.branches[obstacle?.row ?? -1];
   const url = branch === undefined ? null : shownUrl(branch.url);
@@ -97,6 +103,13 @@ async function explained(call: Call, gid: string) {
     url,
     nowMs: now.nowMs,
   };
+}
+
+async function circumstancesOf(transaction: Transaction, call: Call): Promise<Circumstances> {
+  const { monitor, targets } = call.replica;
+  const now = monitor.circumstances();
+  if (awaitedRows(transaction, now.nowMs).length === 0) return now;
+  return { ...now, waits: await targets.waitsOf(transaction.definition.gid) };
 }
 
 async function load({ replica }: Call, gid: string, withPayloads: boolean): Promise<Transaction> {

@@ -4,15 +4,30 @@
 import { readFileSync } from 'node:fs';
 import type { Config } from '../config/index.ts';
 
-/** The state, the log, the other nodes, and calls of about ten services. */
+/** The state, the log, the history and the other nodes. */
 const OTHER_FILES = 2_000;
 
-/** What to tell the operator, if anything. `limits`: as the kernel lists those of a process. */
-export function openFilesWarning({ api }: Pick<Config, 'api'>, limits: string): string | undefined {
-  const limit = Number(/^Max open files +(\d+)/m.exec(limits)?.[1] ?? Number.POSITIVE_INFINITY);
-  const needed = 2 * api.connectionsMax + OTHER_FILES;
+type Settings = Pick<Config, 'api' | 'participants'>;
+
+/** `limits`: as the kernel lists those of a process. */
+function openFilesMaxIn(limits: string): number {
+  return Number(/^Max open files +(\d+)/m.exec(limits)?.[1] ?? Number.POSITIVE_INFINITY);
+}
+
+/** What to tell the operator, if anything. */
+export function openFilesWarning(config: Settings, limits: string): string | undefined {
+  const { api, participants } = config;
+  const limit = openFilesMaxIn(limits);
+  const needed = 2 * api.connectionsMax + participants.callsMax + OTHER_FILES;
   if (limit >= needed) return undefined;
-  return `the process may open ${limit} files and connections, and may need ${needed}: api.connectionsMax is ${api.connectionsMax} for each of two ports; raise the limit of open files, or lower api.connectionsMax`;
+  return `the process may open ${limit} files and connections, and may need ${needed}: api.connectionsMax is ${api.connectionsMax} for each of two ports, and participants.callsMax is ${participants.callsMax}, of which it uses ${callsMaxOf(config, limits)}; raise the limit of open files, or lower these settings`;
+}
+
+/** Calls get the descriptors that clients leave, or half of all if that is more. */
+export function callsMaxOf({ api, participants }: Settings, limits: string): number {
+  const limit = openFilesMaxIn(limits);
+  const left = limit - 2 * api.connectionsMax - OTHER_FILES;
+  return Math.min(participants.callsMax, Math.max(left, Math.floor(limit / 2)));
 }
 
 /** Empty where the system does not tell. */

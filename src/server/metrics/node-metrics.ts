@@ -3,7 +3,7 @@
 
 import { Counter, Gauge, type Registry } from 'prom-client';
 import type { AlertStats } from '../../engine/alerts/index.ts';
-import type { TargetStats } from '../../engine/targets/index.ts';
+import type { CallWait, TargetStats } from '../../engine/targets/index.ts';
 import { CLUSTER_VERSION_MAX, clusterVersionOf, type RaftStatus } from '../../raft/index.ts';
 import type {
   LogStatus,
@@ -400,6 +400,36 @@ function targetMetrics(registry: Registry, source: NodeStatusSource): void {
   );
 }
 
+/** Those with the longest waits. Clients choose the targets. */
+const WAITS_MAX = 50;
+
+function waitMetrics(registry: Registry, source: NodeStatusSource): void {
+  const byLimit = (name: string, help: string, read: (wait: CallWait) => number): void => {
+    new Gauge({
+      name,
+      help,
+      labelNames: ['target', 'limit'],
+      registers: [registry],
+      collect() {
+        this.reset();
+        const waits = source.targetWaits().toSorted((a, b) => b.longestMs - a.longestMs);
+        for (const wait of waits.slice(0, WAITS_MAX))
+          this.set({ target: wait.target, limit: wait.limit }, read(wait));
+      },
+    });
+  };
+  byLimit(
+    'assent_target_waiting_transactions',
+    'Transactions whose call to a target waits inside the leader, by the limit that holds it.',
+    ({ count }) => count,
+  );
+  byLimit(
+    'assent_target_longest_wait_seconds',
+    'How long the oldest of them has waited.',
+    ({ longestMs }) => longestMs / 1_000,
+  );
+}
+
 export function registerNodeMetrics(registry: Registry, source: NodeStatusSource): void {
   gauges(registry, NODE, () => source);
   gauges(registry, RAFT, () => source.raft());
@@ -414,4 +444,5 @@ export function registerNodeMetrics(registry: Registry, source: NodeStatusSource
   peerMetrics(registry, source);
   raftPeers(registry, source);
   targetMetrics(registry, source);
+  waitMetrics(registry, source);
 }

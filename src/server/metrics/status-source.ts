@@ -2,7 +2,7 @@
 // Invariant: every accessor answers from memory, at once; `undefined` = that part is not open yet.
 
 import type { AlertStats } from '../../engine/alerts/index.ts';
-import type { TargetStats, TargetStatus } from '../../engine/targets/index.ts';
+import type { CallWait, TargetStats, TargetStatus } from '../../engine/targets/index.ts';
 import type { RaftStatus, RecoveringInfo } from '../../raft/index.ts';
 
 export type StartupPhase =
@@ -101,6 +101,7 @@ export interface NodeStatusSource {
   store(): StoreStatus | undefined;
   scheduler(): SchedulerStatus | undefined;
   targetStats(): TargetStats | undefined;
+  targetWaits(): readonly (CallWait & { readonly target: string })[];
   alerts(): AlertStats | undefined;
   operations(): OperationsStatus | undefined;
   peers(): readonly PeerLinkStatus[];

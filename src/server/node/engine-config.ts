@@ -22,10 +22,10 @@ const ENTRY_OVERHEAD_BYTES = 1024 * 1024;
  * The scheduler, the alerts and the coordinator look up each setting that can change when they need
  * it.
  */
-export function liveReplicaConfig(settings: LiveSettings): ReplicaConfig {
+export function liveReplicaConfig(settings: LiveSettings, callsMax: number): ReplicaConfig {
   return {
     ...replicaConfig(settings.started),
-    scheduler: settings.track((config) => replicaConfig(config).scheduler),
+    scheduler: settings.track((config) => ({ ...replicaConfig(config).scheduler, callsMax })),
     alerts: settings.track(alertsConfig),
     zones: settings.track(zonesOf),
     coordinator: settings.track((config) => replicaConfig(config).coordinator),
@@ -78,6 +78,8 @@ export function replicaConfig(config: Config): ReplicaConfig {
       ...DEFAULT_SCHEDULER_CONFIG,
       ...scheduler,
       ...config.targets,
+      callsPerTargetMax: config.participants.connectionsPerTargetMax,
+      callsMax: config.participants.callsMax,
       commitEachResult: transactions.commitEachResult,
       retryIntervalMsMax: transactions.retryIntervalMsMax,
       purgeIntervalMs: retention.purgeIntervalMs,
@@ -127,11 +129,7 @@ export function participantsConfig(config: Config, certificates: Certificates): 
     ...DEFAULT_PARTICIPANTS_CONFIG,
     connectionsPerTargetMax: participants.connectionsPerTargetMax,
     sendDelayMsMax: sendDelayMsMaxOf(config),
-    // One service alone must not take all of them.
-    inflightTotalMax: Math.max(
-      DEFAULT_PARTICIPANTS_CONFIG.inflightTotalMax,
-      2 * participants.connectionsPerTargetMax,
-    ),
+    inflightTotalMax: participants.callsMax,
     queuePerTargetMax: participants.queuePerTargetMax,
     queueTotalMax: participants.queueTotalMax,
     answerBytesMax: participants.answerBytesMax,

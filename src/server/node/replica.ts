@@ -34,6 +34,7 @@ import { type Config, ConfigError } from '../config/index.ts';
 import { type AlertWebHook, alertWebHook } from '../dtm/alert-payload.ts';
 import { listenersOf } from '../egress/index.ts';
 import { listening } from '../listener/listening.ts';
+import { callsMaxOf, processLimits } from '../listener/open-files.ts';
 import { toldRaft } from '../logging/raft-log.ts';
 import { StuckTransactions } from '../logging/stuck-transactions.ts';
 import { TransactionLog } from '../logging/transaction-log.ts';
@@ -119,7 +120,8 @@ class ProcessReplica implements Replica {
   async open(): Promise<Coordinator> {
     const { config, logger, fatal, metrics, version } = this.#ports;
     const addresses = addressesOf(config);
-    const settings = { ...liveReplicaConfig(this.#ports.settings), addresses, version };
+    const callsMax = callsMaxOf(config, processLimits());
+    const settings = { ...liveReplicaConfig(this.#ports.settings, callsMax), addresses, version };
     if (this.#joining !== undefined) await this.#join(this.#joining);
     await deleteBootstrapFile(config, logger);
     this.status.phase('auditingLog');
@@ -399,7 +401,8 @@ function participantCaller(
       logger.error({ target, gid }, SECOND_RESPONSE);
     },
   };
-  const settings = { ...participantsConfig(config, certificates), clusterId };
+  const inflightTotalMax = callsMaxOf(config, processLimits());
+  const settings = { ...participantsConfig(config, certificates), inflightTotalMax, clusterId };
   const http = new HttpCaller(ports, settings);
   const grpc = new GrpcCaller(ports, settings);
   certificates.participants?.onReplaced(({ pem }) => grpc.replaceTls(pem));

@@ -137,6 +137,10 @@ export class ReplicaStatus implements NodeStatusSource {
     return this.#opened?.replica.targets.stats();
   }
 
+  targetWaits(): ReturnType<NodeStatusSource['targetWaits']> {
+    return this.#opened?.replica.targets.waits() ?? [];
+  }
+
   alerts(): AlertStats | undefined {
     return this.#opened?.replica.alerts?.stats();
   }

@@ -1,7 +1,7 @@
 // The limits for calls to participants. Every queue, body and cache here has one.
 
 export interface ParticipantsConfig {
-  /** Requests in flight to one target, and so HTTP connections; gRPC shares one for up to 100. */
+  /** Requests in flight to one target, and so HTTP connections. */
   readonly connectionsPerTargetMax: number;
   /** Calls waiting for a free connection to one target. */
   readonly queuePerTargetMax: number;
@@ -53,11 +53,11 @@ export interface ParticipantsConfig {
 }
 
 export const DEFAULT_PARTICIPANTS_CONFIG: ParticipantsConfig = {
-  connectionsPerTargetMax: 128,
+  connectionsPerTargetMax: 10_000,
   queuePerTargetMax: 4096,
   queueTotalMax: 65_536,
   targetsMax: 1024,
-  inflightTotalMax: 4096,
+  inflightTotalMax: 16_384,
   parsedUrlsMax: 8192,
   answerBytesMax: 1024 * 1024,
   answersBytesMax: 64 * 1024 * 1024,

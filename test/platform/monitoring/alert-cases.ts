@@ -81,6 +81,10 @@ export const ALERT_CASES: Readonly<Record<string, Readonly<Record<string, Values
     'assent_target_calls_total{target="t",result="timeout"}': ['0+20', '0+1'],
     'assent_target_calls_total{target="t",result="failure"}': '0+10',
   },
+  AssentCallsWaitLong: {
+    'assent_target_longest_wait_seconds{target="t",limit="adaptive"}': ['30', '30 30 2'],
+    'assent_target_longest_wait_seconds{target="t",limit="pause"}': '600',
+  },
   AssentTargetPausedLong: { assent_targets_paused: ['1', '1x60 0'] },
   AssentAddressesStale: {
     'assent_discovery_events_total{event="stale"}': ['0+12', '0 0 1'],

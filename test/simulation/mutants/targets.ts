@@ -30,6 +30,19 @@ export const TARGET_MUTANTS: readonly Mutant[] = [
     ],
   },
   {
+    name: 'routeWithoutPathRules',
+    level: 'targets',
+    what: 'a route that exists already does not learn of the pause of its path',
+    knownSeed: 1,
+    edits: [
+      {
+        file: 'engine/targets/route-table.ts',
+        replace: '      route.gates = this.#gatesOf(route.route);\n',
+        by: '',
+      },
+    ],
+  },
+  {
     name: 'uncappedBacklog',
     level: 'targets',
     what: 'a dead service gets new transactions without a limit',

@@ -183,6 +183,9 @@ export function statusSource(changes: Partial<NodeStatusSource> = {}): NodeStatu
       memoryBytes: 1,
     }),
     targetStats: () => ({ pausedCount: 1, limitedCount: 0, heldBackCount: 7 }),
+    targetWaits: () => [
+      { target: 'http://bank:80', limit: 'adaptive', count: 7, longestMs: 1_500 },
+    ],
     alerts: () => ({
       queuedCount: 0,
       inflightCount: 0,

@@ -10,7 +10,7 @@ import { DataDirectoryClaim } from '../../../src/server/cluster/data-directory-c
 import { format } from '../../../src/server/cluster/format.ts';
 import { ConfigError, LiveSettings, loadConfig } from '../../../src/server/config/index.ts';
 import { listening } from '../../../src/server/listener/listening.ts';
-import { openFilesWarning } from '../../../src/server/listener/open-files.ts';
+import { callsMaxOf, openFilesWarning } from '../../../src/server/listener/open-files.ts';
 import { Health } from '../../../src/server/metrics/health.ts';
 import { Metrics } from '../../../src/server/metrics/index.ts';
 import { EXIT, exitCodeOf } from '../../../src/server/node/exit.ts';
@@ -123,11 +123,13 @@ describe('mistakes of operators', () => {
     const limits = (files: string) =>
       `Limit                     Soft Limit           Hard Limit           Units\nMax open files            ${files}                524288               files\n`;
     const warning = openFilesWarning(config, limits('1024'));
-    expect(warning).toContain('may open 1024 files and connections, and may need 22000');
-    for (const enough of ['22000', 'unlimited']) {
+    expect(warning).toContain('may open 1024 files and connections, and may need 38384');
+    for (const enough of ['38384', 'unlimited']) {
       expect(openFilesWarning(config, limits(enough))).toBeUndefined();
     }
     expect(openFilesWarning(config, '')).toBeUndefined();
+    const calls = ['1024', '20000', '65536', 'unlimited'].map((n) => callsMaxOf(config, limits(n)));
+    expect(calls).toEqual([512, 10_000, 16_384, 16_384]);
   });
 
   it('a directory that is not formatted is refused before anything listens, with how to format', async () => {

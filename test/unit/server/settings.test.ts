@@ -280,12 +280,26 @@ const PROOFS: Proofs = {
     reaches: { 'replica.scheduler.commitEachResult': true },
   },
   'transactions.rowsMax': transactionDefault(2_003, 'rowsMax'),
-  'scheduler.runningMax': number(10_001, 'replica.scheduler.runningMax'),
+  'scheduler.runningMax': number(30_001, 'replica.scheduler.runningMax'),
   'scheduler.callsPerTransactionMax': number(33, 'replica.scheduler.callsPerTransactionMax'),
   'scheduler.dueEntriesMax': number(50_003, 'replica.scheduler.dueEntriesMax'),
   'scheduler.dueHorizonMs': number(60_001, 'replica.scheduler.dueHorizonMs'),
   'scheduler.rampUpMs': number(5_001, 'replica.scheduler.rampUpMs'),
-  'participants.connectionsPerTargetMax': number(129, 'participants.connectionsPerTargetMax'),
+  'participants.connectionsPerTargetMax': {
+    value: '129',
+    reaches: {
+      'participants.connectionsPerTargetMax': 129,
+      'replica.scheduler.callsPerTargetMax': 129,
+    },
+  },
+  'participants.callsMax': {
+    value: '4001',
+    reaches: { 'participants.inflightTotalMax': 4_001, 'replica.scheduler.callsMax': 4_001 },
+  },
+  'targets.adaptiveConcurrency': {
+    value: 'false',
+    reaches: { 'replica.scheduler.adaptiveConcurrency': false },
+  },
   'participants.queuePerTargetMax': number(4_097, 'participants.queuePerTargetMax'),
   'participants.queueTotalMax': number(65_537, 'participants.queueTotalMax'),
   'participants.answerBytesMax': number(1_000_005, 'participants.answerBytesMax'),

@@ -12,10 +12,12 @@ import {
   Status,
   TargetLink,
   Time,
+  UntrustedText,
 } from '../../ui/index.ts';
 import { useStableOrder } from '../../ui/table.tsx';
 import { useFormat, useTerms } from '../../words/index.ts';
 import { StartJob } from '../jobs/start-job.tsx';
+import { filterOf } from '../stuck/group.tsx';
 import { useWords as useStuckWords } from '../stuck/words.ts';
 import { PauseDialog, ResumeDialog } from '../targets/actions.tsx';
 import { useWords } from './words.ts';
@@ -25,15 +27,15 @@ type Show = (dialog: ReactNode) => void;
 
 const SHOWN_MAX = 5;
 
-function keyOf({ target, errorKind }: Group): string {
-  return `${errorKind} ${target ?? ''}`;
+function keyOf({ target, route = '', errorKind }: Group): string {
+  return `${errorKind} ${target ?? ''} ${route}`;
 }
 
 function Cause({ group, show }: { group: Group; show: Show }) {
   const [words, format, terms] = [useWords(), useFormat(), useTerms()];
   const { noTargetHint } = useStuckWords();
-  const { target, errorKind, hold } = group;
-  const filter = { target: target ?? undefined, errorKind };
+  const { target, route, errorKind, hold, pausedPath } = group;
+  const filter = filterOf(group);
   const close = (): void => show(undefined);
   const [Toggle, icon, label] =
     hold === 'paused' ? [ResumeDialog, Play, words.resume] : [PauseDialog, Pause, words.pause];
@@ -45,6 +47,7 @@ function Cause({ group, show }: { group: Group; show: Show }) {
       <div className="overview-why">
         <div className="row">
           {target !== null && <TargetLink target={target} />}
+          {target !== null && route !== undefined && <UntrustedText mono text={route} />}
           <ErrorKind kind={errorKind} />
           {hold && <Status value={hold} />}
           {group.names.map((name) => (
@@ -69,7 +72,7 @@ function Cause({ group, show }: { group: Group; show: Show }) {
             small
             icon={icon}
             permission="txn:operate"
-            onPress={() => show(<Toggle target={target} onClose={close} />)}
+            onPress={() => show(<Toggle target={target} path={pausedPath} onClose={close} />)}
           >
             {label}
           </Button>

@@ -1,4 +1,4 @@
-// The transactions that are stuck on one target with one kind of error, and what can be done about them.
+// The transactions that are stuck on one route with one kind of error, and what can be done about them.
 
 import { Pause, Play } from 'lucide-react';
 import { type AnswerOf, href } from '../../data/index.ts';
@@ -20,7 +20,13 @@ import { useWords as useJobWords } from '../jobs/words.ts';
 import { useWords } from './words.ts';
 
 export type Group = AnswerOf<'GET /v1/stuck'>['groups'][number];
-export type Intent = JobRequest | { readonly action: 'pause' | 'resume'; readonly target: string };
+export type Intent =
+  | JobRequest
+  | {
+      readonly action: 'pause' | 'resume';
+      readonly target: string;
+      readonly path: string | undefined;
+    };
 
 interface Props {
   readonly group: Group;
@@ -28,16 +34,20 @@ interface Props {
   readonly onIntent: (intent: Intent) => void;
 }
 
+export function filterOf({ target, route, errorKind }: Group) {
+  return target === null ? { errorKind } : { target, path: route, errorKind };
+}
+
 export function GroupCard(props: Props) {
   const { group, isGone } = props;
-  const { target, errorKind, hold } = group;
+  const { target, route, errorKind, hold } = group;
   const words = useWords();
   const terms = useTerms();
   const format = useFormat();
   return (
     <article className="stuck-group" data-tone={isGone || hold === 'paused' ? 'neutral' : 'warn'}>
       <div className="stuck-count">
-        <Link href={href('/transactions', { stuck: true, target: target ?? undefined, errorKind })}>
+        <Link href={href('/transactions', { stuck: true, ...filterOf(group) })}>
           <strong>{isGone ? '–' : format.number(group.count)}</strong>{' '}
           <span className="small">{isGone ? words.gone : words.unit(group.count)}</span>
         </Link>
@@ -45,6 +55,7 @@ export function GroupCard(props: Props) {
       <div className="stuck-cause">
         <h2 className="row">
           {target === null ? words.noTarget : <TargetLink target={target} />}
+          {target !== null && route !== undefined && <UntrustedText mono text={route} />}
           <ErrorKind kind={errorKind} />
           {hold !== null && <Status value={hold} />}
         </h2>
@@ -109,7 +120,8 @@ function Example({ group: { target, errorKind, names, step, answer } }: { group:
   );
 }
 
-function Actions({ group: { target, errorKind, hold }, onIntent }: Props) {
+function Actions({ group, onIntent }: Props) {
+  const { target, hold, pausedPath } = group;
   const words = useWords();
   const jobWords = useJobWords();
   // No filter means "without a target", and the error alone would take in other groups.
@@ -120,7 +132,7 @@ function Actions({ group: { target, errorKind, hold }, onIntent }: Props) {
       <Button
         icon={toggle === 'pause' ? Pause : Play}
         permission="txn:operate"
-        onPress={() => onIntent({ action: toggle, target })}
+        onPress={() => onIntent({ action: toggle, target, path: pausedPath })}
       >
         {words[toggle]}
       </Button>
@@ -130,7 +142,7 @@ function Actions({ group: { target, errorKind, hold }, onIntent }: Props) {
           icon={ICONS[action]}
           variant={VARIANTS[action]}
           permission="txn:operate"
-          onPress={() => onIntent({ action, filter: { target, errorKind } })}
+          onPress={() => onIntent({ action, filter: filterOf(group) })}
         >
           {jobWords.all[action]}
         </Button>

@@ -22,13 +22,15 @@ export default function Stuck() {
         {(stuck) => <Groups stuck={stuck} onIntent={setIntent} />}
       </QueryState>
       {intent?.action === 'pause' && <PauseDialog target={intent.target} onClose={close} />}
-      {intent?.action === 'resume' && <ResumeDialog target={intent.target} onClose={close} />}
+      {intent?.action === 'resume' && (
+        <ResumeDialog target={intent.target} path={intent.path} onClose={close} />
+      )}
       {intent !== undefined && 'filter' in intent && <StartJob {...intent} onClose={close} />}
     </Page>
   );
 }
 
-const keyOf = ({ target, errorKind }: Group) => `${errorKind} ${target ?? ''}`;
+const keyOf = ({ target, route = '', errorKind }: Group) => `${errorKind} ${target ?? ''} ${route}`;
 
 function Groups({
   stuck,

@@ -18,6 +18,7 @@ import { StartJob } from '../jobs/start-job.tsx';
 import { LimitsDialog, PauseDialog, ResumeDialog } from '../targets/actions.tsx';
 import { EgressVerdict } from '../targets/egress.tsx';
 import { useWords as useTargetWords } from '../targets/words.ts';
+import { Paths, Routes } from './routes.tsx';
 import {
   Addresses,
   Connection,
@@ -116,6 +117,8 @@ function Sections(shown: AnswerOf<'GET /v1/targets/{target}'>) {
           <EgressVerdict url={urlOf(shown.target)} />
         </Card>
       </div>
+      <Paths {...shown} />
+      <Routes {...shown} />
       <Addresses {...shown} />
       <PastEvents {...shown} />
     </>

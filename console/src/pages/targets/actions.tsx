@@ -59,15 +59,17 @@ function Effect({ text, target: { live } }: { readonly text: string; readonly ta
 export function PauseDialog({ target, onClose }: Props) {
   const words = useWords();
   const [period, setPeriod] = useState<Period>();
+  const [typed, setTyped] = useState('');
+  const path = typed.trim() || undefined;
   return (
     <ActionDialog
       title={words.pauseTitle}
       endpoint="POST /v1/targets/{target}/pause"
-      input={{ target, forMs: periodMs(period), force: true }}
+      input={{ target, path, forMs: periodMs(period), force: true }}
       confirmLabel={words.pause}
       onClose={onClose}
       command={(reason) =>
-        commandLine('target pause', [target], { for: period, force: true, reason })
+        commandLine('target pause', [target], { path, for: period, force: true, reason })
       }
       preview={(answer) => <Effect text={words.pauseEffect} target={answer.target} />}
     >
@@ -79,24 +81,35 @@ export function PauseDialog({ target, onClose }: Props) {
         value={period}
         onChange={setPeriod}
       />
+      <TextField
+        mono
+        label={words.path}
+        placeholder={words.pathHint}
+        value={typed}
+        onChange={setTyped}
+      />
     </ActionDialog>
   );
 }
 
-export function ResumeDialog({ target, onClose }: Props) {
+export function ResumeDialog({
+  target,
+  path,
+  onClose,
+}: Props & { readonly path?: string | undefined }) {
   const words = useWords();
   return (
     <ActionDialog
       title={words.resumeTitle}
       endpoint="POST /v1/targets/{target}/resume"
-      input={{ target }}
+      input={{ target, path }}
       confirmLabel={words.resume}
       onClose={onClose}
-      command={(reason) => commandLine('target resume', [target], { reason })}
+      command={(reason) => commandLine('target resume', [target], { path, reason })}
       blocked={({ changed }) => (changed ? undefined : words.notPaused)}
       preview={(answer) => <Effect text={words.resumeEffect} target={answer.target} />}
     >
-      <UntrustedText text={target} mono />
+      <UntrustedText text={target + (path ?? '')} mono />
     </ActionDialog>
   );
 }

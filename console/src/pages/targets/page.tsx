@@ -22,6 +22,7 @@ import {
 import { useFormat } from '../../words/index.ts';
 import { LIMITS, PauseDialog, ResumeDialog, type Target } from './actions.tsx';
 import { EgressDialog } from './egress.tsx';
+import { LongestWait } from './longest-wait.tsx';
 import { useStuckCounts } from './stuck-counts.ts';
 import { useWords } from './words.ts';
 
@@ -173,6 +174,12 @@ function TargetTable({
         figure(words.errors, ({ live }) => live?.errors, true),
         { ...figure(words.waiting, ({ live }) => live?.waiting), hideBelow: 'md' },
         {
+          header: words.longestWait,
+          align: 'end',
+          hideBelow: 'md',
+          cell: ({ live }) => <LongestWait waits={live?.waits} />,
+        },
+        {
           header: words.latency,
           align: 'end',
           hideBelow: 'md',
@@ -197,13 +204,18 @@ function TargetTable({
   );
 }
 
-function Health({ target: { health, limits, live } }: { readonly target: Target }) {
+function Health({ target: { health, limits, paths = [], live } }: { readonly target: Target }) {
   const words = useWords();
   const [commonest] = Object.keys(live?.errorsByKind ?? {});
   return (
     <div className="row">
       <Status value={health} />
-      {LIMITS.some((name) => limits[name] !== null) && (
+      {paths.some(({ pause }) => pause !== null) && (
+        <Badge tone="neutral" icon={Pause}>
+          {words.pathPaused}
+        </Badge>
+      )}
+      {[{ limits }, ...paths].some((one) => LIMITS.some((name) => one.limits[name] !== null)) && (
         <Badge tone="neutral" icon={Gauge}>
           {words.limited}
         </Badge>

@@ -10,7 +10,11 @@ import { Views } from './views.tsx';
 import { useWords } from './words.ts';
 
 const ANY = 'any';
-const EXAMPLES = { target: 'http://bank:8081', errorKind: 'http_503, timeout, parked …' };
+const EXAMPLES = {
+  target: 'http://bank:8081',
+  path: '/payments',
+  errorKind: 'http_503, timeout, parked …',
+};
 const SPANS_MS = [300_000, 3_600_000, 86_400_000];
 
 export function Filters({ filter }: { filter: Filter }) {
@@ -131,7 +135,7 @@ function MoreFilters({ filter, onClose }: { filter: Filter; onClose: () => void 
           value={labels}
           onChange={setLabels}
         />
-        {(['target', 'errorKind'] as const).map((field) => (
+        {(['target', 'path', 'errorKind'] as const).map((field) => (
           <TextField
             key={field}
             mono

@@ -12,7 +12,7 @@ import { releaseMoved } from './quarantine.ts';
 import { holdInherited, repairTransaction } from './repairs.ts';
 import { changeSettings } from './settings.ts';
 import { signalWorkflow } from './signals.ts';
-import { changeTarget, recordReaches } from './targets.ts';
+import { changeTarget, changeTargetPath, recordReaches } from './targets.ts';
 
 const OWN: readonly AdminCommand[] = [
   changeSettings,
@@ -21,6 +21,7 @@ const OWN: readonly AdminCommand[] = [
   logOut,
   revokeLogin,
   changeTarget,
+  changeTargetPath,
   recordNote,
   repairTransaction,
   discardTransaction,

@@ -7,9 +7,10 @@
 //        `targetAsOf`.
 
 import { Catalog, type ReadableState } from '../../state/index.ts';
+import { hasPrefix } from '../../transaction/index.ts';
 import type { AdminContext } from '../creation.ts';
 import { adminCommand } from './command.ts';
-import { type AdminOutcome, CLUSTER_ACTOR, refuse } from './types.ts';
+import { type AdminOutcome, CLUSTER_ACTOR, ROUTES_VERSION, refuse } from './types.ts';
 
 export interface TargetPause {
   readonly by: string;
@@ -25,16 +26,25 @@ export interface TargetLimits {
   readonly releasePerSecond: number | null;
 }
 
-export interface TargetRecord {
-  readonly target: string;
+export interface CallRules {
   readonly pause: TargetPause | null;
   readonly limits: TargetLimits;
-  /** Since then its circuit has been open. */
-  readonly downSinceMs: number | null;
   /** When it last resumed after a pause or an outage. Older waiting work is its backlog. */
   readonly backMs: number;
+}
+
+/** For the calls whose path has this prefix, in addition to the rules of their target. */
+export interface PathRules extends CallRules {
+  readonly path: string;
+}
+
+export interface TargetRecord extends CallRules {
+  readonly target: string;
+  /** Since then its circuit has been open. */
+  readonly downSinceMs: number | null;
   /** An operator has changed it, so it is kept longer than automatic records. */
   readonly wasDirected: boolean;
+  readonly paths?: readonly PathRules[];
 }
 
 export interface TargetEvent {
@@ -56,6 +66,7 @@ export const TARGETS = new Catalog<TargetRecord>('targets', 500);
 /** Apart from the records, because every node keeps all of those in memory. */
 const HISTORIES = new Catalog<readonly TargetEvent[]>('target-histories', TARGETS.countMax);
 const EVENTS_MAX = 50;
+const PATHS_MAX = 16;
 const EVENT_OF_CHANGE = { pause: 'paused', resume: 'resumed', limits: 'limited' } as const;
 
 type Writing = Pick<AdminContext, 'state' | 'timeMs'>;
@@ -66,8 +77,39 @@ export function plainTarget(target: string): TargetRecord {
 }
 
 export function targetAsOf(record: TargetRecord, nowMs: number): TargetRecord {
-  const untilMs = record.pause?.untilMs ?? Number.POSITIVE_INFINITY;
-  return untilMs > nowMs ? record : { ...record, pause: null, backMs: untilMs };
+  const own = rulesAsOf(record, nowMs);
+  if (own.paths === undefined) return own;
+  return { ...own, paths: own.paths.map((rules) => rulesAsOf(rules, nowMs)) };
+}
+
+function rulesAsOf<Rules extends CallRules>(rules: Rules, nowMs: number): Rules {
+  const untilMs = rules.pause?.untilMs ?? Number.POSITIVE_INFINITY;
+  return untilMs > nowMs ? rules : { ...rules, pause: null, backMs: untilMs };
+}
+
+/** The target's own first. With `path`, only those that apply to it. */
+export function allRulesOf(
+  record: TargetRecord,
+  path?: string,
+): readonly (CallRules & { readonly path?: string })[] {
+  const paths = record.paths ?? [];
+  return [record, ...paths.filter((one) => path === undefined || hasPrefix(path, one.path))];
+}
+
+/** Of the pauses that hold a call to this path, the one that ends last. */
+export function pauseOf(
+  record: TargetRecord,
+  path: string,
+): (TargetPause & { readonly path: string | undefined }) | undefined {
+  const endOf = ({ untilMs }: TargetPause): number => untilMs ?? Number.MAX_VALUE;
+  return allRulesOf(record, path)
+    .flatMap((rules) => (rules.pause === null ? [] : [{ ...rules.pause, path: rules.path }]))
+    .sort((one, other) => endOf(other) - endOf(one))[0];
+}
+
+/** Whether it has a pause or a limit. */
+export function isInForce({ pause, limits }: CallRules): boolean {
+  return pause !== null || Object.values(limits).some((limit) => limit !== null);
 }
 
 /** The newest first. */
@@ -77,18 +119,49 @@ export function targetHistory(
   nowMs: number,
 ): readonly TargetEvent[] {
   const events = HISTORIES.get(state, target) ?? [];
-  const timeMs = TARGETS.get(state, target)?.pause?.untilMs ?? Number.POSITIVE_INFINITY;
-  if (timeMs > nowMs) return events;
-  const detail = 'The time of the pause was over.';
-  return [{ timeMs, event: 'resumed', by: CLUSTER_ACTOR.name, detail }, ...events];
+  const ends = allRulesOf(TARGETS.get(state, target) ?? plainTarget(target)).flatMap(
+    ({ pause, path }): TargetEvent[] => {
+      const timeMs = pause?.untilMs ?? Number.POSITIVE_INFINITY;
+      const detail = withPath(path, 'The time of the pause was over.');
+      return timeMs > nowMs ? [] : [{ timeMs, event: 'resumed', by: CLUSTER_ACTOR.name, detail }];
+    },
+  );
+  return [...ends.sort((one, other) => other.timeMs - one.timeMs), ...events];
 }
 
-/** Returns `before` itself if it is so already. */
+function withPath(path: string | undefined, detail: string): string {
+  return path === undefined ? detail : `For ${path}. ${detail}`.trim();
+}
+
+type Changing = Pick<AdminContext, 'timeMs' | 'actor' | 'reason'>;
+
+/** Returns `before` itself if it is so already. Undefined: it has rules for too many paths. */
 export function changedTarget(
   before: TargetRecord,
   change: TargetChange,
-  { timeMs, actor, reason }: Pick<AdminContext, 'timeMs' | 'actor' | 'reason'>,
-): TargetRecord {
+  context: Changing,
+  path?: string,
+): TargetRecord | undefined {
+  if (path === undefined) return changedRules(before, change, context);
+  const own = pathRulesOf(before, path);
+  const after = changedRules(own, change, context);
+  if (after === own) return before;
+  const others = (before.paths ?? []).filter((one) => one !== own);
+  // One that is not in force is kept while there is room, because it paces its backlog.
+  const kept = others.length < PATHS_MAX ? others : others.filter(isInForce);
+  return kept.length < PATHS_MAX ? { ...before, paths: [...kept, after] } : undefined;
+}
+
+function pathRulesOf({ paths = [] }: TargetRecord, path: string): PathRules {
+  const { pause, limits, backMs } = plainTarget('');
+  return paths.find((one) => one.path === path) ?? { path, pause, limits, backMs };
+}
+
+function changedRules<Rules extends CallRules>(
+  before: Rules,
+  change: TargetChange,
+  { timeMs, actor, reason }: Changing,
+): Rules {
   const { pause, limits } = before;
   switch (change.kind) {
     case 'pause': {
@@ -109,34 +182,58 @@ export function changedTarget(
   }
 }
 
+export const TOO_MANY_PATHS = `${PATHS_MAX} paths of the target have a pause or limits, which is the most; resume one, or take its limits away`;
+
+interface ChangeInput {
+  readonly target: string;
+  readonly change: TargetChange;
+  readonly path?: string | undefined;
+}
+
+function runChange(
+  context: AdminContext,
+  { target, change, path }: ChangeInput,
+): AdminOutcome<{ readonly record: TargetRecord; readonly changed: boolean }> {
+  const before = load(context, target);
+  const record = changedTarget(before, change, context, path);
+  if (record === undefined) return refuse('NOT_POSSIBLE', TOO_MANY_PATHS);
+  if (record === before) return { kind: 'done', answer: { record, changed: false } };
+  const rulesIn = (one: TargetRecord): CallRules =>
+    path === undefined ? one : pathRulesOf(one, path);
+  const { kind } = change;
+  const what = kind === 'limits' ? limitsText(rulesIn(record).limits) : '';
+  const detail = withPath(path, `${what} ${context.reason}`.trim());
+  const event = { event: EVENT_OF_CHANGE[kind], by: context.actor.name, detail };
+  if (!save(context, { ...record, wasDirected: true }, event)) {
+    return refuse(
+      'NOT_POSSIBLE',
+      `${TARGETS.countMax} targets have a pause or limits, which is the most; resume one, or take its limits away`,
+    );
+  }
+  const part = kind === 'limits' ? 'limits' : 'pause';
+  const audited = (one: TargetRecord): object | null =>
+    path === undefined ? one[part] : { path, [part]: rulesIn(one)[part] };
+  const auditEvent = {
+    action: `target.${kind}`,
+    subject: target,
+    before: audited(before),
+    after: audited(record),
+  };
+  return { kind: 'done', answer: { record, changed: true }, auditEvent };
+}
+
 export const changeTarget = adminCommand({
   name: 'changeTarget',
   needs: 'txn:operate',
-  run(
-    context: AdminContext,
-    { target, change }: { readonly target: string; readonly change: TargetChange },
-  ): AdminOutcome<{ readonly record: TargetRecord; readonly changed: boolean }> {
-    const before = load(context, target);
-    const record = changedTarget(before, change, context);
-    if (record === before) return { kind: 'done', answer: { record, changed: false } };
-    const { kind } = change;
-    const detail = `${kind === 'limits' ? limitsText(record.limits) : ''} ${context.reason}`.trim();
-    const event = { event: EVENT_OF_CHANGE[kind], by: context.actor.name, detail };
-    if (!save(context, { ...record, wasDirected: true }, event)) {
-      return refuse(
-        'NOT_POSSIBLE',
-        `${TARGETS.countMax} targets have a pause or limits, which is the most; resume one, or take its limits away`,
-      );
-    }
-    const part = kind === 'limits' ? 'limits' : 'pause';
-    const auditEvent = {
-      action: `target.${kind}`,
-      subject: target,
-      before: before[part],
-      after: record[part],
-    };
-    return { kind: 'done', answer: { record, changed: true }, auditEvent };
-  },
+  run: runChange,
+});
+
+/** A command of its own, because an older leader would apply the change to the whole target. */
+export const changeTargetPath = adminCommand({
+  name: 'changeTargetPath',
+  needs: 'txn:operate',
+  since: ROUTES_VERSION,
+  run: runChange,
 });
 
 /** A target has gone down, or has come back. */
@@ -211,10 +308,9 @@ function save(context: Writing, record: TargetRecord, event: Omit<TargetEvent, '
 function spareTarget(context: Writing): string | undefined {
   let unruled: string | undefined;
   for (const target of TARGETS.names(context.state)) {
-    const { pause, limits, wasDirected } = load(context, target);
-    if (!wasDirected) return target;
-    if (pause === null && Object.values(limits).every((limit) => limit === null))
-      unruled ??= target;
+    const record = load(context, target);
+    if (!record.wasDirected) return target;
+    if (!allRulesOf(record).some(isInForce)) unruled ??= target;
   }
   return unruled;
 }

@@ -4,8 +4,8 @@
 import { leaseHolder } from '../../patterns/index.ts';
 import type { ReadableState } from '../../state/index.ts';
 import type { Transaction } from '../../transaction/index.ts';
-import { TARGETS, targetAsOf } from '../admin/targets.ts';
-import { targetOfRow } from '../obstacles.ts';
+import { pauseOf, TARGETS, targetAsOf } from '../admin/targets.ts';
+import { pathOfRow, targetOfRow } from '../obstacles.ts';
 
 /** A share of the wait so far, so that a long pause costs few callbacks. */
 const RECHECK_SHARE = 0.25;
@@ -27,8 +27,8 @@ export function withPausesApplied(
       progress.status === 'prepared' && (progress.retryAtMs ?? 0) <= timeMs + DUE_SOON_MS;
     if (!isDue || definition.branches[row]?.op !== 'action') continue;
     const record = TARGETS.get(state, targetOfRow(transaction, row));
-    const pause = record === undefined ? null : targetAsOf(record, timeMs).pause;
-    if (pause === null) continue;
+    const pause = record && pauseOf(targetAsOf(record, timeMs), pathOfRow(transaction, row));
+    if (pause === undefined) continue;
     const heldMs = timeMs - Math.max(pause.sinceMs, progress.createTimeMs);
     const waitMs = Math.min(RECHECK_MS_MAX, Math.max(RECHECK_MS_MIN, heldMs * RECHECK_SHARE));
     const retryAtMs = Math.min(timeMs + Math.round(waitMs), pause.untilMs ?? Number.MAX_VALUE);

@@ -10,8 +10,8 @@ import {
   type Transaction,
   truncateText,
 } from '../../transaction/index.ts';
-import { TARGETS, targetAsOf } from '../admin/targets.ts';
-import { awaitedRows, targetOfRow } from '../obstacles.ts';
+import { pauseOf, TARGETS, targetAsOf } from '../admin/targets.ts';
+import { awaitedRows, pathOfRow, targetOfRow } from '../obstacles.ts';
 import { unparked } from '../parking.ts';
 import { held, isHeld, isUncertain, mayBeUncommitted } from '../uncertain.ts';
 import { planAbort, planForceStop } from './giving-up.ts';
@@ -95,13 +95,14 @@ function holdText(
   rows: readonly number[],
   { state, timeMs }: Occasion,
 ): string | undefined {
-  for (const target of new Set(rows.map((row) => targetOfRow(stored, row)))) {
+  for (const row of rows) {
+    const target = targetOfRow(stored, row);
     const record = TARGETS.get(state, target);
     if (record === undefined) continue;
-    const { pause, downSinceMs } = targetAsOf(record, timeMs);
-    if (pause !== null)
-      return `${target} is paused, and is not called before the pause ends ("assent target resume")`;
-    if (downSinceMs !== null)
+    const pause = pauseOf(targetAsOf(record, timeMs), pathOfRow(stored, row));
+    if (pause !== undefined)
+      return `${target}${pause.path ?? ''} is paused, and is not called before the pause ends ("assent target resume")`;
+    if (record.downSinceMs !== null)
       return `the circuit of ${target} is open, so calls wait until it answers a probe. The next probe usually comes within seconds`;
   }
   return undefined;

@@ -47,7 +47,7 @@ export const TRANSACTION_SECTIONS = {
     ),
   },
   scheduler: {
-    runningMax: live(count(10_000, 1, 1_000_000, 'Maximum transactions processed concurrently.')),
+    runningMax: live(count(30_000, 1, 1_000_000, 'Maximum transactions processed concurrently.')),
     callsPerTransactionMax: count(
       256,
       1,
@@ -76,11 +76,17 @@ export const TRANSACTION_SECTIONS = {
     ),
   },
   participants: {
+    callsMax: count(
+      16_384,
+      16,
+      1_000_000,
+      'Maximum concurrent calls to all services, for HTTP and gRPC each. One service gets half of it, and a little more for its lighter routes. A low limit of open files lowers it.',
+    ),
     connectionsPerTargetMax: count(
-      128,
-      1,
       10_000,
-      'Maximum concurrent calls to one service. Over gRPC it is capped at 100.',
+      1,
+      1_000_000,
+      'Maximum concurrent calls to one service.',
     ),
     queuePerTargetMax: count(4_096, 1, 1_000_000, 'Maximum queued calls for one service.'),
     queueTotalMax: count(
@@ -140,6 +146,12 @@ export const TRANSACTION_SECTIONS = {
     grpcTlsPrivateKeyFile: text('', 'PEM file with the private key of this certificate.'),
   },
   targets: {
+    adaptiveConcurrency: live(
+      flag(
+        true,
+        'Limits the concurrent calls to a route that signals overload, with 429, 503, timeouts or refused connections, and raises the limit as calls succeed.',
+      ),
+    ),
     unfinishedMax: live(
       count(
         200_000,

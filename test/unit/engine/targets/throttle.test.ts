@@ -1,54 +1,10 @@
 // Pauses, limits and the release of a backlog, in the real scheduler on a manual clock.
 
 import { describe, expect, it } from 'vitest';
-import {
-  CLUSTER_ACTOR,
-  recordReaches,
-  TARGETS,
-  targetHistory,
-} from '../../../../src/engine/machine/index.ts';
-import type { TransactionInput } from '../../../../src/engine/transaction/index.ts';
-import {
-  NODE_DEFAULTS,
-  type NodeOptions,
-  SchedulerNode,
-  saga,
-} from '../../../helpers/scheduler-node.ts';
+import { CLUSTER_ACTOR, recordReaches, TARGETS } from '../../../../src/engine/machine/index.ts';
+import { Leader, PAUSE, RESUME, S1 } from './leader.ts';
 
-const S1 = 'http://s1:80';
-const PAUSE = { kind: 'pause', forMs: null } as const;
-const RESUME = { kind: 'resume' } as const;
 const ELSEWHERE = { steps: [{ action: 'http://other/act', compensate: '' }] };
-
-class Leader extends SchedulerNode {
-  constructor(config: NodeOptions['config'] = {}) {
-    super({ config: { releasePerSecond: 20, ...config } });
-    this.lead();
-  }
-
-  sagas(prefix: string, count: number, over: Partial<TransactionInput> = {}): void {
-    for (let at = 0; at < count; at += 1) {
-      const transaction = saga(prefix + String(at), 1, over);
-      this.applyNow(this.request({ kind: 'submit', transaction, defaults: NODE_DEFAULTS }));
-    }
-  }
-
-  get called(): readonly string[] {
-    return this.caller.written.map(({ call }) => call.gid);
-  }
-
-  /** The most calls that were written within any second. */
-  get peak(): number {
-    const times = this.caller.written.map(({ atMs }) => atMs);
-    return Math.max(
-      ...times.map((from) => times.filter((at) => at >= from && at < from + 1_000).length),
-    );
-  }
-
-  get history(): readonly string[] {
-    return targetHistory(this.state, S1, this.clock.nowMs).map(({ event }) => event);
-  }
-}
 
 describe('a paused target', () => {
   it('G1: gets no call that was waiting for a connection, and this uses up no retry', async () => {
@@ -265,7 +221,7 @@ describe('any number of targets', () => {
     const node = new Leader();
     const { throttle } = node.scheduler;
     node.changeTarget(S1, PAUSE);
-    for (let at = 0; at < 2_100; at += 1) throttle.began(`h${at}:1`);
+    for (let at = 0; at < 2_100; at += 1) throttle.routeOf(`h${at}:1`, '/', false, 0).began();
     const reaches = Array.from({ length: 505 }, (_, at) => ({
       target: `h${at}:1`,
       isDown: true,

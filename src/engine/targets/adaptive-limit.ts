@@ -1,0 +1,161 @@
+// A concurrency limit that follows a service's own signals of overload. Pure: the time is passed in.
+//
+// There is no limit until a tenth of the recent calls signal overload, so scattered errors cost
+// nothing. The service's capacity is then taken to be a little under the highest concurrency at
+// which a call has succeeded. Below that, each overload lowers the limit by one and each success
+// raises it by one, as in TCP's slow start. Above it, growing steps probe for more. A service that
+// collapses loses a whole timeout to a probe, so then the next one waits much longer.
+
+const UNLIMITED = Number.POSITIVE_INFINITY;
+/** More than one, so that a single call that hangs does not stop its route. */
+const LIMIT_MIN = 3;
+const OVERLOAD_SHARE = 0.1;
+const OVERLOAD_COUNT_MIN = 5;
+/** A window of calls ends with so many, or with as many as ran at once, or after a pause. */
+const WINDOW_CALLS_MIN = 50;
+const WINDOW_PAUSE_MS = 60_000;
+const HEADROOM = 0.98;
+const FIRST_STEP = 0.03;
+/** An overload this close to a success has found the capacity. */
+const FOUND_WITHIN = 0.75;
+/** The pause between probes: in successes for each failed call, and after a collapse in timeouts. */
+const HOLD_FACTOR = 25;
+const HOLD_MS_MAX = 120_000;
+/** A limit that has held nothing back for so long is lifted. */
+const UNUSED_MS = 60_000;
+
+/** As `errorKindOf` names them. A gateway's 504 is a timeout, and UNAVAILABLE is gRPC's 503. */
+const OVERLOADS: ReadonlySet<unknown> = new Set([
+  'http_429',
+  'http_503',
+  'http_504',
+  'grpc_resource_exhausted',
+  'grpc_unavailable',
+  'grpc_deadline_exceeded',
+  'timeout',
+  'connect_timeout',
+  'connection_refused',
+]);
+
+/** How a call began. */
+export interface Permit {
+  readonly epoch: number;
+  readonly capacity: number;
+  /** With this call. */
+  readonly inflight: number;
+}
+
+export interface CallResult {
+  /** Undefined: the response was usable. */
+  readonly errorKind: string | undefined;
+  readonly durationMs: number;
+  /** Calls in flight with this one, and calls that wait. */
+  readonly demand: number;
+  /** It may be the transaction that fails, so an overload does not lower the capacity. */
+  readonly isSuspect: boolean;
+}
+
+export class AdaptiveLimit {
+  #limit = UNLIMITED;
+  #capacity = UNLIMITED;
+  /** Counts the decreases. A call from before the last one says nothing about the new capacity. */
+  #epoch = 0;
+  #begunCount = 0;
+  #endedCount = 0;
+  #overloadCount = 0;
+  #inflightMax = 0;
+  #endedMs = 0;
+  /** The highest concurrency at which a call has succeeded since the last decrease. */
+  #proven = 0;
+  #isFound = false;
+  /** Before the next probe, so many calls must succeed and this time must come. */
+  #successesDue = 0;
+  #holdUntilMs = 0;
+  #step = 0;
+  #usedMs = 0;
+
+  /** Infinite: there is none. */
+  get limit(): number {
+    return this.#limit;
+  }
+
+  /** To be called while no call waits. */
+  liftIfUnused(nowMs: number): void {
+    if (this.#limit === UNLIMITED || nowMs - this.#usedMs < UNUSED_MS) return;
+    this.#limit = UNLIMITED;
+    this.#capacity = UNLIMITED;
+    this.#holdUntilMs = 0;
+  }
+
+  began(inflight: number): Permit {
+    this.#begunCount += 1;
+    if (inflight > this.#inflightMax) this.#inflightMax = inflight;
+    return { epoch: this.#epoch, capacity: this.#capacity, inflight };
+  }
+
+  /** `inflight`: the calls that still run. */
+  ended(permit: Permit, result: CallResult, inflight: number, nowMs: number): void {
+    const isOver = this.#endedCount >= Math.max(WINDOW_CALLS_MIN, this.#inflightMax);
+    const isOld =
+      this.#endedCount > 0 && nowMs - result.durationMs - this.#endedMs > WINDOW_PAUSE_MS;
+    if (isOver || isOld) this.#beginWindow(inflight + 1);
+    this.#endedMs = nowMs;
+    if (permit.epoch === this.#epoch) this.#endedCount += 1;
+    if (result.errorKind === undefined) this.#succeeded(permit, result, nowMs);
+    else if (OVERLOADS.has(result.errorKind)) this.#overloaded(permit, result, nowMs);
+  }
+
+  #beginWindow(inflight: number): void {
+    this.#begunCount = 0;
+    this.#endedCount = 0;
+    this.#overloadCount = 0;
+    this.#inflightMax = inflight;
+  }
+
+  #succeeded(permit: Permit, { demand }: CallResult, nowMs: number): void {
+    if (permit.inflight > this.#proven) this.#proven = permit.inflight;
+    if (this.#limit < this.#capacity) this.#limit += 1;
+    if (2 * demand <= this.#limit) return;
+    this.#usedMs = nowMs;
+    if (permit.capacity !== this.#capacity || 2 * demand <= this.#capacity) return;
+    this.#successesDue -= 1;
+    if (this.#successesDue > 0 || nowMs < this.#holdUntilMs) return;
+    const least = Math.ceil(FIRST_STEP * this.#capacity);
+    this.#step = Math.min(this.#capacity, Math.max(least, 2 * this.#step));
+    this.#capacity += this.#step;
+    this.#successesDue = Math.ceil(this.#capacity / 2);
+  }
+
+  #overloaded(permit: Permit, { durationMs, isSuspect }: CallResult, nowMs: number): void {
+    this.#limit = Math.max(LIMIT_MIN, this.#limit - 1);
+    if (permit.epoch !== this.#epoch) {
+      const hasCollapsed = this.#limit <= Math.max(LIMIT_MIN, this.#capacity / 2);
+      if (this.#isFound && hasCollapsed)
+        this.#holdUntilMs = nowMs + Math.min(HOLD_MS_MAX, HOLD_FACTOR * durationMs);
+    } else if (!isSuspect) {
+      this.#overloadCount += 1;
+      // Calls that still run count as healthy, because a rejection comes sooner than a success.
+      const callCount = Math.max(this.#begunCount, this.#inflightMax);
+      if (this.#overloadCount >= Math.max(OVERLOAD_COUNT_MIN, OVERLOAD_SHARE * callCount))
+        this.#decrease(nowMs);
+    }
+  }
+
+  #decrease(nowMs: number): void {
+    const tried = Math.min(this.#capacity, this.#inflightMax);
+    const proven = Math.min(this.#proven, tried);
+    const wasLimited = this.#capacity !== UNLIMITED;
+    this.#isFound = wasLimited && proven > 0 && proven + 1 >= FOUND_WITHIN * tried;
+    // Without any success it is an outage, which says nothing about the capacity.
+    if (proven > 0 || !wasLimited)
+      this.#capacity = Math.max(LIMIT_MIN, Math.floor(HEADROOM * (proven > 0 ? proven : tried)));
+    const taken = tried - this.#overloadCount;
+    this.#limit = Math.max(LIMIT_MIN, Math.min(this.#limit, this.#capacity, taken));
+    this.#successesDue = this.#isFound ? HOLD_FACTOR * this.#overloadCount : this.#capacity;
+    this.#proven = 0;
+    this.#step = 0;
+    this.#usedMs = nowMs;
+    this.#epoch += 1;
+    this.#beginWindow(0);
+  }
+}

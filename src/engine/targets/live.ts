@@ -1,0 +1,142 @@
+// The leader's statistics of a target, and how long its calls wait for which limit. Pure.
+
+import type { HealthStats } from './health.ts';
+import type { Route, TargetQueue } from './queue.ts';
+import type { WaitLimit } from './route-queue.ts';
+
+const ROUTES_SHOWN_MAX = 50;
+
+export interface CallWait {
+  readonly limit: WaitLimit;
+  readonly count: number;
+  readonly longestMs: number;
+}
+
+export interface LiveRoute {
+  readonly route: string;
+  readonly isOfRetries: boolean;
+  readonly inflight: number;
+  readonly adaptiveLimit: number | null;
+  readonly waits: readonly CallWait[];
+}
+
+export interface LiveTarget extends HealthStats {
+  readonly circuit: 'closed' | 'open' | 'halfOpen';
+  readonly inflight: number;
+  readonly waiting: number;
+  readonly isReleasing: boolean;
+  /** The longest first. Absent from a leader before 0.16. */
+  readonly waits?: readonly CallWait[];
+  /** Only if one target was asked for. The busiest first. */
+  readonly routes?: readonly LiveRoute[];
+}
+
+/** Of one transaction. */
+export interface TransactionWait {
+  readonly target: string;
+  readonly limit: WaitLimit;
+  readonly waitedMs: number;
+  readonly adaptiveLimit: number | null;
+}
+
+export function liveTargetOf(queue: TargetQueue, nowMs: number): LiveTarget {
+  const open = queue.inflight > 0 ? 'halfOpen' : 'open';
+  const isReleasing = ({ backlog, gates }: Route): boolean =>
+    backlog.size > 0 && gates.every(({ pausedUntilMs }) => pausedUntilMs <= nowMs);
+  return {
+    circuit: queue.isDown ? open : 'closed',
+    inflight: queue.inflight,
+    waiting: queue.waitingCount,
+    isReleasing: !queue.isDown && queue.routes.all.some(isReleasing),
+    waits: waitsAt(queue, nowMs),
+    ...queue.health.stats(nowMs),
+  };
+}
+
+export function waitsAt(queue: TargetQueue, nowMs: number): readonly CallWait[] {
+  return merged(queue.routes.all.flatMap((route) => waitsOf(route, nowMs)));
+}
+
+export function liveRoutesOf(queue: TargetQueue, nowMs: number): readonly LiveRoute[] {
+  const loadOf = ({ inflight, held, deferred }: Route): number =>
+    inflight + held.size + deferred.size;
+  return queue.routes.all
+    .filter((route) => !route.isOfRetries || !route.isIdle)
+    .sort((one, other) => loadOf(other) - loadOf(one) || (one.route < other.route ? -1 : 1))
+    .slice(0, ROUTES_SHOWN_MAX)
+    .map((route) => {
+      route.liftUnusedLimits(nowMs);
+      return {
+        route: route.route,
+        isOfRetries: route.isOfRetries,
+        inflight: route.inflight,
+        adaptiveLimit: adaptiveLimitOf(route),
+        waits: merged(waitsOf(route, nowMs)),
+      };
+    });
+}
+
+/** Undefined: it does not wait there. */
+export function transactionWaitAt(
+  route: Route,
+  gid: string,
+  nowMs: number,
+): TransactionWait | undefined {
+  const sinceMs = route.held.get(gid) ?? route.deferred.get(gid) ?? route.unsent.get(gid);
+  if (sinceMs === undefined) return undefined;
+  let limit: WaitLimit = route.deferred.has(gid) ? 'node' : 'connections';
+  if (route.held.has(gid)) limit = route.target.limitOf(route, isPaced(route, gid), nowMs);
+  return {
+    target: route.target.record.target,
+    limit,
+    waitedMs: elapsedMs(sinceMs, nowMs),
+    adaptiveLimit: adaptiveLimitOf(route),
+  };
+}
+
+function isPaced({ backlog, invited }: Route, gid: string): boolean {
+  return backlog.has(gid) || invited.get(gid) === true;
+}
+
+function adaptiveLimitOf(route: Route): number | null {
+  const limit = route.target.adaptiveLimitOf(route);
+  return Number.isFinite(limit) ? limit : null;
+}
+
+/** Those that are held count under the limit of the oldest. */
+function waitsOf(route: Route, nowMs: number): CallWait[] {
+  const waitOf = (since: ReadonlyMap<string, number>, limit?: WaitLimit): CallWait[] => {
+    const [oldest] = since;
+    if (oldest === undefined) return [];
+    const [gid, sinceMs] = oldest;
+    return [
+      {
+        limit: limit ?? route.target.limitOf(route, isPaced(route, gid), nowMs),
+        count: since.size,
+        longestMs: elapsedMs(sinceMs, nowMs),
+      },
+    ];
+  };
+  return [
+    ...waitOf(route.held),
+    ...waitOf(route.deferred, 'node'),
+    ...waitOf(route.unsent, 'connections'),
+  ];
+}
+
+function merged(waits: readonly CallWait[]): readonly CallWait[] {
+  const byLimit = new Map<WaitLimit, CallWait>();
+  for (const { limit, count, longestMs } of waits) {
+    const before = byLimit.get(limit) ?? { count: 0, longestMs: 0 };
+    byLimit.set(limit, {
+      limit,
+      count: before.count + count,
+      longestMs: Math.max(before.longestMs, longestMs),
+    });
+  }
+  return [...byLimit.values()].sort((one, other) => other.longestMs - one.longestMs);
+}
+
+function elapsedMs(sinceMs: number, nowMs: number): number {
+  return Math.max(0, Math.round(nowMs - sinceMs));
+}

@@ -1,0 +1,152 @@
+// The transactions that wait for one route of a target, by their gids alone. First attempts and
+// retries have a queue each, and share the route's adaptive limit. Retries have one more of their
+// own, so that calls which always fail hold back each other, and not the new ones.
+//
+// The *backlog* has gathered while the route was paused or down, and leaves at the rate of release.
+// The *line* waits only for the limits. A new call need not wait for the backlog, so a busy service
+// that has come back is not held to the rate of release.
+//
+// A transaction whose turn has come is *invited*. It must be read from the state first, and its
+// place is kept meanwhile. The limits are applied only when its call starts, so a slow read cannot
+// lead to a burst.
+
+import { GidQueue } from '../../base/unique-queue.ts';
+import { AdaptiveLimit, type CallResult, type Permit } from './adaptive-limit.ts';
+import type { Gate } from './gate.ts';
+
+/** What a call can wait for (docs/operations/targets.md). */
+export type WaitLimit =
+  | 'pause'
+  | 'circuit'
+  | 'concurrency'
+  | 'rate'
+  | 'release'
+  | 'adaptive'
+  | 'connections'
+  | 'node';
+
+export interface Permits {
+  readonly ofRoute: Permit;
+  readonly ofRetries: Permit | undefined;
+}
+
+export class RouteQueue<Target> {
+  readonly target: Target;
+  readonly route: string;
+  /** The queue of first attempts, which may be this one. */
+  readonly first: RouteQueue<Target>;
+  /** Only in that of first attempts, once there has been a retry. */
+  retries: RouteQueue<Target> | undefined;
+  /** Of the whole route, or of its retries. */
+  readonly adaptive = new AdaptiveLimit();
+  /** The target's, then those of its prefixes from the shortest on. */
+  gates: readonly Gate[];
+  inflight = 0;
+  readonly backlog = new GidQueue();
+  readonly line = new GidQueue();
+  /** True for those to which the rate of release applies. */
+  readonly invited = new Map<string, boolean>();
+  /** Since when those in the backlog, in the line or invited have waited, the oldest first. */
+  readonly held = new Map<string, number>();
+  /** The same for those for which the scheduler has no room. */
+  readonly deferred = new Map<string, number>();
+  /** The same for calls that wait in their transport for a connection. */
+  readonly unsent = new Map<string, number>();
+
+  constructor(target: Target, route: string, gates: readonly Gate[], first?: RouteQueue<Target>) {
+    this.target = target;
+    this.route = route;
+    this.first = first ?? this;
+    this.gates = gates;
+  }
+
+  get isOfRetries(): boolean {
+    return this.first !== this;
+  }
+
+  /** How many more calls the adaptive limits allow. */
+  adaptiveRoom(countsInvited: boolean): number {
+    const { first } = this;
+    const own = this.#load(countsInvited);
+    const sibling = this.isOfRetries ? first : this.retries;
+    const other = sibling === undefined ? 0 : sibling.#load(countsInvited);
+    return Math.min(this.adaptive.limit - own, first.adaptive.limit - own - other);
+  }
+
+  liftUnusedLimits(nowMs: number): void {
+    if (this.held.size === 0) this.adaptive.liftIfUnused(nowMs);
+    if (this.isOfRetries) this.first.liftUnusedLimits(nowMs);
+  }
+
+  get isIdle(): boolean {
+    return this.inflight + this.held.size + this.deferred.size === 0;
+  }
+
+  get isLimited(): boolean {
+    return this.gates.some((gate) => gate.isLimited);
+  }
+
+  /** The most specific one that has a rate of release, or the target's. */
+  get releasingGate(): Gate | undefined {
+    return (
+      this.gates.findLast(({ rules }) => rules.limits.releasePerSecond !== null) ?? this.gates[0]
+    );
+  }
+
+  began(): Permits {
+    this.#addInflight(1);
+    return {
+      ofRoute: this.first.adaptive.began(this.#routeInflight),
+      ofRetries: this.isOfRetries ? this.adaptive.began(this.inflight) : undefined,
+    };
+  }
+
+  /** Without `end`, the call says nothing about the route. */
+  ended(
+    { ofRoute, ofRetries }: Permits,
+    end: Pick<CallResult, 'errorKind' | 'durationMs'> | undefined,
+    nowMs: number,
+  ): void {
+    this.#addInflight(-1);
+    if (end === undefined) return;
+    const { errorKind, durationMs } = end;
+    const { first } = this;
+    const inflight = this.#routeInflight;
+    const demand = inflight + 1 + first.held.size + (first.retries?.held.size ?? 0);
+    const isSuspect = this.isOfRetries;
+    first.adaptive.ended(ofRoute, { errorKind, durationMs, demand, isSuspect }, inflight, nowMs);
+    if (ofRetries === undefined) return;
+    const own = { ...end, demand: this.inflight + 1 + this.held.size, isSuspect: false };
+    this.adaptive.ended(ofRetries, own, this.inflight, nowMs);
+  }
+
+  invite(queue: GidQueue): string {
+    const gid = queue.take() ?? '';
+    if (!this.invited.has(gid)) for (const gate of this.gates) gate.invitedCount += 1;
+    this.invited.set(gid, queue === this.backlog);
+    return gid;
+  }
+
+  endInvitation(gid: string): void {
+    if (this.invited.delete(gid)) for (const gate of this.gates) gate.invitedCount -= 1;
+  }
+
+  /** When the limits are taken away, the line must not leave all at once. */
+  moveLineToBacklog(): void {
+    for (let gid = this.line.take(); gid !== undefined; gid = this.line.take())
+      this.backlog.add(gid);
+  }
+
+  get #routeInflight(): number {
+    return this.first.inflight + (this.first.retries?.inflight ?? 0);
+  }
+
+  #load(countsInvited: boolean): number {
+    return this.inflight + (countsInvited ? this.invited.size : 0);
+  }
+
+  #addInflight(count: number): void {
+    this.inflight += count;
+    for (const gate of this.gates) gate.inflight += count;
+  }
+}

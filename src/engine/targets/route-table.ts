@@ -1,0 +1,101 @@
+// The routes of one target, with the gates that apply to each. Their number is bounded, whatever
+// paths clients choose.
+
+import type { TargetRecord } from '../machine/index.ts';
+import { hasPrefix, RouteNames } from '../transaction/index.ts';
+import { Gate } from './gate.ts';
+import { RouteQueue } from './route-queue.ts';
+
+const PATHS_REMEMBERED_MAX = 32;
+/** Names that are used up are given out anew this often, because routes come and go. */
+const RENEW_MS = 600_000;
+
+export class RouteTable<Target> {
+  readonly gate: Gate;
+  readonly #target: Target;
+  readonly #namesMax: () => number;
+  /** The queues of first attempts. */
+  readonly #byName = new Map<string, RouteQueue<Target>>();
+  readonly #nameOfPath = new Map<string, string>();
+  /** The shortest prefix first. */
+  #pathGates: ReadonlyMap<string, Gate> = new Map();
+  #names: RouteNames;
+  #renewAtMs: number | undefined;
+
+  constructor(target: Target, record: TargetRecord, namesMax: () => number) {
+    this.#target = target;
+    this.#namesMax = namesMax;
+    this.#names = new RouteNames(namesMax);
+    this.gate = new Gate(record);
+    this.setRecord(record);
+  }
+
+  get all(): RouteQueue<Target>[] {
+    return [...this.#byName.values()].flatMap((first) => [
+      first,
+      ...(first.retries ? [first.retries] : []),
+    ]);
+  }
+
+  find(path: string, isRetry: boolean, nowMs: number): RouteQueue<Target> {
+    const name = this.#nameOfPath.get(path) ?? this.#name(path, nowMs);
+    let first = this.#byName.get(name);
+    if (first === undefined) {
+      first = new RouteQueue(this.#target, name, this.#gatesOf(name));
+      this.#byName.set(name, first);
+    }
+    if (!isRetry) return first;
+    first.retries ??= new RouteQueue(this.#target, name, first.gates, first);
+    return first.retries;
+  }
+
+  setRecord(record: TargetRecord): void {
+    const routes = this.all;
+    const limited = routes.filter((route) => route.isLimited);
+    const paths = (record.paths ?? []).toSorted((a, b) => a.path.length - b.path.length);
+    this.gate.rules = record;
+    this.#pathGates = new Map(
+      paths.map((rules) => {
+        const gate = this.#pathGates.get(rules.path) ?? new Gate(rules);
+        return [rules.path, Object.assign(gate, { rules, inflight: 0, invitedCount: 0 })];
+      }),
+    );
+    this.#nameOfPath.clear();
+    for (const route of routes) {
+      route.gates = this.#gatesOf(route.route);
+      for (const gate of route.gates.slice(1)) {
+        gate.inflight += route.inflight;
+        gate.invitedCount += route.invited.size;
+      }
+    }
+    for (const route of limited) if (!route.isLimited) route.moveLineToBacklog();
+  }
+
+  #gatesOf(route: string): readonly Gate[] {
+    const own = [...this.#pathGates].filter(([prefix]) => hasPrefix(route, prefix));
+    return [this.gate, ...own.map(([, gate]) => gate)];
+  }
+
+  #name(path: string, nowMs: number): string {
+    if (this.#names.isFull) {
+      this.#renewAtMs ??= nowMs + RENEW_MS;
+      if (nowMs >= this.#renewAtMs) this.#renew();
+    }
+    const name = this.#names.routeOf(path, [...this.#pathGates.keys()]);
+    if (this.#nameOfPath.size >= PATHS_REMEMBERED_MAX) this.#nameOfPath.clear();
+    this.#nameOfPath.set(path, name);
+    return name;
+  }
+
+  /** Busy routes are kept, so names are renewed only while those are few. */
+  #renew(): void {
+    this.#renewAtMs = undefined;
+    for (const [name, { isIdle, retries }] of this.#byName)
+      if (isIdle && retries?.isIdle !== false) this.#byName.delete(name);
+    if (this.#byName.size >= this.#namesMax()) return;
+    this.#names = new RouteNames(this.#namesMax);
+    this.#nameOfPath.clear();
+    // Those that are in use keep their names, and so their limits.
+    for (const name of this.#byName.keys()) this.#names.routeOf(name);
+  }
+}

@@ -1,0 +1,138 @@
+// The paths of a target's URLs, the prefixes that operators give, and the routes into which paths
+// are grouped. Pure.
+//
+// Invariant: spellings of a path that servers treat alike give the same path. Otherwise a client
+// could get past a pause.
+
+import { unambiguousUrl } from './calls.ts';
+import { parseServiceUrl } from './service-url.ts';
+import { withoutPlainScheme } from './target-name.ts';
+import type { Protocol } from './types.ts';
+
+/** In a route or a prefix, it stands for any one segment. */
+const ANY = '*';
+const SEGMENTS_MAX = 8;
+const SEGMENT_LENGTH_MAX = 100;
+const REMEMBERED_MAX = 256;
+
+/** Only URLs of HTTP, which are read the same under every protocol, and those of plain gRPC. */
+const remembered = new Map<string, string>();
+
+/** Without its query, and cut after what a prefix can name. Over gRPC it is `/service/method`. */
+export function calledPathOf(protocol: Protocol, url: string): string {
+  let path = remembered.get(url);
+  if (path === undefined) {
+    const isOfRegistry = /^(?!https?:)\w+:\/\//i.test(url);
+    path = joined(segmentsOf(rawPathOf(isOfRegistry ? unambiguousUrl(protocol, url) : url)));
+    if (remembered.size >= REMEMBERED_MAX) remembered.clear();
+    if (!isOfRegistry || !/^(?:discovery|nacos):\/\/\w/.test(url)) remembered.set(url, path);
+  }
+  return path;
+}
+
+function rawPathOf(given: string): string {
+  const url = withoutPlainScheme(given);
+  if (/^https?:\/\//i.test(url)) return pathnameOf(url);
+  if (!/^\w+:\/\//.test(url)) return pathnameOf(`http://${url}`);
+  return pathnameOf(`http://host${parseServiceUrl(url)?.path ?? ''}`);
+}
+
+function pathnameOf(url: string): string {
+  try {
+    return new URL(url).pathname;
+  } catch {
+    return '';
+  }
+}
+
+function segmentsOf(pathname: string): string[] {
+  const plain = pathname.replace(/%[\da-f]{2}/gi, (escaped) => {
+    const character = String.fromCodePoint(Number.parseInt(escaped.slice(1), 16));
+    return /[\w.~-]/.test(character) ? character : escaped.toUpperCase();
+  });
+  return plain.split('/').filter(Boolean);
+}
+
+function joined(segments: readonly string[]): string {
+  const kept = segments.slice(0, SEGMENTS_MAX).map((one) => one.slice(0, SEGMENT_LENGTH_MAX + 1));
+  return kept.length === 0 ? '/' : ['', ...kept].join('/');
+}
+
+function split(path: string): string[] {
+  return path === '/' ? [] : path.slice(1).split('/');
+}
+
+export const PREFIX_FORM = `a path such as /mail or /shop.Payments, without a query, of at most ${SEGMENTS_MAX} segments of ${SEGMENT_LENGTH_MAX} characters`;
+
+/** An operator's prefix, spelled as paths are. Undefined: it is not of `PREFIX_FORM`. */
+export function prefixOf(text: string): string | undefined {
+  if (text.trim() === '' || /[?#]|:\/\//.test(text)) return undefined;
+  const segments = segmentsOf(pathnameOf(`http://host/${text.trim()}`));
+  const fits =
+    segments.length <= SEGMENTS_MAX && segments.every(({ length }) => length <= SEGMENT_LENGTH_MAX);
+  return fits ? joined(segments) : undefined;
+}
+
+/** By whole segments: `/mail` covers `/mail/send`, and not `/mailbox`. */
+export function hasPrefix(path: string, prefix: string): boolean {
+  const segments = split(path);
+  return split(prefix).every(
+    (one, at) => one === segments[at] || (one === ANY && at < segments.length),
+  );
+}
+
+// ------------------------------------------------------------------------------------------------
+// A route is a path with `*` in place of its ids. Ids that look like words are recognized by their
+// number: a position that has had many values gets no further names.
+
+/** Numbers, UUIDs, hashes, `ord_8f3k21x9` and e-mail addresses, but not `v2` or `shop.v1.Pay`. */
+const ID = /^\d|^[\da-f-]{16,}$|\d{3}|(?:\d[a-z_-]+){2}\d|[^\w.~:-]|^.{65}/i;
+const CHILDREN_MAX = 32;
+const DEPTH_MAX = 6;
+
+type Children = Map<string, Children>;
+
+/** The routes of one target. */
+export class RouteNames {
+  readonly #root: Children = new Map();
+  readonly #namesMax: () => number;
+  #count = 0;
+  /** A path has got `*` for want of room. */
+  isFull = false;
+
+  constructor(namesMax: () => number) {
+    this.#namesMax = namesMax;
+  }
+
+  /** The route has exactly those of `prefixes` that the path has. */
+  routeOf(path: string, prefixes: readonly string[] = []): string {
+    const names = this.#namesOf(split(path).slice(0, DEPTH_MAX));
+    for (const prefix of prefixes.filter((one) => hasPrefix(path, one))) {
+      for (const [at, segment] of split(prefix).entries())
+        if (segment !== ANY || at >= names.length) names[at] = segment;
+    }
+    return joined(names);
+  }
+
+  #namesOf(segments: readonly string[]): string[] {
+    const names: string[] = [];
+    let children = this.#root;
+    for (const segment of segments) {
+      const hasRoom = this.#count < this.#namesMax();
+      const isNamed =
+        children.has(segment) || (hasRoom && children.size < CHILDREN_MAX && !ID.test(segment));
+      const name = isNamed ? segment : ANY;
+      names.push(name);
+      this.isFull ||= !isNamed && !ID.test(segment);
+      let next = children.get(name);
+      if (next === undefined) {
+        if (!hasRoom) break;
+        next = new Map();
+        children.set(name, next);
+        this.#count += 1;
+      }
+      children = next;
+    }
+    return names;
+  }
+}
