@@ -228,7 +228,7 @@ describe('a node', () => {
       });
     }
     const { sentence } = await v1('GET /v1/transactions/{gid}/explanation', { gid: 'second' });
-    expect(sentence).toContain('the limits of the target');
+    expect(sentence).toContain("because of an operator's rate limit");
   });
 
   it('changes topics, but not in a dry run', async () => {

@@ -103,11 +103,11 @@ export function tallyOf(
     if (all.length === 0) continue;
     stuckCount += 1;
     oldestStuckMs = Math.min(oldestStuckMs, createdMs);
-    const counted: StuckGroup[] = [];
+    const counted = new Set<StuckGroup>();
     for (const obstacle of all) {
       const group = groupOf(byTarget, obstacle, prefixesOf);
-      if (counted.includes(group)) continue;
-      counted.push(group);
+      if (counted.has(group)) continue;
+      counted.add(group);
       add(group, obstacle, gid, createdMs);
       if (name !== undefined) addName(group, name);
     }

@@ -1,6 +1,7 @@
 // Builds the call of a row from the transaction's definition and its pattern.
 
 import { retryAfterMsOf } from '../../base/retry-after.ts';
+import { errorKindOf } from '../machine/index.ts';
 import {
   backoffOf,
   nextAttempt,
@@ -9,7 +10,7 @@ import {
   valuesIn,
   withInputs,
 } from '../patterns/index.ts';
-import type { BranchCall, CallOutcome } from '../targets/index.ts';
+import { type BranchCall, type CallOutcome, isOverload } from '../targets/index.ts';
 import {
   awaitsOperator,
   type BranchProgress,
@@ -102,6 +103,11 @@ export function progressOf(transaction: Transaction, row: number): BranchProgres
     throw new Error(`transaction ${transaction.definition.gid} has no row ${row}`);
   }
   return progress;
+}
+
+export function followsOverload(transaction: Transaction, row: number): boolean {
+  const last = lastAttempt(progressOf(transaction, row));
+  return last !== undefined && isOverload(errorKindOf(last));
 }
 
 /** Whether the row was edited or resolved, or the retry limit reached, since the call started. */

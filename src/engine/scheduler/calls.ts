@@ -21,6 +21,7 @@ import { type BranchResult, calledPathOf, calledTargetOf } from '../transaction/
 import {
   branchCall,
   type CallEnd,
+  followsOverload,
   isWithdrawn,
   progressOf,
   resultOf,
@@ -132,7 +133,7 @@ export class Calls {
       const url = branches[row]?.url ?? '';
       const target = calledTargetOf(protocol, url);
       if (this.#hasRoom(run, target)) {
-        const isRetry = progressOf(run.transaction, row).attemptCount > 0;
+        const isRetry = followsOverload(run.transaction, row);
         const route = this.#throttle.routeOf(target, calledPathOf(protocol, url), isRetry, nowMs);
         if (this.#isAdmitted(run, route, nowMs)) this.#call(run, pattern, { row, route }, nowMs);
       }

@@ -8,7 +8,7 @@
 
 const UNLIMITED = Number.POSITIVE_INFINITY;
 /** More than one, so that a single call that hangs does not stop its route. */
-const LIMIT_MIN = 3;
+export const LIMIT_MIN = 3;
 const OVERLOAD_SHARE = 0.1;
 const OVERLOAD_COUNT_MIN = 5;
 /** A window of calls ends with so many, or with as many as ran at once, or after a pause. */
@@ -36,6 +36,10 @@ const OVERLOADS: ReadonlySet<unknown> = new Set([
   'connect_timeout',
   'connection_refused',
 ]);
+
+export function isOverload(errorKind: string | undefined): boolean {
+  return OVERLOADS.has(errorKind);
+}
 
 /** How a call began. */
 export interface Permit {
@@ -76,7 +80,7 @@ export class AdaptiveLimit {
 
   /** Infinite: there is none. */
   get limit(): number {
-    return this.#limit;
+    return Math.floor(this.#limit);
   }
 
   /** To be called while no call waits. */
@@ -85,6 +89,13 @@ export class AdaptiveLimit {
     this.#limit = UNLIMITED;
     this.#capacity = UNLIMITED;
     this.#holdUntilMs = 0;
+  }
+
+  /** For evidence from other calls that the service is healthy. */
+  raise(by: number, limitMax: number): void {
+    if (this.#limit >= limitMax) return;
+    this.#limit += by;
+    this.#capacity = Math.max(this.#capacity, Math.ceil(this.#limit));
   }
 
   began(inflight: number): Permit {
@@ -102,7 +113,7 @@ export class AdaptiveLimit {
     this.#endedMs = nowMs;
     if (permit.epoch === this.#epoch) this.#endedCount += 1;
     if (result.errorKind === undefined) this.#succeeded(permit, result, nowMs);
-    else if (OVERLOADS.has(result.errorKind)) this.#overloaded(permit, result, nowMs);
+    else if (isOverload(result.errorKind)) this.#overloaded(permit, result, nowMs);
   }
 
   #beginWindow(inflight: number): void {

@@ -1,3 +1,4 @@
+export { isOverload } from './adaptive-limit.ts';
 export { type BacklogConfig, TargetBacklog } from './backlog.ts';
 export type * from './caller-port.ts';
 export { EGRESS_REFUSAL, NOT_SENT } from './caller-port.ts';

@@ -73,11 +73,6 @@ export class TargetQueue {
     return this.#record;
   }
 
-  set record(record: TargetRecord) {
-    this.#record = record;
-    this.routes.setRecord(record);
-  }
-
   get inflight(): number {
     return this.routes.gate.inflight;
   }
@@ -93,6 +88,11 @@ export class TargetQueue {
   get reach(): Reach {
     const sinceMs = Math.round(this.#isDown ? this.#downMs : this.#upMs);
     return { target: this.record.target, isDown: this.#isDown, sinceMs };
+  }
+
+  setRecord(record: TargetRecord, nowMs: number): void {
+    this.#record = record;
+    this.routes.setRecord(record, nowMs);
   }
 
   /** Infinite: it has none. */
@@ -175,6 +175,7 @@ export class TargetQueue {
   circuitRefused(url: string, retryAfterMs: number, nowMs: number): void {
     if (!this.#isDown && !this.isUsualSpelling(url)) return;
     if (!this.#isDown && nowMs - this.#upMs >= STEADY_MS) this.#downMs = nowMs;
+    if (!this.#isDown) for (const route of this.#holding) route.moveLineToBacklog();
     this.#isDown = true;
     this.#probeAtMs = nowMs + Math.max(retryAfterMs, this.#config.probeGapMs());
   }

@@ -1,6 +1,6 @@
-// The transactions that wait for one route of a target, by their gids alone. First attempts and
-// retries have a queue each, and share the route's adaptive limit. Retries have one more of their
-// own, so that calls which always fail hold back each other, and not the new ones.
+// The transactions that wait for one route of a target, by their gids alone. Retries after an
+// overload have a queue and a further adaptive limit of their own, so that calls which always time
+// out hold back each other, and not the new ones. All other calls count as first attempts.
 //
 // The *backlog* has gathered while the route was paused or down, and leaves at the rate of release.
 // The *line* waits only for the limits. A new call need not wait for the backlog, so a busy service
@@ -11,7 +11,7 @@
 // lead to a burst.
 
 import { GidQueue } from '../../base/unique-queue.ts';
-import { AdaptiveLimit, type CallResult, type Permit } from './adaptive-limit.ts';
+import { AdaptiveLimit, type CallResult, LIMIT_MIN, type Permit } from './adaptive-limit.ts';
 import type { Gate } from './gate.ts';
 
 /** What a call can wait for (docs/operations/targets.md). */
@@ -24,6 +24,13 @@ export type WaitLimit =
   | 'adaptive'
   | 'connections'
   | 'node';
+
+/**
+ * While first attempts succeed, it is the transactions that fail and not the route, so their retries
+ * get more room. By less than one, because each of their failures lowers the route's limit by one.
+ */
+const RETRY_RAISE = 0.5;
+const RETRY_RAISE_MAX = 128;
 
 export interface Permits {
   readonly ofRoute: Permit;
@@ -70,7 +77,10 @@ export class RouteQueue<Target> {
     const own = this.#load(countsInvited);
     const sibling = this.isOfRetries ? first : this.retries;
     const other = sibling === undefined ? 0 : sibling.#load(countsInvited);
-    return Math.min(this.adaptive.limit - own, first.adaptive.limit - own - other);
+    const shared = first.adaptive.limit - own - other;
+    return this.isOfRetries
+      ? Math.min(this.adaptive.limit - own, shared)
+      : Math.max(LIMIT_MIN - own, shared);
   }
 
   liftUnusedLimits(nowMs: number): void {
@@ -115,6 +125,7 @@ export class RouteQueue<Target> {
     const demand = inflight + 1 + first.held.size + (first.retries?.held.size ?? 0);
     const isSuspect = this.isOfRetries;
     first.adaptive.ended(ofRoute, { errorKind, durationMs, demand, isSuspect }, inflight, nowMs);
+    if (errorKind === undefined) this.retries?.adaptive.raise(RETRY_RAISE, RETRY_RAISE_MAX);
     if (ofRetries === undefined) return;
     const own = { ...end, demand: this.inflight + 1 + this.held.size, isSuspect: false };
     this.adaptive.ended(ofRetries, own, this.inflight, nowMs);
@@ -131,7 +142,7 @@ export class RouteQueue<Target> {
     if (this.invited.delete(gid)) for (const gate of this.gates) gate.invitedCount -= 1;
   }
 
-  /** When the limits are taken away, the line must not leave all at once. */
+  /** The line must not leave all at once after a pause or an outage, or when its limits are gone. */
   moveLineToBacklog(): void {
     for (let gid = this.line.take(); gid !== undefined; gid = this.line.take())
       this.backlog.add(gid);

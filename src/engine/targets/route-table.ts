@@ -27,7 +27,7 @@ export class RouteTable<Target> {
     this.#namesMax = namesMax;
     this.#names = new RouteNames(namesMax);
     this.gate = new Gate(record);
-    this.setRecord(record);
+    this.setRecord(record, 0);
   }
 
   get all(): RouteQueue<Target>[] {
@@ -35,6 +35,10 @@ export class RouteTable<Target> {
       first,
       ...(first.retries ? [first.retries] : []),
     ]);
+  }
+
+  get nameCount(): number {
+    return Math.max(this.#names.count, this.#byName.size);
   }
 
   find(path: string, isRetry: boolean, nowMs: number): RouteQueue<Target> {
@@ -49,7 +53,7 @@ export class RouteTable<Target> {
     return first.retries;
   }
 
-  setRecord(record: TargetRecord): void {
+  setRecord(record: TargetRecord, nowMs: number): void {
     const routes = this.all;
     const limited = routes.filter((route) => route.isLimited);
     const paths = (record.paths ?? []).toSorted((a, b) => a.path.length - b.path.length);
@@ -67,6 +71,7 @@ export class RouteTable<Target> {
         gate.inflight += route.inflight;
         gate.invitedCount += route.invited.size;
       }
+      if (route.gates.some(({ pausedUntilMs }) => pausedUntilMs > nowMs)) route.moveLineToBacklog();
     }
     for (const route of limited) if (!route.isLimited) route.moveLineToBacklog();
   }

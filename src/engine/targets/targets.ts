@@ -25,6 +25,7 @@ import { STEADY_MS } from './queue.ts';
 import type { TargetThrottle } from './throttle.ts';
 
 const REACHES_AT_ONCE_MAX = 16;
+const TARGETS_ASKED_MAX = 8;
 
 interface TargetsDeps {
   readonly caller: Pick<ParticipantCaller, 'addresses'>;
@@ -67,7 +68,9 @@ export class Targets {
           (name === target ? deps.caller.addresses?.(name) : undefined) ?? null,
         ]),
     );
-    deps.questions.answerAsLeader('waits', ({ gid }) => deps.throttle().waitsOf(String(gid)));
+    deps.questions.answerAsLeader('waits', ({ gid, targets }) =>
+      (targets as readonly string[]).flatMap((one) => deps.throttle().waitsOf(String(gid), one)),
+    );
   }
 
   /** As they are stored, so a pause may be over. */
@@ -99,8 +102,9 @@ export class Targets {
   }
 
   /** Where the leader holds a transaction's calls. None also if it does not respond. */
-  async waitsOf(gid: string): Promise<readonly TransactionWait[]> {
-    const waits = await this.#deps.questions.askLeader({ kind: 'waits', gid });
+  async waitsOf(gid: string, all: readonly string[]): Promise<readonly TransactionWait[]> {
+    const targets = [...new Set(all)].slice(0, TARGETS_ASKED_MAX);
+    const waits = await this.#deps.questions.askLeader({ kind: 'waits', gid, targets });
     return (waits ?? []) as readonly TransactionWait[];
   }
 

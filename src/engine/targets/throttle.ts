@@ -20,8 +20,8 @@ import type { Permits } from './route-queue.ts';
 const QUEUES_MAX = 2_000;
 /** So many queues are looked at to find one that can be forgotten. */
 const SPARE_LOOKS = 8;
-/** The names in the routes of a target. With many targets, each gets fewer. */
-const ROUTE_NAMES = { min: 8, max: 128, shared: 8_192 };
+/** The names in the routes of a target. It gets the fewer once all together have `shared`. */
+const ROUTE_NAMES = { min: 8, max: 128, shared: 8_192, recountMs: 100 };
 const TURN_MS_MIN = 10;
 /** The rate of release can change, and cluster time can run faster than the clock of this node. */
 const TURN_MS_MAX = 1_000;
@@ -54,6 +54,7 @@ export class TargetThrottle {
   #records: ReadonlyMap<string, TargetRecord> = new Map();
   #heldBackCount = 0;
   #rulesVersion = 0;
+  #names = { count: 0, countedMs: Number.NEGATIVE_INFINITY };
 
   constructor(ports: ThrottlePorts, config: ThrottleConfig) {
     this.#ports = ports;
@@ -85,7 +86,7 @@ export class TargetThrottle {
       // One entry can end a pause and also give the place of its record to another target.
       const record = this.#records.get(target) ?? plainTarget(target);
       if (rulesOf(record) !== rulesOf(queue.record)) queue.rulesVersion = this.#rulesVersion;
-      queue.record = record;
+      queue.setRecord(record, this.#ports.nowMs());
       this.#arm(queue);
     }
   }
@@ -149,12 +150,11 @@ export class TargetThrottle {
     else if (kept.length < routes.length) this.#routesOfGid.set(gid, kept);
   }
 
-  /** For each route at which a call of the transaction waits inside this node. */
-  waitsOf(gid: string): readonly TransactionWait[] {
+  /** For each route of the target at which a call of the transaction waits inside this node. */
+  waitsOf(gid: string, target: string): readonly TransactionWait[] {
     const nowMs = this.#ports.nowMs();
-    return [...this.#queues.values()]
-      .flatMap(({ routes }) => routes.all)
-      .flatMap((route) => transactionWaitAt(route, gid, nowMs) ?? []);
+    const routes = this.#queues.get(target)?.routes.all ?? [];
+    return routes.flatMap((route) => transactionWaitAt(route, gid, nowMs) ?? []);
   }
 
   /** `rulesVersion`: as it was when the call was admitted (G1). */
@@ -191,16 +191,24 @@ export class TargetThrottle {
       const record = this.#records.get(target);
       queue = new TargetQueue(record ?? plainTarget(target), {
         limits: this.#config,
-        routeNamesMax: () => {
-          const { min, max, shared } = ROUTE_NAMES;
-          return Math.min(max, Math.max(min, shared / this.#queues.size));
-        },
+        routeNamesMax: () => this.#routeNamesMax(),
         probeGapMs: () =>
           Math.max(PROBE_GAP_MS_MIN, (1_000 * this.#timers.size) / PROBES_PER_SECOND_MAX),
       });
       if (this.#makeRoom() || record !== undefined) this.#queues.set(target, queue);
     }
     return queue;
+  }
+
+  #routeNamesMax(): number {
+    const { min, max, shared, recountMs } = ROUTE_NAMES;
+    if (this.#queues.size * max <= shared) return max;
+    const nowMs = this.#ports.clock.monotonicMs();
+    if (nowMs >= this.#names.countedMs + recountMs) {
+      const count = [...this.#queues.values()].reduce((sum, one) => sum + one.routes.nameCount, 0);
+      this.#names = { count, countedMs: nowMs };
+    }
+    return this.#names.count < shared ? max : min;
   }
 
   /** Queues that are in use go to the end, so that the next search begins with others. */

@@ -15,7 +15,7 @@ const SEGMENTS_MAX = 8;
 const SEGMENT_LENGTH_MAX = 100;
 const REMEMBERED_MAX = 256;
 
-/** Only URLs of HTTP, which are read the same under every protocol, and those of plain gRPC. */
+/** Without the URLs whose path depends on the protocol. */
 const remembered = new Map<string, string>();
 
 /** Without its query, and cut after what a prefix can name. Over gRPC it is `/service/method`. */
@@ -45,12 +45,19 @@ function pathnameOf(url: string): string {
   }
 }
 
+/** As the most lenient servers read it: escapes are decoded first, and `;v=1` is no part of a segment. */
 function segmentsOf(pathname: string): string[] {
   const plain = pathname.replace(/%[\da-f]{2}/gi, (escaped) => {
     const character = String.fromCodePoint(Number.parseInt(escaped.slice(1), 16));
-    return /[\w.~-]/.test(character) ? character : escaped.toUpperCase();
+    return /(?![%?#])[!-~]/.test(character) ? character : escaped.toUpperCase();
   });
-  return plain.split('/').filter(Boolean);
+  const segments: string[] = [];
+  for (const part of plain.split(/[/\\]/)) {
+    const [segment = ''] = part.split(';', 1);
+    if (segment === '..') segments.pop();
+    else if (segment !== '' && segment !== '.') segments.push(segment);
+  }
+  return segments;
 }
 
 function joined(segments: readonly string[]): string {
@@ -96,7 +103,7 @@ type Children = Map<string, Children>;
 export class RouteNames {
   readonly #root: Children = new Map();
   readonly #namesMax: () => number;
-  #count = 0;
+  count = 0;
   /** A path has got `*` for want of room. */
   isFull = false;
 
@@ -118,7 +125,7 @@ export class RouteNames {
     const names: string[] = [];
     let children = this.#root;
     for (const segment of segments) {
-      const hasRoom = this.#count < this.#namesMax();
+      const hasRoom = this.count < this.#namesMax();
       const isNamed =
         children.has(segment) || (hasRoom && children.size < CHILDREN_MAX && !ID.test(segment));
       const name = isNamed ? segment : ANY;
@@ -129,7 +136,7 @@ export class RouteNames {
         if (!hasRoom) break;
         next = new Map();
         children.set(name, next);
-        this.#count += 1;
+        this.count += 1;
       }
       children = next;
     }

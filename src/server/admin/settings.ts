@@ -134,7 +134,7 @@ async function change(
 const SINCE = [
   [/^backup\.(compression|recipients)$/, MANAGEMENT_VERSION],
   [/^(archive|backup)\./, PLATFORM_VERSION],
-  [/^cluster\.preferredLeaderZone$/, ROUTES_VERSION],
+  [/^(cluster\.preferredLeaderZone|targets\.adaptiveConcurrency)$/, ROUTES_VERSION],
 ] as const;
 
 function requireKnownToAll(

@@ -1,6 +1,6 @@
 // Lists transactions, shows one, and explains it.
 
-import { awaitedRows } from '../../engine/machine/index.ts';
+import { awaitedRows, targetOfRow } from '../../engine/machine/index.ts';
 import {
   type Circumstances,
   countTransactions,
@@ -108,8 +108,9 @@ async function explained(call: Call, gid: string) {
 async function circumstancesOf(transaction: Transaction, call: Call): Promise<Circumstances> {
   const { monitor, targets } = call.replica;
   const now = monitor.circumstances();
-  if (awaitedRows(transaction, now.nowMs).length === 0) return now;
-  return { ...now, waits: await targets.waitsOf(transaction.definition.gid) };
+  const called = awaitedRows(transaction, now.nowMs).map((row) => targetOfRow(transaction, row));
+  if (called.length === 0) return now;
+  return { ...now, waits: await targets.waitsOf(transaction.definition.gid, called) };
 }
 
 async function load({ replica }: Call, gid: string, withPayloads: boolean): Promise<Transaction> {

@@ -31,11 +31,11 @@ function keyOf({ target, route = '', errorKind }: Group): string {
   return `${errorKind} ${target ?? ''} ${route}`;
 }
 
-function Cause({ group, show }: { group: Group; show: Show }) {
+function Cause({ group, groups, show }: { group: Group; groups: readonly Group[]; show: Show }) {
   const [words, format, terms] = [useWords(), useFormat(), useTerms()];
   const { noTargetHint } = useStuckWords();
   const { target, route, errorKind, hold, pausedPath } = group;
-  const filter = filterOf(group);
+  const filter = filterOf(group, groups);
   const close = (): void => show(undefined);
   const [Toggle, icon, label] =
     hold === 'paused' ? [ResumeDialog, Play, words.resume] : [PauseDialog, Pause, words.pause];
@@ -109,7 +109,7 @@ export function Causes({ groups, show }: { groups: readonly Group[]; show: Show 
       <ul className="overview-list" {...pointerProps}>
         {groups.length === 0 && <li className="overview-cause muted">{words.noCause}</li>}
         {ordered.slice(0, SHOWN_MAX).map((group) => (
-          <Cause key={keyOf(group)} group={group} show={show} />
+          <Cause key={keyOf(group)} group={group} groups={groups} show={show} />
         ))}
       </ul>
     </Card>

@@ -30,16 +30,38 @@ export type Intent =
 
 interface Props {
   readonly group: Group;
+  readonly groups: readonly Group[];
   readonly isGone: boolean;
   readonly onIntent: (intent: Intent) => void;
 }
 
-export function filterOf({ target, route, errorKind }: Group) {
-  return target === null ? { errorKind } : { target, path: route, errorKind };
+/** The other routes on which its target has the same error. */
+function otherRoutesOf({ target, route, errorKind }: Group, groups: readonly Group[]): string[] {
+  return groups
+    .filter((one) => one.target === target && one.errorKind === errorKind && one.route !== route)
+    .map((one) => one.route ?? '/');
+}
+
+/** A path only where it is needed, because a cluster refuses it until its upgrade is finalized. */
+export function filterOf(group: Group, groups: readonly Group[]) {
+  const { target, route, errorKind } = group;
+  if (target === null) return { errorKind };
+  return otherRoutesOf(group, groups).length === 0
+    ? { target, errorKind }
+    : { target, path: route, errorKind };
+}
+
+/** A filter takes its path as a prefix, in which `*` stands for any segment. */
+function coversOthers(group: Group, groups: readonly Group[]): boolean {
+  const segmentsOf = (route = '') => route.split('/').filter(Boolean);
+  const own = segmentsOf(group.route);
+  return otherRoutesOf(group, groups)
+    .map(segmentsOf)
+    .some((other) => own.every((one, at) => one === other[at] || (one === '*' && at < other.length)));
 }
 
 export function GroupCard(props: Props) {
-  const { group, isGone } = props;
+  const { group, groups, isGone } = props;
   const { target, route, errorKind, hold } = group;
   const words = useWords();
   const terms = useTerms();
@@ -47,7 +69,7 @@ export function GroupCard(props: Props) {
   return (
     <article className="stuck-group" data-tone={isGone || hold === 'paused' ? 'neutral' : 'warn'}>
       <div className="stuck-count">
-        <Link href={href('/transactions', { stuck: true, ...filterOf(group) })}>
+        <Link href={href('/transactions', { stuck: true, ...filterOf(group, groups) })}>
           <strong>{isGone ? '–' : format.number(group.count)}</strong>{' '}
           <span className="small">{isGone ? words.gone : words.unit(group.count)}</span>
         </Link>
@@ -120,7 +142,7 @@ function Example({ group: { target, errorKind, names, step, answer } }: { group:
   );
 }
 
-function Actions({ group, onIntent }: Props) {
+function Actions({ group, groups, onIntent }: Props) {
   const { target, hold, pausedPath } = group;
   const words = useWords();
   const jobWords = useJobWords();
@@ -141,8 +163,9 @@ function Actions({ group, onIntent }: Props) {
           key={action}
           icon={ICONS[action]}
           variant={VARIANTS[action]}
+          disabledReason={action === 'abort' && coversOthers(group, groups) ? words.coversOthers : undefined}
           permission="txn:operate"
-          onPress={() => onIntent({ action, filter: filterOf(group) })}
+          onPress={() => onIntent({ action, filter: filterOf(group, groups) })}
         >
           {jobWords.all[action]}
         </Button>

@@ -19,6 +19,7 @@ export const useWords = defineWords(
     moreGroups: (count: number) =>
       `Smaller groups that are not shown: ${count.toLocaleString('en')}`,
     noTarget: 'No target',
+    coversOthers: 'This would also abort those on the routes under it. Open their list to repair them.',
     noTargetHint: 'Open their list to repair them.',
     pausedHint: 'The target is paused. No calls are made until it is resumed.',
     pause: 'Pause',
@@ -42,6 +43,7 @@ export const useWords = defineWords(
     incomplete: '事务过多，未能全部统计，实际数量可能更多。',
     moreGroups: (count: number) => `另有 ${count.toLocaleString('en')} 个较小的分组未显示。`,
     noTarget: '无目标服务',
+    coversOthers: '这会同时中止其下级路由上的事务。请打开事务列表进行修复。',
     noTargetHint: '请打开事务列表进行修复。',
     pausedHint: '目标服务已暂停，恢复之前不会发出调用。',
     pause: '暂停',

@@ -78,14 +78,31 @@ describe('a healthy service', () => {
     expect(load.limits[0]).toBe(Number.POSITIVE_INFINITY);
   });
 
-  it('is not held back by the retries of transactions that always hang', async () => {
+  it('is not held back by transactions that always hang, and neither are its polls and retries', async () => {
     const node = new Leader();
-    node.caller.answer = ({ gid }) => (gid.startsWith('bad') ? TIMEOUT : taking(100));
+    const once = new Set<string>();
+    node.caller.answer = ({ gid }) => {
+      const isFirst = once.size < once.add(gid).size;
+      if (gid.startsWith('poll') && isFirst) return { kind: 'ongoing' };
+      return gid.startsWith('bad') || (gid.startsWith('flaky') && isFirst) ? TIMEOUT : taking(100);
+    };
+    const statusOf = (gid: string) => node.committedNow(gid)?.state.status;
     node.sagas('bad', 300);
-    await node.clock.advance(70_000);
-    node.sagas('good', 100);
-    await node.clock.advance(1);
-    expect(node.called.filter((gid) => gid.startsWith('good'))).toHaveLength(100);
+    await node.clock.advance(20_000);
+    node.sagas('poll', 1);
+    node.sagas('flaky', 1);
+    for (let second = 0; second < 60; second += 1) {
+      node.sagas(`good${second}-`, 2);
+      await node.clock.advance(500);
+      expect([statusOf(`good${second}-0`), statusOf(`good${second}-1`)]).toEqual(['succeed', 'succeed']);
+      if (second === 25) expect(statusOf('poll0')).toBe('succeed');
+      await node.clock.advance(500);
+    }
+    for (let second = 0; second < 30; second += 1) {
+      node.sagas(`more${second}-`, 40);
+      await node.clock.advance(1_000);
+    }
+    expect([statusOf('flaky0'), statusOf('more28-39')]).toEqual(['succeed', 'succeed']);
   });
 
   it.each([

@@ -24,7 +24,7 @@ describe('a path', () => {
     ['http', 'https://ada:secret@gw//mail/./x/../%73end/', '/mail/send'],
     ['http', 'http://gw\\mail', '/mail'],
     ['http', 'http://gw', '/'],
-    ['http', 'http://gw/a%2fb', '/a%2Fb'],
+    ['http', 'http://gw/x%2f..%2Fmail;v=1/a%3Ab%20c', '/mail/a:b%20c'],
     ['grpc', 'gw:9000/shop.Mail/Send', '/shop.Mail/Send'],
     ['grpc', 'dns:///gw:9000/shop.Mail/Send', '/shop.Mail/Send'],
     ['grpc', 'etcd://e1:2379/mail.rpc/shop.Mail/Send', '/shop.Mail/Send'],
@@ -146,6 +146,19 @@ describe('a paused path', () => {
   });
 });
 
+describe('calls that waited for a limit before a pause', () => {
+  it('leave at the rate of release too', async () => {
+    const node = new Leader({ callsPerTargetMax: 2 });
+    node.sagas('g', 100);
+    node.changeTarget(S1, PAUSE);
+    await node.clock.advance(1_000);
+    node.changeTarget(S1, RESUME);
+    await node.clock.advance(6_000);
+    expect(node.called).toHaveLength(100);
+    expect(node.peak).toBeLessThanOrEqual(23);
+  });
+});
+
 describe('the limits of a path', () => {
   it('count the calls that run already, and those of all its routes', async () => {
     const node = new Leader();
@@ -234,7 +247,7 @@ describe('a call that waits', () => {
     node.sagas('g', 3);
     await node.clock.advance(2_000);
     expect(node.targets.waits()).toMatchObject([{ target: S1, limit, longestMs: 2_000 }]);
-    const waits = node.scheduler.throttle.waitsOf('g2');
+    const waits = node.scheduler.throttle.waitsOf('g2', S1);
     expect(waits).toMatchObject([{ limit, waitedMs: 2_000 }]);
     const now = { nowMs: node.clock.nowMs, isQuarantined: false, holdOf: () => undefined };
     const { sentence } = explain(node.committedNow('g2')!, { ...now, isHeld: () => false, waits });
