@@ -39,6 +39,8 @@ const { values } = parseArgs({
 
 const CLIENTS = 64;
 const FILLING_CLIENTS = 256;
+/** So many clients with large sagas can overload a node, which then asks them to retry. */
+const FILLING_ATTEMPTS_MAX = 20;
 const PROGRESS_MS = 10_000;
 const FIRST_WARMUP_MS = 30_000;
 const KILLS = 5;
@@ -80,7 +82,9 @@ async function fill(url: string, route: Route, body: Body, count: number): Promi
   const client = async (): Promise<void> => {
     while (sent < count) {
       sent += 1;
-      if (!(await send(randomUUID()))) throw new Error(`${route} was refused`);
+      const gid = randomUUID();
+      for (let attempt = 1; !(await send(gid)); attempt += 1)
+        if (attempt === FILLING_ATTEMPTS_MAX) throw new Error(`${route} was refused`);
     }
   };
   try {
