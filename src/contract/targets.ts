@@ -51,7 +51,9 @@ const waits = z
 
 const route = z.object({
   route: z.string().describe('A path with * in place of its ids, or a gRPC method.'),
-  isOfRetries: z.boolean().describe('Retries after an overload have their own queue, and a further adaptive limit.'),
+  isOfRetries: z
+    .boolean()
+    .describe('Retries after an overload have their own queue, and a further adaptive limit.'),
   inflight: z.int(),
   adaptiveLimit: z.int().nullable().describe('Null: the route has not signalled overload lately.'),
   waits,

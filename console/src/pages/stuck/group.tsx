@@ -57,7 +57,9 @@ function coversOthers(group: Group, groups: readonly Group[]): boolean {
   const own = segmentsOf(group.route);
   return otherRoutesOf(group, groups)
     .map(segmentsOf)
-    .some((other) => own.every((one, at) => one === other[at] || (one === '*' && at < other.length)));
+    .some((other) =>
+      own.every((one, at) => one === other[at] || (one === '*' && at < other.length)),
+    );
 }
 
 export function GroupCard(props: Props) {
@@ -163,7 +165,9 @@ function Actions({ group, groups, onIntent }: Props) {
           key={action}
           icon={ICONS[action]}
           variant={VARIANTS[action]}
-          disabledReason={action === 'abort' && coversOthers(group, groups) ? words.coversOthers : undefined}
+          disabledReason={
+            action === 'abort' && coversOthers(group, groups) ? words.coversOthers : undefined
+          }
           permission="txn:operate"
           onPress={() => onIntent({ action, filter: filterOf(group, groups) })}
         >

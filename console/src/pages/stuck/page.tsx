@@ -78,7 +78,13 @@ function Groups({
         onPointerLeave={() => setFrozen([])}
       >
         {[...places].map(([key, group]) => (
-          <GroupCard key={key} group={group} groups={groups} isGone={!groups.includes(group)} onIntent={onIntent} />
+          <GroupCard
+            key={key}
+            group={group}
+            groups={groups}
+            isGone={!groups.includes(group)}
+            onIntent={onIntent}
+          />
         ))}
       </div>
       {groupCount > groups.length && (

@@ -19,7 +19,8 @@ export const useWords = defineWords(
     moreGroups: (count: number) =>
       `Smaller groups that are not shown: ${count.toLocaleString('en')}`,
     noTarget: 'No target',
-    coversOthers: 'This would also abort those on the routes under it. Open their list to repair them.',
+    coversOthers:
+      'This would also abort those on the routes under it. Open their list to repair them.',
     noTargetHint: 'Open their list to repair them.',
     pausedHint: 'The target is paused. No calls are made until it is resumed.',
     pause: 'Pause',

@@ -94,7 +94,10 @@ describe('a healthy service', () => {
     for (let second = 0; second < 60; second += 1) {
       node.sagas(`good${second}-`, 2);
       await node.clock.advance(500);
-      expect([statusOf(`good${second}-0`), statusOf(`good${second}-1`)]).toEqual(['succeed', 'succeed']);
+      expect([statusOf(`good${second}-0`), statusOf(`good${second}-1`)]).toEqual([
+        'succeed',
+        'succeed',
+      ]);
       if (second === 25) expect(statusOf('poll0')).toBe('succeed');
       await node.clock.advance(500);
     }
