@@ -58,7 +58,7 @@ async function filled(nodes: number) {
   await expect.poll(() => metric(cluster.node(1), 'history_migration_pending')).toBe(0);
   const payloads = [JSON.stringify('x'.repeat(200_000))];
   for (let at = 0; at < 8; at += 1)
-    await post('submit', saga(`large-${at}`, [NO_CALLS], { payloads }));
+    await post('prepare', saga(`large-${at}`, [NO_CALLS], { payloads }));
   for (const gid of GIDS) await post('submit', saga(gid, [NO_CALLS], { wait_result: true }));
   await post('prepare', { gid: 'open', trans_type: 'tcc', timeout_to_fail: 3_600 });
   for (const node of cluster.nodes) {

@@ -40,7 +40,8 @@ interface HistoryResponse {
 const QUESTION = 'historyRecords';
 /** A page has at least one record, of any size. So a peer's timeout doubles when it gets tight. */
 const TIMEOUT_MS_MIN = 2_000;
-const TIMEOUT_MS_MAX = 32_000;
+/** The peer network gives up on a response after this long. */
+const TIMEOUT_MS_MAX = 10_000;
 const CATCH_UP_POLL_MS = 10;
 const CATCH_UP_MS_MAX = 1_000;
 

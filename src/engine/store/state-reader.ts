@@ -70,7 +70,7 @@ export class LayeredReader implements StateReader {
    * IncompleteTransactionError}
    */
   async get(key: Key): Promise<Uint8Array | undefined> {
-    if (isHistoryKey(key)) return this.#history.get(key);
+    if (isHistoryKey(key)) return this.#inTurn(await this.#history.get(key));
     const known = this.#layers.lookup(key);
     if (known !== undefined) return this.#inTurn(known.value);
     this.#lost.requireNotBlocked(key);
