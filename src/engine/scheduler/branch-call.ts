@@ -27,7 +27,12 @@ import {
 
 const NO_PAYLOAD = new Uint8Array();
 
-export function branchCall(transaction: Transaction, pattern: Pattern, row: number): BranchCall {
+export function branchCall(
+  transaction: Transaction,
+  pattern: Pattern,
+  row: number,
+  route?: string,
+): BranchCall {
   const { definition } = transaction;
   const branch = definition.branches[row];
   if (branch === undefined) {
@@ -40,6 +45,7 @@ export function branchCall(transaction: Transaction, pattern: Pattern, row: numb
     branchId: branch.branchId,
     op: branch.op,
     url: branch.url,
+    route,
     protocol: definition.protocol,
     payload: payload === undefined ? NO_PAYLOAD : payloadBytes(payload),
     headers: headerOptionsOf(definition.options.branchHeaders).sent,
@@ -58,6 +64,7 @@ function extended(call: BranchCall, transaction: Transaction, row: number): Bran
     branchId: call.branchId,
     op: call.op,
     url: call.url,
+    route: call.route,
     protocol: call.protocol,
     payload: withInputs(transaction, row, call.payload),
     headers: sentHeadersOf(definition, row),

@@ -11,6 +11,8 @@ export interface BranchCall {
   readonly op: string;
   /** Never empty: empty URLs succeed without a call. */
   readonly url: string;
+  /** The URL's path without its ids. Routes take turns where calls wait for a connection. */
+  readonly route?: string | undefined;
   readonly protocol: Protocol;
   readonly payload: Uint8Array;
   readonly headers: Readonly<Record<string, string>>;

@@ -164,7 +164,11 @@ export class DtmService {
       this.#answer(served, request, TOO_MANY_CALLS);
       return;
     }
-    const ticket = new AdmissionTicket(admission, hasSlot ? 'slot' : 'overflow', served.connection);
+    const ticket = new AdmissionTicket(
+      admission,
+      hasSlot ? 'slot' : { bodyBytes: length },
+      served.connection,
+    );
     const hasRoom = admission.takeBytes(length, priority);
     const finish = (reply: Reply<object>): void => {
       this.#pipeline.leave(ticket, hasRoom ? length : 0);

@@ -23,8 +23,9 @@ export class Uploads {
     if (!admission.enter(route.priority)) {
       const [displaced] = this.#arriving.richerThan(networkOf(address));
       if (displaced === undefined) {
-        const overflows = route.mayWait === true && admission.enterOverflow(bodyBytesOf(request));
-        return overflows ? new AdmissionTicket(admission, 'overflow') : undefined;
+        const bodyBytes = bodyBytesOf(request);
+        const overflows = route.mayWait === true && admission.enterOverflow(bodyBytes);
+        return overflows ? new AdmissionTicket(admission, { bodyBytes }) : undefined;
       }
       this.#arriving.delete(displaced);
       displaced.socket.destroy();

@@ -9,7 +9,8 @@
 // A request that waits for a transaction costs only memory. It trades its slot for a place to wait
 // (ticket.ts), and keeps its bytes, because the wait holds the transaction. Only a request's content
 // says whether it waits. So if a small one that may wait finds no slot, it is read in the
-// *overflow*, which has as much room as there are free places to wait.
+// *overflow*, which has as much room as there are free places to wait. Its bodies may never arrive
+// (Slowloris), and nothing evicts them, so they get only a small share of the bytes.
 
 import type { Priority } from '../../base/priority.ts';
 import { systemClock } from '../../base/system.ts';
@@ -25,6 +26,7 @@ export interface AdmissionLimits {
 /** A request that holds no more than this is small. */
 const SMALL_BYTES = 64 * 1024;
 const LARGE_SHARE = 3 / 4;
+const OVERFLOW_SHARE = 1 / 8;
 const WAITING_PER_SLOT = 4;
 
 /** A limit has no room for the request or its response. It can be retried. */
@@ -43,6 +45,7 @@ export class Admission {
   readonly #limits: AdmissionLimits;
   #requests = 0;
   #overflow = 0;
+  #overflowBytes = 0;
   #waiting = 0;
   #bytes = 0;
 
@@ -94,13 +97,19 @@ export class Admission {
 
   /** False: refused. After true, `leaveOverflow` must follow. `bodyBytes`: NaN if unknown. */
   enterOverflow(bodyBytes: number): boolean {
-    const hasRoom = bodyBytes <= SMALL_BYTES && this.#overflow + this.#waiting < this.waitingMax;
-    if (hasRoom) this.#overflow += 1;
-    return hasRoom;
+    const hasRoom =
+      bodyBytes <= SMALL_BYTES &&
+      this.#overflow + this.#waiting < this.waitingMax &&
+      this.#overflowBytes < OVERFLOW_SHARE * this.#limits.inflightBytesMax;
+    if (!hasRoom) return false;
+    this.#overflow += 1;
+    this.#overflowBytes += bodyBytes;
+    return true;
   }
 
-  leaveOverflow(): void {
+  leaveOverflow(bodyBytes: number): void {
     this.#overflow -= 1;
+    this.#overflowBytes -= bodyBytes;
   }
 
   /** False: refused. After true, `leaveWaiting` must follow. The reserve of bytes is not for these. */

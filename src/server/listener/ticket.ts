@@ -36,22 +36,28 @@ export interface WaitObserver {
   waitEnded(): void;
 }
 
+interface Overflow {
+  readonly bodyBytes: number;
+}
+
 export class AdmissionTicket implements Ticket {
   readonly #admission: Admission;
   readonly #observer: WaitObserver | undefined;
+  readonly #overflowBytes: number;
   #holds: 'slot' | 'overflow' | 'waiting';
 
   /** `holds`: what the request has entered. */
-  constructor(admission: Admission, holds: 'slot' | 'overflow', observer?: WaitObserver) {
+  constructor(admission: Admission, holds: 'slot' | Overflow, observer?: WaitObserver) {
     this.#admission = admission;
-    this.#holds = holds;
+    this.#holds = holds === 'slot' ? holds : 'overflow';
+    this.#overflowBytes = holds === 'slot' ? 0 : holds.bodyBytes;
     this.#observer = observer;
   }
 
   work(priority: Priority): void {
     if (this.#holds !== 'overflow') return;
     if (!this.#admission.enter(priority)) throw new CrowdedError(TOO_MANY_REQUESTS);
-    this.#admission.leaveOverflow();
+    this.#admission.leaveOverflow(this.#overflowBytes);
     this.#holds = 'slot';
   }
 
@@ -86,7 +92,7 @@ export class AdmissionTicket implements Ticket {
 
   #giveBack(): void {
     if (this.#holds === 'slot') this.#admission.leave();
-    else if (this.#holds === 'overflow') this.#admission.leaveOverflow();
+    else if (this.#holds === 'overflow') this.#admission.leaveOverflow(this.#overflowBytes);
     else {
       this.#admission.leaveWaiting();
       this.#observer?.waitEnded();

@@ -112,7 +112,7 @@ export class TargetTable<T extends Connections, C extends QueuedCall> {
   connected(target: Target<T, C>, call: C): void {
     target.circuit.reached();
     call.probe = false;
-    target.window?.leave(call, this.#parts.clock.monotonicMs());
+    target.endConnecting(call);
     if (target.queuedCount === 0 || target.isPumpDue) return;
     target.isPumpDue = true;
     // Not now: nothing may come between this call's check of the lease and its write.
@@ -128,7 +128,7 @@ export class TargetTable<T extends Connections, C extends QueuedCall> {
     this.#inflightCount -= 1;
     target.isBreaking = reach !== 'answered' && reach !== 'silent';
     const nowMs = this.#parts.clock.monotonicMs();
-    target.window?.leave(call, nowMs);
+    target.endConnecting(call);
     switch (reach) {
       case 'answered':
         target.heardAtMs = nowMs;
@@ -308,8 +308,7 @@ export class TargetTable<T extends Connections, C extends QueuedCall> {
 
   #pump(target: Target<T, C>): void {
     while (target.queuedCount > 0 && target.inflightCount < this.#parts.inflightPerTargetMax) {
-      const nowMs = this.#parts.clock.monotonicMs();
-      const waitMs = target.circuit.waitMs(nowMs);
+      const waitMs = target.circuit.waitMs(this.#parts.clock.monotonicMs());
       if (waitMs > 0) {
         this.#emptyQueue(target, { kind: 'notSent', reason: 'circuitOpen', retryAfterMs: waitMs });
         return;
@@ -340,7 +339,7 @@ export class TargetTable<T extends Connections, C extends QueuedCall> {
         }
         target.inflightCount += 1;
         this.#inflightCount += 1;
-        target.window?.enter(call, nowMs);
+        target.beginConnecting(call);
         call.dispatch();
       } else {
         call.refuseWrite();

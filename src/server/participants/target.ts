@@ -3,15 +3,26 @@
 
 import { backoffMs } from '../../base/backoff.ts';
 import type { CallOutcome, TargetStatus } from '../../engine/targets/index.ts';
+import { CallQueue } from './call-queue.ts';
 import type { ParticipantsConfig } from './config.ts';
-import { ConnectWindow } from './connect-window.ts';
 import type { Worker } from './fair-turns.ts';
+
+/**
+ * The calls of one target that may wait for a new connection. Thousands of connects at once would
+ * overflow the service's listen backlog, and their TLS handshakes would delay each other until all
+ * time out.
+ */
+export const CONNECTING_MAX = 128;
 
 /** A call as its target sees it. */
 export interface QueuedCall {
   readonly isSettled: boolean;
   /** True for the one call that a half-open circuit lets through. */
   probe: boolean;
+  /** Dispatched, and not written yet. */
+  isConnecting?: boolean;
+  /** Calls with different ones take turns in the queue. */
+  readonly routeName?: string | undefined;
   mayWrite(): boolean;
   /** The call gets a connection. Later, exactly one `slotFreed` follows. */
   dispatch(): void;
@@ -46,21 +57,18 @@ export class Target<T extends Connections, C extends QueuedCall> {
   waitsSinceMs: number | undefined;
   /** Its queue is looked at again in the next event loop iteration. */
   isPumpDue = false;
-  /** Undefined: its connects are not paced. */
-  readonly window: ConnectWindow<C> | undefined;
-  #queue: C[] = [];
-  #head = 0;
+  #connectingCount = 0;
+  readonly #queue = new CallQueue<C>();
 
   constructor(name: string, limits: CircuitLimits, connections: T, send: () => void) {
     this.name = name;
     this.circuit = new Circuit(limits);
     this.connections = connections;
-    this.window = connections.idleCount === undefined ? undefined : new ConnectWindow();
     this.sender = { target: name, goOn: send, isWaiting: false };
   }
 
   get queuedCount(): number {
-    return this.#queue.length - this.#head;
+    return this.#queue.size;
   }
 
   get isIdle(): boolean {
@@ -69,25 +77,27 @@ export class Target<T extends Connections, C extends QueuedCall> {
 
   /** False: the next call stays queued until another one has its connection, or has ended. */
   get mayConnect(): boolean {
-    const { window, connections } = this;
-    return window === undefined || window.hasRoom || window.hasRoomWith(connections.idleCount ?? 0);
+    const beyond = this.#connectingCount - CONNECTING_MAX;
+    return beyond < 0 || beyond < (this.connections.idleCount ?? Infinity);
+  }
+
+  beginConnecting(call: C): void {
+    call.isConnecting = true;
+    this.#connectingCount += 1;
+  }
+
+  /** It is written, or never will be. Idempotent. */
+  endConnecting(call: C): void {
+    if (call.isConnecting === true) this.#connectingCount -= 1;
+    call.isConnecting = false;
   }
 
   enqueue(call: C): void {
-    this.#queue.push(call);
+    this.#queue.add(call, call.routeName);
   }
 
   dequeue(): C | undefined {
-    const call = this.#queue[this.#head];
-    if (call === undefined) {
-      return undefined;
-    }
-    this.#head += 1;
-    if (this.#head === this.#queue.length || this.#head === 1024) {
-      this.#queue = this.#queue.slice(this.#head);
-      this.#head = 0;
-    }
-    return call;
+    return this.#queue.take();
   }
 
   status(): TargetStatus {

@@ -23,7 +23,6 @@ import { parentPort, workerData } from 'node:worker_threads';
 import { addressText } from '../../base/addresses.ts';
 import { isToItself } from '../../base/ip.ts';
 import { Receiver, Sender } from './channel.ts';
-import { DialQueue } from './dial-queue.ts';
 import {
   type Beginning,
   type Credentials,
@@ -57,7 +56,6 @@ interface Connection {
 }
 
 const connections = new Map<number, Connection>();
-const dials = new DialQueue(setImmediate);
 const sessions = new Map<string, Buffer>();
 /** By their credentials. */
 const contexts = new Map<string, SecureContext>();
@@ -328,16 +326,10 @@ function hear(message: ToThread): void {
   if (message.kind === 'listen') listen(message);
   else if (message.kind === 'catchUp') afterReading(() => tell({ kind: 'caughtUp' }));
   else if (message.kind === 'stopListening') server?.close(() => tell({ kind: 'notListening' }));
-  else if (message.kind === 'open') {
-    // HTTP/2 needs few connections, and writes before they stand.
-    if (message.isPlain === true || message.http2 !== undefined) tryToOpen(message);
-    else dials.add(message.id, () => tryToOpen(message));
-  } else {
+  else if (message.kind === 'open') tryToOpen(message);
+  else {
     const { id } = message;
-    if (message.kind === 'close') {
-      acceptedIds.delete(id);
-      dials.delete(id);
-    }
+    if (message.kind === 'close') acceptedIds.delete(id);
     const connection = connections.get(id);
     // It may have closed while the message was on its way.
     if (connection === undefined || connection.socket.destroyed) return;

@@ -51,6 +51,7 @@ export class GrpcCall implements QueuedCall, ChannelCall {
   readonly #owner: GrpcCallOwner;
   readonly #request: GrpcRequest;
   probe = false;
+  isConnecting = false;
   /** Its number among the calls that its caller has dispatched. */
   dispatchNumber = 0;
   isSettled = false;
@@ -77,6 +78,10 @@ export class GrpcCall implements QueuedCall, ChannelCall {
     this.target = target;
     this.#owner = owner;
     this.#request = request;
+  }
+
+  get routeName(): string {
+    return this.#request.method;
   }
 
   dispatch(): void {

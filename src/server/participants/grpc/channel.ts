@@ -40,6 +40,8 @@ export interface GrpcChannelParts extends EndpointPorts {
 
 export class GrpcChannel implements Connections {
   readonly endpoints: Endpoints;
+  /** A call that finds a free stream is written at once, so it never counts as connecting. */
+  readonly idleCount = 0;
   readonly #parts: GrpcChannelParts;
   readonly #pool: ConnectionPool;
   /** With which the connections were made. */

@@ -113,6 +113,7 @@ export class HttpCall implements RoutedCall, QueuedCall {
   redirectCount = 0;
 
   probe = false;
+  isConnecting = false;
   deadline: Deadline | undefined;
   isSettled = false;
 
@@ -159,6 +160,10 @@ export class HttpCall implements RoutedCall, QueuedCall {
 
   get gid(): string {
     return this.call.gid;
+  }
+
+  get routeName(): string | undefined {
+    return this.call.route;
   }
 
   /** Hands the current hop to a connection; from now on it reports to this call. */

@@ -104,7 +104,7 @@ describe('routes', () => {
 });
 
 describe('a paused path', () => {
-  it('G1: gets no call in any spelling, also under the next leader, and the others go on', async () => {
+  it('gets no call in any spelling, also under the next leader, and the others go on', async () => {
     const node = new Leader();
     node.caller.answer = () => ({ kind: 'success', queueMs: 50 });
     node.sagas('queued', 1, at('/mail/send'));

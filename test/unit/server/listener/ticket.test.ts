@@ -23,7 +23,7 @@ it('in any order of requests, the bounds hold and nothing leaks (P8)', () => {
           else if (admission.enter('admission'))
             tickets.push(new AdmissionTicket(admission, 'slot', observer));
           else if (admission.enterOverflow(0))
-            tickets.push(new AdmissionTicket(admission, 'overflow', observer));
+            tickets.push(new AdmissionTicket(admission, { bodyBytes: 0 }, observer));
         } catch (error) {
           expect(error).toBeInstanceOf(CrowdedError);
         }
@@ -42,6 +42,13 @@ it('the overflow takes only small requests of a known size', () => {
   const admission = new Admission(LIMITS);
   const sizes = [65_537, Number.NaN, 65_536];
   expect(sizes.map((bytes) => admission.enterOverflow(bytes))).toEqual([false, false, true]);
+});
+
+it('uploads that stall in the overflow cannot take the bytes of the others', () => {
+  const admission = new Admission({ inflightRequestsMax: 100, inflightBytesMax: 8_000 });
+  expect([500, 500, 1].map((bytes) => admission.enterOverflow(bytes))).toEqual([true, true, false]);
+  new AdmissionTicket(admission, { bodyBytes: 500 }).wait();
+  expect(admission.enterOverflow(1)).toBe(true);
 });
 
 it('a waiting request does not get the bytes that are reserved for aborts', () => {

@@ -4,25 +4,20 @@ import { once } from 'node:events';
 import { createServer, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { expect, it, onTestFinished } from 'vitest';
-import {
-  ConnectWindow,
-  SLOW_MS,
-  WINDOW_MAX,
-  WINDOW_MIN,
-} from '../../../../src/server/participants/connect-window.ts';
 import { NameLookups } from '../../../../src/server/participants/discovery/names.ts';
 import {
   DEFAULT_PARTICIPANTS_CONFIG,
   HttpCaller,
   type ParticipantsConfig,
 } from '../../../../src/server/participants/index.ts';
+import { CONNECTING_MAX } from '../../../../src/server/participants/target.ts';
 import { freePort } from '../../../helpers/free-ports.ts';
 import { OPEN_EGRESS } from '../../../helpers/open-egress.ts';
 import { seededRandom } from '../../../helpers/scheduler-clock.ts';
 import { branchCall, callOnce, until } from '../../../helpers/scheduler-http.ts';
 import { turnClock } from '../../../helpers/turn-clock.ts';
 
-const COUNT = 2 * WINDOW_MAX + 10;
+const COUNT = 2 * CONNECTING_MAX + 10;
 const HOUR_MS = 3_600_000;
 
 function bursting(port: number, config: Partial<ParticipantsConfig> = {}) {
@@ -66,7 +61,9 @@ it('all get in flight, each once, and calls that find an idle connection are not
   const { port, responses, respond } = await holdingService();
   const { caller, burst } = bursting(port, { queuePerTargetMax: 1 });
   const first = burst();
-  expect(caller.targets()).toMatchObject([{ inflight: WINDOW_MAX, queued: COUNT - WINDOW_MAX }]);
+  expect(caller.targets()).toMatchObject([
+    { inflight: CONNECTING_MAX, queued: COUNT - CONNECTING_MAX },
+  ]);
   await until(() => responses.length === COUNT);
   expect(new Set(responses.map(({ req }) => req.url)).size).toBe(COUNT);
   await respond(COUNT);
@@ -102,21 +99,20 @@ it('a service that is down is not dialled for all of them', async () => {
   const outcomes = await Promise.all(bursting(await freePort()).burst());
   const dialledCount = outcomes.filter(({ kind }) => kind === 'unknown').length;
   const { circuitFailuresMax } = DEFAULT_PARTICIPANTS_CONFIG;
-  expect(dialledCount).toBeLessThanOrEqual(WINDOW_MAX + circuitFailuresMax);
+  expect(dialledCount).toBeLessThanOrEqual(CONNECTING_MAX + circuitFailuresMax);
 });
 
-it('slow connects shrink the window, and each quick round doubles it', () => {
-  const window = new ConnectWindow<number>();
-  const round = (durationMs: number): number => {
-    let count = 0;
-    for (; window.hasRoom; count += 1) window.enter(count, 0);
-    for (let call = 0; call < count; call += 1) window.leave(call, durationMs);
-    return count;
-  };
-  expect([SLOW_MS, SLOW_MS].map(round)).toEqual([WINDOW_MAX, WINDOW_MIN]);
-  expect(
-    Array<number>(7)
-      .fill(SLOW_MS - 1)
-      .map(round),
-  ).toEqual([4, 8, 16, 32, 64, 128, 128]);
+it('a call on another route does not wait for the burst', async () => {
+  const { port, responses } = await holdingService();
+  const { caller, burst } = bursting(port);
+  void burst(COUNT - 1);
+  const other = branchCall(`http://127.0.0.1:${port}/pay`, { route: '/pay', timeoutMs: HOUR_MS });
+  let queuedCount: number | undefined;
+  void callOnce(caller, other, () => {
+    queuedCount ??= caller.targets()[0]?.queued;
+    return true;
+  });
+  await until(() => responses.length === COUNT);
+  // Of those that were queued before it, two went first.
+  expect(queuedCount).toBe(COUNT - CONNECTING_MAX - 3);
 });

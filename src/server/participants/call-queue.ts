@@ -1,0 +1,54 @@
+// The calls of one target that wait for a connection. Its routes take turns, so that a burst on one
+// does not delay the others. Each route is FIFO.
+
+interface Lane<Call> {
+  calls: Call[];
+  head: number;
+}
+
+const COMPACT_AT = 1024;
+
+export class CallQueue<Call> {
+  /** Most calls find the queue empty and leave it at once. They need no lane. */
+  #first: Call | undefined;
+  /** By route, the next one first. None is empty. */
+  readonly #lanes = new Map<string | undefined, Lane<Call>>();
+  #size = 0;
+
+  get size(): number {
+    return this.#size;
+  }
+
+  add(call: Call, route: string | undefined): void {
+    this.#size += 1;
+    if (this.#size === 1) {
+      this.#first = call;
+      return;
+    }
+    const lane = this.#lanes.get(route);
+    if (lane === undefined) this.#lanes.set(route, { calls: [call], head: 0 });
+    else lane.calls.push(call);
+  }
+
+  take(): Call | undefined {
+    const call = this.#first ?? this.#takeFromLane();
+    this.#first = undefined;
+    if (call !== undefined) this.#size -= 1;
+    return call;
+  }
+
+  #takeFromLane(): Call | undefined {
+    const [next] = this.#lanes;
+    if (next === undefined) return undefined;
+    const [route, lane] = next;
+    const call = lane.calls[lane.head];
+    lane.head += 1;
+    this.#lanes.delete(route);
+    if (lane.head < lane.calls.length) this.#lanes.set(route, lane);
+    if (lane.head === COMPACT_AT) {
+      lane.calls = lane.calls.slice(COMPACT_AT);
+      lane.head = 0;
+    }
+    return call;
+  }
+}
