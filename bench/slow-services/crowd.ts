@@ -1,8 +1,10 @@
-// Thousands of clients start at once on one node, and each waits for sagas with one long call.
+// Thousands of clients on one node each wait for sagas with one long call. They start at once, except
+// over HTTPS, where their handshakes alone would block this process for longer than the node waits.
 // Clients and service use the same protocol. The gRPC clients share one connection.
 
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { ServerProcess, temporaryFolder } from '../../test/databases/server-process.ts';
 import { freePorts } from '../../test/helpers/free-ports.ts';
 import { until } from '../../test/helpers/local-cluster.ts';
@@ -19,6 +21,7 @@ const MAIN = join(import.meta.dirname, '../../dist/server/assent-node.cjs');
 const CALL_MS = 2_500;
 /** Over HTTP it includes the connect, for which the default of 3 s would leave little. */
 const REQUEST_TIMEOUT = { request_timeout: 5 };
+const TLS_START_GAP_MS = 15;
 const READY_MS_MAX = 60_000;
 
 async function startNode(protocol: Protocol, options: Options) {
@@ -62,10 +65,18 @@ export async function crowd(options: Options): Promise<void> {
       try {
         const probe = submitter(wire, service.saga(['After0'], true));
         await until('a ready node', READY_MS_MAX, async () => (await probe()) || undefined);
+        const submit = submitter(wire, {
+          ...service.saga([`After${CALL_MS}`], true),
+          ...REQUEST_TIMEOUT,
+        });
+        const gapMs = protocol === 'https' ? TLS_START_GAP_MS : 0;
         const { answered, errors, p50Ms, maxMs } = await runAtPace(
           { kind: 'closed', clients },
-          { warmupMs: 0, measureMs: 1.5 * measureMs },
-          submitter(wire, { ...service.saga([`After${CALL_MS}`], true), ...REQUEST_TIMEOUT }),
+          { warmupMs: gapMs && gapMs * clients + 2 * CALL_MS, measureMs: 1.5 * measureMs },
+          async (client, transaction) => {
+            if (gapMs > 0 && transaction === 0) await sleep(client * gapMs);
+            return submit();
+          },
         );
         const { runningMax } = await service.counts();
         console.log(

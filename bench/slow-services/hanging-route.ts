@@ -15,7 +15,11 @@ export async function hangingRoute(options: Options): Promise<void> {
     await withSystem(name, options, async (wire, service) => {
       const healthy = submitter(wire, service.saga([HEALTHY_CALL], true));
       const hanging = submitter(wire, service.saga(['Hang'], false));
-      const alone = await runAtPace(HEALTHY_PACE, { warmupMs: measureMs / 2, measureMs }, healthy);
+      const alone = await runAtPace(
+        HEALTHY_PACE,
+        { warmupMs: measureMs, measureMs: 2 * measureMs },
+        healthy,
+      );
       let [sentCount, acceptedCount] = [0, 0];
       const submitAll = async (): Promise<void> => {
         while (sentCount < options.crowd) {
@@ -24,10 +28,16 @@ export async function hangingRoute(options: Options): Promise<void> {
         }
       };
       await Promise.all(Array.from({ length: SUBMITTERS }, submitAll));
-      const beside = await runAtPace(HEALTHY_PACE, { warmupMs: 0, measureMs }, healthy);
+      const phase = async (durationMs: number): Promise<string> => {
+        const timing = { warmupMs: 0, measureMs: durationMs };
+        const { p99Ms, errors } = await runAtPace(HEALTHY_PACE, timing, healthy);
+        return `${(p99Ms / alone.p99Ms).toFixed(3)} (${errors} errors)`;
+      };
+      // All of them time out together in the first.
+      const [first, then] = [await phase(measureMs / 2), await phase(2 * measureMs)];
       console.log(
-        `  ${name}: p99 ${short(alone.p99Ms)} ms alone, ${short(beside.p99Ms)} ms beside ${acceptedCount} that hang, ` +
-          `${alone.errors + beside.errors} errors; beside / alone = ${(beside.p99Ms / alone.p99Ms).toFixed(3)}`,
+        `  ${name}: p99 ${short(alone.p99Ms)} ms alone; beside ${acceptedCount} that hang / alone = ` +
+          `${first} in the first ${measureMs / 2000} s, then ${then}`,
       );
     });
   }

@@ -15,7 +15,7 @@ export interface Options {
   readonly protocols: readonly Protocol[];
   /** The clients of `crowd`, and the transactions that hang in `hanging-route`. */
   readonly crowd: number;
-  /** Of each measurement. A warm-up takes half as long. */
+  /** The unit in which the scenarios count their phases. */
   readonly measureMs: number;
   /** For Assent's nodes, by path. */
   readonly settings: Readonly<Record<string, string>>;
