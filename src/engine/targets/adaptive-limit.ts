@@ -20,6 +20,8 @@ const FIRST_STEP = 0.03;
 const FOUND_WITHIN = 0.75;
 /** The pause between probes: in successes for each failed call, and after a collapse in timeouts. */
 const HOLD_FACTOR = 25;
+/** It doubles while each probe finds the capacity again. */
+const HOLD_DOUBLINGS_MAX = 3;
 const HOLD_MS_MAX = 120_000;
 /** A limit that has held nothing back for so long is lifted. */
 const UNUSED_MS = 60_000;
@@ -71,7 +73,8 @@ export class AdaptiveLimit {
   #endedMs = 0;
   /** The highest concurrency at which a call has succeeded since the last decrease. */
   #proven = 0;
-  #isFound = false;
+  /** How many decreases in a row have found the capacity. */
+  #foundCount = 0;
   /** Before the next probe, so many calls must succeed and this time must come. */
   #successesDue = 0;
   #holdUntilMs = 0;
@@ -89,6 +92,7 @@ export class AdaptiveLimit {
     this.#limit = UNLIMITED;
     this.#capacity = UNLIMITED;
     this.#holdUntilMs = 0;
+    this.#foundCount = 0;
   }
 
   /** For evidence from other calls that the service is healthy. */
@@ -141,8 +145,9 @@ export class AdaptiveLimit {
     this.#limit = Math.max(LIMIT_MIN, this.#limit - 1);
     if (permit.epoch !== this.#epoch) {
       const hasCollapsed = this.#limit <= Math.max(LIMIT_MIN, this.#capacity / 2);
-      if (this.#isFound && hasCollapsed)
-        this.#holdUntilMs = nowMs + Math.min(HOLD_MS_MAX, HOLD_FACTOR * durationMs);
+      if (this.#foundCount === 0 || !hasCollapsed) return;
+      const factor = HOLD_FACTOR * 2 ** Math.min(HOLD_DOUBLINGS_MAX, this.#foundCount - 1);
+      this.#holdUntilMs = nowMs + Math.min(HOLD_MS_MAX, factor * durationMs);
     } else if (!isSuspect) {
       this.#overloadCount += 1;
       // Calls that still run count as healthy, because a rejection comes sooner than a success.
@@ -156,13 +161,14 @@ export class AdaptiveLimit {
     const tried = Math.min(this.#capacity, this.#inflightMax);
     const proven = Math.min(this.#proven, tried);
     const wasLimited = this.#capacity !== UNLIMITED;
-    this.#isFound = wasLimited && proven > 0 && proven + 1 >= FOUND_WITHIN * tried;
+    const isFound = wasLimited && proven > 0 && proven + 1 >= FOUND_WITHIN * tried;
+    this.#foundCount = isFound ? this.#foundCount + 1 : 0;
     // Without any success it is an outage, which says nothing about the capacity.
     if (proven > 0 || !wasLimited)
       this.#capacity = Math.max(LIMIT_MIN, Math.floor(HEADROOM * (proven > 0 ? proven : tried)));
     const taken = tried - this.#overloadCount;
     this.#limit = Math.max(LIMIT_MIN, Math.min(this.#limit, this.#capacity, taken));
-    this.#successesDue = this.#isFound ? HOLD_FACTOR * this.#overloadCount : this.#capacity;
+    this.#successesDue = isFound ? HOLD_FACTOR * this.#overloadCount : this.#capacity;
     this.#proven = 0;
     this.#step = 0;
     this.#usedMs = nowMs;

@@ -23,6 +23,7 @@ import { parentPort, workerData } from 'node:worker_threads';
 import { addressText } from '../../base/addresses.ts';
 import { isToItself } from '../../base/ip.ts';
 import { Receiver, Sender } from './channel.ts';
+import { DialQueue } from './dial-queue.ts';
 import {
   type Beginning,
   type Credentials,
@@ -56,6 +57,12 @@ interface Connection {
 }
 
 const connections = new Map<number, Connection>();
+const dials = new DialQueue<Message<'open'>>({
+  nowMs: sharedNowMs,
+  defer: setImmediate,
+  dial: tryToOpen,
+  refuse: ({ id }) => tell({ kind: 'closed', id, requestsSent: 0, error: textOf(heldUp()) }),
+});
 const sessions = new Map<string, Buffer>();
 /** By their credentials. */
 const contexts = new Map<string, SecureContext>();
@@ -121,6 +128,7 @@ function timeHandshake(id: number, socket: TLSSocket, target: string, carrier: D
     if (!wasSlow || !isShared) return;
     // Each of them would stall the other targets again. They are recreated in another thread.
     for (const [other, name] of handshakes) if (name === target) other.destroy(heldUp());
+    dials.refuseAll(target);
   };
   socket.once('secureConnect', () => over(true));
   socket.once('error', () => over(false));
@@ -326,10 +334,16 @@ function hear(message: ToThread): void {
   if (message.kind === 'listen') listen(message);
   else if (message.kind === 'catchUp') afterReading(() => tell({ kind: 'caughtUp' }));
   else if (message.kind === 'stopListening') server?.close(() => tell({ kind: 'notListening' }));
-  else if (message.kind === 'open') tryToOpen(message);
-  else {
+  else if (message.kind === 'open') {
+    // HTTP/2 needs few connections, and writes before they stand.
+    if (message.isPlain === true || message.http2 !== undefined) tryToOpen(message);
+    else dials.add(message);
+  } else {
     const { id } = message;
-    if (message.kind === 'close') acceptedIds.delete(id);
+    if (message.kind === 'close') {
+      acceptedIds.delete(id);
+      dials.delete(id);
+    }
     const connection = connections.get(id);
     // It may have closed while the message was on its way.
     if (connection === undefined || connection.socket.destroyed) return;

@@ -1,0 +1,74 @@
+// Starts a thread's TLS connections, one for each event loop iteration. A handshake takes
+// milliseconds of CPU. Started together, they stall the thread for longer than a request may wait in
+// it, so each new connection would be closed again unused.
+//
+// Invariants: targets take turns. A call's timeout runs meanwhile, so one that has waited for long
+// is refused, which is no attempt.
+
+export const WAIT_MS_MAX = 500;
+
+export interface Dial {
+  readonly id: number;
+  readonly target: string;
+}
+
+interface DialQueuePorts<T> {
+  readonly nowMs: () => number;
+  readonly defer: (run: () => void) => unknown;
+  readonly dial: (dial: T) => void;
+  readonly refuse: (dial: T) => void;
+}
+
+export class DialQueue<T extends Dial> {
+  readonly #ports: DialQueuePorts<T>;
+  /** By id, the oldest first. */
+  readonly #waiting = new Map<number, { readonly dial: T; readonly sinceMs: number }>();
+  /** The next target first. None is empty. */
+  readonly #byTarget = new Map<string, Set<T>>();
+  #hasDialled = false;
+
+  constructor(ports: DialQueuePorts<T>) {
+    this.#ports = ports;
+  }
+
+  /** Dials now or in a later iteration, or refuses. */
+  add(dial: T): void {
+    this.#waiting.set(dial.id, { dial, sinceMs: this.#ports.nowMs() });
+    this.#byTarget.set(dial.target, (this.#byTarget.get(dial.target) ?? new Set<T>()).add(dial));
+    if (!this.#hasDialled) this.#next();
+  }
+
+  delete(id: number): void {
+    const dial = this.#waiting.get(id)?.dial;
+    if (dial === undefined) return;
+    this.#waiting.delete(id);
+    const dials = this.#byTarget.get(dial.target);
+    dials?.delete(dial);
+    if (dials?.size === 0) this.#byTarget.delete(dial.target);
+  }
+
+  refuseAll(target: string): void {
+    for (const dial of this.#byTarget.get(target) ?? []) this.#refuse(dial);
+  }
+
+  #refuse(dial: T): void {
+    this.delete(dial.id);
+    this.#ports.refuse(dial);
+  }
+
+  readonly #next = (): void => {
+    const beforeMs = this.#ports.nowMs() - WAIT_MS_MAX;
+    for (const { dial, sinceMs } of this.#waiting.values()) {
+      if (sinceMs >= beforeMs) break;
+      this.#refuse(dial);
+    }
+    const [dials] = this.#byTarget.values();
+    const [dial] = dials ?? [];
+    this.#hasDialled = dial !== undefined;
+    if (dials === undefined || dial === undefined) return;
+    this.delete(dial.id);
+    if (this.#byTarget.delete(dial.target)) this.#byTarget.set(dial.target, dials);
+    this.#ports.defer(this.#next);
+    this.#ports.dial(dial);
+  };
+}
