@@ -8,7 +8,7 @@ import { SeededRandom } from '../../test/helpers/raft-memory.ts';
 import { GrpcWire } from '../lib/grpc-wire.ts';
 import { HttpWire } from '../lib/http-wire.ts';
 import { runAtPace, type Timing } from '../lib/pace.ts';
-import type { Body } from '../lib/wire.ts';
+import type { Body, Wire } from '../lib/wire.ts';
 import type { Sample } from './ramp.ts';
 import { drawPlan, gidOf, isRolledBack, type SagaPlan, servicesMs } from './saga-plan.ts';
 import type { Deployment, Stage } from './stage.ts';
@@ -32,15 +32,28 @@ function bodyOf(stage: Stage, { protocol, isSlow }: SagaPlan): Body {
   return { trans_type: 'saga', wait_result: true, steps, payloads: steps.map(payload) };
 }
 
+export interface Clients {
+  readonly http: readonly Wire[];
+  readonly grpc: readonly Wire[];
+  /** Of the system. */
+  readonly pids: readonly number[];
+}
+
+/** They keep their connections from one rate to the next, as those of a service do. */
+export function clientsOf(stage: Stage, { urls, grpcAddresses, token, pids }: Deployment): Clients {
+  const http = urls.map((url) => new HttpWire(url, HTTP_CONNECTIONS_MAX, token));
+  const grpc = grpcAddresses.map((address) => new GrpcWire(address, GRPC_CONNECTIONS, token));
+  stage.atEnd(() => Promise.all([...http, ...grpc].map((wire) => wire.close())));
+  return { http, grpc, pids };
+}
+
 /** Every system gets the same sagas at one rate. */
 export async function offer(
   stage: Stage,
-  { urls, grpcAddresses, token, pids }: Deployment,
+  { http, grpc, pids }: Clients,
   perSecond: number,
   timing: Timing,
 ): Promise<Sample> {
-  const http = urls.map((url) => new HttpWire(url, HTTP_CONNECTIONS_MAX, token));
-  const grpc = grpcAddresses.map((address) => new GrpcWire(address, GRPC_CONNECTIONS, token));
   const random = new SeededRandom(perSecond);
   const addedMicros = createHistogram();
   const spentMicros = (): number => pids.reduce((sum, pid) => sum + cpuMicros(pid), 0);
@@ -60,7 +73,6 @@ export async function offer(
       return isOk === true;
     },
   );
-  await Promise.all([...http, ...grpc].map((wire) => wire.close()));
   return {
     perSecond,
     errorShare: measured.errors / measured.answered,

@@ -4,7 +4,7 @@ import { short } from '../lib/comparison.ts';
 import { conditions, conditionsLine, measureFlush } from '../lib/conditions.ts';
 import { deployAssent } from './assent.ts';
 import { deployDtmOnMariaDb, deployDtmOnRedis } from './dtm.ts';
-import { offer } from './load.ts';
+import { type Clients, clientsOf, offer } from './load.ts';
 import { readOptions, type SystemName } from './options.ts';
 import { meetsBound, type Round, ramp, type Sample, tableOf } from './ramp.ts';
 import { type Deployment, Stage } from './stage.ts';
@@ -17,11 +17,11 @@ const DEPLOY: Readonly<Record<SystemName, (stage: Stage) => Promise<Deployment>>
 /** Until as many slow sagas end as begin, and their connections are open. */
 const WARMUP_MS = 3_000;
 /** For the JIT compiler and the stores' caches. */
-const FIRST_WARMUP_MS = 20_000;
+const FIRST_WARMUP_MS = 60_000;
 
 const options = readOptions();
 const stage = new Stage(options, process.env['ASSENT_BENCH_CERTIFICATES'] ?? '');
-const deployments = new Map<SystemName, Deployment>();
+const deployments = new Map<SystemName, Clients>();
 
 function say(text: string): void {
   console.error(`[${process.uptime().toFixed(0)} s] ${text}`);
@@ -46,7 +46,7 @@ try {
   await stage.startServices();
   for (const name of options.systems) {
     say(`${name}: storing ${options.stored} sagas`);
-    deployments.set(name, await DEPLOY[name](stage));
+    deployments.set(name, clientsOf(stage, await DEPLOY[name](stage)));
   }
   for (const [name, deployment] of deployments) {
     say(`${name}: warming up`);
