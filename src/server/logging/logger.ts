@@ -87,6 +87,7 @@ export const LOG_FIELDS: ReadonlySet<string> = new Set([
   'warning',
   'wish',
   'wrongNodeId',
+  'zone',
 ]);
 const TEXT_LENGTH_MAX = 2_048;
 

@@ -156,18 +156,7 @@ function TargetTable({
       rowKey={nameOf}
       empty={<Empty title={words.noMatch} />}
       columns={[
-        {
-          header: words.target,
-          cell: (row) => (
-            <>
-              <TargetLink target={row.target} />
-              <div className="only-sm">
-                <Health target={row} />
-                {Boolean(row.stuck) && `${words.stuck} ${format.number(row.stuck ?? 0)}`}
-              </div>
-            </>
-          ),
-        },
+        { header: words.target, cell: (row) => <TargetCell row={row} /> },
         { header: words.health, hideBelow: 'sm', cell: (target) => <Health target={target} /> },
         figure(words.stuck, ({ stuck }) => stuck, true),
         figure(words.calls, ({ live }) => live?.calls),
@@ -201,6 +190,21 @@ function TargetTable({
         },
       ]}
     />
+  );
+}
+
+/** On a narrow screen it also stands in for the hidden columns. */
+function TargetCell({ row }: { readonly row: Row }) {
+  const words = useWords();
+  const format = useFormat();
+  return (
+    <>
+      <TargetLink target={row.target} />
+      <div className="only-sm">
+        <Health target={row} />
+        {Boolean(row.stuck) && `${words.stuck} ${format.number(row.stuck ?? 0)}`}
+      </div>
+    </>
   );
 }
 
