@@ -30,6 +30,10 @@ const obstacle = z
     attemptCount: z.int(),
     nextTryMs: time.nullable(),
     hold,
+    pausedPath: z
+      .string()
+      .optional()
+      .describe('The prefix that is paused, if not the whole target.'),
   })
   .nullable()
   .describe('The first row on which it is stuck. Null means that it is not stuck.');

@@ -71,9 +71,7 @@ describe('a cluster under load', { timeout: HANGS_AFTER_MS }, () => {
     await runPage(cluster, upgradePage, (text) => text.replaceAll(PREVIOUS, LAST_RELEASE));
   });
 
-  it('refuses the last release after that, which changes no byte of the directory', async ({
-    skip,
-  }) => {
+  it('refuses the last release after that, which changes no byte of its data', async ({ skip }) => {
     skip(lacksRelease);
     await until('node 3 knows that the upgrade is finalized', 60_000, async () => {
       const response = await fetch(`http://127.0.0.1:${cluster.basePort + 20}/v1/members`);
@@ -83,7 +81,9 @@ describe('a cluster under load', { timeout: HANGS_AFTER_MS }, () => {
     });
     await cluster.run('cluster/stop.sh 3');
     const folder = join(cluster.data, 'node-3');
-    const checksums = () => cluster.run(`find '${folder}/data' -type f -exec cksum {} + | sort`);
+    // Every start renews the stamp that tells the directory from its copies (directory-home.ts).
+    const checksums = () =>
+      cluster.run(`find '${folder}/data' -type f ! -name identity.new -exec cksum {} + | sort`);
     const before = await checksums();
     const { code, output } = await cluster.attempt(
       `UV_THREADPOOL_SIZE=16 timeout 60 node .releases/${LAST_RELEASE}/dist/server/main.js --config '${folder}/node.yaml'`,

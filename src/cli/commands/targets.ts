@@ -175,11 +175,13 @@ function showChanged(
   view: View,
 ): Lines {
   const bounds = limitsText(target);
-  const whole = target.paths?.some(({ pause }) => pause !== null) === true ? ' as a whole' : '';
+  const paused = (target.paths ?? []).filter(({ pause }) => pause !== null).map(({ path }) => path);
+  const unpaused =
+    paused.length === 0
+      ? `${target.target} is not paused.`
+      : `${target.target} is paused at ${paused.join(', ')}.`;
   return [
-    view.wrapped(
-      target.pause === null ? `${target.target} is not paused${whole}.` : target.summary,
-    ),
+    view.wrapped(target.pause === null ? unpaused : target.summary),
     bounds === ''
       ? target.pause === null && 'It has no limits of its own.'
       : `Its limits: ${bounds}.`,
@@ -238,7 +240,7 @@ const resume = command({
 
 function bound(help: string) {
   return optional(
-    parsed('n', help, 'a number, or "none"', (word) => {
+    parsed('n', help, 'a positive decimal number, or "none"', (word) => {
       if (word === 'none') return null;
       return /^\d{1,9}(\.\d+)?$/.test(word) ? Number(word) : undefined;
     }),

@@ -4,7 +4,15 @@ import type { AnswerOf } from '../../contract/index.ts';
 import { command } from '../definition.ts';
 import { usageFailure } from '../failure.ts';
 import { flag, integer, optional, orElse, REASON, text } from '../parameters.ts';
-import { csvLine, durationText, numberText, operand, shellWord, timeText } from '../text.ts';
+import {
+  csvLine,
+  durationText,
+  numberText,
+  operand,
+  pathOption,
+  shellWord,
+  timeText,
+} from '../text.ts';
 import { columnIfUsed, type Lines, type View } from '../view.ts';
 import { FILTER_OPTIONS, filterOf, GID } from './filter.ts';
 
@@ -137,7 +145,10 @@ function remedies(stuck: Stuck, url: string | null | undefined) {
   const target = obstacle?.target ? operand(obstacle.target) : undefined;
   return {
     'See the target': target && `target show ${target}`,
-    'Resume the target': obstacle?.hold === 'paused' && target && `target resume ${target}`,
+    'Resume the target':
+      obstacle?.hold === 'paused' &&
+      target &&
+      `target resume ${target}${pathOption(obstacle.pausedPath)}`,
     'See the quarantine': obstacle?.hold === 'quarantine' && 'quarantine status',
     'Retry now': obstacle?.hold === null && `txn retry ${operand(gid)}`,
     ...corrections(stuck, url),

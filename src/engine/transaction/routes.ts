@@ -1,7 +1,7 @@
 // The paths of a target's URLs, the prefixes that operators give, and the routes into which paths
 // are grouped. Pure.
 //
-// Invariant: spellings of a path that servers treat alike give the same path. Otherwise a client
+// Invariant: spellings of a path that most servers treat alike give the same path. Otherwise a call
 // could get past a pause.
 
 import { unambiguousUrl } from './calls.ts';
@@ -45,11 +45,11 @@ function pathnameOf(url: string): string {
   }
 }
 
-/** As the most lenient servers read it: escapes are decoded first, and `;v=1` is no part of a segment. */
+/** Escapes are decoded, except for slashes, which ids contain. `;v=1` is no part of a segment. */
 function segmentsOf(pathname: string): string[] {
   const plain = pathname.replace(/%[\da-f]{2}/gi, (escaped) => {
     const character = String.fromCodePoint(Number.parseInt(escaped.slice(1), 16));
-    return /(?![%?#])[!-~]/.test(character) ? character : escaped.toUpperCase();
+    return /(?![%?#/\\])[!-~]/.test(character) ? character : escaped.toUpperCase();
   });
   const segments: string[] = [];
   for (const part of plain.split(/[/\\]/)) {
@@ -69,11 +69,14 @@ function split(path: string): string[] {
   return path === '/' ? [] : path.slice(1).split('/');
 }
 
-export const PREFIX_FORM = `a path such as /mail or /shop.Payments, without a query, of at most ${SEGMENTS_MAX} segments of ${SEGMENT_LENGTH_MAX} characters`;
+export const PREFIX_FORM = `a path such as /mail or /shop.Payments, without a query or .., with * only as a whole segment, and of at most ${SEGMENTS_MAX} segments of ${SEGMENT_LENGTH_MAX} characters`;
 
 /** An operator's prefix, spelled as paths are. Undefined: it is not of `PREFIX_FORM`. */
 export function prefixOf(text: string): string | undefined {
   if (text.trim() === '' || /[?#]|:\/\//.test(text)) return undefined;
+  // `/..` would pause everything, and `/mail*` nothing.
+  const isMistaken = (one: string): boolean => /^(?:\.|%2e){1,2}(?:;|$)|.\*|\*./i.test(one);
+  if (text.trim().split(/[/\\]/).some(isMistaken)) return undefined;
   const segments = segmentsOf(pathnameOf(`http://host/${text.trim()}`));
   const fits =
     segments.length <= SEGMENTS_MAX && segments.every(({ length }) => length <= SEGMENT_LENGTH_MAX);

@@ -104,6 +104,8 @@ function obstacleView(
     attemptCount,
     nextTryMs: hold === null ? nextTryMs : null,
     hold,
+    ...(ofTarget?.kind === 'paused' &&
+      ofTarget.path !== undefined && { pausedPath: ofTarget.path }),
   };
 }
 

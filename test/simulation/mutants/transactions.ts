@@ -53,9 +53,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     if (run.outstanding?.command === command && record.decision?.to === 'aborting') {
       const pattern = this.#ports.patterns[run.transaction.definition.type];
       run.transaction = abortedBeforeDecision(run.transaction, record.results, record.decision);
-      for (const row of pattern.next(run.transaction, nowMs, run).call) {
-        this.#calls.call(run, pattern, row, nowMs);
-      }
+      this.#calls.start(run, pattern, pattern.next(run.transaction, nowMs, run).call, nowMs);
     }
     return againMs;
 `,

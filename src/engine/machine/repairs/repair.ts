@@ -101,7 +101,7 @@ function holdText(
     if (record === undefined) continue;
     const pause = pauseOf(targetAsOf(record, timeMs), pathOfRow(stored, row));
     if (pause !== undefined)
-      return `${target}${pause.path ?? ''} is paused, and is not called before the pause ends ("assent target resume")`;
+      return `${target}${pause.path ?? ''} is paused, and is not called before the pause ends ("assent target resume${pause.path === undefined ? '' : ' --path'}")`;
     if (record.downSinceMs !== null)
       return `the circuit of ${target} is open, so calls wait until it answers a probe. The next probe usually comes within seconds`;
   }

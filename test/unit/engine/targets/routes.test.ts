@@ -24,7 +24,8 @@ describe('a path', () => {
     ['http', 'https://ada:secret@gw//mail/./x/../%73end/', '/mail/send'],
     ['http', 'http://gw\\mail', '/mail'],
     ['http', 'http://gw', '/'],
-    ['http', 'http://gw/x%2f..%2Fmail;v=1/a%3Ab%20c', '/mail/a:b%20c'],
+    ['http', 'http://gw/x/%2e%2e/m%61il;v=1/a%3Ab%20c', '/mail/a:b%20c'],
+    ['http', 'http://gw/users/a%2f..%5Cb/orders', '/users/a%2F..%5Cb/orders'],
     ['grpc', 'gw:9000/shop.Mail/Send', '/shop.Mail/Send'],
     ['grpc', 'dns:///gw:9000/shop.Mail/Send', '/shop.Mail/Send'],
     ['grpc', 'etcd://e1:2379/mail.rpc/shop.Mail/Send', '/shop.Mail/Send'],
@@ -54,6 +55,10 @@ describe('a path', () => {
     ]);
     for (const text of [' ', '/a?b', 'http://gw/mail', '/a'.repeat(9), 'a'.repeat(101)])
       expect(prefixOf(text), text).toBeUndefined();
+  });
+
+  it.each(['/..', '.', '/mail/%2E%2e', '/mail*', '/*mail/send'])('is not given as %s', (text) => {
+    expect(prefixOf(text)).toBeUndefined();
   });
 });
 
