@@ -165,9 +165,9 @@ it.each(['people', 'scripts'])(
       /127\.0\.0\.1:\d+ +\w+ +1 +0\n[\s\S]*paused +local.*repairs/,
     );
     await step(`target resume ${target}`, /is not paused/);
-    await step(`target pause ${target} --path '/*'`, /is paused at \/\*/);
+    await step(`target pause ${target} --path /*`, /is paused at \/\*/);
     await step('txn explain a-1', /assent target resume \S+ --path '\/\*'/);
-    await step(`target resume ${target} --path '/*'`, /is not paused/);
+    await step(`target resume ${target} --path /*`, /is not paused/);
     await expect
       .poll(() => node.v1('GET /v1/alerts'))
       .toMatchObject({ alerts: [{ state: 'open' }] });

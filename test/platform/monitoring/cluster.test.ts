@@ -188,6 +188,36 @@ it('a target that keeps failing raises alerts', async () => {
   ).finally(() => broken.stop());
 });
 
+it('calls that wait for a limit raise an alert, unless it is a pause, an outage or its backlog', async () => {
+  const node = cluster.node(1);
+  const v1 = v1At(node.url);
+  const closed = async () => `http://127.0.0.1:${await freePort()}`;
+  const [paused, released] = [await closed(), await closed()];
+  const [limited, down] = [await closed(), await closed()];
+  const send = async (target: string, count = 3): Promise<void> => {
+    for (let sent = 0; sent < count; sent += 1)
+      await until('a saga is accepted', PATIENT.timeout, () => submit(node, `${target}/pay`));
+  };
+  const limitsOf = async (series: string) =>
+    new Set((await prometheus.query(series)).map((labels) => labels['limit']));
+  for (const target of [paused, released]) {
+    await v1('POST /v1/targets/{target}/pause', { target, force: true });
+    await send(target);
+  }
+  await v1('POST /v1/targets/{target}/limits', { target: released, releasePerSecond: 0.01 });
+  await v1('POST /v1/targets/{target}/resume', { target: released });
+  await send(down, 20);
+  await expect
+    .poll(() => limitsOf('assent_target_longest_wait_seconds > 10'), PATIENT)
+    .toEqual(new Set(['pause', 'release', 'circuit']));
+  await drill(['AssentCallsWaitLong'], async () => {
+    const limit = { target: limited, callsPerSecond: 0.01, force: true };
+    await v1('POST /v1/targets/{target}/limits', limit);
+    await send(limited);
+  });
+  expect(await limitsOf('ALERTS{alertname="AssentCallsWaitLong"}')).toEqual(new Set(['rate']));
+});
+
 it('promtool objects only to three names that prom-client has chosen', async () => {
   const { output } = promtool(['check', 'metrics'], await scrape(await cluster.leader()));
   expect(output.match(/^\S+/gm), output).toEqual(
