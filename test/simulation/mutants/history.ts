@@ -33,7 +33,7 @@ export const HISTORY_MUTANTS: readonly Mutant[] = [
     name: 'deleteMergedFilesAtOnce',
     level: 'history',
     what: 'the inputs of a merge are deleted while the manifest still names them',
-    knownSeed: 11,
+    knownSeed: 1,
     edits: [
       {
         file: 'engine/history/compactor.ts',
@@ -72,7 +72,7 @@ export const HISTORY_MUTANTS: readonly Mutant[] = [
     name: 'recordsHiddenDuringFlush',
     level: 'history',
     what: 'records cannot be read while they are being flushed',
-    knownSeed: 1,
+    knownSeed: 2,
     edits: [
       {
         file: 'engine/store/state-layers.ts',
@@ -137,7 +137,7 @@ export const HISTORY_MUTANTS: readonly Mutant[] = [
     name: 'watermarkPassesArchive',
     level: 'history',
     what: 'retention deletes history that the archive has not written',
-    knownSeed: 2,
+    knownSeed: 25,
     edits: [
       {
         file: 'engine/replica/history-task.ts',
@@ -207,7 +207,7 @@ export const HISTORY_MUTANTS: readonly Mutant[] = [
     name: 'repairDropsGaps',
     level: 'history',
     what: 'a repair replaces a file although no peer has supplied its gap',
-    knownSeed: 35,
+    knownSeed: 9,
     edits: [
       {
         file: 'engine/history/repair.ts',

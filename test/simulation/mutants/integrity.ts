@@ -7,7 +7,7 @@ export const INTEGRITY_MUTANTS: readonly Mutant[] = [
     name: 'ignoreShadowChecksum',
     level: 'integrity',
     what: 'a stale value is believed when it is read',
-    knownSeed: 19,
+    knownSeed: 12,
     edits: [
       {
         file: 'engine/store/shadow-sums.ts',

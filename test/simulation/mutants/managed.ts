@@ -103,7 +103,7 @@ export const MANAGED_MUTANTS: readonly Mutant[] = [
     name: 'replaceAgainAndAgain',
     level: 'managed',
     what: 'a machine that keeps losing its disk is replaced without a pause (plan.ts PL6)',
-    knownSeed: 138,
+    knownSeed: 23,
     edits: [
       {
         file: 'engine/members/plan.ts',
@@ -116,7 +116,7 @@ export const MANAGED_MUTANTS: readonly Mutant[] = [
     name: 'removeWithoutDraining',
     level: 'managed',
     what: 'a demoted member is removed at once (plan.ts PL7)',
-    knownSeed: 2,
+    knownSeed: 3,
     edits: [
       {
         file: 'engine/members/plan.ts',
@@ -142,7 +142,7 @@ export const MANAGED_MUTANTS: readonly Mutant[] = [
     name: 'stepWithoutAudit',
     level: 'managed',
     what: 'a demotion is not audited (reconciler.ts RC2)',
-    knownSeed: 2,
+    knownSeed: 4,
     edits: [
       {
         file: 'engine/members/reconciler.ts',
