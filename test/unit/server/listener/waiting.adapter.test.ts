@@ -218,14 +218,19 @@ describe.each([
 });
 
 it(
-  'one gRPC connection carries 5,000 waiting calls, also when they come at once for the second time',
+  'one gRPC connection carries 5,000 waiting calls, also in a second burst',
   async () => {
     const api = await overGrpc({ 'api.operationTimeoutMs': '600000' }, 2_000);
     for (const round of [1, 2]) {
       const end = holdWaits(api.coordinator);
-      const waiting = times(5_000, () => api.submit(true));
-      const allWait = until(() => api.coordinator.waits.length === round * 5_000, BURST_MS_MAX);
-      await Promise.race([allWait, ...waiting]);
+      const waiting: Promise<string>[] = [];
+      // Node 24's client gives a connection up when it has queued 5,000 requests.
+      for (const count of [4_000, 1_000]) {
+        waiting.push(...times(count, () => api.submit(true)));
+        const expected = (round - 1) * 5_000 + waiting.length;
+        const allWait = until(() => api.coordinator.waits.length === expected, BURST_MS_MAX);
+        await Promise.race([allWait, ...waiting]);
+      }
       expect(await api.metrics.text()).toMatch(/assent_grpc_connections 1\n/);
       end();
       expect(new Set(await Promise.all(waiting))).toEqual(new Set(['ok']));
