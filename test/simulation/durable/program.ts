@@ -20,6 +20,7 @@ import { TransactionRequests } from '../../../src/server/dtm/transaction-request
 import type { Egress } from '../../../src/server/egress/index.ts';
 import { Parameters as Query } from '../../../src/server/http/request-body.ts';
 import type { ApiRequest, Route } from '../../../src/server/http/route.ts';
+import { UNLIMITED } from '../../../src/server/listener/ticket.ts';
 import { type Movement, plannedWorkflow } from '../../helpers/planned-workflow.ts';
 import { type Answer, encodeMovement } from '../bank.ts';
 import type { Prng } from '../prng.ts';
@@ -191,6 +192,7 @@ export class Program {
       parameters,
       text: () => body as string,
       hold: () => undefined,
+      ticket: UNLIMITED,
     };
     const { status, body: text, code } = await handle(request as ApiRequest);
     return { status, text: text as string, code };
