@@ -111,4 +111,15 @@ it('large transactions stay live in a cluster of 0.15.0, and move when the upgra
   expect(await metric(node, 'history_migration_pending')).toBe(0);
   for (const saga of sagas) expect((await client.post('submit', saga)).status).toBe(200);
   expect([await queryAll(), await listed(node)]).toEqual([answers, gids]);
+
+  // Very large ones follow in the background, each time.
+  for (const count of [1, 2]) {
+    const huge = sagaOf(`huge-${count}`, 520, 20);
+    expect((await client.post('submit', huge)).status).toBe(200);
+    const answer = await client.query(huge.gid);
+    await expect
+      .poll(() => metric(node, 'history_transactions'))
+      .toBe(countBefore + sagas.length + count);
+    expect(await client.query(huge.gid)).toEqual(answer);
+  }
 });

@@ -92,6 +92,7 @@ export { objectionTo } from './authorization.ts';
 export { decodeCommand, encodeCommand, sizeOfCommand } from './command-codec.ts';
 export { decodeAnswer, encodeAnswer } from './comparison-codec.ts';
 export { type AdminContext, load, uncallable, validateInput } from './creation.ts';
+export { hasDeferredHistory } from './deferred-history.ts';
 export { describeTransaction, holdsUp, lastError, plannedActions, rowError } from './describe.ts';
 export { NOT_DURABLE } from './durable/operations.ts';
 export { errorKindOf, isUnreached } from './error-kind.ts';

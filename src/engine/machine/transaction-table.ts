@@ -12,7 +12,7 @@
 //       one is stored in two records.
 //   T5. A transaction moves into the history when it ends, as one record with all its payloads, in
 //       the entry that deletes its live keys. If it changes afterwards, it gets live keys again,
-//       and keeps them (state/history.ts HR1).
+//       and keeps them (state/history.ts HR1). A very large one moves later (deferred-history.ts).
 
 import { SlotMap } from '../../base/slot-map.ts';
 import type { Patterns } from '../patterns/index.ts';
@@ -44,6 +44,7 @@ import {
 } from '../state/index.ts';
 import { draftOf, isFinal, lastAttempt, type Transaction } from '../transaction/index.ts';
 import { LARGE_HISTORY_VERSION } from './admin/types.ts';
+import { isDeferred, markDeferredHistory } from './deferred-history.ts';
 import { holdsUp } from './describe.ts';
 import { settled } from './parking.ts';
 import type { ReadBudget } from './read-budget.ts';
@@ -274,9 +275,13 @@ export class TransactionTable {
       this.#enterHistory(before, after, { definition, state: encodeState(after.state) });
       return after;
     }
-    const whole =
-      leaves && this.#hasLargeHistory ? this.#enterHistoryWhole(before, after) : undefined;
-    if (whole !== undefined) return whole;
+    if (leaves && this.#hasLargeHistory) {
+      if (isDeferred(after.definition)) markDeferredHistory(this.#state);
+      else {
+        const whole = this.#enterHistoryWhole(before, after);
+        if (whole !== undefined) return whole;
+      }
+    }
     const stored = this.#write(before, after);
     this.#writeIndexes(before, after);
     return stored;

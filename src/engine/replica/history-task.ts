@@ -1,5 +1,5 @@
 // The leader's work on the history: it starts it once the cluster version allows, migrates what has
-// ended before, and raises the watermark.
+// ended before or was deferred, and raises the watermark.
 
 import { asError } from '../../base/errors.ts';
 import type { Cancel } from '../../base/ports.ts';
@@ -8,6 +8,7 @@ import {
   expireHistory,
   HISTORY_VERSION,
   hasArchive,
+  hasDeferredHistory,
   LARGE_HISTORY_VERSION,
   migrateHistory,
   migrationCursorOf,
@@ -29,6 +30,9 @@ export interface HistoryTaskDeps {
 
 /** While more is to be done. With the default batch, it migrates up to 5,000 a second. */
 const BUSY_INTERVAL_MS = 100;
+/** Between deferred transactions, as a multiple of a step's duration (raft/node/proposals.ts). */
+const REST_FACTOR = 3;
+const REST_MS_MAX = 5_000;
 /** An upgrade is noticed within this time. */
 const START_INTERVAL_MS = 1_000;
 /** Keeps a command of the longest gids below a megabyte. */
@@ -43,6 +47,8 @@ class HistoryTask implements RunningTask {
   readonly #leader: Leader;
   readonly #timers = new Set<Cancel>();
   #isStopped = false;
+  /** `deferred`: it runs again, for transactions whose move was deferred. */
+  #migration: 'first' | 'done' | 'deferred' = 'first';
 
   constructor(deps: HistoryTaskDeps, leader: Leader) {
     this.#deps = deps;
@@ -88,7 +94,11 @@ class HistoryTask implements RunningTask {
     if (version === undefined && this.#deps.admin.isAtLeast(LARGE_HISTORY_VERSION))
       return this.#restartMigration();
     const after = migrationCursorOf(store.apply);
-    if (after === null) return version === undefined ? START_INTERVAL_MS : undefined;
+    if (after === null && version === undefined) return START_INTERVAL_MS;
+    if (after === null) {
+      this.#migration = 'done';
+      return undefined;
+    }
     const { gte, lt } = expiryRange(Number.POSITIVE_INFINITY);
     const pairs = await store.reader.range({
       gte: after === '' ? gte : `${after}\x00`,
@@ -98,10 +108,16 @@ class HistoryTask implements RunningTask {
     });
     if (this.#isStopped) return undefined;
     const candidates = pairs.map(([key]) => [key, gidOfExpiryKey(key)] as const);
-    const { admin, loggerOf } = this.#leader;
+    const { admin, loggerOf, clock } = this.#leader;
+    const startedMs = clock.monotonicMs();
     const step = { candidates, version };
     const given = await admin.propose(migrateHistory, step, { actor: CLUSTER_ACTOR });
     if (given.kind === 'failed') return START_INTERVAL_MS;
+    if (this.#migration === 'deferred')
+      return Math.min(
+        REST_MS_MAX,
+        BUSY_INTERVAL_MS + REST_FACTOR * (clock.monotonicMs() - startedMs),
+      );
     if (pairs.length === 0 && after !== '')
       loggerOf('txn').info({}, 'the finished transactions are migrated to history files');
     return BUSY_INTERVAL_MS;
@@ -113,8 +129,18 @@ class HistoryTask implements RunningTask {
     return given.kind === 'done' ? 0 : START_INTERVAL_MS;
   }
 
+  #migrateDeferred(): void {
+    if (this.#migration !== 'done' || !hasDeferredHistory(this.#deps.store.apply)) return;
+    this.#migration = 'deferred';
+    this.#repeat(0, async () => {
+      this.#repeat(await this.#restartMigration(), () => this.#migrate());
+      return undefined;
+    });
+  }
+
   async #expire(): Promise<number> {
     const { store, aheadMs, config } = this.#deps;
+    this.#migrateDeferred();
     if (hasArchive(store.apply)) return config.purgeIntervalMs;
     const nowMs = this.#leader.nowMs();
     const firstMs = await firstExpiredMs(store, { timeMs: nowMs, aheadMs: aheadMs() });

@@ -128,7 +128,7 @@ const STORE: readonly Metric<StoreStatus>[] = [
   ),
   metric(
     'history_migration_pending',
-    '1 until the transactions that ended before an upgrade are in history files.',
+    '1 until the transactions that ended before an upgrade are in history files, and while very large ones move there.',
     (store) => +store.isMigrating,
   ),
   metric(

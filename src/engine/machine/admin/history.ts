@@ -10,6 +10,7 @@ import {
   watermarkOf,
 } from '../../state/index.ts';
 import type { AdminContext } from '../creation.ts';
+import { clearDeferredHistory } from '../deferred-history.ts';
 import { adminCommand } from './command.ts';
 import { hasArchive } from './settings.ts';
 import { type AdminOutcome, HISTORY_VERSION, LARGE_HISTORY_VERSION } from './types.ts';
@@ -49,12 +50,13 @@ export const expireHistory = adminCommand({
   },
 });
 
-/** Goes back for the large transactions. Those that end behind this command move by themselves. */
+/** Goes back for the large transactions that have ended before this command. */
 export const restartHistoryMigration = adminCommand({
   name: 'restartHistoryMigration',
   needs: 'cluster:admin',
   since: LARGE_HISTORY_VERSION,
   run({ state }: AdminContext): AdminOutcome<null> {
+    clearDeferredHistory(state);
     HISTORY_MIGRATION.put(state, 'migration', { after: '', version: LARGE_HISTORY_VERSION });
     return { kind: 'done', answer: null };
   },

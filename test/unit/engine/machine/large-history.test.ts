@@ -2,7 +2,7 @@
 // read as new on the way, or its steps would run twice.
 
 import { describe, expect, it } from 'vitest';
-import { migrationCursorOf } from '../../../../src/engine/machine/index.ts';
+import { hasDeferredHistory, migrationCursorOf } from '../../../../src/engine/machine/index.ts';
 import {
   gidOfExpiryKey,
   historyKey,
@@ -113,6 +113,26 @@ describe.each<readonly [string, TransactionInput]>([
       expect([before, plain(replica.get('g'))]).toContainEqual(plain(step.value));
     }
   });
+});
+
+it.each([
+  ['256 KiB', withPayloads('g', [200_000, 63_000])],
+  ['1,000 rows', sagaInput('g', 520)],
+])('P8: one of %s stays live when it ends, and asks for a migration', (_name, input) => {
+  const replica = replicaAt(11);
+  run(replica, withPayloads('smaller', [200_000]));
+  expect([replica.placeOf('smaller'), hasDeferredHistory(replica.state)]).toEqual([
+    'history',
+    false,
+  ]);
+  replica.submit(input);
+  stop(replica, 'g');
+  const before = plain(replica.get('g'));
+  expect([replica.placeOf('g'), hasDeferredHistory(replica.state)]).toEqual(['live', true]);
+  replica.give('restartHistoryMigration', null);
+  replica.migrate(11);
+  expect([replica.placeOf('g'), hasDeferredHistory(replica.state)]).toEqual(['history', false]);
+  expect([plain(replica.get('g')), liveKeys(replica)]).toEqual([before, []]);
 });
 
 it('one that lacks a payload can still be stopped, stays live, and does not hold up the migration', () => {
