@@ -17,7 +17,7 @@
 import type { Cancel } from '../../base/ports.ts';
 import type { Pattern } from '../patterns/index.ts';
 import type { BranchCall, CallOutcome, Route, TargetThrottle } from '../targets/index.ts';
-import { type BranchResult, calledPathOf, calledTargetOf } from '../transaction/index.ts';
+import type { BranchResult } from '../transaction/index.ts';
 import {
   branchCall,
   type CallEnd,
@@ -129,12 +129,10 @@ export class Calls {
         // Capacity is freed when a call ends.
         break;
       }
-      const { protocol, branches } = run.transaction.definition;
-      const url = branches[row]?.url ?? '';
-      const target = calledTargetOf(protocol, url);
+      const { target, path } = run.destinationOf(row);
       if (this.#hasRoom(run, target)) {
         const isRetry = followsOverload(run.transaction, row);
-        const route = this.#throttle.routeOf(target, calledPathOf(protocol, url), isRetry, nowMs);
+        const route = this.#throttle.routeOf(target, path, isRetry, nowMs);
         if (this.#isAdmitted(run, route, nowMs)) this.#call(run, pattern, { row, route }, nowMs);
       }
       const deferredMs = run.deferred?.get(target);

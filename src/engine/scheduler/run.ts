@@ -12,12 +12,19 @@ import type { Route } from '../targets/index.ts';
 import {
   type Attempt,
   type BranchResult,
+  calledPathOf,
+  calledTargetOf,
   extensionsLength,
   type Transaction,
   type TransactionDefinition,
   type TransactionState,
   valuesLength,
 } from '../transaction/index.ts';
+
+interface Destination {
+  readonly target: string;
+  readonly path: string;
+}
 
 /** From this many rows on, evaluating a transaction after every event would take too long. */
 const WIDE_ROWS_MIN = 64;
@@ -66,6 +73,8 @@ export class Run implements Knowledge {
   fault: string | undefined;
   lookAtMs: number | undefined;
   memoryBytes: number;
+  /** By URL, only if it is wide: each evaluation would parse the URLs of all rows that wait. */
+  #destinations: Map<string, Destination> | undefined;
 
   constructor(
     transaction: Transaction,
@@ -86,6 +95,17 @@ export class Run implements Knowledge {
   update(transaction: Transaction): void {
     this.transaction = transaction;
     this.memoryBytes = memoryBytesOf(transaction);
+  }
+
+  destinationOf(row: number): Destination {
+    const { protocol, branches } = this.transaction.definition;
+    const url = branches[row]?.url ?? '';
+    const known = this.#destinations?.get(url);
+    if (known !== undefined) return known;
+    const found = { target: calledTargetOf(protocol, url), path: calledPathOf(protocol, url) };
+    if (this.isWide)
+      this.#destinations = (this.#destinations ?? new Map<string, Destination>()).set(url, found);
+    return found;
   }
 
   get rowCount(): number {
