@@ -15,12 +15,15 @@ const SEGMENTS_MAX = 8;
 const SEGMENT_LENGTH_MAX = 100;
 const REMEMBERED_MAX = 256;
 
+/** Most paths need no normalization, and parsing a URL takes many times as long as this. */
+const PLAIN = /^https?:\/\/[\w.:-]+((?:\/[\w~-][\w.~-]{0,99}){1,8})(?:[?#]|$)/;
+
 /** Without the URLs whose path depends on the protocol. */
 const remembered = new Map<string, string>();
 
 /** Without its query, and cut after what a prefix can name. Over gRPC it is `/service/method`. */
 export function calledPathOf(protocol: Protocol, url: string): string {
-  let path = remembered.get(url);
+  let path = remembered.get(url) ?? PLAIN.exec(url)?.[1];
   if (path === undefined) {
     const isOfRegistry = /^(?!https?:)\w+:\/\//i.test(url);
     path = joined(segmentsOf(rawPathOf(isOfRegistry ? unambiguousUrl(protocol, url) : url)));

@@ -15,6 +15,7 @@ export const INVALID_TARGET = 'invalid';
 /** No longer name can be resolved. */
 const HOST_LENGTH_MAX = 253;
 const REMEMBERED_MAX = 256;
+const PLAIN_ORIGIN = /^https?:\/\/[\w.:-]+(?=\/)/;
 
 /** Interned: the same few URLs recur, and maps find an identical string much faster. */
 const remembered = new Map<string, string>();
@@ -23,7 +24,10 @@ const remembered = new Map<string, string>();
 export function targetNameOf(url: string): string {
   let name = remembered.get(url);
   if (name === undefined) {
-    name = url === '' ? '' : readName(withoutPlainScheme(url));
+    const origin = PLAIN_ORIGIN.exec(url)?.[0];
+    // URLs with ids in their paths never recur, but their origins do.
+    if (origin !== undefined) name = targetNameOf(origin);
+    else name = url === '' ? '' : readName(withoutPlainScheme(url));
     if (remembered.size >= REMEMBERED_MAX) remembered.clear();
     remembered.set(url, name);
   }

@@ -35,6 +35,19 @@ describe('a path', () => {
     expect(calledPathOf(protocol, url)).toBe(path);
   });
 
+  it('is the same whether or not its URL needs parsing', () => {
+    const pieces = ['/', '/', '/a', '/B-7', '.', '..', '~', ';', '?', '#', '%2e', 'x'.repeat(50)];
+    fc.assert(
+      fc.property(fc.array(fc.constantFrom(...pieces), { maxLength: 14, size: 'max' }), (parts) => {
+        const path = `/${parts.join('')}`;
+        expect(calledPathOf('http', `http://gw:81${path}`)).toBe(
+          calledPathOf('http', `http://user@gw:81${path}`),
+        );
+      }),
+      { numRuns: 2_000 },
+    );
+  });
+
   it('has a prefix only by whole segments', () => {
     const covered = (prefix: string) =>
       ['/mail', '/mail/send', '/mailbox', '/a/7/pay', '/'].filter((path) =>
