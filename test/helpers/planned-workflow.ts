@@ -98,6 +98,8 @@ export function plannedWorkflow(services: Services, timeout?: number) {
         return undefined;
       case 'code': {
         const move = (branch: Branch) => services.move(branch, out);
+        // Its source text is hashed into the state, and each transpiler would give a seed another run.
+        move.toString = () => 'move';
         await flow.step(`out-${at}`, move, { compensate: move, retry });
         await call('in', into);
         return undefined;
