@@ -2,28 +2,34 @@
 // history later. Its record would otherwise turn the small command that ends it into a large entry,
 // and nothing paces those: a few dozen together use up the log's preallocated space.
 
-import { Catalog, type MutableState, type ReadableState } from '../state/index.ts';
-import type { TransactionDefinition } from '../transaction/index.ts';
+import { Catalog, type MutableState, type ReadableState, variableBytesOf } from '../state/index.ts';
+import type { Transaction } from '../transaction/index.ts';
 
 const DEFERRED_BYTES_MIN = 256 * 1024;
 /** An estimate, with its attempts. */
 const ROW_BYTES = 256;
 
-const DEFERRED = new Catalog<true>('deferredHistory', 1);
+/** Their earliest expiry. 0.16.0 wrote `true`. */
+const DEFERRED = new Catalog<number | true>('deferredHistory', 1);
 const NAME = 'any';
 
-export function isDeferred({ payloads, branches }: TransactionDefinition): boolean {
-  const bytes = payloads.reduce((sum, { length }) => sum + length, ROW_BYTES * branches.length);
-  return bytes >= DEFERRED_BYTES_MIN;
+export function isDeferred({ definition, state }: Transaction): boolean {
+  const rowBytes = ROW_BYTES * definition.branches.length;
+  return variableBytesOf(definition) + rowBytes + state.result.length >= DEFERRED_BYTES_MIN;
 }
 
-/** Whether one has ended since the migration last began. */
+/** The earliest expiry of those that have ended since the migration last began. */
+export function deferredExpiryMs(state: ReadableState): number | undefined {
+  const stored = DEFERRED.get(state, NAME);
+  return stored === true ? 0 : stored;
+}
+
 export function hasDeferredHistory(state: ReadableState): boolean {
-  return DEFERRED.get(state, NAME) !== undefined;
+  return deferredExpiryMs(state) !== undefined;
 }
 
-export function markDeferredHistory(state: MutableState): void {
-  if (!hasDeferredHistory(state)) DEFERRED.put(state, NAME, true);
+export function markDeferredHistory(state: MutableState, expiresMs: number): void {
+  if (expiresMs < (deferredExpiryMs(state) ?? Infinity)) DEFERRED.put(state, NAME, expiresMs);
 }
 
 export function clearDeferredHistory(state: MutableState): void {

@@ -276,7 +276,7 @@ export class TransactionTable {
       return after;
     }
     if (leaves && this.#hasLargeHistory) {
-      if (isDeferred(after.definition)) markDeferredHistory(this.#state);
+      if (isDeferred(after)) markDeferredHistory(this.#state, expiresMs(after) ?? 0);
       else {
         const whole = this.#enterHistoryWhole(before, after);
         if (whole !== undefined) return whole;

@@ -47,8 +47,8 @@ class HistoryTask implements RunningTask {
   readonly #leader: Leader;
   readonly #timers = new Set<Cancel>();
   #isStopped = false;
-  /** `deferred`: it runs again, for transactions whose move was deferred. */
-  #migration: 'first' | 'done' | 'deferred' = 'first';
+  /** `deferred`: it runs again for deferred transactions, or an earlier leader has begun it. */
+  #migration: 'upgrade' | 'done' | 'deferred' = 'deferred';
 
   constructor(deps: HistoryTaskDeps, leader: Leader) {
     this.#deps = deps;
@@ -91,6 +91,7 @@ class HistoryTask implements RunningTask {
   async #migrate(): Promise<number | undefined> {
     const { store, config } = this.#deps;
     const version = migrationVersionOf(store.apply);
+    if (version === undefined) this.#migration = 'upgrade';
     if (version === undefined && this.#deps.admin.isAtLeast(LARGE_HISTORY_VERSION))
       return this.#restartMigration();
     const after = migrationCursorOf(store.apply);

@@ -147,6 +147,7 @@ export {
   partCount,
   partCountOfState,
   type RowsPart,
+  variableBytesOf,
 } from './parts-codec.ts';
 export {
   endedMs,

@@ -37,14 +37,20 @@ const HEAD_VERSION = 2;
 const PART_VERSION = 1;
 
 export function isLarge(definition: TransactionDefinition): boolean {
+  return (
+    definition.branches.length > WHOLE_ROWS_MAX || variableBytesOf(definition) > WHOLE_BYTES_MAX
+  );
+}
+
+/** Of its payloads and texts. */
+export function variableBytesOf(definition: TransactionDefinition): number {
   const { branches, payloads, steps, customData } = definition;
-  if (branches.length > WHOLE_ROWS_MAX) return true;
   let bytes = customData.length + definition.queryPrepared.length;
   bytes += extensionsLength(definition.options);
   for (const { length } of payloads) bytes += length;
   for (const { action, compensate } of steps) bytes += action.length + compensate.length;
   for (const { branchId, url } of branches) bytes += branchId.length + url.length;
-  return bytes > WHOLE_BYTES_MAX;
+  return bytes;
 }
 
 /** What the records of a large transaction are. */

@@ -2,15 +2,15 @@
 
 import {
   Catalog,
-  DamagedRecordError,
   encodeWatermark,
+  expiryIndex,
   IncompleteTransactionError,
   type ReadableState,
   WATERMARK_KEY,
   watermarkOf,
 } from '../../state/index.ts';
 import type { AdminContext } from '../creation.ts';
-import { clearDeferredHistory } from '../deferred-history.ts';
+import { clearDeferredHistory, deferredExpiryMs } from '../deferred-history.ts';
 import { adminCommand } from './command.ts';
 import { hasArchive } from './settings.ts';
 import { type AdminOutcome, HISTORY_VERSION, LARGE_HISTORY_VERSION } from './types.ts';
@@ -50,14 +50,24 @@ export const expireHistory = adminCommand({
   },
 });
 
+/** No earlier than necessary, because live copies stay in the expiry index and would be read again. */
+function restartCursorOf(state: ReadableState): string | null {
+  if (migrationVersionOf(state) === undefined) return '';
+  const [cursor, expiresMs] = [migrationCursorOf(state), deferredExpiryMs(state)];
+  if (expiresMs === undefined) return cursor;
+  const first = expiryIndex(expiresMs);
+  return cursor !== null && cursor < first ? cursor : first;
+}
+
 /** Goes back for the large transactions that have ended before this command. */
 export const restartHistoryMigration = adminCommand({
   name: 'restartHistoryMigration',
   needs: 'cluster:admin',
   since: LARGE_HISTORY_VERSION,
   run({ state }: AdminContext): AdminOutcome<null> {
+    const after = restartCursorOf(state);
     clearDeferredHistory(state);
-    HISTORY_MIGRATION.put(state, 'migration', { after: '', version: LARGE_HISTORY_VERSION });
+    HISTORY_MIGRATION.put(state, 'migration', { after, version: LARGE_HISTORY_VERSION });
     return { kind: 'done', answer: null };
   },
 });
@@ -82,9 +92,8 @@ export const migrateHistory = adminCommand({
       try {
         table.migrate(gid);
       } catch (error) {
-        // It stays for an operator to discard, and must not hold up the others.
-        const isLost = error instanceof IncompleteTransactionError;
-        if (!isLost || error instanceof DamagedRecordError) throw error;
+        // It stays live, which is safe, and must not hold up the others.
+        if (!(error instanceof IncompleteTransactionError)) throw error;
       }
       after = key;
       if (table.hasReadEnough) break;

@@ -4,6 +4,8 @@
 import { describe, expect, it } from 'vitest';
 import { hasDeferredHistory, migrationCursorOf } from '../../../../src/engine/machine/index.ts';
 import {
+  DamagedRecordError,
+  expiryRange,
   gidOfExpiryKey,
   historyKey,
   payloadKey,
@@ -118,6 +120,7 @@ describe.each<readonly [string, TransactionInput]>([
 it.each([
   ['256 KiB', withPayloads('g', [200_000, 63_000])],
   ['1,000 rows', sagaInput('g', 520)],
+  ['long custom data', sagaInput('g', 1, { customData: JSON.stringify({ x: 'x'.repeat(3e5) }) })],
 ])('P8: one of %s stays live when it ends, and asks for a migration', (_name, input) => {
   const replica = replicaAt(11);
   run(replica, withPayloads('smaller', [200_000]));
@@ -133,6 +136,46 @@ it.each([
   replica.migrate(11);
   expect([replica.placeOf('g'), hasDeferredHistory(replica.state)]).toEqual(['history', false]);
   expect([plain(replica.get('g')), liveKeys(replica)]).toEqual([before, []]);
+});
+
+describe('the migration of deferred transactions', () => {
+  function withCopyAndTwoDeferred(): WithHistory {
+    const replica = replicaAt(11);
+    replica.give('restartHistoryMigration', null);
+    replica.give('migrateHistory', { candidates: [], version: 11 });
+    replica.finishWithLateResult('copy');
+    for (const gid of ['first', 'second']) {
+      replica.nowMs += 10;
+      run(replica, withPayloads(gid, [300_000]));
+    }
+    replica.give('restartHistoryMigration', null);
+    return replica;
+  }
+  const gidsAhead = (replica: WithHistory) =>
+    replica.state
+      .keys({ ...expiryRange(Infinity), gte: `${migrationCursorOf(replica.state)}\x00` })
+      .map(gidOfExpiryKey);
+
+  it('begins at the first of them, and a restart does not skip what is left', () => {
+    const replica = withCopyAndTwoDeferred();
+    expect(gidsAhead(replica)).toEqual(['first', 'second']);
+    replica.nowMs += 10;
+    run(replica, withPayloads('third', [300_000]));
+    replica.give('restartHistoryMigration', null);
+    replica.give('restartHistoryMigration', null);
+    expect(gidsAhead(replica)).toEqual(['first', 'second', 'third']);
+  });
+
+  it('passes over one whose history record is damaged', () => {
+    const replica = withCopyAndTwoDeferred();
+    const get = replica.state.get.bind(replica.state);
+    replica.state.get = (key) => {
+      if (key === historyKey('copy')) throw new DamagedRecordError('copy');
+      return get(key);
+    };
+    replica.migrate(11);
+    expect(['first', 'second'].map((gid) => replica.placeOf(gid))).toEqual(['history', 'history']);
+  });
 });
 
 it('one that lacks a payload can still be stopped, stays live, and does not hold up the migration', () => {
