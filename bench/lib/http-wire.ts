@@ -10,6 +10,8 @@ const PREFIX = '/api/dtmsvr';
 const PAYLOAD = '{"amount":30,"account":"a1"}';
 const STATUS_LINES = { success: 'HTTP/1.1 200 ', failure: 'HTTP/1.1 409 ' };
 const CLOSES = /\r\nconnection: *close/i;
+/** Without a limit, requests that wait for a handshake would start ever more of them. */
+const HANDSHAKES_MAX = 2;
 /** For all connections: each read is handled before the next. */
 const READ_BUFFER = Buffer.alloc(64 * 1024);
 
@@ -33,11 +35,12 @@ export class HttpWire implements Wire {
   /** From behind the path to the length of the body. */
   readonly #headers: string;
   readonly #secureContext: SecureContext | undefined;
+  #handshakeCount = 0;
 
   /** `ca`: trusted instead of Node's. */
   constructor(url: string, connections: number, token?: string, ca?: Buffer) {
-    this.#secureContext = ca && createSecureContext({ ca });
     this.#url = new URL(url);
+    this.#secureContext = this.#url.protocol === 'https:' ? createSecureContext({ ca }) : undefined;
     this.#connectionsMax = connections;
     const authorization = token === undefined ? '' : `authorization: Bearer ${token}\r\n`;
     this.#headers = ` HTTP/1.1\r\nhost: ${this.#url.host}\r\n${authorization}content-type: application/json\r\ncontent-length: `;
@@ -73,6 +76,7 @@ export class HttpWire implements Wire {
 
   #sendNext(): void {
     if (this.#idle.length === 0 && this.#all.size >= this.#connectionsMax) return;
+    if (this.#idle.length === 0 && this.#handshakeCount >= HANDSHAKES_MAX) return;
     const request = this.#waiting.shift();
     if (request === undefined) return;
     const connection = this.#idle.pop() ?? this.#connect();
@@ -103,6 +107,7 @@ export class HttpWire implements Wire {
     const socket = (isSecure ? connectTls(options) : connect(options)).setNoDelay();
     const connection: Connection = { socket, done: undefined };
     this.#all.add(connection);
+    if (isSecure) this.#countHandshake(socket);
     // Its request reports it.
     socket.on('error', () => undefined);
     socket.on('close', () => {
@@ -113,5 +118,15 @@ export class HttpWire implements Wire {
       this.#sendNext();
     });
     return connection;
+  }
+
+  #countHandshake(socket: Socket): void {
+    this.#handshakeCount += 1;
+    const end = (): void => {
+      socket.off('secureConnect', end).off('close', end);
+      this.#handshakeCount -= 1;
+      this.#sendNext();
+    };
+    socket.on('secureConnect', end).on('close', end);
   }
 }
