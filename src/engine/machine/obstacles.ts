@@ -88,11 +88,13 @@ export function obstaclesOf(
   transaction: Transaction,
   nowMs: number,
   isHeld?: IsHeld,
+  countMax = Number.POSITIVE_INFINITY,
 ): readonly Obstacle[] {
   const { branches, parked } = transaction.state;
   let overdue: ReadonlySet<number> | undefined;
   const obstacles: Obstacle[] = [];
   for (const row of awaitedRows(transaction, nowMs)) {
+    if (obstacles.length >= countMax) break;
     const progress = branches[row];
     if (progress === undefined) continue;
     const { attemptCount, retryAtMs } = progress;
@@ -137,5 +139,5 @@ export function obstacleOf(
   nowMs: number,
   isHeld?: IsHeld,
 ): Obstacle | undefined {
-  return obstaclesOf(transaction, nowMs, isHeld)[0];
+  return obstaclesOf(transaction, nowMs, isHeld, 1)[0];
 }

@@ -27,7 +27,8 @@ const BOUNDS = {
 };
 const SOON_MS = 3_600_000;
 const KEYS_AT_ONCE = 1_000;
-const READS_AT_ONCE = 16;
+/** Few, because those that arrive together are decoded without a pause. */
+const READS_AT_ONCE = 4;
 const PACE = { workMs: 4, restMs: 16 };
 
 export async function sampleStuck(source: BacklogSource, bounds = BOUNDS): Promise<StuckSample> {
@@ -74,8 +75,10 @@ async function countStuck(
     const slice = gids.slice(at, at + READS_AT_ONCE);
     const read = await Promise.all(slice.map((gid) => readListed(source.reader(), gid)));
     const { nowMs, isHeld } = source.circumstances();
-    count += read.filter((one) => one && obstacleOf(one, nowMs, isHeld)).length;
-    await timeSlice.yieldIfOver();
+    for (const one of read) {
+      if (one && obstacleOf(one, nowMs, isHeld)) count += 1;
+      await timeSlice.yieldIfOver();
+    }
   }
   return count;
 }

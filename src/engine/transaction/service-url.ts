@@ -159,13 +159,18 @@ const spring: Parser = (text) => {
 
 const GRPC_PARSERS = [etcd, etcdByKey, withQuery, kubernetes, direct];
 
+/** The usual case, for which trying every form would cost more than parsing the URL. */
+function isPlain(text: string): boolean {
+  return text.startsWith('http://') || text.startsWith('https://');
+}
+
 function bounded(url: ServiceUrl | undefined): ServiceUrl | undefined {
   return url !== undefined && url.target.length <= TARGET_LENGTH_MAX ? url : undefined;
 }
 
 /** How the text is read where it is known to be called by gRPC. */
 export function parseGrpcServiceUrl(text: string): ServiceUrl | undefined {
-  if (!text.includes('://')) return undefined;
+  if (!text.includes('://') || isPlain(text)) return undefined;
   let url = dapr(text);
   for (const parse of GRPC_PARSERS) url ??= parse(text);
   return url?.transport === 'grpc' ? bounded(url) : undefined;
@@ -173,6 +178,7 @@ export function parseGrpcServiceUrl(text: string): ServiceUrl | undefined {
 
 /** A URL, or the name of a target. */
 export function parseServiceUrl(text: string): ServiceUrl | undefined {
+  if (isPlain(text)) return undefined;
   const byGrpc = parseGrpcServiceUrl(text);
   if (byGrpc !== undefined && LIKE_GRPC.test(byGrpc.path)) return byGrpc;
   const byHttp = bounded(spring(text));

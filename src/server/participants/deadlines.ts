@@ -1,12 +1,16 @@
 // A timer wheel for all call deadlines: a timer or AbortSignal per call would double its CPU time,
-// and few deadlines ever pass. A deadline is never early, and at most one slot late.
+// and few deadlines ever pass. A deadline is never early. It is at most one slot late, unless
+// thousands pass together.
 
 import type { Cancel, Clock } from '../../base/ports.ts';
 
 const SLOT_MS = 10;
 const SLOT_COUNT = 1024;
-/** Yields to the event loop after this long, since destroying thousands of connections is slow. */
-const TURN_MS_MAX = 5;
+/** Each timeout closes a connection and records a result, so a wave of them would delay healthy calls. */
+const WORK_MS = 1;
+const REST_MS = 4;
+/** One that is this late does not wait for a rest. */
+const LATE_MS_MAX = 2_000;
 
 export interface Deadline {
   readonly atMs: number;
@@ -131,7 +135,8 @@ export class Deadlines {
     this.#tick = last + 1;
     this.#armNext();
     // If this process was stalled, responses may have arrived in time and be unread. They go first.
-    if (this.#passed.size > 0) this.#clock.defer(() => this.#runPassed());
+    if (this.#passed.size > 0 && this.#cancelRest === undefined)
+      this.#clock.defer(() => this.#runPassed());
   }
 
   #runPassed(): void {
@@ -141,10 +146,12 @@ export class Deadlines {
       const { run } = deadline;
       deadline.run = undefined;
       run?.();
-      if (this.#clock.monotonicMs() - startedMs >= TURN_MS_MAX) break;
+      if (this.#clock.monotonicMs() - startedMs >= WORK_MS) break;
     }
-    if (this.#passed.size === 0) return;
-    this.#cancelRest ??= this.#clock.after(0, () => {
+    const [next] = this.#passed;
+    if (next === undefined) return;
+    const restMs = startedMs - next.atMs < LATE_MS_MAX ? REST_MS : 0;
+    this.#cancelRest ??= this.#clock.after(restMs, () => {
       this.#cancelRest = undefined;
       this.#runPassed();
     });

@@ -159,6 +159,22 @@ describe('deadlines', () => {
     expect(ended).toEqual(Array.from({ length: 90 }, (_, number) => number));
     expect(mostInOneTurn).toBeLessThan(10);
   });
+
+  it('gives a wave of timeouts a fifth of the time, until they are two seconds late', async () => {
+    const clock = new ManualClock();
+    const deadlines = new Deadlines(clock);
+    const lateMs: number[] = [];
+    const atMs = clock.nowMs + 1000;
+    for (let count = 0; count < 1000; count += 1)
+      deadlines.add(1000, () => {
+        clock.nowMs += 1;
+        lateMs.push(clock.nowMs - atMs);
+      });
+    while (clock.timerCount > 0) await clock.advance(1);
+    expect(lateMs.filter((ms) => ms < 2000).length).toBeLessThanOrEqual(400);
+    expect(lateMs).toHaveLength(1000);
+    expect(lateMs.at(-1)).toBeLessThan(3300);
+  });
 });
 
 describe('a circuit', () => {
