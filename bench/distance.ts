@@ -13,13 +13,19 @@ import { USUAL_KIND } from './lib/comparison.ts';
 import { conditions, conditionsLine } from './lib/conditions.ts';
 import { runLoad } from './lib/load.ts';
 
-const WARMUP_MS = 3_000;
+const WARMUP_MS = 2_000;
+/** For the JIT compiler, with clients on all nodes. */
+const FIRST_WARMUP = {
+  pace: { kind: 'closed', clients: 600 },
+  warmupMs: 0,
+  measureMs: 20_000,
+} as const;
 
 const { values } = parseArgs({
   options: {
     nodes: { type: 'string', default: '3' },
     'round-trip-ms': { type: 'string', default: '60' },
-    rates: { type: 'string', default: '50,1000' },
+    rates: { type: 'string', default: '50,500,1000' },
     seconds: { type: 'string', default: '8' },
     kind: { type: 'string', default: USUAL_KIND },
     main: { type: 'string' },
@@ -52,6 +58,8 @@ try {
   await setApart(cluster);
   const participantUrl = `http://127.0.0.1:${await startHelper('lib/participants.ts', [])}`;
   await cluster.startAll();
+  const urls = cluster.nodes.map(({ url }) => url);
+  await runLoad({ urls, participantUrl, kind: values.kind, ...FIRST_WARMUP });
   console.log(`${conditionsLine(conditions())}\n\nRound trip: ${roundTripMs} ms\n`);
   console.log('| Sagas/s | Client at | p50, round trips | p99, round trips | Errors |');
   console.log('|--:|---|--:|--:|--:|');

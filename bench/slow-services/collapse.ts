@@ -24,9 +24,9 @@ export async function collapse(options: Options): Promise<void> {
           const share = (successCount - before.successCount) / seconds / CAPACITY_PER_SECOND;
           return `${share.toFixed(3)} (${errors} submits failed)`;
         };
-        const [first, then] = [await phase(measureMs), await phase(2 * measureMs)];
+        const [first, then] = [await phase(2 * measureMs), await phase(2 * measureMs)];
         console.log(
-          `  ${name}, ${text}: successes / capacity = ${first} in the first ${measureMs / 1000} s, then ${then}`,
+          `  ${name}, ${text}: successes / capacity = ${first} in the first ${measureMs / 500} s, then ${then}`,
         );
       });
     }

@@ -18,7 +18,7 @@ export async function rate(options: Options): Promise<void> {
         submitter(wire, service.saga([`After${stepMs}`, `After${stepMs}`], true));
       const { perSecond, p50Ms, p99Ms, errors } = await runAtPace(
         { kind: 'closed', clients: CLIENTS },
-        { warmupMs: measureMs / 2, measureMs },
+        { warmupMs: measureMs, measureMs },
         sagaOf(STEP_MS),
       );
       const commits = await runAtPace({ kind: 'closed', clients: 1 }, COMMITS_TIMING, sagaOf(0));
