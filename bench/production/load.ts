@@ -17,6 +17,7 @@ const PAYLOAD_BYTES = 2_048;
 /** To each node. So many that no saga waits for one. */
 const HTTP_CONNECTIONS_MAX = 10_000;
 const GRPC_CONNECTIONS = 8;
+const WARMUP_PACE = { kind: 'closed', clients: 120 } as const;
 
 /** Random, so that no store saves much by compression. */
 function payload(): string {
@@ -47,16 +48,38 @@ export function clientsOf(stage: Stage, { urls, grpcAddresses, token, pids }: De
   return { http, grpc, pids };
 }
 
+async function submit(
+  stage: Stage,
+  { http, grpc }: Clients,
+  plan: SagaPlan,
+  number: number,
+): Promise<boolean> {
+  const wires = plan.protocol === 'grpc' ? grpc : http;
+  const expected = isRolledBack(plan) ? 'failure' : 'success';
+  const send = wires[number % wires.length]?.toServer('submit', bodyOf(stage, plan), expected);
+  return (await send?.(gidOf(randomUUID(), plan))) === true;
+}
+
+/** With services that respond at once, because the JIT compiler needs tens of thousands of sagas. */
+export async function warmUp(stage: Stage, clients: Clients, measureMs: number): Promise<number> {
+  const random = new SeededRandom(0);
+  const { answered } = await runAtPace(WARMUP_PACE, { warmupMs: 0, measureMs }, (client) => {
+    const plan = drawPlan(random);
+    return submit(stage, clients, { ...plan, latenciesMs: plan.latenciesMs.map(() => 0) }, client);
+  });
+  return answered;
+}
+
 /** Every system gets the same sagas at one rate. */
 export async function offer(
   stage: Stage,
-  { http, grpc, pids }: Clients,
+  clients: Clients,
   perSecond: number,
   timing: Timing,
 ): Promise<Sample> {
   const random = new SeededRandom(perSecond);
   const addedMicros = createHistogram();
-  const spentMicros = (): number => pids.reduce((sum, pid) => sum + cpuMicros(pid), 0);
+  const spentMicros = (): number => clients.pids.reduce((sum, pid) => sum + cpuMicros(pid), 0);
   const microsBefore = spentMicros();
   const beginMs = systemClock.monotonicMs() + timing.warmupMs;
   const measured = await runAtPace(
@@ -64,13 +87,10 @@ export async function offer(
     timing,
     async (number, _, startMs) => {
       const plan = drawPlan(random);
-      const wires = plan.protocol === 'grpc' ? grpc : http;
-      const expected = isRolledBack(plan) ? 'failure' : 'success';
-      const send = wires[number % wires.length]?.toServer('submit', bodyOf(stage, plan), expected);
-      const isOk = await send?.(gidOf(randomUUID(), plan));
+      const isOk = await submit(stage, clients, plan, number);
       const addedMs = systemClock.monotonicMs() - startMs - servicesMs(plan);
       if (startMs >= beginMs) addedMicros.record(Math.max(1, Math.round(1000 * addedMs)));
-      return isOk === true;
+      return isOk;
     },
   );
   return {

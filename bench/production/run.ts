@@ -4,7 +4,7 @@ import { short } from '../lib/comparison.ts';
 import { conditions, conditionsLine, measureFlush } from '../lib/conditions.ts';
 import { deployAssent } from './assent.ts';
 import { deployDtmOnMariaDb, deployDtmOnRedis } from './dtm.ts';
-import { type Clients, clientsOf, offer } from './load.ts';
+import { type Clients, clientsOf, offer, warmUp } from './load.ts';
 import { readOptions, type SystemName } from './options.ts';
 import { meetsBound, type Round, ramp, type Sample, tableOf } from './ramp.ts';
 import { type Deployment, Stage } from './stage.ts';
@@ -50,7 +50,8 @@ try {
   }
   for (const [name, deployment] of deployments) {
     say(`${name}: warming up`);
-    await offer(stage, deployment, options.from, { warmupMs: 0, measureMs: FIRST_WARMUP_MS });
+    say(`${name}: ${await warmUp(stage, deployment, FIRST_WARMUP_MS)} sagas with instant services`);
+    await offer(stage, deployment, options.from, { warmupMs: 0, measureMs: 3 * WARMUP_MS });
   }
   const rounds: Round[] = [];
   while (rounds.length < options.rounds) rounds.push(await ramp(options.systems, options, measure));
