@@ -29,6 +29,31 @@ export function encodeBlock(kind: BlockKind, content: Uint8Array): Buffer {
   return block;
 }
 
+/** A larger result is not worth the CPU time. Random bytes in base64 shrink to three quarters. */
+const DEFLATED_SHARE_MAX = 0.7;
+const SKIPPED_BLOCKS_MAX = 32;
+/** A smaller block hardly shrinks, whatever it holds. */
+const SAMPLE_BYTES_MIN = 4096;
+
+/** Deflates blocks of records, with exponential backoff while they hardly shrink. */
+export class RecordBlocks {
+  #backoffCount = 0;
+  #skipCount = 0;
+
+  encode(content: Uint8Array): Buffer {
+    if (this.#skipCount > 0) {
+      this.#skipCount -= 1;
+      return encodeBlock('pairs', content);
+    }
+    const block = encodeBlock('deflatedPairs', content);
+    const isPoor =
+      content.length >= SAMPLE_BYTES_MIN && block.length > DEFLATED_SHARE_MAX * content.length;
+    this.#skipCount = isPoor ? this.#backoffCount : 0;
+    this.#backoffCount = isPoor ? Math.min(SKIPPED_BLOCKS_MAX, 2 * this.#backoffCount + 1) : 0;
+    return block;
+  }
+}
+
 export function checksumOfBlock(block: Buffer): number {
   return block.readUInt32BE(block.length - CRC_BYTES);
 }

@@ -12,7 +12,13 @@ import {
   isKeyByGid,
   type Key,
 } from '../state/index.ts';
-import { checksumOfBlock, contentOfBlock, encodeBlock, PairsBuilder } from './block.ts';
+import {
+  checksumOfBlock,
+  contentOfBlock,
+  encodeBlock,
+  PairsBuilder,
+  RecordBlocks,
+} from './block.ts';
 import { addToBloom, newBloom } from './bloom.ts';
 import { deflatedBytesMax, type HistoryConfig } from './config.ts';
 import { type BlockFacts, encodeIndex, FileIndex } from './file-index.ts';
@@ -25,6 +31,7 @@ export class FileWriter {
   readonly #bloom: Uint8Array;
   readonly #hash = new KeyHash();
   readonly #pairs = new PairsBuilder();
+  readonly #records = new RecordBlocks();
   readonly #blocks: BlockFacts[] = [];
   readonly #facts = { transactionCount: 0, firstExpiryMs: 2 ** 48 - 1, lastExpiryMs: 0 };
   /** Of the block that is being filled. */
@@ -121,7 +128,7 @@ export class FileWriter {
     const content = this.#pairs.take();
     const isDeflated =
       isKeyByExpiry(this.#firstKey) && content.length <= deflatedBytesMax(this.#config);
-    const block = encodeBlock(isDeflated ? 'deflatedPairs' : 'pairs', content);
+    const block = isDeflated ? this.#records.encode(content) : encodeBlock('pairs', content);
     this.#blocks.push({
       bytes: block.length,
       checksum: checksumOfBlock(block),

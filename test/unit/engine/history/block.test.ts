@@ -1,0 +1,24 @@
+import { randomBytes } from 'node:crypto';
+import { expect, it } from 'vitest';
+import { contentOfBlock, kindOfBlock, RecordBlocks } from '../../../../src/engine/history/block.ts';
+
+const TEXT = Buffer.from('{"amount":30,"account":"a1"}'.repeat(300));
+const RANDOM = Buffer.from(randomBytes(6000).toString('base64'));
+
+function deflatedOf(contents: readonly Buffer[]): number[] {
+  const records = new RecordBlocks();
+  return contents.flatMap((content, at) => {
+    const block = records.encode(content);
+    expect(contentOfBlock(block).equals(content)).toBe(true);
+    return kindOfBlock(block) === 'deflatedPairs' ? [at] : [];
+  });
+}
+
+it('deflates ever fewer blocks while they hardly shrink, and all once they do', () => {
+  const contents = [...Array(60).fill(RANDOM), ...Array(6).fill(TEXT)];
+  expect(deflatedOf(contents)).toEqual([0, 1, 3, 7, 15, 31, 63, 64, 65]);
+});
+
+it('skips nothing after a single such block', () => {
+  expect(deflatedOf([RANDOM, TEXT, RANDOM, TEXT])).toEqual([0, 1, 2, 3]);
+});
