@@ -3,7 +3,7 @@
 //
 //   npm run bench:full                                              (about eight minutes)
 //   npm run bench:full -- --finished 100000 --unfinished 10000 --rounds 5
-//   npm run bench:full -- --saga-bytes 32768 --unfinished 0         (the stored sagas are large)
+//   npm run bench:full -- --saga-bytes 32768 --unfinished 0 --nodes 1     (the stored sagas are large)
 //
 // Both clusters run on this machine at the same time. Progress goes to standard error, the table to standard output.
 
@@ -32,6 +32,7 @@ const { values } = parseArgs({
     /** The payload of each finished saga. Zero: an empty object. */
     'saga-bytes': { type: 'string', default: '0' },
     unfinished: { type: 'string', default: '100000' },
+    nodes: { type: 'string', default: '3' },
     rounds: { type: 'string', default: '5' },
     seconds: { type: 'string', default: '5' },
   },
@@ -172,11 +173,12 @@ function row(name: string, cells: readonly number[], unit = ''): void {
 }
 
 const [finished, unfinished] = [Number(values.finished), Number(values.unfinished)];
+const nodes = Number(values.nodes);
 const where = conditions();
 const participants = await startListener(`${import.meta.dirname}/lib/participants.ts`, []);
 const clusters = [
-  await LocalCluster.create({ nodes: 3 }),
-  await LocalCluster.create({ nodes: 3 }),
+  await LocalCluster.create({ nodes }),
+  await LocalCluster.create({ nodes }),
 ] as const;
 const [, full] = clusters;
 try {
@@ -186,15 +188,12 @@ try {
   const bytesPerFinished = spreadOf(full.nodes.map(stateBytesOf)).median / finished;
   await fill(url, 'prepare', UNFINISHED, unfinished);
   const columns = await measure(clusters, `http://127.0.0.1:${participants.port}`);
-  const memory = clusters.map(({ nodes }) =>
-    Math.max(...nodes.map(({ child }) => residentMiB(pidOf(child)))),
-  );
-  const peak = clusters.map(({ nodes }) =>
-    Math.max(...nodes.map(({ child }) => peakResidentMiB(pidOf(child)))),
-  );
+  const mostOf = (mibOf: (pid: number) => number): number[] =>
+    clusters.map((cluster) => Math.max(...cluster.nodes.map(({ child }) => mibOf(pidOf(child)))));
+  const [memory, peak] = [mostOf(residentMiB), mostOf(peakResidentMiB)];
   const restarts: number[] = [];
   const takeovers: number[] = [];
-  for (const cluster of clusters) {
+  for (const cluster of nodes > 1 ? clusters : []) {
     restarts.push(await restartMs(cluster));
     const standstills: number[] = [];
     while (standstills.length < KILLS) standstills.push(await takeoverMs(cluster));
@@ -218,8 +217,10 @@ try {
   );
   row('memory of the largest node', memory, ' MiB');
   row('the most that it was', peak, ' MiB');
-  row('from the start of a node until it is ready', restarts, ' ms');
-  row(`standstill when the leader is killed, median of ${KILLS}`, takeovers, ' ms');
+  if (nodes > 1) {
+    row('from the start of a node until it is ready', restarts, ' ms');
+    row(`standstill when the leader is killed, median of ${KILLS}`, takeovers, ' ms');
+  }
   const [emptyRates = [], fullRates = []] = columns.map(({ perSecond }) => perSecond);
   const ratio = spreadOf(fullRates.map((rate, round) => rate / (emptyRates[round] ?? rate))).median;
   console.log(`\nThe full cluster has ${ratio.toFixed(2)} of the rate of the empty one.`);
