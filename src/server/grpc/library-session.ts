@@ -16,7 +16,8 @@ import type { CallSession, CallSessionParts, CallStream } from './transport.ts';
 
 /**
  * nghttp2 fails a connection at its 1,000th reset in a burst, unless it has sent GOAWAY. So the
- * client is moved to a new one while all its open streams could still be reset below that.
+ * client is moved to a new one while all its open streams could still be reset below that. That
+ * does not cover the further streams of waiting calls (docs/capacity.md, "Waiting clients").
  */
 const RESETS_MAX = 400;
 const RESETS_WAIT_MS_MAX = 1_000;

@@ -29,7 +29,7 @@ export interface TransferHost {
   cutShort(): void;
 }
 
-/** Shorter responses are bounded by the number of streams. */
+/** Shorter responses are bounded by their number. */
 const LONG_ANSWER_BYTES = 16 * 1024;
 /** Anyone may call the health service, and could otherwise use up the budget of all others. */
 const UNPRIORITIZED_BYTES_MAX = 8 * 1024;
@@ -44,6 +44,8 @@ export class Transfer {
   #answerBytes = 0;
   readonly #receiveTimer: NodeJS.Timeout | undefined;
   #sendTimer: NodeJS.Timeout | undefined;
+  /** While the client does not take a response, the call counts as unfinished again. */
+  #sent: (() => void) | undefined;
 
   /** `priority`: of dtm's methods that use the engine. */
   constructor(
@@ -99,8 +101,11 @@ export class Transfer {
       }
       this.#answerBytes += bytes;
     }
-    this.#sendTimer ??= setTimeout(() => {
+    if (this.#sendTimer !== undefined) return;
+    this.#sent = this.#host.messageBegan();
+    this.#sendTimer = setTimeout(() => {
       this.#sendTimer = undefined;
+      this.#sent?.();
       if (stream.hasData) stream.reset(ERROR.CANCEL);
     }, this.#host.limits.sendTimeoutMs);
   }
@@ -108,6 +113,7 @@ export class Transfer {
   closed(): void {
     this.arrived();
     clearTimeout(this.#sendTimer);
+    this.#sent?.();
     this.#host.admission.giveBytes(this.#answerBytes);
     if (!this.#stream.hasArrived) this.#host.cutShort();
   }

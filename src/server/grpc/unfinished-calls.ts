@@ -1,5 +1,5 @@
-// Bounds the gRPC calls whose message is incomplete, and chooses the connection to close when there
-// are too many (P8).
+// Bounds the gRPC calls whose request is incomplete or whose response is not taken, and chooses the
+// connection to close when there are too many (P8).
 
 import type { Clock } from '../../base/ports.ts';
 

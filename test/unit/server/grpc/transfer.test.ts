@@ -207,6 +207,33 @@ describe('a short gRPC answer', () => {
     expect(await newGid(port)).toBeUndefined();
   });
 
+  it('that nobody reads counts as unfinished, so their number is bounded', async () => {
+    const { port } = await fixture({});
+    const settings = { initialWindowSize: 0 };
+    let closedCount = 0;
+    for (let count = 0; count < 9; count += 1) {
+      const session = connect(`http://127.0.0.1:${port}`, { settings });
+      sessions.push(session.on('error', () => undefined).on('close', () => (closedCount += 1)));
+      const streams = Array.from({ length: 480 }, () =>
+        session
+          .request({
+            ':method': 'POST',
+            ':path': '/grpc.health.v1.Health/Check',
+            'content-type': 'application/grpc',
+            te: 'trailers',
+          })
+          .on('error', () => undefined)
+          .end(Buffer.alloc(5)),
+      );
+      await Promise.all(
+        streams.map((one) => new Promise((done) => one.on('response', done).on('close', done))),
+      );
+      if (count < 8) expect(closedCount).toBe(0);
+    }
+    await expect.poll(() => closedCount).toBe(1);
+    expect(await newGid(port)).toBeUndefined();
+  });
+
   it('that its client has read does not end the call, which may have more', async () => {
     const { health, session } = await fixture({ 'api.sendTimeoutMs': '300' });
     const stream = watch(session);
