@@ -7,10 +7,9 @@ import type { Cancel, Clock } from '../../base/ports.ts';
 const SLOT_MS = 10;
 const SLOT_COUNT = 1024;
 /** Each timeout closes a connection and records a result, so a wave of them would delay healthy calls. */
-const WORK_MS = 1;
-const REST_MS = 4;
-/** One that is this late does not wait for a rest. */
-const LATE_MS_MAX = 2_000;
+const PACE = { workMs: 1, restMs: 4 };
+/** For those that are this late. */
+const CATCH_UP = { lateMs: 2_000, workMs: 5, restMs: 0 };
 
 export interface Deadline {
   readonly atMs: number;
@@ -141,16 +140,17 @@ export class Deadlines {
 
   #runPassed(): void {
     const startedMs = this.#clock.monotonicMs();
+    const [first] = this.#passed;
+    const isLate = startedMs - (first?.atMs ?? startedMs) >= CATCH_UP.lateMs;
+    const { workMs, restMs } = isLate ? CATCH_UP : PACE;
     for (const deadline of this.#passed) {
       this.#passed.delete(deadline);
       const { run } = deadline;
       deadline.run = undefined;
       run?.();
-      if (this.#clock.monotonicMs() - startedMs >= WORK_MS) break;
+      if (this.#clock.monotonicMs() - startedMs >= workMs) break;
     }
-    const [next] = this.#passed;
-    if (next === undefined) return;
-    const restMs = startedMs - next.atMs < LATE_MS_MAX ? REST_MS : 0;
+    if (this.#passed.size === 0) return;
     this.#cancelRest ??= this.#clock.after(restMs, () => {
       this.#cancelRest = undefined;
       this.#runPassed();

@@ -37,6 +37,7 @@ import {
   withoutSecrets,
 } from './call-headers.ts';
 import { authorizationOf, type CallUrl, CallUrlCache, DAPR_APP_KEY } from './call-url.ts';
+import { ConnectionBudget } from './connection-budget.ts';
 import { branchForm, type HttpForm } from './form.ts';
 import { PlainHttpPool } from './plain-pool.ts';
 import { ReusePolicy } from './reuse-policy.ts';
@@ -64,6 +65,8 @@ export class HttpCaller implements ParticipantCaller {
   readonly #egress: EgressPolicy;
   readonly #answering: Answering;
   readonly #deadlines: Deadlines;
+  /** Apart, so that the failover to another address does not wait for a wave of timeouts. */
+  readonly #searchDeadlines: Deadlines;
   readonly #urls: CallUrlCache;
   readonly #headers: CallHeaders;
   readonly #targets: TargetTable<Routes, HttpCall>;
@@ -77,6 +80,7 @@ export class HttpCaller implements ParticipantCaller {
     this.#egress = ports.egress;
     this.#answering = new Answering(ports.clock);
     this.#deadlines = new Deadlines(ports.clock);
+    this.#searchDeadlines = new Deadlines(ports.clock);
     this.#urls = new CallUrlCache(config.parsedUrlsMax, config.dockerHost);
     this.#headers = new CallHeaders(config.userAgent, config.clusterId);
     const { connectTimeoutMs, sendDelayMsMax } = config;
@@ -90,9 +94,10 @@ export class HttpCaller implements ParticipantCaller {
       ioThreads: ports.ioThreads,
     });
     const turns = new FairTurns(ports.clock);
+    const budget = new ConnectionBudget(config.inflightTotalMax);
     const connect = (target: string): Routes => {
       const reuse = new ReusePolicy(config.watchMs, (gid) => ports.answeredTwice?.(target, gid));
-      const shared = { clock: ports.clock, turns, reuse, threads: this.#threads };
+      const shared = { clock: ports.clock, turns, reuse, budget, threads: this.#threads };
       const pool = (origin: string, pinned: LookupFunction) => {
         const proxy = ports.proxyFor?.(new URL(origin));
         const lookup = proxy === undefined ? pinned : ports.lookup;
@@ -101,7 +106,7 @@ export class HttpCaller implements ParticipantCaller {
       return new HttpSpread(target, {
         ports,
         config,
-        deadlines: this.#deadlines,
+        deadlines: this.#searchDeadlines,
         pool: ports.connectionsTo ?? pool,
       });
     };
@@ -152,6 +157,7 @@ export class HttpCaller implements ParticipantCaller {
     await this.#targets.close();
     await this.#threads.close();
     this.#deadlines.close();
+    this.#searchDeadlines.close();
   }
 
   #start(form: HttpForm, call: BranchCall, mayWrite: () => boolean, done: Done): void {

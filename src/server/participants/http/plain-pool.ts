@@ -11,6 +11,7 @@ import type { HttpProxy } from '../../../base/addresses.ts';
 import type { Cancel, Clock } from '../../../base/ports.ts';
 import type { ParticipantsConfig } from '../config.ts';
 import type { DispatchedCall, HttpConnections } from './call.ts';
+import type { ConnectionBudget, IdleHolder } from './connection-budget.ts';
 import { lengthOf } from './form.ts';
 import {
   type ConnectionParts,
@@ -29,16 +30,19 @@ const SCANNED_PER_MS = 50;
 interface PoolPorts extends Pick<ConnectionParts, 'clock' | 'turns' | 'lookup'> {
   /** Shared by all addresses of the target. */
   readonly reuse: ReusePolicy;
+  /** Shared by all targets. */
+  readonly budget?: ConnectionBudget;
   /** A target with https needs it. */
   readonly threads?: ThreadConnections;
   /** `lookup` is then asked for its name. */
   readonly proxy?: HttpProxy | undefined;
 }
 
-export class PlainHttpPool implements HttpConnections {
+export class PlainHttpPool implements HttpConnections, IdleHolder {
   readonly #clock: Clock;
   readonly #keepAliveMs: number;
   readonly #reuse: ReusePolicy;
+  readonly #budget: ConnectionBudget | undefined;
   /** They are watched for an unsolicited response, and then closed. */
   readonly #watched = new Map<PlainHttpConnection, Cancel>();
   readonly #heads: RequestHeads;
@@ -64,6 +68,7 @@ export class PlainHttpPool implements HttpConnections {
     if (isSecure && ports.threads === undefined) throw new Error(`${origin} needs TLS`);
     const usualPort = isSecure ? 443 : 80;
     this.#reuse = ports.reuse;
+    this.#budget = ports.budget;
     this.#clock = ports.clock;
     this.#keepAliveMs = config.keepAliveMs;
     const forwarder = isSecure ? undefined : ports.proxy;
@@ -92,6 +97,13 @@ export class PlainHttpPool implements HttpConnections {
   dispatch(call: DispatchedCall): void {
     this.#waiting.push(call);
     this.#awaitTurn();
+  }
+
+  closeOldestIdle(): boolean {
+    let oldest = this.#idle.shift();
+    while (oldest?.isClosed === true) oldest = this.#idle.shift();
+    oldest?.close(idleTooLong());
+    return oldest !== undefined;
   }
 
   async close(why?: string): Promise<void> {
@@ -140,9 +152,10 @@ export class PlainHttpPool implements HttpConnections {
   #send(call: DispatchedCall, idle: PlainHttpConnection | undefined): void {
     const request = this.#isClosed ? destroyed() : this.#requestOf(call);
     if (request instanceof Error) {
-      if (idle !== undefined) this.#idle.push(idle);
+      if (idle !== undefined) this.#addIdle(idle);
       call.onResponseError(undefined, request);
     } else if (idle === undefined) {
+      this.#budget?.opening();
       this.#all.add(new PlainHttpConnection(this.#parts, request));
     } else {
       idle.send(request);
@@ -218,9 +231,13 @@ export class PlainHttpPool implements HttpConnections {
     } else {
       // Where no request was written to it, the service counts from the one before.
       connection.idleUntilMs = Math.min(connection.idleUntilMs, nowMs + idleMs);
-      this.#idle.push(connection);
+      this.#addIdle(connection);
       this.#awaitIdleEnd(nowMs);
     }
+  }
+
+  #addIdle(connection: PlainHttpConnection): void {
+    if (this.#idle.push(connection) === 1) this.#budget?.hasIdle(this);
   }
 
   /** One timer for all: it runs when the first of them may have been idle for too long. */
@@ -241,11 +258,13 @@ export class PlainHttpPool implements HttpConnections {
   }
 
   #forget(connection: PlainHttpConnection): void {
-    this.#all.delete(connection);
+    if (this.#all.delete(connection)) this.#budget?.closed();
     this.#watched.get(connection)?.();
     this.#watched.delete(connection);
     this.#tidyLater();
-    if (this.#all.size === 0) this.#allClosed?.();
+    if (this.#all.size > 0) return;
+    this.#budget?.forget(this);
+    this.#allClosed?.();
   }
 }
 

@@ -20,6 +20,7 @@ import type {
   DispatchedCall,
   HttpConnections,
 } from '../../../../../src/server/participants/http/call.ts';
+import { ConnectionBudget } from '../../../../../src/server/participants/http/connection-budget.ts';
 import type { RequestController } from '../../../../../src/server/participants/http/plain-connection.ts';
 import { PlainHttpPool } from '../../../../../src/server/participants/http/plain-pool.ts';
 import { ReusePolicy } from '../../../../../src/server/participants/http/reuse-policy.ts';
@@ -497,6 +498,33 @@ it('a refusal that waits for its turn counts, although the connection breaks mea
   });
   expect(call.events).toEqual(['start', '409', 'end']);
   expect(call.text).toBe('FAILURE');
+});
+
+it('P8: idle connections make room for those to other services, and busy ones stay', async () => {
+  const budget = new ConnectionBudget(10);
+  const ports = { clock: realClock, turns: new FairTurns(realClock), lookup, budget };
+  const config = { ...DEFAULT_PARTICIPANTS_CONFIG, keepAliveMs: 600_000 };
+  const callAll = (s: Service, count: number) => {
+    const p = new PlainHttpPool(s.origin, { ...ports, reuse: trusting() }, config);
+    pools.push(p);
+    const calls = Array.from({ length: count }, () => new Call());
+    for (const call of calls) p.dispatch(call);
+    return { p, calls };
+  };
+  const openAt = ({ sockets }: Service) => sockets.filter(({ closed }) => !closed).length;
+  const [busy, first, second] = [
+    await service(() => undefined),
+    await answering(OK),
+    await answering(OK),
+  ];
+  const hanging = callAll(busy, 2);
+  const { p } = callAll(first, 8);
+  await until(() => p.idleCount === 8);
+  await new Promise(setImmediate);
+  const { calls } = callAll(second, 6);
+  await until(() => calls.every(({ isOver }) => isOver) && openAt(first) === 2);
+  expect([p.idleCount, openAt(busy), openAt(second)]).toEqual([2, 2, 6]);
+  expect(hanging.calls.filter(({ isOver }) => isOver)).toEqual([]);
 });
 
 it('a pool that closes tells also the calls that waited to hear that their connection is broken', async () => {

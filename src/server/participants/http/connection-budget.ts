@@ -1,0 +1,39 @@
+// Keeps the connections of all pools within the node's limit of calls, and so of descriptors. Idle
+// ones count, because a backlog that moves from service to service leaves thousands at each.
+
+export interface IdleHolder {
+  /** False: it has none. */
+  closeOldestIdle(): boolean;
+}
+
+export class ConnectionBudget {
+  readonly #countMax: number;
+  readonly #holders = new Set<IdleHolder>();
+  #count = 0;
+
+  constructor(countMax: number) {
+    this.#countMax = countMax;
+  }
+
+  /** Closes an idle connection if this one needs its place. */
+  opening(): void {
+    this.#count += 1;
+    if (this.#count <= this.#countMax) return;
+    for (const holder of this.#holders) {
+      if (holder.closeOldestIdle()) return;
+      this.#holders.delete(holder);
+    }
+  }
+
+  closed(): void {
+    this.#count -= 1;
+  }
+
+  hasIdle(holder: IdleHolder): void {
+    this.#holders.add(holder);
+  }
+
+  forget(holder: IdleHolder): void {
+    this.#holders.delete(holder);
+  }
+}
