@@ -23,7 +23,10 @@ export function meetsBound({ errorShare, addedP99Ms }: Sample, boundMs: number):
   return errorShare <= ERROR_SHARE_MAX && addedP99Ms <= boundMs;
 }
 
-/** The systems take turns at each rate, so a change in the machine's speed hits them all. */
+/**
+ * The systems take turns at each rate, so a change in the machine's speed hits them all. A miss is
+ * measured again, because one stall of the machine is enough for it.
+ */
 export async function ramp<Name extends string>(
   names: readonly Name[],
   { from, boundMs }: { readonly from: number; readonly boundMs: number },
@@ -33,7 +36,8 @@ export async function ramp<Name extends string>(
   const left = new Set(names);
   for (let rate = from; left.size > 0; rate *= RATE_FACTOR) {
     for (const name of left) {
-      const sample = await measure(name, Math.round(rate));
+      let sample = await measure(name, Math.round(rate));
+      if (!meetsBound(sample, boundMs)) sample = await measure(name, Math.round(rate));
       if (meetsBound(sample, boundMs)) round.get(name)?.push(sample);
       else left.delete(name);
     }

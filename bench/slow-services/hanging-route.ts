@@ -1,7 +1,9 @@
 // One route of a host hangs, with thousands of transactions. Another route's sagas should not notice.
 // Two systems take turns, and only one of them has the route that hangs.
 
-import { cell, short, spreadOf } from '../lib/comparison.ts';
+import { createHistogram } from 'node:perf_hooks';
+import { systemClock } from '../../src/base/system.ts';
+import { short } from '../lib/comparison.ts';
 import { runAtPace } from '../lib/pace.ts';
 import type { Wire } from '../lib/wire.ts';
 import type { Options } from './options.ts';
@@ -19,10 +21,20 @@ function healthyOf(wire: Wire, service: Service): Submit {
   return submitter(wire, service.saga([HEALTHY_CALL], true));
 }
 
-async function p99MsOf(submit: Submit, measureMs: number): Promise<number> {
-  const { p99Ms, errors } = await runAtPace(HEALTHY_PACE, { warmupMs: 0, measureMs }, submit);
+/** Of all runs with this histogram. */
+async function p99MsOf(
+  submit: Submit,
+  measureMs: number,
+  micros = createHistogram(),
+): Promise<number> {
+  const timing = { warmupMs: 0, measureMs };
+  const { errors } = await runAtPace(HEALTHY_PACE, timing, async (_client, _count, startMs) => {
+    const isOk = await submit();
+    micros.record(Math.ceil(1000 * (systemClock.monotonicMs() - startMs)));
+    return isOk;
+  });
   if (errors > 0) throw new Error(`${errors} sagas of the healthy route have failed`);
-  return p99Ms;
+  return micros.percentile(99) / 1000;
 }
 
 async function submitAll(submit: Submit, count: number): Promise<void> {
@@ -42,15 +54,17 @@ async function compare(
 ): Promise<string> {
   for (const submit of [alone, beside])
     await runAtPace(WARMUP_PACE, { warmupMs: 0, measureMs }, submit);
+  const beforeMs = await p99MsOf(beside, measureMs);
   const [waveMs] = await Promise.all([p99MsOf(beside, measureMs), submitAll(hanging, crowd)]);
-  const rounds: (readonly [aloneMs: number, besideMs: number])[] = [];
-  while (rounds.length < ROUNDS)
-    rounds.push([await p99MsOf(alone, measureMs / 4), await p99MsOf(beside, measureMs / 4)]);
-  const aloneMs = spreadOf(rounds.map(([ms]) => ms)).median;
-  const ratio = cell(spreadOf(rounds.map(([without, withThem]) => withThem / without)));
+  const [ofAlone, ofBeside] = [createHistogram(), createHistogram()];
+  let [aloneMs, besideMs] = [0, 0];
+  for (let round = 0; round < ROUNDS; round += 1) {
+    aloneMs = await p99MsOf(alone, measureMs / 4, ofAlone);
+    besideMs = await p99MsOf(beside, measureMs / 4, ofBeside);
+  }
   return (
-    `p99 ${short(aloneMs)} ms alone; beside ${crowd} that hang / alone = ${ratio}, ` +
-    `and ${short(waveMs / aloneMs)} while they all arrive and time out`
+    `p99 ${short(beforeMs)} ms before, ${short(waveMs)} ms while ${crowd} arrive and time out, then ` +
+    `${short(besideMs)} ms beside them and ${short(aloneMs)} ms alone = ${(besideMs / aloneMs).toFixed(3)}`
   );
 }
 

@@ -65,7 +65,7 @@ it('a system is offered no higher rate after too much latency or too many errors
     };
   });
   expect(offered.join()).toBe(
-    'assent 100,dtm-slow 100,dtm-failing 100,assent 120,dtm-slow 120,assent 144,assent 173',
+    'assent 100,dtm-slow 100,dtm-failing 100,dtm-failing 100,assent 120,dtm-slow 120,dtm-slow 120,assent 144,assent 173,assent 173',
   );
   expect(tableOf([round]).split('\n').slice(2)).toEqual([
     '| assent | 144 | 1.44 | 14.4 | 144 | 2,200 | 900 | 10.0 |',
