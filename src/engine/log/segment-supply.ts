@@ -12,6 +12,11 @@ import type { FileHandle, Files } from './ports.ts';
 
 /** Ready ahead of the active one. */
 const SEGMENTS_AHEAD = 2;
+/**
+ * While none is ready, a segment is filled in so many slices. Each takes three event loop
+ * iterations, in which a busy node appends more than a usual slice.
+ */
+const URGENT_SLICES = 8;
 
 export interface BlankSegment {
   readonly sequence: number;
@@ -27,9 +32,12 @@ export interface SupplyOptions {
   readonly logger: Logger;
 }
 
+/** A function is asked before each slice. */
+type SliceBytes = number | (() => number);
+
 /** Creates a file full of zeroes, synced, its name too; removes it again when that fails. */
 export async function createZeroed(
-  options: SupplyOptions,
+  options: Omit<SupplyOptions, 'sliceBytes'> & { readonly sliceBytes: SliceBytes },
   path: string,
   bytes: number,
   stopped: () => boolean = () => false,
@@ -55,13 +63,15 @@ export async function fillWithZeroes(
   handle: FileHandle,
   from: number,
   to: number,
-  sliceBytes: number,
+  sliceBytes: SliceBytes,
   pause: () => Promise<void> = () => Promise.resolve(),
 ): Promise<void> {
-  const zeroes = new Uint8Array(Math.min(sliceBytes, Math.max(0, to - from)));
+  let zeroes = new Uint8Array();
   for (let at = from; at < to; at += zeroes.length) {
     if (at > from) await pause();
-    await handle.writeAt(at, zeroes.subarray(0, Math.min(zeroes.length, to - at)));
+    const length = Math.min(typeof sliceBytes === 'number' ? sliceBytes : sliceBytes(), to - at);
+    if (length !== zeroes.length) zeroes = new Uint8Array(length);
+    await handle.writeAt(at, zeroes);
     await handle.datasync();
   }
 }
@@ -134,6 +144,13 @@ export class SegmentSupply {
     return this.#closed;
   }
 
+  #sliceBytes(): number {
+    const { sliceBytes, segmentBytes } = this.#options;
+    return this.available
+      ? sliceBytes
+      : Math.max(sliceBytes, Math.ceil(segmentBytes / URGENT_SLICES));
+  }
+
   async #fill(): Promise<void> {
     const { directory, segmentBytes, logger } = this.#options;
     while (this.#ready.length < SEGMENTS_AHEAD && !this.#closed) {
@@ -141,7 +158,8 @@ export class SegmentSupply {
       const path = `${directory}/${segmentName(sequence)}`;
       try {
         const stopped = (): boolean => this.#isClosed();
-        const handle = await createZeroed(this.#options, path, segmentBytes, stopped);
+        const options = { ...this.#options, sliceBytes: () => this.#sliceBytes() };
+        const handle = await createZeroed(options, path, segmentBytes, stopped);
         this.#ready.push({ sequence, handle });
         this.#nextSequence = sequence + 1;
         this.#failure = undefined;
