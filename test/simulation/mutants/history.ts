@@ -69,6 +69,19 @@ export const HISTORY_MUTANTS: readonly Mutant[] = [
     ],
   },
   {
+    name: 'gidFilterAnswersForAllFiles',
+    level: 'history',
+    what: 'a gid in a file that the combined filter has not read is taken for a new one',
+    knownSeed: 1,
+    edits: [
+      {
+        file: 'engine/history/gid-filter.ts',
+        replace: 'files : this.#uncoveredOf(files)',
+        by: 'files : this.#uncoveredOf(NONE)',
+      },
+    ],
+  },
+  {
     name: 'recordsHiddenDuringFlush',
     level: 'history',
     what: 'records cannot be read while they are being flushed',
