@@ -21,3 +21,18 @@ it('a new pause takes the place of a resumed target, and never that of a pause o
   pause('new:1');
   expect(TARGETS.names(node.state)).toEqual([...before.filter((one) => one !== 'h7:1'), 'new:1']);
 });
+
+it('a target that has only a paused path keeps its place', () => {
+  const node = new OperatedNode();
+  const change = { kind: 'pause', forMs: null } as const;
+  const { record } = node.propose(changeTarget, { target: 'h0:1', change });
+  const { pause, limits, backMs } = record;
+  const paths = [{ path: '/mail', pause, limits, backMs }];
+  for (let at = 1; at < TARGETS.countMax; at += 1) {
+    const target = `h${at}:1`;
+    TARGETS.put(node.state, target, { ...record, target, pause: null, paths, wasDirected: true });
+  }
+  expect(() => node.propose(changeTarget, { target: 'new:1', change })).toThrow(
+    'have a pause or limits',
+  );
+});

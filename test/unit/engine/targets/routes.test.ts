@@ -97,6 +97,11 @@ describe('routes', () => {
     expect(names.routeOf('/api/payments/charge')).toBe('/api/payments/charge');
   });
 
+  it('keep a prefix that ends in * beyond their own depth', () => {
+    const prefix = '/a/b/c/d/e/f/*';
+    expect(new RouteNames(() => 128).routeOf('/a/b/c/d/e/f/g', [prefix])).toBe(prefix);
+  });
+
   it('are bounded, and have exactly the prefixes of their paths', () => {
     const path = (...segments: string[]) =>
       fc.array(fc.constantFrom(...segments), { maxLength: 8 }).map((all) => `/${all.join('/')}`);
@@ -275,6 +280,17 @@ describe('a call that waits', () => {
     expect([node.called.length, node.targets.waits()]).toEqual([3, []]);
     const routes = liveRoutesOf(node.scheduler.throttle.queues.get(S1)!, node.clock.nowMs);
     expect(routes).toMatchObject([{ route: '/act', inflight: 0, waits: [] }]);
+  });
+});
+
+describe('a call that its transport refuses', () => {
+  it('is no longer shown as waiting for a connection', async () => {
+    const node = new Leader();
+    node.caller.answer = () => ({ kind: 'notSent', reason: 'circuitOpen', retryAfterMs: 5_000 });
+    node.sagas('g', 1);
+    await node.clock.advance(2_000);
+    expect(node.caller.askedCount).toBe(1);
+    expect(node.targets.waits().map(({ limit }) => limit)).not.toContain('connections');
   });
 });
 

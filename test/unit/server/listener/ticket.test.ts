@@ -81,3 +81,10 @@ it('turns go in order, with the time that is left, and not to a request that has
   turns.give();
   expect([turns.takeFree(), turns.takeFree()]).toEqual([true, false]);
 });
+
+it('a request that leaves the overflow for a slot gives its share of the bytes back', () => {
+  const admission = new Admission({ inflightRequestsMax: 100, inflightBytesMax: 8_000 });
+  expect([1_000, 1].map((bytes) => admission.enterOverflow(bytes))).toEqual([true, false]);
+  new AdmissionTicket(admission, { bodyBytes: 1_000 }).work('admission');
+  expect(admission.enterOverflow(1)).toBe(true);
+});
