@@ -6,12 +6,14 @@ import { join } from 'node:path';
 const read = (name: string): string =>
   readFileSync(join(import.meta.dirname, '../..', name), 'utf8');
 
-/** The newest one before the version in package.json. */
+const minorOf = (version: string): string => version.replace(/\.\d+$/, '');
+
+/** The newest one before the minor version in package.json: a patch has no upgrade to finalize. */
 export function previousRelease(): { readonly version: string; readonly commit: string } {
   const current = (JSON.parse(read('package.json')) as { version: string }).version;
   for (const section of read('CHANGELOG.md').split(/^## /m)) {
     const version = /^\d+\.\d+\.\d+/.exec(section)?.[0];
-    if (version === undefined || version === current) continue;
+    if (version === undefined || minorOf(version) === minorOf(current)) continue;
     const commit = /Its commit: ([0-9a-f]+)/.exec(section)?.[1];
     if (commit === undefined) throw new Error(`CHANGELOG.md names no commit for ${version}`);
     return { version, commit };
