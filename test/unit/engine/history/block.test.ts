@@ -15,7 +15,7 @@ function deflatedOf(contents: readonly Buffer[]): number[] {
 }
 
 it('deflates ever fewer blocks while they hardly shrink, and all once they do', () => {
-  const contents = [...Array(60).fill(RANDOM), ...Array(6).fill(TEXT)];
+  const contents = [...Array<Buffer>(60).fill(RANDOM), ...Array<Buffer>(6).fill(TEXT)];
   expect(deflatedOf(contents)).toEqual([0, 1, 3, 7, 15, 31, 63, 64, 65]);
 });
 
