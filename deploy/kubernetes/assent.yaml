@@ -564,7 +564,7 @@ metadata:
     app.kubernetes.io/component: record
     app.kubernetes.io/instance: assent
     app.kubernetes.io/name: assent
-  name: assent-record-b0fb6cb8
+  name: assent-record-1269959f
   namespace: assent
 spec:
   backoffLimit: 20
