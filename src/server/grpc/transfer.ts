@@ -33,11 +33,14 @@ export interface TransferHost {
 const LONG_ANSWER_BYTES = 16 * 1024;
 /** Anyone may call the health service, and could otherwise use up the budget of all others. */
 const UNPRIORITIZED_BYTES_MAX = 8 * 1024;
+/** node:http2 holds every response for a moment, so only one that stays this long is untaken. */
+const SEND_GRACE_MS = 1_000;
 
 export class Transfer {
   readonly #stream: CallStream;
   readonly #host: TransferHost;
   readonly #priority: Priority;
+  readonly #isOpenToAll: boolean;
   readonly #bytesMax: number;
   readonly #finished: () => void;
   #requestBytes = 0;
@@ -57,6 +60,7 @@ export class Transfer {
     this.#stream = stream;
     this.#host = host;
     this.#priority = priority ?? 'admission';
+    this.#isOpenToAll = priority === undefined;
     this.#bytesMax = priority === undefined && !isStreaming ? UNPRIORITIZED_BYTES_MAX : Infinity;
     this.#finished = host.messageBegan();
     this.#receiveTimer =
@@ -102,18 +106,36 @@ export class Transfer {
       this.#answerBytes += bytes;
     }
     if (this.#sendTimer !== undefined) return;
-    this.#sent = this.#host.messageBegan();
-    this.#sendTimer = setTimeout(() => {
-      this.#sendTimer = undefined;
-      this.#sent?.();
-      if (stream.hasData) stream.reset(ERROR.CANCEL);
-    }, this.#host.limits.sendTimeoutMs);
+    // Thousands of waiters may wake together, so the engine's responses count only after the grace.
+    if (this.#isOpenToAll) this.#sent = this.#host.messageBegan();
+    const { sendTimeoutMs } = this.#host.limits;
+    const graceMs = Math.min(SEND_GRACE_MS, sendTimeoutMs);
+    this.#unlessTaken(graceMs, () => {
+      this.#sent ??= this.#host.messageBegan();
+      this.#unlessTaken(sendTimeoutMs - graceMs, () => stream.reset(ERROR.CANCEL));
+    });
+  }
+
+  #unlessTaken(delayMs: number, then: () => void): void {
+    // After the I/O that is due, in case the event loop was busy for the whole delay.
+    const check = (): void => {
+      if (this.#sendTimer === undefined) return;
+      if (this.#stream.hasData) then();
+      else this.#stopSending();
+    };
+    this.#sendTimer = setTimeout(() => setImmediate(check), delayMs);
+  }
+
+  #stopSending(): void {
+    clearTimeout(this.#sendTimer);
+    this.#sendTimer = undefined;
+    this.#sent?.();
+    this.#sent = undefined;
   }
 
   closed(): void {
     this.arrived();
-    clearTimeout(this.#sendTimer);
-    this.#sent?.();
+    this.#stopSending();
     this.#host.admission.giveBytes(this.#answerBytes);
     if (!this.#stream.hasArrived) this.#host.cutShort();
   }

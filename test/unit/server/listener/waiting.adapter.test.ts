@@ -89,12 +89,15 @@ async function overGrpc(flags: Flags, payloadBytes = 1) {
     logger,
   });
   const { port } = await server.listen({ host: '127.0.0.1', port: 0 });
-  const client = new Client(`127.0.0.1:${port}`, credentials.createInsecure());
-  onTestFinished(() => {
-    client.close();
-    return server.close();
-  });
-  const call = (name: string, message: object) =>
+  onTestFinished(() => server.close());
+  const newClient = (): Client => {
+    const options = { 'grpc.use_local_subchannel_pool': 1 };
+    const made = new Client(`127.0.0.1:${port}`, credentials.createInsecure(), options);
+    onTestFinished(() => made.close());
+    return made;
+  };
+  const first = newClient();
+  const call = (name: string, message: object, client = first) =>
     new Promise<string>((resolve) => {
       const method = DTM[name] as MethodDefinition<object, object>;
       const done = (error: ServiceError | null): void =>
@@ -115,6 +118,11 @@ async function overGrpc(flags: Flags, payloadBytes = 1) {
     gauges: ['grpc_inflight_calls', 'grpc_waiting_calls', 'grpc_inflight_bytes'],
     submit: (waits: boolean) => call('Submit', { ...message, TransOptions: { WaitResult: waits } }),
     abort: () => call('Abort', { Gid: 't1', TransType: 'tcc' }),
+    /** Returns a waiting submit on a connection of its own. */
+    connect: () => {
+      const client = newClient();
+      return () => call('Submit', { ...message, TransOptions: { WaitResult: true } }, client);
+    },
   };
 }
 
@@ -270,4 +278,17 @@ it('the long poll of a workflow waits like a submit, and holds the bytes of its 
   end();
   expect(await Promise.all(polls)).toEqual(times(10, () => 200));
   expect(await countsOf(api)).toEqual([0, 0, 0]);
+});
+
+it('thousands of gRPC waiters that wake together all get their response', async () => {
+  const api = await overGrpc({});
+  const end = holdWaits(api.coordinator);
+  const clients = times(32, api.connect);
+  const waiting: Promise<string>[] = [];
+  for (const submit of clients) {
+    waiting.push(...times(190, submit));
+    await until(() => api.coordinator.waits.length === waiting.length, BURST_MS_MAX);
+  }
+  end();
+  expect(new Set(await Promise.all(waiting))).toEqual(new Set(['ok']));
 });
