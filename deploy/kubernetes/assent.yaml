@@ -564,7 +564,7 @@ metadata:
     app.kubernetes.io/component: record
     app.kubernetes.io/instance: assent
     app.kubernetes.io/name: assent
-  name: assent-record-1269959f
+  name: assent-record-d69bcae2
   namespace: assent
 spec:
   backoffLimit: 20
