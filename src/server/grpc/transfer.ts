@@ -29,7 +29,7 @@ export interface TransferHost {
   cutShort(): void;
 }
 
-/** Shorter responses are bounded by their number. */
+/** Shorter responses are bounded by their number, those of the engine after `SEND_GRACE_MS`. */
 const LONG_ANSWER_BYTES = 16 * 1024;
 /** Anyone may call the health service, and could otherwise use up the budget of all others. */
 const UNPRIORITIZED_BYTES_MAX = 8 * 1024;

@@ -12,8 +12,11 @@ import {
 import { gzipSync } from 'node:zlib';
 import { Client, credentials, Metadata, status as Status } from '@grpc/grpc-js';
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
+import type { Priority } from '../../../../src/base/priority.ts';
 import { LiveSettings } from '../../../../src/server/config/index.ts';
 import type { GrpcServer } from '../../../../src/server/grpc/grpc-server.ts';
+import { Transfer } from '../../../../src/server/grpc/transfer.ts';
+import { Admission } from '../../../../src/server/listener/admission.ts';
 import { Health } from '../../../../src/server/metrics/health.ts';
 import { Metrics } from '../../../../src/server/metrics/index.ts';
 import { createGrpcServer } from '../../../../src/server/node/grpc-api.ts';
@@ -242,6 +245,60 @@ describe('a short gRPC answer', () => {
     await once(stream, 'data');
     health.drain();
     await expect.poll(() => answers.length).toBe(2);
+  });
+});
+
+/** A call whose request has arrived, on fake timers. Its response stays until `hasData` is cleared. */
+function answeredCall(priority: Priority | undefined) {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const stream = { hasArrived: true, isClosed: false, hasData: true, end: vi.fn(), reset: vi.fn() };
+  const places = new Set<object>();
+  const host = {
+    limits: { receiveTimeoutMs: 5_000, sendTimeoutMs: 5_000 },
+    admission: new Admission({ inflightRequestsMax: 1, inflightBytesMax: MIB }),
+    messageBegan: () => {
+      const place = {};
+      places.add(place);
+      return () => void places.delete(place);
+    },
+    contentArrived: vi.fn(),
+    cutShort: vi.fn(),
+  };
+  const transfer = new Transfer(stream, host, priority, priority === undefined);
+  transfer.arrived();
+  transfer.answered(1);
+  return { stream, places, transfer };
+}
+
+describe('the grace of a gRPC answer', () => {
+  it('delays when an answer of the engine counts as unfinished', () => {
+    const { places, transfer } = answeredCall('admission');
+    vi.advanceTimersByTime(900);
+    expect(places.size).toBe(0);
+    vi.advanceTimersByTime(200);
+    expect(places.size).toBe(1);
+    transfer.closed();
+    expect([places.size, vi.getTimerCount()]).toEqual([0, 0]);
+  });
+
+  it('frees the place of one that was taken, and the next one counts again', () => {
+    const { stream, places, transfer } = answeredCall(undefined);
+    expect(places.size).toBe(1);
+    stream.hasData = false;
+    vi.advanceTimersByTime(1_100);
+    expect([places.size, vi.getTimerCount()]).toEqual([0, 0]);
+    stream.hasData = true;
+    transfer.answered(1);
+    expect(places.size).toBe(1);
+  });
+
+  it('is part of sendTimeoutMs, which a slow client may use in full', () => {
+    const { stream } = answeredCall('admission');
+    vi.advanceTimersByTime(4_900);
+    expect(stream.reset).not.toHaveBeenCalled();
+    vi.advanceTimersByTime(200);
+    expect(stream.reset.mock.calls).toEqual([[constants.NGHTTP2_CANCEL]]);
   });
 });
 
