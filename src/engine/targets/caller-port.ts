@@ -1,7 +1,7 @@
 // How the scheduler reaches participants. The real callers speak HTTP, gRPC and JSON-RPC; the
 // simulator has its own.
 
-import type { OutcomeRule, Protocol, TransactionType } from '../transaction/index.ts';
+import type { HttpMethod, OutcomeRule, Protocol, TransactionType } from '../transaction/index.ts';
 
 export interface BranchCall {
   readonly gid: string;
@@ -20,6 +20,10 @@ export interface BranchCall {
   readonly timeoutMs: number;
   /** Replaces dtm's rule for responses over HTTP. */
   readonly outcomeRule?: OutcomeRule | undefined;
+  /** The tokens that wrote the transaction's calls, its creator first. Absent: not recorded. */
+  readonly principals?: readonly string[] | undefined;
+  /** The service does not speak dtm's protocol: this method is used, and no query is added. */
+  readonly plainMethod?: HttpMethod | undefined;
 }
 
 export type CallOutcome =

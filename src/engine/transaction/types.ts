@@ -7,6 +7,7 @@ export type TransactionType = 'saga' | 'tcc' | 'xa' | 'msg' | 'workflow';
 export type TransactionStatus = 'prepared' | 'submitted' | 'aborting' | 'succeed' | 'failed';
 export type BranchStatus = 'prepared' | 'succeed' | 'failed';
 export type Protocol = 'http' | 'grpc' | 'json-rpc';
+export type HttpMethod = 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE';
 export type BranchOp =
   | 'action'
   | 'compensate'

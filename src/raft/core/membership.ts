@@ -23,8 +23,9 @@ import type { Configuration, LogIndex, Member, NodeId } from './types.ts';
  *   9  release 0.14: durable workflows, labels, and options for each step
  *  10  release 0.15: lost runs of workflows, the id of a migration, and the repair of history files
  *  11  release 0.16: pauses and limits of routes, and transactions of any size in history files
+ *  12  release 0.17: steps with idempotency keys, and the tokens that wrote a transaction's calls
  */
-export const CLUSTER_VERSION_MAX = 11;
+export const CLUSTER_VERSION_MAX = 12;
 
 export function clusterVersionOf({ version = 1 }: Pick<Configuration, 'version'>): number {
   return version;

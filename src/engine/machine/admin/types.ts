@@ -16,6 +16,8 @@ export const IMPORT_VERSION = 8;
 export const AUTHORING_VERSION = 9;
 /** From this cluster version on, what 0.16 has added may be stored and replicated. */
 export const ROUTES_VERSION = 11;
+/** From this cluster version on, what 0.17 has added may be stored and replicated. */
+export const PROVIDERS_VERSION = 12;
 /** Transactions that are stored in parts go to history files too. */
 export const LARGE_HISTORY_VERSION = 11;
 
