@@ -41,6 +41,8 @@ const ORDER = [
   'server/node',
 ];
 const anyOf = (folders) => `^src/(${folders.join('|')})/`;
+/** What workers and nodes both do to a call. It is in the client, which can import nothing else. */
+const SHARED = '^src/client/(signature/(keys|token)[.]ts$|credentials/shared/)';
 const pure = [
   anyOf(['raft/core', 'engine/transaction', 'engine/patterns', 'engine/state', 'engine/machine']),
   '^src/features/[^/]+/commands[.]ts$',
@@ -58,7 +60,10 @@ module.exports = {
       name: `order-${folder.replace('/', '-')}`,
       severity: 'error',
       from: { path: anyOf([folder]) },
-      to: { path: '^src/', pathNot: anyOf(ORDER.slice(0, at + 1)) },
+      to: {
+        path: '^src/',
+        pathNot: [anyOf(ORDER.slice(0, at + 1)), ...(folder.startsWith('server/') ? [SHARED] : [])],
+      },
     })),
     {
       name: 'every-folder-has-its-place-in-the-order',
@@ -151,7 +156,13 @@ module.exports = {
       name: 'nobody-needs-the-client',
       severity: 'error',
       from: { path: '^src/', pathNot: '^src/(client|testing)/' },
-      to: { path: '^src/client/' },
+      to: { path: '^src/client/', pathNot: SHARED },
+    },
+    {
+      name: 'shared-code-needs-no-client',
+      severity: 'error',
+      from: { path: SHARED },
+      to: { path: '^src/', pathNot: SHARED },
     },
     {
       name: 'nobody-needs-the-test-kit',
@@ -163,7 +174,7 @@ module.exports = {
       name: 'command-talks-over-the-wire',
       severity: 'error',
       from: { path: '^src/cli/' },
-      to: { path: '^src/', pathNot: '^src/(cli|contract)/' },
+      to: { path: '^src/', pathNot: ['^src/(cli|contract)/', SHARED] },
     },
     {
       // Loading the schemas would take longer than most commands do.

@@ -32,6 +32,7 @@ export const AREAS: Readonly<Record<string, readonly string[]>> = {
   'src/client/coordinator/': CLIENT,
   'src/client/durable/': [...CLIENT, 'seeds-durable', 'chaos'],
   'src/client/handlers/': CLIENT,
+  'src/client/signature/': [...CLIENT, 'protocol'],
   'src/client/workflow/': [...CLIENT, 'interop'],
   'src/client/xa/': CLIENT,
   'src/contract/': ADMIN,

@@ -1,0 +1,147 @@
+// Signing keys as JSON Web Key Sets (RFC 7517): Ed25519, or a secret for HS256. The server shares
+// this file, so it imports nothing else of the client.
+//
+// Invariant: an error names a key by its position or id, and never quotes the file.
+
+import {
+  createPrivateKey,
+  createPublicKey,
+  createSecretKey,
+  generateKeyPairSync,
+  type KeyObject,
+  randomBytes,
+} from 'node:crypto';
+
+export type Algorithm = 'EdDSA' | 'HS256';
+
+export interface Jwk {
+  readonly kty: string;
+  readonly kid: string;
+  readonly alg?: string;
+  readonly use?: string;
+  readonly crv?: string;
+  readonly x?: string;
+  readonly d?: string;
+  readonly k?: string;
+  /** Of a worker's key: the only caller that it signs for. The cluster's keys have none. */
+  readonly sub?: string;
+}
+
+export interface Jwks {
+  readonly keys: readonly Jwk[];
+}
+
+export interface Key {
+  readonly kid: string;
+  readonly alg: Algorithm;
+  readonly sub: string | undefined;
+  readonly verifying: KeyObject;
+  /** Undefined for a public key. */
+  readonly signing: KeyObject | undefined;
+}
+
+export const KEYS_MAX = 256;
+const SECRET_BYTES_MIN = 32;
+const KID = /^[\w.:@/+=-]{1,128}$/;
+const ED25519_PART = /^[\w-]{43}$/;
+
+/** `source` is a key set or its JSON text. Throws an Error that says what is wrong with it. */
+export function parseKeys(source: unknown): readonly Key[] {
+  const { keys } = Object(typeof source === 'string' ? jsonOf(source) : source) as Partial<Jwks>;
+  if (!Array.isArray(keys) || keys.length === 0 || keys.length > KEYS_MAX) {
+    throw new Error(`it must be a JWKS, {"keys": [...]}, with 1 to ${KEYS_MAX} keys`);
+  }
+  const parsed = keys.map((jwk, at) => parseKey(Object(jwk) as Partial<Jwk>, at));
+  checkDistinct(parsed);
+  return parsed;
+}
+
+export function checkDistinct(keys: readonly Key[]): void {
+  const twice = keys.find(({ kid }, at) => keys.findIndex((key) => key.kid === kid) !== at);
+  if (twice !== undefined) throw new Error(`two keys have the kid "${twice.kid}"`);
+}
+
+function jsonOf(text: string): unknown {
+  try {
+    return JSON.parse(text.replace(/^\uFEFF/, ''));
+  } catch {
+    throw new Error('it is not JSON');
+  }
+}
+
+function parseKey(jwk: Partial<Jwk>, at: number): Key {
+  const { kid, sub } = jwk;
+  if (typeof kid !== 'string' || !KID.test(kid)) {
+    throw new Error(`key ${at + 1} needs a kid of 1 to 128 letters, digits and _.:@/+=-`);
+  }
+  try {
+    if (sub !== undefined && (typeof sub !== 'string' || sub === '')) {
+      throw new Error('has a sub that is no name');
+    }
+    const material = jwk.kty === 'oct' ? secretOf(jwk) : pairOf(jwk);
+    if ((jwk.alg ?? material.alg) !== material.alg) {
+      throw new Error(`must have the alg ${material.alg}`);
+    }
+    return { kid, sub, ...material };
+  } catch (error) {
+    throw new Error(`the key "${kid}" ${(error as Error).message}`, { cause: error });
+  }
+}
+
+type Material = Pick<Key, 'alg' | 'verifying' | 'signing'>;
+
+function secretOf({ k }: Partial<Jwk>): Material {
+  const bytes = Buffer.from(typeof k === 'string' && /^[\w-]+$/.test(k) ? k : '', 'base64url');
+  if (bytes.length < SECRET_BYTES_MIN) {
+    throw new Error(`needs a k of at least ${SECRET_BYTES_MIN} bytes in base64url`);
+  }
+  const secret = createSecretKey(bytes);
+  return { alg: 'HS256', verifying: secret, signing: secret };
+}
+
+function pairOf({ kty, crv, x, d }: Partial<Jwk>): Material {
+  if (kty !== 'OKP' || crv !== 'Ed25519') {
+    throw new Error('must be an Ed25519 key (kty OKP) or a secret (kty oct)');
+  }
+  if (!isPart(x) || (d !== undefined && !isPart(d))) {
+    throw new Error('needs an x, and to sign a d, of 32 bytes in base64url');
+  }
+  const verifying = createPublicKey({ format: 'jwk', key: { kty, crv, x } });
+  if (d === undefined) return { alg: 'EdDSA', verifying, signing: undefined };
+  const signing = createPrivateKey({ format: 'jwk', key: { kty, crv, x, d } });
+  if (!createPublicKey(signing).equals(verifying))
+    throw new Error('has an x that does not belong to its d');
+  return { alg: 'EdDSA', verifying, signing };
+}
+
+function isPart(value: unknown): value is string {
+  return typeof value === 'string' && ED25519_PART.test(value);
+}
+
+/** A new private key. `sub` makes it a worker's. */
+export function generateKey(alg: Algorithm = 'EdDSA', sub?: string): Jwk {
+  const kid = randomBytes(9).toString('base64url');
+  const common = { kid, alg, use: 'sig', ...(sub === undefined ? {} : { sub }) };
+  if (alg === 'HS256') {
+    return { kty: 'oct', ...common, k: randomBytes(SECRET_BYTES_MIN).toString('base64url') };
+  }
+  const { x = '', d = '' } = generateKeyPairSync('ed25519').privateKey.export({ format: 'jwk' });
+  return { kty: 'OKP', ...common, crv: 'Ed25519', x, d };
+}
+
+/** What may be published. It leaves out HS256 keys, which have no public part. */
+export function publicKeys(keys: readonly Key[]): Jwks {
+  return {
+    keys: keys
+      .filter(({ alg }) => alg === 'EdDSA')
+      .map(({ kid, alg, sub, verifying }) => ({
+        kty: 'OKP',
+        kid,
+        alg,
+        use: 'sig',
+        ...(sub === undefined ? {} : { sub }),
+        crv: 'Ed25519',
+        x: verifying.export({ format: 'jwk' }).x ?? '',
+      })),
+  };
+}

@@ -1,0 +1,196 @@
+// Builds and verifies `Assent-Signature`, a JWT (RFC 7519) about one call. Pure. The server shares
+// this file. It uses no JWT library, because those sign asynchronously and the client has no
+// dependencies.
+//
+// Invariants:
+// SG1  The key decides the algorithm; the token's header only has to agree.
+// SG2  A key with a `sub` vouches for that caller alone.
+// SG3  Every principal of a call must be an allowed caller.
+
+import { createHmac, hash, type KeyObject, sign, timingSafeEqual, verify } from 'node:crypto';
+import type { Key } from './keys.ts';
+
+/** In lower case, as gRPC metadata needs it. */
+export const SIGNATURE_HEADER = 'assent-signature';
+export const SIGNATURE_LIFETIME_S = 300;
+/** How far the clocks of signer and verifier may differ. */
+const CLOCK_SKEW_S = 60;
+const TYPE = 'JWT';
+const TOKEN_LENGTH_MAX = 64 * 1024;
+const TOKEN = /^([\w-]+)\.([\w-]+)\.([\w-]+)$/;
+
+export interface SignedCall {
+  /** The creator of the transaction first. Undefined or empty: not known. */
+  readonly principals: readonly string[] | undefined;
+  /** As `URL.origin` writes it. For gRPC: `host:port`. */
+  readonly origin: string;
+  /** POST for gRPC. */
+  readonly method: string;
+  /** With the query, as it is sent. For gRPC: `/package.Service/Method`. */
+  readonly path: string;
+  readonly gid: string;
+  readonly transactionType: string;
+  readonly branchId: string;
+  readonly op: string;
+  /** As it is sent. For gRPC: the message without its frame. */
+  readonly body: Uint8Array | string;
+}
+
+export interface Claims {
+  readonly iss: string;
+  readonly sub?: string | undefined;
+  readonly others?: readonly string[] | undefined;
+  readonly aud: string;
+  readonly method: string;
+  readonly path: string;
+  readonly gid: string;
+  readonly trans_type: string;
+  readonly branch_id: string;
+  readonly op: string;
+  readonly body_sha256: string;
+  readonly iat: number;
+  readonly exp: number;
+}
+
+export type Signer = (call: SignedCall, nowMs: number) => string;
+
+export function bodyDigest(body: Uint8Array | string): string {
+  return hash('sha256', body, 'base64url');
+}
+
+const EMPTY_DIGEST = bodyDigest('');
+
+function encode(value: object): string {
+  return Buffer.from(JSON.stringify(value)).toString('base64url');
+}
+
+function mac(key: KeyObject, input: string): string {
+  return createHmac('sha256', key).update(input).digest('base64url');
+}
+
+/** Throws if the key is a public one. */
+export function signerOf({ kid, alg, signing }: Key, issuer: string): Signer {
+  if (signing === undefined) throw new Error(`the key "${kid}" is public, and cannot sign`);
+  const header = encode({ alg, kid, typ: TYPE });
+  return (call, nowMs) => {
+    const { principals, body } = call;
+    const iat = Math.floor(nowMs / 1000);
+    const claims: Claims = {
+      iss: issuer,
+      sub: principals?.[0],
+      others: principals !== undefined && principals.length > 1 ? principals.slice(1) : undefined,
+      aud: call.origin,
+      method: call.method,
+      path: call.path,
+      gid: call.gid,
+      trans_type: call.transactionType,
+      branch_id: call.branchId,
+      op: call.op,
+      body_sha256: body.length === 0 ? EMPTY_DIGEST : bodyDigest(body),
+      iat,
+      exp: iat + SIGNATURE_LIFETIME_S,
+    };
+    const input = `${header}.${encode(claims)}`;
+    if (alg === 'HS256') return `${input}.${mac(signing, input)}`;
+    return `${input}.${sign(null, Buffer.from(input), signing).toString('base64url')}`;
+  };
+}
+
+export interface Expected {
+  readonly keys: readonly Key[];
+  /** The origins under which this service is called. */
+  readonly audience: readonly string[];
+  /** `any` also accepts a call whose creator is not known. */
+  readonly callers: readonly string[] | 'any';
+  readonly method: string;
+  readonly path: string;
+  /** Undefined only if the receiver makes no use of the body. */
+  readonly body: Uint8Array | string | undefined;
+  readonly nowMs: number;
+}
+
+export type Verdict =
+  | { readonly claims: Claims }
+  | { readonly problem: string; readonly isKeyUnknown?: true };
+
+export function verifySignature(token: string | undefined, expected: Expected): Verdict {
+  if (token === undefined || token === '') return { problem: 'the call has no Assent-Signature' };
+  const parts = token.length > TOKEN_LENGTH_MAX ? null : TOKEN.exec(token);
+  const [, head = '', payload = '', signature = ''] = parts ?? [];
+  const header = decode(head);
+  if (header['typ'] !== TYPE || 'crit' in header) return { problem: 'the signature is malformed' };
+  const key = expected.keys.find(({ kid }) => kid === header['kid']);
+  if (key === undefined) return { problem: 'the signing key is not known', isKeyUnknown: true };
+  if (header['alg'] !== key.alg || !isSignedBy(key, `${head}.${payload}`, signature)) {
+    return { problem: `the signature was not made with the key "${key.kid}"` };
+  }
+  const claims = decode(payload);
+  if (!isClaims(claims)) return { problem: 'the signature lacks a claim' };
+  const problem =
+    timeProblem(claims, expected.nowMs / 1000) ??
+    requestProblem(claims, expected) ??
+    callerProblem(claims, key, expected.callers);
+  return problem === undefined ? { claims } : { problem };
+}
+
+function decode(part: string): Readonly<Record<string, unknown>> {
+  try {
+    return Object(JSON.parse(Buffer.from(part, 'base64url').toString())) as Record<string, unknown>;
+  } catch {
+    return {};
+  }
+}
+
+function isSignedBy({ alg, verifying }: Key, input: string, signature: string): boolean {
+  if (alg === 'EdDSA') {
+    return verify(null, Buffer.from(input), verifying, Buffer.from(signature, 'base64url'));
+  }
+  const right = Buffer.from(mac(verifying, input));
+  return signature.length === right.length && timingSafeEqual(Buffer.from(signature), right);
+}
+
+const TEXTS = ['aud', 'method', 'path', 'gid', 'trans_type', 'branch_id', 'op', 'body_sha256'];
+
+function isClaims(value: object): value is Claims {
+  const claims = value as Readonly<Record<string, unknown>>;
+  const { sub = '', others = [], iat, exp } = claims;
+  return (
+    Array.isArray(others) &&
+    [sub, ...(others as unknown[]), ...TEXTS.map((name) => claims[name])].every(
+      (text) => typeof text === 'string',
+    ) &&
+    typeof iat === 'number' &&
+    typeof exp === 'number'
+  );
+}
+
+function timeProblem({ iat, exp }: Claims, nowS: number): string | undefined {
+  if (iat > nowS + CLOCK_SKEW_S) return 'the signature is from the future: check the clocks';
+  const endS = Math.min(exp, iat + SIGNATURE_LIFETIME_S);
+  return nowS > endS + CLOCK_SKEW_S ? 'the signature has expired: check the clocks' : undefined;
+}
+
+function requestProblem(claims: Claims, expected: Expected): string | undefined {
+  const { audience, method, path, body } = expected;
+  if (!audience.includes(claims.aud)) {
+    return `the call was signed for ${claims.aud}, which is not in the audience`;
+  }
+  if (claims.method !== method) return 'the call was signed for another method';
+  if (claims.path !== path) return 'the call was signed for another path or query';
+  const isSame = body === undefined || bodyDigest(body) === claims.body_sha256;
+  return isSame ? undefined : 'the call was signed for another body';
+}
+
+function callerProblem(
+  { sub, others = [] }: Claims,
+  key: Key,
+  callers: Expected['callers'],
+): string | undefined {
+  if (key.sub !== undefined && sub !== key.sub) {
+    return `the key "${key.kid}" signs only for ${key.sub}`;
+  }
+  if (callers === 'any') return undefined;
+  if (sub === undefined) return 'the signature names no caller';
+  const stranger = [sub, ...others].find((name) => !callers.includes(name));
+  return stranger === undefined ? undefined : `${stranger} is not among the allowed callers`;
+}

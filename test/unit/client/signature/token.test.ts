@@ -1,0 +1,121 @@
+import { importJWK, jwtVerify, SignJWT } from 'jose';
+import { describe, expect, it } from 'vitest';
+import {
+  generateKey,
+  type Jwk,
+  parseKeys,
+  publicKeys,
+} from '../../../../src/client/signature/keys.ts';
+import {
+  type Expected,
+  type SignedCall,
+  signerOf,
+  verifySignature,
+} from '../../../../src/client/signature/token.ts';
+
+const NOW_MS = 1_800_000_000_000;
+const CALL: SignedCall = {
+  principals: ['orders'],
+  origin: 'https://bank',
+  method: 'POST',
+  path: '/refund?gid=g',
+  gid: 'g',
+  transactionType: 'saga',
+  branchId: '01',
+  op: 'compensate',
+  body: '{"cents":5}',
+};
+
+function signed(jwk: Jwk, call: Partial<SignedCall> = {}): string {
+  return signerOf(parseKeys({ keys: [jwk] })[0]!, 'assent')({ ...CALL, ...call }, NOW_MS);
+}
+
+function problem(token: string | undefined, jwk: Jwk, expected: Partial<Expected> = {}) {
+  const { method, path, body } = CALL;
+  const keys = parseKeys({ keys: [generateKey(), jwk] });
+  const usual = { keys, audience: [CALL.origin], callers: ['orders'], method, path, body };
+  const verdict = verifySignature(token, { ...usual, nowMs: NOW_MS, ...expected });
+  return 'problem' in verdict ? verdict.problem : undefined;
+}
+
+describe.each(['EdDSA', 'HS256'] as const)('a signature with %s', (alg) => {
+  const jwk = generateKey(alg);
+
+  it('is a JWT that jose verifies', async () => {
+    const key = alg === 'HS256' ? jwk : publicKeys(parseKeys({ keys: [jwk] })).keys[0]!;
+    const { payload } = await jwtVerify(signed(jwk), await importJWK(key), {
+      audience: CALL.origin,
+      currentDate: new Date(NOW_MS),
+    });
+    expect(payload).toMatchObject({ sub: 'orders', gid: 'g', branch_id: '01', op: 'compensate' });
+    expect(payload).not.toHaveProperty('others');
+    expect(problem(signed(jwk), jwk)).toBeUndefined();
+  });
+
+  it.each<[Partial<Expected>, RegExp]>([
+    [{ audience: ['https://shop'] }, /signed for https:\/\/bank/],
+    [{ method: 'GET' }, /another method/],
+    [{ path: '/refund?gid=h' }, /another path/],
+    [{ body: '{"cents":500}' }, /another body/],
+    [{ body: '' }, /another body/],
+    [{ nowMs: NOW_MS + 361_000 }, /expired/],
+    [{ nowMs: NOW_MS - 61_000 }, /future/],
+    [{ callers: ['billing'] }, /orders is not among/],
+  ])('does not hold for %j', (expected, why) => {
+    expect(problem(signed(jwk), jwk, expected)).toMatch(why);
+  });
+
+  it('needs every principal to be allowed (SG3)', () => {
+    const token = signed(jwk, { principals: ['orders', 'ads'] });
+    expect(problem(token, jwk)).toMatch(/ads is not among/);
+    expect(problem(token, jwk, { callers: ['ads', 'orders'] })).toBeUndefined();
+    const nameless = signed(jwk, { principals: undefined });
+    expect(problem(nameless, jwk)).toMatch(/names no caller/);
+    expect(problem(nameless, jwk, { callers: 'any' })).toBeUndefined();
+  });
+
+  it('lets the key of a worker speak for that worker alone (SG2)', () => {
+    const ads = generateKey(alg, 'ads');
+    expect(problem(signed(ads), ads, { callers: 'any' })).toMatch(/signs only for ads/);
+  });
+
+  it('rejects other keys, and what is no signature', () => {
+    expect(problem(signed(generateKey(alg)), jwk)).toMatch(/not known/);
+    expect(problem(signed({ ...generateKey(alg), kid: jwk.kid }), jwk)).toMatch(/not made with/);
+    expect(problem(signed(jwk).slice(0, -4), jwk)).toMatch(/not made with/);
+    expect(problem(undefined, jwk)).toMatch(/no Assent-Signature/);
+    for (const text of ['x', 'a.b.c', 'bnVsbA.e30.e30']) {
+      expect(problem(text, jwk)).toMatch(/malformed/);
+    }
+  });
+});
+
+it('does not take a public key for a secret (SG1)', async () => {
+  const jwk = generateKey();
+  const token = await new SignJWT({})
+    .setProtectedHeader({ alg: 'HS256', kid: jwk.kid, typ: 'JWT' })
+    .sign(Buffer.from(jwk.x!, 'base64url'));
+  expect(problem(token, jwk)).toMatch(/not made with/);
+});
+
+describe('a key set', () => {
+  const jwk = generateKey();
+
+  it.each<[unknown, RegExp]>([
+    ['{"keys": secret', /^it is not JSON$/],
+    [jwk, /must be a JWKS/],
+    [{ keys: [null] }, /key 1 needs a kid/],
+    [{ keys: [jwk, jwk] }, /two keys have the kid/],
+    [{ keys: [{ kid: 'a', kty: 'RSA' }] }, /"a" must be an Ed25519 key/],
+    [{ keys: [{ kid: 'a', kty: 'oct', k: 'c2hvcnQ' }] }, /at least 32 bytes/],
+    [{ keys: [{ ...jwk, alg: 'HS256' }] }, /must have the alg EdDSA/],
+    [{ keys: [{ ...jwk, x: generateKey().x }] }, /does not belong to its d/],
+  ])('is refused with its fault: %#', (source, why) => {
+    expect(() => parseKeys(source)).toThrow(why);
+  });
+
+  it('is published without secrets', () => {
+    const { d: _, ...open } = jwk;
+    expect(publicKeys(parseKeys({ keys: [jwk, generateKey('HS256')] }))).toEqual({ keys: [open] });
+  });
+});
