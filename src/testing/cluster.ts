@@ -8,6 +8,7 @@ import { CLUSTER_URL } from './messages.ts';
 import { Network } from './network.ts';
 import { MemoryNode } from './node.ts';
 import { checkOptions } from './options.ts';
+import { Records } from './records.ts';
 import { settingsOf } from './settings.ts';
 import { type Goal, START_MS, VirtualTime } from './time.ts';
 import type {
@@ -29,6 +30,7 @@ export class MemoryCluster implements TestCluster, PortsParts {
   readonly time: VirtualTime;
   readonly network: Network;
   readonly node: MemoryNode;
+  readonly records: Records;
   interceptStep: PortsParts['interceptStep'];
   client: DtmClient;
   readonly library: ClientLibrary;
@@ -47,7 +49,10 @@ export class MemoryCluster implements TestCluster, PortsParts {
     for (const [url, service] of Object.entries(options.services ?? {})) this.serve(url, service);
     this.library = options.library ?? { DtmClient, FailureError, BranchError };
     this.client = this.newClient();
-    this.node = new MemoryNode(time, this.network, settings);
+    const reader = this.newClient();
+    const retentionMs = settings.config.retention.finishedMs;
+    this.records = new Records({ time, retentionMs, query: (gid) => reader.query(gid) });
+    this.node = new MemoryNode(time, this.network, settings, this.records);
   }
 
   get calls(): readonly ServiceCall[] {
@@ -109,14 +114,15 @@ export class MemoryCluster implements TestCluster, PortsParts {
   }
 
   async ended(gid: string, options: RunOptions = {}): Promise<TransactionRecord> {
-    const { transactions } = this.node;
+    const { records } = this;
     await this.time.drive({
-      missing: () => `transaction ${gid} has not ${transactions.has(gid) ? 'ended' : 'begun'}`,
-      isReached: () => transactions.get(gid) === true,
+      missing: () => `transaction ${gid} has not ${records.newest(gid) ? 'ended' : 'begun'}`,
+      isReached: () => records.newest(gid)?.hasEnded === true,
       untilMs: this.#limitOf(options),
       needs: 'cluster',
     });
-    const record = await this.run(this.client.query(gid));
+    const begun = records.newest(gid);
+    const record = begun && (await this.run(records.recordOf(begun)));
     if (record === undefined)
       throw new Error(`transaction ${gid} has ended, and was deleted since`);
     return record;

@@ -14,6 +14,7 @@ import { MemoryFiles, MemoryKv } from '../server/node/in-memory/storage.ts';
 import { memoryCaller } from './caller.ts';
 import { connectionReset } from './messages.ts';
 import type { Network } from './network.ts';
+import type { Records } from './records.ts';
 import { SEGMENT_BYTES, type Settings, SILENT } from './settings.ts';
 import type { VirtualTime } from './time.ts';
 import type { Work } from './work.ts';
@@ -40,17 +41,18 @@ class Life {
 }
 
 export class MemoryNode {
-  /** By gid, in the order of their creation: whether it has ended. */
-  readonly transactions = new Map<string, boolean>();
   /** The gids with that status. */
   readonly prepared = new Set<string>();
   readonly #time: VirtualTime;
   readonly #network: Network;
   readonly #settings: Settings;
+  readonly #records: Records;
+  #appliedIndex = 0;
   #life = new Life();
   #opened: Promise<LocalReplica>;
 
-  constructor(time: VirtualTime, network: Network, settings: Settings) {
+  constructor(time: VirtualTime, network: Network, settings: Settings, records: Records) {
+    this.#records = records;
     this.#time = time;
     this.#network = network;
     this.#settings = settings;
@@ -144,15 +146,18 @@ export class MemoryNode {
     return life.replica;
   }
 
-  #applied({ changes }: AppliedEntry): void {
-    for (const { gid, after } of changes) {
+  #applied({ index, changes }: AppliedEntry): void {
+    // A restart applies old entries again.
+    if (index <= this.#appliedIndex) return;
+    this.#appliedIndex = index;
+    for (const { gid, before, after } of changes) {
       this.#time.noteEvent();
       if (after?.state.status === 'prepared') this.prepared.add(gid);
       else this.prepared.delete(gid);
-      // A restart applies old entries again.
-      if (this.transactions.get(gid) !== true) {
-        this.transactions.set(gid, after === undefined || isFinal(after.state.status));
-      }
+      this.#records.changed(gid, {
+        isNew: before === undefined && after !== undefined,
+        hasEnded: after === undefined || isFinal(after.state.status),
+      });
     }
   }
 

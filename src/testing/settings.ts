@@ -1,5 +1,4 @@
-// The settings of a test cluster: a node's defaults, but for what only a real disk or a long life
-// needs.
+// The settings of a test cluster: a node's defaults, but for what only a real disk needs.
 
 import type { LookupFunction } from 'node:net';
 import type { Clock, Logger } from '../base/ports.ts';
@@ -14,8 +13,6 @@ const DEFAULTS = new Map<string, SettingValue>([
   ['node.dataDir', '/memory'],
   ['log.ballastBytes', 0],
   ['store.scrubBytesPerSecond', 0],
-  // A test that skips a week still finds its transactions.
-  ['retention.finishedMs', 10 * YEAR_MS],
 ]);
 
 export const SEGMENT_BYTES = 64 * KIB;

@@ -2,7 +2,7 @@
 //
 // Invariants
 //   VT1. Timers fire in the order of their due times, and the cluster comes to rest between two.
-//   VT2. An exact or short timer, and the scheduler's next due time, are never passed.
+//   VT2. An exact or short timer, a stop, and the scheduler's next due time, are never passed.
 //   VT3. A lazy timer may be late, as in a process that was paused, but only in proportion to the
 //        time for which nothing has happened. So three idle days take a few heartbeats.
 
@@ -52,7 +52,8 @@ interface Driver extends Goal {
 interface Timer {
   readonly atMs: number;
   readonly isExact: boolean;
-  readonly isShort: boolean;
+  /** No leap passes it, although it is no work that anybody could wait for. */
+  readonly isStop: boolean;
   readonly fire: () => void;
 }
 
@@ -95,8 +96,20 @@ export class VirtualTime {
   }
 
   after(delayMs: number, fire: () => void, isExact: boolean): Cancel {
-    const atMs = this.#nowMs + Math.max(0, Math.ceil(delayMs));
-    const timer = { atMs, isExact, isShort: delayMs <= SHORT_MS_MAX, fire };
+    return this.#add(delayMs, { isExact, isStop: delayMs <= SHORT_MS_MAX, fire });
+  }
+
+  /** For the kit's own housekeeping: a skip stops there, and lazy timers are on time again. */
+  stopAfter(delayMs: number, fire: () => void): void {
+    const stopped = (): void => {
+      this.noteEvent();
+      fire();
+    };
+    this.#add(delayMs, { isExact: false, isStop: true, fire: stopped });
+  }
+
+  #add(delayMs: number, { isExact, isStop, fire }: Omit<Timer, 'atMs'>): Cancel {
+    const timer = { atMs: this.#nowMs + Math.max(0, Math.ceil(delayMs)), isExact, isStop, fire };
     this.#timers.add(timer);
     this.#stir();
     return () => void this.#timers.delete(timer);
@@ -222,7 +235,7 @@ export class VirtualTime {
     }
     const limitMs = Math.min(...drivers.map(({ untilMs }) => untilMs));
     const lateMs = this.#awaitedCount > 0 ? idleMs : UNAWAITED_FACTOR * idleMs;
-    const shortMs = this.#firstTimer(({ isShort }) => isShort)?.atMs ?? Number.POSITIVE_INFINITY;
+    const shortMs = this.#firstTimer(({ isStop }) => isStop)?.atMs ?? Number.POSITIVE_INFINITY;
     // A due time that has come is left to the scheduler's own timer.
     const stopMs = dueMs > this.#nowMs ? dueMs : nextMs;
     this.#nowMs = Math.min(limitMs, stopMs, shortMs, nextMs + lateMs);

@@ -86,7 +86,7 @@ export interface TestCluster<Client = DtmClient> {
    * while a given function does I/O of its own.
    */
   run<T>(what: PromiseLike<T> | (() => PromiseLike<T>), options?: RunOptions): Promise<T>;
-  /** Skips time until the transaction has succeeded or failed. */
+  /** Skips time until the transaction has succeeded or failed. It answers after the retention too. */
   ended(gid: string, options?: RunOptions): Promise<TransactionRecord>;
   /** For a slow handler or step: waits for virtual time, without skipping any. */
   sleep(duration: Duration): Promise<void>;

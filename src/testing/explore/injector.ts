@@ -188,8 +188,9 @@ export class Injector {
   }
 
   #canCancel(gid: string): boolean {
-    const { prepared, transactions, isReady } = this.#cluster.node;
-    return this.#typed.has(gid) && isReady && (prepared.has(gid) || !transactions.has(gid));
+    const { node, records } = this.#cluster;
+    const isOpen = node.prepared.has(gid) || records.newest(gid) === undefined;
+    return this.#typed.has(gid) && node.isReady && isOpen;
   }
 
   #allows(failure: Failure): boolean {

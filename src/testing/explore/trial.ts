@@ -5,6 +5,7 @@ import { messageOf } from '../../client/errors.ts';
 import type { TransactionRecord } from '../../client/index.ts';
 import { MemoryCluster, WITHIN } from '../cluster.ts';
 import { durationText } from '../durations.ts';
+import type { Begun } from '../records.ts';
 import { StandstillError } from '../time.ts';
 import type { Failure, Finding, Outcome, OutcomeCounts, Scenario } from '../types.ts';
 import { Injector } from './injector.ts';
@@ -67,14 +68,14 @@ interface RunParts {
 class Run {
   readonly #parts: RunParts;
   /** Those of the setup. */
-  readonly #earlier: ReadonlySet<string>;
+  readonly #earlierCount: number;
   readonly #startMs: number;
   #value: unknown;
   #thrown: { readonly error: unknown } | undefined;
 
   constructor(parts: RunParts) {
     this.#parts = parts;
-    this.#earlier = new Set(parts.cluster.node.transactions.keys());
+    this.#earlierCount = parts.cluster.records.all.length;
     this.#startMs = parts.cluster.time.nowMs;
   }
 
@@ -95,7 +96,7 @@ class Run {
 
   async #runToEnd(): Promise<StandstillError | undefined> {
     const { scenario, cluster, injector, state } = this.#parts;
-    const { time, node } = cluster;
+    const { time } = cluster;
     time.work
       .run('the transaction', () => scenario.transaction(cluster, state), { isDetached: true })
       .then(
@@ -107,7 +108,7 @@ class Run {
         },
       );
     const isOver = (): boolean =>
-      time.work.live.length === 0 && this.#gids().every((gid) => node.transactions.get(gid));
+      time.work.live.length === 0 && this.#begun().every(({ hasEnded }) => hasEnded);
     const goal = {
       missing: () => 'it has not ended',
       isReached: () => injector.stopped !== undefined || this.#hasCrashedTest() || isOver(),
@@ -133,14 +134,13 @@ class Run {
     return !isOutcome || error.code === 'USAGE' || error.code === 'INVALID_REQUEST';
   }
 
-  #gids(): readonly string[] {
-    const all = [...this.#parts.cluster.node.transactions.keys()];
-    return all.filter((gid) => !this.#earlier.has(gid));
+  #begun(): readonly Begun[] {
+    return this.#parts.cluster.records.all.slice(this.#earlierCount);
   }
 
   async #records(): Promise<readonly TransactionRecord[]> {
     const { cluster } = this.#parts;
-    const found = await Promise.all(this.#gids().map((gid) => cluster.client.query(gid)));
+    const found = await Promise.all(this.#begun().map((begun) => cluster.records.recordOf(begun)));
     return found.filter((record) => record !== undefined);
   }
 

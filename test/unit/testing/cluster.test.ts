@@ -202,6 +202,33 @@ describe('time', () => {
   });
 });
 
+describe('retention', () => {
+  it.each([
+    ['24.2h', {}],
+    ['400d', {}],
+    ['7.01d', { 'retention.finishedMs': 7 * DAY_MS }],
+  ] as const)('is over after one skip of %s, and the gid is new again', async (time, settings) => {
+    const { cluster, client, paths } = await started({ services: { 'http://bank': ok }, settings });
+    const submit = () => client.saga({ gid: 'g' }).add(step('a')).submit();
+    await submit();
+    await cluster.skip(time);
+    expect(await client.query('g')).toBeUndefined();
+    expect(await cluster.ended('g')).toMatchObject({ status: 'succeed' });
+    cluster.serve('http://bank/a', status(409));
+    await submit();
+    await cluster.crashLeader();
+    expect(await cluster.ended('g')).toMatchObject({ status: 'failed' });
+    expect(paths().at(-1)).toBe('/undo-a');
+  });
+
+  it('lasts a day', async () => {
+    const { cluster, client } = await started();
+    await client.saga({ gid: 'g' }).add(step('a')).submit();
+    await cluster.skip('23.9h');
+    expect(await client.queryStatus('g')).toBe('succeed');
+  });
+});
+
 describe('bad input', () => {
   it('lets no call leave the process', async () => {
     const { cluster, client } = await started();

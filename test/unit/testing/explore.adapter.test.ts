@@ -374,6 +374,26 @@ describe('a typed workflow', () => {
 });
 
 describe('a search', () => {
+  it('sees both transactions of a gid that is repeated after its retention', async () => {
+    const transaction: Transaction = async (cluster) => {
+      const submit = () =>
+        cluster.client
+          .saga({ gid: 'g' })
+          .add({ action: ADD, compensate: UNDO, payload: 11 })
+          .submit();
+      await submit();
+      await cluster.skip('2d');
+      await submit();
+    };
+    const { story } = await reportOf(
+      explore(scenario(transaction, { invariant: (_bank, all) => all.transactions.length === 1 })),
+    );
+    expect(story.slice(-2)).toEqual([
+      'Transaction 1 has succeeded.',
+      'Transaction 2 has succeeded.',
+    ]);
+  });
+
   function warnings() {
     const spy = vi.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
     onTestFinished(() => spy.mockRestore());

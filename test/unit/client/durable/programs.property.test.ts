@@ -122,12 +122,12 @@ async function play(part: Part, outages: readonly Outage[]) {
     const handle = cluster.client.workflow(workflow, 'g');
     for (const { key, atMs } of signals) {
       await cluster.skip(startMs + atMs - cluster.time.nowMs);
-      if (cluster.node.transactions.get('g') === true) break;
+      if (cluster.records.newest('g')?.hasEnded === true) break;
       await cluster
         .run(handle.signal('go', key, { key }))
         .catch((error: unknown) => expect(error).toBeInstanceOf(RefusedError));
     }
-    if (cluster.node.transactions.get('g') !== true) await cluster.ended('g');
+    if (cluster.records.newest('g')?.hasEnded !== true) await cluster.ended('g');
     const outcome = await cluster.run(handle.result()).catch((error: unknown) => {
       if (!(error instanceof WorkflowFailedError)) throw error;
       return error.message;

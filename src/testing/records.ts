@@ -1,0 +1,64 @@
+// Every transaction that has begun, and its last record. The cluster deletes a transaction after its
+// retention, and a test must still be able to ask how it ended.
+
+import type { TransactionRecord } from '../client/index.ts';
+import type { VirtualTime } from './time.ts';
+
+/** Records are copied in batches, long before the shortest retention is over. */
+const COPY_DELAY_MS = 60_000;
+
+export interface Begun {
+  readonly gid: string;
+  hasEnded: boolean;
+  copy?: Promise<TransactionRecord | undefined>;
+}
+
+export interface RecordsParts {
+  readonly time: VirtualTime;
+  readonly retentionMs: number;
+  readonly query: (gid: string) => Promise<TransactionRecord | undefined>;
+}
+
+export class Records {
+  /** In the order of their creation. A gid that is used again after its retention is here twice. */
+  readonly all: Begun[] = [];
+  readonly #newest = new Map<string, Begun>();
+  readonly #uncopied: Begun[] = [];
+  readonly #parts: RecordsParts;
+
+  constructor(parts: RecordsParts) {
+    this.#parts = parts;
+  }
+
+  newest(gid: string): Begun | undefined {
+    return this.#newest.get(gid);
+  }
+
+  changed(gid: string, change: { readonly isNew: boolean; readonly hasEnded: boolean }): void {
+    let begun = this.#newest.get(gid);
+    if (begun === undefined || (change.isNew && begun.hasEnded)) {
+      begun = { gid, hasEnded: false };
+      this.all.push(begun);
+      this.#newest.set(gid, begun);
+    }
+    if (begun.hasEnded || !change.hasEnded) return;
+    begun.hasEnded = true;
+    if (this.#uncopied.push(begun) === 1)
+      this.#parts.time.stopAfter(COPY_DELAY_MS, () => void this.copyEnded());
+  }
+
+  recordOf({ gid, copy }: Begun): Promise<TransactionRecord | undefined> {
+    return copy ?? this.#parts.query(gid);
+  }
+
+  /** Never rejects. */
+  async copyEnded(): Promise<void> {
+    const { time, retentionMs, query } = this.#parts;
+    const batch = this.#uncopied.splice(0);
+    if (batch.length === 0) return;
+    // Otherwise a long skip would leap over the housekeeping that deletes them.
+    time.stopAfter(retentionMs, () => undefined);
+    const copies = batch.map((begun) => (begun.copy = time.work.outside(() => query(begun.gid))));
+    await Promise.allSettled(copies);
+  }
+}
