@@ -21,6 +21,7 @@ import {
   workflowNameIn,
 } from '../transaction/index.ts';
 import type { Actor } from './admin/types.ts';
+import { firstPrincipals } from './principals.ts';
 import { publishProblem, subscribersFor, type TopicTable } from './topics.ts';
 import type { TransactionTable } from './transaction-table.ts';
 import type { OperationId } from './types.ts';
@@ -39,6 +40,8 @@ export interface OperationContext {
   readonly opId: OperationId;
   readonly clusterVersion?: number | undefined;
   readonly fullTargets?: ReadonlySet<string> | undefined;
+  /** Who asks for one of dtm's operations. Absent: not known. */
+  readonly actor?: Actor | undefined;
 }
 
 export interface AdminContext extends OperationContext {
@@ -178,6 +181,7 @@ export function admitted(
     term: context.term,
     submitted,
     subscribersOf: (topic) => subscribers.get(topic),
+    principals: firstPrincipals(context),
   });
   const inVain = uncallable(created, pattern) ?? overloaded(context, created.definition);
   if (inVain !== undefined) return inVain;

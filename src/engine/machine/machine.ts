@@ -215,6 +215,7 @@ export class Execution {
       opId,
       fullTargets,
       clusterVersion,
+      actor: request.asker?.actor,
     };
     const isRefused = this.#position.isQuarantined === true && isFromClient(request);
     const run = (): OperationResult =>

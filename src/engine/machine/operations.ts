@@ -43,6 +43,7 @@ import {
   validateInput,
 } from './creation.ts';
 import { changeDurable, startDurable } from './durable/operations.ts';
+import { authored, joinedPrincipals } from './principals.ts';
 import { forceStopped } from './repairs/giving-up.ts';
 import { differingSchedule, differingWork, mergeSubmit } from './resubmit.ts';
 import { runTopicOperation } from './topics.ts';
@@ -152,7 +153,7 @@ function submit(
     return lostPrepare(context, input) ?? create(context, input, defaults, true);
   switch (stored.state.status) {
     case 'prepared':
-      return submitPrepared(context, stored, input, defaults);
+      return submitPrepared(context, stored, input, defaults, asker?.isRescue === true);
     case 'submitted': {
       // The rows are the stored ones, never generated again (docs/protocol.md §12.1).
       const refused = strict ? undefined : refusalOfRepeat(input, stored);
@@ -196,6 +197,7 @@ function submitPrepared(
   stored: Transaction,
   input: TransactionInput,
   defaults: TransactionDefaults,
+  isRescue: boolean,
 ): OperationResult {
   const { definition, state } = stored;
   const strict = defaults.strictResubmit;
@@ -210,7 +212,10 @@ function submitPrepared(
     validateInput(merged, context.patterns) ?? protocolProblem(definition, input.protocol);
   const pattern = context.patterns[merged.type];
   if (refused !== undefined || pattern === undefined) return refused ?? cannotSubmit(stored, true);
-  const at = { timeMs: state.createTimeMs, term: context.term, submitted: true };
+  const principals = isRescue
+    ? definition.options.principals
+    : joinedPrincipals(definition, context);
+  const at = { timeMs: state.createTimeMs, term: context.term, submitted: true, principals };
   // A resumed import must still find it (features/migration/commands.ts MG2).
   const { retentionMs } = definition.options.isImported ? definition : defaults;
   const limits = retentionMs === defaults.retentionMs ? defaults : { ...defaults, retentionMs };
@@ -304,7 +309,7 @@ function registerBranch(context: OperationContext, request: RegisterRequest): Op
   const isCounted = context.fullTargets !== undefined && registration.kind !== 'workflow';
   const counted = isCounted ? answer.after?.definition : undefined;
   const refusal = counted && overloaded(context, counted, stored?.definition.branches.length);
-  return refusal ?? carryOut(context, stored, answer);
+  return refusal ?? carryOut(context, stored, authored(context, stored, answer));
 }
 
 /** Also returns an existing workflow in any status, whose progress the client replays. */

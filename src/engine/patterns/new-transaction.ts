@@ -19,6 +19,7 @@ export interface CreatedAt {
   readonly submitted: boolean;
   /** URLs that a topic has at this moment; absent where topics cannot be read. */
   readonly subscribersOf?: (topic: string) => readonly string[] | undefined;
+  readonly principals?: readonly string[] | undefined;
 }
 
 /** What a pattern makes of the input. */
@@ -41,7 +42,9 @@ export function newTransaction(
   at: CreatedAt,
   shape: Shape,
 ): Transaction {
-  const given = resolveOptions(input.options);
+  const { principals } = at;
+  const resolved = resolveOptions(input.options);
+  const given = principals === undefined ? resolved : { principals, ...resolved };
   const commitsEach = defaults.commitEachResult === true && input.type === 'saga';
   const options: TransactionOptions = commitsEach ? { commitEachResult: true, ...given } : given;
   const limits: Limits = resolveLimits(options, defaults);

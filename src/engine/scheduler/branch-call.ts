@@ -50,6 +50,7 @@ export function branchCall(
     payload: payload === undefined ? NO_PAYLOAD : payloadBytes(payload),
     headers: headerOptionsOf(definition.options.branchHeaders).sent,
     timeoutMs: callTimeoutMs(definition, row),
+    principals: definition.options.principals,
   };
   const particular = pattern.callOf?.(transaction, row);
   const plain = particular === undefined ? call : { ...call, ...particular };
@@ -69,6 +70,7 @@ function extended(call: BranchCall, transaction: Transaction, row: number): Bran
     payload: withInputs(transaction, row, call.payload),
     headers: sentHeadersOf(definition, row),
     timeoutMs: call.timeoutMs,
+    principals: call.principals,
     outcomeRule: outcomeRuleOf(definition, row) ?? call.outcomeRule,
   };
 }

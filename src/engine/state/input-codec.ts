@@ -130,6 +130,8 @@ function packPartialOptions(options: Partial<TransactionOptions>): readonly unkn
 }
 
 const EXTENSIONS_AT = 10;
+/** Only in stored options: a request cannot carry them. */
+const PRINCIPALS_AT = 11;
 
 function unpackExtensions(fields: readonly unknown[]): Extensions {
   return JSON.parse(fields[EXTENSIONS_AT] as string) as Extensions;
@@ -164,7 +166,13 @@ function unpackPartialOptions(fields: readonly unknown[]): Partial<TransactionOp
 
 export function packOptions(options: TransactionOptions): readonly unknown[] {
   const fields = packPartialOptions(options) ?? [];
-  if (options.extensions !== undefined) return fields;
+  const { extensions, principals } = options;
+  if (principals !== undefined) {
+    if (extensions !== undefined) return [...fields, principals];
+    const { commitEachResult = false, isImported = false } = options;
+    return [...fields, commitEachResult, isImported, null, principals];
+  }
+  if (extensions !== undefined) return fields;
   if (options.isImported) return [...fields, options.commitEachResult === true, true];
   return options.commitEachResult ? [...fields, true] : fields;
 }
@@ -184,7 +192,10 @@ export function unpackOptions(fields: readonly unknown[]): TransactionOptions {
   };
   const own = fields[8] === true ? { commitEachResult: true as const, ...options } : options;
   const all = fields[9] === true ? { isImported: true as const, ...own } : own;
-  return fields.length > EXTENSIONS_AT ? { extensions: unpackExtensions(fields), ...all } : all;
+  const isExtended = typeof fields[EXTENSIONS_AT] === 'string';
+  const given = isExtended ? { extensions: unpackExtensions(fields), ...all } : all;
+  const principals = fields[PRINCIPALS_AT] as readonly string[] | undefined;
+  return principals === undefined ? given : { principals, ...given };
 }
 
 export function packDefaults(defaults: TransactionDefaults): readonly unknown[] {

@@ -46,6 +46,8 @@ export interface TransactionOptions {
   readonly isImported?: true;
   /** Requires cluster version 9. */
   readonly extensions?: Extensions;
+  /** Who has written its calls (machine/principals.ts). Requires cluster version 12. */
+  readonly principals?: readonly string[];
 }
 
 /** What dtm's protocol lacks (docs/protocol.md §13). It is stored as JSON, so keys never change. */

@@ -16,6 +16,7 @@ import {
   unknownGid,
 } from '../../transaction/index.ts';
 import { admitted, carryOut, load, type OperationContext } from '../creation.ts';
+import { authored } from '../principals.ts';
 import { differingWork } from '../resubmit.ts';
 import type { ChangeWorkflow, StartWorkflow } from '../types.ts';
 import { HELD_BACK, isHeld } from '../uncertain.ts';
@@ -58,7 +59,7 @@ export function changeDurable(context: OperationContext, request: ChangeWorkflow
   const at = { timeMs: context.timeMs, term: context.term, rowsMax };
   let answer =
     'checkpoint' in change
-      ? recordCheckpoint(stored, change.checkpoint, at)
+      ? authored(context, stored, recordCheckpoint(stored, change.checkpoint, at))
       : recordSignal(stored, change.signal, at);
   // A run that starts the rollback is its replay, unless it says otherwise.
   const last = 'checkpoint' in change ? change.checkpoint.events.at(-1) : undefined;
