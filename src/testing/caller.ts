@@ -6,14 +6,14 @@ import type { Clock, Random } from '../base/ports.ts';
 import type { ParticipantCaller } from '../engine/targets/index.ts';
 import type { Config } from '../server/config/index.ts';
 import { unknownOutcome } from '../server/participants/call-error.ts';
-import type { DispatchedCall } from '../server/participants/http/call.ts';
+import { type DispatchedCall, HttpCall } from '../server/participants/http/call.ts';
 import {
   DEFAULT_PARTICIPANTS_CONFIG,
   HttpCaller,
   JsonRpcCaller,
   ProtocolCaller,
 } from '../server/participants/index.ts';
-import type { Received, Sent } from './messages.ts';
+import type { Purpose, Received, Sent } from './messages.ts';
 import { NO_LOOKUP } from './settings.ts';
 
 export interface CallerParts {
@@ -57,6 +57,10 @@ export function memoryCaller(config: Config, parts: CallerParts): ParticipantCal
   return new ProtocolCaller({ http, grpc, 'json-rpc': new JsonRpcCaller(http, random) });
 }
 
+function purposeOfCall({ call: { gid, type, branchId, op } }: HttpCall): Purpose {
+  return { gid, transactionType: type, branchId, op };
+}
+
 function exchange(origin: string, call: DispatchedCall, { send, isOver }: CallerParts): void {
   const state = { isEnded: false };
   const isOpen = (): boolean => !state.isEnded && !isOver();
@@ -79,6 +83,7 @@ function exchange(origin: string, call: DispatchedCall, { send, isOver }: Caller
   const { method, path, headers, body } = call;
   send({
     from: 'cluster',
+    branch: call instanceof HttpCall ? purposeOfCall(call) : undefined,
     method,
     url: new URL(origin + path),
     headers: headers.flatMap((name, at) => (at % 2 === 0 ? [[name, headers[at + 1] ?? '']] : [])),

@@ -56,6 +56,7 @@ export class ProgramPorts implements Ports {
       const sent = {
         from: 'program',
         sender,
+        branch: request.branch,
         method,
         url: new URL(url),
         headers: [...headersWith(request.headers)],
@@ -114,7 +115,13 @@ export class ProgramPorts implements Ports {
     const { isGone } = sender;
     if (isGone()) return never();
     const name = step === undefined ? 'the function of a transaction' : `step ${step.branchId}`;
-    const run = (): Promise<T> => time.work.run(name, work, { isGone });
+    const purpose = step && {
+      gid: step.gid,
+      transactionType: 'workflow',
+      branchId: step.branchId,
+      op: step.op,
+    };
+    const run = (): Promise<T> => time.work.run(name, work, { isGone, step: purpose });
     if (step === undefined || interceptStep === undefined) return run();
     return time.work.waitFor(interceptStep(step, sender, time.work.bind(run)));
   }

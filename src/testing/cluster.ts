@@ -8,12 +8,15 @@ import { CLUSTER_URL } from './messages.ts';
 import { Network } from './network.ts';
 import { MemoryNode } from './node.ts';
 import { checkOptions } from './options.ts';
+import { MemoryProvider } from './provider/provider.ts';
 import { Records } from './records.ts';
 import { settingsOf } from './settings.ts';
 import { type Goal, START_MS, VirtualTime } from './time.ts';
 import type {
   ClientLibrary,
   ClusterOptions,
+  Provider,
+  ProviderOptions,
   RunOptions,
   Service,
   ServiceCall,
@@ -76,6 +79,12 @@ export class MemoryCluster implements TestCluster, PortsParts {
 
   serve(url: string, service: Service): () => void {
     return this.network.serve(url, service);
+  }
+
+  provider(url: string, options: ProviderOptions): Provider {
+    const provider = new MemoryProvider(url, options, this.time, this.network);
+    this.network.serveProvider(url, provider);
+    return provider;
   }
 
   now(): Date {

@@ -13,9 +13,20 @@ export interface Sender {
   readonly isGone: () => boolean;
 }
 
+/** What a call of a service is for. A call with an idempotency key does not say that in its query. */
+export interface Purpose {
+  readonly gid: string;
+  readonly transactionType: string;
+  readonly branchId: string;
+  readonly op: string;
+}
+
 export interface Sent {
   readonly from: 'cluster' | 'program';
   readonly sender?: Sender;
+  readonly branch?: Purpose | undefined;
+  /** What an exploration asks of a provider. */
+  readonly mishap?: 'slow' | 'decline' | undefined;
   readonly method: string;
   readonly url: URL;
   readonly headers: readonly [string, string][];
@@ -33,6 +44,21 @@ export interface Received {
 
 export function textReceived(status: number, text: string): Received {
   return { status, headers: {}, body: Buffer.from(text) };
+}
+
+export function jsonReceived(status: number, value: unknown): Received {
+  const headers = { 'content-type': 'application/json' };
+  return { status, headers, body: Buffer.from(JSON.stringify(value)) };
+}
+
+export function purposeOf({ url, branch }: Sent): Purpose {
+  const query = (name: string): string | undefined => url.searchParams.get(name) ?? undefined;
+  return {
+    gid: branch?.gid ?? query('gid') ?? '',
+    transactionType: branch?.transactionType ?? query('trans_type') ?? '',
+    branchId: branch?.branchId ?? query('branch_id') ?? '',
+    op: branch?.op ?? query('op') ?? '',
+  };
 }
 
 export function connectionReset(): Error {

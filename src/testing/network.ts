@@ -7,17 +7,31 @@ import {
   CLUSTER_URL,
   connectionRefused,
   connectionReset,
+  purposeOf,
   type Received,
   type Sent,
   textReceived,
 } from './messages.ts';
-import { type Handler, handlerOf } from './services.ts';
+import { type Handler, handlerOf, prefixOf } from './services.ts';
 import type { VirtualTime } from './time.ts';
 import type { Service, ServiceCall } from './types.ts';
 
 const CALLS_MAX = 10_000;
 
 type RecordedCall = { -readonly [Field in keyof ServiceCall]: ServiceCall[Field] };
+
+/** What an exploration must know of a provider. */
+export interface ServedProvider {
+  readonly keyLifetimeMs: number;
+  readonly declineStatus: number;
+  readonly delayMsMax: number;
+  handle(sent: Sent): Promise<Received>;
+}
+
+interface Served {
+  readonly handler: Handler;
+  readonly provider?: ServedProvider;
+}
 
 export class Network {
   /** The newest `CALLS_MAX`. */
@@ -26,7 +40,7 @@ export class Network {
   intercept: ((sent: Sent) => Promise<Received>) | undefined;
   readonly #time: VirtualTime;
   readonly #cluster: Handler;
-  readonly #services = new Map<string, Handler>();
+  readonly #services = new Map<string, Served>();
 
   constructor(time: VirtualTime, cluster: Handler) {
     this.#time = time;
@@ -34,16 +48,20 @@ export class Network {
   }
 
   serve(at: string, service: Service): () => void {
-    const url = URL.canParse(at) ? new URL(at) : undefined;
-    if (url === undefined || !/^https?:$/.test(url.protocol) || url.origin === CLUSTER_URL) {
-      throw new TypeError(`a service needs an HTTP URL of its own, such as http://bank, got ${at}`);
-    }
-    const prefix = url.origin + url.pathname.replace(/\/+$/, '');
-    const handler = handlerOf(service, prefix);
-    this.#services.set(prefix, handler);
+    const prefix = prefixOf(at);
+    const served = { handler: handlerOf(service, prefix) };
+    this.#services.set(prefix, served);
     return () => {
-      if (this.#services.get(prefix) === handler) this.#services.delete(prefix);
+      if (this.#services.get(prefix) === served) this.#services.delete(prefix);
     };
+  }
+
+  serveProvider(at: string, provider: ServedProvider): void {
+    this.#services.set(prefixOf(at), { handler: (sent) => provider.handle(sent), provider });
+  }
+
+  providerAt({ origin, pathname }: URL): ServedProvider | undefined {
+    return this.#servedAt(origin + pathname)?.provider;
   }
 
   send(sent: Sent): Promise<Received> {
@@ -68,7 +86,7 @@ export class Network {
   }
 
   #handle(sent: Sent, call: RecordedCall): Promise<Received> {
-    const handler = this.#handlerAt(call.url);
+    const handler = this.#servedAt(call.url)?.handler;
     return new Promise((resolve, reject) => {
       if (handler === undefined) throw connectionRefused(`the test has no service at ${call.url}`);
       const options = { isDetached: true, onKilled: () => reject(connectionReset()) };
@@ -84,21 +102,25 @@ export class Network {
   }
 
   /** The service with the longest prefix. */
-  #handlerAt(url: string): Handler | undefined {
+  #servedAt(url: string): Served | undefined {
     for (let end = url.length; end > 0; end = url.lastIndexOf('/', end - 1)) {
-      const handler = this.#services.get(url.slice(0, end));
-      if (handler !== undefined) return handler;
+      const served = this.#services.get(url.slice(0, end));
+      if (served !== undefined) return served;
     }
     return undefined;
   }
 
-  #record({ from, url, body }: Sent): RecordedCall {
+  #record(sent: Sent): RecordedCall {
+    const { from, method, url, headers, body } = sent;
+    const { gid, branchId, op } = purposeOf(sent);
     const call = {
       from,
       url: url.origin + url.pathname,
-      gid: url.searchParams.get('gid') ?? '',
-      branchId: url.searchParams.get('branch_id') ?? '',
-      op: url.searchParams.get('op') ?? '',
+      gid,
+      branchId,
+      op,
+      method,
+      headers: Object.fromEntries(headers.map(([name, value]) => [name.toLowerCase(), value])),
       body: body?.toString() ?? '',
       atMs: this.#time.nowMs,
       status: undefined,

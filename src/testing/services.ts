@@ -4,12 +4,31 @@
 import { createServer, type IncomingMessage, type RequestOptions, request } from 'node:http';
 import { type Duplex, duplexPair } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
-import type { Received, Sent } from './messages.ts';
+import { CLUSTER_URL, type Received, type Sent } from './messages.ts';
 import type { FetchHandler, HttpServer, Service } from './types.ts';
 
 export type Handler = (sent: Sent) => Promise<Received>;
 
 const LOOPBACK = /^(?:localhost|127(?:\.\d{1,3}){3}|\[::1\])$/;
+
+/** @throws TypeError */
+export function prefixOf(at: string): string {
+  const url = URL.canParse(at) ? new URL(at) : undefined;
+  if (url === undefined || !/^https?:$/.test(url.protocol) || url.origin === CLUSTER_URL) {
+    throw new TypeError(`a service needs an HTTP URL of its own, such as http://bank, got ${at}`);
+  }
+  return url.origin + url.pathname.replace(/\/+$/, '');
+}
+
+export async function receivedOf(response: Response): Promise<Received> {
+  const { status, headers } = response;
+  const body = Buffer.from(await response.arrayBuffer());
+  return { status, headers: Object.fromEntries(headers), body };
+}
+
+export function responseOf({ status, headers, body }: Received): Response {
+  return new Response(body.length === 0 ? null : body, { status, headers });
+}
 
 export function handlerOf(service: Service, name: string): Handler {
   if (typeof service === 'string' || service instanceof URL) return overLoopback(service, name);
@@ -33,11 +52,7 @@ function ofFetch(handle: FetchHandler, name: string): Handler {
     if (typeof response?.arrayBuffer !== 'function') {
       throw new TypeError(`the service at ${name} returned no Response`);
     }
-    return {
-      status: response.status ?? 0,
-      headers: Object.fromEntries(response.headers ?? []),
-      body: Buffer.from(await response.arrayBuffer()),
-    };
+    return await receivedOf(response as Response);
   };
 }
 

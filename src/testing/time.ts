@@ -124,6 +124,13 @@ export class VirtualTime {
     });
   }
 
+  /** As if every process were paused: what falls due meanwhile happens afterwards, despite VT2. */
+  pause(durationMs: number): void {
+    this.#nowMs += durationMs;
+    this.noteEvent();
+    this.#stir();
+  }
+
   /** The application waits for something that may need time, until the function is called. */
   beginWait(): () => void {
     let endWait: (() => void) | undefined = this.work.beginWait();

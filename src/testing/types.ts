@@ -59,6 +59,9 @@ export interface ServiceCall {
   readonly gid: string;
   readonly branchId: string;
   readonly op: string;
+  readonly method: string;
+  /** With names in lower case. */
+  readonly headers: Readonly<Record<string, string>>;
   readonly body: string;
   /** Virtual time since the cluster's start. */
   readonly atMs: number;
@@ -69,6 +72,48 @@ export interface ServiceCall {
   readonly error?: unknown;
 }
 
+export interface ProviderRequest {
+  /** The `{name}` parts of the route's path. */
+  readonly params: Readonly<Record<string, string>>;
+  readonly query: Readonly<Record<string, string>>;
+  readonly headers: Headers;
+  /** The fields of a JSON object or of a form. A form has only texts, and `a[b]=c` is nested. */
+  readonly body: Readonly<Record<string, unknown>>;
+  /** The body as it was sent. */
+  readonly text: string;
+  /** Its idempotency key. */
+  readonly key: string | undefined;
+}
+
+/** Returns a Response, or the JSON of a response with status 200. */
+export type ProviderRoute = (request: ProviderRequest) => unknown;
+
+export interface ProviderOptions {
+  /** Such as `'POST /charges/{id}/refund'`. A route runs once for a key, and always without one. */
+  readonly routes: Readonly<Record<string, ProviderRoute>>;
+  /** Default: 'Idempotency-Key'. */
+  readonly header?: string;
+  /** So long after its first request, a key is new again. Default: '24h'. */
+  readonly keyLifetime?: Duration;
+  /** False: after a status from 400, the route runs again. Default: true. */
+  readonly storesErrors?: boolean;
+  /** False: another request with a known key gets the stored response, not 422. Default: true. */
+  readonly comparesRequests?: boolean;
+  /** With which `explore` declines an action. Default: 402. */
+  readonly declineStatus?: number;
+  /** False gives 401. */
+  readonly authorize?: (headers: Headers) => boolean | PromiseLike<boolean>;
+}
+
+export interface Provider {
+  /** Its part of `cluster.calls`. */
+  readonly calls: readonly ServiceCall[];
+  /** For a provider's SDK in a step. It reaches only the test's services. */
+  readonly fetch: (input: string | URL | Request, init?: RequestInit) => Promise<Response>;
+  /** For a lookup route: the response under this key at any age, 409 while it runs, or 404. */
+  lookup(key: string): Response;
+}
+
 export interface TestCluster<Client = DtmClient> {
   readonly client: Client;
   /** The last 10,000 calls of services, in the order of their arrival. */
@@ -77,6 +122,8 @@ export interface TestCluster<Client = DtmClient> {
   newClient(options?: TestClientOptions): Client;
   /** Gives calls under this origin or URL to the service. The result takes it down again. */
   serve(url: string, service: Service): () => void;
+  /** Serves a provider there: a service with idempotency keys and no barrier. */
+  provider(url: string, options: ProviderOptions): Provider;
   /** The date in the cluster. */
   now(): Date;
   /** Lets the time pass, with all that is due in it. `skip(0)` waits until everything is idle. */
@@ -102,7 +149,7 @@ export type FailureKind =
   | 'lost-response'
   /** The call does not arrive. */
   | 'lost-request'
-  /** The step is refused without any effect, so that the transaction rolls back. */
+  /** The step is refused without any effect, so that the transaction rolls back. A provider declines it. */
   | 'refusal'
   /** The caller gives up, and the call arrives when the transaction has ended. */
   | 'late'
@@ -114,6 +161,12 @@ export type FailureKind =
   | 'overtaken'
   /** Every attempt fails, for an hour or 20 attempts. */
   | 'outage'
+  /** The caller gives up while a provider works, so a repeat meets 409. */
+  | 'slow'
+  /** A provider does its work, but its gateway responds with 502. */
+  | 'server-error'
+  /** A provider's response is lost, and nothing runs until it has forgotten the key. */
+  | 'key-expiry'
   | 'leader-crash'
   | 'program-crash'
   /** Before the program sends its request to the cluster. */

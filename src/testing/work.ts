@@ -13,6 +13,8 @@ export class Activity {
   /** Such as "the handler of POST http://bank/debit". */
   readonly name: string;
   readonly parent: Activity | undefined;
+  /** The step whose code it is a part of. */
+  step: ActivityOptions['step'];
   waitCount = 0;
   /** Its process has crashed, so nothing that it begins has an effect. */
   isKilled = false;
@@ -38,6 +40,9 @@ export interface ActivityOptions {
   /** The current activity does not wait for it, and does not take it along in a crash. */
   readonly isDetached?: boolean;
   readonly onKilled?: () => void;
+  readonly step?:
+    | Readonly<Record<'gid' | 'transactionType' | 'branchId' | 'op', string>>
+    | undefined;
   /** Whether its program has crashed. */
   readonly isGone?: () => boolean;
 }
@@ -75,6 +80,7 @@ export class Work {
     const parent = options.isDetached === true ? undefined : this.current;
     const activity = new Activity(this, name, parent);
     activity.onKilled = options.onKilled;
+    activity.step = options.step ?? parent?.step;
     const endWait = parent === undefined ? undefined : this.beginWait();
     this.#live.set(activity, options);
     try {

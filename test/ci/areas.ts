@@ -89,6 +89,7 @@ export const AREAS: Readonly<Record<string, readonly string[]>> = {
   'src/server/tls/': ['access', 'abuse'],
   'src/testing/': ['test-kit', 'client', 'packages'],
   'src/testing/explore/': ['test-kit'],
+  'src/testing/provider/': ['test-kit'],
   'console/': ['console'],
   'proto/': GRPC,
   'cluster/': ['manual'],

@@ -28,6 +28,7 @@ export async function exchange(
       headers,
       signal,
       rawBytesMax: BODY_BYTES_MAX,
+      branch: call,
     });
     const { status, raw } = response;
     const to = count < REDIRECTS_MAX ? redirectOf(response, url) : undefined;

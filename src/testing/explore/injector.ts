@@ -3,9 +3,9 @@
 // Invariants
 //   IN1. One point goes on at a time, when everything else is at rest, and parallel ones in a fixed
 //        order. So the same plan gives the same run, however long the services' I/O takes.
-//   IN2. It only drops, delays and refuses what was really sent, crashes processes and cancels
-//        workflows. Every repeat and every compensation is the engine's or the client's own. So a
-//        real cluster can do the same.
+//   IN2. It only drops, delays and refuses what was really sent, crashes or pauses processes and
+//        cancels workflows. Every repeat and every compensation is the engine's or the client's own.
+//        So a real cluster can do the same.
 
 import { inspect } from 'node:util';
 import type { MemoryCluster } from '../cluster.ts';
@@ -40,6 +40,8 @@ export interface InjectorOptions {
   /** Whether `further` is wanted. */
   readonly looksFurther: boolean;
   readonly attemptsMax: number;
+  /** The virtual time by which the run must end. */
+  readonly untilMs: number;
 }
 
 interface Waiting extends Passage {
@@ -70,6 +72,8 @@ export class Injector {
   /** Since the last point that was new. */
   readonly #attempts = new Map<string, number>();
   #pointCount = 0;
+  /** Slow calls at providers. */
+  #workingCount = 0;
 
   constructor(cluster: MemoryCluster, program: Program, options: InjectorOptions) {
     this.#cluster = cluster;
@@ -78,7 +82,7 @@ export class Injector {
     program.tell = (text) => this.#tell(text);
     cluster.time.onRest = () => this.#next();
     cluster.network.intercept = (sent) => {
-      const place = placeOf(sent);
+      const place = placeOf(sent, cluster.network.providerAt(sent.url));
       if (place === undefined) return cluster.network.deliver(sent);
       return new Promise((resolve, reject) =>
         this.#add(passageOfSent(cluster, sent, place, { resolve, reject })),
@@ -179,12 +183,20 @@ export class Injector {
       hasLateCall: this.#late.length > 0,
       hasRival: !isOvertaken && this.#waiting.length > 0,
       canCrash: sender !== undefined && this.#program.canCrash(sender),
+      canPause: this.#canPause(place),
       canCancel: this.#canCancel(place.gid),
     });
     const textOf = (kind: FailureKind): string => failureText(kind, place, this.#late[0]?.place);
     return kinds
       .map((kind) => ({ kind, url, branchId, op, text: textOf(kind) }))
       .filter((failure) => this.#allows(failure));
+  }
+
+  /** No call is under way for that long, and the run keeps half of its time. */
+  #canPause({ provider }: Place): boolean {
+    const leftMs = this.#options.untilMs - this.#cluster.time.nowMs;
+    const isQuiet = this.#late.length === 0 && this.#workingCount === 0;
+    return isQuiet && provider !== undefined && provider.keyLifetimeMs < leftMs / 2;
   }
 
   #canCancel(gid: string): boolean {
@@ -205,7 +217,8 @@ export class Injector {
   }
 
   #fail({ kind, text }: Failure, point: Waiting): void {
-    const { node, time } = this.#cluster;
+    const { node, time, records } = this.#cluster;
+    const { provider } = point.place;
     const crashProgram = (): void => point.sender && this.#program.crash(point.sender);
     const afterServing = (act: (served: Served) => void) => (): void =>
       void this.#deliver(point).then((served) => {
@@ -226,8 +239,16 @@ export class Injector {
     const acts: Record<FailureKind, () => void> = {
       'lost-response': afterServing(point.breakOff),
       'lost-request': unserved(() => undefined),
-      refusal: instead(point.refuse),
-      late: unserved(() => this.#late.push(point)),
+      refusal: instead(provider === undefined ? point.refuse : () => this.#decline(point)),
+      late: unserved(() => this.#delay(point)),
+      slow: unserved(() => this.#serveSlowly(point)),
+      'server-error': afterServing(point.failAtGateway),
+      'key-expiry': afterServing(() => {
+        void records.copyEnded().then(() => {
+          time.pause(provider?.keyLifetimeMs ?? 0);
+          point.breakOff();
+        });
+      }),
       concurrent: unserved(() => this.#slow.push(point)),
       outage: unserved(() => this.#outages.set(point.key, outage)),
       arrival: instead(() => {
@@ -247,6 +268,35 @@ export class Injector {
       }),
     };
     acts[kind]();
+  }
+
+  /** The provider stores the decline under the call's key. */
+  #decline(point: Waiting): void {
+    this.#seen.add(point.key);
+    this.#served.add(point.key);
+    void point.serve('decline').then(({ respond }) => respond());
+  }
+
+  #delay(point: Waiting): void {
+    const { provider } = point.place;
+    this.#late.push(point);
+    if (provider === undefined) return;
+    const arrive = (): void => {
+      const at = this.#late.indexOf(point);
+      if (at === -1) return;
+      this.#late.splice(at, 1);
+      void this.#serve(point, `At last, ${nameOf(point.place)} arrives`);
+    };
+    this.#cluster.time.after(provider.delayMsMax, arrive, true);
+  }
+
+  #serveSlowly(point: Waiting): void {
+    this.#served.add(point.key);
+    this.#workingCount += 1;
+    void point.serve('slow').then(({ text }) => {
+      this.#workingCount -= 1;
+      this.#tell(`Only now, the provider finishes ${nameOf(point.place)} → ${text}`);
+    });
   }
 
   #deliver(point: Waiting): Promise<Served> {

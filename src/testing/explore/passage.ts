@@ -25,10 +25,11 @@ export interface Passage {
   readonly place: Place;
   readonly sender: Sender | undefined;
   /** Never rejects. */
-  readonly serve: () => Promise<Served>;
+  readonly serve: (mishap?: Sent['mishap']) => Promise<Served>;
   /** The caller gets an error that leaves the outcome unknown. */
   readonly breakOff: () => void;
   readonly refuse: () => void;
+  readonly failAtGateway: () => void;
 }
 
 export interface Caller<T> {
@@ -53,13 +54,14 @@ export function passageOfSent(
   return {
     place,
     sender: sent.sender,
-    serve: () =>
-      network.deliver(sent).then(
+    serve: (mishap) =>
+      network.deliver({ ...sent, mishap }).then(
         (received) => ({ text: textOf(received), respond: () => resolve(received) }),
         (error: unknown) => ({ text: shown(messageOf(error)), respond: () => reject(error) }),
       ),
     breakOff: () => reject(connectionReset()),
     refuse: () => resolve(REFUSAL),
+    failAtGateway: () => resolve(textReceived(502, 'Bad Gateway')),
   };
 }
 
@@ -80,6 +82,7 @@ export function passageOfStep<T>(
   step: CodeStep & { readonly sender: Sender; readonly work: () => Promise<T> },
   { resolve, reject }: Caller<T>,
 ): Passage {
+  const breakOff = (): void => reject(new library.BranchError('made to fail by the test'));
   return {
     place: placeOfStep(step),
     sender: step.sender,
@@ -91,7 +94,8 @@ export function passageOfStep<T>(
           respond: () => reject(error),
         }),
       ),
-    breakOff: () => reject(new library.BranchError('made to fail by the test')),
+    breakOff,
+    failAtGateway: breakOff,
     refuse: () => reject(new library.FailureError(REFUSED)),
   };
 }

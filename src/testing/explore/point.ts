@@ -4,7 +4,8 @@
 import type { CodeStep } from '../../client/clock.ts';
 import { jsonOf } from '../../client/coordinator/http-answer.ts';
 import type { WorkflowEvent } from '../../client/durable/wire.ts';
-import { CLUSTER_URL, type Sent } from '../messages.ts';
+import { CLUSTER_URL, purposeOf, type Sent } from '../messages.ts';
+import type { ServedProvider } from '../network.ts';
 import type { FailureKind } from '../types.ts';
 
 export interface Place {
@@ -17,6 +18,8 @@ export interface Place {
   /** For a request: its route. */
   readonly op: string;
   readonly body: string;
+  /** Present if the call goes to a provider and may change something there. */
+  readonly provider?: ServedProvider | undefined;
 }
 
 /** What has happened before. */
@@ -26,6 +29,8 @@ export interface Circumstances {
   readonly hasLateCall: boolean;
   readonly hasRival: boolean;
   readonly canCrash: boolean;
+  /** Everything can stand still for the lifetime of its provider's keys. */
+  readonly canPause: boolean;
   /** It belongs to a typed workflow whose outcome is open. */
   readonly canCancel: boolean;
 }
@@ -39,16 +44,17 @@ export function placeOfStep({ gid, branchId, op }: CodeStep): Place {
 }
 
 /** Undefined for reads and heartbeats, whose failures change nothing for the application. */
-export function placeOf({ from, method, url, body: bytes }: Sent): Place | undefined {
+export function placeOf(sent: Sent, provider: ServedProvider | undefined): Place | undefined {
+  const { from, method, url, body: bytes } = sent;
   const body = bytes?.toString() ?? '';
   const shared = { from, url: url.origin + url.pathname, body };
   if (url.origin !== CLUSTER_URL || from === 'cluster') {
-    const query = (name: string): string => url.searchParams.get(name) ?? '';
-    const [transactionType, branchId] = [query('trans_type'), query('branch_id')];
+    const { gid, transactionType, branchId, op } = purposeOf(sent);
     const isCallback =
       from === 'cluster' && transactionType === 'workflow' && branchId === OWN_BRANCH;
     const kind = isCallback ? 'callback' : 'call';
-    return { ...shared, kind, gid: query('gid'), transactionType, branchId, op: query('op') };
+    const changed = method === 'GET' || isCallback ? undefined : provider;
+    return { ...shared, kind, gid, transactionType, branchId, op, provider: changed };
   }
   const fields = jsonOf(body) ?? {};
   const text = (name: string): string => (typeof fields[name] === 'string' ? fields[name] : '');
@@ -86,11 +92,23 @@ function recordsWhatHasRun(place: Place): boolean {
   return kind === 'request' && (op === 'submit' || op === 'abort');
 }
 
+function failuresOfProvider(
+  isProvided: boolean,
+  { wasServed, canPause }: Circumstances,
+): Record<'slow' | 'server-error' | 'key-expiry', boolean> {
+  return {
+    slow: isProvided && !wasServed,
+    'server-error': isProvided,
+    'key-expiry': isProvided && canPause,
+  };
+}
+
 /** The simplest come first. */
 export function failuresAt(place: Place, now: Circumstances): readonly FailureKind[] {
   const { kind, from, transactionType, op } = place;
   const isForward = op === 'action' || op === 'try';
   const isCall = kind === 'call';
+  const isProvided = place.provider !== undefined;
   const isWork = isCall || kind === 'step';
   // The initiator makes a try only once.
   const isRetried = from === 'cluster' || transactionType === 'workflow';
@@ -106,7 +124,9 @@ export function failuresAt(place: Place, now: Circumstances): readonly FailureKi
     'early-program-crash': crashes && recordsWhatHasRun(place),
     'leader-crash': from === 'cluster' || kind === 'request',
     late: isCall,
-    concurrent: isCall,
+    // A provider's key makes that the same as `slow`.
+    concurrent: isCall && !isProvided,
+    ...failuresOfProvider(isProvided, now),
     arrival: isWork && now.hasLateCall,
     overtaken: now.hasRival,
     outage: kind === 'callback' || (isWork && isForward && isRetried),

@@ -46,8 +46,10 @@ export async function runTrial(
     const state = await cluster.runAs('the setup', async () => await scenario.setup(cluster));
     try {
       const { allow = () => true, attemptsMax = ATTEMPTS_MAX } = scenario;
-      const injector = new Injector(cluster, program, { plan, allow, looksFurther, attemptsMax });
-      return await new Run({ scenario, cluster, program, injector, state, attemptsMax }).trial();
+      const untilMs = cluster.time.nowMs + durationMs(scenario.within ?? WITHIN, 'within');
+      const bounds = { attemptsMax, untilMs };
+      const injector = new Injector(cluster, program, { plan, allow, looksFurther, ...bounds });
+      return await new Run({ scenario, cluster, program, injector, state, ...bounds }).trial();
     } finally {
       await scenario.teardown?.(state);
     }
@@ -63,6 +65,7 @@ interface RunParts {
   readonly injector: Injector;
   readonly state: unknown;
   readonly attemptsMax: number;
+  readonly untilMs: number;
 }
 
 class Run {
@@ -95,7 +98,7 @@ class Run {
   }
 
   async #runToEnd(): Promise<StandstillError | undefined> {
-    const { scenario, cluster, injector, state } = this.#parts;
+    const { scenario, cluster, injector, state, untilMs } = this.#parts;
     const { time } = cluster;
     time.work
       .run('the transaction', () => scenario.transaction(cluster, state), { isDetached: true })
@@ -112,7 +115,7 @@ class Run {
     const goal = {
       missing: () => 'it has not ended',
       isReached: () => injector.stopped !== undefined || this.#hasCrashedTest() || isOver(),
-      untilMs: this.#startMs + durationMs(scenario.within ?? WITHIN, 'within'),
+      untilMs,
       needs: 'cluster',
     } as const;
     try {

@@ -1,6 +1,7 @@
 // Says in plain words what happened in a run. Pure.
 
 import { jsonOf } from '../../client/coordinator/http-answer.ts';
+import { durationText } from '../durations.ts';
 import type { FailureKind } from '../types.ts';
 import { hasEvent, type Place } from './point.ts';
 
@@ -64,13 +65,17 @@ export function happening(place: Place, isRepeat: boolean): string {
 /** `late`: the call that an earlier failure has delayed. */
 export function failureText(kind: FailureKind, place: Place, late: Place | undefined): string {
   const name = nameOf(place);
+  const { provider } = place;
   const isStep = place.kind === 'step';
   const texts: Record<FailureKind, string> = {
     'lost-response': isStep
       ? `${name} throws after its work is done`
       : `the response to ${name} is lost`,
     'lost-request': isStep ? `${name} throws before its work` : `${name} does not arrive`,
-    refusal: `${name} is refused`,
+    refusal: `${name} is ${provider ? `declined with ${provider.declineStatus}` : 'refused'}`,
+    slow: `${name} is slow, and its caller gives up while the provider works`,
+    'server-error': `${name} takes effect, but a gateway responds with 502`,
+    'key-expiry': `the response to ${name} is lost, and nothing runs for ${durationText(provider?.keyLifetimeMs ?? 0)}, so that the provider forgets its keys`,
     late: `${name} is delayed in the network, and its caller gives up`,
     concurrent: `${name} is slow to arrive, and its caller gives up`,
     arrival: `${late && nameOf(late)} arrives late, before ${name}`,

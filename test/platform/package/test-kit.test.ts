@@ -47,13 +47,13 @@ beforeAll(async () => {
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
 it('runs under node:test, and lets the process end', async () => {
-  expect(await node('--test-reporter=tap', written('page.js', code))).toContain('# pass 2');
+  expect(await node('--test-reporter=tap', written('page.js', code))).toContain('# pass 3');
 });
 
 it('runs under Vitest', async () => {
   const file = written('page.test.ts', code.replace("'node:test'", "'vitest'"));
   const vitest = join(ROOT, 'node_modules/vitest/vitest.mjs');
-  expect(await node(vitest, 'run', '--testTimeout=150000', file)).toContain('2 passed');
+  expect(await node(vitest, 'run', '--testTimeout=150000', file)).toContain('3 passed');
 });
 
 it('gives the report that the page shows', async () => {

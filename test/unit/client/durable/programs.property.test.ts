@@ -113,6 +113,8 @@ async function play(part: Part, outages: readonly Outage[]) {
   const workflow = { ...workflowOf(run), retryInterval } as const;
   const cluster = await startMemoryCluster({
     services: { [SERVICE]: ledger.serve },
+    // The last signal can be due days after the end.
+    settings: { 'retention.finishedMs': 365 * 24 * HOUR_MS },
   });
   const program = new Supervised(cluster, workflow);
   try {

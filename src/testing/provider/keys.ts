@@ -1,0 +1,58 @@
+// What a provider remembers under its idempotency keys, as in the IETF's draft. Pure.
+
+import type { Received } from '../messages.ts';
+
+export interface KeyRules {
+  /** From the first request. */
+  readonly lifetimeMs: number;
+  readonly storesErrors: boolean;
+  readonly comparesRequests: boolean;
+}
+
+export type KeyState =
+  | { readonly kind: 'new' | 'in-use' | 'reused' }
+  | { readonly kind: 'stored'; readonly response: Received };
+
+interface Entry {
+  readonly fingerprint: string;
+  readonly sinceMs: number;
+  /** Undefined while the first request runs. */
+  response?: Received;
+}
+
+export class Keys {
+  readonly #entries = new Map<string, Entry>();
+  readonly #rules: KeyRules;
+
+  constructor(rules: KeyRules) {
+    this.#rules = rules;
+  }
+
+  /** A key that is `new` is in use from now until `finish`. */
+  claim(key: string, fingerprint: string, nowMs: number): KeyState {
+    const { lifetimeMs, comparesRequests } = this.#rules;
+    const entry = this.#entries.get(key);
+    const isExpired = entry?.response !== undefined && nowMs >= entry.sinceMs + lifetimeMs;
+    if (entry === undefined || isExpired) {
+      this.#entries.set(key, { fingerprint, sinceMs: nowMs });
+      return { kind: 'new' };
+    }
+    if (comparesRequests && entry.fingerprint !== fingerprint) return { kind: 'reused' };
+    return this.find(key);
+  }
+
+  finish(key: string, response: Received): void {
+    const entry = this.#entries.get(key);
+    const isStored = this.#rules.storesErrors || response.status < 400;
+    if (entry !== undefined && isStored) entry.response = response;
+    else this.#entries.delete(key);
+  }
+
+  /** Whatever its age. */
+  find(key: string): KeyState {
+    const entry = this.#entries.get(key);
+    if (entry === undefined) return { kind: 'new' };
+    const { response } = entry;
+    return response === undefined ? { kind: 'in-use' } : { kind: 'stored', response };
+  }
+}
