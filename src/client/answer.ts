@@ -6,7 +6,7 @@
 import type { MetadataSource, QuerySource } from './branch.ts';
 import { type Branch, branchFromMetadata, branchFromQuery } from './branch.ts';
 import { GrpcStatus } from './coordinator/grpc-status.ts';
-import { failureIn, failureText, messageOf, OngoingError } from './errors.ts';
+import { failureIn, failureText, messageOf, OngoingError, SignatureError } from './errors.ts';
 
 export interface BranchHttpAnswer {
   readonly status: number;
@@ -20,6 +20,7 @@ export interface BranchGrpcStatus {
 }
 
 const JSON_HEADERS = { 'content-type': 'application/json; charset=utf-8' } as const;
+const CHALLENGE_HEADERS = { ...JSON_HEADERS, 'www-authenticate': 'Assent-Signature' } as const;
 
 function withoutReservedWords(text: string): string {
   return text.replaceAll('FAILURE', 'failure').replaceAll('ONGOING', 'ongoing');
@@ -39,6 +40,10 @@ export function httpAnswerOf(error?: unknown): BranchHttpAnswer {
   }
   if (error instanceof OngoingError) {
     return answer(425, { dtm_result: 'ONGOING', message: error.message });
+  }
+  if (error instanceof SignatureError) {
+    const body = JSON.stringify({ code: error.code, message: withoutReservedWords(error.message) });
+    return { status: 401, headers: CHALLENGE_HEADERS, body };
   }
   return answer(500, { message: withoutReservedWords(messageOf(error)) });
 }
@@ -63,7 +68,8 @@ export function grpcStatusOf(error: unknown): BranchGrpcStatus {
   if (error instanceof OngoingError) {
     return { code: GrpcStatus.failedPrecondition, details: `${error.message} ONGOING` };
   }
-  return { code: GrpcStatus.unknown, details: messageOf(error) };
+  const code = error instanceof SignatureError ? GrpcStatus.unauthenticated : GrpcStatus.unknown;
+  return { code, details: messageOf(error) };
 }
 
 /** Runs a branch handler and maps its result to a response. Its return value is sent as JSON. */

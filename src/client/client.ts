@@ -18,7 +18,7 @@ import type { Signals, Workflow } from './durable/definition.ts';
 import { WorkflowHandle } from './durable/handle.ts';
 import { WorkflowWire } from './durable/wire.ts';
 import { Worker, type WorkerOptions } from './durable/worker.ts';
-import { UsageError } from './errors.ts';
+import { UsageError, warn } from './errors.ts';
 import { checkClientOptions, type FieldsOf } from './given.ts';
 import { Msg, type MsgOptions } from './msg.ts';
 import { type Ports, SYSTEM_PORTS } from './ports.ts';
@@ -78,10 +78,6 @@ const CLIENT_OPTIONS: FieldsOf<ClientOptions> = {
 const BRANCH_TIMEOUT_MS = 10_000;
 /** How many coordinators named by incoming calls are cached. */
 const FOREIGN_MAX = 16;
-
-function warn(error: unknown, doing: string): void {
-  process.emitWarning(`${doing}: ${String(error)}`, 'DtmHiddenError');
-}
 
 export class DtmClient {
   readonly #options: ClientOptions;

@@ -30,6 +30,7 @@ export type DtmErrorCode =
   | 'XA_OUTCOME'
   | 'NONDETERMINISM'
   | 'LEASE_LOST'
+  | 'SIGNATURE_REJECTED'
   | 'USAGE';
 
 const FAILURE_WORD = ' FAILURE';
@@ -291,4 +292,19 @@ export function messageOf(error: unknown): string {
     // Such as an object without a prototype.
     return 'a value that has no text';
   }
+}
+
+/** An incoming call is not signed as required. It is no refusal: the caller retries. */
+export class SignatureError extends DtmError {
+  override readonly name = 'SignatureError';
+  readonly code = 'SIGNATURE_REJECTED';
+
+  constructor(message: string) {
+    super(message, 'none');
+  }
+}
+
+/** Reports an error that no caller gets. */
+export function warn(error: unknown, doing: string): void {
+  process.emitWarning(`${doing}: ${String(error)}`, 'DtmHiddenError');
 }

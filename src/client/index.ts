@@ -58,6 +58,7 @@ export {
   OngoingError,
   type Outcome,
   RefusedError,
+  SignatureError,
   UnavailableError,
   UsageError,
   XaOutcomeError,
@@ -74,6 +75,14 @@ export type { Payload } from './payload.ts';
 export type { Saga, SagaOptions, SagaStep } from './saga.ts';
 export type { RunOptions, SagaResult } from './saga-result.ts';
 export { type Schema, type Serialized, typed } from './schema.ts';
+export { verifiedGrpcService } from './signature/grpc.ts';
+export type { KeySource } from './signature/key-source.ts';
+export {
+  type SignatureOptions,
+  SignatureVerifier,
+  type SignedRequest,
+  type VerifiedCall,
+} from './signature/verifier.ts';
 export type { StepResult } from './step-options.ts';
 export type { StepRefusal } from './step-refusal.ts';
 export type { Tcc, TccBranch } from './tcc.ts';

@@ -46,7 +46,8 @@ const inFetch: Mount = (routes, options) => {
   return (request, response) => {
     const { method = '', url } = request;
     const body = method === 'POST' ? (Readable.toWeb(request) as ReadableStream) : null;
-    void handle(new Request(`http://app${url}`, { method, body, duplex: 'half' })).then(
+    const headers = request.headers as Record<string, string>;
+    void handle(new Request(`http://app${url}`, { method, headers, body, duplex: 'half' })).then(
       async (answer) =>
         response.writeHead(answer.status, [...answer.headers].flat()).end(await answer.text()),
     );

@@ -4,7 +4,16 @@
 // error handler skips them, authentication included, so it never serves a request itself.
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { type Body, CONSUMED, NO_BODY, type RouteOptions, Router, type Routes } from './routes.ts';
+import { SIGNATURE_HEADER } from '../signature/token.ts';
+import {
+  type Body,
+  CONSUMED,
+  type Head,
+  NO_BODY,
+  type RouteOptions,
+  Router,
+  type Routes,
+} from './routes.ts';
 
 interface App {
   (request: IncomingMessage, response: ServerResponse): void;
@@ -44,7 +53,7 @@ export function expressMiddleware(routes: Routes, options: RouteOptions = {}): E
         return;
       }
       bodyOf(request, router)
-        .then((body) => router.serve(route, request.url ?? '', body))
+        .then((body) => router.serve(route, headOf(request, options), body))
         .then(({ status, headers, body }) => response.writeHead(status, headers).end(body))
         .catch(next);
     },
@@ -54,6 +63,13 @@ export function expressMiddleware(routes: Routes, options: RouteOptions = {}): E
       if (body === undefined || !dispatchAgain(request, response, body)) next(error);
     },
   ];
+}
+
+/** A signature covers the URL as it was before any mounting or rewriting. */
+function headOf(request: ExpressRequest, options: RouteOptions): Head {
+  const { method = '', url = '', headers } = request;
+  const original = options.signature && request.originalUrl;
+  return { method, url: original ?? url, signature: headers[SIGNATURE_HEADER] };
 }
 
 async function bodyOf(request: ExpressRequest, router: Router): Promise<Body> {

@@ -1,9 +1,14 @@
 // Routes as a Fastify plugin. The types name only what is used, so that Fastify is no dependency.
 
+import { SIGNATURE_HEADER } from '../signature/token.ts';
 import { METHODS, NO_BODY, type RouteOptions, Router, type Routes } from './routes.ts';
 
 interface FastifyRequest {
+  readonly method: string;
   readonly url: string;
+  /** Before `rewriteUrl`. */
+  readonly originalUrl?: string;
+  readonly headers: Readonly<Record<string, string | string[] | undefined>>;
   readonly body: unknown;
   readonly log: { error(error: unknown): void };
 }
@@ -50,7 +55,13 @@ export function fastifyPlugin(
         async handler(request, reply) {
           const read = (request.body ?? NO_BODY) as typeof NO_BODY;
           const log = (error: unknown): void => request.log.error(error);
-          const { status, headers, body } = await router.serve(route, request.url, read, log);
+          const url = (options.signature && request.originalUrl) ?? request.url;
+          const head = {
+            method: request.method,
+            url,
+            signature: request.headers[SIGNATURE_HEADER],
+          };
+          const { status, headers, body } = await router.serve(route, head, read, log);
           return reply.code(status).headers(headers).send(body);
         },
       });

@@ -1,5 +1,6 @@
 // Routes as a Fetch handler, for Hono, Next.js, Bun, Deno and the like.
 
+import { SIGNATURE_HEADER } from '../signature/token.ts';
 import { badRequest } from './branch-handler.ts';
 import {
   type Body,
@@ -33,10 +34,15 @@ export function fetchHandler(
     const route = pathname.startsWith(prefix)
       ? router.find(method, pathname.slice(prefix.length))
       : undefined;
+    const head = {
+      method,
+      url: pathname + search,
+      signature: request.headers.get(SIGNATURE_HEADER),
+    };
     const { status, headers, body } =
       route === undefined
         ? badRequest(404, `no route for ${method} ${pathname}`)
-        : await router.serve(route, search, await bodyOf(request));
+        : await router.serve(route, head, await bodyOf(request));
     return new Response(body, { status, headers });
   };
 }

@@ -3,10 +3,16 @@
 // Invariant: a callback is served whatever has become of its body, because the coordinator has the
 // workflow's input too.
 
-import type { BranchHttpAnswer } from '../answer.ts';
+import { type BranchHttpAnswer, httpAnswerOf } from '../answer.ts';
 import type { QuerySource } from '../branch.ts';
 import { messageOf, UsageError } from '../errors.ts';
 import { checkFields, checkObject, refused } from '../given.ts';
+import {
+  type Received,
+  type SignatureOptions,
+  SignatureVerifier,
+  signedQuery,
+} from '../signature/verifier.ts';
 import { type BranchHandler, badRequest, type ErrorListener } from './branch-handler.ts';
 
 /** A worker, or a WorkflowEngine. */
@@ -24,7 +30,12 @@ export interface RouteOptions {
   readonly bodyBytesMax?: number;
   /** Receives what a branch handler threw, unless that is a FailureError or an OngoingError. */
   readonly onError?: ErrorListener;
+  /** Serves only signed calls. Others get a 401, which the cluster retries. */
+  readonly signature?: SignatureOptions;
 }
+
+/** A request without its body. `url` is the whole path and the query. */
+export type Head = Omit<Received, 'body'>;
 
 export type Body =
   | { readonly kind: 'bytes'; readonly bytes: Uint8Array }
@@ -42,6 +53,8 @@ export const CONSUMED: Body = {
   why: 'something in front of the handler has consumed the body',
 };
 
+const PARSED =
+  'a signature covers the bytes of the body, so these routes must come before the body parser';
 const BODY_BYTES_MAX = 4 * 1024 * 1024;
 /** Without the characters that frameworks read as patterns. */
 const PATH = /^\/[\w.~/-]*$/;
@@ -65,10 +78,11 @@ export class Router {
   readonly routes = new Map<string, Route>();
   readonly #bodyBytesMax: number;
   readonly #onError: ErrorListener | undefined;
+  readonly #verifier: SignatureVerifier | undefined;
 
   /** `own`: further options, which the adapter reads itself. */
   constructor(routes: Routes, options: RouteOptions, own: Readonly<Record<string, true>> = {}) {
-    const known = { bodyBytesMax: true, onError: true, ...own } as const;
+    const known = { bodyBytesMax: true, onError: true, signature: true, ...own } as const;
     checkFields(checkObject(options, 'options'), 'the options of the routes', known);
     const { bodyBytesMax = BODY_BYTES_MAX, onError } = options;
     if (!Number.isSafeInteger(bodyBytesMax) || bodyBytesMax < 1) {
@@ -76,6 +90,9 @@ export class Router {
     }
     this.#bodyBytesMax = bodyBytesMax;
     this.#onError = onError;
+    // `signature: undefined` is more likely a missing setting than a wish for open routes.
+    if ('signature' in options)
+      this.#verifier = new SignatureVerifier(options.signature as SignatureOptions);
     checkObject(routes, 'routes');
     for (const [given, route] of Object.entries(routes)) {
       const path = checkPath(given, 'a route');
@@ -119,12 +136,35 @@ export class Router {
 
   async serve(
     route: Route,
-    url: string,
+    head: Head,
+    body: Body,
+    log?: ErrorListener,
+  ): Promise<BranchHttpAnswer> {
+    if (this.#verifier === undefined) return this.#dispatch(route, head.url, body, log);
+    let signed: Received['body'];
+    if (body.kind === 'bytes') signed = body.bytes;
+    else if (!('serveCallback' in route)) {
+      if (body.kind === 'lost') return badRequest(body.status, body.why);
+      if (body.kind === 'parsed') return badRequest(500, PARSED);
+      signed = body.text;
+    }
+    let query: QuerySource;
+    try {
+      query = signedQuery(head.url, await this.#verifier.claimsOf({ ...head, body: signed }));
+    } catch (error) {
+      return httpAnswerOf(error);
+    }
+    return this.#dispatch(route, query, body, log);
+  }
+
+  async #dispatch(
+    route: Route,
+    query: QuerySource,
     body: Body,
     log?: ErrorListener,
   ): Promise<BranchHttpAnswer> {
     if ('serveCallback' in route) {
-      return route.serveCallback(url, body.kind === 'bytes' ? body.bytes : undefined);
+      return route.serveCallback(query, body.kind === 'bytes' ? body.bytes : undefined);
     }
     if (body.kind === 'lost') return badRequest(body.status, body.why);
     let payload: unknown;
@@ -138,7 +178,7 @@ export class Router {
         `the payload is not ${error instanceof SyntaxError ? 'JSON' : 'UTF-8'}`,
       );
     }
-    return route.serve(url, payload, this.#onError ?? log);
+    return route.serve(query, payload, this.#onError ?? log);
   }
 }
 

@@ -40,7 +40,7 @@ export interface Key {
   readonly signing: KeyObject | undefined;
 }
 
-export const KEYS_MAX = 256;
+const KEYS_MAX = 256;
 const SECRET_BYTES_MIN = 32;
 const KID = /^[\w.:@/+=-]{1,128}$/;
 const ED25519_PART = /^[\w-]{43}$/;
@@ -56,7 +56,7 @@ export function parseKeys(source: unknown): readonly Key[] {
   return parsed;
 }
 
-export function checkDistinct(keys: readonly Key[]): void {
+function checkDistinct(keys: readonly Key[]): void {
   const twice = keys.find(({ kid }, at) => keys.findIndex((key) => key.kid === kid) !== at);
   if (twice !== undefined) throw new Error(`two keys have the kid "${twice.kid}"`);
 }

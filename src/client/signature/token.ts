@@ -19,10 +19,18 @@ const TYPE = 'JWT';
 const TOKEN_LENGTH_MAX = 64 * 1024;
 const TOKEN = /^([\w-]+)\.([\w-]+)\.([\w-]+)$/;
 
+/** The `code` in the body of a verifier's 401. */
+export const SIGNATURE_REJECTED = 'SIGNATURE_REJECTED';
+
+/** The service has not looked at the call, so no rule may read this as its refusal. */
+export function isSignatureRejection(status: number, body: string): boolean {
+  return status === 401 && body.includes(`"${SIGNATURE_REJECTED}"`);
+}
+
 export interface SignedCall {
   /** The creator of the transaction first. Undefined or empty: not known. */
   readonly principals: readonly string[] | undefined;
-  /** As `URL.origin` writes it. For gRPC: `host:port`. */
+  /** `scheme://host:port`. The scheme of gRPC is `grpc` or `grpcs`. */
   readonly origin: string;
   /** POST for gRPC. */
   readonly method: string;
@@ -34,6 +42,9 @@ export interface SignedCall {
   readonly op: string;
   /** As it is sent. For gRPC: the message without its frame. */
   readonly body: Uint8Array | string;
+  /** Of a worker's call over gRPC, where they are not part of the path. */
+  readonly dtm?: string | undefined;
+  readonly phase2Url?: string | undefined;
 }
 
 export interface Claims {
@@ -47,6 +58,8 @@ export interface Claims {
   readonly trans_type: string;
   readonly branch_id: string;
   readonly op: string;
+  readonly dtm?: string | undefined;
+  readonly phase2_url?: string | undefined;
   readonly body_sha256: string;
   readonly iat: number;
   readonly exp: number;
@@ -86,6 +99,8 @@ export function signerOf({ kid, alg, signing }: Key, issuer: string): Signer {
       trans_type: call.transactionType,
       branch_id: call.branchId,
       op: call.op,
+      dtm: call.dtm,
+      phase2_url: call.phase2Url,
       body_sha256: body.length === 0 ? EMPTY_DIGEST : bodyDigest(body),
       iat,
       exp: iat + SIGNATURE_LIFETIME_S,
@@ -98,7 +113,7 @@ export function signerOf({ kid, alg, signing }: Key, issuer: string): Signer {
 
 export interface Expected {
   readonly keys: readonly Key[];
-  /** The origins under which this service is called. */
+  /** The origins under which this service is called, as `audienceOf` writes them. */
   readonly audience: readonly string[];
   /** `any` also accepts a call whose creator is not known. */
   readonly callers: readonly string[] | 'any';
@@ -119,11 +134,13 @@ export function verifySignature(token: string | undefined, expected: Expected): 
   const [, head = '', payload = '', signature = ''] = parts ?? [];
   const header = decode(head);
   if (header['typ'] !== TYPE || 'crit' in header) return { problem: 'the signature is malformed' };
-  const key = expected.keys.find(({ kid }) => kid === header['kid']);
-  if (key === undefined) return { problem: 'the signing key is not known', isKeyUnknown: true };
-  if (header['alg'] !== key.alg || !isSignedBy(key, `${head}.${payload}`, signature)) {
-    return { problem: `the signature was not made with the key "${key.kid}"` };
-  }
+  // Workers choose their own kids, and one must not hide the key of another.
+  const named = expected.keys.filter(({ kid }) => kid === header['kid']);
+  if (named.length === 0) return { problem: 'the signing key is not known', isKeyUnknown: true };
+  const input = `${head}.${payload}`;
+  const key = named.find((one) => header['alg'] === one.alg && isSignedBy(one, input, signature));
+  if (key === undefined)
+    return { problem: 'the signature was not made with the key that it names' };
   const claims = decode(payload);
   if (!isClaims(claims)) return { problem: 'the signature lacks a claim' };
   const problem =
@@ -172,13 +189,29 @@ function timeProblem({ iat, exp }: Claims, nowS: number): string | undefined {
 
 function requestProblem(claims: Claims, expected: Expected): string | undefined {
   const { audience, method, path, body } = expected;
-  if (!audience.includes(claims.aud)) {
+  if (!audience.includes(audienceOf(claims.aud))) {
     return `the call was signed for ${claims.aud}, which is not in the audience`;
   }
   if (claims.method !== method) return 'the call was signed for another method';
-  if (claims.path !== path) return 'the call was signed for another path or query';
+  if (claims.path !== path && asFetchWrites(claims.path) !== path)
+    return 'the call was signed for another path or query';
   const isSame = body === undefined || bodyDigest(body) === claims.body_sha256;
   return isSame ? undefined : 'the call was signed for another body';
+}
+
+/** One spelling for each origin. */
+export function audienceOf(origin: string): string {
+  return origin
+    .toLowerCase()
+    .replace(/\/$/, '')
+    .replace(/^(http:.*):80$|^((?:https|grpcs?):.*):443$/, '$1$2');
+}
+
+/** A Fetch handler sees a path only after some of its characters were escaped. */
+function asFetchWrites(path: string): string {
+  if (!path.startsWith('/')) return path;
+  const { pathname, search } = new URL(`http://host${path}`);
+  return pathname + search;
 }
 
 function callerProblem(

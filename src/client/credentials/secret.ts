@@ -1,0 +1,86 @@
+// A secret in a file or an environment variable. It is read again, so that it can be rotated.
+//
+// Invariants: one that cannot be used fails at the start. Later, the last good value stays in use.
+// An error never quotes the content.
+
+import { readFileSync, statSync } from 'node:fs';
+import { messageOf, UsageError } from '../errors.ts';
+
+export type SecretSource = { readonly file: string } | { readonly env: string };
+
+export interface SecretPorts {
+  readonly nowMs: () => number;
+  readonly onProblem: (error: unknown, doing: string) => void;
+}
+
+const READ_INTERVAL_MS = 1_000;
+const BYTES_MAX = 1024 * 1024;
+
+export function isSecretSource(value: unknown): value is SecretSource {
+  const { file, env } = Object(value) as Readonly<Record<string, unknown>>;
+  return (typeof file === 'string') !== (typeof env === 'string');
+}
+
+export class Secret<T> {
+  readonly #source: SecretSource;
+  readonly #name: string;
+  readonly #parse: (text: string) => T;
+  readonly #ports: SecretPorts;
+  #text: string;
+  #value: T;
+  #readAtMs: number;
+  #problem: string | undefined;
+
+  /** @throws UsageError */
+  constructor(source: unknown, option: string, parse: (text: string) => T, ports: SecretPorts) {
+    if (!isSecretSource(source)) {
+      throw new UsageError(`${option} must be { file: PATH } or { env: NAME }`);
+    }
+    this.#source = source;
+    this.#name = `${option} (${'file' in source ? source.file : `$${source.env}`})`;
+    this.#parse = parse;
+    this.#ports = ports;
+    this.#readAtMs = ports.nowMs();
+    try {
+      this.#text = read(source);
+      this.#value = parse(this.#text);
+    } catch (error) {
+      throw new UsageError(`${this.#name} cannot be used: ${messageOf(error)}`);
+    }
+  }
+
+  /** The same value for as long as the text stays the same. */
+  get(): T {
+    const nowMs = this.#ports.nowMs();
+    if (nowMs - this.#readAtMs < READ_INTERVAL_MS) return this.#value;
+    this.#readAtMs = nowMs;
+    try {
+      const text = read(this.#source);
+      if (text !== this.#text) this.#value = this.#parse(text);
+      this.#text = text;
+      this.#problem = undefined;
+    } catch (error) {
+      if (messageOf(error) !== this.#problem) {
+        this.#ports.onProblem(error, `reading ${this.#name}, whose last value stays in use`);
+      }
+      this.#problem = messageOf(error);
+    }
+    return this.#value;
+  }
+}
+
+function read(source: SecretSource): string {
+  const text = 'file' in source ? readFile(source.file) : process.env[source.env];
+  if (text === undefined) throw new Error('it is not set');
+  if (text.trim() === '') throw new Error('it is empty');
+  return text.trim();
+}
+
+function readFile(path: string): string {
+  const stats = statSync(path);
+  // Reading a pipe again would block the process.
+  if (!stats.isFile() || stats.size > BYTES_MAX) {
+    throw new Error(`it must be a regular file of at most ${BYTES_MAX} bytes`);
+  }
+  return readFileSync(path, 'utf8');
+}

@@ -1,0 +1,62 @@
+// Verifies the calls of a grpc-js service. It wraps the definition too, because the signature
+// covers the message's bytes, which a handler no longer has.
+
+import { type BranchGrpcStatus, grpcStatusOf } from '../answer.ts';
+import type { MetadataSource } from '../branch.ts';
+import { SignatureError, UsageError } from '../errors.ts';
+import { SIGNATURE_HEADER } from './token.ts';
+import { type SignatureOptions, SignatureVerifier } from './verifier.ts';
+
+interface Method {
+  readonly path: string;
+  readonly originalName?: string | undefined;
+  readonly requestStream: boolean;
+  readonly responseStream: boolean;
+  readonly requestDeserialize: (bytes: Buffer) => unknown;
+}
+
+interface Call {
+  readonly metadata: MetadataSource;
+  request: unknown;
+}
+
+type Handler = (call: Call, callback: (error: BranchGrpcStatus) => void) => void;
+
+const SIGNED_METADATA = ['gid', 'trans_type', 'branch_id', 'op', 'dtm', 'phase2_url'] as const;
+
+/** For `server.addService(...verifiedGrpcService(definition, handlers, signature))`. */
+export function verifiedGrpcService<
+  Definition extends Readonly<Record<string, Method>>,
+  Handlers extends object,
+>(definition: Definition, handlers: Handlers, signature: SignatureOptions): [Definition, Handlers] {
+  const verifier = new SignatureVerifier(signature);
+  const given = handlers as Readonly<Record<string, Handler | undefined>>;
+  const methods: Record<string, Method> = { ...definition };
+  const verifying: Record<string, Handler> = {};
+  for (const [name, method] of Object.entries(definition)) {
+    const handler = given[name] ?? given[method.originalName ?? name];
+    if (handler === undefined) continue;
+    if (method.requestStream || method.responseStream) {
+      throw new UsageError(`${method.path} streams, and only unary calls are signed`);
+    }
+    methods[name] = { ...method, requestDeserialize: (bytes) => bytes };
+    verifying[name] = (call, callback) => {
+      verify(verifier, method, call)
+        .then(() => handler.call(handlers, call, callback))
+        .catch((error: unknown) => callback(grpcStatusOf(error)));
+    };
+  }
+  return [methods as Definition, verifying as Handlers];
+}
+
+async function verify(verifier: SignatureVerifier, method: Method, call: Call): Promise<void> {
+  const body = call.request as Buffer;
+  const text = (key: string): string => call.metadata.get(key).join();
+  const signature = text(SIGNATURE_HEADER);
+  const claims = await verifier.claimsOf({ method: 'POST', url: method.path, signature, body });
+  const other = SIGNED_METADATA.find((name) => text(`dtm-${name}`) !== (claims[name] ?? ''));
+  if (other !== undefined) {
+    throw new SignatureError(`the metadata has another dtm-${other} than the signature`);
+  }
+  call.request = method.requestDeserialize(body);
+}

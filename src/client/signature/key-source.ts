@@ -1,0 +1,128 @@
+// Where a verifier gets its keys: a key set, a file, a variable or a URL. All but the first are read
+// again, so that keys rotate without a restart.
+
+import { Agent } from 'node:https';
+import { sendHttp } from '../coordinator/http-request.ts';
+import { secureContextOf } from '../coordinator/identity.ts';
+import {
+  isSecretSource,
+  Secret,
+  type SecretPorts,
+  type SecretSource,
+} from '../credentials/secret.ts';
+import { messageOf, UsageError } from '../errors.ts';
+import { checkFields } from '../given.ts';
+import { type Jwks, type Key, parseKeys } from './keys.ts';
+
+export interface KeysUrl {
+  /** Such as `https://assent:36789/v1/signing-keys`. Of several, the first that responds counts. */
+  readonly url: string | readonly string[];
+  /** PEM. Default: Node's CAs. */
+  readonly ca?: string | Uint8Array;
+}
+
+export type KeySource = Jwks | SecretSource | KeysUrl;
+
+export interface KeyRing {
+  /** `isMissing`: a call names a key that the last result did not have. It does not reject. */
+  keys(isMissing: boolean): readonly Key[] | Promise<readonly Key[]>;
+  /** Why the keys may be out of date. */
+  readonly problem?: string | undefined;
+}
+
+const REFRESH_MS = 60_000;
+/** Anybody can send a call with an unknown key. */
+const FETCH_INTERVAL_MS_MIN = 1_000;
+const FETCH_TIMEOUT_MS = 2_000;
+const RESPONSE_BYTES_MAX = 1024 * 1024;
+const URLS_MAX = 16;
+
+/** @throws UsageError */
+export function keyRingOf(source: KeySource, option: string, ports: SecretPorts): KeyRing {
+  if (isSecretSource(source)) {
+    const secret = new Secret(source, option, parseKeys, ports);
+    return { keys: () => secret.get() };
+  }
+  const given = Object(source) as Partial<Jwks & KeysUrl>;
+  if (given.url !== undefined) return new FetchedKeys(source as KeysUrl, option, ports);
+  if (given.keys === undefined) {
+    throw new UsageError(`${option} must be { file }, { env }, { url } or a JWKS`);
+  }
+  try {
+    const keys = parseKeys(source);
+    return { keys: () => keys };
+  } catch (error) {
+    throw new UsageError(`${option} cannot be used: ${messageOf(error)}`);
+  }
+}
+
+class FetchedKeys implements KeyRing {
+  problem: string | undefined;
+  readonly #urls: readonly string[];
+  readonly #agent: Agent | undefined;
+  readonly #ports: SecretPorts;
+  #keys: readonly Key[] = [];
+  #fetchedAtMs = -Infinity;
+  #fetching: Promise<readonly Key[]> | undefined;
+
+  constructor(source: KeysUrl, option: string, ports: SecretPorts) {
+    checkFields(source, option, { url: true, ca: true });
+    const { url, ca } = source;
+    this.#urls = [url].flat();
+    const { length } = this.#urls;
+    if (length === 0 || length > URLS_MAX || !this.#urls.every(isHttp)) {
+      throw new UsageError(`${option}.url must be an HTTP URL, or a list of 1 to ${URLS_MAX}`);
+    }
+    this.#agent =
+      ca === undefined ? undefined : new Agent({ secureContext: secureContextOf({ ca }) });
+    this.#ports = ports;
+  }
+
+  /** Old keys are not used while it asks, or a rarely called service would accept a removed one. */
+  keys(isMissing: boolean): readonly Key[] | Promise<readonly Key[]> {
+    const ageMs = this.#ports.nowMs() - this.#fetchedAtMs;
+    if (ageMs < (isMissing ? FETCH_INTERVAL_MS_MIN : REFRESH_MS)) return this.#keys;
+    this.#fetching ??= this.#refresh();
+    return this.#fetching;
+  }
+
+  async #refresh(): Promise<readonly Key[]> {
+    let problem: string | undefined;
+    for (const url of this.#urls) {
+      try {
+        this.#keys = await this.#fetch(url);
+        problem = undefined;
+        break;
+      } catch (error) {
+        problem = `no keys from ${new URL(url).origin}: ${messageOf(error).replace(/^GET \S+: /, '')}`;
+      }
+    }
+    this.#fetchedAtMs = this.#ports.nowMs();
+    this.#fetching = undefined;
+    if (problem !== undefined && problem !== this.problem) {
+      this.#ports.onProblem(new Error(problem), 'fetching signing keys');
+    }
+    this.problem = problem;
+    return this.#keys;
+  }
+
+  async #fetch(url: string): Promise<readonly Key[]> {
+    const { status, bytes } = await sendHttp({
+      method: 'GET',
+      url,
+      agent: url.startsWith('https:') ? this.#agent : undefined,
+      signal: AbortSignal.timeout(FETCH_TIMEOUT_MS),
+      rawBytesMax: RESPONSE_BYTES_MAX,
+    });
+    if (status !== 200) throw new Error(`it answered ${status}`);
+    const keys = parseKeys(Buffer.from(bytes).toString());
+    if (keys.some(({ signing }) => signing !== undefined)) {
+      throw new Error('it publishes a secret, with which anybody could sign');
+    }
+    return keys;
+  }
+}
+
+function isHttp(url: unknown): boolean {
+  return typeof url === 'string' && /^https?:\/\//.test(url) && URL.canParse(url);
+}

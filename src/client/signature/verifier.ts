@@ -1,0 +1,164 @@
+// Decides whether an incoming call was signed for this service, by a caller that it allows.
+//
+// Invariant: the branch that a handler gets is the signed one. A URL that names another is rejected.
+
+import { Branch } from '../branch.ts';
+import { SYSTEM_CLOCK } from '../clock.ts';
+import { SignatureError, warn } from '../errors.ts';
+import { checkFields, checkObject, type FieldsOf, refused } from '../given.ts';
+import { type KeyRing, type KeySource, keyRingOf } from './key-source.ts';
+import type { Key } from './keys.ts';
+import { audienceOf, type Claims, type Expected, verifySignature } from './token.ts';
+
+export interface SignatureOptions {
+  /** The cluster's keys, which vouch for any caller. */
+  readonly keys?: KeySource;
+  /** The keys of workers, by the one caller that each vouches for. */
+  readonly workerKeys?: Readonly<Record<string, KeySource>>;
+  /** The origin in the URLs of this service, such as `https://bank.internal`, or several. */
+  readonly audience: string | readonly string[];
+  /** The names of the tokens that may have this service called. `any`: all users of the cluster. */
+  readonly callers: readonly string[] | 'any';
+  /** What a proxy removes from the start of the path, such as `/bank`. */
+  readonly strippedPrefix?: string;
+}
+
+export interface SignedRequest {
+  readonly method: string;
+  /** The path with its query, as it has arrived. */
+  readonly url: string;
+  /** The header `Assent-Signature`. */
+  readonly signature: string | readonly string[] | null | undefined;
+  /** The exact bytes. */
+  readonly body: Uint8Array | string;
+}
+
+export interface VerifiedCall {
+  readonly branch: Branch;
+  /** The creator of the transaction first. Empty: not known, which only `any` accepts. */
+  readonly callers: readonly string[];
+}
+
+/** Without a body only for a receiver that ignores it. @internal */
+export type Received = Omit<SignedRequest, 'body'> & Pick<Expected, 'body'>;
+
+const OPTIONS: FieldsOf<SignatureOptions> = {
+  keys: true,
+  workerKeys: true,
+  audience: true,
+  callers: true,
+  strippedPrefix: true,
+};
+const AUDIENCE = /^[a-z][\w+.-]*:\/\/[^\s?#]+$/i;
+const HTTP_PATH = /^(?:https?|grpcs?):\/\/[^/]*\/./i;
+const BRANCH_CLAIMS = ['gid', 'trans_type', 'branch_id', 'op'] as const;
+
+export class SignatureVerifier {
+  readonly #rings: readonly { readonly ring: KeyRing; readonly sub?: string }[];
+  readonly #audience: readonly string[];
+  readonly #callers: SignatureOptions['callers'];
+  readonly #strippedPrefix: string;
+  readonly #wallMs: () => number;
+
+  /** `clock` is for tests. @throws UsageError */
+  constructor(
+    options: SignatureOptions,
+    clock: Pick<typeof SYSTEM_CLOCK, 'nowMs' | 'wallMs'> = SYSTEM_CLOCK,
+  ) {
+    checkFields(checkObject(options, 'signature'), 'signature', OPTIONS);
+    const { keys, workerKeys = {}, audience, callers, strippedPrefix = '' } = options;
+    if (callers !== 'any' && !isNames(callers)) {
+      throw refused('signature.callers', "a list of the names of tokens, or 'any'", callers);
+    }
+    const origins = [audience].flat();
+    if (!isNames(origins) || !origins.every((one) => AUDIENCE.test(one) && !HTTP_PATH.test(one))) {
+      const allowed =
+        "the origin of this service, such as 'https://bank:8443' or 'grpc://bank:50051'";
+      throw refused('signature.audience', allowed, audience);
+    }
+    if (!/^(?:\/[^/?#]+)*$/.test(strippedPrefix)) {
+      throw refused('signature.strippedPrefix', "a path such as '/bank'", strippedPrefix);
+    }
+    const ports = { nowMs: () => clock.nowMs(), onProblem: warn };
+    const workers = Object.keys(checkObject(workerKeys, 'signature.workerKeys')).map((sub) => ({
+      ring: keyRingOf(workerKeys[sub] as KeySource, `signature.workerKeys.${sub}`, ports),
+      sub,
+    }));
+    this.#rings =
+      keys === undefined && workers.length > 0
+        ? workers
+        : [{ ring: keyRingOf(keys as KeySource, 'signature.keys', ports) }, ...workers];
+    this.#audience = origins.map(audienceOf);
+    this.#callers = callers;
+    this.#strippedPrefix = strippedPrefix;
+    this.#wallMs = () => clock.wallMs();
+  }
+
+  /** For a handler without an adapter. @throws SignatureError, which `httpAnswerOf` makes a 401. */
+  async verify(request: SignedRequest): Promise<VerifiedCall> {
+    const { body } = request as { readonly body: unknown };
+    if (typeof body !== 'string' && !(body instanceof Uint8Array)) {
+      throw new SignatureError('the body must be given as it has arrived, not parsed');
+    }
+    const claims = await this.claimsOf(request);
+    const query = signedQuery(request.url, claims);
+    const branch = new Branch({
+      gid: claims.gid,
+      transactionType: claims.trans_type,
+      branchId: claims.branch_id,
+      op: claims.op,
+      dtm: query.get('dtm') ?? '',
+      phase2Url: query.get('phase2_url') ?? '',
+    });
+    const { sub, others = [] } = claims;
+    return { branch, callers: sub === undefined ? [] : [sub, ...others] };
+  }
+
+  /** @internal */
+  async claimsOf({ method, url, signature, body }: Received): Promise<Claims> {
+    const token = signature?.toString();
+    const check = async (isMissing: boolean) =>
+      verifySignature(token, {
+        keys: token === undefined ? [] : await this.#keys(isMissing),
+        audience: this.#audience,
+        callers: this.#callers,
+        method,
+        path: this.#strippedPrefix + url,
+        body,
+        nowMs: this.#wallMs(),
+      });
+    let verdict = await check(false);
+    if ('problem' in verdict && verdict.isKeyUnknown) verdict = await check(true);
+    if ('claims' in verdict) return verdict.claims;
+    const isStale =
+      verdict.isKeyUnknown && this.#rings.some(({ ring }) => ring.problem !== undefined);
+    throw new SignatureError(verdict.problem + (isStale ? ', and the keys cannot be fetched' : ''));
+  }
+
+  async #keys(isMissing: boolean): Promise<readonly Key[]> {
+    const sets = await Promise.all(
+      this.#rings.map(async ({ ring, sub }) => {
+        const keys = await ring.keys(isMissing);
+        // Whatever a worker's file says, its keys speak for that worker alone.
+        return sub === undefined ? keys : keys.map((key) => ({ ...key, sub }));
+      }),
+    );
+    return sets.flat();
+  }
+}
+
+function isNames(value: unknown): boolean {
+  return Array.isArray(value) && value.length > 0 && value.every((one) => typeof one === 'string');
+}
+
+/** The query with the signed branch. A step with an idempotency key has none of its own. @internal */
+export function signedQuery(url: string, claims: Claims): URLSearchParams {
+  const query = new URLSearchParams(/\?.*/s.exec(url)?.[0]);
+  for (const name of BRANCH_CLAIMS) {
+    if (query.getAll(name).some((value) => value !== claims[name])) {
+      throw new SignatureError(`the URL has another ${name} than the signature`);
+    }
+    query.set(name, claims[name]);
+  }
+  return query;
+}
