@@ -11,6 +11,7 @@ import type { HttpAnswer } from './coordinator/http-answer.ts';
 import { type HttpRequest, sendHttp } from './coordinator/http-request.ts';
 import { BranchError, CancelledError, messageOf } from './errors.ts';
 import type { Ports } from './ports.ts';
+import type { WorkerSigner } from './signature/worker-signer.ts';
 
 export const NO_GRPC = 'gRPC is not available in a test cluster';
 
@@ -73,8 +74,10 @@ export class BranchCaller {
   readonly #channels: GrpcChannels;
   readonly timeoutMs: number;
   readonly #ports: Ports;
+  readonly #sign: WorkerSigner | undefined;
 
-  constructor(channels: GrpcChannels, timeoutMs: number, ports: Ports) {
+  constructor(channels: GrpcChannels, timeoutMs: number, ports: Ports, sign?: WorkerSigner) {
+    this.#sign = sign;
     this.#ports = ports;
     this.#channels = channels;
     this.timeoutMs = timeoutMs;
@@ -107,11 +110,48 @@ export class BranchCaller {
 
   /** The response of an HTTP service, whatever its status. The caller sets the timeout. */
   readonly send = (request: HttpRequest): Promise<HttpAnswer> =>
-    sendHttp(request, this.#ports.transport);
+    sendHttp(this.#signed(request), this.#ports.transport);
+
+  /** Another origin could redirect the call to any service, so nothing after it is signed. */
+  #signed(request: HttpRequest): HttpRequest {
+    const { branch, method, body = '' } = request;
+    if (this.#sign === undefined || branch === undefined || request.hasLeftOrigin === true)
+      return request;
+    const { origin, pathname, search } = new URL(request.url);
+    const { gid, transactionType, branchId, op } = branch;
+    const path = pathname + search;
+    const header = this.#sign({ origin, method, path, gid, transactionType, branchId, op, body });
+    return { ...request, headers: { ...request.headers, ...header } };
+  }
+
+  #grpcSignature(call: BranchCall): Record<string, string> | undefined {
+    const { gid, transactionType, branchId, op, dtm, phase2Url, payload: body = '' } = call;
+    const { target, method: path } = splitGrpcUrl(call.url);
+    const origin = `${this.#channels.isSecure ? 'grpcs' : 'grpc'}://${target}`;
+    return this.#sign?.({
+      origin,
+      method: 'POST',
+      path,
+      gid,
+      transactionType,
+      branchId,
+      op,
+      dtm,
+      phase2Url,
+      body,
+    });
+  }
 
   async #callHttp(call: BranchCall): Promise<BranchReply> {
     const { method = 'POST', payload: body, headers, signal } = call;
-    const answer = await this.send({ method, url: branchUrl(call), body, headers, signal });
+    const answer = await this.send({
+      method,
+      url: branchUrl(call),
+      body,
+      headers,
+      signal,
+      branch: call,
+    });
     const errorOf = call.reading === 'status' ? httpStepError : httpBranchError;
     const error = errorOf(answer, call.url);
     if (error !== undefined) throw error;
@@ -126,7 +166,7 @@ export class BranchCaller {
     const answer = await this.#channels.call({
       ...splitGrpcUrl(call.url),
       message: call.payload ?? new Uint8Array(),
-      metadata: { ...metadata, ...call.headers },
+      metadata: { ...metadata, ...call.headers, ...this.#grpcSignature(call) },
       signal: call.signal,
     });
     const error = grpcBranchError(answer);

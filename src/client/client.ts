@@ -14,6 +14,7 @@ import {
   type TlsOptions,
   type Token,
 } from './coordinator/identity.ts';
+import type { SecretSource } from './credentials/secret.ts';
 import type { Signals, Workflow } from './durable/definition.ts';
 import { WorkflowHandle } from './durable/handle.ts';
 import { WorkflowWire } from './durable/wire.ts';
@@ -23,6 +24,7 @@ import { checkClientOptions, type FieldsOf } from './given.ts';
 import { Msg, type MsgOptions } from './msg.ts';
 import { type Ports, SYSTEM_PORTS } from './ports.ts';
 import { Saga, type SagaOptions } from './saga.ts';
+import { workerSignerOf } from './signature/worker-signer.ts';
 import { runTcc, Tcc } from './tcc.ts';
 import type {
   TransactionRecord,
@@ -56,6 +58,8 @@ export interface ClientOptions extends Partial<FailoverOptions> {
    * gRPC credentials for branches, and for `endpoints` unless `tls` is set. Default: plain text.
    */
   readonly credentials?: Credentials;
+  /** A JWKS whose first key signs the branch calls that this client makes itself. */
+  readonly signingKeys?: SecretSource;
   /** Receives an error that another one masks. Default: a process warning. */
   readonly onHiddenError?: (error: unknown, doing: string) => void;
 }
@@ -72,6 +76,7 @@ const CLIENT_OPTIONS: FieldsOf<ClientOptions> = {
   token: true,
   tls: true,
   credentials: true,
+  signingKeys: true,
   onHiddenError: true,
 };
 
@@ -96,6 +101,9 @@ export class DtmClient {
       this.#channels,
       options.branchTimeoutMs ?? BRANCH_TIMEOUT_MS,
       ports,
+      options.signingKeys === undefined
+        ? undefined
+        : workerSignerOf(options.signingKeys, ports.clock),
     );
     const coordinator = this.#ownCoordinator();
     const onHiddenError = options.onHiddenError ?? warn;

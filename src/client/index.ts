@@ -83,6 +83,7 @@ export {
   type SignedRequest,
   type VerifiedCall,
 } from './signature/verifier.ts';
+export { generateWorkerKeys } from './signature/worker-signer.ts';
 export type { StepResult } from './step-options.ts';
 export type { StepRefusal } from './step-refusal.ts';
 export type { Tcc, TccBranch } from './tcc.ts';

@@ -30,6 +30,7 @@ export const AREAS: Readonly<Record<string, readonly string[]>> = {
   'src/client/': CLIENT,
   'src/client/barrier/': CLIENT,
   'src/client/coordinator/': CLIENT,
+  'src/client/credentials/': CLIENT,
   'src/client/durable/': [...CLIENT, 'seeds-durable', 'chaos'],
   'src/client/handlers/': CLIENT,
   'src/client/signature/': [...CLIENT, 'protocol'],

@@ -58,6 +58,11 @@ export class GrpcChannels {
     this.#security = security as ChannelCredentials | SecureContext | undefined;
   }
 
+  get isSecure(): boolean {
+    const security = this.#security;
+    return security !== undefined && (!('compose' in security) || security._isSecure());
+  }
+
   /** The number of open channels. */
   get count(): number {
     return this.#clients.size;

@@ -19,7 +19,9 @@ export interface HttpRequest {
   readonly avoidsFetch?: boolean | undefined;
   /** For a service: the caller decodes the body, and a longer one is left out. Avoids fetch. */
   readonly rawBytesMax?: number | undefined;
-  /** Not sent. It tells a test cluster which step makes the call. */
+  /** A redirect has led to another origin, now or before. */
+  readonly hasLeftOrigin?: boolean | undefined;
+  /** Not sent. It tells the signer, and a test cluster, which step makes the call. */
   readonly branch?:
     | Readonly<Record<'gid' | 'transactionType' | 'branchId' | 'op', string>>
     | undefined;

@@ -19,6 +19,7 @@ export async function exchange(
   const first = branchUrl(call);
   let { method = 'POST', payload: body, headers } = call;
   let redirection: Redirection | undefined;
+  let hasLeftOrigin = false;
   for (let count = 0; ; count += 1) {
     const url = redirection?.to.href ?? first;
     const response = await send({
@@ -29,6 +30,7 @@ export async function exchange(
       signal,
       rawBytesMax: BODY_BYTES_MAX,
       branch: call,
+      hasLeftOrigin,
     });
     const { status, raw } = response;
     const to = count < REDIRECTS_MAX ? redirectOf(response, url) : undefined;
@@ -39,6 +41,7 @@ export async function exchange(
           : await decodedBody(response.bytes, raw?.coding ?? '', BODY_BYTES_MAX);
       return { status, text: bytes?.toString(), retryAfter: raw?.retryAfter, redirection };
     }
+    hasLeftOrigin ||= to.origin !== new URL(first).origin;
     // Any of them may be a credential.
     if (!isSameHost(new URL(url), to)) headers = undefined;
     if (status < 307) [method, body] = ['GET', undefined];

@@ -4,6 +4,7 @@
 // package imports no server code, so test/unit/client/durable/responses.test.ts keeps both alike.
 
 import { wordInError } from '../branch-outcome.ts';
+import { isSignatureRejection } from '../signature/token.ts';
 
 export type Verdict = 'success' | 'failure' | 'ongoing' | 'unknown';
 
@@ -42,6 +43,7 @@ const RETRY_AFTER_MS_MAX = 3_600_000;
 export function verdictOf(response: ServiceResponse, rule: ResponseRule): Verdict {
   const { status, redirection } = response;
   const text = response.text?.trim();
+  if (isSignatureRejection(status, text ?? '')) return 'unknown';
   const isRefusal = status === 409 || rule.refusedBy.includes(status);
   // What cannot be read may hide a refusal.
   if (text === undefined && !isRefusal && status !== 425) return 'unknown';

@@ -4,6 +4,7 @@
 // exactly once. The outcome is `notSent` only if no byte was written, even before a redirect.
 
 import { errors } from 'undici';
+import { isSignatureRejection } from '../../../client/signature/token.ts';
 import {
   type BranchCall,
   type CallOutcome,
@@ -403,6 +404,8 @@ export class HttpCall implements RoutedCall, QueuedCall {
         ? this.#form.read(status, said, trustAnyPage)
         : readByRule(this.#form, rule, { status, said }, trustAnyPage);
     const detail = truncateText(said.toString(), detailBytesMax);
+    if (rule !== undefined && status === 401 && isSignatureRejection(status, said.toString()))
+      return this.unknown(unusableAnswer(status), detail);
     if (kind === 'unknown') return this.unknown(this.#whyNoResult(), detail);
     const way = this.#redirection;
     if (way !== undefined && !trustAnyPage && !isAnswerToCall(way, said.toString())) {

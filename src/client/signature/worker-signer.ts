@@ -1,0 +1,32 @@
+// Signs the calls that a program makes itself, in the name that its key has.
+
+import type { Clock } from '../clock.ts';
+import { Secret, type SecretSource } from '../credentials/secret.ts';
+import { warn } from '../errors.ts';
+import { generateKey, type Jwks, parseKeys, publicKeys } from './keys.ts';
+import { SIGNATURE_HEADER, type SignedCall, signerOf } from './token.ts';
+
+/** Returns the header. */
+export type WorkerSigner = (call: Omit<SignedCall, 'principals'>) => Record<string, string>;
+
+/** @throws UsageError */
+export function workerSignerOf(source: SecretSource, clock: Clock): WorkerSigner {
+  const ports = { nowMs: () => clock.nowMs(), onProblem: warn };
+  const secret = new Secret(source, 'signingKeys', firstSigner, ports);
+  return (call) => {
+    const { sign, principals } = secret.get();
+    return { [SIGNATURE_HEADER]: sign({ principals, ...call }, clock.wallMs()) };
+  };
+}
+
+function firstSigner(text: string) {
+  const [key] = parseKeys(text);
+  if (key?.sub === undefined) throw new Error("its first key needs a sub: the program's name");
+  return { sign: signerOf(key, key.sub), principals: [key.sub] };
+}
+
+/** A key pair for the program `name`: for its `signingKeys`, and for its services' `workerKeys`. */
+export function generateWorkerKeys(name: string): { privateKeys: Jwks; publicKeys: Jwks } {
+  const privateKeys = { keys: [generateKey('EdDSA', name)] };
+  return { privateKeys, publicKeys: publicKeys(parseKeys(privateKeys)) };
+}

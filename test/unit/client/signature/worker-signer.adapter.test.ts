@@ -1,0 +1,57 @@
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { BranchCaller } from '../../../../src/client/branch-caller.ts';
+import { GrpcChannels } from '../../../../src/client/coordinator/grpc-channels.ts';
+import { exchange } from '../../../../src/client/durable/exchange.ts';
+import { verdictOf } from '../../../../src/client/durable/response.ts';
+import {
+  branchHandler,
+  expressMiddleware,
+  generateWorkerKeys,
+} from '../../../../src/client/index.ts';
+import { SYSTEM_PORTS } from '../../../../src/client/ports.ts';
+import { workerSignerOf } from '../../../../src/client/signature/worker-signer.ts';
+import { listen } from '../../../helpers/frameworks.ts';
+
+const CALL = {
+  gid: 'g',
+  transactionType: 'tcc',
+  branchId: '01',
+  op: 'try',
+  payload: Buffer.from('5'),
+};
+
+async function bank() {
+  const { privateKeys, publicKeys } = generateWorkerKeys('orders');
+  vi.stubEnv('WORKER_KEYS', JSON.stringify(privateKeys));
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const served: unknown[] = [];
+  const origin: string = await listen((request, response) =>
+    serve(request, response, () => undefined),
+  );
+  const [serve] = expressMiddleware(
+    { '/refund': branchHandler((_branch, cents) => void served.push(cents)) },
+    { signature: { workerKeys: { orders: publicKeys }, audience: origin, callers: ['orders'] } },
+  );
+  const sign = workerSignerOf({ env: 'WORKER_KEYS' }, SYSTEM_PORTS.clock);
+  const caller = new BranchCaller(new GrpcChannels(), 5_000, SYSTEM_PORTS, sign);
+  return { url: `${origin}/refund`, served, caller };
+}
+
+it('a program signs its tries and its steps', async () => {
+  const { url, served, caller } = await bank();
+  await caller.call({ ...CALL, url });
+  await exchange(caller.send, { ...CALL, url });
+  expect(served).toEqual([5, 5]);
+});
+
+it('a redirect gets no signature for another service, whose 401 is no refusal', async () => {
+  const { url, served, caller } = await bank();
+  const other = await listen(
+    (_request, response) => void response.writeHead(307, { location: url }).end(),
+  );
+  const response = await exchange(caller.send, { ...CALL, url: other });
+  expect(response.text).toContain('no Assent-Signature');
+  expect(served).toEqual([]);
+  const rule = { refusedBy: [401], trustAnyPage: true };
+  expect(verdictOf(response, rule)).toBe('unknown');
+});
