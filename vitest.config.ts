@@ -37,6 +37,7 @@ const WITH_THREADS = [
   'test/unit/server/http/{fast-path.adapter,raw-targets.adapter,one-connection,refused-bodies,sockets}.test.ts',
   'test/unit/server/participants/{noisy-services,raw-answers,second-responses}.test.ts',
   'test/unit/server/participants/http/{caller,plain-pool}.test.ts',
+  'test/unit/server/participants/credentials/{caller,signing}.test.ts',
 ];
 
 /** They run once more with `api.stack: libraries` (test/helpers/chosen-stack.ts). */

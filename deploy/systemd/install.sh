@@ -37,6 +37,9 @@ check_machine() {
   for file in $CERTIFICATES admin-token endpoints node.yaml assent.service sysusers.conf reserve-ports.sh; do
     [ -s "$here/$file" ] || die "$here/$file is missing or empty; copy the whole folder that 'assent init' wrote for this host"
   done
+  if grep -q "^ *signingKeysFile: *$ETC/signing-keys.json" "$here/node.yaml" && [ ! -s "$here/signing-keys.json" ]; then
+    die "$here/signing-keys.json is missing or empty; copy the whole folder that 'assent init' wrote for this host"
+  fi
   if [ -d $INSTALLED ]; then
     if [ -f $ETC/authority.pem ] && ! share_authority "$here/authority.pem" $ETC/authority.pem; then
       die "nothing was changed, because this machine has a node of another cluster"
@@ -119,6 +122,7 @@ if [ ! -d $INSTALLED ] && [ -e "$here/bootstrap" ]; then install -m 600 -o assen
 install -d -m 700 $INSTALLED
 
 for file in $CERTIFICATES; do put "$file" "$ETC/$file" 640 assent; done
+[ ! -s "$here/signing-keys.json" ] || put signing-keys.json $ETC/signing-keys.json 640 assent
 put_unless_edited endpoints $ETC/endpoints 640 assent
 put_unless_edited admin-token $ETC/admin-token 600 root
 put_unless_edited node.yaml $ETC/node.yaml 640 assent

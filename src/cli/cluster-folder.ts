@@ -10,6 +10,7 @@ export const FILES = {
   authority: 'authority.pem',
   authorityKey: 'authority-key.pem',
   token: 'admin-token',
+  signingKeys: 'signing-keys.json',
 } as const;
 
 /** A file that a person may have saved: with CRLF, a BOM, or in UTF-16. @throws Failure */

@@ -15,7 +15,7 @@ const certificate = z.object({
 const uses = z
   .array(
     z.object({
-      use: z.enum(['api', 'peer', 'participants', 'etcd']),
+      use: z.enum(['api', 'peer', 'participants', 'etcd', 'credentials', 'signing']),
       certificates: z.array(certificate).describe("The node's certificate, followed by its chain."),
       authorities: z.array(certificate).describe('The CAs that verify the other side.'),
       loadedAtMs: z.int().describe('By the clock of this node.'),
@@ -38,6 +38,25 @@ export const CERTIFICATES_ENDPOINTS = {
         .array(z.string())
         .optional()
         .describe("Why this node's peer port is unprotected, if it is."),
+    }),
+  },
+  'GET /v1/signing-keys': {
+    needs: 'nothing',
+    summary: "Get the public keys that verify this node's calls, as a JWKS. Needs no credentials.",
+    input: NOTHING,
+    answer: z.object({
+      keys: z
+        .array(
+          z.object({
+            kty: z.literal('OKP'),
+            crv: z.literal('Ed25519'),
+            alg: z.literal('EdDSA'),
+            use: z.literal('sig'),
+            kid: z.string(),
+            x: z.string(),
+          }),
+        )
+        .describe('The one that signs comes first. Empty if calls are not signed, or with HS256.'),
     }),
   },
   'POST /v1/certificates/reload': {

@@ -35,6 +35,18 @@ export const OUTPUTS = {
       z.object({ host: z.string(), folder: z.string(), notAfterMs: z.int().nullable() }),
     ),
   }),
+  signingKeys: z.object({
+    file: z.string(),
+    keys: z.array(
+      z.object({
+        kid: z.string(),
+        alg: z.enum(['EdDSA', 'HS256']),
+        role: z.enum(['signs', 'next', 'previous']),
+      }),
+    ),
+    hosts: z.array(z.string()),
+  }),
+  publicKeys: z.object({ keys: z.array(z.record(z.string(), z.string())) }),
   issued: z.object({
     certificateFile: z.string(),
     keyFile: z.string(),

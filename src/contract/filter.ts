@@ -20,6 +20,7 @@ const PLAIN_ERROR_KINDS = [
   'egress_denied',
   'bad_answer',
   'invalid_call',
+  'no_access_token',
   'exception',
   'nondeterminism',
   'lease_lost',

@@ -59,6 +59,7 @@ const ERROR_KINDS: Pairs = {
   unreachable: ['Unreachable', '网络不可达'],
   tls: ['TLS failed', 'TLS 握手失败'],
   egress_denied: ['Egress denied', '出站规则禁止'],
+  no_access_token: ['No access token', '未获得访问令牌'],
   exception: ['Exception in the program', '程序抛出异常'],
   nondeterminism: ['Code does not match the record', '代码与记录不一致'],
   lease_lost: ['Worker crashed or blocked', '工作进程崩溃或阻塞'],

@@ -21,6 +21,7 @@ import { RAFT_COMMANDS } from './raft.ts';
 import { RECOVERY_COMMANDS } from './recovery.ts';
 import { REPAIR_COMMANDS } from './repairs.ts';
 import { SIGNAL_COMMAND } from './signal.ts';
+import { SIGNING_KEY_COMMANDS } from './signing-keys.ts';
 import { STUCK_COMMAND } from './stuck.ts';
 import { TARGET_COMMANDS } from './targets.ts';
 import { TOP_COMMAND } from './top.ts';
@@ -49,6 +50,7 @@ export const GROUPS: Readonly<Record<string, string>> = {
   token: 'Create, rotate and revoke tokens.',
   login: 'List and revoke browser logins.',
   cert: 'Inspect, reload, renew and issue TLS certificates.',
+  'signing-key': 'Create and rotate the keys that sign calls.',
   log: 'Read logs and change log levels.',
   debug: 'Collect diagnostics.',
 };
@@ -94,6 +96,7 @@ export const COMMANDS: readonly Definition[] = [
   ...ACCESS_COMMANDS,
   ...CERTIFICATE_COMMANDS,
   ...ISSUING_COMMANDS,
+  ...SIGNING_KEY_COMMANDS,
   ...DEBUGGING_COMMANDS,
   completion,
 ];

@@ -31,7 +31,7 @@ const NAMES = optional(
 );
 const DAYS = orElse('365', integer('Days for which the certificates are valid.', 1, 3_650));
 
-function folderOf({ globals }: Session): string {
+export function folderOf({ globals }: Session): string {
   return globals.clusterDir ?? 'assent-cluster';
 }
 
@@ -60,7 +60,7 @@ export const INIT_COMMAND = command({
   name: 'init',
   summary: 'Write the files of a new, secure cluster.',
   details:
-    'The folder of --cluster-dir, or else ./assent-cluster, gets a CA, the admin token, and a folder for each host with its settings, certificates, systemd unit and install.sh. Nothing is overwritten, and no host is contacted.',
+    'The folder of --cluster-dir, or else ./assent-cluster, gets a CA, the admin token, the keys that sign calls, and a folder for each host with its settings, certificates, systemd unit and install.sh. Nothing is overwritten, and no host is contacted.',
   example: '10.0.0.1 10.0.0.2 10.0.0.3',
   args: { hosts: many(host(`${HOSTS_MIN} to ${HOSTS_MAX} machines, as they reach each other.`)) },
   options: {
@@ -89,7 +89,7 @@ export const INIT_COMMAND = command({
   show: (result, view) => [
     showFolders(result, view),
     view.wrapped(
-      `Keep ${result.folder} private, and back it up: it has the CA's key and the admin token. With its path in ASSENT_CLUSTER_DIR, "assent check" and all other commands use this cluster.`,
+      `Keep ${result.folder} private, and back it up: it has the CA's key, the signing keys and the admin token. With its path in ASSENT_CLUSTER_DIR, "assent check" and all other commands use this cluster.`,
     ),
   ],
 });

@@ -1,7 +1,19 @@
 // Writes the files of a cluster's folder. Only their owner can read them.
 
 import { randomBytes } from 'node:crypto';
-import { chmod, lstat, mkdir, open, readdir, rename, rm, stat, writeFile } from 'node:fs/promises';
+import {
+  chmod,
+  chown,
+  lstat,
+  mkdir,
+  open,
+  readdir,
+  realpath,
+  rename,
+  rm,
+  stat,
+  writeFile,
+} from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { Failure, fileFailure } from '../failure.ts';
 
@@ -80,6 +92,25 @@ export async function createFolder(path: string, files: Files, hint: string): Pr
     else await fillEmpty(path, files, notEmpty);
   } catch (error) {
     throw fileFailure(path, error);
+  }
+}
+
+/** Atomically. The file keeps its owner and mode, so that a node can still read it. @throws Failure */
+export async function replaceInPlace(path: string, text: string): Promise<void> {
+  let part: string | undefined;
+  try {
+    const real = await realpath(path);
+    const { uid, gid, mode } = await stat(real);
+    part = unfinished(real);
+    await writeFile(part, text, { flag: 'wx', mode: 0o600, flush: true });
+    await chown(part, uid, gid);
+    await chmod(part, mode);
+    await rename(part, real);
+    await syncFolder(dirname(real));
+  } catch (error) {
+    throw fileFailure(path, error);
+  } finally {
+    if (part !== undefined) await rm(part, { force: true }).catch(() => undefined);
   }
 }
 

@@ -1,4 +1,5 @@
-// The folder of a cluster on its operator's machine: the CA, the admin token, and one folder for each host.
+// The folder of a cluster on its operator's machine: the CA, the admin token, the signing keys, and
+// one folder for each host.
 //
 // Invariant: the CA's key is in no host's folder. Only a renewal replaces certificates, and nothing
 // replaces settings, the token or the CA.
@@ -19,9 +20,10 @@ import {
   type Purpose,
   type Validity,
 } from './authority.ts';
-import { createFolder, exists, type Files, replaceFiles } from './files.ts';
+import { createFolder, exists, type Files, replaceFiles, replaceInPlace } from './files.ts';
 import { addressOf, hostOf } from './host-name.ts';
 import { firstSettings, laterSettings } from './node-settings.ts';
+import { firstKeys, keysText } from './signing-keys.ts';
 
 export type HostFolder = OutputOf<'hostFolders'>['hosts'][number];
 
@@ -92,6 +94,7 @@ export async function initialize(
   const shared = {
     [FILES.authority]: issued.certificate,
     [FILES.token]: `${randomBytes(32).toString('hex')}\n`,
+    [FILES.signingKeys]: keysText(firstKeys('EdDSA')),
   };
   const all: Record<string, string> = {
     ...shared,
@@ -155,8 +158,10 @@ export async function prepareAddition(
   const known = await hostsIn(folder);
   const authority = await authorityIn(folder);
   const names = await namesOfHost(folder, known[0]);
+  // The folders of older releases have none.
+  const keys = (await exists(join(folder, FILES.signingKeys))) ? [FILES.signingKeys] : [];
   const shared = Object.fromEntries(
-    [FILES.authority, FILES.token].map((name) => [name, textIn(join(folder, name))]),
+    [FILES.authority, FILES.token, ...keys].map((name) => [name, textIn(join(folder, name))]),
   );
   const planned = await Promise.all(
     hosts.map(async (host) => {
@@ -208,6 +213,29 @@ export async function renew(
   }
   await replaceFiles(folder, all);
   return renewed;
+}
+
+/** Writes the file for the cluster and for each host, and returns the hosts. @throws Failure */
+export async function putSigningKeys(
+  folder: string,
+  text: string,
+  how: 'create' | 'replace',
+): Promise<readonly string[]> {
+  const hosts = await hostsIn(folder);
+  const all: Record<string, string> = {};
+  for (const host of hosts) all[join('hosts', host, FILES.signingKeys)] = text;
+  if (how === 'replace') all[FILES.signingKeys] = text;
+  else {
+    await writeFileAtomically(join(folder, FILES.signingKeys), text);
+    // The script of an older release would not install the keys.
+    for (const host of hosts)
+      await replaceInPlace(
+        join(folder, 'hosts', host, 'install.sh'),
+        textIn(join(SYSTEMD, 'install.sh')),
+      );
+  }
+  await replaceFiles(folder, all);
+  return hosts;
 }
 
 async function createFiles(folder: string, files: Files): Promise<void> {

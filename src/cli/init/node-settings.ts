@@ -37,6 +37,9 @@ peerTls:
   privateKeyFile: /etc/assent/peer-key.pem
   authoritiesFile: /etc/assent/authority.pem
   requireBinding: true
+participants:
+  # Calls to services are signed. Their public keys are at /v1/signing-keys.
+  signingKeysFile: /etc/assent/signing-keys.json
 `;
 }
 

@@ -18,6 +18,7 @@ const KINDS: readonly (readonly [RegExp, string])[] = [
   [/^got no answer: no route/, 'unreachable'],
   [/^got no answer: TLS/, 'tls'],
   [/^got no answer|^was refused unread/, 'connection_lost'],
+  [/^no access token/, 'no_access_token'],
   [/^threw /, 'exception'],
   [/^lost its lease/, 'lease_lost'],
   [/^nondeterminism/, 'nondeterminism'],

@@ -40,6 +40,7 @@ const ERRORS: Readonly<Record<string, readonly [string, string]>> = {
   ],
   bad_answer: ['sent an unusable response', SUCCESS],
   invalid_call: ['could not be sent', 'an operator corrects the call or marks it as done'],
+  no_access_token: ['got no OAuth 2 access token', 'the token endpoint issues one'],
   exception: ['threw an error', 'the program or what it depends on is fixed'],
   lease_lost: [
     'ended without a result, because its worker crashed or blocked',

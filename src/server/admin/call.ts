@@ -23,6 +23,7 @@ import type { Stream } from '../http/stream.ts';
 import type { ErrorCode } from '../listener/errors.ts';
 import type { Health } from '../metrics/health.ts';
 import type { NodeStatusSource } from '../metrics/status-source.ts';
+import type { SigningKeys } from '../participants/index.ts';
 import type { Probe } from '../peer/index.ts';
 import type { Certificates } from '../tls/index.ts';
 
@@ -38,6 +39,7 @@ export interface V1Parts {
   readonly authorizer: Authorizer;
   readonly egress: Egress;
   readonly certificates: Certificates;
+  readonly signingKeys?: SigningKeys | undefined;
   /** Undefined until it is open. */
   readonly replica: () => LocalReplica | undefined;
   readonly cluster: () => Cluster | undefined;

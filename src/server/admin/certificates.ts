@@ -20,6 +20,13 @@ export const certificatesHandlers = {
     return warnings.length === 0 ? { uses } : { uses, warnings };
   },
 
+  'GET /v1/signing-keys': (_input, { parts }) => ({
+    keys: (parts.signingKeys?.published.keys ?? []).map(
+      ({ kid, x = '' }) =>
+        ({ kty: 'OKP', crv: 'Ed25519', alg: 'EdDSA', use: 'sig', kid, x }) as const,
+    ),
+  }),
+
   'POST /v1/certificates/reload': async ({ reason }, { parts, replica, actor }) => {
     const before = fingerprintsOf(usesOf(parts.certificates));
     parts.certificates.reload();
@@ -47,8 +54,14 @@ function warningsOf({ settings: { started }, status }: V1Parts): readonly string
   return [...warnings, 'nodes that prove no secret are accepted until the upgrade is finalized'];
 }
 
-function usesOf({ keyrings }: Certificates): Uses {
-  return keyrings.map(({ use, material, loadedAtMs, problem }) => ({
+function usesOf({ keyrings, others }: Certificates): Uses {
+  const ofCalls = others.map(({ use, certificates, loadedAtMs, problem }) => ({
+    use,
+    material: { certificates, authorities: [] },
+    loadedAtMs,
+    problem,
+  }));
+  return [...keyrings, ...ofCalls].map(({ use, material, loadedAtMs, problem }) => ({
     use,
     certificates: material.certificates.map(shown),
     authorities: material.authorities.map(shown),

@@ -12,7 +12,7 @@ export class TlsMetrics {
   constructor(registry: Registry) {
     this.#expiry = new Gauge({
       name: 'assent_tls_expiry_timestamp_seconds',
-      help: 'Earliest expiry of the certificates or CAs in use. use is api, peer, participants or etcd, and kind is certificate or authority.',
+      help: 'Earliest expiry of the certificates or CAs in use. use is api, peer, participants, etcd or credentials, and kind is certificate or authority.',
       labelNames: ['use', 'kind'],
       registers: [registry],
     });
@@ -31,6 +31,7 @@ export class TlsMetrics {
 
   expires(use: string, kind: 'certificate' | 'authority', timesMs: readonly number[]): void {
     if (timesMs.length > 0) this.#expiry.set({ use, kind }, Math.min(...timesMs) / 1_000);
+    else this.#expiry.remove({ use, kind });
   }
 
   filesRead(use: string, areUsable: boolean): void {

@@ -26,6 +26,7 @@ import { Metrics } from '../metrics/index.ts';
 import { NameLookups } from '../participants/discovery/names.ts';
 import { availableCores, IoThreads, ioThreadsFor, WriteGate } from '../threads/index.ts';
 import { Certificates } from '../tls/index.ts';
+import { openCallSecrets } from './call-secrets.ts';
 import { isDocker, sendDelayMsMaxOf } from './engine-config.ts';
 import { createFeatures, requestWrapperOf } from './features.ts';
 import { createGrpcServer } from './grpc-api.ts';
@@ -97,7 +98,9 @@ export class Node {
     const egress = this.#makeEgress(gate);
     const features = this.#makeFeatures(egress);
     this.#features = features;
+    const secrets = openCallSecrets(config, { egress, certificates, logger: logger.of('tls') });
     this.#replica = parts.replicas.create({
+      ...secrets,
       features,
       egress,
       gate,
@@ -135,6 +138,7 @@ export class Node {
       ...shared,
       ioThreads,
       certificates,
+      signingKeys: secrets.signingKeys,
       cluster: () => this.#replica.cluster,
       replica: () => this.#replica.engine,
       recovery: () => this.#replica.recovery,

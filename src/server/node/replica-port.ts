@@ -14,8 +14,9 @@ import type { Metrics } from '../metrics/index.ts';
 import type { NodeStatusSource } from '../metrics/status-source.ts';
 import type { IoThreads, WriteGate } from '../threads/index.ts';
 import type { Certificates } from '../tls/index.ts';
+import type { CallSecrets } from './call-secrets.ts';
 
-export interface ReplicaPorts {
+export interface ReplicaPorts extends CallSecrets {
   readonly certificates: Certificates;
   readonly config: Config;
   /** The replica tells them what the cluster has changed. */

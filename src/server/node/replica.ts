@@ -43,7 +43,7 @@ import { metricsObserver } from '../metrics/observer.ts';
 import { GrpcCaller } from '../participants/grpc/caller.ts';
 import { HttpCaller } from '../participants/http/caller.ts';
 import { JsonRpcCaller } from '../participants/http/json-rpc-caller.ts';
-import { ProtocolCaller } from '../participants/index.ts';
+import { CredentialCaller, ProtocolCaller } from '../participants/index.ts';
 import {
   type DialDeps,
   mutualTls,
@@ -381,7 +381,18 @@ const SECOND_RESPONSE =
   'a service sent an unsolicited response, so its connections are not reused for an hour; check the result of this transaction with the service';
 
 function participantCaller(
-  { config, egress, features, certificates, metrics, logger, gate, ioThreads }: ReplicaPorts,
+  {
+    config,
+    egress,
+    features,
+    certificates,
+    metrics,
+    logger,
+    gate,
+    ioThreads,
+    credentials,
+    signingKeys,
+  }: ReplicaPorts,
   clusterId: () => string,
 ): ParticipantCaller {
   const ports = {
@@ -390,6 +401,7 @@ function participantCaller(
     egress,
     gate,
     ioThreads,
+    sign: signingKeys?.signAs(clusterId),
     authorities: egress.authorities,
     ...egress.services,
     directories: egress.services.directories.concat(
@@ -406,11 +418,12 @@ function participantCaller(
   const http = new HttpCaller(ports, settings);
   const grpc = new GrpcCaller(ports, settings);
   certificates.participants?.onReplaced(({ pem }) => grpc.replaceTls(pem));
-  return new ProtocolCaller({
+  const caller = new ProtocolCaller({
     http,
     grpc,
     'json-rpc': new JsonRpcCaller(http, systemRandom),
   });
+  return credentials ? new CredentialCaller(caller, credentials, systemClock, settings) : caller;
 }
 
 function observersOf(ports: ReplicaPorts, replica: () => LocalReplica | undefined) {

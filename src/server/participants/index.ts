@@ -1,5 +1,7 @@
 export { ProtocolCaller } from './caller.ts';
 export { DEFAULT_PARTICIPANTS_CONFIG, type ParticipantsConfig } from './config.ts';
+export { CredentialCaller } from './credentials/caller.ts';
+export { CredentialStore } from './credentials/store.ts';
 export type { Instance } from './discovery/directory.ts';
 export { srvServiceOf } from './discovery/dns.ts';
 export { findPlaces } from './discovery/places.ts';
@@ -8,3 +10,4 @@ export { GrpcCaller } from './grpc/caller.ts';
 export { HttpCaller } from './http/caller.ts';
 export { JsonRpcCaller } from './http/json-rpc-caller.ts';
 export { hasComeBack } from './own-calls.ts';
+export { SigningKeys } from './signing-keys.ts';

@@ -20,6 +20,7 @@ import type { CallOutcome, TargetStatus } from '../../engine/targets/index.ts';
 import { targetNameOf } from '../../engine/transaction/index.ts';
 import type { ParticipantsConfig } from './config.ts';
 import { FairTurns } from './fair-turns.ts';
+import type { ClientIdentity } from './grant.ts';
 import { type Connections, type QueuedCall, Target } from './target.ts';
 
 /** What a request says about its target. `silent`: it is there, and did not answer in time. */
@@ -43,7 +44,7 @@ export interface TargetTableParts<T extends Connections> {
   readonly config: ParticipantsConfig;
   /** Calls that one target's connections take at once. */
   readonly inflightPerTargetMax: number;
-  readonly connect: (name: string) => T;
+  readonly connect: (name: string, identity?: ClientIdentity) => T;
 }
 
 export class TargetTable<T extends Connections, C extends QueuedCall> {
@@ -66,16 +67,20 @@ export class TargetTable<T extends Connections, C extends QueuedCall> {
   }
 
   /** Undefined: as many targets as are allowed are busy. */
-  find(name: string): Target<T, C> | undefined {
-    let target = this.#targets.get(name);
+  find(name: string, identity?: ClientIdentity): Target<T, C> | undefined {
+    const key = identity === undefined ? name : `${name} ${identity.id}`;
+    let target = this.#targets.get(key);
     if (target === undefined) {
       const { config, connect } = this.#parts;
       if (this.#targets.size >= config.targetsMax && !this.#makeRoom()) {
         return undefined;
       }
-      const made: Target<T, C> = new Target(name, config, connect(name), () => this.#pump(made));
+      const made: Target<T, C> = new Target(name, config, connect(name, identity), () =>
+        this.#pump(made),
+      );
       target = made;
-      this.#targets.set(name, target);
+      target.key = key;
+      this.#targets.set(key, target);
     }
     this.#useCount += 1;
     target.lastUse = this.#useCount;
@@ -216,7 +221,7 @@ export class TargetTable<T extends Connections, C extends QueuedCall> {
       if (!hasRoom) this.#fullUntilMs = nowMs + GIVE_UP_INTERVAL_MS;
       return hasRoom;
     }
-    this.#targets.delete(idle.name);
+    this.#targets.delete(idle.key);
     // Nothing is in flight there, so this need not be awaited.
     void idle.connections.close();
     return true;
@@ -241,7 +246,7 @@ export class TargetTable<T extends Connections, C extends QueuedCall> {
       return false;
     }
     const givenUp = silent;
-    this.#targets.delete(givenUp.name);
+    this.#targets.delete(givenUp.key);
     // A completion callback may start the next call, which must not re-enter this code.
     this.#parts.clock.defer(() => {
       this.#emptyQueue(givenUp, QUEUE_FULL);

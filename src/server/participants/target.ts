@@ -41,6 +41,8 @@ export interface Connections {
 
 export class Target<T extends Connections, C extends QueuedCall> {
   readonly name: string;
+  /** In its table. Calls with a client certificate have a target of their own. */
+  key: string;
   readonly circuit: Circuit;
   readonly connections: T;
   /** Takes calls from the queue when its turn comes. */
@@ -62,6 +64,7 @@ export class Target<T extends Connections, C extends QueuedCall> {
 
   constructor(name: string, limits: CircuitLimits, connections: T, send: () => void) {
     this.name = name;
+    this.key = name;
     this.circuit = new Circuit(limits);
     this.connections = connections;
     this.sender = { target: name, goOn: send, isWaiting: false };

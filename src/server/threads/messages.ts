@@ -52,6 +52,8 @@ export type ToThread =
       readonly isPlain?: boolean;
       /** For HTTP/2, with these certificates. The service may then send at any time. */
       readonly http2?: Credentials;
+      /** For HTTP/1.1, with a client certificate. */
+      readonly tls?: Credentials;
     }
   | {
       readonly kind: 'write';

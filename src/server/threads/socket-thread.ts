@@ -45,8 +45,8 @@ type Message<Kind> = ToThread & { readonly kind: Kind };
 
 /** Services whose last session is kept, so that the next handshake is a short one. */
 const SESSIONS_MAX = 1_000;
-/** There is a new one whenever the certificates for gRPC are replaced. */
-const CONTEXTS_MAX = 4;
+/** There is a new one for each client certificate, and whenever one is replaced. */
+const CONTEXTS_MAX = 40;
 
 interface Connection {
   readonly socket: Duplex;
@@ -170,13 +170,14 @@ function dial({ id, hostname, port }: Message<'open'>, lookup: LookupFunction): 
 }
 
 function dialTls(
-  { id, target, hostname, port, servername, http2 }: Message<'open'>,
+  { id, target, hostname, port, servername, http2, tls }: Message<'open'>,
   lookup: LookupFunction,
   tunnel: Tunnel | undefined,
 ): Socket {
   const service = `${hostname}:${port}`;
-  // A resumed session would outlast certificates that were replaced.
-  const session = http2 === undefined ? sessions.get(service) : undefined;
+  const own = http2 ?? tls;
+  // A resumed session would outlast certificates that were replaced, and lend them to other calls.
+  const session = own === undefined ? sessions.get(service) : undefined;
   const socket = connectTls({
     host: hostname,
     port,
@@ -185,10 +186,10 @@ function dialTls(
     ...(servername === undefined ? {} : { servername }),
     ...(session === undefined ? {} : { session }),
     ...(tunnel === undefined ? {} : { socket: tunnel }),
-    secureContext: contextOf(http2),
+    secureContext: contextOf(own),
   });
   timeHandshake(id, socket, target, tunnel ?? socket);
-  if (http2 === undefined) socket.on('session', (next) => remember(service, next));
+  if (own === undefined) socket.on('session', (next) => remember(service, next));
   return socket.on('secureConnect', () => tell({ kind: 'opened', id }));
 }
 

@@ -11,6 +11,7 @@ import type { Metrics } from '../metrics/index.ts';
 import type { PortTls } from './handshakes.ts';
 import { Keyring, type KeyringParts, type Use } from './keyring.ts';
 import { expiryMsOf, type Files, UnusableFilesError } from './material.ts';
+import type { Reloadable } from './secret-files.ts';
 import { REJECTIONS, type Rejection, requireOwnPeer, type Trust } from './trust.ts';
 
 interface CertificatesParts {
@@ -29,6 +30,7 @@ export class Certificates {
   readonly #isStrict: boolean;
   #cancelReading: Cancel | undefined;
   readonly keyrings: Keyring[] = [];
+  readonly others: Reloadable[] = [];
   /** Each is undefined where plaintext is spoken. */
   readonly http: PortTls | undefined;
   readonly grpc: PortTls | undefined;
@@ -67,9 +69,15 @@ export class Certificates {
     this.#report();
   }
 
+  /** Other files of secrets are reloaded, reported and monitored like these. Before `start`. */
+  follow(files: Reloadable): void {
+    this.others.push(files);
+    this.#report();
+  }
+
   /** From now on the files are read again and again. */
   start(): void {
-    if (this.keyrings.length === 0) return;
+    if (this.keyrings.length + this.others.length === 0) return;
     this.#cancelReading = this.#parts.clock.after(READ_EVERY_MS, () => {
       this.reload('whenSettled');
       this.start();
@@ -81,7 +89,7 @@ export class Certificates {
   }
 
   reload(when: 'now' | 'whenSettled' = 'now'): void {
-    for (const keyring of this.keyrings) keyring.reload(when);
+    for (const files of [...this.keyrings, ...this.others]) files.reload(when);
     this.#report();
   }
 
@@ -114,6 +122,10 @@ export class Certificates {
       tls.filesRead(use, problem === undefined);
       tls.expires(use, 'certificate', material.certificates.map(expiryMsOf));
       tls.expires(use, 'authority', material.authorities.map(expiryMsOf));
+    }
+    for (const { use, certificates, problem } of this.others) {
+      tls.filesRead(use, problem === undefined);
+      tls.expires(use, 'certificate', certificates.map(expiryMsOf));
     }
   }
 }

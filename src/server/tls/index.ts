@@ -1,4 +1,15 @@
 export { Certificates } from './certificates.ts';
 export { Handshakes, type PortTls } from './handshakes.ts';
-export { expiryMsOf, namesOf, optionsOf } from './material.ts';
+export {
+  expiryMsOf,
+  type Files,
+  materialOf,
+  type NamedFile,
+  namesOf,
+  optionsOf,
+  requireValid,
+  UnusableFilesError,
+  unusable,
+} from './material.ts';
+export { type Reloadable, SecretFiles, type When } from './secret-files.ts';
 export { REJECTIONS, type Rejection, rejectionOf, shownBy } from './trust.ts';

@@ -15,7 +15,7 @@ export class UnusableFilesError extends Error {
 type Parts<T> = Readonly<Record<'certificates' | 'privateKey' | 'authorities', T>>;
 
 /** An empty path means that there is no such file. */
-type NamedFile = readonly [setting: string, path: string];
+export type NamedFile = readonly [setting: string, path: string];
 export type Files = Parts<NamedFile>;
 export type Pem = Parts<Buffer | undefined>;
 
@@ -88,8 +88,12 @@ export function namesOf({ subjectAltName = '' }: X509Certificate): readonly stri
 }
 
 function read(file: NamedFile, mustBePrivate: boolean): Buffer | undefined {
+  return file[1] === '' ? undefined : readBounded(file, mustBePrivate);
+}
+
+/** @throws UnusableFilesError */
+export function readBounded(file: NamedFile, mustBePrivate: boolean): Buffer {
   const [, path] = file;
-  if (path === '') return undefined;
   const found = trying(file, 'cannot be read', () => statSync(path));
   if (!found.isFile() || found.size > FILE_BYTES_MAX) {
     throw unusable(file, `must be an ordinary file of at most ${FILE_BYTES_MAX} bytes`);

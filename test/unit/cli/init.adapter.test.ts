@@ -2,6 +2,7 @@
 
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import {
+  chmodSync,
   cpSync,
   existsSync,
   mkdirSync,
@@ -54,6 +55,59 @@ function contentsOf(folder: string): Record<string, string> {
 function configOf(text: string) {
   return loadConfig({ file: { name: 'node.yaml', text }, environment: {}, flags: new Map() });
 }
+
+describe('assent signing-key', () => {
+  const rolesOf = ({ stdout }: { stdout: string }): string[] => {
+    assertFits(stdout, ['signingKeys']);
+    return (JSON.parse(stdout) as { keys: { kid: string }[] }).keys.map(({ kid }) => kid);
+  };
+
+  it('rotates the keys of init for all hosts, each published before and after it signs', async () => {
+    const { folder, run, read } = await initialized();
+    const { participants } = configOf(read('hosts/a.example/node.yaml')).config;
+    expect(participants.signingKeysFile).toBe('/etc/assent/signing-keys.json');
+    const published = (await run('signing-key public')).stdout;
+    expect(published).not.toContain('"d"');
+    const [first, second] = (JSON.parse(published) as { keys: { kid: string }[] }).keys;
+    const once = rolesOf(await run('signing-key rotate --json'));
+    expect(once).toEqual([second?.kid, expect.any(String), first?.kid]);
+    expect(rolesOf(await run('signing-key rotate --json'))).toEqual([
+      once[1],
+      expect.any(String),
+      once[0],
+    ]);
+    await (await prepareAddition(folder, ['new'], YEAR)).write();
+    for (const host of ['a.example', '10.0.0.2', 'fd00::3', 'new'])
+      expect(read(`hosts/${host}/signing-keys.json`)).toBe(read('signing-keys.json'));
+  });
+
+  it('overwrites no keys, and gives an older folder a script that installs them', async () => {
+    const { folder, run, read } = await initialized();
+    const before = contentsOf(folder);
+    expect((await run('signing-key create')).code).toBe(7);
+    expect(contentsOf(folder)).toEqual(before);
+    rmSync(join(folder, 'signing-keys.json'));
+    writeFileSync(join(folder, 'hosts/a.example/install.sh'), 'old');
+    expect((await run('signing-key create')).code).toBe(0);
+    expect(read('hosts/a.example/signing-keys.json')).toBe(read('signing-keys.json'));
+    expect(read('hosts/a.example/install.sh')).toContain('put signing-keys.json');
+    expect(statSync(join(folder, 'hosts/a.example/install.sh')).mode).toBe(0o100_700);
+  });
+
+  it('keeps the mode and the algorithm of a file, and leaves a damaged one alone', async () => {
+    const file = newFolder();
+    const run = (verb: string, options = '') => assent(`signing-key ${verb} "${file}" ${options}`);
+    await run('create', '--algorithm HS256');
+    expect(statSync(file).mode).toBe(0o100_600);
+    chmodSync(file, 0o640);
+    expect((await run('rotate')).code).toBe(0);
+    expect(statSync(file).mode).toBe(0o100_640);
+    expect((await run('public')).stderr).toContain('HS256');
+    writeFileSync(file, '{"keys":');
+    expect((await run('rotate', '--json')).stderr).toContain('it is not JSON');
+    expect(readFileSync(file, 'utf8')).toBe('{"keys":');
+  });
+});
 
 describe('assent init', () => {
   it('fills an empty folder in place, also through a link', async () => {

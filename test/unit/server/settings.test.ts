@@ -28,6 +28,7 @@ import {
   testEgress,
   transaction,
 } from './fakes.ts';
+import { CALL_SECRET_PROOFS } from './participants/credentials/setting-proofs.ts';
 import { PEER_PROOFS } from './peer/setting-proofs.ts';
 import { type RealCluster, type RealNode, startCluster, until } from './real-nodes.ts';
 import {
@@ -332,6 +333,7 @@ const PROOFS: Proofs = {
     value: pemFile('client-key.pem'),
     reaches: { 'participants.grpcTls.privateKey': pem('client-key.pem') },
   },
+  ...CALL_SECRET_PROOFS,
   'alerts.webHook': {
     // On a busy machine the time of an alert can be over before it is sent.
     shows: () => expect.poll(async () => (await alertOf({})).path).toBe('/hook?a=1'),

@@ -144,6 +144,14 @@ export const TRANSACTION_SECTIONS = {
       'PEM file with the certificate of this node, for services that ask for one.',
     ),
     grpcTlsPrivateKeyFile: text('', 'PEM file with the private key of this certificate.'),
+    credentialsFile: text(
+      '',
+      'YAML file that gives targets their credentials: headers, OAuth 2 client credentials or client certificates. It is reloaded when it changes.',
+    ),
+    signingKeysFile: text(
+      '',
+      'JWKS file of private keys, the first of which signs every call to a service. It is reloaded when it changes. If empty, calls are not signed.',
+    ),
   },
   targets: {
     adaptiveConcurrency: live(

@@ -6,12 +6,14 @@
 
 import { status as Status } from '@grpc/grpc-js';
 import { messageOf } from '../../../base/errors.ts';
+import { SIGNATURE_HEADER } from '../../../client/signature/token.ts';
 import {
   type CallOutcome,
   EGRESS_REFUSAL,
   type EgressPolicy,
   NOT_SENT,
 } from '../../../engine/targets/index.ts';
+import type { Headers } from '../../http2/index.ts';
 import type { Done } from '../answering.ts';
 import { brokenOff, noAnswerWithin, requestName, unknownOutcome } from '../call-error.ts';
 import type { Deadline, Deadlines } from '../deadlines.ts';
@@ -50,6 +52,7 @@ export class GrpcCall implements QueuedCall, ChannelCall {
   readonly target: GrpcTarget;
   readonly #owner: GrpcCallOwner;
   readonly #request: GrpcRequest;
+  #headers: Headers;
   probe = false;
   isConnecting = false;
   /** Its number among the calls that its caller has dispatched. */
@@ -78,6 +81,7 @@ export class GrpcCall implements QueuedCall, ChannelCall {
     this.target = target;
     this.#owner = owner;
     this.#request = request;
+    this.#headers = request.headers;
   }
 
   get routeName(): string {
@@ -87,6 +91,9 @@ export class GrpcCall implements QueuedCall, ChannelCall {
   dispatch(): void {
     this.#startedAtMs = this.#owner.nowMs();
     this.#owner.dispatched(this);
+    const { signature, headers } = this.#request;
+    if (signature !== undefined)
+      this.#headers = Object.assign({}, headers, { [SIGNATURE_HEADER]: signature() });
     this.#isAllowed = true;
     this.#findConnection();
     this.#isAllowed = false;
@@ -105,7 +112,8 @@ export class GrpcCall implements QueuedCall, ChannelCall {
       return;
     }
     this.#owner.connected(this);
-    const { headers, message, timeoutMs } = this.#request;
+    const { message, timeoutMs } = this.#request;
+    const headers = this.#headers;
     // However long it waited for its turn: that was not the service's fault.
     this.#endAfter(timeoutMs);
     this.#connection = connection;
@@ -200,6 +208,7 @@ export class GrpcCall implements QueuedCall, ChannelCall {
     this.#report(verdictOf(answer, this.#connection?.hasEnded === true));
     switch (answer.kind) {
       case 'status':
+        if (answer.code === UNAUTHENTICATED) this.#request.grant?.rejected();
         this.#end('answered', this.#outcomeOf(answer.code, answer.message));
         return;
       case 'unusable':
@@ -308,6 +317,7 @@ const OK = 0;
 const DEADLINE_EXCEEDED = 4;
 const FAILED_PRECONDITION = 9;
 const ABORTED = 10;
+const UNAUTHENTICATED = 16;
 const HTTP_CONFLICT = 409;
 const HTTP_TOO_EARLY = 425;
 

@@ -13,12 +13,14 @@ import type {
   TargetAddresses,
   TargetStatus,
 } from '../../../engine/targets/index.ts';
+import { targetNameOf } from '../../../engine/transaction/index.ts';
 import type { Credentials, WriteGate } from '../../threads/index.ts';
 import { Answering, type Done } from '../answering.ts';
 import { unknownOutcome } from '../call-error.ts';
 import type { ParticipantsConfig } from '../config.ts';
 import { Deadlines } from '../deadlines.ts';
 import type { EndpointPorts } from '../discovery/endpoints.ts';
+import type { ClientIdentity, GrantedCall, Sign } from '../grant.ts';
 import { ThreadConnections } from '../http/thread-connections.ts';
 import { QUEUE_FULL, TargetTable } from '../target-table.ts';
 import { GrpcCall, type GrpcCallOwner } from './call.ts';
@@ -29,6 +31,8 @@ import { CallMetadata, type GrpcRequest, type GrpcUrl, GrpcUrlCache } from './re
 
 export interface GrpcCallerPorts extends EndpointPorts {
   readonly random: Random;
+  /** Absent: calls are not signed. */
+  readonly sign?: Sign | undefined;
   /** Overrides the built worker script. */
   readonly tlsThreadFile?: URL;
   readonly gate?: WriteGate;
@@ -50,6 +54,7 @@ export class GrpcCaller implements ParticipantCaller {
   #lastDispatch = 0;
   readonly #deadlines: Deadlines;
   readonly #secure: ThreadConnections;
+  readonly #sign: Sign | undefined;
   #tls: Credentials | undefined;
   #closed = false;
   #cancelIdleCheck: Cancel | undefined;
@@ -60,6 +65,7 @@ export class GrpcCaller implements ParticipantCaller {
     this.#idleMs = config.grpcIdleMs;
     this.#deadlines = new Deadlines(clock);
     this.#egress = ports.egress;
+    this.#sign = ports.sign;
     this.#answering = new Answering(clock);
     this.#urls = new GrpcUrlCache(config.parsedUrlsMax, config.dockerHost);
     this.#metadata = new CallMetadata(config.userAgent, config.clusterId);
@@ -91,7 +97,11 @@ export class GrpcCaller implements ParticipantCaller {
       random: ports.random,
       config,
       inflightPerTargetMax: config.connectionsPerTargetMax,
-      connect: (target) => new GrpcChannel(target, channelParts),
+      connect: (target, identity) =>
+        new GrpcChannel(
+          target,
+          identity ? { ...channelParts, tls: this.#tlsAs(identity) } : channelParts,
+        ),
     });
     this.#owner = {
       egress: ports.egress,
@@ -143,6 +153,16 @@ export class GrpcCaller implements ParticipantCaller {
     this.#deadlines.close();
   }
 
+  /** Without CAs of its own, a client certificate is used with those of all gRPC services. */
+  #tlsAs({ tls }: ClientIdentity): () => Credentials {
+    let made: { readonly from: Credentials | undefined; readonly tls: Credentials } | undefined;
+    return () => {
+      const from = this.#tls;
+      if (made === undefined || made.from !== from) made = { from, tls: { ...from, ...tls } };
+      return made.tls;
+    };
+  }
+
   /** One timer for all channels. So a channel may stay open for up to twice the time. */
   #checkIdleLater(): void {
     if (this.#closed) return;
@@ -163,7 +183,7 @@ export class GrpcCaller implements ParticipantCaller {
     if (open) this.#checkIdleLater();
   }
 
-  #start(call: BranchCall, mayWrite: () => boolean, done: Done): void {
+  #start(call: GrantedCall, mayWrite: () => boolean, done: Done): void {
     if (this.#closed) {
       this.#answering.answer(done, { kind: 'notSent', reason: 'stopped' });
       return;
@@ -175,7 +195,7 @@ export class GrpcCaller implements ParticipantCaller {
       this.#answering.answer(done, unknownOutcome(detail, '', 0));
       return;
     }
-    const target = this.#targets.find(url.target);
+    const target = this.#targets.find(url.target, call.grant?.identity);
     const refusal = target === undefined ? QUEUE_FULL : this.#targets.refusal(target);
     if (target === undefined || refusal !== undefined) {
       this.#answering.answer(done, refusal ?? QUEUE_FULL);
@@ -186,7 +206,7 @@ export class GrpcCaller implements ParticipantCaller {
   }
 
   /** A string says why nothing can be sent. */
-  #requestOf(call: BranchCall, url: GrpcUrl): GrpcRequest | string {
+  #requestOf(call: GrantedCall, url: GrpcUrl): GrpcRequest | string {
     const refused = this.#egress.refusal(url.url);
     if (refused !== undefined) {
       return refused;
@@ -199,7 +219,28 @@ export class GrpcCaller implements ParticipantCaller {
     const message =
       url.invocation === undefined ? payload : withInvocation(payload, url.invocation);
     if (message === undefined) return 'the payload of a daprgrpc call is no InvokeServiceRequest';
-    return { method: url.method, message, headers, timeoutMs: call.timeoutMs };
+    const { timeoutMs, grant } = call;
+    const signature = this.#signatureOf(call, url, message);
+    return { method: url.method, message, headers, timeoutMs, signature, grant };
+  }
+
+  #signatureOf(call: GrantedCall, url: GrpcUrl, body: Uint8Array): GrpcRequest['signature'] {
+    const sign = this.#sign;
+    if (sign === undefined) return undefined;
+    const scheme = (call.grant?.identity ?? this.#tls) === undefined ? 'grpc' : 'grpcs';
+    const target = targetNameOf(url.target);
+    return () =>
+      sign({
+        principals: call.principals,
+        origin: target.includes('://') ? target : `${scheme}://${target}`,
+        method: 'POST',
+        path: url.method,
+        gid: call.gid,
+        transactionType: call.type,
+        branchId: call.branchId,
+        op: call.op,
+        body,
+      });
   }
 }
 

@@ -1,7 +1,6 @@
 // Parses `host:port/package.Service/Method` (docs/protocol.md §3.4). The target is always a name or
 // an address, never a scheme like `unix:` or `xds:`, which would let clients reach local sockets.
 
-import type { BranchCall } from '../../../engine/targets/index.ts';
 import {
   isMetadataText,
   parseGrpcServiceUrl,
@@ -10,6 +9,7 @@ import {
 } from '../../../engine/transaction/index.ts';
 import type { Headers } from '../../http2/index.ts';
 import { srvServiceOf } from '../discovery/dns.ts';
+import type { Grant, GrantedCall } from '../grant.ts';
 import { CLUSTER_ID_KEY } from '../http/call-headers.ts';
 import { DAPR_APP_KEY, LISTED_PROTOCOL, outsideContainer, ParseCache } from '../http/call-url.ts';
 import type { DaprInvocation } from './messages.ts';
@@ -132,6 +132,9 @@ export interface GrpcRequest {
   readonly message: Uint8Array;
   readonly headers: Headers;
   readonly timeoutMs: number;
+  /** Signs it at this moment. Undefined: calls are not signed. */
+  readonly signature?: (() => string) | undefined;
+  readonly grant?: Grant | undefined;
 }
 
 type BranchHeaders = readonly (readonly [name: string, value: string])[];
@@ -148,7 +151,7 @@ export class CallMetadata {
   }
 
   /** All headers of the call. A string says why there are none. */
-  of(call: BranchCall, { authority, method, daprApp }: GrpcUrl): Headers | string {
+  of(call: GrantedCall, { authority, method, daprApp }: GrpcUrl): Headers | string {
     let more = this.#prepared.get(call.headers);
     if (more === undefined) {
       more = branchHeaders(call.headers);
@@ -177,6 +180,7 @@ export class CallMetadata {
       'dtm-dtm': '',
     };
     for (const [name, value] of more) headers[name] = value;
+    if (call.grant !== undefined) Object.assign(headers, call.grant.headers);
     if (daprApp !== undefined) headers[DAPR_APP_KEY] = daprApp;
     if (this.#clusterId) headers[CLUSTER_ID_KEY] = this.#clusterId();
     return headers;

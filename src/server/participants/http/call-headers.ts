@@ -1,6 +1,7 @@
 // An HTTP call's headers (docs/protocol.md §4.2): JSON unless the branch headers say otherwise, and
 // our User-Agent. Accept-Encoding is always identity, because decompression costs the leader time.
 
+import { SIGNATURE_HEADER } from '../../../client/signature/token.ts';
 import { DEFAULT_PARTICIPANTS_CONFIG } from '../config.ts';
 
 const CONNECTION_HEADERS: ReadonlySet<string> = new Set([
@@ -17,6 +18,7 @@ const CONNECTION_HEADERS: ReadonlySet<string> = new Set([
 ]);
 
 const AUTHORIZATION: ReadonlySet<string> = new Set(['authorization']);
+const SIGNATURE: ReadonlySet<string> = new Set([SIGNATURE_HEADER]);
 const HOST: ReadonlySet<string> = new Set(['host']);
 const SECRET_HEADERS: ReadonlySet<string> = new Set(['authorization', 'cookie', 'cookie2']);
 
@@ -119,6 +121,21 @@ export function withAuthorization(
 /** Replaces any header of this name, which is in lower case. */
 export function withHeader(headers: readonly string[], name: string, value: string): string[] {
   return [...without(headers, new Set([name])), name, value];
+}
+
+/** Replaces those of the same names, which are in lower case. */
+export function withHeaders(
+  headers: readonly string[],
+  more: Readonly<Record<string, string>>,
+): string[] {
+  return [...without(headers, new Set(Object.keys(more))), ...Object.entries(more).flat()];
+}
+
+/** Without a signature, which a service may have passed on from a call to itself. */
+export function withSignature(headers: readonly string[], signature: string | undefined): string[] {
+  const kept = without(headers, SIGNATURE);
+  if (signature !== undefined) kept.push('Assent-Signature', signature);
+  return kept;
 }
 
 function without(headers: readonly string[], names: ReadonlySet<string>): string[] {

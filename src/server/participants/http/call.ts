@@ -6,7 +6,6 @@
 import { errors } from 'undici';
 import { isSignatureRejection } from '../../../client/signature/token.ts';
 import {
-  type BranchCall,
   type CallOutcome,
   EGRESS_REFUSAL,
   type EgressPolicy,
@@ -25,11 +24,12 @@ import {
 import type { Deadline } from '../deadlines.ts';
 import type { Endpoint, Verdict } from '../discovery/endpoint.ts';
 import type { Endpoints } from '../discovery/endpoints.ts';
+import type { Grant, GrantedCall, Sign } from '../grant.ts';
 import type { Connections, QueuedCall, Target } from '../target.ts';
 import { type NotSent, QUEUE_FULL, type Reach } from '../target-table.ts';
 import type { AnswerDecoder } from './answer-coding.ts';
 import { type AnswerMemory, AnswerText, type Said } from './answer-text.ts';
-import { virtualHostIn } from './call-headers.ts';
+import { virtualHostIn, withHeaders, withSignature } from './call-headers.ts';
 import { LISTED_PROTOCOL } from './call-url.ts';
 import { type HttpBody, type HttpForm, type HttpRequest, readByRule } from './form.ts';
 import { isAnswerToCall, type Redirection } from './gateway-pages.ts';
@@ -81,6 +81,7 @@ export interface HttpCallOwner {
   readonly answerMemory: AnswerMemory;
   readonly decoder: AnswerDecoder;
   readonly trustAnyPage: boolean;
+  readonly sign: Sign | undefined;
   nowMs(): number;
   /** The call's time begins to run. */
   started(call: HttpCall): void;
@@ -97,7 +98,7 @@ export const GIVEN_UP = new Error('given up');
 const PLAIN_ENCODING = /^(?:identity|none|utf-?8)?$/;
 
 export class HttpCall implements RoutedCall, QueuedCall {
-  readonly call: BranchCall;
+  readonly call: GrantedCall;
   readonly mayWrite: () => boolean;
   readonly done: (outcome: CallOutcome) => void;
   readonly #owner: HttpCallOwner;
@@ -108,7 +109,11 @@ export class HttpCall implements RoutedCall, QueuedCall {
   url: URL;
   path: string;
   method: 'GET' | 'POST';
+  /** Without credentials and signature, which are decided for each hop. */
+  ownHeaders: string[];
   headers: string[];
+  /** Once a redirect has left its scope, no later one brings it back. */
+  grant: Grant | undefined;
   body: HttpBody;
   route: Route | undefined;
   redirectCount = 0;
@@ -131,10 +136,12 @@ export class HttpCall implements RoutedCall, QueuedCall {
   #answer: AnswerText | undefined;
   #answerBytes = 0;
   #redirection: Redirection | undefined;
+  /** Otherwise a service could have calls signed for another, by redirecting them. */
+  #hasLeftOrigin = false;
 
   constructor(
     callbacks: {
-      readonly call: BranchCall;
+      readonly call: GrantedCall;
       readonly mayWrite: () => boolean;
       readonly done: (outcome: CallOutcome) => void;
       readonly form: HttpForm;
@@ -156,7 +163,9 @@ export class HttpCall implements RoutedCall, QueuedCall {
     this.path = at.path;
     this.method = at.method;
     this.body = at.body;
+    this.ownHeaders = at.headers;
     this.headers = at.headers;
+    this.grant = callbacks.call.grant;
   }
 
   get gid(): string {
@@ -173,7 +182,27 @@ export class HttpCall implements RoutedCall, QueuedCall {
       this.#startedAtMs = this.#owner.nowMs();
       this.#owner.started(this);
     }
+    const { grant, ownHeaders } = this;
+    const { sign } = this.#owner;
+    const headers = grant === undefined ? ownHeaders : withHeaders(ownHeaders, grant.headers);
+    this.headers = sign === undefined ? headers : withSignature(headers, this.#signature(sign));
     this.target.connections.dispatch(this);
+  }
+
+  #signature(sign: Sign): string | undefined {
+    if (this.#hasLeftOrigin) return undefined;
+    const { call, body } = this;
+    return sign({
+      principals: call.principals,
+      origin: this.target.name,
+      method: this.method,
+      path: this.path,
+      gid: call.gid,
+      transactionType: call.type,
+      branchId: call.branchId,
+      op: call.op,
+      body: body === null || body instanceof Uint8Array ? (body ?? '') : Buffer.concat(body),
+    });
   }
 
   /** Prepares the next hop; the owner queues it on its target. */
@@ -182,6 +211,7 @@ export class HttpCall implements RoutedCall, QueuedCall {
     readonly url: URL;
     readonly headers: string[];
     readonly keepBody: boolean;
+    readonly grant: Grant | undefined;
   }): void {
     const before = this.#redirection;
     this.#redirection = {
@@ -190,10 +220,12 @@ export class HttpCall implements RoutedCall, QueuedCall {
       lostBody: before?.lostBody === true || (!hop.keepBody && this.method === 'POST'),
       isRepeated: before?.isRepeated !== false && hop.keepBody,
     };
+    this.#hasLeftOrigin ||= hop.target.name !== this.target.name;
+    this.grant = hop.grant;
     this.target = hop.target;
     this.url = hop.url;
     this.path = hop.url.pathname + hop.url.search;
-    this.headers = hop.headers;
+    this.ownHeaders = hop.headers;
     if (!hop.keepBody) {
       this.method = 'GET';
       this.body = null;
@@ -285,6 +317,7 @@ export class HttpCall implements RoutedCall, QueuedCall {
     headers: Readonly<Record<string, string | string[] | undefined>>,
   ): void {
     this.#status = status;
+    if (status === 401) this.grant?.rejected();
     const location = headers['location'];
     this.#location = Array.isArray(location) ? location[0] : location;
     // A redirect is relative to the instance that sends it.

@@ -18,6 +18,7 @@ import type { ParticipantsConfig } from '../config.ts';
 import { Deadlines } from '../deadlines.ts';
 import type { EndpointPorts } from '../discovery/endpoints.ts';
 import { FairTurns } from '../fair-turns.ts';
+import type { ClientIdentity, Grant, GrantedCall, Sign } from '../grant.ts';
 import { markedForRedirect } from '../own-calls.ts';
 import { QUEUE_FULL, TargetTable } from '../target-table.ts';
 import { AnswerDecoder } from './answer-coding.ts';
@@ -47,6 +48,8 @@ import { EXTENSION_MS, EXTENSIONS_MAX } from './tls-threads.ts';
 
 export interface HttpCallerPorts extends EndpointPorts {
   readonly random: Random;
+  /** Absent: calls are not signed. */
+  readonly sign?: Sign | undefined;
   /** A target has sent an unsolicited response after the call of this transaction. */
   readonly answeredTwice?: (target: string, gid: string | undefined) => void;
   /** Overrides the built worker script. */
@@ -57,6 +60,12 @@ export interface HttpCallerPorts extends EndpointPorts {
   readonly ioThreads?: IoThreads | undefined;
   /** For the test kit: it takes the place of all sockets. */
   readonly connectionsTo?: (origin: string) => HttpConnections;
+}
+
+interface Hop {
+  readonly target: HttpTarget;
+  readonly url: URL;
+  readonly grant: Grant | undefined;
 }
 
 export class HttpCaller implements ParticipantCaller {
@@ -95,13 +104,13 @@ export class HttpCaller implements ParticipantCaller {
     });
     const turns = new FairTurns(ports.clock);
     const budget = new ConnectionBudget(config.inflightTotalMax);
-    const connect = (target: string): Routes => {
+    const connect = (target: string, identity?: ClientIdentity): Routes => {
       const reuse = new ReusePolicy(config.watchMs, (gid) => ports.answeredTwice?.(target, gid));
       const shared = { clock: ports.clock, turns, reuse, budget, threads: this.#threads };
       const pool = (origin: string, pinned: LookupFunction) => {
         const proxy = ports.proxyFor?.(new URL(origin));
         const lookup = proxy === undefined ? pinned : ports.lookup;
-        return new PlainHttpPool(origin, { ...shared, lookup, proxy }, config);
+        return new PlainHttpPool(origin, { ...shared, lookup, proxy, tls: identity?.tls }, config);
       };
       return new HttpSpread(target, {
         ports,
@@ -124,6 +133,7 @@ export class HttpCaller implements ParticipantCaller {
       answerMemory: new AnswerMemory(config.answersBytesMax),
       decoder: new AnswerDecoder(config.answerBytesMax),
       trustAnyPage: config.trustAnyPage,
+      sign: ports.sign,
       nowMs: () => this.#clock.monotonicMs(),
       started: (call) => {
         call.deadline = this.#deadlines.add(call.call.timeoutMs, () => this.#due(call));
@@ -160,7 +170,7 @@ export class HttpCaller implements ParticipantCaller {
     this.#searchDeadlines.close();
   }
 
-  #start(form: HttpForm, call: BranchCall, mayWrite: () => boolean, done: Done): void {
+  #start(form: HttpForm, call: GrantedCall, mayWrite: () => boolean, done: Done): void {
     if (this.#closed) {
       this.#answering.answer(done, { kind: 'notSent', reason: 'stopped' });
       return;
@@ -176,7 +186,7 @@ export class HttpCaller implements ParticipantCaller {
       this.#refuse(done, request);
       return;
     }
-    const target = this.#targets.find(url.origin);
+    const target = this.#targets.find(url.origin, call.grant?.identity);
     const refusal = target === undefined ? QUEUE_FULL : this.#targets.refusal(target);
     if (target === undefined || refusal !== undefined) {
       this.#answering.answer(done, refusal ?? QUEUE_FULL);
@@ -209,22 +219,23 @@ export class HttpCaller implements ParticipantCaller {
       call.settle(call.unknown(notFollowed(status), refused));
       return;
     }
-    const target = this.#targets.find(url.origin);
+    const grant = call.grant?.covers(url) === true ? call.grant : undefined;
+    const target = this.#targets.find(url.origin, grant?.identity);
     if (target === undefined || this.#targets.refusal(target) !== undefined) {
       call.settle(call.unknown(notFollowed(status), `${url.origin} cannot be called now`));
       return;
     }
-    this.#follow(call, target, url, status === 307 || status === 308);
+    this.#follow(call, { target, url, grant }, status === 307 || status === 308);
   }
 
-  #follow(call: HttpCall, target: HttpTarget, url: URL, keepBody: boolean): void {
-    const own = url.origin === call.url.origin ? call.headers : withoutHost(call.headers);
+  #follow(call: HttpCall, { target, url, grant }: Hop, keepBody: boolean): void {
+    const own = url.origin === call.url.origin ? call.ownHeaders : withoutHost(call.ownHeaders);
     const kept = url.hostname === call.url.hostname ? own : withoutSecrets(own);
     const authorization = authorizationOf(url);
     // A relative address has the user information of the one before, which says nothing new.
     const isNew = authorization !== authorizationOf(call.url);
     const headers = markedForRedirect(withAuthorization(kept, authorization, isNew), url);
-    call.follow({ target, url, headers, keepBody });
+    call.follow({ target, url, headers, keepBody, grant });
     this.#targets.enqueue(target, call);
   }
 

@@ -10,7 +10,7 @@ import { errors } from 'undici';
 import type { HttpProxy } from '../../../base/addresses.ts';
 import { isToItself } from '../../../base/ip.ts';
 import type { Cancel, Clock } from '../../../base/ports.ts';
-import { TCP_KEEP_ALIVE_MS } from '../../threads/index.ts';
+import { type Credentials, TCP_KEEP_ALIVE_MS } from '../../threads/index.ts';
 import type { FairTurns, Worker } from '../fair-turns.ts';
 import { isConnectionHeader, virtualHostIn } from './call-headers.ts';
 import type { HttpBody } from './form.ts';
@@ -59,6 +59,7 @@ export interface ConnectionParts {
   readonly port: number;
   /** For TLS: the proxy to tunnel through. */
   readonly tunnel: HttpProxy | undefined;
+  readonly tls?: Credentials | undefined;
   readonly connectTimeoutMs: number;
   readonly lastHead: LastHead;
   /** The connection stands, and has no call any more. */
@@ -146,9 +147,9 @@ export class PlainHttpConnection implements RequestController {
   }
 
   #dialInThread(threads: ThreadConnections): ThreadStream {
-    const { hostname, port, lookup, target, tunnel } = this.#parts;
+    const { hostname, port, lookup, target, tunnel, tls } = this.#parts;
     const stream = threads.connect(
-      { hostname, port: String(port), target, proxy: tunnel },
+      { hostname, port: String(port), target, proxy: tunnel, tls },
       lookup,
       (...[error]) => {
         if (error === null) this.#connected();

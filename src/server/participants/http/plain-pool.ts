@@ -27,7 +27,7 @@ const BEFORE_CLOSE_MS = 2000;
 /** A scan for expired connections pauses a millisecond for so many. Each is also checked when taken. */
 const SCANNED_PER_MS = 50;
 
-interface PoolPorts extends Pick<ConnectionParts, 'clock' | 'turns' | 'lookup'> {
+interface PoolPorts extends Pick<ConnectionParts, 'clock' | 'turns' | 'lookup' | 'tls'> {
   /** Shared by all addresses of the target. */
   readonly reuse: ReusePolicy;
   /** Shared by all targets. */

@@ -38,6 +38,8 @@ interface TlsDestination {
   readonly target?: string;
   /** For HTTP/2, with these certificates. The caller then enforces `connectTimeoutMs`. */
   readonly http2?: Credentials;
+  /** For HTTP/1.1, with a client certificate. */
+  readonly tls?: Credentials | undefined;
   /** To tunnel through. `lookup` is then asked for its name. */
   readonly proxy?: HttpProxy | undefined;
   /** Without TLS, although no I/O thread serves the target. */
@@ -65,7 +67,7 @@ export class ThreadConnections {
     lookup: LookupFunction,
     callback: buildConnector.Callback,
   ): ThreadStream {
-    const { hostname, http2, proxy } = to;
+    const { hostname, http2, tls, proxy } = to;
     const port = to.port === '' ? HTTPS_PORT : Number(to.port);
     const target = to.target ?? `${hostname}:${port}`;
     const attempt = new Attempt(callback);
@@ -106,6 +108,7 @@ export class ThreadConnections {
           proxy,
           isPlain: to.isPlain ?? plain !== undefined,
           ...(http2 && { http2 }),
+          ...(tls && { tls }),
         });
       } catch (cause) {
         // The system may allow no further thread.

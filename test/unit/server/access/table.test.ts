@@ -50,7 +50,12 @@ async function openToStrangers(
 }
 
 const CONSOLE = [...CONSOLE_PAGES, '/assets/{name}'].map((path) => `GET ${path}`);
-const LOGIN = ['GET /v1/login', 'POST /v1/login/oidc', 'POST /v1/login/oidc/finish'];
+const LOGIN = [
+  'GET /v1/signing-keys',
+  'GET /v1/login',
+  'POST /v1/login/oidc',
+  'POST /v1/login/oidc/finish',
+];
 
 describe('the table of access', () => {
   it('has a row for every route that a node serves, and no other', async () => {
@@ -65,7 +70,7 @@ describe('the table of access', () => {
     );
   });
 
-  it('leaves only probes, the login and the files of the console open under the strict profile, also to this machine', async () => {
+  it('leaves only probes, public keys, the login and the files of the console open under the strict profile, also to this machine', async () => {
     const probes = /^\w+ \/(livez|readyz|healthz|startupz|api\/ping|api\/health|grpc\.health\..*)$/;
     const open = await openToStrangers(STRICT, '127.0.0.1');
     expect(open.filter((name) => !probes.test(name))).toEqual([...LOGIN, ...CONSOLE].sort());

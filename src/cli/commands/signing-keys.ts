@@ -1,0 +1,141 @@
+// assent signing-key: the keys that sign calls (docs/operations/credentials.md). No node is contacted.
+
+import { join } from 'node:path';
+import { type Jwks, parseKeys, publicKeys } from '../../client/signature/keys.ts';
+import type { OutputOf } from '../../contract/command.ts';
+import { writeFileAtomically } from '../atomic-file.ts';
+import { FILES } from '../cluster-folder.ts';
+import { command } from '../definition.ts';
+import { Failure, usageFailure } from '../failure.ts';
+import { replaceInPlace } from '../init/files.ts';
+import { algorithmOf, firstKeys, keysIn, keysText, rotated } from '../init/signing-keys.ts';
+import { choice, optional, orElse, parsed } from '../parameters.ts';
+import type { Session } from '../session.ts';
+import type { Lines, View } from '../view.ts';
+import { folderOf } from './init.ts';
+
+const ALGORITHMS = ['EdDSA', 'HS256'] as const;
+const ROLES = ['signs', 'next'] as const;
+const FILE = optional(
+  parsed(
+    'file',
+    'Default: that of the folder that "assent init" wrote.',
+    'a path',
+    (word) => word || undefined,
+  ),
+);
+
+function fileOf(file: string | undefined, session: Session): string {
+  return file ?? join(folderOf(session), FILES.signingKeys);
+}
+
+function resultOf(file: string, { keys }: Jwks, hosts: readonly string[]): OutputOf<'signingKeys'> {
+  return {
+    file,
+    keys: keys.map((key, at) => ({
+      kid: key.kid,
+      alg: algorithmOf(key),
+      role: ROLES[at] ?? 'previous',
+    })),
+    hosts: [...hosts],
+  };
+}
+
+function show({ file, keys, hosts }: OutputOf<'signingKeys'>, view: View): Lines {
+  return [
+    view.table(keys, {
+      kid: ({ kid }) => kid,
+      algorithm: ({ alg }) => alg,
+      role: ({ role }) => role,
+    }),
+    '',
+    view.wrapped(
+      hosts.length === 0
+        ? `Wrote ${file}. Keep it private, and copy it to all who sign with it. Nodes read it from participants.signingKeysFile.`
+        : `Wrote ${file}, and its copy for each host. Copy each folder to its host, and run its install.sh there as root. Its node.yaml must set participants.signingKeysFile to /etc/assent/${FILES.signingKeys}.`,
+    ),
+  ];
+}
+
+export const SIGNING_KEY_COMMANDS = [
+  command({
+    name: 'signing-key create',
+    summary: 'Create the keys that sign calls.',
+    details: 'It writes a JWKS with the key that signs and the next one. Nothing is overwritten.',
+    example: 'signing-keys.json',
+    args: { file: FILE },
+    options: {
+      algorithm: orElse(
+        'EdDSA',
+        choice('algorithm', 'HS256 is faster, but all who verify can also sign.', ALGORITHMS),
+      ),
+      worker: optional(
+        parsed(
+          'token',
+          'For a worker: the only caller that its keys sign for.',
+          'the name of a token',
+          (word) => word || undefined,
+        ),
+      ),
+    },
+    prints: ['signingKeys'],
+    ownsFolder: true,
+    async run({ file, algorithm, worker }, session) {
+      if (file === undefined && worker !== undefined)
+        throw usageFailure("a worker's keys need a file of their own");
+      const keys = firstKeys(algorithm, worker);
+      if (file !== undefined) {
+        await writeFileAtomically(file, keysText(keys));
+        return resultOf(file, keys, []);
+      }
+      const { putSigningKeys } = await import('../init/folder.ts');
+      const hosts = await putSigningKeys(folderOf(session), keysText(keys), 'create');
+      return resultOf(fileOf(file, session), keys, hosts);
+    },
+    show,
+  }),
+  command({
+    name: 'signing-key rotate',
+    summary: 'Let the next key sign, and add a new next key.',
+    details:
+      'The key that signed stays published, and older ones are dropped. Give the file to all nodes, and the public keys to all services, before you rotate again.',
+    example: 'signing-keys.json',
+    args: { file: FILE },
+    options: {
+      algorithm: optional(choice('algorithm', 'Of the new key. Default: unchanged.', ALGORITHMS)),
+    },
+    prints: ['signingKeys'],
+    ownsFolder: true,
+    async run({ file, algorithm }, session) {
+      const path = fileOf(file, session);
+      const keys = rotated(keysIn(path), algorithm);
+      if (file !== undefined) {
+        await replaceInPlace(file, keysText(keys));
+        return resultOf(path, keys, []);
+      }
+      const { putSigningKeys } = await import('../init/folder.ts');
+      return resultOf(
+        path,
+        keys,
+        await putSigningKeys(folderOf(session), keysText(keys), 'replace'),
+      );
+    },
+    show,
+  }),
+  command({
+    name: 'signing-key public',
+    summary: 'Print the public keys, as a JWKS for services.',
+    example: 'signing-keys.json',
+    args: { file: FILE },
+    prints: ['publicKeys'],
+    ownsFolder: true,
+    run({ file }, session) {
+      const path = fileOf(file, session);
+      const { keys } = publicKeys(parseKeys(keysIn(path)));
+      if (keys.length > 0) return Promise.resolve({ keys: keys.map((key) => ({ ...key })) });
+      const message = `${path} has only HS256 keys, which have no public part`;
+      throw new Failure('notPossible', 'NOT_POSSIBLE', message, 'Give services the file itself.');
+    },
+    show: (keys) => JSON.stringify(keys, undefined, 2).split('\n'),
+  }),
+];

@@ -1,0 +1,48 @@
+// The file of signing keys: the key that signs, the next one, and the previous one. So a key is
+// published one rotation before it signs, and for one after.
+
+import {
+  type Algorithm,
+  generateKey,
+  type Jwk,
+  type Jwks,
+  parseKeys,
+} from '../../client/signature/keys.ts';
+import { textIn } from '../cluster-folder.ts';
+import { fileFailure } from '../failure.ts';
+
+export function firstKeys(algorithm: Algorithm, worker?: string): Jwks {
+  return { keys: [generateKey(algorithm, worker), generateKey(algorithm, worker)] };
+}
+
+/** A file with one key only gains a next one, which nobody knows yet. */
+export function rotated({ keys }: Jwks, algorithm: Algorithm | undefined): Jwks {
+  const [current, next] = keys;
+  if (current === undefined) throw new Error('a key set has no key');
+  const fresh = generateKey(algorithm ?? algorithmOf(next ?? current), current.sub);
+  return { keys: next === undefined ? [current, fresh] : [next, fresh, current] };
+}
+
+export function algorithmOf({ kty }: Jwk): Algorithm {
+  return kty === 'oct' ? 'HS256' : 'EdDSA';
+}
+
+export function keysText(keys: Jwks): string {
+  return `${JSON.stringify(keys, undefined, 2)}\n`;
+}
+
+/** @throws Failure */
+export function keysIn(file: string): Jwks {
+  const text = textIn(file);
+  try {
+    if (
+      parseKeys(text)
+        .slice(0, 2)
+        .some(({ signing }) => signing === undefined)
+    )
+      throw new Error('it must begin with private keys');
+  } catch (error) {
+    throw fileFailure(file, error);
+  }
+  return JSON.parse(text) as Jwks;
+}

@@ -1,0 +1,190 @@
+// The access token of one OAuth 2 client, by the client credentials grant (RFC 6749 §4.4).
+//
+// Invariants: one request at a time, and at most one a second. A token is renewed in the background
+// before it expires, and is used until then even if that fails. A problem never quotes the response,
+// which may echo the secret.
+
+import { messageOf } from '../../../base/errors.ts';
+import { isObject, jsonOrUndefined } from '../../../base/parse.ts';
+import type { Cancel, Clock, Logger } from '../../../base/ports.ts';
+import type { ClientIdentity } from '../grant.ts';
+import { escapeQuery } from '../http/call-url.ts';
+import type { OAuth2Entry } from './entries.ts';
+
+export interface TokenRequest {
+  readonly method: 'POST';
+  readonly headers: Readonly<Record<string, string>>;
+  readonly body: string;
+  readonly timeoutMs: number;
+  readonly bytesMax: number;
+  readonly signal: AbortSignal;
+  readonly tls: ClientIdentity['tls'] | undefined;
+}
+
+export interface TokenPorts {
+  /** Under the egress policy. It follows no redirect. */
+  readonly request: (
+    url: URL,
+    request: TokenRequest,
+  ) => Promise<{ readonly status: number; readonly body: Buffer }>;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** Aborts when the node stops. */
+  readonly signal: AbortSignal;
+}
+
+export type TokenResult = { readonly token: string } | { readonly problem: string };
+
+interface Held {
+  readonly token: string;
+  readonly renewAtMs: number;
+  readonly expiresAtMs: number;
+}
+
+const TIMEOUT_MS = 5_000;
+const INTERVAL_MS_MIN = 1_000;
+const RESPONSE_BYTES_MAX = 64 * 1_024;
+const LIFETIME_S_DEFAULT = 300;
+const LIFETIME_S_MAX = 86_400;
+const RENEWAL_SHARE = 0.75;
+/** The rest is for the way to the service. */
+const USABLE_SHARE = 0.95;
+const ACCESS_TOKEN = /^[!-~]{1,16384}$/;
+/** RFC 6749 §5.2 and RFC 8707. */
+const ERROR_CODE =
+  /^(?:invalid_(?:request|client|grant|scope|target)|unauthorized_client|unsupported_grant_type|access_denied)$/;
+
+export class AccessTokens {
+  readonly #client: OAuth2Entry;
+  readonly #ports: TokenPorts;
+  readonly #request: Pick<TokenRequest, 'headers' | 'body' | 'tls'>;
+  #held: Held | undefined;
+  #problem: string | undefined;
+  #fetching: Promise<TokenResult> | undefined;
+  #nextFetchAtMs = -Infinity;
+
+  /** `tls`: a client certificate is shown to the token endpoint too (RFC 8705). */
+  constructor(
+    client: OAuth2Entry,
+    secret: string,
+    tls: ClientIdentity['tls'] | undefined,
+    ports: TokenPorts,
+  ) {
+    this.#client = client;
+    this.#ports = ports;
+    this.#request = { ...tokenRequestOf(client, secret), tls };
+  }
+
+  /** It never rejects. */
+  get(): TokenResult | Promise<TokenResult> {
+    const nowMs = this.#ports.clock.monotonicMs();
+    const held = this.#held;
+    const mayFetch = nowMs >= this.#nextFetchAtMs;
+    if (held !== undefined && nowMs < held.expiresAtMs) {
+      if (nowMs >= held.renewAtMs && mayFetch) void this.#fetchOnce();
+      return held;
+    }
+    const problem = this.#problem;
+    return problem === undefined || mayFetch ? this.#fetchOnce() : { problem };
+  }
+
+  /** Late refusals of an earlier token do not cost the present one. */
+  rejected(token: string): void {
+    if (this.#held?.token === token) this.#held = undefined;
+  }
+
+  #fetchOnce(): Promise<TokenResult> {
+    this.#fetching ??= this.#fetch();
+    return this.#fetching;
+  }
+
+  async #fetch(): Promise<TokenResult> {
+    const { clock, logger } = this.#ports;
+    await this.#turn();
+    const found = await this.#ask().catch((error: unknown) => `gave none: ${messageOf(error)}`);
+    this.#fetching = undefined;
+    this.#nextFetchAtMs = clock.monotonicMs() + INTERVAL_MS_MIN;
+    if (typeof found !== 'string') {
+      this.#held = found;
+      this.#problem = undefined;
+      return found;
+    }
+    const problem = `the token endpoint at ${new URL(this.#client.tokenUrl).origin} ${found}`;
+    if (problem !== this.#problem && !this.#ports.signal.aborted)
+      logger.warn({ reason: problem }, 'this node got no OAuth 2 access token');
+    this.#problem = problem;
+    return { problem };
+  }
+
+  async #turn(): Promise<void> {
+    const { clock, signal } = this.#ports;
+    const waitMs = this.#nextFetchAtMs - clock.monotonicMs();
+    if (waitMs <= 0 || signal.aborted) return;
+    await new Promise<void>((resolve) => {
+      const end = (): void => {
+        cancel();
+        signal.removeEventListener('abort', end);
+        resolve();
+      };
+      const cancel: Cancel = clock.after(waitMs, end);
+      signal.addEventListener('abort', end);
+    });
+  }
+
+  async #ask(): Promise<Held | string> {
+    const { request, clock, signal } = this.#ports;
+    const askedAtMs = clock.monotonicMs();
+    const { status, body } = await request(new URL(this.#client.tokenUrl), {
+      ...this.#request,
+      method: 'POST',
+      timeoutMs: TIMEOUT_MS,
+      bytesMax: RESPONSE_BYTES_MAX,
+      signal,
+    });
+    return readTokenResponse(status, body.toString(), askedAtMs);
+  }
+}
+
+function tokenRequestOf(
+  client: OAuth2Entry,
+  secret: string,
+): Pick<TokenRequest, 'headers' | 'body'> {
+  const form = new URLSearchParams({ grant_type: 'client_credentials' });
+  for (const name of ['scope', 'audience', 'resource'] as const) {
+    const value = client[name];
+    if (value !== undefined) form.set(name, value);
+  }
+  const headers: Record<string, string> = {
+    'content-type': 'application/x-www-form-urlencoded',
+    accept: 'application/json',
+  };
+  if (client.authMethod === 'client_secret_post') {
+    form.set('client_id', client.clientId);
+    form.set('client_secret', secret);
+  } else {
+    const pair = `${escapeQuery(client.clientId)}:${escapeQuery(secret)}`;
+    headers['authorization'] = `Basic ${Buffer.from(pair).toString('base64')}`;
+  }
+  return { headers, body: form.toString() };
+}
+
+function readTokenResponse(status: number, text: string, askedAtMs: number): Held | string {
+  const json = jsonOrUndefined(text);
+  const fields = isObject(json) ? json : {};
+  const { access_token: token, token_type: type = 'Bearer', expires_in: seconds, error } = fields;
+  if (status !== 200) {
+    const code = typeof error === 'string' && ERROR_CODE.test(error) ? ` (${error})` : '';
+    return `answered ${status}${code}`;
+  }
+  if (typeof token !== 'string' || !ACCESS_TOKEN.test(token)) return 'sent no access_token';
+  if (typeof type !== 'string' || type.toLowerCase() !== 'bearer')
+    return 'sent a token_type other than Bearer';
+  // Some servers send the number as a string.
+  const lifetimeS = Number(seconds) > 0 ? Number(seconds) : LIFETIME_S_DEFAULT;
+  const lifetimeMs = 1_000 * Math.min(lifetimeS, LIFETIME_S_MAX);
+  return {
+    token,
+    renewAtMs: askedAtMs + RENEWAL_SHARE * lifetimeMs,
+    expiresAtMs: askedAtMs + USABLE_SHARE * lifetimeMs,
+  };
+}

@@ -1,0 +1,183 @@
+// Gives each call the credentials of its target, and keeps them out of its outcome.
+//
+// Invariants:
+// CR4  No outcome contains a secret that its call was sent with.
+// CR5  Missing or rejected credentials never refuse a step: an earlier attempt may have succeeded.
+
+import type { Clock } from '../../../base/ports.ts';
+import type {
+  BranchCall,
+  CallOutcome,
+  ParticipantCaller,
+  TargetAddresses,
+  TargetStatus,
+} from '../../../engine/targets/index.ts';
+import { targetNameOf, transportOf, truncateText } from '../../../engine/transaction/index.ts';
+import type { Done } from '../answering.ts';
+import { unknownOutcome } from '../call-error.ts';
+import type { ParticipantsConfig } from '../config.ts';
+import type { Grant, GrantedCall } from '../grant.ts';
+import { GrpcUrlCache } from '../grpc/request.ts';
+import { CallUrlCache } from '../http/call-url.ts';
+import type { TokenResult } from './access-tokens.ts';
+import type { Credential } from './credential.ts';
+import { redacted, spellingsOf } from './redaction.ts';
+import { type Choice, chooseScope } from './scope.ts';
+import type { CredentialStore } from './store.ts';
+
+type Answered = Exclude<CallOutcome, { readonly kind: 'notSent' }>;
+
+export class CredentialCaller implements ParticipantCaller {
+  readonly #inner: ParticipantCaller;
+  readonly #store: CredentialStore;
+  readonly #clock: Clock;
+  readonly #httpUrls: CallUrlCache;
+  readonly #grpcUrls: GrpcUrlCache;
+  readonly #tokenSpellings = new WeakMap<TokenResult, readonly string[]>();
+  #isClosed = false;
+
+  constructor(
+    inner: ParticipantCaller,
+    store: CredentialStore,
+    clock: Clock,
+    { parsedUrlsMax }: ParticipantsConfig,
+  ) {
+    this.#inner = inner;
+    this.#store = store;
+    this.#clock = clock;
+    // The parsers of the transports, so that the target is the one that they dial.
+    this.#httpUrls = new CallUrlCache(parsedUrlsMax, false);
+    this.#grpcUrls = new GrpcUrlCache(parsedUrlsMax, false);
+  }
+
+  call(call: BranchCall, mayWrite: () => boolean, done: Done): void {
+    const choice = this.#choiceFor(call);
+    if (choice === undefined) this.#inner.call(call, mayWrite, done);
+    else if ('withheld' in choice) this.#callWithout(choice.withheld, call, mayWrite, done);
+    else {
+      const go = (token?: TokenResult): void =>
+        this.#callWith(choice.scope, token, { call, mayWrite, done });
+      const token = choice.scope.accessTokens?.get();
+      // Deferred, so that an error in `done` is not taken for a rejected promise.
+      if (token instanceof Promise) void token.then((one) => this.#clock.defer(() => go(one)));
+      else go(token);
+    }
+  }
+
+  addresses(target: string): TargetAddresses | undefined {
+    return this.#inner.addresses?.(target);
+  }
+
+  targets(): readonly TargetStatus[] {
+    return this.#inner.targets();
+  }
+
+  close(): Promise<void> {
+    this.#isClosed = true;
+    this.#store.close();
+    return this.#inner.close();
+  }
+
+  #choiceFor(call: BranchCall): Choice<Credential> | undefined {
+    if (transportOf(call.protocol, call.url) === 'grpc') {
+      const url = this.#grpcUrls.get(call.url);
+      return typeof url === 'string' ? undefined : this.#choose(url.target, url.method, call);
+    }
+    const url = this.#httpUrls.get(call.url);
+    return typeof url === 'string' ? undefined : this.#choose(url.origin, url.url.pathname, call);
+  }
+
+  #choose(origin: string, path: string, call: BranchCall): Choice<Credential> | undefined {
+    const scopes = this.#store.of(targetNameOf(origin));
+    return scopes && chooseScope(scopes, path, call);
+  }
+
+  /** The transaction may have credentials of its own, so the call is still made. */
+  #callWithout(why: string, call: BranchCall, mayWrite: () => boolean, done: Done): void {
+    let isRejected = false;
+    const rejected = (): void => {
+      isRejected = true;
+    };
+    const grant: Grant = { headers: {}, identity: undefined, covers: () => true, rejected };
+    const note = `the credentials of the target were withheld, because ${why}`;
+    this.#inner.call(granted(call, grant), mayWrite, (outcome) => {
+      if (outcome.kind === 'notSent') done(outcome);
+      else done(noted(isRejected ? undecided(outcome) : outcome, truncateText(note, 500)));
+    });
+  }
+
+  #callWith(
+    credential: Credential,
+    access: TokenResult | undefined,
+    {
+      call,
+      mayWrite,
+      done,
+    }: { readonly call: BranchCall; readonly mayWrite: () => boolean; readonly done: Done },
+  ): void {
+    if (access !== undefined && 'problem' in access) {
+      const outcome: CallOutcome = this.#isClosed
+        ? { kind: 'notSent', reason: 'stopped' }
+        : unknownOutcome(`${NO_ACCESS_TOKEN}: ${access.problem}`, '', 0);
+      this.#clock.defer(() => done(outcome));
+      return;
+    }
+    let isRejected = false;
+    const { headers, identity, accessTokens } = credential;
+    const grant: Grant = {
+      headers: access ? { ...headers, authorization: `Bearer ${access.token}` } : headers,
+      identity,
+      covers: (url) => {
+        const choice = this.#choose(url.origin, url.pathname, call);
+        if (choice === undefined || 'withheld' in choice) return false;
+        const { target, pathPrefix } = choice.scope;
+        return target === credential.target && pathPrefix === credential.pathPrefix;
+      },
+      rejected: () => {
+        isRejected = true;
+        if (access !== undefined) accessTokens?.rejected(access.token);
+      },
+    };
+    const spellings = access ? this.#spellingsWith(credential, access) : credential.spellings;
+    this.#inner.call(granted(call, grant), mayWrite, (outcome) => {
+      if (outcome.kind === 'notSent') done(outcome);
+      else done(withoutSecrets(isRejected ? undecided(outcome) : outcome, spellings));
+    });
+  }
+
+  #spellingsWith(credential: Credential, access: { readonly token: string }): readonly string[] {
+    const known = this.#tokenSpellings.get(access);
+    if (known !== undefined) return known;
+    const spellings = [...spellingsOf([access.token]), ...credential.spellings];
+    this.#tokenSpellings.set(access, spellings);
+    return spellings;
+  }
+}
+
+const NO_ACCESS_TOKEN = 'no access token, so nothing was sent';
+
+function granted(call: BranchCall, grant: Grant): GrantedCall {
+  return { grant, ...call };
+}
+
+function undecided(outcome: Answered): Answered {
+  if (outcome.kind === 'unknown') return outcome;
+  const reason = 'answered 401; the credentials were not accepted';
+  return unknownOutcome(reason, outcome.detail, outcome.durationMs);
+}
+
+function noted(outcome: Answered, note: string): Answered {
+  const { kind, reason, detail } = outcome;
+  if (kind !== 'unknown' || reason === undefined) return outcome;
+  const longer = `${reason} (${note})`;
+  return { ...outcome, reason: longer, detail: longer + detail.slice(reason.length) };
+}
+
+function withoutSecrets(outcome: Answered, spellings: readonly string[]): Answered {
+  const clean = { ...outcome };
+  for (const field of ['detail', 'reason', 'retryAfter'] as const) {
+    const text = outcome[field];
+    if (text !== undefined) clean[field] = redacted(text, spellings);
+  }
+  return clean;
+}

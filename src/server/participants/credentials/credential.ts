@@ -1,0 +1,143 @@
+// Reads the secrets that one entry of the credentials file names.
+
+import { hash, type X509Certificate } from 'node:crypto';
+import { resolve } from 'node:path';
+import {
+  type Files,
+  materialOf,
+  requireValid,
+  type SecretFiles,
+  unusable,
+} from '../../tls/index.ts';
+import type { ClientIdentity } from '../grant.ts';
+import { AccessTokens, type TokenPorts } from './access-tokens.ts';
+import { type Entry, HEADER_VALUE, type SecretSource } from './entries.ts';
+import { SECRET_LENGTH_MIN, spellingsOf } from './redaction.ts';
+import type { Scope } from './scope.ts';
+
+const SECRET_LENGTH_MAX = 8_192;
+
+export interface Credential extends Scope {
+  readonly entry: Entry;
+  /** Of the entry and all that it names. */
+  readonly digest: string;
+  /** By their names in lower case. */
+  readonly headers: Readonly<Record<string, string>>;
+  /** Of the secrets in `headers`. */
+  readonly spellings: readonly string[];
+  readonly accessTokens: AccessTokens | undefined;
+  readonly identity: ClientIdentity | undefined;
+  readonly certificates: readonly X509Certificate[];
+}
+
+export interface Sources extends TokenPorts {
+  readonly files: SecretFiles;
+  /** Relative paths begin here. */
+  readonly directory: string;
+  readonly environment: Readonly<Record<string, string | undefined>>;
+}
+
+/**
+ * Returns one of `known` if nothing has changed, so that its access token and connections are kept.
+ * @throws UnusableFilesError
+ */
+export function readCredential(
+  entry: Entry,
+  known: readonly Credential[],
+  sources: Sources,
+): Credential {
+  const { target, pathPrefix, tokens, oauth2 } = entry;
+  const nameOf = (what: string): string => `${what} for ${target}${pathPrefix}`;
+  const secrets: string[] = [];
+  const headers: Record<string, string> = {};
+  for (const [name, { prefix = '', value, ...source }] of Object.entries(entry.headers)) {
+    const text = value ?? readSecret(nameOf(`the header ${name}`), source, sources);
+    // "Bearer" means "Bearer ", whose space YAML drops unless it is quoted.
+    const whole = /^(?:bearer|basic)$/i.test(prefix) ? `${prefix} ${text}` : prefix + text;
+    headers[name.toLowerCase()] = whole;
+    if (value === undefined) secrets.push(text, ...(/^basic /i.test(whole) ? [whole] : []));
+  }
+  const clientSecret = oauth2 && readSecret(nameOf('clientSecret'), oauth2.clientSecret, sources);
+  const certificate = readCertificate(entry, nameOf, sources);
+  const digest = hash('sha256', JSON.stringify([entry, headers, clientSecret, certificate?.tls]));
+  const same = known.find((one) => one.digest === digest);
+  if (same !== undefined) return same;
+  const certificates =
+    certificate === undefined ? [] : checked(certificate, sources.clock.wallMs());
+  const tls = certificate?.tls;
+  return {
+    entry,
+    target,
+    pathPrefix,
+    tokens,
+    digest,
+    headers,
+    spellings: spellingsOf(secrets),
+    accessTokens: oauth2 && new AccessTokens(oauth2, clientSecret ?? '', ownOf(tls), sources),
+    identity: tls && { id: hash('sha256', JSON.stringify(tls)), tls },
+    certificates,
+  };
+}
+
+/** Without the CAs, which are those of the target. */
+function ownOf(tls: ClientIdentity['tls'] | undefined): ClientIdentity['tls'] | undefined {
+  return tls && { cert: tls.cert ?? '', key: tls.key ?? '' };
+}
+
+function readSecret(name: string, { file, env = '' }: SecretSource, sources: Sources): string {
+  const place = file === undefined ? `variable ${env}` : resolve(sources.directory, file);
+  const raw =
+    file === undefined ? sources.environment[env] : sources.files.text([name, place], true);
+  const secret = raw?.trim() ?? '';
+  const complaint = raw === undefined ? 'is not set' : secretProblem(secret);
+  if (complaint !== undefined) throw unusable([name, place], complaint);
+  return secret;
+}
+
+function secretProblem(secret: string): string | undefined {
+  if (secret === '') return 'is empty';
+  if (!HEADER_VALUE.test(secret)) return 'must be one line of printable ASCII';
+  return secret.length < SECRET_LENGTH_MIN || secret.length > SECRET_LENGTH_MAX
+    ? `must have ${SECRET_LENGTH_MIN} to ${SECRET_LENGTH_MAX} characters`
+    : undefined;
+}
+
+interface Certificate {
+  readonly files: Files;
+  readonly tls: ClientIdentity['tls'];
+}
+
+function readCertificate(
+  { clientCertificate: given }: Entry,
+  nameOf: (what: string) => string,
+  sources: Sources,
+): Certificate | undefined {
+  if (given === undefined) return undefined;
+  const named = (key: keyof typeof given): Files['privateKey'] => {
+    const path = given[key];
+    return [nameOf(key), path === undefined ? '' : resolve(sources.directory, path)];
+  };
+  const files = {
+    certificates: named('certificatesFile'),
+    privateKey: named('privateKeyFile'),
+    authorities: named('authoritiesFile'),
+  };
+  const cert = sources.files.text(files.certificates, false);
+  const key = sources.files.text(files.privateKey, true);
+  if (given.authoritiesFile === undefined) return { files, tls: { cert, key } };
+  return { files, tls: { cert, key, ca: sources.files.text(files.authorities, false) } };
+}
+
+/** @throws UnusableFilesError */
+function checked({ files, tls }: Certificate, nowMs: number): readonly X509Certificate[] {
+  const bytes = (pem?: string): Buffer | undefined =>
+    pem === undefined ? undefined : Buffer.from(pem);
+  const pem = {
+    certificates: bytes(tls.cert),
+    privateKey: bytes(tls.key),
+    authorities: bytes(tls.ca),
+  };
+  const material = materialOf(files, pem);
+  requireValid(files, material, nowMs);
+  return material.certificates;
+}

@@ -1,0 +1,50 @@
+// Removes secrets from what a service has answered, before it is stored or logged. Pure.
+
+const REDACTED = '[redacted]';
+/** Shorter texts occur in responses by chance, and replacing them would damage results. */
+export const SECRET_LENGTH_MIN = 8;
+
+/** The forms in which a service may echo these secrets, the longest first. */
+export function spellingsOf(secrets: readonly string[]): readonly string[] {
+  const spellings = secrets
+    .flatMap(partsOf)
+    .filter((part) => part.length >= SECRET_LENGTH_MIN)
+    .flatMap((part) => {
+      const json = JSON.stringify(part).slice(1, -1);
+      const inUrl = encodeURIComponent(part);
+      // As PHP, and as Gson and .NET, write JSON.
+      const escaped = [
+        json.replaceAll('/', '\\/'),
+        json.replaceAll('=', '\\u003d'),
+        json.replaceAll('+', '\\u002B'),
+      ];
+      const base64 = Buffer.from(part).toString('base64').replace(/=+$/, '');
+      return [part, json, ...escaped, inUrl, base64];
+    });
+  return [...new Set(spellings)].sort((one, other) => other.length - one.length);
+}
+
+/** A service echoes a key without its scheme, and Basic credentials decoded. */
+function partsOf(secret: string): readonly string[] {
+  const [, basic] = /^basic +(\S+)$/i.exec(secret) ?? [];
+  const [user = '', ...rest] = Buffer.from(basic ?? '', 'base64')
+    .toString()
+    .split(':');
+  const password = rest.join(':');
+  // Beside a password, the user is an account's name, which results may need.
+  return [secret, ...secret.split(/\s+/), password.length < SECRET_LENGTH_MIN ? user : password];
+}
+
+/** A long response is cut, so the beginning of a secret at its end is removed too. */
+export function redacted(text: string, spellings: readonly string[]): string {
+  if (text.length < SECRET_LENGTH_MIN) return text;
+  let result = text;
+  for (const spelling of spellings) result = result.replaceAll(spelling, REDACTED);
+  for (const spelling of spellings) {
+    const start = spelling.slice(0, SECRET_LENGTH_MIN);
+    let at = result.indexOf(start, result.length - spelling.length);
+    while (at !== -1 && !spelling.startsWith(result.slice(at))) at = result.indexOf(start, at + 1);
+    if (at !== -1) result = result.slice(0, at) + REDACTED;
+  }
+  return result;
+}

@@ -1,0 +1,91 @@
+// Decides which credentials a call gets. Pure.
+//
+// Invariants:
+// CR1  The longest path prefix decides, on segment boundaries. A shorter one is never a fallback.
+// CR2  A path that a server could read as lying under another prefix gets no credentials.
+// CR3  Every principal of the call must be allowed. Unknown principals pass only `*`.
+
+import { unescape as percentDecoded } from 'node:querystring';
+
+export const EVERYBODY = '*';
+
+export interface Scope {
+  /** As `targetNameOf` writes it. */
+  readonly target: string;
+  /** Normalized, without a slash at its end. Empty: the whole target. */
+  readonly pathPrefix: string;
+  readonly tokens: readonly string[];
+}
+
+export type Choice<S> = { readonly scope: S } | { readonly withheld: string };
+
+const PLAIN_PATH = /^(?:\/[a-z0-9_~-][a-z0-9_.~-]*)*\/?$/;
+const DECODINGS_MAX = 3;
+/** Some gateways and frameworks route by these instead of the URL. */
+const REROUTING_HEADER = /^(?:host|x[-_]original[-_]ur[il]|x[-_]rewrite[-_]url)$/i;
+
+/** RFC 3986 §6.2.2: escapes are in upper case, and unreserved characters have none. */
+export function normalizedPath(path: string): string {
+  return path.replace(/%[\da-f]{2}/gi, (escaped) => {
+    const char = percentDecoded(escaped);
+    return /^[\w.~-]$/.test(char) ? char : escaped.toUpperCase();
+  });
+}
+
+/** As the most lenient server would read it. Undefined: it may lead anywhere. */
+export function lenientPath(path: string): string | undefined {
+  if (PLAIN_PATH.test(path)) return path;
+  let decoded = path;
+  for (let round = 0; round < DECODINGS_MAX; round += 1) decoded = percentDecoded(decoded);
+  if (percentDecoded(decoded) !== decoded || /\p{Cc}/u.test(decoded)) return undefined;
+  const segments = decoded
+    .normalize('NFKC')
+    .toLowerCase()
+    .split(/[/\\]/)
+    .map((segment) => segment.replace(/[;?#].*/s, '').trim());
+  if (segments.some((segment) => /^\.[. ]*$/.test(segment))) return undefined;
+  return `/${segments.filter((segment) => segment !== '').join('/')}`;
+}
+
+function isUnder(path: string, prefix: string): boolean {
+  return prefix === '' || path === prefix || path.startsWith(`${prefix}/`);
+}
+
+/** `scopes`: those of the call's target, the longest prefix first. Undefined: none applies. */
+export function chooseScope<S extends Scope>(
+  scopes: readonly S[],
+  path: string,
+  call: {
+    readonly principals?: readonly string[] | undefined;
+    readonly headers: Readonly<Record<string, string>>;
+  },
+): Choice<S> | undefined {
+  const normalized = normalizedPath(path);
+  const prefix = scopes.find(({ pathPrefix }) => isUnder(normalized, pathPrefix))?.pathPrefix;
+  if (prefix === undefined) return undefined;
+  if (isAmbiguous(scopes, path, prefix)) return { withheld: 'its path can be read in two ways' };
+  const rerouting = Object.keys(call.headers).find((name) => REROUTING_HEADER.test(name));
+  if (rerouting !== undefined) return { withheld: `the transaction sets the header ${rerouting}` };
+  const { principals = [] } = call;
+  const scope = scopes.find((one) => one.pathPrefix === prefix && allows(one, principals));
+  if (scope !== undefined) return { scope };
+  return {
+    withheld:
+      principals.length === 0
+        ? 'the token that created the transaction is not recorded'
+        : `they are not for ${principals.join(' together with ')}`,
+  };
+}
+
+function isAmbiguous(scopes: readonly Scope[], path: string, prefix: string): boolean {
+  if (scopes[0]?.pathPrefix === '') return false;
+  const lenient = lenientPath(path);
+  if (lenient === undefined) return true;
+  const found = scopes.find(({ pathPrefix }) => isUnder(lenient, pathPrefix.toLowerCase()));
+  return found?.pathPrefix.toLowerCase() !== prefix.toLowerCase();
+}
+
+function allows({ tokens }: Scope, principals: readonly string[]): boolean {
+  if (tokens.includes(EVERYBODY)) return true;
+  return principals.length > 0 && principals.every((name) => tokens.includes(name));
+}

@@ -1,0 +1,120 @@
+// The credentials of all targets, and their rotation.
+//
+// Invariants: files that cannot be used refuse the start. Later, the last good ones stay in use. An
+// edited credentials file is adopted whole or not at all, but the secrets of each entry rotate on
+// their own, so that one broken file holds up no other.
+
+import type { X509Certificate } from 'node:crypto';
+import { dirname, resolve } from 'node:path';
+import { ConfigError } from '../../config/index.ts';
+import {
+  type NamedFile,
+  type Reloadable,
+  SecretFiles,
+  UnusableFilesError,
+  unusable,
+  type When,
+} from '../../tls/index.ts';
+import type { TokenPorts } from './access-tokens.ts';
+import { type Credential, readCredential, type Sources } from './credential.ts';
+import { parseEntries } from './entries.ts';
+
+export interface StoreParts extends Omit<TokenPorts, 'signal'> {
+  readonly path: string;
+  readonly isStrict: boolean;
+  readonly environment: Sources['environment'];
+}
+
+export class CredentialStore implements Reloadable {
+  readonly use = 'credentials';
+  problem: string | undefined;
+  loadedAtMs: number;
+  readonly #file: NamedFile;
+  readonly #sources: Sources;
+  readonly #stopping = new AbortController();
+  #text: string | undefined;
+  #all: readonly Credential[] = [];
+  #byTarget = new Map<string, Credential[]>();
+
+  /** @throws ConfigError */
+  constructor(parts: StoreParts) {
+    this.#file = ['participants.credentialsFile', resolve(parts.path)];
+    this.#sources = {
+      ...parts,
+      files: new SecretFiles(parts.isStrict),
+      directory: dirname(this.#file[1]),
+      signal: this.#stopping.signal,
+    };
+    this.loadedAtMs = parts.clock.wallMs();
+    const problems = this.#read('now');
+    if (problems.length > 0) throw new ConfigError(problems);
+  }
+
+  get certificates(): readonly X509Certificate[] {
+    return this.#all.flatMap(({ certificates }) => certificates);
+  }
+
+  /** The longest prefix first, and otherwise in the order of the file. */
+  of(target: string): readonly Credential[] | undefined {
+    return this.#byTarget.get(target);
+  }
+
+  reload(when: When): void {
+    const { logger } = this.#sources;
+    const before = this.#all;
+    const [problem] = this.#read(when);
+    if (problem !== undefined && problem !== this.problem) {
+      logger.error(
+        { type: this.use, reason: problem },
+        'the credentials of targets cannot be read; this node keeps using the previous ones',
+      );
+    }
+    this.problem = problem;
+    if (this.#all !== before) logger.info({ type: this.use }, 'this node uses new credentials');
+  }
+
+  /** Ends the requests for access tokens. */
+  close(): void {
+    this.#stopping.abort();
+  }
+
+  /** Returns the problems. */
+  #read(when: When): readonly string[] {
+    const { files } = this.#sources;
+    const problems: string[] = [];
+    const attempt = <T>(read: () => T): T | undefined => {
+      try {
+        return files.settled(read);
+      } catch (error) {
+        if (!(error instanceof UnusableFilesError)) throw error;
+        problems.push(error.message);
+        return undefined;
+      }
+    };
+    files.beginRound(when);
+    const edited = attempt(() => this.#readEdited());
+    this.#text = edited?.text ?? this.#text;
+    const reread = (one: Credential): Credential =>
+      attempt(() => readCredential(one.entry, [one], this.#sources)) ?? one;
+    this.#adopt(edited?.all ?? this.#all.map(reread));
+    return problems;
+  }
+
+  /** Undefined: it was not edited. @throws UnusableFilesError */
+  #readEdited(): { readonly text: string; readonly all: readonly Credential[] } | undefined {
+    const text = this.#sources.files.text(this.#file, false);
+    if (text === this.#text) return undefined;
+    const entries = parseEntries(text);
+    if (typeof entries === 'string') throw unusable(this.#file, entries);
+    return { text, all: entries.map((one) => readCredential(one, this.#all, this.#sources)) };
+  }
+
+  #adopt(all: readonly Credential[]): void {
+    if (all.length === this.#all.length && all.every((one, at) => one === this.#all[at])) return;
+    this.#all = all;
+    this.loadedAtMs = this.#sources.clock.wallMs();
+    this.#byTarget = new Map();
+    for (const one of all.toSorted((a, b) => b.pathPrefix.length - a.pathPrefix.length))
+      this.#byTarget.set(one.target, [...(this.#byTarget.get(one.target) ?? []), one]);
+  }
+}

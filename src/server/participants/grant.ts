@@ -1,0 +1,30 @@
+// What the transports add to a call beyond its transaction's own: credentials and a signature.
+
+import type { SignedCall } from '../../client/signature/token.ts';
+import type { BranchCall } from '../../engine/targets/index.ts';
+import type { Credentials } from '../threads/index.ts';
+
+/** Calls with different ones never share a connection or a TLS session. */
+export interface ClientIdentity {
+  /** Changes with the certificate, the key or the CAs. */
+  readonly id: string;
+  readonly tls: Credentials;
+}
+
+/** The credentials of one call. */
+export interface Grant {
+  /** By their names in lower case. They replace the transaction's own. */
+  readonly headers: Readonly<Record<string, string>>;
+  readonly identity: ClientIdentity | undefined;
+  /** Whether they may follow a redirect to this URL. */
+  covers(url: URL): boolean;
+  /** The service has answered 401 or UNAUTHENTICATED. */
+  rejected(): void;
+}
+
+export interface GrantedCall extends BranchCall {
+  readonly grant?: Grant | undefined;
+}
+
+/** Gives the value of the header `Assent-Signature`. */
+export type Sign = (call: SignedCall) => string;

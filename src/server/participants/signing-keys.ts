@@ -1,0 +1,114 @@
+// The keys with which this node signs its calls (docs/operations/credentials.md).
+//
+// Invariants: the first key of the file signs, and all are published. A file that cannot be used
+// refuses the start. Later, the last good keys stay in use.
+
+import { messageOf } from '../../base/errors.ts';
+import type { Clock, Logger } from '../../base/ports.ts';
+import { type Jwks, type Key, parseKeys, publicKeys } from '../../client/signature/keys.ts';
+import { type Signer, signerOf } from '../../client/signature/token.ts';
+import { ConfigError } from '../config/index.ts';
+import {
+  type NamedFile,
+  type Reloadable,
+  SecretFiles,
+  UnusableFilesError,
+  unusable,
+  type When,
+} from '../tls/index.ts';
+import type { Sign } from './grant.ts';
+
+export interface SigningParts {
+  readonly path: string;
+  readonly isStrict: boolean;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+interface KeySet {
+  readonly text: string;
+  readonly first: Key;
+  readonly published: Jwks;
+}
+
+export class SigningKeys implements Reloadable {
+  readonly use = 'signing';
+  readonly certificates = [];
+  problem: string | undefined;
+  loadedAtMs: number;
+  readonly #parts: SigningParts;
+  readonly #file: NamedFile;
+  readonly #files: SecretFiles;
+  #keys: KeySet;
+
+  /** @throws ConfigError */
+  constructor(parts: SigningParts) {
+    this.#parts = parts;
+    this.loadedAtMs = parts.clock.wallMs();
+    this.#file = ['participants.signingKeysFile', parts.path];
+    this.#files = new SecretFiles(parts.isStrict);
+    try {
+      this.#keys = keySetOf(this.#file, this.#files.text(this.#file, true));
+    } catch (error) {
+      throw error instanceof UnusableFilesError ? new ConfigError([error.message]) : error;
+    }
+  }
+
+  /** Without HS256 keys, which have no public part. */
+  get published(): Jwks {
+    return this.#keys.published;
+  }
+
+  /** `issuer` is asked only when calls are made, because a node that waits to join has no cluster. */
+  signAs(issuer: () => string): Sign {
+    let made: { readonly keys: KeySet; readonly signer: Signer } | undefined;
+    return (call) => {
+      const keys = this.#keys;
+      if (made?.keys !== keys) made = { keys, signer: signerOf(keys.first, issuer()) };
+      return made.signer(call, this.#parts.clock.wallMs());
+    };
+  }
+
+  reload(when: When): void {
+    const { logger } = this.#parts;
+    const files = this.#files;
+    try {
+      files.beginRound(when);
+      const text = files.settled(() => files.text(this.#file, true));
+      if (text === undefined) return;
+      if (text !== this.#keys.text) {
+        this.#keys = keySetOf(this.#file, text);
+        this.loadedAtMs = this.#parts.clock.wallMs();
+        logger.info(
+          { type: this.use, id: this.#keys.first.kid },
+          'this node uses new signing keys',
+        );
+      }
+      this.problem = undefined;
+    } catch (error) {
+      if (!(error instanceof UnusableFilesError)) throw error;
+      if (error.message !== this.problem) {
+        logger.error(
+          { type: this.use, reason: error.message },
+          'the signing keys cannot be read; this node keeps using the previous ones',
+        );
+      }
+      this.problem = error.message;
+    }
+  }
+}
+
+/** @throws UnusableFilesError */
+function keySetOf(file: NamedFile, text: string): KeySet {
+  let keys: readonly Key[];
+  try {
+    keys = parseKeys(text);
+  } catch (error) {
+    throw unusable(file, `cannot be used: ${messageOf(error)}`);
+  }
+  const [first] = keys;
+  if (first?.signing === undefined) throw unusable(file, 'must begin with a private key');
+  if (keys.some(({ sub }) => sub !== undefined))
+    throw unusable(file, "has a key with a sub, which is a worker's");
+  return { text, first, published: publicKeys(keys) };
+}

@@ -1,0 +1,63 @@
+// Reads files of secrets that are replaced while the node runs.
+//
+// Invariant: a file counts as settled only if the previous round read the same bytes, because a
+// half-written secret looks like a whole one.
+
+import type { X509Certificate } from 'node:crypto';
+import { decodeTextFile } from '../../base/text-file.ts';
+import { type NamedFile, readBounded } from './material.ts';
+
+export type When = 'now' | 'whenSettled';
+
+export class SecretFiles {
+  readonly #isStrict: boolean;
+  #before = new Map<string, string>();
+  #current = new Map<string, string>();
+  #when: When = 'now';
+  #hasChanged = false;
+
+  constructor(isStrict: boolean) {
+    this.#isStrict = isStrict;
+  }
+
+  beginRound(when: When): void {
+    this.#when = when;
+    this.#before = this.#current;
+    this.#current = new Map();
+  }
+
+  /** @throws UnusableFilesError */
+  text(file: NamedFile, isSecret: boolean): string {
+    const [, path] = file;
+    const text = decodeTextFile(readBounded(file, isSecret && this.#isStrict));
+    this.#current.set(path, text);
+    if (this.#when === 'whenSettled' && this.#before.get(path) !== text) this.#hasChanged = true;
+    return text;
+  }
+
+  /** Undefined: `read` met a file that has not settled. Its error then means nothing yet. */
+  settled<T>(read: () => T): T | undefined {
+    this.#hasChanged = false;
+    try {
+      const value = read();
+      return this.#isUnsettled() ? undefined : value;
+    } catch (error) {
+      if (this.#isUnsettled()) return undefined;
+      throw error;
+    }
+  }
+
+  #isUnsettled(): boolean {
+    return this.#hasChanged;
+  }
+}
+
+/** Files that are read again together with the node's certificates. */
+export interface Reloadable {
+  readonly use: 'credentials' | 'signing';
+  /** Why the files cannot be used as they are now. */
+  readonly problem: string | undefined;
+  readonly certificates: readonly X509Certificate[];
+  readonly loadedAtMs: number;
+  reload(when: When): void;
+}
