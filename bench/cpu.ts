@@ -2,12 +2,16 @@
 //
 //   npm run bench:cpu -- --reference ../old/dist/server/main.js                  about 13 minutes
 //   npm run bench:cpu -- --reference dist/server/main.js --trials 4              this build against itself
+//   npm run bench:cpu -- --signing EdDSA                                         signed calls against unsigned ones; also HS256
 //
 // Both clusters run at the same time, so changes in the machine's speed hit both. Two processes of one build differ by
 // several percent for as long as they live, so every trial starts new clusters, in alternating order.
 
-import { resolve } from 'node:path';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
+import { generateKey } from '../src/client/signature/keys.ts';
 import { cpuMicros, startListener, stopProcess } from '../test/helpers/processes.ts';
 import { USUAL_KIND } from './lib/comparison.ts';
 import { runLoad } from './lib/load.ts';
@@ -16,6 +20,7 @@ import { type AssentOptions, type RunningSystem, startAssent } from './lib/syste
 const { values } = parseArgs({
   options: {
     reference: { type: 'string' },
+    signing: { type: 'string' },
     trials: { type: 'string', default: '12' },
     seconds: { type: 'string', default: '30' },
     warmup: { type: 'string', default: '30' },
@@ -72,8 +77,22 @@ function summary(ratios: readonly number[]): string {
   return `mean ratio ${mean.toFixed(3)}, standard error ${error.toFixed(3)}, ${ratios.length} trials`;
 }
 
-if (values.reference === undefined) throw new Error('--reference: the main.js of the other build');
-const builds: readonly AssentOptions[] = [{}, { main: resolve(values.reference) }];
+function signingWith(algorithm: string): AssentOptions {
+  if (algorithm !== 'EdDSA' && algorithm !== 'HS256') throw new Error('--signing: EdDSA or HS256');
+  const folder = mkdtempSync(join(tmpdir(), 'assent-bench-keys-'));
+  process.once('exit', () => rmSync(folder, { recursive: true }));
+  const file = join(folder, 'keys.json');
+  writeFileSync(file, JSON.stringify({ keys: [generateKey(algorithm)] }), { mode: 0o600 });
+  return { settings: { 'participants.signingKeysFile': file } };
+}
+
+const { reference, signing } = values;
+if (reference === undefined && signing === undefined)
+  throw new Error('give --reference, the main.js of the other build, or --signing');
+const builds: readonly AssentOptions[] = [
+  signing === undefined ? {} : signingWith(signing),
+  reference === undefined ? {} : { main: resolve(reference) },
+];
 const { child, port } = await startListener(`${import.meta.dirname}/lib/participants.ts`, []);
 try {
   const ratios: number[] = [];
