@@ -16,6 +16,8 @@ import type { WorkerSigner } from './signature/worker-signer.ts';
 export const NO_GRPC = 'gRPC is not available in a test cluster';
 
 export interface BranchCall {
+  /** The service does not speak dtm's protocol, so no query is added. */
+  readonly isPlain?: boolean;
   readonly url: string;
   readonly gid: string;
   readonly transactionType: string;
@@ -66,6 +68,7 @@ function parameters(call: BranchCall): [string, string][] {
 }
 
 export function branchUrl(call: BranchCall): string {
+  if (call.isPlain === true) return call.url;
   const query = new URLSearchParams(parameters(call));
   return `${call.url}${call.url.includes('?') ? '&' : '?'}${query.toString()}`;
 }

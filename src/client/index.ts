@@ -25,6 +25,7 @@ export type { StartOptions } from './context.ts';
 export type { CallOptions, Subscription } from './coordinator/coordinator.ts';
 export {
   type CallStep,
+  type CompensationCall,
   defineWorkflow,
   type Flow,
   type RetryPolicy,
@@ -69,6 +70,7 @@ export { type ExpressMiddleware, expressMiddleware } from './handlers/express.ts
 export { fastifyPlugin } from './handlers/fastify.ts';
 export { type FetchHandlerOptions, fetchHandler } from './handlers/fetch.ts';
 export type { CallbackServer, RouteOptions, Routes } from './handlers/routes.ts';
+export type { CallKeyOptions, KeyOptions } from './idempotency.ts';
 export type { Msg, MsgOptions, MsgStep } from './msg.ts';
 export type { JsonPointer, OutcomeRule } from './outcome-rule.ts';
 export type { Payload } from './payload.ts';

@@ -52,6 +52,10 @@ export class Saga {
       compensateOutcome: true,
       inputs: true,
       compensateInputs: true,
+      refusedBy: true,
+      compensatePayload: true,
+      compensateMethod: true,
+      compensateEncoding: true,
     });
     const { action, compensate } = step;
     checkUrl(action, 'action');

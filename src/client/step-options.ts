@@ -7,10 +7,18 @@
 
 import { UsageError } from './errors.ts';
 import { checkObject, checkStep, checkText, checkTexts } from './given.ts';
+import {
+  type CallKeyOptions,
+  idempotencyOnWire,
+  type ProviderRequestOptions,
+} from './idempotency.ts';
 import { type JsonPointer, type OutcomeRule, outcomeOnWire } from './outcome-rule.ts';
+import { type Payload, payloadBytes, payloadText } from './payload.ts';
 import type { TransactionOptions } from './transaction.ts';
 
-export interface StepOptions {
+export interface StepOptions extends ProviderRequestOptions {
+  /** For a service with idempotency keys and no barrier. `method` and `encoding` need it. */
+  readonly idempotency?: 'key' | CallKeyOptions;
   /** Shown to operators and in a refusal. Inputs refer to it. */
   readonly name?: string;
   /** Added to `branchHeaders` for the calls of this step. */
@@ -37,15 +45,30 @@ export interface SagaStepOptions extends StepOptions {
    * action. A field is null if the action's result is not known, although it may have run.
    */
   readonly compensateInputs?: Readonly<Record<string, Partial<StepResult>>>;
+  /** With `idempotency`: the only statuses that refuse the action. */
+  readonly refusedBy?: readonly number[];
+  /** With `idempotency`. Default: the action's payload, by POST, as JSON. */
+  readonly compensatePayload?: Payload;
+  readonly compensateMethod?: ProviderRequestOptions['method'];
+  readonly compensateEncoding?: ProviderRequestOptions['encoding'];
 }
 
-export const STEP_OPTIONS = { name: true, headers: true, outcome: true } as const;
+export const STEP_OPTIONS = {
+  name: true,
+  headers: true,
+  outcome: true,
+  idempotency: true,
+  method: true,
+  encoding: true,
+} as const;
 
 export function stepOptionsOnWire(
   step: SagaStepOptions & { readonly action: string },
   transaction: TransactionOptions,
 ): Readonly<Record<string, unknown>> {
-  const inherited = /^https?:/.test(step.action) ? transaction.outcome : undefined;
+  const { idempotency, compensatePayload: payload } = step;
+  const inherits = idempotency === undefined && /^https?:/.test(step.action);
+  const inherited = inherits ? transaction.outcome : undefined;
   const { name, headers, outcome = inherited, compensateOutcome } = step;
   if (name !== undefined) checkText(name, 'name');
   checkTexts(headers, 'headers');
@@ -58,6 +81,16 @@ export function stepOptionsOnWire(
     compensate_outcome: outcomeOnWire(compensateOutcome),
     inputs: references(step.inputs, 'inputs'),
     compensate_inputs: references(step.compensateInputs, 'compensateInputs'),
+    idempotency: idempotency === undefined ? undefined : idempotencyOnWire(idempotency, 'call'),
+    refused_by: step.refusedBy,
+    method: step.method,
+    encoding: step.encoding,
+    compensate_method: step.compensateMethod,
+    compensate_encoding: step.compensateEncoding,
+    compensate_payload:
+      payload === undefined
+        ? undefined
+        : payloadText(payloadBytes({ payload }), 'compensatePayload'),
   };
   return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined));
 }

@@ -24,6 +24,7 @@ const PLAIN_ERROR_KINDS = [
   'exception',
   'nondeterminism',
   'lease_lost',
+  'outcome_unknown',
   'ongoing',
   'refused',
   'not_called',

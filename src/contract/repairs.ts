@@ -144,7 +144,7 @@ export const REPAIR_ENDPOINTS = {
   },
   'POST /v1/transactions/{gid}/resolve-branch': {
     needs: 'txn:operate',
-    summary: 'Mark a call as succeeded without making it.',
+    summary: 'Record the outcome of a call without making it.',
     input: z.strictObject({
       gid,
       ...branch,
@@ -153,6 +153,12 @@ export const REPAIR_ENDPOINTS = {
         .max(65_536)
         .optional()
         .describe('The JSON response of the step. Required if other calls take inputs from it.'),
+      outcome: z
+        .enum(['succeeded', 'refused', 'not-done'])
+        .optional()
+        .describe(
+          'For a call with an idempotency key. After `not-done` it gets a new key. Default: `succeeded`.',
+        ),
       reason: givenReason,
       planHash,
       dryRun,

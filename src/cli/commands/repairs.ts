@@ -5,6 +5,7 @@ import { command } from '../definition.ts';
 import { Failure, usageFailure } from '../failure.ts';
 import {
   CHANGE_OPTIONS,
+  choice,
   flag,
   integer,
   optional,
@@ -236,25 +237,33 @@ const edit = command({
 
 const resolve = command({
   name: 'txn resolve',
-  summary: 'Mark a step as succeeded without calling it.',
+  summary: 'Record the outcome of a step without calling it.',
   example: 'order-7 01 action --reason "booked by hand"',
   args: STEP,
   options: {
     response: optional(
       text('json', 'The response of the step, if other calls take inputs from it.'),
     ),
+    outcome: optional(
+      choice('outcome', 'For a step with an idempotency key. Default: succeeded.', [
+        'succeeded',
+        'refused',
+        'not-done',
+      ]),
+    ),
     ...CHANGE_OPTIONS,
     reason: REASON,
   },
   prints: ['POST /v1/transactions/{gid}/resolve-branch'],
   run(input, session) {
-    const { gid, branch: branchId, op, response, reason } = input;
+    const { gid, branch: branchId, op, response, outcome, reason } = input;
     return confirmed(session, input, (binding) =>
       session.cluster.call('POST /v1/transactions/{gid}/resolve-branch', {
         gid,
         branchId,
         op,
         response,
+        outcome,
         reason,
         ...binding,
       }),

@@ -3,13 +3,14 @@
 import { createHash } from 'node:crypto';
 import { Branch } from '../branch.ts';
 import type { Context } from '../context.ts';
+import { AttemptError } from '../coordinator/failover.ts';
 import { failureIn, messageOf, OngoingError } from '../errors.ts';
 import type { Refusal } from './errors.ts';
 import { exchange } from './exchange.ts';
 import { retryAfterMsOf, type ServiceResponse, verdictOf } from './response.ts';
 import { recordOfBody, recordOfValue } from './results.ts';
 import type { Code, HttpCall, Retries, Work } from './steps.ts';
-import { type AttemptEvent, type ResultEvent, toJson } from './wire.ts';
+import { type AttemptEvent, type HandedKey, type ResultEvent, toJson } from './wire.ts';
 
 export type AttemptEnd =
   | ResultEvent
@@ -25,6 +26,7 @@ export interface Task {
   readonly action: HttpCall | Code;
   readonly work: Work;
   readonly keepsBody: boolean;
+  readonly key: HandedKey | undefined;
 }
 
 type Outcome =
@@ -34,11 +36,13 @@ type Outcome =
       readonly kind: 'unknown' | 'ongoing';
       readonly detail: string;
       readonly retryAfter?: string | undefined;
+      readonly isUnsent?: boolean;
     };
 
 const REFUSAL_CHARS_MAX = 4_096;
 const DETAIL_CHARS_MAX = 1_024;
 const JITTER = 0.1;
+const KEY_EXPIRED = "was not sent, because its idempotency key has expired by this worker's clock";
 
 /** In the words of the cluster's own calls, by which it groups stuck transactions. */
 const NETWORK_ERRORS: readonly (readonly [RegExp, string])[] = [
@@ -58,6 +62,9 @@ export async function attempt(
   const startedMs = clock.nowMs();
   const timeoutMs = work.timeoutMs ?? caller.timeoutMs;
   const outcome = await new Promise<Outcome>((resolve) => {
+    // After an outage, the cluster's time may not have caught up yet.
+    if (clock.wallMs() >= (task.key?.expires_at_ms ?? Number.POSITIVE_INFINITY))
+      return resolve({ kind: 'unknown', detail: KEY_EXPIRED, isUnsent: true });
     const cancel = clock.after(timeoutMs, () => {
       const detail = `did not answer within ${timeoutMs} ms`;
       resolve({ kind: 'unknown', detail });
@@ -66,7 +73,7 @@ export async function attempt(
     const running =
       typeof action === 'function'
         ? runCode(context, action, task, abort.signal)
-        : call(context, action, task, abort.signal);
+        : call(context, withKey(action, task.key), task, abort.signal);
     void running.then((ended) => {
       cancel();
       resolve(ended);
@@ -89,6 +96,7 @@ export async function attempt(
       backoffMs(work.retries, task),
       retryAfterMsOf(outcome.retryAfter, clock.wallMs()),
     ),
+    ...(task.key !== undefined && outcome.isUnsent === true && { not_sent: true }),
   };
 }
 
@@ -101,7 +109,8 @@ async function runCode(
   const { gid, name: branchId, op, number } = task;
   try {
     const branch = new Branch({ gid, transactionType: 'workflow', branchId, op });
-    const execute = async (): Promise<unknown> => await code(branch, { attempt: number, signal });
+    const given = { attempt: number, signal, ...(task.key && { idempotencyKey: task.key.key }) };
+    const execute = async (): Promise<unknown> => await code(branch, given);
     const value = await clock.working(() => branch.calls.within(execute), branch);
     return { kind: 'done', data: op === 'action' ? recordOfValue(value) : '' };
   } catch (error) {
@@ -119,6 +128,20 @@ export function thrownText(error: unknown): string {
   return `threw ${error instanceof Error ? `${error.name}: ` : ''}${messageOf(error)}`;
 }
 
+/** The request is the recorded one. Only headers come from today's code, as credentials rotate. */
+function withKey(http: HttpCall, key: HandedKey | undefined): HttpCall {
+  if (key?.request === undefined) return http;
+  const { request, header = '', refused_by: refusedBy = [] } = key;
+  const fixed = [header.toLowerCase(), 'content-type'];
+  const headers = new Map(
+    Object.entries(request.headers).map((one) => [one[0].toLowerCase(), one]),
+  );
+  for (const one of Object.entries(http.headers ?? {}))
+    if (!fixed.includes(one[0].toLowerCase())) headers.set(one[0].toLowerCase(), one);
+  const sent = Object.fromEntries(headers.values());
+  return { ...request, headers: sent, refusedBy, trustAnyPage: false, isOfProvider: true };
+}
+
 async function call(
   { caller }: Context,
   http: HttpCall,
@@ -127,6 +150,12 @@ async function call(
 ): Promise<Outcome> {
   const { url, method, body, headers } = http;
   const { gid, name: branchId, op } = task;
+  let responses = 0;
+  const send: typeof caller.send = async (request) => {
+    const response = await caller.send(request);
+    responses += 1;
+    return response;
+  };
   try {
     const payload = Buffer.from(body);
     const request = {
@@ -139,13 +168,15 @@ async function call(
       transactionType: 'workflow',
       branchId,
       op,
+      isPlain: http.isOfProvider === true,
     } as const;
-    return outcomeOf(await exchange(caller.send, request), http, task.keepsBody);
+    return outcomeOf(await exchange(send, request), http, task.keepsBody);
   } catch (error) {
     // Without the URL, whose query may hold a secret.
     const reason = messageOf(error).replace(/^[A-Z]+ \S+: /, '');
     const [, kind = ''] = NETWORK_ERRORS.find(([pattern]) => pattern.test(reason)) ?? [];
-    return { kind: 'unknown', detail: `got no answer: ${kind}${reason}` };
+    const isUnsent = responses === 0 && error instanceof AttemptError && error.outcome === 'none';
+    return { kind: 'unknown', detail: `got no answer: ${kind}${reason}`, isUnsent };
   }
 }
 

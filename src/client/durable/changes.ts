@@ -6,7 +6,7 @@
 // suggests that a recorded step is gone.
 
 import type { Workflow } from './definition.ts';
-import { isNamedIn, type Step } from './steps.ts';
+import { isNamedIn, KEYED, type Step } from './steps.ts';
 import type { Compensation, JournalRow } from './wire.ts';
 
 const WAY_OUT = 'Deploy the earlier code, or list the step in changedSteps';
@@ -15,7 +15,7 @@ const WAY_OUT_OF_COMPENSATION =
 
 function partsOf(fingerprint = ''): Readonly<Record<'kind' | 'hash' | 'named', string>> {
   const [kind = '', hash = '', named = ''] = fingerprint.split(':');
-  return { kind, hash, named };
+  return { kind: kind.replace(KEYED, ''), hash, named };
 }
 
 export function isWaived({ changedSteps }: Workflow, name: string): boolean {
@@ -53,6 +53,12 @@ export function changeOf(
     return `${name} is on record as a ${was}, but is now a ${begin.type}. Give the new one another name`;
   if (begin.type !== 'step') return undefined;
   const isStrict = addedCompensationOf(step, recorded) !== undefined;
+  const isToRun = recorded.status === 'prepared' && !isRollingBack;
+  if (
+    (isToRun || isStrict) &&
+    (recorded.data ?? '').includes(KEYED) !== begin.fingerprint.includes(KEYED)
+  )
+    return `step ${name} has begun ${begin.keyed ? 'without' : 'with'} an idempotency key, and a repeat with${begin.keyed ? '' : 'out'} one could do its work twice. Deploy the earlier code until the step has ended`;
   if (!isStrict && (isRollingBack || isWaived(workflow, name))) return undefined;
   const wayOut = isStrict ? WAY_OUT_OF_COMPENSATION : WAY_OUT;
   const [before, now] = [partsOf(recorded.data), partsOf(begin.fingerprint)];

@@ -3,6 +3,8 @@
 import type { Branch } from '../branch.ts';
 import { type Duration, durationMs } from '../duration.ts';
 import { checkFields, checkObject, checkTexts, type FieldsOf, refused } from '../given.ts';
+import type { CallKeyOptions, KeyOptions, ProviderRequestOptions } from '../idempotency.ts';
+import type { JsonPointer } from '../outcome-rule.ts';
 import type { Payload } from '../payload.ts';
 import { type InputOf, isSchema, type OutputOf, type Schema, type Serialized } from '../schema.ts';
 
@@ -18,19 +20,33 @@ export interface RetryPolicy {
   readonly maxInterval?: Duration;
 }
 
-export interface CallStep {
+/** `method`, `encoding` and `inputs` need a step with `idempotency`. */
+export interface CompensationCall extends ProviderRequestOptions {
+  /** `{name}` stands for the input of that name, which is then no field of the payload. */
   readonly url: string;
-  /** Sent as JSON. */
+  /** Default: the step's. */
   readonly payload?: Payload;
-  /** Default: POST. */
-  readonly method?: 'POST' | 'PUT' | 'PATCH' | 'DELETE';
+  /** Fields that are added to the payload, from the action's response: `{ charge: '/id' }`. */
+  readonly inputs?: Readonly<Record<string, JsonPointer>>;
+}
+
+export interface CallStep extends ProviderRequestOptions {
+  readonly url: string;
+  /** Sent as JSON, unless `encoding` says otherwise. That needs `idempotency`. */
+  readonly payload?: Payload;
+  /**
+   * For a service with idempotency keys and no barrier. The action and its compensation each get a
+   * key, and a rollback finds out the action's outcome before it compensates.
+   */
+  readonly idempotency?: 'key' | CallKeyOptions;
+  /** With `idempotency` they are stored, and also sent with the compensation. */
   readonly headers?: Readonly<Record<string, string>>;
-  /** Statuses that refuse the step, besides 409. */
+  /** Statuses that refuse the step, besides 409. With `idempotency`, only these do. */
   readonly refusedBy?: readonly number[];
   /** Lets an HTML page, or any response behind a redirect, decide the step. It may be a login page. */
   readonly trustAnyPage?: boolean;
-  /** Posted by the cluster in a rollback, with the step's payload unless it has its own. */
-  readonly compensate?: { readonly url: string; readonly payload?: Payload };
+  /** Sent by the cluster in a rollback. */
+  readonly compensate?: CompensationCall;
   readonly retry?: RetryPolicy;
   /** Of one attempt. Default: the client's `branchTimeoutMs`. */
   readonly timeout?: Duration;
@@ -41,6 +57,8 @@ export interface StepContext {
   readonly attempt: number;
   /** Fires at the timeout, on a cancellation, and when the run has lost its lease. */
   readonly signal: AbortSignal;
+  /** For a step with `idempotency`: the same in every attempt. Its compensation has another. */
+  readonly idempotencyKey?: string;
 }
 
 export interface StepOptions<Result> {
@@ -51,6 +69,11 @@ export interface StepOptions<Result> {
   readonly compensate?:
     | { readonly url: string; readonly payload?: Payload }
     | ((branch: Branch, result: Result | undefined, context: StepContext) => unknown);
+  /**
+   * The code passes `context.idempotencyKey` to a provider. A rollback runs it again until it has a
+   * result, and compensates only a success. The compensation must be code too.
+   */
+  readonly idempotency?: 'key' | KeyOptions;
   readonly retry?: RetryPolicy;
   /** Of one attempt. Default: 5 min. */
   readonly timeout?: Duration;

@@ -27,6 +27,8 @@ export interface ServiceResponse {
 export interface ResponseRule {
   readonly refusedBy: readonly number[];
   readonly trustAnyPage: boolean;
+  /** The service has idempotency keys: 409 means that the key is in use, and words mean nothing. */
+  readonly isOfProvider?: true;
 }
 
 const STATED_ONGOING = /"dtm_result\\?"\s*:\s*\\?"ONGOING\\?"/;
@@ -41,6 +43,7 @@ const SEARCHED_LENGTH_MAX = 4_096;
 const RETRY_AFTER_MS_MAX = 3_600_000;
 
 export function verdictOf(response: ServiceResponse, rule: ResponseRule): Verdict {
+  if (rule.isOfProvider === true) return verdictOfProvider(response, rule);
   const { status, redirection } = response;
   const text = response.text?.trim();
   if (isSignatureRejection(status, text ?? '')) return 'unknown';
@@ -57,6 +60,14 @@ export function verdictOf(response: ServiceResponse, rule: ResponseRule): Verdic
   if (status === 425) return 'ongoing';
   if (word === 'FAILURE') return 'failure';
   return isOk && (rule.trustAnyPage || !isHtmlPage(body)) ? 'success' : 'unknown';
+}
+
+function verdictOfProvider(response: ServiceResponse, { refusedBy }: ResponseRule): Verdict {
+  const { status, text, redirection } = response;
+  if (redirection?.lostBody === true) return 'unknown';
+  if (refusedBy.includes(status)) return 'failure';
+  const isOk = status >= 200 && status < 300;
+  return isOk && text !== undefined && !isHtmlPage(text.trim()) ? 'success' : 'unknown';
 }
 
 /** A word in the data of a success means nothing. It counts only in the forms that state a result. */

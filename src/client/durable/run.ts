@@ -18,7 +18,7 @@ import type { Workflow } from './definition.ts';
 import { WorkflowNotFoundError } from './errors.ts';
 import { type Ending, Execution } from './execution.ts';
 import { shortened } from './results.ts';
-import type { Step } from './steps.ts';
+import type { Step, Work } from './steps.ts';
 import type { OpenStep, WorkflowEvent, WorkflowView, WorkflowWire } from './wire.ts';
 
 export interface RunParts {
@@ -49,7 +49,7 @@ export class Run {
   /** Until its end has been taken into a checkpoint. */
   readonly #running = new Map<
     string,
-    { readonly abort: AbortController; readonly isCode: boolean }
+    { readonly abort: AbortController; readonly isCode: boolean; readonly isKeyed: boolean }
   >();
   readonly #ended: AttemptEnd[] = [];
   #eventsMax = EVENTS_MAX;
@@ -298,29 +298,46 @@ export class Run {
       return this.#compensate(compensation);
     const kind = this.#execution.ending?.kind;
     if (this.#view?.status !== 'prepared' || kind === 'failed' || kind === 'broken') return;
-    for (const { name, work, schema } of this.#execution.openSteps()) {
+    for (const step of this.#execution.openSteps()) {
+      const { name, work } = step;
       const open = this.#open.get(name);
       if (work === undefined || open?.retry_in_ms !== 0 || this.#running.has(name)) continue;
       if (open.attempts >= work.retries.maxAttempts) continue;
-      const keepsBody = schema !== undefined;
-      this.#start({
-        name,
-        op: 'action',
-        number: open.attempts + 1,
-        action: work.action,
-        work,
-        keepsBody,
-      });
+      this.#startAction(step, work, open);
     }
   }
 
-  async #compensate({ name, attempts }: OpenStep): Promise<void> {
+  #startAction({ name, schema, begin }: Step, work: Work, open: OpenStep): void {
+    const isInput = begin.type === 'step' && begin.compensation?.inputs !== undefined;
+    this.#start({
+      name,
+      op: 'action',
+      number: open.attempts + 1,
+      action: work.action,
+      work,
+      keepsBody: schema !== undefined || isInput,
+      key: open.idempotency,
+    });
+  }
+
+  async #compensate(due: OpenStep): Promise<void> {
+    const { name, attempts, idempotency: key } = due;
+    if (due.retry_in_ms > 0) return;
     const { step, result } = (await this.#execution.reach(name)) ?? {};
     const work = step?.work;
     const compensate = work?.compensate;
     if (work === undefined || compensate === undefined || this.#halted.signal.aborted) return;
+    if (step !== undefined && due.resolve === true) return this.#startAction(step, work, due);
     const action: Task['action'] = (branch, context) => compensate(branch, result, context);
-    this.#start({ name, op: 'rollback', number: attempts + 1, action, work, keepsBody: false });
+    this.#start({
+      name,
+      op: 'rollback',
+      number: attempts + 1,
+      action,
+      work,
+      keepsBody: false,
+      key,
+    });
   }
 
   #start(task: Omit<Task, 'gid'>): void {
@@ -328,7 +345,7 @@ export class Run {
     const abort = new AbortController();
     const isCode = task.op === 'action' && typeof task.action === 'function';
     this.#blockedSinceMs = undefined;
-    this.#running.set(task.name, { abort, isCode });
+    this.#running.set(task.name, { abort, isCode, isKeyed: task.key !== undefined });
     void attempt(context, { gid, ...task }, abort).then((end) => {
       this.#ended.push(end);
       this.#notify();
@@ -399,9 +416,10 @@ export class Run {
     this.#open = new Map(run.open.map((open) => [open.name, open]));
     this.#execution.merge(view);
     if (status !== 'aborting') return;
-    // A call is left to finish, so that it does not arrive after its compensation.
-    for (const { abort, isCode } of this.#running.values())
-      if (isCode) abort.abort(new Error('the workflow is being rolled back'));
+    // A call is left to finish, so that it does not arrive after its compensation. So is code
+    // with a key, whose result the rollback needs.
+    for (const { abort, isCode, isKeyed } of this.#running.values())
+      if (isCode && !isKeyed) abort.abort(new Error('the workflow is being rolled back'));
   }
 
   /** Until there is news. When the time is up instead, a checkpoint is due. */

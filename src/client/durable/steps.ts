@@ -3,7 +3,9 @@
 import { createHash } from 'node:crypto';
 import type { Branch } from '../branch.ts';
 import { type Duration, durationMs } from '../duration.ts';
+import { UsageError } from '../errors.ts';
 import { checkFields, checkObject, checkTexts, type FieldsOf, refused } from '../given.ts';
+import { idempotencyOnWire } from '../idempotency.ts';
 import type { Schema } from '../schema.ts';
 import {
   type CallStep,
@@ -16,7 +18,7 @@ import {
   type Workflow,
 } from './definition.ts';
 import type { ResponseRule } from './response.ts';
-import { type BeginEvent, canonical, toJson } from './wire.ts';
+import { type BeginEvent, type Compensation, canonical, toJson } from './wire.ts';
 
 export interface Retries {
   readonly maxAttempts: number;
@@ -60,6 +62,8 @@ const CALL_FIELDS: FieldsOf<CallStep & { result: unknown }> = {
   url: true,
   payload: true,
   method: true,
+  encoding: true,
+  idempotency: true,
   headers: true,
   refusedBy: true,
   trustAnyPage: true,
@@ -70,10 +74,17 @@ const CALL_FIELDS: FieldsOf<CallStep & { result: unknown }> = {
 };
 const STEP_FIELDS: FieldsOf<StepOptions<unknown>> = {
   compensate: true,
+  idempotency: true,
   retry: true,
   timeout: true,
 };
-const UNDO_FIELDS: FieldsOf<Undo> = { url: true, payload: true };
+const UNDO_FIELDS: FieldsOf<Undo> = {
+  url: true,
+  payload: true,
+  method: true,
+  encoding: true,
+  inputs: true,
+};
 const RETRY_FIELDS: FieldsOf<RetryPolicy> = {
   maxAttempts: true,
   initialInterval: true,
@@ -104,12 +115,13 @@ export function callStep(
   const body = bodyOf(given);
   // Without host and query, which differ between environments and hold credentials.
   const content = `${method} ${path} ${result !== undefined} ${canonical(body)}`;
-  const fingerprint = fingerprintOf(workflow, name, 'call', content);
-  const compensation = compensate === undefined ? undefined : undoOf(compensate, body);
+  const keyed = keyedFieldsOf(given, body);
+  const fingerprint = fingerprintOf(workflow, name, keyed ? `call${KEYED}` : 'call', content);
+  const compensation = compensate === undefined ? undefined : undoOf(compensate, body, keyed);
   const all = (workflow.headers ?? headers) && { ...workflow.headers, ...headers };
   return {
     name,
-    begin: { type: 'step', name, url, fingerprint, compensation },
+    begin: { type: 'step', name, url, fingerprint, compensation, ...(keyed && { keyed }) },
     schema: result,
     work: {
       action: {
@@ -127,6 +139,20 @@ export function callStep(
   };
 }
 
+type Keyed = Extract<BeginEvent, { readonly type: 'step' }>['keyed'];
+
+function keyedFieldsOf(given: CallStep, payload: string): Keyed {
+  const { idempotency, method, encoding, headers, refusedBy = [] } = given;
+  if (idempotency === undefined) {
+    if (encoding !== undefined) throw new UsageError("encoding needs idempotency: 'key'");
+    return undefined;
+  }
+  if (given.trustAnyPage === true)
+    throw new UsageError('trustAnyPage is not for a step with idempotency');
+  const onWire = idempotencyOnWire(idempotency, 'call');
+  return { idempotency: onWire, payload, method, encoding, headers, refused_by: refusedBy };
+}
+
 export function codeStep(
   workflow: Workflow,
   name: string,
@@ -137,11 +163,18 @@ export function codeStep(
   checkFields(checkObject(options, 'its options'), 'its options', STEP_FIELDS);
   const { compensate, retry, timeout = CODE_TIMEOUT_MS } = options;
   const isCode = typeof compensate === 'function';
-  const call = isCode || compensate === undefined ? undefined : undoOf(compensate, '{}');
-  const fingerprint = fingerprintOf(workflow, name, 'code', String(execute));
+  const call = isCode || compensate === undefined ? undefined : undoOf(compensate, '{}', undefined);
+  const { idempotency } = options;
+  const keyed =
+    idempotency === undefined ? undefined : { idempotency: idempotencyOnWire(idempotency, 'code') };
+  // Only the program can repeat the action, which a rollback must do first.
+  if (keyed && call) throw refused('compensate', 'code, in a step with idempotency', compensate);
+  const kind = keyed ? `code${KEYED}` : 'code';
+  const fingerprint = fingerprintOf(workflow, name, kind, String(execute));
+  const compensation = isCode ? { url: '', ...keyed } : call;
   return {
     name,
-    begin: { type: 'step', name, url: '', fingerprint, compensation: isCode ? { url: '' } : call },
+    begin: { type: 'step', name, url: '', fingerprint, compensation, ...(keyed && { keyed }) },
     work: {
       action: execute,
       compensate: isCode ? compensate : undefined,
@@ -182,12 +215,21 @@ function bodyOf(holder: { readonly payload?: unknown }, absent = '{}'): string {
   return toJson(holder.payload);
 }
 
-function undoOf(undo: Undo, stepBody: string): { readonly url: string; readonly payload: string } {
+function undoOf(undo: Undo, stepBody: string, keyed: Keyed): Compensation {
   if (typeof undo !== 'object') throw refused('compensate', '{ url, payload }', undo);
   checkFields(checkObject(undo, 'compensate'), 'compensate', UNDO_FIELDS);
-  const { url } = undo;
+  const { url, method, encoding, inputs } = undo;
   if (typeof url !== 'string' || url === '') throw refused('compensate.url', 'a URL', url);
-  return { url, payload: bodyOf(undo, stepBody) };
+  const payload = bodyOf(undo, stepBody);
+  if (keyed === undefined) {
+    if ((method ?? encoding ?? inputs) === undefined) return { url, payload };
+    throw new UsageError(
+      "method, encoding and inputs of compensate need a call with idempotency: 'key'",
+    );
+  }
+  checkTexts(inputs, 'compensate.inputs');
+  const idempotency = { ...keyed.idempotency, lookup: undefined };
+  return { url, payload, idempotency, method, encoding, inputs, headers: keyed.headers };
 }
 
 function positiveMs(duration: Duration, option: string): number {
@@ -220,6 +262,9 @@ function retriesOf(policy: RetryPolicy): Retries {
 // ------------------------------------------------------------------------------------------------
 // A fingerprint is `kind:hash`, and ends in `:named` if the step's name stands in the function's
 // source. It is stored, so its form never changes. changes.ts reads it.
+
+/** Ends the kind of a step with an idempotency key. */
+export const KEYED = '+key';
 
 function fingerprintOf(workflow: Workflow, name: string, kind: string, content: string): string {
   const hash = createHash('sha256').update(content).digest('base64url').slice(0, 10);

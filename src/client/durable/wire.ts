@@ -10,6 +10,7 @@ import {
   RefusedError,
   UsageError,
 } from '../errors.ts';
+import type { IdempotencyOnWire } from '../idempotency.ts';
 import { payloadBytes, payloadText } from '../payload.ts';
 import type { TransactionRequest } from '../transaction.ts';
 import { WorkflowNotFoundError } from './errors.ts';
@@ -17,9 +18,20 @@ import { WorkflowNotFoundError } from './errors.ts';
 const UNKNOWN_GID = /^no TransGlobal with gid: (.*) found$/s;
 
 /** Without a URL it is code. */
-export interface Compensation {
+export interface Compensation extends KeyedFields {
   readonly url: string;
+  readonly inputs?: Headers | undefined;
+}
+
+type Headers = Readonly<Record<string, string>>;
+
+/** All but `payload` only with `idempotency`. */
+interface KeyedFields {
   readonly payload?: string;
+  readonly idempotency?: IdempotencyOnWire;
+  readonly method?: string | undefined;
+  readonly encoding?: string | undefined;
+  readonly headers?: Headers | undefined;
 }
 
 export type BeginEvent =
@@ -29,6 +41,8 @@ export type BeginEvent =
       readonly url: string;
       readonly fingerprint: string;
       readonly compensation: Compensation | undefined;
+      /** The event is then sent with the type `keyed_step`. */
+      readonly keyed?: KeyedFields & { readonly refused_by?: readonly number[] };
     }
   | { readonly type: 'sleep' | 'wait'; readonly name: string; readonly duration_ms: number };
 
@@ -47,6 +61,7 @@ export interface AttemptEvent {
   readonly detail: string;
   readonly duration_ms: number;
   readonly retry_in_ms: number;
+  readonly not_sent?: true;
 }
 
 export type WorkflowEvent =
@@ -79,6 +94,24 @@ export interface OpenStep {
   readonly name: string;
   readonly attempts: number;
   readonly retry_in_ms: number;
+  /** Of a keyed step that may be sent now. */
+  readonly idempotency?: HandedKey;
+  /** Of a compensation: the outcome of its action must be found out first. */
+  readonly resolve?: true;
+}
+
+export interface HandedKey {
+  readonly key: string;
+  readonly expires_at_ms: number;
+  /** These three are for a call. The request is as recorded, so that every attempt is the same. */
+  readonly header?: string;
+  readonly refused_by?: readonly number[];
+  readonly request?: {
+    readonly url: string;
+    readonly method: string;
+    readonly headers: Headers;
+    readonly body: string;
+  };
 }
 
 /** What the holder of the lease is told. */
@@ -137,6 +170,13 @@ export function canonical(json: string): string {
   );
 }
 
+/** An older node rejects the type, whereas it would ignore a field. */
+function eventOnWire(event: WorkflowEvent): object {
+  if (event.type !== 'step' || event.keyed === undefined) return event;
+  const { keyed, ...step } = event;
+  return { ...step, ...keyed, type: 'keyed_step' };
+}
+
 export class WorkflowWire {
   readonly #coordinator: HttpCoordinator;
 
@@ -154,7 +194,7 @@ export class WorkflowWire {
     try {
       return await this.#send(
         'startWorkflow',
-        { run, events, ...transactionBody(request) },
+        { run, events: events.map(eventOnWire), ...transactionBody(request) },
         options,
       );
     } catch (error) {
@@ -165,7 +205,11 @@ export class WorkflowWire {
   }
 
   checkpoint(gid: string, checkpoint: Checkpoint, options: AttemptOptions): Promise<WorkflowView> {
-    return this.#send('checkpointWorkflow', { gid, ...checkpoint }, options);
+    return this.#send(
+      'checkpointWorkflow',
+      { gid, ...checkpoint, events: checkpoint.events.map(eventOnWire) },
+      options,
+    );
   }
 
   signal(

@@ -33,6 +33,7 @@ import {
   truncateText,
 } from '../transaction/index.ts';
 import { recordResult } from './branch-progress.ts';
+import { withAnnounced, withUnsent } from './keys.ts';
 import { isParked, PatternFault, unparked, withParked } from './parking.ts';
 import { withLateResults } from './repairs/late-results.ts';
 import { withRetryLimit } from './retry-limit.ts';
@@ -67,8 +68,10 @@ export function advance(
   if (pattern === undefined) throw new Error(`${stored.definition.type} has no pattern`);
   let after = stored;
   try {
-    after = recordResults(stored, command.results, pattern, context);
-    after = withLateResults(stored, after, command.results);
+    const { keys } = command;
+    const known = keys === undefined ? stored : withUnsent(stored, keys, context.term);
+    after = recordResults(known, command.results, pattern, context);
+    after = withLateResults(known, after, command.results);
     const decision =
       command.decision !== undefined && after.state.status === command.expectStatus
         ? pattern.checkDecision(
@@ -79,6 +82,8 @@ export function advance(
         : undefined;
     if (decision !== undefined)
       after = withReplayPlanned(after, decide(after, decision, timeMs), context);
+    if (keys !== undefined && after.state.status === command.expectStatus)
+      after = withAnnounced(after, keys, context);
     if (command.retries > 0 && after !== stored) {
       const { definition, state } = after;
       const retryCount = state.retryCount + command.retries;
@@ -119,7 +124,7 @@ function recordResults(
       ended: rowEnd(pattern, op, result.outcome),
       // Progress during the callback postpones the next one beyond the leader's plan.
       leasedUntilMs: op === 'callback' ? progress.retryAtMs : undefined,
-      dropsValues: state.status === 'aborting' && result.term !== term,
+      dropsValues: state.status === 'aborting' && result.term !== term && !progress.key,
     };
     const next = recordResult(progress, result, how);
     if (next === undefined) continue;

@@ -8,6 +8,7 @@
 //       short text (P8). If the transaction has more than 16 rows, only the last three are kept,
 //       and only the text of the last one.
 
+import { inDoubt } from '../patterns/index.ts';
 import {
   type Attempt,
   type BranchProgress,
@@ -67,7 +68,7 @@ export function recordResult(
   const { firstAttempts, lastAttempts } = progress;
   const early = firstAttempts.length < trace.firstMax;
   const earlier = trace.keepsTexts ? lastAttempts : lastAttempts.map(withoutText);
-  return {
+  const recorded: BranchProgress = {
     status: ended ?? 'prepared',
     createTimeMs: progress.createTimeMs,
     updateTimeMs: how.timeMs,
@@ -81,6 +82,7 @@ export function recordResult(
     firstAttempts: early ? [...firstAttempts, attempt] : firstAttempts,
     lastAttempts: early ? lastAttempts : [...earlier, attempt].slice(-trace.lastMax),
   };
+  return progress.key === undefined ? recorded : inDoubt({ ...recorded, key: progress.key });
 }
 
 function withResponseOf(bare: Attempt, { status, values }: Attempt, dropsValues: boolean): Attempt {

@@ -93,6 +93,7 @@ function commandFields(command: Command): readonly unknown[] {
         command.results.map(packResult),
         command.decision === undefined ? null : packDecision(command.decision),
         command.retries,
+        ...(command.keys === undefined ? [] : [command.keys.announced, command.keys.unsent]),
       ];
     case 'park':
       return [command.gid, command.reason, command.untilMs];
@@ -186,6 +187,8 @@ type AdvanceFields = readonly [
   readonly (readonly unknown[])[],
   readonly unknown[] | null,
   number,
+  (readonly number[])?,
+  (readonly number[])?,
 ];
 
 function readCommand(kind: Command['kind'], fields: readonly unknown[]): Command {
@@ -202,7 +205,8 @@ function readCommand(kind: Command['kind'], fields: readonly unknown[]): Command
       return { kind, opId, lowestOpenSeq, request };
     }
     case 'advance': {
-      const [, gid, status, results, decision, retries] = fields as AdvanceFields;
+      const [, gid, status, results, decision, retries, announced, unsent] =
+        fields as AdvanceFields;
       return {
         kind,
         gid,
@@ -210,6 +214,7 @@ function readCommand(kind: Command['kind'], fields: readonly unknown[]): Command
         results: results.map(unpackResult),
         decision: decision === null ? undefined : unpackDecision(decision),
         retries,
+        ...(announced && unsent && { keys: { announced, unsent } }),
       };
     }
     case 'park': {

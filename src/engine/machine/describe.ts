@@ -176,8 +176,10 @@ export function holdsUp(
 ): boolean {
   if (progress.status !== 'prepared' || progress.attemptCount === 0) return false;
   if (branch?.op === 'resume') return !isFinal(status) && lastAttempt(progress) !== undefined;
-  // A rollback needs only compensations, and a check-back matters only until the submit.
-  if (status === 'aborting' && !progress.wanted) return false;
+  // A rollback needs only compensations and the outcomes of keyed actions. A check-back matters only
+  // until the submit.
+  const isResolving = progress.key?.closedMs !== undefined && progress.key.sinceMs !== undefined;
+  if (status === 'aborting' && !progress.wanted && !isResolving) return false;
   if (status !== 'prepared' && isOwnCall(branch)) return false;
   return (progress.lastAttempts.at(-1) ?? progress.firstAttempts.at(-1))?.outcome !== 'success';
 }

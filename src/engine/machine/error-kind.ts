@@ -7,7 +7,7 @@
 import type { Attempt } from '../transaction/index.ts';
 
 /** The method and the path with which most sentences begin. A path has no spaces. */
-const REQUEST = /^(?:GET |POST )?\S*\/\S* /;
+const REQUEST = /^(?:(?:GET|POST|PUT|PATCH|DELETE) )?\S*\/\S* /;
 
 const KINDS: readonly (readonly [RegExp, string])[] = [
   [/^(?:answered \d+[^:;]*: |[^:;]*)refused by the egress policy/, 'egress_denied'],
@@ -19,6 +19,7 @@ const KINDS: readonly (readonly [RegExp, string])[] = [
   [/^got no answer: TLS/, 'tls'],
   [/^got no answer|^was refused unread/, 'connection_lost'],
   [/^no access token/, 'no_access_token'],
+  [/^outcome unknown, and not repeated/, 'outcome_unknown'],
   [/^threw /, 'exception'],
   [/^lost its lease/, 'lease_lost'],
   [/^nondeterminism/, 'nondeterminism'],

@@ -69,7 +69,9 @@ export function isFailing(transaction: Transaction, row: number): boolean {
 /** The cluster does not make this call, so limits and the circuit breaker do not hold it back. */
 export function isRunByProgram(transaction: Transaction, row: number | undefined): boolean {
   const op = transaction.definition.branches[row ?? -1]?.op;
-  return (op === 'action' || op === 'rollback') && isDurable(transaction);
+  if ((op !== 'action' && op !== 'rollback') || !isDurable(transaction)) return false;
+  const { key } = transaction.state.branches[row ?? -1] ?? {};
+  return key === undefined || key.call.isCode === true || transaction.state.status !== 'aborting';
 }
 
 export function targetOfRow({ definition }: Transaction, row: number): string {

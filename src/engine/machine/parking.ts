@@ -8,7 +8,7 @@
 //   K2. Parking ends with the first result or decision that is recorded after its time is over. It
 //       ends at once when somebody asks for a retry, or when the status of the transaction changes.
 
-import type { Pattern, Patterns } from '../patterns/index.ts';
+import { inDoubt, type Pattern, type Patterns } from '../patterns/index.ts';
 import {
   type Parked,
   REASON_BYTES_MAX,
@@ -50,7 +50,11 @@ export function withParked(
     untilMs: Math.max(timeMs + 1, by.untilMs ?? parkedUntilMs(count, timeMs)),
     count: (count ?? 0) + 1,
   };
-  return { definition, state: { ...state, updateTimeMs: timeMs, acceptedTerm: 0, parked } };
+  const branches = state.branches.map(inDoubt);
+  return {
+    definition,
+    state: { ...state, updateTimeMs: timeMs, acceptedTerm: 0, parked, branches },
+  };
 }
 
 /** A change of the status ends a parking that was there before. */

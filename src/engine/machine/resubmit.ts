@@ -136,7 +136,9 @@ function withExtensions(
     return stored === undefined ? options : { extensions: stored, ...options };
   // With `strictResubmit` a submit may have other steps, which are ignored with their options.
   const fits = differingWork(submit, definition) === undefined;
-  const taken = Object.entries(given).filter(([key]) => fits || key !== 'steps');
+  const taken = Object.entries(given).filter(
+    ([key]) => (fits || key !== 'steps') && (key !== 'keySeed' || stored?.keySeed === undefined),
+  );
   const extensions: Extensions = { ...stored, ...Object.fromEntries(taken) };
   return { extensions, ...options };
 }

@@ -46,6 +46,7 @@ import { draftOf, isFinal, lastAttempt, type Transaction } from '../transaction/
 import { LARGE_HISTORY_VERSION } from './admin/types.ts';
 import { isDeferred, markDeferredHistory } from './deferred-history.ts';
 import { holdsUp } from './describe.ts';
+import { withKeysSettled } from './keys.ts';
 import { settled } from './parking.ts';
 import type { ReadBudget } from './read-budget.ts';
 import { type IsLarge, type RememberedParts, TransactionParts } from './transaction-parts.ts';
@@ -246,7 +247,7 @@ export class TransactionTable {
    * unless the command does. If it throws, nothing is written.
    */
   save(before: Transaction | undefined, after: Transaction, by: SavedBy = {}): Transaction {
-    const decided = settled(before, after);
+    const decided = withKeysSettled(this.#state, settled(before, after), this.#timeMs);
     const dueMs = by.dueMs ?? this.#dueMs(decided);
     const saved = dueMs === decided.state.dueMs ? decided : withDue(decided, dueMs);
     const stored = this.#store(before, saved);

@@ -6,6 +6,7 @@ import type {
   BranchResult,
   Checkpoint,
   Decision,
+  KeyChanges,
   OperationResult,
   RegisterRequest,
   Signal,
@@ -123,6 +124,8 @@ export type Command =
       readonly decision: Decision | undefined;
       /** Adds to `retryCount` (saga retry_limit). */
       readonly retries: number;
+      /** Requires cluster version 12. */
+      readonly keys?: KeyChanges;
     }
   /** Processing the transaction caused an error. It is not retried before `untilMs`. */
   | {

@@ -7,6 +7,7 @@ import {
   type AppliedEntry,
   AUTHORING_VERSION,
   type OperationRequest,
+  PROVIDERS_VERSION,
 } from '../machine/index.ts';
 import { IncompleteTransactionError, type TopicPage } from '../state/index.ts';
 import { isHistoryDamaged, isStateLost, StoreError } from '../store/index.ts';
@@ -141,6 +142,7 @@ export class LocalCoordinator implements Coordinator {
   }
 
   readonly #knowsAuthoring = (): boolean => this.#deps.isAtLeast(AUTHORING_VERSION);
+  readonly #knowsKeys = (): boolean => this.#deps.isAtLeast(PROVIDERS_VERSION);
   readonly #knowsAddedCompensations = (): boolean =>
     this.#deps.isAtLeast(ADDED_COMPENSATION_VERSION);
 
@@ -167,6 +169,10 @@ export class LocalCoordinator implements Coordinator {
     if (addsCompensation(request) && !this.#knowsAddedCompensations()) {
       const message = `a deploy has added a compensation to a recorded step, and ${notFinalized(ADDED_COMPENSATION_VERSION)}`;
       return this.#executeIfUpgraded(request, timeoutMs, this.#knowsAddedCompensations, message);
+    }
+    if (usesKeys(request) && !this.#knowsKeys()) {
+      const message = `a step has an idempotency key, and ${notFinalized(PROVIDERS_VERSION)}`;
+      return this.#executeIfUpgraded(request, timeoutMs, this.#knowsKeys, message);
     }
     const sent =
       request.kind === 'submit' && this.#deps.commitsEachResult?.() === true
@@ -262,6 +268,7 @@ export class LocalCoordinator implements Coordinator {
   }
 }
 
+const NO_EVENTS: readonly WorkflowEvent[] = [];
 const NO_HEADER_OPTIONS = `branch_headers has an option of Assent, and ${notFinalized(ADMIN_VERSION)}`;
 
 /** Says why the request needs `AUTHORING_VERSION`, or undefined. */
@@ -273,11 +280,24 @@ function authoringFeatureOf(request: OperationRequest): string | undefined {
     : undefined;
 }
 
+function eventsOf(request: OperationRequest): readonly WorkflowEvent[] {
+  if (request.kind === 'startWorkflow') return request.events;
+  const isCheckpoint = request.kind === 'changeWorkflow' && 'checkpoint' in request.change;
+  return isCheckpoint ? request.change.checkpoint.events : NO_EVENTS;
+}
+
 function addsCompensation(request: OperationRequest): boolean {
-  const isAdded = ({ type }: WorkflowEvent): boolean => type === 'compensation';
-  if (request.kind === 'startWorkflow') return request.events.some(isAdded);
-  if (request.kind !== 'changeWorkflow' || !('checkpoint' in request.change)) return false;
-  return request.change.checkpoint.events.some(isAdded);
+  return eventsOf(request).some(({ type }) => type === 'compensation');
+}
+
+function usesKeys(request: OperationRequest): boolean {
+  const steps = 'transaction' in request && request.transaction.options.extensions?.steps;
+  if (steps) return steps.some(({ provider }) => provider !== undefined);
+  return eventsOf(request).some((event) =>
+    event.type === 'compensation'
+      ? event.compensation.provider !== undefined
+      : event.type === 'step' && event.provider !== undefined,
+  );
 }
 
 function usesHeaderOptions(request: OperationRequest): boolean {

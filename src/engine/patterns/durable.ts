@@ -43,6 +43,7 @@ import {
   nextCompensation,
   openTimers,
 } from './journal.ts';
+import { resolvingFirst } from './keyed-steps.ts';
 import { freshProgress } from './new-transaction.ts';
 import type { Answer, Knowledge, NextActions, Pattern } from './types.ts';
 import { callbackOf } from './workflow-input.ts';
@@ -102,7 +103,8 @@ function next(transaction: Transaction, nowMs: number, knowledge: Knowledge): Ne
   const atMs = callAtMs(transaction);
   if (row === undefined || atMs === undefined || nowMs < atMs)
     return waiting(earliest([atMs, deadlineMs]), () => waitText(transaction, nowMs));
-  return { call: [row], record: undefined, waitUntilMs: deadlineMs, waitingFor: response };
+  const actions = { call: [row], record: undefined, waitUntilMs: deadlineMs, waitingFor: response };
+  return resolvingFirst(transaction, knowledge, actions);
 }
 
 function nextRow(transaction: Transaction, nowMs: number): number | undefined {

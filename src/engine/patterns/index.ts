@@ -36,8 +36,23 @@ export {
   pendingSignals,
   timerEndMs,
 } from './journal.ts';
+export {
+  calledInsteadOf,
+  hasKeys,
+  inDoubt,
+  isResolving,
+  isSkipped,
+  newKey,
+  notRepeatedText,
+  UNTIL_RESOLVED_MS,
+  unsent,
+  withCompensationsAligned,
+  withKeysOfSteps,
+  workerKeyOf,
+} from './keyed-steps.ts';
 export { earlyByMs, isDelayed, MSG_ROWS_MAX, parseDelivery, topicOf } from './msg-input.ts';
 export { freshProgress } from './new-transaction.ts';
+export { isLookup, providerRequestOf, valuesNeededOf } from './provider-request.ts';
 export {
   REGISTERED_BYTES_MAX,
   REGISTERED_ROWS_MAX,

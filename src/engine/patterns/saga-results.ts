@@ -20,6 +20,7 @@ import {
   isReadableJson,
   jsonValueAt,
   lastAttempt,
+  placeholdersIn,
   READ_RESPONSE_LENGTH_MAX,
   type StepOptions,
   type StepValues,
@@ -85,10 +86,18 @@ function readInputs(steps: readonly StepOptions[]): Inputs {
   return inputs;
 }
 
-/** A compensation gets the payload of its action, and more. */
+/** A compensation gets the payload of its action, and more, unless it has a payload of its own. */
 function inputsOfRow(definition: TransactionDefinition, row: number): readonly Input[] {
   const all = inputsOf(definition).get(stepOfRow(row)) ?? [];
-  return isActionRow(row) ? all.filter(({ isForAction }) => isForAction) : all;
+  if (isActionRow(row)) return all.filter(({ isForAction }) => isForAction);
+  const step = definition.options.extensions?.steps?.[stepOfRow(row)];
+  if (step?.provider === undefined) return all;
+  // What went into the action's URL is no part of its payload.
+  const { action = '', compensate = '' } = definition.steps[stepOfRow(row)] ?? {};
+  const isInherited = ({ field }: Input): boolean =>
+    placeholdersIn(compensate).includes(field) ||
+    (step.compensatePayload === undefined && !placeholdersIn(action).includes(field));
+  return all.filter((input) => !input.isForAction || isInherited(input));
 }
 
 export function takesResults(definition: TransactionDefinition, row: number): boolean {
@@ -114,13 +123,16 @@ export function inputsProblem(
     const fields = fieldsOf(input.payloads?.[step] ?? new Uint8Array());
     if (fields === undefined) return `payloads[${step}] must be a JSON object to take inputs`;
     const earlier = stepsBefore(step, predecessors);
+    const own = input.options.extensions?.steps?.[step]?.compensatePayload;
+    const undoFields = (own !== undefined && fieldsOf(new TextEncoder().encode(own))) || fields;
     for (const one of all) {
-      const problem = fields.has(one.field.toLowerCase())
+      const taken = one.isForAction ? fields : undoFields;
+      const problem = taken.has(one.field.toLowerCase())
         ? 'is a field that the payload has already'
         : sourceProblem(input, step, one, earlier);
       const name = one.isForAction ? 'inputs' : 'compensate_inputs';
       if (problem !== undefined) return `steps[${step}].${name}.${one.field} ${problem}`;
-      fields.add(one.field.toLowerCase());
+      taken.add(one.field.toLowerCase());
     }
   }
   return undefined;
@@ -182,10 +194,20 @@ export function valuesIn(
   const needed = [...inputsOf(definition).values()]
     .flat()
     .filter(({ source }) => actionRow(source) === row);
-  if (needed.length === 0) return undefined;
+  return valuesAt(
+    needed.map(({ pointer }) => pointer),
+    response,
+  );
+}
+
+export function valuesAt(
+  pointers: readonly string[],
+  response: string,
+): StepValues | string | undefined {
+  if (pointers.length === 0) return undefined;
   if (!isReadableJson(response)) return `it is not JSON of up to ${READ_RESPONSE_LENGTH_MAX} bytes`;
   const values: Record<string, string> = {};
-  for (const { pointer } of needed) {
+  for (const pointer of pointers) {
     const value = jsonValueAt(response, pointer) ?? 'null';
     const what = pointer === '' ? 'the response' : pointer;
     if (value === 'null') return `${what} is missing or null`;
@@ -209,22 +231,38 @@ export function awaitedResult(view: SagaView, row: number): 'running' | 'commit'
   return awaited;
 }
 
-/** Fields that the payload has stay as they are: only an operator's correction can have set them. */
-export function withInputs(
+/** JSON texts by field. Undefined: the value is not on record. */
+export function inputValuesOf(
   { definition, state }: Transaction,
   row: number,
+): ReadonlyMap<string, string | undefined> {
+  return new Map(
+    inputsOfRow(definition, row).map(({ field, source, pointer }) => {
+      const progress = state.branches[actionRow(source)];
+      return [field, progress && lastAttempt(progress)?.values?.[pointer]];
+    }),
+  );
+}
+
+export function withInputs(transaction: Transaction, row: number, payload: Uint8Array): Uint8Array {
+  return takesResults(transaction.definition, row)
+    ? withFields(payload, inputValuesOf(transaction, row), isActionRow(row))
+    : payload;
+}
+
+/** Fields that the payload has stay as they are: only an operator's correction can have set them. */
+export function withFields(
   payload: Uint8Array,
+  values: ReadonlyMap<string, string | undefined>,
+  needsAll: boolean,
 ): Uint8Array {
-  const inputs = inputsOfRow(definition, row);
-  const fields = inputs.length === 0 ? undefined : fieldsOf(payload);
+  const fields = values.size === 0 ? undefined : fieldsOf(payload);
   if (fields === undefined) return payload;
   let text = objectText(payload).slice(0, -1);
   let separator = fields.size === 0 ? '' : ',';
-  for (const { field, source, pointer } of inputs) {
+  for (const [field, value] of values) {
     if (fields.has(field.toLowerCase())) continue;
-    const progress = state.branches[actionRow(source)];
-    const value = progress && lastAttempt(progress)?.values?.[pointer];
-    if (value === undefined && isActionRow(row)) {
+    if (value === undefined && needsAll) {
       throw new Error(`the input ${field} is not on record; correct the payload of its step`);
     }
     text += `${separator}${JSON.stringify(field)}:${value ?? 'null'}`;

@@ -7,6 +7,7 @@ import type {
   TransactionDefaults,
   TransactionInput,
 } from '../transaction/index.ts';
+import { resolvingFirst } from './keyed-steps.ts';
 import { type CreatedAt, newTransaction } from './new-transaction.ts';
 import { recordedCompensations } from './saga-compensation.ts';
 import { sagaOrderOf, validateSaga } from './saga-input.ts';
@@ -27,7 +28,7 @@ export function createSagaPattern(): Pattern {
         case 'submitted':
           return nextSubmitted(view, nowMs);
         case 'aborting':
-          return nextAborting(view, nowMs);
+          return resolvingFirst(transaction, knowledge, nextAborting(view, nowMs));
         case 'succeed':
         case 'failed':
           return nextFinished(view);

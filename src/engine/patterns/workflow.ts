@@ -34,7 +34,8 @@ export function createWorkflowPattern(): Pattern {
     create: createWorkflow,
     next: (transaction, nowMs, knowledge) =>
       (isDurable(transaction) ? DURABLE.next : nextWorkflow)(transaction, nowMs, knowledge),
-    failureEndsRow: () => false,
+    // The cluster calls an action only to resolve it (keyed-steps.ts IK2).
+    failureEndsRow: (op) => op === 'action',
     checkDecision(transaction, decision, timeMs) {
       if (isDurable(transaction)) return DURABLE.checkDecision(transaction, decision, timeMs);
       return decision.to === 'failed' && hasExpired(transaction, timeMs) ? decision : undefined;

@@ -46,6 +46,10 @@ const ERRORS: Readonly<Record<string, readonly [string, string]>> = {
     'ended without a result, because its worker crashed or blocked',
     'a worker gets through it, or the workflow is aborted',
   ],
+  outcome_unknown: [
+    'has an unknown outcome, and its idempotency key cannot be used again',
+    'an operator asks the provider, and records the outcome',
+  ],
   nondeterminism: [
     'found that the code does not match the recorded steps',
     'matching code is deployed, or the workflow is aborted',

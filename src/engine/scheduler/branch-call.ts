@@ -6,8 +6,9 @@ import {
   backoffOf,
   nextAttempt,
   type Pattern,
+  providerRequestOf,
   rowEnd,
-  valuesIn,
+  valuesNeededOf,
   withInputs,
 } from '../patterns/index.ts';
 import { type BranchCall, type CallOutcome, isOverload } from '../targets/index.ts';
@@ -54,6 +55,11 @@ export function branchCall(
   };
   const particular = pattern.callOf?.(transaction, row);
   const plain = particular === undefined ? call : { ...call, ...particular };
+  const { key } = progressOf(transaction, row);
+  if (key !== undefined) {
+    const { method, body, ...request } = providerRequestOf(transaction, row, key.call);
+    return { ...call, ...request, protocol: 'http', plainMethod: method, payload: body };
+  }
   return definition.options.extensions === undefined ? plain : extended(plain, transaction, row);
 }
 
@@ -83,9 +89,11 @@ export type CallEnd = Exclude<CallOutcome, { kind: 'notSent' }> & {
 };
 
 /** A success gets the values that other calls need, or is none (patterns/saga-results.ts RV1). */
-export function withValues({ definition }: Transaction, row: number, end: CallEnd): CallEnd {
-  if (definition.options.extensions === undefined || end.kind !== 'success') return end;
-  const values = valuesIn(definition, row, end.detail);
+export function withValues(transaction: Transaction, row: number, end: CallEnd): CallEnd {
+  if (end.kind !== 'success') return end;
+  const isPlain = transaction.definition.options.extensions === undefined;
+  if (isPlain && transaction.state.branches[row]?.key === undefined) return end;
+  const values = valuesNeededOf(transaction, row, end.detail);
   if (typeof values !== 'string') return values === undefined ? end : { values, ...end };
   const reason = `sent an answer without the values that other calls need: ${values}`;
   return {
@@ -104,6 +112,8 @@ export interface StartedCall {
   readonly repairSeq: number | undefined;
   /** Cluster time at which the request was written or, until then, requested. */
   atMs: number;
+  /** The transport was allowed to write it. */
+  mayBeSent?: true;
 }
 
 export function progressOf(transaction: Transaction, row: number): BranchProgress {

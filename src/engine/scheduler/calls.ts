@@ -29,6 +29,7 @@ import {
   withValues,
 } from './branch-call.ts';
 import type { SchedulerConfig } from './config.ts';
+import { keyedResult, verdictOf } from './keyed-calls.ts';
 import type { SchedulerPorts } from './ports.ts';
 import type { Run } from './run.ts';
 import { isLightRoute, type Room, TargetPlaces } from './target-places.ts';
@@ -261,6 +262,13 @@ export class Calls {
       if (!wanted || postponed || isWithdrawn(run.transaction, call) || !this.#hasLease()) {
         return false;
       }
+      const { key } = progressOf(run.transaction, row);
+      if (key !== undefined) {
+        // The key may have expired while the call was queued.
+        const at = { term: call.term, nowMs: writtenMs, wallMs: this.#ports.clock.wallMs() };
+        if (verdictOf(run.transaction, row, at) !== 'call' && !call.mayBeSent) return false;
+        call.mayBeSent = true;
+      }
       call.atMs = writtenMs;
       return true;
     };
@@ -298,11 +306,15 @@ export class Calls {
   ): BranchResult {
     const end = withValues(run.transaction, call.row, outcome);
     const nowMs = this.#ports.logTimeNowMs();
-    const computed = resultOf(run.transaction, pattern, call, end, {
+    const plain = resultOf(run.transaction, pattern, call, end, {
       nowMs,
       random: this.#ports.random.next(),
       capMs: this.#config.retryIntervalMsMax,
     });
+    const computed =
+      request.plainMethod === undefined
+        ? plain
+        : keyedResult(run.transaction, request, call, plain);
     const { attempt, retryAtMs } = computed;
     const retryInMs = retryAtMs === undefined ? undefined : Math.max(0, retryAtMs - nowMs);
     this.#ports.observer?.callEnded({ call: request, end, attempt, retryInMs });

@@ -17,16 +17,25 @@ import { SlotMap } from '../../base/slot-map.ts';
 import { isParked, parkedUntilMs } from '../machine/index.ts';
 import {
   earlyByMs,
+  hasKeys,
   isOwnCall,
   type NextActions,
   type Pattern,
   recordedResults,
 } from '../patterns/index.ts';
 import type { TargetThrottle } from '../targets/index.ts';
-import type { BranchResult, Transaction } from '../transaction/index.ts';
+import type { BranchResult, KeyChanges, Transaction } from '../transaction/index.ts';
 import { emptyUrlResult } from './branch-call.ts';
 import { Calls } from './calls.ts';
 import type { SchedulerConfig } from './config.ts';
+import {
+  type AdvanceCommand,
+  gated,
+  type KeyMoment,
+  notRepeatedResult,
+  verdictOf,
+  withKeyChanges,
+} from './keyed-calls.ts';
 import type { ProposeOutcome, SchedulerPorts } from './ports.ts';
 import { type LeaderCommand, needsNoRecording, type Outstanding, type Run } from './run.ts';
 import type { Room } from './target-places.ts';
@@ -206,26 +215,39 @@ export class Driver {
     }
     const actions = this.#nextActions(run, pattern, nowMs);
     run.actions = actions;
-    const recordMs =
-      actions.record === undefined ? undefined : this.#record(run, actions.record, nowMs);
+    const gate = hasKeys(run.transaction)
+      ? gated(run, actions.call, this.#momentAt(nowMs), this.#config.callsPerTransactionMax)
+      : undefined;
+    const changesKeys = gate !== undefined && gate.announced.length + gate.unsent.length > 0;
+    const record = actions.record ?? (changesKeys ? heldRecord(run) : undefined);
+    const recordMs = record === undefined ? undefined : this.#record(run, record, nowMs, gate);
     const callMs = run.isDeciding
       ? undefined
-      : this.#calls.start(run, pattern, actions.call, nowMs);
+      : this.#calls.start(run, pattern, (gate ?? actions).call, nowMs);
     return earliest(actions.waitUntilMs, recordMs, callMs);
   }
 
-  /** Asks the pattern what is next. Rows without a URL succeed at once, and then it asks again. */
+  #momentAt(nowMs: number): KeyMoment {
+    return { term: this.#term, nowMs, wallMs: this.#ports.clock.wallMs() };
+  }
+
+  /** Asks the pattern what is next. Rows that end without a call do so at once, and it asks again. */
   #nextActions(run: Run, pattern: Pattern, nowMs: number): NextActions {
     for (;;) {
       const actions = pattern.next(run.transaction, nowMs, run);
       const { branches } = run.transaction.definition;
-      const free = run.isDeciding ? [] : actions.call.filter((row) => branches[row]?.url === '');
-      if (free.length === 0) {
+      const isFree = (row: number): boolean => branches[row]?.url === '';
+      const isStuck = (row: number): boolean =>
+        run.transaction.state.branches[row]?.key !== undefined &&
+        verdictOf(run.transaction, row, this.#momentAt(nowMs)) === 'stuck';
+      const ended = run.isDeciding ? [] : actions.call.filter((row) => isFree(row) || isStuck(row));
+      if (ended.length === 0) {
         return actions;
       }
-      for (const row of free) {
+      for (const row of ended) {
+        const resultOf = isFree(row) ? emptyUrlResult : notRepeatedResult;
         run.started.add(row);
-        run.held.set(row, emptyUrlResult(run.transaction, row, { term: this.#term, nowMs }));
+        run.held.set(row, resultOf(run.transaction, row, this.#momentAt(nowMs)));
       }
     }
   }
@@ -259,14 +281,13 @@ export class Driver {
     if (run.held.size === 0) {
       return undefined;
     }
-    const results = recordedResults([...run.held.values()]);
-    return this.#record(run, { results, decision: undefined, retries: 0 }, nowMs);
+    return this.#record(run, heldRecord(run), nowMs);
   }
 
   // ------------------------------------------------------------------------------- proposals
 
   /** Returns when to try again, if not now. */
-  #record(run: Run, record: ToRecord, nowMs: number): number | undefined {
+  #record(run: Run, record: ToRecord, nowMs: number, keys?: KeyChanges): number | undefined {
     // A new leader delays decisions that come only from a timeout, so that a submit which waited
     // during the election comes first. That includes the sending of a message whose client gave no
     // URL to ask.
@@ -280,7 +301,7 @@ export class Driver {
     }
     const expectStatus = run.transaction.state.status;
     const isWhole = record.results.length <= RESULTS_AT_ONCE_MAX;
-    const command: LeaderCommand = {
+    const command: AdvanceCommand = {
       kind: 'advance',
       gid: run.gid,
       expectStatus,
@@ -289,7 +310,7 @@ export class Driver {
       decision: isWhole ? record.decision : undefined,
       retries: isWhole ? record.retries : 0,
     };
-    return this.#propose(run, command, nowMs);
+    return this.#propose(run, withKeyChanges(command, keys), nowMs);
   }
 
   /** When memory cannot hold all wake-up times, the log stores that of a blocked transaction. */
@@ -373,6 +394,10 @@ export class Driver {
     run.refusedCount += 1;
     run.proposeNotBeforeMs = this.#ports.logTimeNowMs() + delayMs;
   }
+}
+
+function heldRecord({ held }: Run): ToRecord {
+  return { results: recordedResults([...held.values()]), decision: undefined, retries: 0 };
 }
 
 function tookEffect(command: LeaderCommand, transaction: Transaction): boolean {

@@ -217,7 +217,8 @@ function definitionBytesOf(definition: TransactionDefinition): number {
 
 function stateBytesOf({ branches, result, rollbackReason }: TransactionState): number {
   let bytes = result.length + rollbackReason.length;
-  for (const { firstAttempts, lastAttempts } of branches) {
+  for (const { firstAttempts, lastAttempts, key } of branches) {
+    if (key !== undefined) bytes += ROW_BYTES + valuesLength(key.call.headers);
     for (const attempt of firstAttempts) bytes += attemptBytesOf(attempt);
     for (const attempt of lastAttempts) bytes += attemptBytesOf(attempt);
   }

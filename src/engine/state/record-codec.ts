@@ -9,6 +9,7 @@ import {
   BRANCH_STATUSES,
   type BranchDefinition,
   type BranchProgress,
+  type IdempotencyKey,
   OUTCOMES,
   type Parked,
   PROTOCOLS,
@@ -328,6 +329,7 @@ export function decodeTransaction(
 export function packProgress(progress: BranchProgress, baseMs: number): unknown {
   const untouched =
     progress.status === 'prepared' &&
+    progress.key === undefined &&
     !progress.wanted &&
     progress.attemptCount === 0 &&
     progress.retryAtMs === undefined &&
@@ -339,8 +341,8 @@ export function packProgress(progress: BranchProgress, baseMs: number): unknown 
     const { createTimeMs, intervalMs } = progress;
     return createTimeMs === baseMs ? intervalMs : [intervalMs, createTimeMs - baseMs];
   }
-  const { finishTimeMs, retryAtMs } = progress;
-  return [
+  const { finishTimeMs, retryAtMs, key } = progress;
+  const fields = [
     codeOf(BRANCH_STATUSES, progress.status),
     progress.createTimeMs - baseMs,
     progress.updateTimeMs - baseMs,
@@ -354,6 +356,7 @@ export function packProgress(progress: BranchProgress, baseMs: number): unknown 
     progress.firstAttempts.map((attempt) => packAttempt(attempt, baseMs)),
     progress.lastAttempts.map((attempt) => packAttempt(attempt, baseMs)),
   ];
+  return key === undefined ? fields : [...fields, null, JSON.stringify(key)];
 }
 
 type ProgressFields = readonly [
@@ -370,14 +373,15 @@ type ProgressFields = readonly [
   readonly (readonly unknown[])[],
   readonly (readonly unknown[])[],
   // Reserved: up to 0.5 this meant that an alert was delivered. Do not reuse the position.
-  true?,
+  (true | null)?,
+  string?,
 ];
 
 export function unpackProgress(row: number | readonly unknown[], baseMs: number): BranchProgress {
   const fields = progressFields(row);
   const [status, create, update, finish, wanted, retryAt, intervalMs] = fields;
   const [, , , , , , , attemptCount, ongoingCount, unknownCount, first, last] = fields;
-  return {
+  const progress: BranchProgress = {
     status: wordOf(BRANCH_STATUSES, status),
     createTimeMs: baseMs + create,
     updateTimeMs: baseMs + update,
@@ -391,6 +395,8 @@ export function unpackProgress(row: number | readonly unknown[], baseMs: number)
     firstAttempts: first.map((attempt) => unpackAttempt(attempt, baseMs)),
     lastAttempts: last.map((attempt) => unpackAttempt(attempt, baseMs)),
   };
+  const key = fields[13];
+  return key === undefined ? progress : { ...progress, key: JSON.parse(key) as IdempotencyKey };
 }
 
 function progressFields(row: number | readonly unknown[]): ProgressFields {

@@ -1,5 +1,7 @@
 // Requests on a durable workflow (docs/protocol.md §14). They travel to the leader as JSON.
 
+import type { ProviderCall } from './types.ts';
+
 /** From this cluster version on, a compensation may be recorded after its step, and a rollback waits for that. */
 export const ADDED_COMPENSATION_VERSION = 10;
 
@@ -7,6 +9,8 @@ export const ADDED_COMPENSATION_VERSION = 10;
 export interface Compensation {
   readonly url: string;
   readonly payload: string;
+  /** Present if its step has one. */
+  readonly provider?: ProviderCall | undefined;
 }
 
 /** What a run reports in a checkpoint. `name` is a step's, and so its branch id. */
@@ -19,6 +23,9 @@ export type WorkflowEvent =
       /** Opaque here. The client recognises a changed step by it. */
       readonly fingerprint: string;
       readonly compensation?: Compensation | undefined;
+      /** The step has an idempotency key. With its `body`, the cluster can repeat the call. */
+      readonly provider?: ProviderCall | undefined;
+      readonly body?: string | undefined;
     }
   /** A deploy has given a compensation to a step that was recorded without one. */
   | { readonly type: 'compensation'; readonly name: string; readonly compensation: Compensation }
@@ -40,6 +47,8 @@ export type WorkflowEvent =
       readonly detail: string;
       readonly durationMs: number;
       readonly retryInMs: number;
+      /** No connection was made. It matters to a step with an idempotency key. */
+      readonly isUnsent?: true;
     }
   | { readonly type: 'compensated'; readonly name: string }
   /** The signal's data is invalid. The wait goes on, and another signal may be sent. */

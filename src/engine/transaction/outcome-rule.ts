@@ -10,6 +10,7 @@ export const READ_RESPONSE_LENGTH_MAX = 64 * 1024;
 
 const VERDICTS = ['success', 'failure', 'ongoing'] as const satisfies readonly Verdict[];
 const DTM_STATUSES = { success: 200, failure: 409, ongoing: 425 } as const;
+const NO_RESULT = 500;
 /** They ask for a retry, so the class `4xx` leaves them out. */
 const TRANSIENT: ReadonlySet<number> = new Set([408, 429]);
 
@@ -18,12 +19,19 @@ const TRANSIENT: ReadonlySet<number> = new Set([408, 429]);
  * listed status counts first, then dtm's own three, and then a class.
  */
 export function statusByRule(rule: OutcomeRule, status: number): number {
+  if (rule.isOfProvider === true) return statusOfProvider(rule, status);
   const listed = VERDICTS.find((verdict) => rule[verdict]?.includes(status));
   if (listed !== undefined) return DTM_STATUSES[listed];
   if (isDtmStatus(status) || TRANSIENT.has(status)) return status;
   const family = `${Math.floor(status / 100)}xx`;
   const ofFamily = VERDICTS.find((verdict) => rule[verdict]?.includes(family));
   return ofFamily === undefined ? status : DTM_STATUSES[ofFamily];
+}
+
+/** A provider's 409 means that the key is in use, so dtm's statuses mean nothing there. */
+function statusOfProvider({ failure = [] }: OutcomeRule, status: number): number {
+  if (failure.includes(status)) return DTM_STATUSES.failure;
+  return status >= 200 && status < 300 ? DTM_STATUSES.success : NO_RESULT;
 }
 
 export function isDtmStatus(status: number): boolean {

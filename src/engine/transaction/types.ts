@@ -57,6 +57,8 @@ export interface Extensions {
   readonly outcome?: OutcomeRule;
   /** One for each step. */
   readonly steps?: readonly StepOptions[];
+  /** Random. Idempotency keys are derived from it, so no other transaction or cluster has them. */
+  readonly keySeed?: string;
 }
 
 export interface StepOptions {
@@ -67,6 +69,51 @@ export interface StepOptions {
   /** By a field of the payload: a step's name and a JSON Pointer, such as `charge/id`. */
   readonly inputs?: StepValues;
   readonly compensateInputs?: StepValues;
+  /** The step has idempotency keys. These three require cluster version 12. */
+  readonly provider?: ProviderCall;
+  readonly compensateProvider?: ProviderCall;
+  /** JSON. Absent: the compensation gets the payload of its action. */
+  readonly compensatePayload?: string;
+}
+
+/** How a row is sent to a service that has idempotency keys (provider-calls.ts). Stored as JSON. */
+export interface ProviderCall {
+  readonly header?: string | undefined;
+  readonly lifetimeMs?: number | undefined;
+  readonly method?: HttpMethod | undefined;
+  readonly encoding?: 'form' | undefined;
+  readonly refusedBy?: readonly number[] | undefined;
+  /** A rollback asks there by GET, instead of repeating the action. */
+  readonly lookup?: { readonly url: string; readonly settleMs?: number | undefined } | undefined;
+  /** These three are for workflows. `inputs`: JSON Pointers into the result of the action. */
+  readonly inputs?: StepValues | undefined;
+  readonly headers?: Readonly<Record<string, string>> | undefined;
+  readonly isCode?: true | undefined;
+}
+
+/** What is known of a row's idempotency key (patterns/keyed-steps.ts). Stored as JSON. */
+export interface IdempotencyKey {
+  readonly call: ProviderCall;
+  /** How often an operator has replaced the key. */
+  readonly generation: number;
+  /** No call with this key was sent earlier. Absent: none was sent. */
+  readonly sinceMs?: number;
+  /** The term of the only leader that may have sent it, or one of `SENDER`. */
+  readonly sender: number;
+  /** Of an action: when its rollback began. */
+  readonly closedMs?: number;
+  /** Of a compensation that was not needed. */
+  readonly isSkipped?: true;
+  /** The `timeMs` of the origin for which `sinceMs` has been corrected. */
+  readonly originMs?: number;
+  /** Likewise, of the origin whose cluster an operator has found not to have sent it. */
+  readonly checkedForMs?: number | undefined;
+}
+
+/** Positions of rows: those that the leader is about to call, and those that it has not sent. */
+export interface KeyChanges {
+  readonly announced: readonly number[];
+  readonly unsent: readonly number[];
 }
 
 export type StepValues = Readonly<Record<string, string>>;
@@ -88,6 +135,8 @@ export interface OutcomeRule {
   };
   /** The cluster's own rule, which is never stored: the body is read as by `flow.call`. */
   readonly isOfTypedWorkflow?: true;
+  /** Likewise: any 2xx is a success, and only the statuses in `failure` refuse. */
+  readonly isOfProvider?: true;
 }
 
 /** Defaults of the node that received the request; they travel with the command (P3). */
@@ -231,6 +280,8 @@ export interface BranchProgress {
   /** The first two and the last five attempts. */
   readonly firstAttempts: readonly Attempt[];
   readonly lastAttempts: readonly Attempt[];
+  /** Requires cluster version 12. */
+  readonly key?: IdempotencyKey | undefined;
 }
 
 /** What is fixed when the transaction is created or submitted. */
@@ -385,6 +436,8 @@ export interface BranchResult extends Attempt {
   readonly row: number;
   /** The last repair of the transaction when the call began. Absent: there was none. */
   readonly repairSeq?: number;
+  /** No byte was written. Only the leader that called knows that: it is not encoded. */
+  readonly isUnsent?: true;
   /** The new interval of the row. The scheduler chooses it, with a random part. */
   readonly intervalMs: number;
 }

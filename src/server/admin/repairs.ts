@@ -7,6 +7,7 @@ import {
   INTEGRITY_VERSION,
   type Occasion,
   objectionToDiscard,
+  PROVIDERS_VERSION,
   planMismatch,
   planRepair,
   possibleRepairs,
@@ -105,6 +106,13 @@ function repairing(previews: Previews<string>) {
       throw new ApiError(
         'NOT_POSSIBLE',
         `this needs cluster version ${INTEGRITY_VERSION}; finalize the upgrade first`,
+      );
+    // An older leader would ignore the outcome, and mark the call as succeeded.
+    const knowsOutcomes = () => call.replica.admin.isAtLeast(PROVIDERS_VERSION);
+    if ('outcome' in request && request.outcome !== undefined && !(await call.read(knowsOutcomes)))
+      throw new ApiError(
+        'NOT_POSSIBLE',
+        `outcome needs cluster version ${PROVIDERS_VERSION}; finalize the upgrade first`,
       );
     const key = previewKey(call.actor, request);
     if (dryRun) {

@@ -24,6 +24,7 @@ import {
   wrongType,
 } from './json-body.ts';
 import { outcomeRuleOf } from './outcome-input.ts';
+import { newKeySeed, providerOptionsOf } from './provider-input.ts';
 import { checkBranchHeaders, checkShownText, printable } from './validation.ts';
 
 const OPTIONS_HEADER = 'Assent-Options';
@@ -70,11 +71,13 @@ export function extensionsOf(
   if (outcome !== undefined && type === 'workflow') {
     throw new InvalidRequestError('outcome is not for a workflow, whose client calls the steps');
   }
+  const steps = stepsOf(given, inHeader['steps'] ?? [], setting);
   const extensions = present<Extensions>({
     name: nameOf(field('name'), 'name', NAME_LENGTH_MAX),
     labels: labelsOf(textsIn(field('labels'), 'labels', limits)),
     outcome: outcome && outcomeRuleOf(outcome, 'outcome'),
-    steps: stepsOf(given, inHeader['steps'] ?? [], setting),
+    steps,
+    keySeed: steps?.some(({ provider }) => provider !== undefined) ? newKeySeed() : undefined,
   });
   if (Object.keys(extensions).length === 0) return undefined;
   const bytes = Buffer.byteLength(extensionsText(extensions));
@@ -156,9 +159,13 @@ function stepsOf(
       `${field} must have at most one entry per step (${steps.length}), got ${inHeader.length}`,
     );
   }
-  const all = steps.map(({ options }, at) => {
+  const all = steps.map(({ options, ...urls }, at) => {
     const more = objectIn(inHeader[at], `${field}[${at}]`, setting.limits, STEP_FIELDS);
-    return stepOf({ ...more, ...options }, `steps[${at}]`, setting);
+    const [given, place] = [{ ...more, ...options }, `steps[${at}]`];
+    const own = stepOf(given, place, setting);
+    const fields = withProviderFieldsParsed(given, place, setting.limits);
+    const step = { ...urls, fields, options: own, isOfSaga: setting.type === 'saga' };
+    return { ...own, ...providerOptionsOf(step, place) };
   });
   if (all.every((step) => Object.keys(step).length === 0)) return undefined;
   if (hasSteps) return all;
@@ -167,13 +174,26 @@ function stepsOf(
   );
 }
 
+/** As `objectIn`, and `idempotency` may be the word `key`. */
+function withProviderFieldsParsed(given: JsonObject, step: string, limits: JsonLimits): JsonObject {
+  const { idempotency, refused_by: statuses } = given;
+  return present<JsonObject>({
+    ...given,
+    idempotency: idempotency === 'key' ? {} : objectIn(idempotency, `${step}.idempotency`, limits),
+    refused_by:
+      typeof statuses === 'string' ? parseJson(statuses, limits, `${step}.refused_by`) : statuses,
+  });
+}
+
 function stepOf(given: JsonObject, step: string, { type, protocol, limits }: Setting): StepOptions {
   const rule = (name: string) => {
     const object = objectIn(given[name], `${step}.${name}`, limits);
     return object && outcomeRuleOf(object, `${step}.${name}`);
   };
   const texts = (name: string) => textsIn(given[name], `${step}.${name}`, limits);
-  const options = present<StepOptions>({
+  const options = present<
+    Omit<StepOptions, 'provider' | 'compensateProvider' | 'compensatePayload'>
+  >({
     name: nameOf(given['name'] ?? undefined, `${step}.name`, STEP_NAME_LENGTH_MAX),
     headers: headersOf(texts('headers'), `${step}.headers`, protocol),
     outcome: rule('outcome'),

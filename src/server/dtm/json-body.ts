@@ -171,6 +171,13 @@ export const STEP_FIELDS: readonly string[] = [
   'compensate_outcome',
   'inputs',
   'compensate_inputs',
+  'idempotency',
+  'refused_by',
+  'method',
+  'encoding',
+  'compensate_method',
+  'compensate_encoding',
+  'compensate_payload',
 ];
 
 /** @throws InvalidRequestError */

@@ -18,6 +18,7 @@ import { InvalidRequestError } from '../listener/errors.ts';
 import { extensionsOf, isOptionsHeader } from './extension-input.ts';
 import { checkBytes, checkParsedLater, type InputLimits } from './input-limits.ts';
 import type { GivenStep, JsonObject } from './json-body.ts';
+import { checkFormPayloads } from './provider-input.ts';
 import {
   checkBranchHeaders,
   checkBranchUrl,
@@ -120,6 +121,7 @@ export class TransactionInputs {
     const options = optionsOf(given.options, protocol ?? 'http');
     const extensions = extensionsOf(given, type, protocol ?? 'http', this.#limits);
     if (extensions !== undefined) options.extensions = extensions;
+    if (extensions?.steps !== undefined) checkFormPayloads(extensions.steps, payloads);
     const input: TransactionInput = {
       gid,
       type,

@@ -12,6 +12,7 @@ import { InvalidRequestError } from '../listener/errors.ts';
 import { wellFormed } from '../listener/text.ts';
 import { checkBytes, type InputLimits } from './input-limits.ts';
 import { parseJson, wrongType } from './json-body.ts';
+import { checkObjectPayload, workflowActionOf, workflowCompensationOf } from './provider-input.ts';
 import { checkBranchUrl, checkRun } from './validation.ts';
 
 /** The first letter keeps it apart from the callback's branch id, 00. */
@@ -77,6 +78,11 @@ export class Members {
     throw wrongType(this.placeOf(key), `an array of at most ${EVENTS_MAX}`, value);
   }
 
+  /** Lets a reader of plain JSON look at the members. */
+  read<T>(reader: (object: Readonly<Record<string, unknown>>, place: string) => T): T {
+    return reader(this.#object, this.#prefix.slice(0, -1));
+  }
+
   nested(key: string): Members {
     return new Members(this.#object[key], this.placeOf(key));
   }
@@ -118,6 +124,7 @@ function eventOf(event: Members, limits: InputLimits): WorkflowEvent {
     'type',
     ...(['step', 'sleep', 'wait', 'result', 'attempt', 'compensated', 'reject'] as const),
     'compensation',
+    'keyed_step',
     ...(['complete', 'fail', 'error', 'suspend'] as const),
   );
   const name = (): string => checkName(event.text('name'), event.placeOf('name'));
@@ -126,6 +133,8 @@ function eventOf(event: Members, limits: InputLimits): WorkflowEvent {
   switch (type) {
     case 'step':
       return stepOf(event, name(), limits);
+    case 'keyed_step':
+      return keyedStepOf(event, name(), limits);
     case 'compensation':
       return { type, name: name(), compensation: compensationOf(event, limits) };
     case 'sleep':
@@ -149,6 +158,7 @@ function eventOf(event: Members, limits: InputLimits): WorkflowEvent {
         detail: detail(),
         durationMs: event.count('duration_ms', DURATION_MS_MAX),
         retryInMs: event.count('retry_in_ms', DURATION_MS_MAX, 1),
+        ...(event.isTrue('not_sent') ? { isUnsent: true } : {}),
       };
     case 'compensated':
       return { type, name: name() };
@@ -170,13 +180,15 @@ function eventOf(event: Members, limits: InputLimits): WorkflowEvent {
   }
 }
 
+type StepEvent = Extract<WorkflowEvent, { readonly type: 'step' }>;
+
 function urlOf(holder: Members): string {
   const url = holder.text('url');
   checkBranchUrl(url, 'http', holder.placeOf('url'));
   return url;
 }
 
-function stepOf(event: Members, name: string, limits: InputLimits): WorkflowEvent {
+function stepOf(event: Members, name: string, limits: InputLimits): StepEvent {
   const url = urlOf(event);
   if (url !== '' && !isHttpUrl(url)) throw wrongType(event.placeOf('url'), 'an HTTP URL', url);
   return {
@@ -188,9 +200,25 @@ function stepOf(event: Members, name: string, limits: InputLimits): WorkflowEven
   };
 }
 
+/** It has a type of its own, because older nodes would ignore a field. */
+function keyedStepOf(event: Members, name: string, limits: InputLimits): StepEvent {
+  const step = stepOf(event, name, limits);
+  if (step.fingerprint.includes('\n'))
+    throw wrongType(event.placeOf('fingerprint'), 'one line', step.fingerprint);
+  const provider = event.read((given, place) => workflowActionOf(given, place, step.url));
+  const body = event.text('payload', limits.transactionBytesMax);
+  if (provider.encoding === 'form') checkObjectPayload(body, event.placeOf('payload'));
+  return { ...step, provider, body };
+}
+
 function compensationOf(event: Members, limits: InputLimits): Compensation {
   const undo = event.nested('compensation');
-  return { url: urlOf(undo), payload: undo.text('payload', limits.transactionBytesMax) };
+  const [url, payload] = [urlOf(undo), undo.text('payload', limits.transactionBytesMax)];
+  if (!undo.has('idempotency')) return { url, payload };
+  const provider = undo.read((given, place) => workflowCompensationOf(given, place, url));
+  if (provider.encoding === 'form' || provider.inputs !== undefined)
+    checkObjectPayload(payload, undo.placeOf('payload'));
+  return { url, payload, provider };
 }
 
 /** The data is re-encoded, so that a repeat with other spacing or key order counts as the same signal. */

@@ -25,6 +25,7 @@ import {
 } from '../listener/reply.ts';
 import type { Ticket } from '../listener/ticket.ts';
 import { forbiddenUrlOf, refusalIfNew } from './allowed-urls.ts';
+import { newKeySeed } from './provider-input.ts';
 
 interface Options {
   readonly defaults: TransactionDefaults;
@@ -58,10 +59,13 @@ export class WorkflowRequests {
     const problem = validateInput(transaction);
     if (problem?.kind === 'error') return invalidReply(problem.message);
     const { run, events } = first;
+    const { options } = transaction;
+    // Any later step may need a key, and it must be the same after a restore.
+    const extensions = { ...options.extensions, keySeed: newKeySeed() };
     const { defaults } = this.#options;
     return this.#execute(coordinator, gid, {
       kind: 'startWorkflow',
-      transaction,
+      transaction: { ...transaction, options: { ...options, extensions } },
       defaults,
       run,
       events,
@@ -110,12 +114,15 @@ export class WorkflowRequests {
     return outcome.kind === 'unknown' ? found : successReply(outcome.transaction);
   }
 
-  /** The program calls the steps itself, so only their compensations concern the egress policy. */
+  /** The program calls the steps itself, so the egress policy concerns only what a rollback calls. */
   #forbiddenUrlOf({ events }: Checkpoint): string | undefined {
     for (const event of events) {
       if (!('compensation' in event) || event.compensation === undefined) continue;
       const refusal = this.#egress.refusalOfText(event.compensation.url);
       if (refusal !== undefined) return `the compensation of step ${event.name} ${refusal}`;
+      const isRepeated = event.type === 'step' && event.provider !== undefined;
+      const ofAction = isRepeated ? this.#egress.refusalOfText(event.url) : undefined;
+      if (ofAction !== undefined) return `step ${event.name} ${ofAction}`;
     }
     return undefined;
   }

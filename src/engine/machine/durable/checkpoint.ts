@@ -13,6 +13,7 @@ import {
   acquireLease,
   awaitsReplay,
   compensatedRows,
+  inDoubt,
   isProgramsTurn,
   leasedUntilMs,
   leaseHolder,
@@ -21,13 +22,17 @@ import {
   nextCompensation,
   OWN_CALL_ROW,
   openTimers,
+  unsent,
 } from '../../patterns/index.ts';
 import {
+  type BranchProgress,
   type Checkpoint,
   type Compensation,
   error,
   isFinal,
   nameOfTransaction,
+  type ProviderCall,
+  SENDER,
   success,
   type Transaction,
   type WorkflowEvent,
@@ -64,6 +69,7 @@ export function recordCheckpoint(
   // A run that ends in an error may not have got to its signals.
   const hasFired = fireTimers(draft, !isBehind && events.at(-1)?.type !== 'error');
   const hasNews = hasFired || isBehind;
+  draft.alignCompensations();
   settleLease(draft, checkpoint, hasNews);
   return { result: success(draft.transaction), after: draft.transaction };
 }
@@ -95,6 +101,9 @@ export function withRun(stored: Transaction, run: string, at: Moment): Transacti
   if (!isFree && asked.state.lease?.run !== run) return asked;
   const draft = new WorkflowDraft(stored, at);
   const untilMs = at.timeMs + leaseMsOf(stored.definition);
+  // Only the run that got a key can tell that it has not sent it.
+  for (const [row, progress] of stored.state.branches.entries())
+    if (progress.key?.sender === SENDER.worker) draft.change(row, inDoubt(progress));
   draft.state.lease = { run, untilMs, term: at.term, seq: 0 };
   if (isFree) {
     const attemptCount = (draft.progressOf(OWN_CALL_ROW)?.attemptCount ?? 0) + 1;
@@ -141,9 +150,26 @@ function begin(draft: WorkflowDraft, event: Event<'step' | 'sleep' | 'wait'>): s
     draft.add({ op: event.type, name, intervalMs: event.durationMs });
     return undefined;
   }
-  if (event.compensation !== undefined) appendCompensation(draft, name, event.compensation);
-  draft.add({ op: 'action', name, url: event.url || programOf(draft), data: event.fingerprint });
+  const { compensation, provider, fingerprint, body = '' } = event;
+  const problem = compensation && keyMismatchOf(name, provider, compensation);
+  if (problem !== undefined) return problem;
+  if (compensation !== undefined) appendCompensation(draft, name, compensation);
+  const data = provider === undefined ? fingerprint : `${fingerprint}\n${body}`;
+  draft.add({ op: 'action', name, url: event.url || programOf(draft), data, provider });
   return undefined;
+}
+
+/** Whoever makes the compensation must be able to resolve the action first. */
+function keyMismatchOf(
+  name: string,
+  action: ProviderCall | undefined,
+  { provider }: Compensation,
+): string | undefined {
+  if ((action === undefined) !== (provider === undefined))
+    return `step ${name} and its compensation must both have an idempotency key, or neither`;
+  return action?.isCode === provider?.isCode
+    ? undefined
+    : `step ${name} has an idempotency key, so it and its compensation must both be calls, or both be code`;
 }
 
 /** Code runs in the program, so that is the service to blame for it. */
@@ -154,10 +180,10 @@ function programOf(draft: WorkflowDraft): string {
 function appendCompensation(
   draft: WorkflowDraft,
   name: string,
-  { url, payload }: Compensation,
+  { url, payload, provider }: Compensation,
 ): void {
-  if (url === '') draft.add({ op: 'rollback', name, url: programOf(draft) });
-  else draft.add({ op: 'compensate', name, url, data: payload });
+  if (url === '') draft.add({ op: 'rollback', name, url: programOf(draft), provider });
+  else draft.add({ op: 'compensate', name, url, data: payload, provider });
 }
 
 /** For a step that was recorded without one. Also in a rollback, where it is due at once. */
@@ -167,9 +193,11 @@ function addCompensation(draft: WorkflowDraft, event: Event<'compensation'>): st
   if (step === undefined) return `step ${name} is not recorded`;
   if (draft.find(name, 'compensate', 'rollback') >= 0)
     return `step ${name} has a compensation already`;
+  const problem = keyMismatchOf(name, step.key?.call, compensation);
+  if (problem !== undefined) return problem;
   appendCompensation(draft, name, compensation);
   const { status } = draft.state;
-  if (status === 'aborting' || (status === 'submitted' && step.status === 'failed'))
+  if (status === 'aborting' || (status === 'submitted' && needsClosing(step)))
     draft.change(draft.rows.length - 1, { wanted: true });
   return undefined;
 }
@@ -199,6 +227,10 @@ function recordAttempt(
   if (event.type === 'compensated') draft.close(row, 'succeed');
   else {
     const { outcome, detail, durationMs, retryInMs: intervalMs } = event;
+    const { key } = draft.progressOf(row) ?? {};
+    // In a rollback, the cluster may have sent it too.
+    if (event.isUnsent && key?.sender === SENDER.worker && draft.state.status === 'prepared')
+      draft.change(row, { key: unsent(key) });
     draft.recordAttempt(row, { outcome, detail, durationMs, intervalMs });
   }
   return undefined;
@@ -213,11 +245,16 @@ function rejectSignal(draft: WorkflowDraft, { name, detail }: Event<'reject'>): 
   return undefined;
 }
 
+/** A provider has no barrier to close. */
+function needsClosing(step: BranchProgress | undefined): boolean {
+  return step?.status === 'failed' && step.key === undefined;
+}
+
 /** It is `submitted` until its refused steps are compensated (patterns/durable.ts DW4). */
 function complete(draft: WorkflowDraft, result: string): void {
   draft.state.result = result;
   for (const [row, step] of compensatedRows(draft.transaction.definition)) {
-    if (draft.progressOf(step)?.status === 'failed') draft.change(row, { wanted: true });
+    if (needsClosing(draft.progressOf(step))) draft.change(row, { wanted: true });
   }
   const isOver = nextCompensation(draft.transaction) === undefined;
   draft.state.status = isOver ? 'succeed' : 'submitted';

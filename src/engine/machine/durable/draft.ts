@@ -3,10 +3,12 @@
 
 import {
   freshProgress,
+  newKey,
   OWN_CALL_ROW,
   REGISTERED_BYTES_MAX,
   rollingBack,
   SHORT_RESULT_BYTES_MAX,
+  withCompensationsAligned,
 } from '../../patterns/index.ts';
 import {
   type BranchDefinition,
@@ -17,6 +19,7 @@ import {
   draftOf,
   lastAttempt,
   type Payload,
+  type ProviderCall,
   type StateDraft,
   type Transaction,
   type TransactionDefinition,
@@ -36,6 +39,7 @@ interface NewRow {
   readonly data?: string;
   readonly status?: BranchStatus;
   readonly intervalMs?: number;
+  readonly provider?: ProviderCall | undefined;
 }
 
 type FailedAttempt = Pick<BranchResult, 'outcome' | 'detail' | 'durationMs' | 'intervalMs'>;
@@ -88,12 +92,13 @@ export class WorkflowDraft {
     return this.#progress[this.find(name, 'signal')]?.status === 'succeed';
   }
 
-  add({ op, name, url = '', data = '', status = 'prepared', intervalMs }: NewRow): void {
+  add({ op, name, url = '', data = '', status = 'prepared', intervalMs, provider }: NewRow): void {
     const { timeMs } = this.at;
     const payload = data === '' ? undefined : this.#payloads.push(encoder.encode(data)) - 1;
     this.rows.push({ branchId: name, op, url, payload });
     const fresh = freshProgress(timeMs, intervalMs ?? this.#definition.baseIntervalMs);
     this.#progress.push(status === 'prepared' ? fresh : { ...fresh, status, finishTimeMs: timeMs });
+    if (provider !== undefined) this.change(this.rows.length - 1, { key: newKey(provider) });
   }
 
   change(row: number, changes: Partial<BranchProgress>): void {
@@ -116,6 +121,13 @@ export class WorkflowDraft {
     const { state } = rollingBack(this.transaction, reason, this.at.timeMs);
     this.state.status = state.status;
     this.state.rollbackReason = state.rollbackReason;
+    for (const [row, progress] of state.branches.entries()) this.#progress[row] = progress;
+  }
+
+  /** Which compensation is next depends on it (patterns/keyed-steps.ts). */
+  alignCompensations(): void {
+    if (this.state.status !== 'aborting') return;
+    const { state } = withCompensationsAligned(this.transaction, this.at.timeMs);
     for (const [row, progress] of state.branches.entries()) this.#progress[row] = progress;
   }
 
@@ -163,6 +175,8 @@ export class WorkflowDraft {
     let bytes = 0;
     for (const { length } of this.#payloads) bytes += length;
     for (const { branchId, url } of this.rows) bytes += branchId.length + url.length;
+    for (const { key } of this.#progress)
+      bytes += key === undefined ? 0 : JSON.stringify(key.call).length;
     return bytes > REGISTERED_BYTES_MAX
       ? `the results, signals and compensations of a workflow have at most ${REGISTERED_BYTES_MAX} bytes; these would be ${bytes}`
       : undefined;

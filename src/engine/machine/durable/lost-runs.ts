@@ -7,7 +7,13 @@
 //   LR2. The first lost run is replaced at once. Without progress, further ones back off.
 
 import { backoffMs } from '../../../base/backoff.ts';
-import { isProgramsTurn, leaseMsOf, nextCompensation, OWN_CALL_ROW } from '../../patterns/index.ts';
+import {
+  calledInsteadOf,
+  isProgramsTurn,
+  leaseMsOf,
+  nextCompensation,
+  OWN_CALL_ROW,
+} from '../../patterns/index.ts';
 import { lastAttempt } from '../../transaction/index.ts';
 import type { WorkflowDraft } from './draft.ts';
 
@@ -23,7 +29,8 @@ export function recordLostRun(draft: WorkflowDraft, untilMs: number): void {
   const { definition, state } = transaction;
   const lost = { outcome: 'unknown', detail: LOST, durationMs: 0, intervalMs: 0 } as const;
   const lastCheckpointMs = untilMs - leaseMsOf(definition);
-  const compensation = isProgramsTurn(transaction) ? nextCompensation(transaction) : undefined;
+  const next = isProgramsTurn(transaction) ? nextCompensation(transaction) : undefined;
+  const compensation = next === undefined ? undefined : calledInsteadOf(transaction, next);
   for (const [row, { op }] of draft.rows.entries()) {
     const isItsWork = state.status === 'prepared' ? op === 'action' : row === compensation;
     const wasDue = (draft.progressOf(row)?.retryAtMs ?? 0) <= lastCheckpointMs;

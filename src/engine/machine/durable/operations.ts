@@ -21,6 +21,7 @@ import { differingWork } from '../resubmit.ts';
 import type { ChangeWorkflow, StartWorkflow } from '../types.ts';
 import { HELD_BACK, isHeld } from '../uncertain.ts';
 import { recordCheckpoint } from './checkpoint.ts';
+import { withKeysHandedOut } from './keyed.ts';
 import { withPausesApplied } from './pauses.ts';
 import { recordSignal } from './signal.ts';
 
@@ -47,7 +48,7 @@ export function startDurable(context: OperationContext, request: StartWorkflow):
   draft.lease = { run, untilMs: timeMs + leaseMsOf(definition), term, seq: 0 };
   const first = { run, seq: 1, known: 1, events };
   const answer = recordCheckpoint({ definition, state: draft }, first, { timeMs, term, rowsMax });
-  return carryOut(context, undefined, pausing(context, answer));
+  return carryOut(context, undefined, cleared(context, answer));
 }
 
 export function changeDurable(context: OperationContext, request: ChangeWorkflow): OperationResult {
@@ -65,11 +66,13 @@ export function changeDurable(context: OperationContext, request: ChangeWorkflow
   const last = 'checkpoint' in change ? change.checkpoint.events.at(-1) : undefined;
   if (last?.type === 'suspend' && last.unchecked === true && answer.after !== undefined)
     answer = { ...answer, after: withReplayPlanned(stored, answer.after, context) };
-  return carryOut(context, stored, pausing(context, answer));
+  return carryOut(context, stored, cleared(context, answer));
 }
 
-function pausing({ state, timeMs }: OperationContext, answer: Answer): Answer {
+/** What the holder of the lease may run now depends on pauses and on idempotency keys. */
+function cleared({ state, timeMs, term }: OperationContext, answer: Answer): Answer {
   if (answer.after === undefined) return answer;
-  const after = withPausesApplied(state, answer.after, timeMs);
+  const paused = withPausesApplied(state, answer.after, timeMs);
+  const after = withKeysHandedOut(state, paused, { timeMs, term });
   return after === answer.after ? answer : { result: success(after), after };
 }

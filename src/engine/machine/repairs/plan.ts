@@ -20,6 +20,8 @@ export interface Correction extends NamedRow {
 export interface Resolution extends NamedRow {
   /** The JSON that the service would have answered, if other calls take values from it. */
   readonly response?: string | undefined;
+  /** Only a call with an idempotency key can have another one than `succeeded`. */
+  readonly outcome?: 'succeeded' | 'refused' | 'not-done' | undefined;
 }
 
 export interface LostBranch {

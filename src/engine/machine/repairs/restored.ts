@@ -6,7 +6,7 @@
 //       on record that obeys the decision proves that it was committed (P2), and then it is final
 //       (P3).
 
-import { createPatterns, isOwnCall, twoPhaseOf } from '../../patterns/index.ts';
+import { createPatterns, isOwnCall, isSkipped, twoPhaseOf } from '../../patterns/index.ts';
 import { originOf } from '../../state/index.ts';
 import {
   type BranchOp,
@@ -145,8 +145,14 @@ function rolledBack(stored: Transaction, reason: string, { timeMs }: Occasion): 
 /** A step's failure came with the decision, so it is reverted too, and the step is retried. */
 function goingForward({ definition, state }: Transaction, { timeMs }: Occasion): Transaction {
   const branches = state.branches.map((progress) =>
-    progress.status === 'failed'
-      ? { ...progress, status: 'prepared' as const, finishTimeMs: undefined, updateTimeMs: timeMs }
+    progress.status === 'failed' || isSkipped(progress)
+      ? {
+          ...progress,
+          wanted: false,
+          status: 'prepared' as const,
+          finishTimeMs: undefined,
+          updateTimeMs: timeMs,
+        }
       : { ...progress, wanted: false },
   );
   const forward = { status: 'submitted', rollbackReason: '', updateTimeMs: timeMs } as const;

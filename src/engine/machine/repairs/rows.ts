@@ -17,6 +17,7 @@ import {
   retryNow,
   takesResults,
   twoPhaseOf,
+  unsent,
   valuesIn,
 } from '../../patterns/index.ts';
 import {
@@ -32,6 +33,7 @@ import { awaitedRows, isRunByProgram } from '../obstacles.ts';
 import { unparked } from '../parking.ts';
 import { isHeld } from '../uncertain.ts';
 import { mayHaveTakenEffect } from './effects.ts';
+import { planKeyedOutcome, rowsInDoubt } from './keyed.ts';
 import { withPayloadAt } from './late-results.ts';
 import {
   branchesText,
@@ -94,6 +96,11 @@ export function editableRows(transaction: Transaction): readonly number[] {
 
 /** E3. No response to the callback of a workflow ends it. */
 export function resolvableRows(transaction: Transaction, nowMs: number): readonly number[] {
+  const isUnkeyed = (row: number): boolean => transaction.state.branches[row]?.key === undefined;
+  return [...rowsInTurn(transaction, nowMs).filter(isUnkeyed), ...rowsInDoubt(transaction)];
+}
+
+function rowsInTurn(transaction: Transaction, nowMs: number): readonly number[] {
   const { type, createTimeMs } = transaction.state;
   if (type === 'workflow') {
     // A step would need its result. Only the next compensation can be marked as done.
@@ -116,8 +123,15 @@ export function planEdit(stored: Transaction, correction: Correction, occasion: 
     return unchanged(stored, `the ${name} is so already`);
   const refused = editRefusal(stored, found, url) ?? payloadRefusal(stored, found, payload);
   if (refused !== undefined) return refused;
+  const { key } = stored.state.branches[row] ?? {};
+  if (payload !== undefined && key?.sinceMs !== undefined && correction.force !== true) {
+    return impossible(
+      `the provider may have the key of the ${name} with the old payload. Ask it, and use force if that call had no effect: the new payload is sent with a new key`,
+    );
+  }
   if (
     payload !== undefined &&
+    key === undefined &&
     correction.force !== true &&
     mayHaveTakenEffect(stored, row, occasion)
   ) {
@@ -151,10 +165,12 @@ export function planEdit(stored: Transaction, correction: Correction, occasion: 
       'A call with the old payload may have taken effect. Then the barrier ignores the new one, and a compensation would undo something else than was done.',
     );
   }
+  // A provider rejects a key that comes with another payload.
+  const rekeyed = payload && key && { key: { ...unsent(key), generation: key.generation + 1 } };
   // A row's progress tells a reader that its part is newer than the head (reading.ts).
   const branches = stored.state.branches.map((progress, at) =>
     at === row
-      ? { ...progress, updateTimeMs: timeMs, intervalMs: definition.baseIntervalMs }
+      ? { ...progress, ...rekeyed, updateTimeMs: timeMs, intervalMs: definition.baseIntervalMs }
       : progress,
   );
   const after = retryNow({ definition, state: { ...stored.state, branches } }, timeMs);
@@ -263,6 +279,10 @@ export function planResolve(stored: Transaction, named: Resolution, occasion: Oc
   if (progress?.status === 'succeed')
     return unchanged(stored, `the ${name} has succeeded already${awaitedText(stored, timeMs)}`);
   if (isFinal(state.status)) return hasEnded(stored);
+  if (progress?.key !== undefined)
+    return planKeyedOutcome(stored, { row, name, key: progress.key }, named, occasion);
+  if ((named.outcome ?? 'succeeded') !== 'succeeded')
+    return impossible(`the ${name} has no idempotency key, so it can only be marked as succeeded`);
   const values = valuesIn(definition, row, named.response ?? '');
   const result = {
     ...(typeof values === 'object' ? { values } : {}),

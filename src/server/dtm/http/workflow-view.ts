@@ -4,6 +4,7 @@
 import { describeTransaction, lastError } from '../../../engine/machine/index.ts';
 import {
   callbackOf,
+  calledInsteadOf,
   isCompensating,
   isCompensation,
   isProgramsTurn,
@@ -12,11 +13,17 @@ import {
   leaseMsOf,
   nextCompensation,
   openTimers,
+  providerRequestOf,
+  workerKeyOf,
 } from '../../../engine/patterns/index.ts';
 import {
   isFinal,
+  KEY_HEADER,
+  keyExpiresMs,
+  keyTextOf,
   nameOfTransaction,
   payloadBytes,
+  splitStepPayload,
   type Transaction,
 } from '../../../engine/transaction/index.ts';
 import { textOf } from '../input-limits.ts';
@@ -51,14 +58,32 @@ function journalView({ definition, state }: Transaction, known: number): readonl
   return rows.flatMap(({ op, branchId: name, payload: at }, offset) => {
     if (op === 'resume' || isCompensation(op)) return [];
     const payload = definition.payloads[at ?? -1];
+    const progress = state.branches[known + offset];
+    const data = payload && textOf(payloadBytes(payload));
     return {
       op,
       name,
-      status: state.branches[known + offset]?.status,
-      data: payload && textOf(payloadBytes(payload)),
+      status: progress?.status,
+      data: data !== undefined && progress?.key ? splitStepPayload(data).fingerprint : data,
       has_compensation: op === 'action' ? compensated.has(name) : undefined,
     };
   });
+}
+
+/** Undefined: the log does not allow a call yet. The request is the one that a rollback repeats. */
+function keyView(transaction: Transaction, row: number): View | undefined {
+  const key = workerKeyOf(transaction, row);
+  if (key === undefined) return undefined;
+  const view = { key: keyTextOf(transaction, row), expires_at_ms: keyExpiresMs(key) };
+  if (key.call.isCode === true) return view;
+  const { url, method, headers, body } = providerRequestOf(transaction, row, key.call);
+  const request = { url, method, headers, body: textOf(body) };
+  return {
+    ...view,
+    header: key.call.header ?? KEY_HEADER,
+    refused_by: key.call.refusedBy ?? [],
+    request,
+  };
 }
 
 /** Only the holder of the lease gets the journal, from the row `known` on. */
@@ -68,11 +93,23 @@ export function runView(transaction: Transaction, run: string | undefined, known
   if (run === undefined || isFinal(state.status) || leaseHolder(transaction) !== run) return view;
   const inMs = (atMs: number | undefined): number | undefined =>
     atMs === undefined ? undefined : Math.max(0, atMs - state.updateTimeMs);
-  const openView = (row: number): View => ({
-    name: definition.branches[row]?.branchId,
-    attempts: state.branches[row]?.attemptCount,
-    retry_in_ms: inMs(state.branches[row]?.retryAtMs) ?? 0,
-  });
+  const openView = (row: number): View => {
+    const { attemptCount, retryAtMs, key } = state.branches[row] ?? {};
+    const waitMs = inMs(retryAtMs) ?? 0;
+    const isItsTurn = waitMs === 0 && (state.status === 'prepared' || key?.call.isCode === true);
+    const idempotency = key && isItsTurn ? keyView(transaction, row) : undefined;
+    return {
+      name: definition.branches[row]?.branchId,
+      attempts: attemptCount,
+      // Its key comes with the next checkpoint.
+      retry_in_ms: key && isItsTurn && idempotency === undefined ? 1 : waitMs,
+      idempotency,
+    };
+  };
+  const compensationView = (row: number): View => {
+    const called = calledInsteadOf(transaction, row);
+    return called === row ? openView(row) : { ...openView(called), resolve: true };
+  };
   const open = definition.branches.flatMap(({ op }, row) =>
     op === 'action' && state.branches[row]?.status === 'prepared' ? [openView(row)] : [],
   );
@@ -86,7 +123,7 @@ export function runView(transaction: Transaction, run: string | undefined, known
     open,
     timer_in_ms: state.status === 'prepared' ? inMs(openTimers(transaction)[0]?.endMs) : undefined,
     late_signals: late.length === 0 ? undefined : late,
-    compensation: isUndoing ? openView(nextCompensation(transaction) ?? -1) : undefined,
+    compensation: isUndoing ? compensationView(nextCompensation(transaction) ?? -1) : undefined,
   };
   return view;
 }

@@ -11,6 +11,7 @@ import {
   type EgressPolicy,
   NOT_SENT,
 } from '../../../engine/targets/index.ts';
+import type { HttpMethod } from '../../../engine/transaction/index.ts';
 import { statusByRule, truncateText } from '../../../engine/transaction/index.ts';
 import {
   brokenOff,
@@ -45,7 +46,7 @@ export interface DispatchedCall extends ResponseHandler {
   /** For reports. */
   readonly gid: string | undefined;
   readonly path: string;
-  readonly method: 'GET' | 'POST';
+  readonly method: HttpMethod;
   /** Names and values, alternating. */
   readonly headers: string[];
   readonly body: HttpBody;
@@ -108,7 +109,7 @@ export class HttpCall implements RoutedCall, QueuedCall {
   target: HttpTarget;
   url: URL;
   path: string;
-  method: 'GET' | 'POST';
+  method: HttpMethod;
   /** Without credentials and signature, which are decided for each hop. */
   ownHeaders: string[];
   headers: string[];
@@ -217,7 +218,7 @@ export class HttpCall implements RoutedCall, QueuedCall {
     this.#redirection = {
       from: before?.from ?? new URL(this.url.origin + this.path),
       to: hop.url,
-      lostBody: before?.lostBody === true || (!hop.keepBody && this.method === 'POST'),
+      lostBody: before?.lostBody === true || (!hop.keepBody && this.method !== 'GET'),
       isRepeated: before?.isRepeated !== false && hop.keepBody,
     };
     this.#hasLeftOrigin ||= hop.target.name !== this.target.name;
@@ -441,6 +442,11 @@ export class HttpCall implements RoutedCall, QueuedCall {
       return this.unknown(unusableAnswer(status), detail);
     if (kind === 'unknown') return this.unknown(this.#whyNoResult(), detail);
     const way = this.#redirection;
+    if (rule?.isOfProvider === true && way?.isRepeated === false)
+      return this.unknown(
+        `answered ${status} after a redirect, which says nothing of the call`,
+        detail,
+      );
     if (way !== undefined && !trustAnyPage && !isAnswerToCall(way, said.toString())) {
       const what = `answered ${this.#status} after a redirect and without a dtm_result, like a login page`;
       return this.unknown(what, detail);
@@ -455,6 +461,8 @@ export class HttpCall implements RoutedCall, QueuedCall {
   }
 
   #whyNoResult(): string {
+    if (this.call.outcomeRule?.isOfProvider === true && this.#dtmStatus() !== 200)
+      return `answered ${this.#status}, so its outcome is unknown`;
     if (this.call.outcomeRule?.isOfTypedWorkflow === true && this.#dtmStatus() === 200)
       return `answered ${this.#status} with an HTML page, like a login page`;
     return this.call.outcomeRule === undefined

@@ -4,6 +4,7 @@
 // Source: docs/protocol.md §4.2, §4.4.
 
 import type { BranchCall } from '../../../engine/targets/index.ts';
+import type { HttpMethod } from '../../../engine/transaction/index.ts';
 import {
   isDtmStatus,
   type OutcomeRule,
@@ -16,7 +17,7 @@ import { isHtmlPage, wordInError } from './gateway-pages.ts';
 
 export interface HttpRequest {
   readonly path: string;
-  readonly method: 'GET' | 'POST';
+  readonly method: HttpMethod;
   readonly body: HttpBody;
 }
 
@@ -40,12 +41,15 @@ export interface HttpForm {
 
 export const branchForm: HttpForm = {
   request(call, url) {
+    const body = call.payload.length > 0 ? call.payload : null;
+    if (call.plainMethod !== undefined)
+      return { path: url.prefix.slice(0, -1), method: call.plainMethod, body };
     // Always POST: a workflow's documented handler accepts nothing else (docs/protocol.md §12.8).
     const post = call.payload.length > 0 || call.type === 'xa' || call.type === 'workflow';
     return {
       path: url.prefix + branchQuery(call),
       method: post ? 'POST' : 'GET',
-      body: call.payload.length > 0 ? call.payload : null,
+      body,
     };
   },
   read: readHttpAnswer,
@@ -124,6 +128,8 @@ export function readByRule(
     return readStepResponse(status, said.toString(), trustAnyPage);
   if (rule.ignoresWords !== true) return form.read(status, said, trustAnyPage);
   if (!isDtmStatus(status)) return 'unknown';
+  const isPage = rule.isOfProvider === true && status === 200 && isHtmlPage(said.toString());
+  if (isPage && !trustAnyPage) return 'unknown';
   const kind = form.read(status, { includes: () => false, toString: () => said.toString() }, true);
   if (kind !== 'success' || rule.field === undefined) return kind;
   return verdictByField(rule.field, said.toString()) ?? 'unknown';

@@ -10,6 +10,7 @@ import { errors } from 'undici';
 import type { HttpProxy } from '../../../base/addresses.ts';
 import { isToItself } from '../../../base/ip.ts';
 import type { Cancel, Clock } from '../../../base/ports.ts';
+import type { HttpMethod } from '../../../engine/transaction/index.ts';
 import { type Credentials, TCP_KEEP_ALIVE_MS } from '../../threads/index.ts';
 import type { FairTurns, Worker } from '../fair-turns.ts';
 import { isConnectionHeader, virtualHostIn } from './call-headers.ts';
@@ -418,7 +419,7 @@ export class RequestHeads {
 
   /** Every character stands for one byte. `headers`: names and values, alternating. */
   make(
-    method: 'GET' | 'POST',
+    method: HttpMethod,
     path: string,
     headers: readonly string[],
     bodyBytes: number,

@@ -1,0 +1,66 @@
+// The options of a step with an idempotency key, and their form on the wire. Pure.
+//
+// Source: docs/protocol.md §15.
+
+import { type Duration, durationMs } from './duration.ts';
+import { checkFields, checkObject, checkText, refused } from './given.ts';
+
+export interface KeyOptions {
+  /** How long the provider keeps a key. Past that, an unknown outcome is not repeated. Default: 1 day. */
+  readonly lifetime?: Duration;
+}
+
+export interface CallKeyOptions extends KeyOptions {
+  /** Default: `Idempotency-Key`. */
+  readonly header?: string;
+  /** A rollback asks there by GET, instead of repeating an action of unknown outcome. */
+  readonly lookup?: {
+    /** `{idempotency_key}` stands for the action's key. A 2xx is its result, and a 404 means not done. */
+    readonly url: string;
+    /** A 404 counts only this long after the rollback began. Default: 5 min. */
+    readonly settleTime?: Duration;
+  };
+}
+
+export interface ProviderRequestOptions {
+  /** Default: POST. */
+  readonly method?: 'POST' | 'PUT' | 'PATCH' | 'DELETE';
+  /** `form` sends the payload as application/x-www-form-urlencoded. Default: JSON. */
+  readonly encoding?: 'json' | 'form';
+}
+
+export interface IdempotencyOnWire {
+  readonly header?: string | undefined;
+  readonly lifetime_ms?: number | undefined;
+  readonly lookup?: { readonly url: string; readonly settle_ms?: number | undefined } | undefined;
+}
+
+const CALL_FIELDS = { lifetime: true, header: true, lookup: true } as const;
+
+/** The cluster checks the values. @throws UsageError */
+export function idempotencyOnWire(
+  given: 'key' | CallKeyOptions,
+  kind: 'call' | 'code',
+): IdempotencyOnWire {
+  if (given === 'key') return {};
+  if (typeof given !== 'object') throw refused('idempotency', "'key' or an object", given);
+  const fields = kind === 'call' ? CALL_FIELDS : ({ lifetime: true } as const);
+  checkFields(checkObject(given, 'idempotency'), 'idempotency', fields);
+  const { header, lifetime, lookup } = given;
+  return {
+    header,
+    lifetime_ms: msOf(lifetime, 'idempotency.lifetime'),
+    lookup: lookup === undefined ? undefined : lookupOnWire(lookup),
+  };
+}
+
+function lookupOnWire(lookup: NonNullable<CallKeyOptions['lookup']>): IdempotencyOnWire['lookup'] {
+  const option = 'idempotency.lookup';
+  checkFields(checkObject(lookup, option), option, { url: true, settleTime: true });
+  checkText(lookup.url, `${option}.url`);
+  return { url: lookup.url, settle_ms: msOf(lookup.settleTime, `${option}.settleTime`) };
+}
+
+function msOf(duration: Duration | undefined, option: string): number | undefined {
+  return duration === undefined ? undefined : Math.ceil(durationMs(duration, option));
+}

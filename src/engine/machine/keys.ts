@@ -1,0 +1,143 @@
+// Keeps the idempotency keys of a transaction up to date (patterns/keyed-steps.ts).
+
+import {
+  hasKeys,
+  isTimer,
+  timerEndMs,
+  unsent,
+  withCompensationsAligned,
+  withKeysOfSteps,
+} from '../patterns/index.ts';
+import { type MutableState, type Origin, originOf } from '../state/index.ts';
+import {
+  type BranchProgress,
+  isFinal,
+  type KeyChanges,
+  SENDER,
+  type Transaction,
+} from '../transaction/index.ts';
+import { mayBeUncommitted } from './uncertain.ts';
+
+/** Every version of a transaction passes through here before it is stored. */
+export function withKeysSettled(
+  state: Pick<MutableState, 'get'>,
+  given: Transaction,
+  timeMs: number,
+): Transaction {
+  const transaction = withKeysOfSteps(given);
+  if (isFinal(transaction.state.status) || !hasKeys(transaction)) return transaction;
+  return withCompensationsAligned(withRestoredKeys(state, transaction), timeMs);
+}
+
+/** Only the leader that announced a call can tell that it was not sent. */
+export function withUnsent(
+  stored: Transaction,
+  { unsent: rows }: KeyChanges,
+  term: number,
+): Transaction {
+  return changed(stored, rows, (key) => (key.sender === term ? unsent(key) : key));
+}
+
+/** IK1. */
+export function withAnnounced(
+  stored: Transaction,
+  { announced }: KeyChanges,
+  { term, timeMs }: { readonly term: number; readonly timeMs: number },
+): Transaction {
+  return changed(stored, announced, (key) => {
+    if (key.sinceMs === undefined) return { ...key, sinceMs: timeMs, sender: term };
+    return key.sender === SENDER.oldCluster ? { ...key, sender: SENDER.anybody } : key;
+  });
+}
+
+type Key = NonNullable<BranchProgress['key']>;
+
+function changed(
+  stored: Transaction,
+  rows: Iterable<number>,
+  change: (key: Key, row: number) => Key,
+): Transaction {
+  const { definition, state } = stored;
+  let branches: BranchProgress[] | undefined;
+  for (const row of rows) {
+    const progress = state.branches[row];
+    if (progress?.key === undefined || progress.status !== 'prepared') continue;
+    const key = change(progress.key, row);
+    if (key === progress.key) continue;
+    branches ??= [...state.branches];
+    branches[row] = { ...progress, key };
+  }
+  return branches === undefined ? stored : { definition, state: { ...state, branches } };
+}
+
+// ------------------------------------------------------------------------------------------------
+// After a restore. The old cluster may have gone on with the same keys, so their lifetimes count
+// from the moment at which it could first have used them.
+
+/** Each key is checked once for each restore. */
+export function withRestoredKeys(
+  stored: Pick<MutableState, 'get'>,
+  transaction: Transaction,
+): Transaction {
+  const origin = originOf(stored);
+  const { definition, state } = transaction;
+  if (origin === undefined || state.createTimeMs > origin.timeMs) return transaction;
+  // No action starts after a committed decision to roll back. An operator's came after the restore.
+  const wasRollingBack =
+    state.status === 'aborting' &&
+    !mayBeUncommitted(origin, transaction) &&
+    state.repairs?.some(({ action, atMs }) => action === 'abort' && atMs > origin.timeMs) !== true;
+  return changed(transaction, state.branches.keys(), (known, row) => {
+    if (known.originMs === origin.timeMs) return known;
+    const key = { ...known, originMs: origin.timeMs };
+    const isAction = definition.branches[row]?.op === 'action';
+    const reachedMs = reachedByOldClusterMs(transaction, row, origin);
+    if (reachedMs === undefined) return key;
+    if (key.sinceMs !== undefined && key.sinceMs <= reachedMs)
+      return { ...key, sender: key.sender === SENDER.oldCluster ? key.sender : SENDER.anybody };
+    return isAction && wasRollingBack
+      ? key
+      : { ...key, sinceMs: reachedMs, sender: SENDER.oldCluster };
+  });
+}
+
+/** When the old cluster can have got to the row at the earliest. Undefined: it never did. */
+function reachedByOldClusterMs(
+  transaction: Transaction,
+  row: number,
+  origin: Origin,
+): number | undefined {
+  const { branches, repairs = [] } = transaction.state;
+  const isNew = ({ createTimeMs }: BranchProgress): boolean => createTimeMs > origin.timeMs;
+  const progress = branches[row];
+  if (progress === undefined || !isNew(progress)) return origin.timeMs;
+  // An operator has found that the old cluster did not make an earlier call.
+  const wasChecked = ({ key }: BranchProgress): boolean => key?.checkedForMs === origin.timeMs;
+  if (branches.slice(0, row).some(wasChecked)) return undefined;
+  const later = repairs.filter(({ atMs }) => atMs > origin.timeMs);
+  const releasedMs = (later.find(({ action }) => action === 'release') ?? later[0])?.atMs;
+  const reachedMs = sleptUntilMs(transaction, row, origin.timeMs);
+  return releasedMs !== undefined && reachedMs > releasedMs ? undefined : reachedMs;
+}
+
+/** When the sleeps before the row would have ended in the old cluster. */
+function sleptUntilMs({ definition, state }: Transaction, row: number, originMs: number): number {
+  const steps = state.branches.slice(0, row).filter((_, at) => {
+    const op = definition.branches[at]?.op;
+    return op === 'action' || isTimer(op);
+  });
+  let reachedMs = originMs;
+  for (const [at, sleep] of state.branches.slice(0, row).entries()) {
+    const { createTimeMs, finishTimeMs, intervalMs } = sleep;
+    if (definition.branches[at]?.op !== 'sleep' || finishTimeMs === undefined) continue;
+    // It may have lost a race there.
+    const isBeside = (other: BranchProgress): boolean =>
+      other !== sleep &&
+      other.createTimeMs < finishTimeMs &&
+      (other.finishTimeMs ?? Number.POSITIVE_INFINITY) > createTimeMs;
+    if (steps.some(isBeside)) continue;
+    const endMs = createTimeMs <= originMs ? timerEndMs(sleep) : reachedMs + intervalMs;
+    reachedMs = Math.max(reachedMs, endMs ?? 0);
+  }
+  return reachedMs;
+}

@@ -1,0 +1,148 @@
+// An operator records what became of a call with an idempotency key, after asking the provider.
+
+import {
+  isDurable,
+  isResolving,
+  leasedUntilMs,
+  retryNow,
+  unsent,
+  valuesNeededOf,
+} from '../../patterns/index.ts';
+import { originOf } from '../../state/index.ts';
+import {
+  type IdempotencyKey,
+  isFinal,
+  isReadableJson,
+  keyTextOf,
+  SENDER,
+  type Transaction,
+} from '../../transaction/index.ts';
+import { recordResult } from '../branch-progress.ts';
+import { WorkflowDraft } from '../durable/draft.ts';
+import { impossible, type Occasion, type Plan, type Resolution, signed } from './plan.ts';
+
+const ASK_FIRST = 'Ask the provider first. A wrong outcome loses money, or moves it twice.';
+
+/** The open keyed rows that a provider may have heard of. */
+export function rowsInDoubt({ definition, state }: Transaction): readonly number[] {
+  if (isFinal(state.status)) return [];
+  return state.branches.flatMap(({ key, status, wanted, attemptCount }, row) => {
+    const isNeeded = definition.branches[row]?.op === 'action' || wanted;
+    const mayBeSent = key?.sinceMs !== undefined || attemptCount > 0;
+    return key !== undefined && status === 'prepared' && isNeeded && mayBeSent ? [row] : [];
+  });
+}
+
+export function planKeyedOutcome(
+  stored: Transaction,
+  { row, name, key }: { readonly row: number; readonly name: string; readonly key: IdempotencyKey },
+  resolution: Resolution,
+  occasion: Occasion,
+): Plan {
+  const { outcome = 'succeeded', response } = resolution;
+  const { timeMs } = occasion;
+  if (!rowsInDoubt(stored).includes(row))
+    return impossible(`the ${name} has ended, or was never sent`);
+  if (timeMs < leasedUntilMs(stored))
+    return impossible('its program is running it, and may get the outcome; try again shortly');
+  if (outcome !== 'succeeded' && response !== undefined)
+    return impossible(`the ${name} takes a response only if it has succeeded`);
+  const planned = (after: Transaction, summary: string): Plan => ({
+    kind: 'planned',
+    after: retryNow(withProgramWoken(after, timeMs), timeMs),
+    summary: `The ${name}, with the key ${keyTextOf(stored, row)}, ${summary}`,
+    warnings: [ASK_FIRST],
+    row,
+  });
+  if (outcome === 'not-done') {
+    const next = isResolving(stored, row)
+      ? 'is neither repeated nor compensated.'
+      : 'is sent with a new key.';
+    return planned(withNewKey(stored, row, key, occasion), `had no effect, and ${next}`);
+  }
+  const isAction = stored.definition.branches[row]?.op === 'action';
+  if (outcome === 'refused') {
+    if (!isAction || stored.state.type === 'msg')
+      return impossible(`the ${name} cannot be refused; use not-done to send it with a new key`);
+    const detail = signed('marked as refused', occasion);
+    const after = ended(
+      stored,
+      row,
+      'failed',
+      { detail, data: JSON.stringify({ body: detail }) },
+      timeMs,
+    );
+    return planned(after, 'counts as refused, and is not compensated.');
+  }
+  const values = valuesNeededOf(stored, row, response ?? '');
+  const isResult = isAction && isDurable(stored);
+  if ((isResult || typeof values === 'string') && !isReadableJson(response ?? ''))
+    return impossible(`the ${name} needs the provider's response, as JSON in response`);
+  if (typeof values === 'string')
+    return impossible(`the ${name} needs another response: ${values}`);
+  const result = { detail: signed('marked as done', occasion), data: response ?? '', values };
+  return planned(ended(stored, row, 'succeed', result, timeMs), 'counts as a success.');
+}
+
+/** The old key may have a stored error, or be forgotten. */
+function withNewKey(
+  { definition, state }: Transaction,
+  row: number,
+  old: IdempotencyKey,
+  occasion: Occasion,
+): Transaction {
+  const checkedForMs =
+    old.sender === SENDER.oldCluster ? originOf(occasion.state)?.timeMs : undefined;
+  const key = { ...unsent(old), generation: old.generation + 1, checkedForMs };
+  const branches = state.branches.map((progress, at) =>
+    at === row
+      ? { ...progress, key, updateTimeMs: occasion.timeMs, intervalMs: definition.baseIntervalMs }
+      : progress,
+  );
+  return { definition, state: { ...state, branches } };
+}
+
+function ended(
+  stored: Transaction,
+  row: number,
+  status: 'succeed' | 'failed',
+  {
+    detail,
+    data,
+    values,
+  }: {
+    readonly detail: string;
+    readonly data: string;
+    readonly values?: Readonly<Record<string, string>> | undefined;
+  },
+  timeMs: number,
+): Transaction {
+  // No leader has this term, so the result of no real call is taken for this one.
+  const draft = new WorkflowDraft(stored, { timeMs, term: 0 });
+  const progress = draft.progressOf(row);
+  if (progress === undefined) return stored;
+  const result = {
+    ...(values && { values }),
+    row,
+    attempt: progress.attemptCount + 1,
+    term: 0,
+    atMs: timeMs,
+    durationMs: 0,
+    outcome: status === 'succeed' ? 'success' : 'failure',
+    detail,
+    retryAtMs: undefined,
+    intervalMs: stored.definition.baseIntervalMs,
+  } as const;
+  const how = { timeMs, rowCount: draft.rows.length, ended: status };
+  draft.change(row, recordResult(progress, result, how) ?? {});
+  if (isDurable(stored) && draft.rows[row]?.op === 'action') draft.end(row, status, data);
+  return draft.transaction;
+}
+
+/** A suspended workflow has planned its callback for the retry of the step. */
+function withProgramWoken(transaction: Transaction, timeMs: number): Transaction {
+  if (!isDurable(transaction) || transaction.state.status !== 'prepared') return transaction;
+  const draft = new WorkflowDraft(transaction, { timeMs, term: 0 });
+  draft.planCallback(timeMs);
+  return draft.transaction;
+}

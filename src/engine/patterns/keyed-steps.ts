@@ -1,0 +1,173 @@
+// Steps with idempotency keys, in sagas, messages and durable workflows (docs/protocol.md §15).
+// Their provider has no barrier, so the order of calls must do its work.
+//
+// Invariants
+//   IK1. Before a call with a key is sent, the log says that it may be (`sinceMs`). So a row without
+//        that was provably never sent, and the lifetime of a key has a safe start.
+//   IK2. Resolve, then compensate. While an action's outcome is unknown, the turn of its
+//        compensation goes to the action: it is repeated under its key, or looked up.
+//   IK3. An action that was refused or never sent is not compensated.
+//   IK4. No call is sent with a key that the provider may have forgotten.
+//   IK5. Every call with one key has the same bytes.
+
+import {
+  actionRowOf,
+  type BranchProgress,
+  type IdempotencyKey,
+  isFinal,
+  keyTextOf,
+  lastAttempt,
+  type ProviderCall,
+  SENDER,
+  stepOptionsOf,
+  type Transaction,
+} from '../transaction/index.ts';
+import { isCompensation } from './journal.ts';
+import type { Knowledge, NextActions } from './types.ts';
+
+/** Only an operator ends this wait. */
+export const UNTIL_RESOLVED_MS = 3_650 * 86_400_000;
+
+export function hasKeys({ state }: Transaction): boolean {
+  return state.branches.some(({ key }) => key !== undefined);
+}
+
+export function newKey(call: ProviderCall): IdempotencyKey {
+  return { call, generation: 0, sender: SENDER.anybody };
+}
+
+export function unsent({ sinceMs: _, ...key }: IdempotencyKey): IdempotencyKey {
+  return { ...key, sender: SENDER.anybody };
+}
+
+/** Whoever could have told that nothing was sent no longer can. */
+export function inDoubt(progress: BranchProgress): BranchProgress {
+  const { key } = progress;
+  if (key === undefined || key.sender === SENDER.anybody || key.sender === SENDER.oldCluster)
+    return progress;
+  return { ...progress, key: { ...key, sender: SENDER.anybody } };
+}
+
+/** Whether a call of this row would only find out what became of it (IK2). */
+export function isResolving({ definition, state }: Transaction, row: number): boolean {
+  const progress = state.branches[row];
+  return (
+    state.status === 'aborting' &&
+    definition.branches[row]?.op === 'action' &&
+    progress?.key !== undefined &&
+    progress.status === 'prepared'
+  );
+}
+
+/** IK2: the row that is called when `row` has its turn. */
+export function calledInsteadOf(transaction: Transaction, row: number): number {
+  const { definition, state } = transaction;
+  if (state.branches[row]?.key === undefined || !isCompensation(definition.branches[row]?.op))
+    return row;
+  const action = actionRowOf(transaction, row);
+  return isResolving(transaction, action) ? action : row;
+}
+
+export function resolvingFirst(
+  transaction: Transaction,
+  { inflight, held }: Knowledge,
+  actions: NextActions,
+): NextActions {
+  const rows = actions.call.map((row) => calledInsteadOf(transaction, row));
+  const resolved = rows.find((row, at) => row !== actions.call[at]);
+  if (resolved === undefined) return actions;
+  const branchId = transaction.definition.branches[resolved]?.branchId;
+  return {
+    ...actions,
+    call: rows.filter((row) => !inflight.has(row) && !held.has(row)),
+    waitingFor: () => `the outcome of action ${branchId}, before it is compensated`,
+  };
+}
+
+/** The key, if the log says that a worker may use it (IK1). */
+export function workerKeyOf(transaction: Transaction, row: number): IdempotencyKey | undefined {
+  const { key } = transaction.state.branches[row] ?? {};
+  return key?.sinceMs === undefined || key.sender === SENDER.oldCluster ? undefined : key;
+}
+
+/** Why a row is not sent again (IK4). error-kind.ts matches its beginning. */
+export function notRepeatedText(transaction: Transaction, row: number): string {
+  const why =
+    transaction.state.branches[row]?.key?.sender === SENDER.oldCluster
+      ? 'the cluster from which this one was restored may have sent it'
+      : 'the provider may have forgotten its idempotency key';
+  return `outcome unknown, and not repeated: ${why}. Look up the key ${keyTextOf(transaction, row)} at the provider, and record what happened with "assent txn resolve"`;
+}
+
+/** A compensation that was closed without a call (IK3). */
+export function isSkipped({ key, status, attemptCount }: BranchProgress): boolean {
+  return key?.isSkipped === true && status === 'succeed' && attemptCount === 0;
+}
+
+/** The rows of a saga or message get their keys at the submit, which can still change options. */
+export function withKeysOfSteps(transaction: Transaction): Transaction {
+  const { definition, state } = transaction;
+  const steps = definition.options.extensions?.steps;
+  if (steps === undefined || state.status === 'prepared' || isFinal(state.status))
+    return transaction;
+  if (!steps.some(({ provider }) => provider !== undefined) || hasKeys(transaction))
+    return transaction;
+  const branches = state.branches.map((progress, row) => {
+    const { op, url } = definition.branches[row] ?? {};
+    const step = url === '' || op === 'msg' ? undefined : stepOptionsOf(definition, row);
+    const call = op === 'action' ? step?.provider : step?.compensateProvider;
+    return call === undefined ? progress : { ...progress, key: newKey(call) };
+  });
+  return { definition, state: { ...state, branches } };
+}
+
+/** Brings each keyed compensation in line with its action (IK2, IK3), after any change. */
+export function withCompensationsAligned(transaction: Transaction, timeMs: number): Transaction {
+  const { definition, state } = transaction;
+  const branches = [...state.branches];
+  for (const [row, stored] of state.branches.entries()) {
+    if (stored.key === undefined || !isCompensation(definition.branches[row]?.op)) continue;
+    const at = actionRowOf(transaction, row);
+    const action = branches[at];
+    if (action === undefined) continue;
+    const isNeedless =
+      action.status === 'failed' ||
+      (action.status === 'prepared' && action.key?.sinceMs === undefined);
+    const mustSkip = isNeedless && state.status === 'aborting';
+    const undo = isSkipped(stored) && !mustSkip ? reopened(stored, timeMs) : stored;
+    if (undo.status !== 'prepared' || state.status !== 'aborting') branches[row] = undo;
+    else if (mustSkip) branches[row] = skipped(undo, timeMs);
+    else {
+      branches[at] = closed(action, timeMs);
+      branches[row] = following(undo, branches[at]);
+    }
+  }
+  const isSame = branches.every((progress, row) => progress === state.branches[row]);
+  return isSame ? transaction : { definition, state: { ...state, branches } };
+}
+
+function skipped(undo: BranchProgress, timeMs: number): BranchProgress {
+  const key = undo.key && { ...undo.key, isSkipped: true as const };
+  const times = { updateTimeMs: timeMs, finishTimeMs: timeMs, retryAtMs: undefined };
+  return { ...undo, ...times, status: 'succeed', key };
+}
+
+/** A restore, or a late result, has shown that its action may have run after all. */
+function reopened(undo: BranchProgress, timeMs: number): BranchProgress {
+  return { ...undo, status: 'prepared', updateTimeMs: timeMs, finishTimeMs: undefined };
+}
+
+/** Notes when the rollback began. That ends the action's backoff, unless its provider asked for it. */
+function closed(action: BranchProgress, timeMs: number): BranchProgress {
+  const { key, status } = action;
+  if (key === undefined || key.closedMs !== undefined || status !== 'prepared') return action;
+  const retryAtMs = lastAttempt(action)?.status === undefined ? undefined : action.retryAtMs;
+  return { ...action, retryAtMs, key: { ...key, closedMs: timeMs } };
+}
+
+/** Patterns plan by the compensation's row, so that has the retry time of an open action. */
+function following(undo: BranchProgress, action: BranchProgress): BranchProgress {
+  const own = undo.attemptCount === 0 ? undefined : undo.retryAtMs;
+  const retryAtMs = action.status === 'prepared' ? action.retryAtMs : own;
+  return undo.wanted && undo.retryAtMs === retryAtMs ? undo : { ...undo, wanted: true, retryAtMs };
+}

@@ -1,0 +1,166 @@
+// The HTTP request of a keyed row, made of committed state alone (keyed-steps.ts IK5). The cluster
+// sends it, or hands it to the worker that does.
+
+import {
+  actionRowOf,
+  FORM_TYPE,
+  formOf,
+  type HttpMethod,
+  isReadableJson,
+  jsonValueAt,
+  KEY_HEADER,
+  KEY_PLACEHOLDER,
+  keyTextOf,
+  lastAttempt,
+  type OutcomeRule,
+  PLACEHOLDERS,
+  type ProviderCall,
+  parseKeepingDigits,
+  payloadBytes,
+  percentEncoded,
+  placeholdersIn,
+  type StepValues,
+  sentHeadersOf,
+  splitStepPayload,
+  stepOptionsOf,
+  type Transaction,
+} from '../transaction/index.ts';
+import { isDurable } from './journal.ts';
+import { isResolving } from './keyed-steps.ts';
+import { inputValuesOf, valuesAt, valuesIn, withFields } from './saga-results.ts';
+
+type Headers = Readonly<Record<string, string>>;
+
+export interface ProviderRequest {
+  readonly url: string;
+  readonly method: HttpMethod;
+  readonly headers: Headers;
+  readonly body: Uint8Array;
+  readonly outcomeRule: OutcomeRule;
+}
+
+const NO_BODY = new Uint8Array();
+const NOT_FOUND = 404;
+const encoder = new TextEncoder();
+const decoder = new TextDecoder();
+
+/** Whether the row's next call is its lookup. */
+export function isLookup(transaction: Transaction, row: number): boolean {
+  const lookup = transaction.state.branches[row]?.key?.call.lookup;
+  return lookup !== undefined && isResolving(transaction, row);
+}
+
+/** @throws if a value that it needs is not on record, or cannot stand in a URL. */
+export function providerRequestOf(
+  transaction: Transaction,
+  row: number,
+  call: ProviderCall,
+): ProviderRequest {
+  const { definition } = transaction;
+  const { op, url = '' } = definition.branches[row] ?? {};
+  const key = keyTextOf(transaction, row);
+  const shared = overridden(sentHeadersOf(definition, row), call.headers ?? {});
+  const field = op === 'action' ? stepOptionsOf(definition, row)?.outcome?.field : undefined;
+  const rule = { isOfProvider: true, ignoresWords: true, ...(field && { field }) } as const;
+  if (call.lookup !== undefined && isLookup(transaction, row)) {
+    return {
+      url: filled(call.lookup.url, new Map([[KEY_PLACEHOLDER, JSON.stringify(key)]])),
+      method: 'GET',
+      headers: shared,
+      body: NO_BODY,
+      outcomeRule: { ...rule, failure: [NOT_FOUND] },
+    };
+  }
+  const values = valuesOf(transaction, row, call);
+  const inUrl = new Set(
+    placeholdersIn(originalUrlOf(transaction, row)).concat(placeholdersIn(url)),
+  );
+  const inBody = [...values].filter(([name]) => !inUrl.has(name));
+  const json = withFields(payloadOf(transaction, row), new Map(inBody), true);
+  const isForm = call.encoding === 'form';
+  const own = { [call.header ?? KEY_HEADER]: key, ...(isForm && { 'Content-Type': FORM_TYPE }) };
+  return {
+    url: filled(url, values),
+    method: call.method ?? 'POST',
+    headers: overridden(shared, own),
+    body: isForm ? encoder.encode(formOf(decoder.decode(json).trim() || '{}')) : json,
+    outcomeRule: { ...rule, failure: call.refusedBy ?? [] },
+  };
+}
+
+/** As `valuesIn`, also for the step of a workflow, whose compensation names them. */
+export function valuesNeededOf(
+  transaction: Transaction,
+  row: number,
+  response: string,
+): StepValues | string | undefined {
+  const { definition, state } = transaction;
+  if (!isDurable(transaction)) return valuesIn(definition, row, response);
+  const { op, branchId } = definition.branches[row] ?? {};
+  if (op !== 'action') return undefined;
+  const undo = definition.branches.findIndex(
+    (one) => one.op === 'compensate' && one.branchId === branchId,
+  );
+  return valuesAt(Object.values(state.branches[undo]?.key?.call.inputs ?? {}), response);
+}
+
+/** An operator may have replaced a placeholder, whose input must not move to the body then. */
+function originalUrlOf({ definition }: Transaction, row: number): string {
+  const { op, branchId = '' } = definition.branches[row] ?? {};
+  const step = definition.steps[Number.parseInt(branchId, 10) - 1];
+  return (op === 'action' ? step?.action : step?.compensate) ?? '';
+}
+
+function payloadOf(transaction: Transaction, row: number): Uint8Array {
+  const { definition, state } = transaction;
+  const { op, payload: at = -1 } = definition.branches[row] ?? {};
+  const stored = payloadBytes(definition.payloads[at] ?? NO_BODY);
+  if (isDurable(transaction))
+    return op === 'action' ? encoder.encode(splitStepPayload(decoder.decode(stored)).body) : stored;
+  const own = op === 'compensate' ? stepOptionsOf(definition, row)?.compensatePayload : undefined;
+  const isCorrected = state.repairs?.some(
+    (one) => one.action === 'edit-branch' && one.row === row && one.payloadBefore !== at,
+  );
+  return own === undefined || isCorrected === true ? stored : encoder.encode(own);
+}
+
+/** JSON texts by the name of the input. Undefined: it is not on record. */
+function valuesOf(
+  transaction: Transaction,
+  row: number,
+  { inputs = {} }: ProviderCall,
+): ReadonlyMap<string, string | undefined> {
+  if (!isDurable(transaction)) return inputValuesOf(transaction, row);
+  const named = Object.entries(inputs);
+  if (named.length === 0) return new Map();
+  const { definition, state } = transaction;
+  const action = state.branches[actionRowOf(transaction, row)];
+  const recorded = action && lastAttempt(action)?.values;
+  const name = definition.branches[row]?.branchId;
+  const result = definition.branches.find(
+    ({ op, branchId }) => op === 'result' && branchId === name,
+  );
+  const response = decoder.decode(
+    payloadBytes(definition.payloads[result?.payload ?? -1] ?? NO_BODY),
+  );
+  const valueAt = (pointer: string): string | undefined => {
+    const value = isReadableJson(response) ? jsonValueAt(response, pointer) : undefined;
+    return recorded?.[pointer] ?? (value === 'null' ? undefined : value);
+  };
+  return new Map(named.map(([field, pointer]) => [field, valueAt(pointer)]));
+}
+
+function filled(url: string, values: ReadonlyMap<string, string | undefined>): string {
+  return url.replace(PLACEHOLDERS, (_, name: string) => {
+    const value = parseKeepingDigits(values.get(name) ?? 'null');
+    // URL parsers resolve these, also when they are escaped.
+    if (typeof value === 'string' && !/^\.{0,2}$/.test(value)) return percentEncoded(value);
+    throw new Error(`the input ${name} is not on record as an id; correct the URL of its step`);
+  });
+}
+
+function overridden(headers: Headers, own: Headers): Headers {
+  const replaced = new Set(Object.keys(own).map((name) => name.toLowerCase()));
+  const kept = Object.entries(headers).filter(([name]) => !replaced.has(name.toLowerCase()));
+  return Object.fromEntries([...kept, ...Object.entries(own)]);
+}

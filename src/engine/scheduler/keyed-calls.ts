@@ -1,0 +1,103 @@
+// Decides which calls with an idempotency key may start, and what must be on record first
+// (patterns/keyed-steps.ts).
+
+import { isLookup, isResolving, notRepeatedText, UNTIL_RESOLVED_MS } from '../patterns/index.ts';
+import type { BranchCall } from '../targets/index.ts';
+import {
+  type BranchResult,
+  type KeyChanges,
+  keyExpiresMs,
+  LOOKUP_SETTLE_MS,
+  SENDER,
+  type Transaction,
+} from '../transaction/index.ts';
+import { emptyUrlResult, progressOf, type StartedCall } from './branch-call.ts';
+import type { LeaderCommand, Run } from './run.ts';
+
+export type AdvanceCommand = Extract<LeaderCommand, { readonly kind: 'advance' }>;
+
+export interface KeyMoment {
+  readonly term: number;
+  readonly nowMs: number;
+  /** After an outage, cluster time may not have caught up with it yet. */
+  readonly wallMs: number;
+}
+
+type Verdict = 'call' | 'announce' | 'unsent' | 'stuck';
+
+/** The row has no call in progress, and no held result. */
+export function verdictOf(transaction: Transaction, row: number, at: KeyMoment): Verdict {
+  const { key } = progressOf(transaction, row);
+  if (key === undefined) return 'call';
+  const isOnlyToUndo = isResolving(transaction, row);
+  const hasExpired = Math.max(at.nowMs, at.wallMs) >= keyExpiresMs(key);
+  // Any call of this leader would have left a result, and that changes the sender.
+  if (key.sender === at.term && (isOnlyToUndo || hasExpired)) return 'unsent';
+  if (isLookup(transaction, row)) return 'call';
+  const isRestored = key.sender === SENDER.oldCluster;
+  if (hasExpired || (isOnlyToUndo && isRestored)) return 'stuck';
+  return key.sinceMs === undefined || isRestored ? 'announce' : 'call';
+}
+
+/** `callsMax` bounds the announcements, since a change of leader puts each of them in doubt. */
+export function gated(
+  run: Run,
+  rows: readonly number[],
+  at: KeyMoment,
+  callsMax: number,
+): KeyChanges & { readonly call: readonly number[] } {
+  const verdicts = rows.map((row) => verdictOf(run.transaction, row, at));
+  const those = (verdict: Verdict): number[] => rows.filter((_, one) => verdicts[one] === verdict);
+  const command = run.outstanding?.command;
+  const withdrawn = (command?.kind === 'advance' && command.keys?.unsent) || [];
+  const call = those('call').filter((row) => !withdrawn.includes(row));
+  const room = Math.max(call.length > 0 ? 0 : 1, callsMax - call.length - run.inflight.size);
+  return { call, announced: those('announce').slice(0, room), unsent: those('unsent') };
+}
+
+/** The results that were not sent are added. Only this leader's own have that mark. */
+export function withKeyChanges(command: AdvanceCommand, changes?: KeyChanges): AdvanceCommand {
+  if (changes === undefined) return command;
+  const { announced } = changes;
+  const unsent = changes.unsent.concat(
+    command.results.flatMap(({ row, isUnsent }) => (isUnsent ? [row] : [])),
+  );
+  return announced.length + unsent.length === 0
+    ? command
+    : { ...command, keys: { announced, unsent } };
+}
+
+/** An attempt that is not made, so that the transaction shows as stuck with the reason (IK4). */
+export function notRepeatedResult(
+  transaction: Transaction,
+  row: number,
+  at: KeyMoment,
+): BranchResult {
+  return {
+    ...emptyUrlResult(transaction, row, at),
+    atMs: Math.round(at.nowMs),
+    outcome: 'unknown',
+    detail: notRepeatedText(transaction, row),
+    retryAtMs: Math.round(at.nowMs) + UNTIL_RESOLVED_MS,
+  };
+}
+
+export function keyedResult(
+  transaction: Transaction,
+  request: BranchCall,
+  call: StartedCall,
+  result: BranchResult,
+): BranchResult {
+  if (request.plainMethod === 'GET') return withSettleTime(transaction, result);
+  return call.mayBeSent ? result : { ...result, isUnsent: true };
+}
+
+/** An action that is still on its way is not found either, so a 404 counts only after a while. */
+function withSettleTime(transaction: Transaction, result: BranchResult): BranchResult {
+  const { key } = progressOf(transaction, result.row);
+  if (result.outcome !== 'failure' || key?.closedMs === undefined) return result;
+  const settledMs = key.closedMs + (key.call.lookup?.settleMs ?? LOOKUP_SETTLE_MS);
+  if (result.atMs >= settledMs) return result;
+  const detail = 'the lookup has not found the action, which may still be on its way';
+  return { ...result, outcome: 'ongoing', detail, retryAtMs: settledMs };
+}

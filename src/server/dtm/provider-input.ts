@@ -1,0 +1,262 @@
+// Validates the options of a step with an idempotency key (docs/protocol.md §15).
+
+import { randomUUID } from 'node:crypto';
+import {
+  isHttpUrl,
+  isJsonPointer,
+  KEY_PLACEHOLDER,
+  PLACEHOLDERS,
+  type ProviderCall,
+  placeholdersIn,
+  type StepOptions,
+} from '../../engine/transaction/index.ts';
+import { InvalidRequestError } from '../listener/errors.ts';
+import { checkBytes } from './input-limits.ts';
+import { type JsonObject, objectOf, readTexts, wrongType } from './json-body.ts';
+import { checkBranchHeaders, checkBranchUrl } from './validation.ts';
+
+const METHODS = ['POST', 'PUT', 'PATCH', 'DELETE'] as const;
+const DURATION_MS_MIN = 1_000;
+const DURATION_MS_MAX = 3_650 * 86_400_000;
+const STATUSES_MAX = 32;
+const CALL_BYTES_MAX = 8 * 1024;
+const HEADER_NAME = /^[A-Za-z][\w-]{0,63}$/;
+const RESERVED_HEADER =
+  /^(?:assent-.*|accept.*|content-.*|proxy-.*|authorization|connection|expect|host|keep-alive|te|trailer|transfer-encoding|upgrade|user-agent)$/i;
+/** These can come before the provider has looked at the key, so an earlier attempt may have won. */
+const NO_REFUSALS: readonly unknown[] = [401, 407, 408, 409, 425, 429];
+const REFUSALS_RULE = `at most ${STATUSES_MAX} statuses from 400 to 499, except ${NO_REFUSALS.join(', ')}, which say nothing about an earlier attempt`;
+
+export function newKeySeed(): string {
+  return randomUUID();
+}
+
+interface Given {
+  readonly idempotency: JsonObject;
+  /** Has `method` and `encoding`, whose names begin with `prefix`. */
+  readonly holder: JsonObject;
+  readonly place: string;
+  readonly prefix?: string;
+}
+
+/** What an action and its compensation have alike. @throws InvalidRequestError */
+function providerCallOf({ idempotency, holder, place, prefix = '' }: Given): ProviderCall {
+  const field = `${place}.idempotency`;
+  const given = objectOf(idempotency, field, ['header', 'lifetime_ms', 'lookup']);
+  const header = given['header'] ?? undefined;
+  if (header !== undefined && !isKeyHeader(header))
+    throw wrongType(`${field}.header`, 'the name of a header that has no other meaning', header);
+  const word = <Word extends string>(name: string, words: readonly Word[]): Word | undefined => {
+    const value = holder[prefix + name] ?? undefined;
+    const known = words.find((one) => one === value);
+    if (known === value) return known;
+    throw wrongType(`${place}.${prefix}${name}`, `one of ${words.join(', ')}`, value);
+  };
+  return {
+    header,
+    lifetimeMs: durationOf(given['lifetime_ms'], `${field}.lifetime_ms`),
+    method: word('method', METHODS),
+    encoding: word('encoding', ['json', 'form']) === 'form' ? 'form' : undefined,
+  };
+}
+
+/** `url`: that of the action. @throws InvalidRequestError */
+function providerActionOf(given: Given, url: string): ProviderCall {
+  const { idempotency, holder, place } = given;
+  const refusedBy: unknown = holder['refused_by'] ?? undefined;
+  if (refusedBy !== undefined && !areRefusals(refusedBy))
+    throw wrongType(`${place}.refused_by`, REFUSALS_RULE, refusedBy);
+  const lookup = idempotency['lookup'] ?? undefined;
+  return {
+    ...providerCallOf(given),
+    refusedBy,
+    lookup: lookup === undefined ? undefined : lookupOf(lookup, url, `${place}.idempotency.lookup`),
+  };
+}
+
+function isKeyHeader(name: unknown): name is string {
+  return typeof name === 'string' && HEADER_NAME.test(name) && !RESERVED_HEADER.test(name);
+}
+
+function areRefusals(list: unknown): list is readonly number[] {
+  const isRefusal = (status: unknown): boolean =>
+    typeof status === 'number' && /^4\d\d$/.test(String(status)) && !NO_REFUSALS.includes(status);
+  return Array.isArray(list) && list.length <= STATUSES_MAX && list.every(isRefusal);
+}
+
+function durationOf(value: unknown, field: string): number | undefined {
+  if (value === undefined || value === null) return undefined;
+  const isInteger = typeof value === 'number' && Number.isInteger(value);
+  if (isInteger && value >= DURATION_MS_MIN && value <= DURATION_MS_MAX) return value;
+  throw wrongType(field, `an integer from ${DURATION_MS_MIN} to ${DURATION_MS_MAX}`, value);
+}
+
+function lookupOf(given: unknown, actionUrl: string, field: string): ProviderCall['lookup'] {
+  const { url, settle_ms: settleMs } = objectOf(given, field, ['url', 'settle_ms']);
+  if (typeof url !== 'string') throw wrongType(`${field}.url`, 'a URL', url);
+  checkBranchUrl(url, 'http', `${field}.url`);
+  checkProviderUrl(url, [KEY_PLACEHOLDER], `${field}.url`);
+  // It shares the action's limits, pauses and egress check.
+  if (new URL(url).origin !== new URL(actionUrl).origin)
+    throw new InvalidRequestError(`${field}.url must have the scheme, host and port of its action`);
+  return { url, settleMs: durationOf(settleMs, `${field}.settle_ms`) };
+}
+
+/** `inputs`: the names that its placeholders can have. @throws InvalidRequestError */
+function checkProviderUrl(url: string, inputs: readonly string[], field: string): void {
+  const [origin = ''] = /^https?:\/\/[^/?#]*/.exec(url) ?? [];
+  if (!isHttpUrl(url) || /[{}]/.test(origin) || !URL.canParse(url.replace(PLACEHOLDERS, 'x'))) {
+    throw new InvalidRequestError(
+      `${field} must be an HTTP URL without a placeholder in its host, because its step has an idempotency key`,
+    );
+  }
+  const unknown = placeholdersIn(url).find((name) => !inputs.includes(name));
+  if (unknown === undefined) return;
+  const known = inputs.length === 0 ? 'it has no inputs' : `it can have ${inputs.join(', ')}`;
+  throw new InvalidRequestError(`${field} has the placeholder {${unknown.slice(0, 60)}}; ${known}`);
+}
+
+/** A form and inputs need fields. @throws InvalidRequestError */
+export function checkObjectPayload(json: string, field: string): void {
+  try {
+    if (json.trim() === '' || (json.trimStart().startsWith('{') && JSON.parse(json))) return;
+  } catch {
+    // Reported below.
+  }
+  throw new InvalidRequestError(`${field} must be a JSON object, to be a form or to take inputs`);
+}
+
+// ------------------------------------------------------------------------------------------------
+// The steps of sagas and messages.
+
+const PROVIDER_FIELDS = [
+  'refused_by',
+  'method',
+  'encoding',
+  'compensate_method',
+  'compensate_encoding',
+  'compensate_payload',
+];
+
+interface GivenProviderStep {
+  readonly action: string;
+  readonly compensate: string;
+  /** Its fields, with objects and arrays parsed. */
+  readonly fields: JsonObject;
+  readonly options: StepOptions;
+  readonly isOfSaga: boolean;
+}
+
+/** @throws InvalidRequestError */
+export function providerOptionsOf(step: GivenProviderStep, place: string): StepOptions {
+  const { action, compensate, fields, options, isOfSaga } = step;
+  const has = (name: string): boolean => fields[name] !== undefined;
+  if (!has('idempotency')) {
+    const stray = PROVIDER_FIELDS.find(has);
+    if (stray === undefined) return {};
+    throw new InvalidRequestError(`${place}.${stray} is only for a step with idempotency`);
+  }
+  const undoes = isOfSaga && compensate !== '';
+  const idle = PROVIDER_FIELDS.filter(has).find((name) =>
+    name === 'refused_by' ? !isOfSaga : name.startsWith('compensate_') && !undoes,
+  );
+  if (idle !== undefined) {
+    const why = isOfSaga ? 'the step has no compensation' : 'a message cannot be rolled back';
+    throw new InvalidRequestError(`${place}.${idle} has no effect, because ${why}`);
+  }
+  const { outcome = {}, compensateOutcome, inputs = {}, compensateInputs = {} } = options;
+  if ((outcome.success ?? outcome.failure ?? outcome.ongoing ?? compensateOutcome) !== undefined) {
+    throw new InvalidRequestError(
+      `${place} has an idempotency key, so refused_by lists its statuses, and an outcome rule can only have a field`,
+    );
+  }
+  checkProviderUrl(action, Object.keys(inputs), `${place}.action`);
+  const idempotency = objectOf(fields['idempotency'], `${place}.idempotency`);
+  const given = { idempotency, holder: fields, place };
+  const provider = bounded(providerActionOf(given, action), place);
+  if (!undoes) return { provider };
+  checkProviderUrl(
+    compensate,
+    Object.keys({ ...inputs, ...compensateInputs }),
+    `${place}.compensate`,
+  );
+  const compensateProvider = providerCallOf({ ...given, prefix: 'compensate_' });
+  const compensatePayload = fields['compensate_payload'];
+  if (compensatePayload === undefined) return { provider, compensateProvider };
+  if (typeof compensatePayload !== 'string')
+    throw wrongType(`${place}.compensate_payload`, 'JSON text', compensatePayload);
+  checkObjectPayload(compensatePayload, `${place}.compensate_payload`);
+  return { provider, compensateProvider, compensatePayload };
+}
+
+/** @throws InvalidRequestError */
+export function checkFormPayloads(
+  steps: readonly StepOptions[],
+  payloads: readonly Uint8Array[],
+): void {
+  for (const [at, { provider, compensateProvider, compensatePayload }] of steps.entries()) {
+    const isShared = compensatePayload === undefined && compensateProvider?.encoding === 'form';
+    if (isShared || provider?.encoding === 'form')
+      checkObjectPayload(new TextDecoder().decode(payloads[at]), `payloads[${at}]`);
+  }
+}
+
+// ------------------------------------------------------------------------------------------------
+// The steps of durable workflows.
+
+/** @throws InvalidRequestError */
+export function workflowActionOf(event: JsonObject, place: string, url: string): ProviderCall {
+  const given = {
+    idempotency: objectOf(event['idempotency'], `${place}.idempotency`),
+    holder: event,
+    place,
+  };
+  if (url === '') return codeOf(given);
+  checkProviderUrl(url, [], `${place}.url`);
+  return bounded({ ...providerActionOf(given, url), headers: headersOf(event, place) }, place);
+}
+
+/** @throws InvalidRequestError */
+export function workflowCompensationOf(undo: JsonObject, place: string, url: string): ProviderCall {
+  const given = {
+    idempotency: objectOf(undo['idempotency'], `${place}.idempotency`),
+    holder: undo,
+    place,
+  };
+  if (url === '') return codeOf(given);
+  const inputs = textsOf(undo, 'inputs', place);
+  for (const [name, pointer] of inputs) {
+    if (!isJsonPointer(pointer))
+      throw wrongType(`${place}.inputs.${name}`, 'a JSON Pointer such as "/id"', pointer);
+  }
+  checkProviderUrl(url, [...inputs.keys()], `${place}.url`);
+  const call = {
+    ...providerCallOf(given),
+    headers: headersOf(undo, place),
+    inputs: inputs.size === 0 ? undefined : Object.fromEntries(inputs),
+  };
+  return bounded(call, place);
+}
+
+function codeOf({ idempotency, place }: Given): ProviderCall {
+  const field = `${place}.idempotency`;
+  const { lifetime_ms: lifetimeMs } = objectOf(idempotency, field, ['lifetime_ms']);
+  return { isCode: true, lifetimeMs: durationOf(lifetimeMs, `${field}.lifetime_ms`) };
+}
+
+function textsOf(holder: JsonObject, name: string, place: string): ReadonlyMap<string, string> {
+  const field = `${place}.${name}`;
+  return readTexts(new Map([[field, holder[name] ?? undefined]]), field);
+}
+
+function headersOf(holder: JsonObject, place: string): ProviderCall['headers'] {
+  const given = textsOf(holder, 'headers', place);
+  return given.size === 0 ? undefined : checkBranchHeaders(given, 'http', `${place}.headers`);
+}
+
+/** It is part of the row's state, which every attempt rewrites. */
+function bounded(call: ProviderCall, place: string): ProviderCall {
+  const bytes = Buffer.byteLength(JSON.stringify(call));
+  checkBytes(`the headers, inputs and lookup of ${place}`, bytes, CALL_BYTES_MAX);
+  return call;
+}
