@@ -175,6 +175,16 @@ export default defineConfig({
         },
       },
       {
+        // Needs the folder of test/providers/install.sh.
+        test: {
+          name: 'providers',
+          include: ['test/providers/*.test.ts'],
+          ...STEADY,
+          testTimeout: HANGS_AFTER_MS,
+          hookTimeout: HANGS_AFTER_MS,
+        },
+      },
+      {
         // Needs a build, root, and the folder of test/lab/install.sh.
         test: {
           name: 'lab',

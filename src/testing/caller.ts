@@ -3,10 +3,10 @@
 
 import { asError } from '../base/errors.ts';
 import type { Clock, Random } from '../base/ports.ts';
-import type { ParticipantCaller } from '../engine/targets/index.ts';
+import type { BranchCall, ParticipantCaller } from '../engine/targets/index.ts';
 import type { Config } from '../server/config/index.ts';
 import { unknownOutcome } from '../server/participants/call-error.ts';
-import { type DispatchedCall, HttpCall } from '../server/participants/http/call.ts';
+import type { DispatchedCall } from '../server/participants/http/call.ts';
 import {
   DEFAULT_PARTICIPANTS_CONFIG,
   HttpCaller,
@@ -57,7 +57,7 @@ export function memoryCaller(config: Config, parts: CallerParts): ParticipantCal
   return new ProtocolCaller({ http, grpc, 'json-rpc': new JsonRpcCaller(http, random) });
 }
 
-function purposeOfCall({ call: { gid, type, branchId, op } }: HttpCall): Purpose {
+function purposeOfCall({ gid, type, branchId, op }: BranchCall): Purpose {
   return { gid, transactionType: type, branchId, op };
 }
 
@@ -83,7 +83,7 @@ function exchange(origin: string, call: DispatchedCall, { send, isOver }: Caller
   const { method, path, headers, body } = call;
   send({
     from: 'cluster',
-    branch: call instanceof HttpCall ? purposeOfCall(call) : undefined,
+    branch: call.call && purposeOfCall(call.call),
     method,
     url: new URL(origin + path),
     headers: headers.flatMap((name, at) => (at % 2 === 0 ? [[name, headers[at + 1] ?? '']] : [])),

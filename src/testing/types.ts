@@ -227,7 +227,7 @@ export interface OutcomeCounts {
   /** At least one transaction has succeeded. */
   readonly succeeded: number;
   readonly rolledBack: number;
-  /** No transaction has begun, or the run was given up. */
+  /** No transaction has begun, the run was given up, or it needs an operator because a key has expired. */
   readonly other: number;
 }
 

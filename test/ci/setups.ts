@@ -1,6 +1,14 @@
 // What suites need installed. Each runs at most once, before the first suite that needs it.
 
-export type SetupName = 'build' | 'nodes' | 'debian' | 'databases' | 'tools' | 'dtm' | 'lab';
+export type SetupName =
+  | 'build'
+  | 'nodes'
+  | 'debian'
+  | 'databases'
+  | 'tools'
+  | 'dtm'
+  | 'lab'
+  | 'providers';
 
 const NODE_LINES = [24, 26];
 
@@ -21,6 +29,7 @@ export function setupCommands(tools: string): Readonly<Record<SetupName, string>
     databases: `test/databases/install-servers.sh '${tools}/databases'`,
     tools: `test/platform/install-tools.sh '${tools}/platform'`,
     dtm: 'cd bench/dtm && go mod download github.com/dtm-labs/dtm',
+    providers: `test/providers/install.sh '${tools}/providers'`,
     lab: `test/lab/install.sh '${tools}/lab'`,
   };
 }
@@ -30,6 +39,7 @@ export function setupEnvironment(tools: string): Readonly<Record<string, string>
   return {
     ASSENT_DATABASES: `${tools}/databases`,
     ASSENT_TOOLS: `${tools}/platform`,
+    ASSENT_PROVIDERS: `${tools}/providers`,
     ASSENT_LAB: `${tools}/lab`,
     ASSENT_TEST_NODES: `${process.execPath}:${nodeFolder(tools, 26)}/node`,
     // Hundreds of nodes are started. From Node 22 on, they need not all compile the same code.

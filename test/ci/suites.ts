@@ -163,6 +163,14 @@ export const SUITES: readonly Suite[] = [
     load: 'alone',
   }),
   integration('test-kit', 80, 'planted-mistakes'),
+  {
+    name: 'providers',
+    lane: 'system',
+    seconds: 60,
+    vitest: projects('providers'),
+    files: ['test/providers/'],
+    needs: ['debian', 'providers'],
+  },
   integration('manual', 240, 'operations-pages incident cluster-scripts', { node: 24 }),
   {
     name: 'libraries',

@@ -51,12 +51,15 @@ export async function search(scenario: Scenario<unknown>): Promise<Exploration> 
   const { depth = DEPTH, mustSucceed = true } = scenario;
   const outcomes = { ...NO_OUTCOMES };
   let first: Trial | undefined;
+  let leftCount = 0;
   const gap = await tryAll(scenario, (trial) => {
     first ??= trial;
     outcomes[trial.outcome] += 1;
+    if (trial.needsOperator) leftCount += 1;
   });
   const runs = outcomes.succeeded + outcomes.rolledBack + outcomes.other;
-  const tally = tallyText(runs, outcomes);
+  const left = `; ${leftCount} left to an operator after a key has expired, and not checked`;
+  const tally = tallyText(runs, outcomes) + (leftCount === 0 ? '' : left);
   if (mustSucceed && outcomes.succeeded === 0) {
     throw new TypeError(
       `no transaction has succeeded (${tally}), so the search proves little. If you expect only rollbacks, set \`mustSucceed: false\`.\n\nWhat happened without any failure:\n${storyText(first?.story ?? [])}`,
@@ -155,7 +158,10 @@ async function replay(scenario: Scenario<unknown>, seed: string): Promise<Explor
   if (course !== 'followed') {
     throw new TypeError(`the seed '${seed}' does not fit the calls that this scenario makes`);
   }
-  const summary = [`The invariant holds under the seed '${seed}'. Nothing else was tried.`];
+  const end = trial.needsOperator
+    ? 'The transaction is left to an operator'
+    : 'The invariant holds';
+  const summary = [`${end} under the seed '${seed}'. Nothing else was tried.`];
   summary.push(...failures.map(({ text }) => text));
   const outcomes = { ...NO_OUTCOMES, [trial.outcome]: 1 };
   return { runs: 1, outcomes, depth: 0, isComplete: true, summary: summary.join(' ') };

@@ -15,6 +15,8 @@ import { storyOf } from './story.ts';
 import { nameOf, shown } from './words.ts';
 
 const ATTEMPTS_MAX = 100;
+/** The cluster's words for a call whose key has expired. */
+const NOT_REPEATED = 'outcome unknown, and not repeated';
 
 export interface Problem {
   readonly kind: Finding['problem'];
@@ -28,6 +30,8 @@ export interface Trial {
   readonly course: 'followed' | 'strayed' | 'long';
   readonly problem: Problem | undefined;
   readonly transactionCount: number;
+  /** A key has expired, and the cluster has rightly stopped. No invariant can hold yet. */
+  readonly needsOperator: boolean;
   readonly outcome: keyof OutcomeCounts;
   readonly failures: readonly Failure[];
   readonly story: readonly string[];
@@ -91,9 +95,12 @@ class Run {
     if (typeof stopped === 'object' && 'misuse' in stopped) throw stopped.misuse;
     const records = await this.#records();
     const course = stopped === 'long' ? 'long' : hasFollowedPlan ? 'followed' : 'strayed';
-    const problem = course === 'long' ? undefined : await this.#problem(records, standstill);
+    const needsOperator =
+      failures.some(({ kind }) => kind === 'key-expiry') && isLeftToOperator(records);
+    const isJudged = course !== 'long' && !(needsOperator && !this.#hasCrashedTest());
+    const problem = isJudged ? await this.#problem(records, standstill) : undefined;
     const ends = records.flatMap((record, at) => endText(record, records.length > 1 ? at + 1 : 0));
-    const ending = { transactionCount: records.length, outcome: outcomeOf(records) };
+    const ending = { transactionCount: records.length, outcome: outcomeOf(records), needsOperator };
     return { course, problem, ...ending, failures, story: [...story, ...ends], further };
   }
 
@@ -199,6 +206,15 @@ class Run {
       return { kind: 'invariant', text: `${text}: ${messageOf(error)}`, cause: error };
     }
   }
+}
+
+function isLeftToOperator(records: readonly TransactionRecord[]): boolean {
+  const open = records.filter(({ status }) => status !== 'succeed' && status !== 'failed');
+  const isStopped = ({ branches }: TransactionRecord): boolean =>
+    branches.some(
+      ({ status, lastError }) => status === 'prepared' && lastError?.includes(NOT_REPEATED),
+    );
+  return open.length > 0 && open.every(isStopped);
 }
 
 function outcomeOf(records: readonly TransactionRecord[]): Trial['outcome'] {

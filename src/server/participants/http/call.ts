@@ -45,6 +45,8 @@ export interface HttpConnections extends Connections {
 export interface DispatchedCall extends ResponseHandler {
   /** For reports. */
   readonly gid: string | undefined;
+  /** For a test cluster, which cannot read the step from a request without dtm's query. */
+  readonly call?: BranchCall | undefined;
   readonly path: string;
   readonly method: HttpMethod;
   /** Names and values, alternating. */

@@ -106,6 +106,7 @@ export class HttpSearch {
     let isChosen = false;
     return {
       gid: call.gid,
+      call: call.call,
       path: call.path,
       method: call.method,
       headers: call.headers,

@@ -1,0 +1,117 @@
+// docs/payments.md against servers that others have written (servers.py).
+
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { join } from 'node:path';
+import { createInterface } from 'node:readline';
+import { fileURLToPath } from 'node:url';
+import { beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import {
+  explore,
+  type FailureKind,
+  startCluster,
+  type TestCluster,
+} from '../../src/testing/index.ts';
+import {
+  API,
+  AUTHORIZATION,
+  balanceOf,
+  type Charge,
+  COURSES,
+  dueAfter,
+  pay,
+} from '../helpers/payment-shop.ts';
+
+const NUMBERS = { good: '4242424242424242', declined: '4000000000000341' };
+let origins: { readonly bare: string; readonly keyed: string };
+
+beforeAll(async () => {
+  const folder = process.env['ASSENT_PROVIDERS'];
+  if (folder === undefined)
+    throw new Error('set ASSENT_PROVIDERS to the folder of test/providers/install.sh');
+  const script = fileURLToPath(new URL('servers.py', import.meta.url));
+  const servers = spawn(join(folder, 'bin/python'), [script], {
+    stdio: ['pipe', 'pipe', 'inherit'],
+  });
+  const exited = once(servers, 'exit');
+  const [line] = await Promise.race([once(createInterface(servers.stdout), 'line'), exited]);
+  if (typeof line !== 'string') throw new Error(`servers.py has ended with ${line}`);
+  origins = JSON.parse(line) as typeof origins;
+  return async () => {
+    servers.stdin.end();
+    await exited;
+  };
+});
+
+async function stripe<T>(method: string, path: string, body?: object): Promise<T> {
+  const response = await fetch(origins.bare + path, {
+    method,
+    headers: AUTHORIZATION,
+    body: JSON.stringify(body),
+  });
+  const text = await response.text();
+  if (!response.ok) throw new Error(`${path}: ${response.status} ${text}`);
+  return JSON.parse(text || '{}') as T;
+}
+
+/** Empties the provider, and returns the ids of new cards. */
+async function open(
+  cluster: TestCluster,
+  server: keyof typeof origins,
+  cards: readonly (keyof typeof NUMBERS)[],
+) {
+  cluster.serve(API, origins[server]);
+  await stripe('DELETE', '/_config/data');
+  const create = (name: keyof typeof NUMBERS) =>
+    stripe<{ id: string }>('POST', '/v1/payment_methods', {
+      type: 'card',
+      card: { number: NUMBERS[name], exp_month: 12, exp_year: 2060, cvc: '123' },
+    });
+  return (await Promise.all(cards.map(create))).map(({ id }) => id);
+}
+
+const balance = async () =>
+  balanceOf((await stripe<{ data: Charge[] }>('GET', '/v1/charges')).data);
+
+describe.each(['bare', 'keyed'] as const)('localstripe, %s', (server) => {
+  it.each(COURSES)(
+    'with the cards %j and a webhook (%s) ends as %s',
+    async (cards, isConfirmed, status) => {
+      const cluster = await startCluster();
+      onTestFinished(() => cluster.close());
+      await pay(cluster, await open(cluster, server, cards), isConfirmed);
+      expect(await cluster.ended('order')).toMatchObject({ status });
+      expect(await balance()).toEqual(dueAfter(status));
+    },
+  );
+});
+
+describe('a call that is repeated', () => {
+  const KINDS: readonly FailureKind[] = [
+    'lost-response',
+    'concurrent',
+    'leader-crash',
+    'program-crash',
+    'cancel',
+  ];
+  const exploring = (server: keyof typeof origins, isConfirmed: boolean) =>
+    explore({
+      setup: (cluster) => open(cluster, server, ['declined', 'good']),
+      transaction: (cluster, cards) => pay(cluster, cards, isConfirmed),
+      invariant: async (_cards, { status }) => expect(await balance()).toEqual(dueAfter(status)),
+      allow: ({ kind, url }) => KINDS.includes(kind) && url.startsWith(API),
+      mustSucceed: isConfirmed,
+      depth: 1,
+    });
+
+  it.each([true, false])(
+    'takes effect once behind the middleware (webhook: %s)',
+    async (isConfirmed) => {
+      expect(await exploring('keyed', isConfirmed)).toMatchObject({ isComplete: true });
+    },
+  );
+
+  it('takes effect twice without it', async () => {
+    await expect(exploring('bare', true)).rejects.toThrow('the invariant does not hold');
+  });
+});

@@ -1,0 +1,58 @@
+"""localstripe, which ignores idempotency keys, and asgi-idempotency-header in front of it.
+
+Both listen on loopback. Prints their origins as JSON, and ends when its input is closed.
+"""
+
+import asyncio
+import json
+import socket
+import sys
+
+import aiohttp
+import uvicorn
+from aiohttp import web
+from idempotency_header_middleware import IdempotencyHeaderMiddleware
+from idempotency_header_middleware.backends import MemoryBackend
+from localstripe import resources, server
+from starlette.requests import Request
+from starlette.responses import Response
+
+# It would write every change to one fixed file, which all runs share.
+resources.Store.dump_to_disk = lambda self: None
+
+
+def listening():
+    sock = socket.create_server(("127.0.0.1", 0))
+    return sock, f"http://127.0.0.1:{sock.getsockname()[1]}"
+
+
+async def main():
+    (bare_socket, bare), (keyed_socket, keyed) = listening(), listening()
+    runner = web.AppRunner(server.app)
+    await runner.setup()
+    await web.SockSite(runner, bare_socket).start()
+
+    async with aiohttp.ClientSession(bare) as session:
+
+        async def forward(scope, receive, send):
+            request = Request(scope, receive)
+            names = ("authorization", "content-type")
+            headers = {name: request.headers[name] for name in names if name in request.headers}
+            path = f"{request.url.path}?{request.url.query}"
+            body = await request.body()
+            async with session.request(request.method, path, headers=headers, data=body) as got:
+                # The middleware stores a response only under exactly this type.
+                response = Response(await got.read(), got.status, media_type="application/json")
+            await response(scope, receive, send)
+
+        app = IdempotencyHeaderMiddleware(forward, MemoryBackend(), enforce_uuid4_formatting=True)
+        front = uvicorn.Server(uvicorn.Config(app, lifespan="off", log_level="warning"))
+        serving = asyncio.create_task(front.serve([keyed_socket]))
+        print(json.dumps({"bare": bare, "keyed": keyed}), flush=True)
+        await asyncio.to_thread(sys.stdin.read)
+        front.should_exit = True
+        await serving
+    await runner.cleanup()
+
+
+asyncio.run(main())
