@@ -6,6 +6,7 @@ import {
   fastifyPlugin,
   GidTakenError,
   RefusedError,
+  type RouteOptions,
   WorkflowFailedError,
   WorkflowNotFoundError,
 } from 'assent/client';
@@ -15,10 +16,11 @@ import { Approval, Order, SELF } from './model.ts';
 import { services } from './services.ts';
 import { order } from './workflow.ts';
 
-export function createApp(client: DtmClient, pool: pg.Pool) {
+export function createApp(client: DtmClient, pool: pg.Pool, options: RouteOptions) {
   const app = fastify({ logger: { level: 'error' } });
   const worker = client.worker({ callback: `${SELF}/internal/callback`, workflows: [order] });
-  app.register(fastifyPlugin({ ...services(pool), '/callback': worker }), { prefix: '/internal' });
+  const routes = { ...services(pool), '/callback': worker };
+  app.register(fastifyPlugin(routes, options), { prefix: '/internal' });
   app.addHook('preClose', () => worker.close());
 
   app.put<{ Params: { id: string } }>('/orders/:id', async ({ params, body }, reply) => {

@@ -9,8 +9,16 @@ import { PORT, SELF } from './model.ts';
 
 const pool = new pg.Pool({ connectionString: process.env['DATABASE_URL'] });
 await createTables(pool);
-const endpoints = [process.env['ASSENT_URL'] ?? 'http://127.0.0.1:36789'];
-const { app, worker } = createApp(new DtmClient({ endpoints }), pool);
+const cluster = process.env['ASSENT_URL'] ?? 'http://127.0.0.1:36789';
+const client = new DtmClient({ endpoints: [cluster], signingKeys: { file: 'orders-keys.json' } });
+const { app, worker } = createApp(client, pool, {
+  signature: {
+    keys: { url: `${cluster}/v1/signing-keys` },
+    workerKeys: { orders: { file: 'orders-public.json' } },
+    audience: SELF,
+    callers: 'any',
+  },
+});
 await app.listen({ host: '127.0.0.1', port: PORT });
 await worker.verify();
 process.once('SIGTERM', () => void app.close().then(() => pool.end()));

@@ -56,11 +56,12 @@ async function kill(child: ChildProcess | undefined): Promise<void> {
 beforeAll(async () => {
   if (database.kind === 'skipped') return;
   // In place of the page's npm install, which would need a registry.
-  mkdirSync(join(project, 'node_modules'));
+  mkdirSync(join(project, 'node_modules/.bin'), { recursive: true });
   symlinkSync(ROOT, join(project, 'node_modules/assent'));
-  for (const name of ['fastify', 'pg', 'zod', 'tsx', '.bin']) {
+  for (const name of ['fastify', 'pg', 'zod', 'tsx', '.bin/tsx']) {
     symlinkSync(join(ROOT, 'node_modules', name), join(project, 'node_modules', name));
   }
+  symlinkSync(join(ROOT, 'dist/cli/main.js'), join(project, 'node_modules/.bin/assent'));
   writeFileSync(join(project, 'package.json'), '{ "type": "module" }');
   await shell(`psql ${database.url} -c 'CREATE DATABASE orders' -c 'CREATE DATABASE orders_test'`);
   env['DATABASE_URL'] = new URL('/orders', database.url).href;
@@ -77,9 +78,11 @@ afterAll(async () => {
   rmSync(project, { recursive: true });
 });
 
-it('the commands print what the page shows, and the orders survive a kill', async () => {
+it('the commands print what the page shows, the orders survive a kill, and a forged refund is rejected', async () => {
   const cluster = await LocalCluster.create({ nodes: 1 });
   onTestFinished(() => cluster.destroy());
+  await shell(block('keys'));
+  cluster.node(1).settings['participants.signingKeysFile'] = join(project, 'cluster-keys.json');
   await cluster.startAll();
   env['ASSENT_URL'] = cluster.node(1).url;
   let service: ChildProcess | undefined;
@@ -90,7 +93,7 @@ it('the commands print what the page shows, and the orders survive a kill', asyn
     }
     if (comment === 'run') expect(await shell(text)).toBe(blocks[at + 1]?.text);
   }
-  expect.assertions(4);
+  expect.assertions(5);
 }, 120_000);
 
 it('its tests pass', async () => {
