@@ -44,9 +44,13 @@ const RETRY_AFTER_MS_MAX = 3_600_000;
 
 export function verdictOf(response: ServiceResponse, rule: ResponseRule): Verdict {
   if (rule.isOfProvider === true) return verdictOfProvider(response, rule);
+  const isRejected = isSignatureRejection(response.status, response.text?.trim() ?? '');
+  return isRejected ? 'unknown' : verdictOfService(response, rule);
+}
+
+function verdictOfService(response: ServiceResponse, rule: ResponseRule): Verdict {
   const { status, redirection } = response;
   const text = response.text?.trim();
-  if (isSignatureRejection(status, text ?? '')) return 'unknown';
   const isRefusal = status === 409 || rule.refusedBy.includes(status);
   // What cannot be read may hide a refusal.
   if (text === undefined && !isRefusal && status !== 425) return 'unknown';

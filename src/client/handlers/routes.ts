@@ -91,8 +91,7 @@ export class Router {
     this.#bodyBytesMax = bodyBytesMax;
     this.#onError = onError;
     // `signature: undefined` is more likely a missing setting than a wish for open routes.
-    if ('signature' in options)
-      this.#verifier = new SignatureVerifier(options.signature as SignatureOptions);
+    if ('signature' in options) this.#verifier = new SignatureVerifier(options.signature);
     checkObject(routes, 'routes');
     for (const [given, route] of Object.entries(routes)) {
       const path = checkPath(given, 'a route');

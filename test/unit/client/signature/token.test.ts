@@ -115,7 +115,7 @@ describe('a key set', () => {
   });
 
   it('is published without secrets', () => {
-    const { d: _, ...open } = jwk;
+    const open = { ...jwk, d: undefined };
     expect(publicKeys(parseKeys({ keys: [jwk, generateKey('HS256')] }))).toEqual({ keys: [open] });
   });
 });

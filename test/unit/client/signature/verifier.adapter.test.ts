@@ -97,7 +97,7 @@ function verifierOf(options: Partial<SignatureOptions>) {
   const accepts = (key: Jwk, call = {}) =>
     verifier.verify(signed(call, key)).then(
       () => true,
-      (error: Error) => error.message,
+      (error: unknown) => (error as Error).message,
     );
   return { clock, verifier, accepts };
 }
