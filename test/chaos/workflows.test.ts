@@ -12,7 +12,6 @@ import {
   branchFromQuery,
   DtmClient,
   FailureError,
-  RefusedError,
   UnavailableError,
   WorkflowFailedError,
 } from '../../src/client/index.ts';
@@ -20,24 +19,11 @@ import { LocalCluster, until } from '../helpers/local-cluster.ts';
 import { drawPlan, type Movement, plannedWorkflow } from '../helpers/planned-workflow.ts';
 import { Bank, encodeMovement, type LedgerEntry } from '../simulation/bank.ts';
 import { Prng } from '../simulation/prng.ts';
+import { insist } from './lib/insist.ts';
 
 const ACCOUNTS = 10;
 const CLIENTS = 48;
 const ROUNDS = 8;
-
-/** False: the cluster refused it. */
-async function insist(request: () => Promise<unknown>): Promise<boolean> {
-  for (;;) {
-    try {
-      await request();
-      return true;
-    } catch (error) {
-      if (error instanceof RefusedError) return false;
-      if (!(error instanceof UnavailableError) && !/worker is closed/.test(String(error)))
-        throw error;
-    }
-  }
-}
 
 it('ends every workflow once, with the signals that were accepted', async () => {
   const cluster = await LocalCluster.create({ nodes: 3 });

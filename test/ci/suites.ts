@@ -209,7 +209,7 @@ export const SUITES: readonly Suite[] = [
   {
     name: 'chaos',
     lane: 'system',
-    seconds: 420,
+    seconds: 480,
     vitest: projects('chaos'),
     files: ['test/chaos/'],
     needs: ['build'],

@@ -1,7 +1,7 @@
 // The scenes of payment-mistakes.test.ts, written with `idempotency`, keep the balance.
 
 import { expect, it } from 'vitest';
-import { FailureError, type Flow } from '../../../src/client/index.ts';
+import { FailureError, type Flow, type StepContext } from '../../../src/client/index.ts';
 import { explore } from '../../../src/testing/index.ts';
 import {
   CHARGES,
@@ -41,6 +41,33 @@ const SCENES: Record<string, Scene> = {
   "a refund by the charge's id": outOfStock((flow) =>
     flow.call('charge', { ...keyed, compensate: byId }),
   ),
+  'a lookup': sceneOf(
+    ordering((flow) =>
+      flow.call('charge', {
+        ...keyed,
+        // Longer than a call can be late in the kit.
+        idempotency: {
+          lookup: { url: 'http://pay/requests/{idempotency_key}', settleTime: '15m' },
+        },
+        retry: { maxAttempts: 1 },
+        compensate: byId,
+      }),
+    ),
+  ),
+  "a provider's SDK": sceneOf(
+    ordering((flow, { provider }) => {
+      const post = async (url: string, { idempotencyKey = '' }: StepContext) => {
+        const headers = { 'Idempotency-Key': idempotencyKey };
+        const { status } = await provider.fetch(url, { method: 'POST', headers });
+        if (status === 402) throw new FailureError('declined');
+        if (status !== 200) throw new Error(`status ${status}`);
+      };
+      return flow.step('charge', (_branch, context) => post(CHARGES, context), {
+        idempotency: 'key',
+        compensate: (_branch, _result, context) => post(CREDITS, context),
+      });
+    }),
+  ),
   'a saga': sceneOf(({ client }) =>
     client
       .saga({ timeoutToFailSeconds: 600 })
@@ -63,6 +90,16 @@ it.each(Object.entries(SCENES))(
     expect(await explore({ ...scene, depth: 1 })).toMatchObject({
       isComplete: true,
     });
+  },
+);
+
+it.each(Object.entries(SCENES))(
+  '%s survives two failures at the provider',
+  { timeout: 600_000 },
+  async (_name, scene) => {
+    const allow: Scene['allow'] = ({ url }) =>
+      url.startsWith('http://pay') || url.endsWith('/ship');
+    expect(await explore({ ...scene, allow })).toMatchObject({ depth: 2, isComplete: true });
   },
 );
 
