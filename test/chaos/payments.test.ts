@@ -61,7 +61,8 @@ it('charges each customer once or not at all', async () => {
           if (error instanceof StepRefusedError) continue;
           throw error;
         }
-        return await flow.call('ship', { url: `${origin}/ship` });
+        await flow.call('ship', { url: `${origin}/ship` });
+        return;
       }
       throw new FailureError('no card works');
     },

@@ -34,8 +34,11 @@ beforeAll(async () => {
     stdio: ['pipe', 'pipe', 'inherit'],
   });
   const exited = once(servers, 'exit');
-  const [line] = await Promise.race([once(createInterface(servers.stdout), 'line'), exited]);
-  if (typeof line !== 'string') throw new Error(`servers.py has ended with ${line}`);
+  const [line] = (await Promise.race([
+    once(createInterface(servers.stdout), 'line'),
+    exited,
+  ])) as unknown[];
+  if (typeof line !== 'string') throw new Error(`servers.py has ended with ${String(line)}`);
   origins = JSON.parse(line) as typeof origins;
   return async () => {
     servers.stdin.end();

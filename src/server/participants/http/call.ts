@@ -6,6 +6,7 @@
 import { errors } from 'undici';
 import { isSignatureRejection } from '../../../client/signature/token.ts';
 import {
+  type BranchCall,
   type CallOutcome,
   EGRESS_REFUSAL,
   type EgressPolicy,
