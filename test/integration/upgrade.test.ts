@@ -110,6 +110,30 @@ it.each(VERSIONS.filter((version) => Number(version.split('.')[1]) >= 15))(
   },
 );
 
+it.each(VERSIONS.filter((version) => Number(version.split('.')[1]) >= 17))(
+  'the open step of version %s has the idempotency key that its provider has seen',
+  async (version) => {
+    const { node } = await openRecorded(version);
+    const v1 = v1At(node.node(1).url);
+    const { labels } = await v1('GET /v1/transactions/{gid}', { gid: 'keyed-saga' });
+    const { summary } = await v1('POST /v1/transactions/{gid}/resolve-branch', {
+      gid: 'keyed',
+      branchId: 'fee',
+      op: 'action',
+      outcome: 'refused',
+      reason: 'declined',
+    });
+    expect(summary).toContain(`with the key ${labels?.['key']}, counts as refused`);
+  },
+);
+
+it('a step with an idempotency key is refused until the upgrade is finalized', async () => {
+  const { client } = await openRecorded('0.16.0');
+  const steps = [{ action: 'http://127.0.0.1:9/charges', idempotency: {} }];
+  const saga = { gid: 'keyed', trans_type: 'saga', steps, payloads: ['{}'] };
+  expect((await client.post('submit', saga)).text).toContain('needs cluster version 12');
+});
+
 /** Nobody listens at its URLs, so a repeated step would never end. */
 function workerAt(url: string) {
   const workflow = recordedWorkflow('http://127.0.0.1:9');
