@@ -47,7 +47,7 @@ export interface SagaStepOptions extends StepOptions {
   readonly compensateInputs?: Readonly<Record<string, Partial<StepResult>>>;
   /** With `idempotency`: the only statuses that refuse the action. */
   readonly refusedBy?: readonly number[];
-  /** With `idempotency`. Default: the action's payload, by POST, as JSON. */
+  /** With `idempotency`. Default: the action's payload and encoding, by POST. */
   readonly compensatePayload?: Payload;
   readonly compensateMethod?: ProviderRequestOptions['method'];
   readonly compensateEncoding?: ProviderRequestOptions['encoding'];

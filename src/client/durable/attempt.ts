@@ -63,8 +63,10 @@ export async function attempt(
   const timeoutMs = work.timeoutMs ?? caller.timeoutMs;
   const outcome = await new Promise<Outcome>((resolve) => {
     // After an outage, the cluster's time may not have caught up yet.
-    if (clock.wallMs() >= (task.key?.expires_at_ms ?? Number.POSITIVE_INFINITY))
-      return resolve({ kind: 'unknown', detail: KEY_EXPIRED, isUnsent: true });
+    if (clock.wallMs() >= (task.key?.expires_at_ms ?? Number.POSITIVE_INFINITY)) {
+      resolve({ kind: 'unknown', detail: KEY_EXPIRED, isUnsent: true });
+      return;
+    }
     const cancel = clock.after(timeoutMs, () => {
       const detail = `did not answer within ${timeoutMs} ms`;
       resolve({ kind: 'unknown', detail });

@@ -20,7 +20,7 @@ export interface RetryPolicy {
   readonly maxInterval?: Duration;
 }
 
-/** `method`, `encoding` and `inputs` need a step with `idempotency`. */
+/** `method`, `encoding` and `inputs` need a step with `idempotency`, whose encoding is the default. */
 export interface CompensationCall extends ProviderRequestOptions {
   /** `{name}` stands for the input of that name, which is then no field of the payload. */
   readonly url: string;

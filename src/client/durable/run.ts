@@ -327,7 +327,10 @@ export class Run {
     const work = step?.work;
     const compensate = work?.compensate;
     if (work === undefined || compensate === undefined || this.#halted.signal.aborted) return;
-    if (step !== undefined && due.resolve === true) return this.#startAction(step, work, due);
+    if (step !== undefined && due.resolve === true) {
+      this.#startAction(step, work, due);
+      return;
+    }
     const action: Task['action'] = (branch, context) => compensate(branch, result, context);
     this.#start({
       name,

@@ -218,7 +218,7 @@ function bodyOf(holder: { readonly payload?: unknown }, absent = '{}'): string {
 function undoOf(undo: Undo, stepBody: string, keyed: Keyed): Compensation {
   if (typeof undo !== 'object') throw refused('compensate', '{ url, payload }', undo);
   checkFields(checkObject(undo, 'compensate'), 'compensate', UNDO_FIELDS);
-  const { url, method, encoding, inputs } = undo;
+  const { url, method, encoding = keyed?.encoding, inputs } = undo;
   if (typeof url !== 'string' || url === '') throw refused('compensate.url', 'a URL', url);
   const payload = bodyOf(undo, stepBody);
   if (keyed === undefined) {

@@ -36,8 +36,8 @@ export function newKey(call: ProviderCall): IdempotencyKey {
   return { call, generation: 0, sender: SENDER.anybody };
 }
 
-export function unsent({ sinceMs: _, ...key }: IdempotencyKey): IdempotencyKey {
-  return { ...key, sender: SENDER.anybody };
+export function unsent(key: IdempotencyKey): IdempotencyKey {
+  return { ...key, sinceMs: undefined, sender: SENDER.anybody };
 }
 
 /** Whoever could have told that nothing was sent no longer can. */

@@ -97,7 +97,7 @@ export interface IdempotencyKey {
   /** How often an operator has replaced the key. */
   readonly generation: number;
   /** No call with this key was sent earlier. Absent: none was sent. */
-  readonly sinceMs?: number;
+  readonly sinceMs?: number | undefined;
   /** The term of the only leader that may have sent it, or one of `SENDER`. */
   readonly sender: number;
   /** Of an action: when its rollback began. */

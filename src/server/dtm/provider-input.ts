@@ -180,7 +180,11 @@ export function providerOptionsOf(step: GivenProviderStep, place: string): StepO
     Object.keys({ ...inputs, ...compensateInputs }),
     `${place}.compensate`,
   );
-  const compensateProvider = providerCallOf({ ...given, prefix: 'compensate_' });
+  const compensateProvider = providerCallOf({
+    ...given,
+    holder: { compensate_encoding: fields['encoding'], ...fields },
+    prefix: 'compensate_',
+  });
   const compensatePayload = fields['compensate_payload'];
   if (compensatePayload === undefined) return { provider, compensateProvider };
   if (typeof compensatePayload !== 'string')

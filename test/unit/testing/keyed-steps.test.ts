@@ -89,7 +89,9 @@ describe('under any failure, the customer pays once or not at all', () => {
 });
 
 /** A provider whose responses the test chooses. */
-async function started(respond: (path: string, count: number) => Response | undefined = () => undefined) {
+async function started(
+  respond: (path: string, count: number) => Response | undefined = () => undefined,
+) {
   const cluster = await startCluster();
   onTestFinished(() => cluster.close());
   const calls = () => cluster.calls.filter(({ url }) => url.startsWith('http://pay'));
@@ -139,21 +141,24 @@ describe('the requests of a keyed step', () => {
     const [action, refund] = calls();
     expect(action?.body).toBe('amount=10&metadata%5Bnote%5D=a%26b%3Dc&tags%5B0%5D=x');
     expect(action?.headers['content-type']).toBe('application/x-www-form-urlencoded');
-    expect(refund?.body).toBe('{"why":"rollback"}');
+    expect(refund?.body).toBe('why=rollback');
     const keys = calls().map(({ headers }) => headers['paypal-request-id']);
     expect(new Set(keys).size).toBe(4);
     for (const key of keys) expect(key).toMatch(UUID);
   });
 
-  it.each([409, 425, 429, 400, 500])('are repeated after %i, whatever the body says', async (status) => {
-    const { cluster, keys } = await started((_, count) =>
-      count < 3 ? new Response('{"dtm_result":"FAILURE"}', { status }) : undefined,
-    );
-    const step = { action: CHARGES, idempotency: 'key' as const };
-    await cluster.run(cluster.client.msg({ gid: 'g' }).add(step).submit());
-    expect((await cluster.ended('g')).status).toBe('succeed');
-    expect(keys()).toEqual(Array(3).fill(keys()[0]));
-  });
+  it.each([409, 425, 429, 400, 500])(
+    'are repeated after %i, whatever the body says',
+    async (status) => {
+      const { cluster, keys } = await started((_, count) =>
+        count < 3 ? new Response('{"dtm_result":"FAILURE"}', { status }) : undefined,
+      );
+      const step = { action: CHARGES, idempotency: 'key' as const };
+      await cluster.run(cluster.client.msg({ gid: 'g' }).add(step).submit());
+      expect((await cluster.ended('g')).status).toBe('succeed');
+      expect(keys()).toEqual(Array(3).fill(keys()[0]));
+    },
+  );
 
   it.each([
     [{ refusedBy: [409] }, /refused_by must be .* except 401/],
@@ -173,7 +178,9 @@ describe('the requests of a keyed step', () => {
 describe('a rollback', () => {
   it('resolves and compensates a call while its program is down', async () => {
     let isUp = false;
-    const { cluster, start, lines, keys, calls } = await started(() => (isUp ? undefined : unavailable()));
+    const { cluster, start, lines, keys, calls } = await started(() =>
+      isUp ? undefined : unavailable(),
+    );
     const { handle, down } = await start((flow) =>
       flow.call('charge', charge({ encoding: 'form', retry: { initialInterval: '1h' } })),
     );
@@ -189,7 +196,7 @@ describe('a rollback', () => {
     ]);
     expect(keys()[1]).toBe(keys()[0]);
     expect(keys()[2]).not.toBe(keys()[0]);
-    expect(calls().map(({ body }) => body)).toEqual(['card=good', 'card=good', '{}']);
+    expect(calls().map(({ body }) => body)).toEqual(['card=good', 'card=good', '']);
   });
 
   it('does not compensate an action that its repeat refuses', async () => {
@@ -218,12 +225,17 @@ describe('a rollback', () => {
 describe('past the lifetime of its key', () => {
   it.each(['saga', 'workflow'])('an unknown outcome of a %s is never repeated', async (type) => {
     let isUp = false;
-    const { cluster, calls, start, status } = await started(() => (isUp ? undefined : unavailable()));
+    const { cluster, calls, start, status } = await started(() =>
+      isUp ? undefined : unavailable(),
+    );
     const idempotency = { lifetime: '1h' as const };
     const handle =
       type === 'saga'
         ? await cluster.run(
-            cluster.client.saga({ gid: 'g', timeoutToFailSeconds: 7_200 }).add(sagaStep({ idempotency })).submit(),
+            cluster.client
+              .saga({ gid: 'g', timeoutToFailSeconds: 7_200 })
+              .add(sagaStep({ idempotency }))
+              .submit(),
           )
         : (await start((flow) => flow.call('charge', charge({ idempotency })))).handle;
     await cluster.skip('1h');

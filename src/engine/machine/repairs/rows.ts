@@ -123,22 +123,10 @@ export function planEdit(stored: Transaction, correction: Correction, occasion: 
     return unchanged(stored, `the ${name} is so already`);
   const refused = editRefusal(stored, found, url) ?? payloadRefusal(stored, found, payload);
   if (refused !== undefined) return refused;
+  const isRisky = payload !== undefined && correction.force !== true;
+  const risk = isRisky ? riskOfNewPayload(stored, found, occasion) : undefined;
+  if (risk !== undefined) return impossible(risk);
   const { key } = stored.state.branches[row] ?? {};
-  if (payload !== undefined && key?.sinceMs !== undefined && correction.force !== true) {
-    return impossible(
-      `the provider may have the key of the ${name} with the old payload. Ask it, and use force if that call had no effect: the new payload is sent with a new key`,
-    );
-  }
-  if (
-    payload !== undefined &&
-    key === undefined &&
-    correction.force !== true &&
-    mayHaveTakenEffect(stored, row, occasion)
-  ) {
-    return impossible(
-      `a call of the ${name} with the old payload may have taken effect, or is running. A compensation would then undo something else than was done. Look into the barrier table of the service, and use force if the call is not there`,
-    );
-  }
   let { definition } = stored;
   definition = { ...definition, branches: definition.branches.with(row, { ...branch, url }) };
   const sentences: string[] = [];
@@ -176,6 +164,20 @@ export function planEdit(stored: Transaction, correction: Correction, occasion: 
   const after = retryNow({ definition, state: { ...stored.state, branches } }, timeMs);
   const summary = `${sentences.join(' ')} The transaction is tried again now.`;
   return { kind: 'planned', after, summary, warnings, row };
+}
+
+/** E4. */
+function riskOfNewPayload(
+  stored: Transaction,
+  { row, name }: Found,
+  occasion: Occasion,
+): string | undefined {
+  const { key } = stored.state.branches[row] ?? {};
+  if (key?.sinceMs !== undefined)
+    return `the provider may have the key of the ${name} with the old payload. Ask it, and use force if that call had no effect: the new payload is sent with a new key`;
+  return key === undefined && mayHaveTakenEffect(stored, row, occasion)
+    ? `a call of the ${name} with the old payload may have taken effect, or is running. A compensation would then undo something else than was done. Look into the barrier table of the service, and use force if the call is not there`
+    : undefined;
 }
 
 /** Undefined: none is given, or the row has it already. */
@@ -273,7 +275,7 @@ export function planResolve(stored: Transaction, named: Resolution, occasion: Oc
   const found = find(stored, named);
   if (found.kind === 'refused') return found;
   const { row, name } = found;
-  const { definition, state } = stored;
+  const { state } = stored;
   const { timeMs } = occasion;
   const progress = state.branches[row];
   if (progress?.status === 'succeed')
@@ -283,6 +285,14 @@ export function planResolve(stored: Transaction, named: Resolution, occasion: Oc
     return planKeyedOutcome(stored, { row, name, key: progress.key }, named, occasion);
   if ((named.outcome ?? 'succeeded') !== 'succeeded')
     return impossible(`the ${name} has no idempotency key, so it can only be marked as succeeded`);
+  return planDone(stored, found, named, occasion);
+}
+
+function planDone(stored: Transaction, found: Found, named: Resolution, occasion: Occasion): Plan {
+  const { row, name } = found;
+  const { definition, state } = stored;
+  const { timeMs } = occasion;
+  const progress = state.branches[row];
   const values = valuesIn(definition, row, named.response ?? '');
   const result = {
     ...(typeof values === 'object' ? { values } : {}),
