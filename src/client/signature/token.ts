@@ -2,10 +2,10 @@
 // this file. It uses no JWT library, because those sign asynchronously and the client has no
 // dependencies.
 //
-// Invariants:
-// SG1  The key decides the algorithm; the token's header only has to agree.
-// SG2  A key with a `sub` vouches for that caller alone.
-// SG3  Every principal of a call must be an allowed caller.
+// Invariants
+//   SG1. The key decides the algorithm; the token's header only has to agree.
+//   SG2. A key with a `sub` vouches for that caller alone.
+//   SG3. Every principal of a call must be an allowed caller.
 
 import { createHmac, hash, type KeyObject, sign, timingSafeEqual, verify } from 'node:crypto';
 import type { Key } from './keys.ts';

@@ -38,7 +38,7 @@ export function withUnsent(
   return changed(stored, rows, (key) => (key.sender === term ? unsent(key) : key));
 }
 
-/** IK1. */
+/** keyed-steps.ts IK1. */
 export function withAnnounced(
   stored: Transaction,
   { announced }: KeyChanges,

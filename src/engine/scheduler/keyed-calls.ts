@@ -67,7 +67,7 @@ export function withKeyChanges(command: AdvanceCommand, changes?: KeyChanges): A
     : { ...command, keys: { announced, unsent } };
 }
 
-/** An attempt that is not made, so that the transaction shows as stuck with the reason (IK4). */
+/** An attempt that is not made, so that the transaction shows as stuck with the reason (keyed-steps.ts IK4). */
 export function notRepeatedResult(
   transaction: Transaction,
   row: number,

@@ -118,12 +118,7 @@ export class Node {
     const { status } = this.#replica;
     metrics.observeNode(status);
     this.#health = new Health(status, config.raft.electionTimeoutMs);
-    this.#authorizer = new Authorizer(settings, {
-      request: (url, request) => guardedRequest(egress, url, request),
-      checkOwner: new SocketOwners().check,
-      clock: systemClock,
-      logger: logger.of('access'),
-    });
+    this.#authorizer = this.#makeAuthorizer(egress);
     const shared = {
       authorizer: this.#authorizer,
       wrapRequest: requestWrapperOf(features),
@@ -210,6 +205,15 @@ export class Node {
       changed: () => gate.policyChanged(),
       awaitsUpgrade: (version) => awaitsUpgrade(this.#replica.engine, version),
       logger: this.#parts.logger.of('egress'),
+    });
+  }
+
+  #makeAuthorizer(egress: Egress): Authorizer {
+    return new Authorizer(this.settings, {
+      request: (url, request) => guardedRequest(egress, url, request),
+      checkOwner: new SocketOwners().check,
+      clock: systemClock,
+      logger: this.#parts.logger.of('access'),
     });
   }
 

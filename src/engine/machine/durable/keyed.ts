@@ -17,7 +17,7 @@ import { keyExpiresMs, SENDER, type Transaction } from '../../transaction/index.
 import { withRestoredKeys } from '../keys.ts';
 import { type Moment, WorkflowDraft } from './draft.ts';
 
-/** IK1 and IK4, for the rows that the holder of the lease may run now. */
+/** keyed-steps.ts IK1 and keyed-steps.ts IK4, for the rows that the holder of the lease may run now. */
 export function withKeysHandedOut(
   stored: Pick<MutableState, 'get'>,
   given: Transaction,

@@ -1,9 +1,9 @@
 // Decides which credentials a call gets. Pure.
 //
-// Invariants:
-// CR1  The longest path prefix decides, on segment boundaries. A shorter one is never a fallback.
-// CR2  A path that a server could read as lying under another prefix gets no credentials.
-// CR3  Every principal of the call must be allowed. Unknown principals pass only `*`.
+// Invariants
+//   CR1. The longest path prefix decides, on segment boundaries. A shorter one is never a fallback.
+//   CR2. A path that a server could read as lying under another prefix gets no credentials.
+//   CR3. Every principal of the call must be allowed. Unknown principals pass only `*`.
 
 import { unescape as percentDecoded } from 'node:querystring';
 

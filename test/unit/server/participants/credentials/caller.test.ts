@@ -39,7 +39,7 @@ describe('headers', () => {
     );
   });
 
-  it('stay under their prefix, however the URL is spelled (CR1, CR2)', async () => {
+  it('stay under their prefix, however the URL is spelled (scope.ts CR1, scope.ts CR2)', async () => {
     const { url, seen } = await service();
     const { call } = await callerWith([{ ...WITH_KEY, target: url, pathPrefix: '/v1/' }], FILES);
     const inside = ['/v1', '/v1/a', '/v2/../v1/a', '/%761/a', '/v1/a%2Fb', '/v1?a=/../b'];
@@ -66,7 +66,7 @@ describe('headers', () => {
     expect(got).toEqual(inside);
   });
 
-  it('of a wider prefix do not reach a narrower one that is for other tokens (CR1, CR2)', async () => {
+  it('of a wider prefix do not reach a narrower one that is for other tokens (scope.ts CR1, scope.ts CR2)', async () => {
     const { url, sent } = await service();
     const narrow = {
       target: url,
@@ -93,7 +93,7 @@ describe('headers', () => {
     expect(sent('x-key')).toEqual([...Array<undefined>(5), 'key-from-variable', KEY]);
   });
 
-  it('need every principal to be allowed, and say why they were withheld (CR3)', async () => {
+  it('need every principal to be allowed, and say why they were withheld (scope.ts CR3)', async () => {
     const { url, sent } = await service((_seen, response) => response.writeHead(401).end('who?'));
     const open = { ...WITH_KEY, target: url, pathPrefix: '/open', tokens: ['*'] };
     const { call } = await callerWith([{ ...WITH_KEY, target: url }, open], FILES);
