@@ -241,9 +241,16 @@ export class Run {
         : this.#eventsOf({ kind: 'broken', error });
     }
     const reached = await this.#execution.reach(due.name);
-    if (reached?.step.work?.compensate !== undefined) return [];
+    const isReached = reached?.step.work?.compensate !== undefined;
+    const begin = reached?.step.begin;
+    // Without its key, a repeat would do the work twice.
+    const lacksKey = due.idempotency !== undefined && begin?.type === 'step' && !begin.keyed;
+    if (isReached && !lacksKey) return [];
     const { ending } = this.#execution;
-    const difference = `the function does not reach the compensation of step ${due.name}. Deploy the earlier code, or do it by hand and mark it as done`;
+    const what = isReached
+      ? `step ${due.name} has begun with an idempotency key, and has none now`
+      : `the function does not reach the compensation of step ${due.name}`;
+    const difference = `${what}. Deploy the earlier code, or do it by hand and mark it as done`;
     const error =
       ending?.kind === 'broken'
         ? ending.error

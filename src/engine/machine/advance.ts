@@ -33,7 +33,7 @@ import {
   truncateText,
 } from '../transaction/index.ts';
 import { recordResult } from './branch-progress.ts';
-import { withAnnounced, withUnsent } from './keys.ts';
+import { withAnnounced, withKeysInDoubt, withUnsent } from './keys.ts';
 import { isParked, PatternFault, unparked, withParked } from './parking.ts';
 import { withLateResults } from './repairs/late-results.ts';
 import { withRetryLimit } from './retry-limit.ts';
@@ -181,10 +181,13 @@ export function decide(
 export function park(context: AdvanceContext, command: ParkCommand): void {
   const { table, timeMs } = context;
   const stored = table.load(command.gid);
-  // The leader before this one may have parked it already.
-  if (stored === undefined || isFinal(stored.state.status) || isParked(stored, timeMs)) return;
+  if (stored === undefined || isFinal(stored.state.status)) return;
   const { reason, untilMs } = command;
-  table.save(stored, withParked(stored, { reason, untilMs, timeMs }));
+  // The leader before this one, or the retry limit, may have parked it already.
+  const after = isParked(stored, timeMs)
+    ? withKeysInDoubt(stored)
+    : withParked(stored, { reason, untilMs, timeMs });
+  if (after !== stored) table.save(stored, after);
 }
 
 /** Nothing changes but the time at which it is due. */

@@ -50,6 +50,13 @@ export function withAnnounced(
   });
 }
 
+/** A result may have been lost (parking.ts K1). */
+export function withKeysInDoubt(stored: Transaction): Transaction {
+  return changed(stored, stored.state.branches.keys(), (key) =>
+    key.sender > 0 ? { ...key, sender: SENDER.anybody } : key,
+  );
+}
+
 type Key = NonNullable<BranchProgress['key']>;
 
 function changed(
@@ -112,7 +119,8 @@ function reachedByOldClusterMs(
   const progress = branches[row];
   if (progress === undefined || !isNew(progress)) return origin.timeMs;
   // An operator has found that the old cluster did not make an earlier call.
-  const wasChecked = ({ key }: BranchProgress): boolean => key?.checkedForMs === origin.timeMs;
+  const wasChecked = ({ key }: BranchProgress, at: number): boolean =>
+    key?.checkedForMs === origin.timeMs && ranAlone(transaction, at);
   if (branches.slice(0, row).some(wasChecked)) return undefined;
   const later = repairs.filter(({ atMs }) => atMs > origin.timeMs);
   const releasedMs = (later.find(({ action }) => action === 'release') ?? later[0])?.atMs;
@@ -121,23 +129,28 @@ function reachedByOldClusterMs(
 }
 
 /** When the sleeps before the row would have ended in the old cluster. */
-function sleptUntilMs({ definition, state }: Transaction, row: number, originMs: number): number {
-  const steps = state.branches.slice(0, row).filter((_, at) => {
-    const op = definition.branches[at]?.op;
-    return op === 'action' || isTimer(op);
-  });
+function sleptUntilMs(transaction: Transaction, row: number, originMs: number): number {
+  const { definition, state } = transaction;
   let reachedMs = originMs;
   for (const [at, sleep] of state.branches.slice(0, row).entries()) {
-    const { createTimeMs, finishTimeMs, intervalMs } = sleep;
-    if (definition.branches[at]?.op !== 'sleep' || finishTimeMs === undefined) continue;
-    // It may have lost a race there.
-    const isBeside = (other: BranchProgress): boolean =>
-      other !== sleep &&
-      other.createTimeMs < finishTimeMs &&
-      (other.finishTimeMs ?? Number.POSITIVE_INFINITY) > createTimeMs;
-    if (steps.some(isBeside)) continue;
-    const endMs = createTimeMs <= originMs ? timerEndMs(sleep) : reachedMs + intervalMs;
+    if (definition.branches[at]?.op !== 'sleep' || !ranAlone(transaction, at)) continue;
+    const endMs = sleep.createTimeMs <= originMs ? timerEndMs(sleep) : reachedMs + sleep.intervalMs;
     reachedMs = Math.max(reachedMs, endMs ?? 0);
   }
   return reachedMs;
+}
+
+/** Whether later steps had to wait for the row. They may follow from a step beside it instead. */
+function ranAlone({ definition, state }: Transaction, row: number): boolean {
+  const { createTimeMs = 0, finishTimeMs } = state.branches[row] ?? {};
+  if (finishTimeMs === undefined) return false;
+  return !state.branches.some((other, at) => {
+    const op = definition.branches[at]?.op;
+    return (
+      at !== row &&
+      (op === 'action' || isTimer(op)) &&
+      other.createTimeMs < finishTimeMs &&
+      (other.finishTimeMs ?? Number.POSITIVE_INFINITY) > createTimeMs
+    );
+  });
 }

@@ -48,6 +48,7 @@ export {
   unsent,
   withCompensationsAligned,
   withKeysOfSteps,
+  withoutRollback,
   workerKeyOf,
 } from './keyed-steps.ts';
 export { earlyByMs, isDelayed, MSG_ROWS_MAX, parseDelivery, topicOf } from './msg-input.ts';

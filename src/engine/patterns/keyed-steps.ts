@@ -154,7 +154,15 @@ function skipped(undo: BranchProgress, timeMs: number): BranchProgress {
 
 /** A restore, or a late result, has shown that its action may have run after all. */
 function reopened(undo: BranchProgress, timeMs: number): BranchProgress {
-  return { ...undo, status: 'prepared', updateTimeMs: timeMs, finishTimeMs: undefined };
+  const open = withoutRollback(undo);
+  return { ...open, status: 'prepared', updateTimeMs: timeMs, finishTimeMs: undefined };
+}
+
+/** Forgets what a rollback has noted in the row's key. */
+export function withoutRollback(progress: BranchProgress): BranchProgress {
+  if (progress.key === undefined) return progress;
+  const { closedMs: _closed, isSkipped: _skipped, ...key } = progress.key;
+  return { ...progress, key };
 }
 
 /** Notes when the rollback began. That ends the action's backoff, unless its provider asked for it. */

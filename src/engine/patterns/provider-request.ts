@@ -112,16 +112,15 @@ function originalUrlOf({ definition }: Transaction, row: number): string {
 }
 
 function payloadOf(transaction: Transaction, row: number): Uint8Array {
-  const { definition, state } = transaction;
+  const { definition } = transaction;
   const { op, payload: at = -1 } = definition.branches[row] ?? {};
   const stored = payloadBytes(definition.payloads[at] ?? NO_BODY);
   if (isDurable(transaction))
     return op === 'action' ? encoder.encode(splitStepPayload(decoder.decode(stored)).body) : stored;
   const own = op === 'compensate' ? stepOptionsOf(definition, row)?.compensatePayload : undefined;
-  const isCorrected = state.repairs?.some(
-    (one) => one.action === 'edit-branch' && one.row === row && one.payloadBefore !== at,
-  );
-  return own === undefined || isCorrected === true ? stored : encoder.encode(own);
+  // The row points to its action's payload, also after a correction, until it is corrected itself.
+  const isCorrected = at !== definition.branches[row + 1]?.payload;
+  return own === undefined || isCorrected ? stored : encoder.encode(own);
 }
 
 /** JSON texts by the name of the input. Undefined: it is not on record. */

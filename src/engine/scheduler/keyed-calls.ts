@@ -5,9 +5,11 @@ import { isLookup, isResolving, notRepeatedText, UNTIL_RESOLVED_MS } from '../pa
 import type { BranchCall } from '../targets/index.ts';
 import {
   type BranchResult,
+  KEY_PLACEHOLDER,
   type KeyChanges,
   keyExpiresMs,
   LOOKUP_SETTLE_MS,
+  placeholdersIn,
   SENDER,
   type Transaction,
 } from '../transaction/index.ts';
@@ -55,7 +57,7 @@ export function gated(
   return { call, announced: those('announce').slice(0, room), unsent: those('unsent') };
 }
 
-/** The results that were not sent are added. Only this leader's own have that mark. */
+/** The results that were not sent are added. Only this node's own have that mark. */
 export function withKeyChanges(command: AdvanceCommand, changes?: KeyChanges): AdvanceCommand {
   if (changes === undefined) return command;
   const { announced } = changes;
@@ -96,6 +98,12 @@ export function keyedResult(
 function withSettleTime(transaction: Transaction, result: BranchResult): BranchResult {
   const { key } = progressOf(transaction, result.row);
   if (result.outcome !== 'failure' || key?.closedMs === undefined) return result;
+  // Nor is an action found under a key that the provider has forgotten (keyed-steps.ts IK4).
+  const isByKey = placeholdersIn(key.call.lookup?.url ?? '').includes(KEY_PLACEHOLDER);
+  if (isByKey && result.atMs >= keyExpiresMs(key)) {
+    const detail = notRepeatedText(transaction, result.row);
+    return { ...result, outcome: 'unknown', detail, retryAtMs: result.atMs + UNTIL_RESOLVED_MS };
+  }
   const settledMs = key.closedMs + (key.call.lookup?.settleMs ?? LOOKUP_SETTLE_MS);
   if (result.atMs >= settledMs) return result;
   const detail = 'the lookup has not found the action, which may still be on its way';

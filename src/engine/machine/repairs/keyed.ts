@@ -10,16 +10,27 @@ import {
 } from '../../patterns/index.ts';
 import { originOf } from '../../state/index.ts';
 import {
+  callTimeoutMs,
   type IdempotencyKey,
   isFinal,
   isReadableJson,
+  keyExpiresMs,
   keyTextOf,
   SENDER,
   type Transaction,
 } from '../../transaction/index.ts';
+import { pauseOf, TARGETS, targetAsOf } from '../admin/targets.ts';
 import { recordResult } from '../branch-progress.ts';
 import { WorkflowDraft } from '../durable/draft.ts';
-import { impossible, type Occasion, type Plan, type Resolution, signed } from './plan.ts';
+import { isRunByProgram, pathOfRow, targetOfRow } from '../obstacles.ts';
+import {
+  impossible,
+  type Occasion,
+  type Plan,
+  type Refused,
+  type Resolution,
+  signed,
+} from './plan.ts';
 
 const ASK_FIRST = 'Ask the provider first. A wrong outcome loses money, or moves it twice.';
 
@@ -47,6 +58,9 @@ export function planKeyedOutcome(
     return impossible('its program is running it, and may get the outcome; try again shortly');
   if (outcome !== 'succeeded' && response !== undefined)
     return impossible(`the ${name} takes a response only if it has succeeded`);
+  const running =
+    outcome === 'succeeded' ? undefined : refusalWhileSent(stored, row, name, occasion);
+  if (running !== undefined) return running;
   const planned = (after: Transaction, summary: string): Plan => ({
     kind: 'planned',
     after: retryNow(withProgramWoken(after, timeMs), timeMs),
@@ -82,6 +96,35 @@ export function planKeyedOutcome(
     return impossible(`the ${name} needs another response: ${values}`);
   const result = { detail: signed('marked as done', occasion), data: response ?? '', values };
   return planned(ended(stored, row, 'succeed', result, timeMs), 'counts as a success.');
+}
+
+/** The provider cannot have told that a call had no effect while one is on its way. */
+export function refusalWhileSent(
+  stored: Transaction,
+  row: number,
+  name: string,
+  occasion: Occasion,
+): Refused | undefined {
+  return mayBeOnItsWay(stored, row, occasion)
+    ? impossible(
+        `a call of the ${name} may be on its way. Pause its target ("assent target pause"), wait for the call to end, and ask the provider again`,
+      )
+    : undefined;
+}
+
+function mayBeOnItsWay(stored: Transaction, row: number, { state, timeMs }: Occasion): boolean {
+  const { key, retryAtMs = 0 } = stored.state.branches[row] ?? {};
+  if (key?.sinceMs === undefined || key.sender === SENDER.oldCluster) return false;
+  // A program sends only under its lease.
+  if (isRunByProgram(stored, row) || stored.state.parked !== undefined) return false;
+  if (originOf(state)?.isQuarantined === true) return false;
+  // With a retry limit, the next call comes before its planned time.
+  const isHurried = stored.state.status === 'submitted' && stored.definition.options.retryLimit > 0;
+  if (retryAtMs > timeMs && !isHurried) return false;
+  const record = TARGETS.get(state, targetOfRow(stored, row));
+  const pause = record && pauseOf(targetAsOf(record, timeMs), pathOfRow(stored, row));
+  const lastSentMs = Math.min(keyExpiresMs(key), pause?.sinceMs ?? timeMs);
+  return timeMs < lastSentMs + callTimeoutMs(stored.definition, row);
 }
 
 /** The old key may have a stored error, or be forgotten. */

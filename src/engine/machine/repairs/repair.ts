@@ -147,12 +147,16 @@ function hashOf({ state }: Transaction, request: RepairRequest, plan: Planned): 
     url,
     payloadBase64,
     registration,
+    outcome,
   }: Partial<Record<string, unknown>> = { ...request };
   const lastEdit = state.repairs?.findLast((one) => one.action === 'edit-branch')?.seq;
+  const { key, attemptCount } = state.branches[plan.row ?? -1] ?? {};
   const agreed = [
     [state.gid, state.createTimeMs, state.status, lastEdit],
     [action, branchId, op, url, payloadBase64, registration],
     [plan.after.state.status, plan.compensated, plan.notUndone, plan.warnings],
+    // What the provider has said holds only until the next attempt, and only for that key.
+    ...(key === undefined ? [] : [[outcome, key.generation, attemptCount]]),
   ];
   return hashPayload(encoder.encode(JSON.stringify(agreed)));
 }

@@ -6,7 +6,13 @@
 //       on record that obeys the decision proves that it was committed (P2), and then it is final
 //       (P3).
 
-import { createPatterns, isOwnCall, isSkipped, twoPhaseOf } from '../../patterns/index.ts';
+import {
+  createPatterns,
+  isOwnCall,
+  isSkipped,
+  twoPhaseOf,
+  withoutRollback,
+} from '../../patterns/index.ts';
 import { originOf } from '../../state/index.ts';
 import {
   type BranchOp,
@@ -147,13 +153,13 @@ function goingForward({ definition, state }: Transaction, { timeMs }: Occasion):
   const branches = state.branches.map((progress) =>
     progress.status === 'failed' || isSkipped(progress)
       ? {
-          ...progress,
+          ...withoutRollback(progress),
           wanted: false,
           status: 'prepared' as const,
           finishTimeMs: undefined,
           updateTimeMs: timeMs,
         }
-      : { ...progress, wanted: false },
+      : { ...withoutRollback(progress), wanted: false },
   );
   const forward = { status: 'submitted', rollbackReason: '', updateTimeMs: timeMs } as const;
   return { definition, state: { ...state, ...forward, branches } };

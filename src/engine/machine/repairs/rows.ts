@@ -25,6 +25,7 @@ import {
   calledTargetOf,
   isFinal,
   samePayload,
+  stepOptionsOf,
   type Transaction,
   transportOf,
 } from '../../transaction/index.ts';
@@ -33,7 +34,7 @@ import { awaitedRows, isRunByProgram } from '../obstacles.ts';
 import { unparked } from '../parking.ts';
 import { isHeld } from '../uncertain.ts';
 import { mayHaveTakenEffect } from './effects.ts';
-import { planKeyedOutcome, rowsInDoubt } from './keyed.ts';
+import { planKeyedOutcome, refusalWhileSent, rowsInDoubt } from './keyed.ts';
 import { withPayloadAt } from './late-results.ts';
 import {
   branchesText,
@@ -126,6 +127,8 @@ export function planEdit(stored: Transaction, correction: Correction, occasion: 
   const isRisky = payload !== undefined && correction.force !== true;
   const risk = isRisky ? riskOfNewPayload(stored, found, occasion) : undefined;
   if (risk !== undefined) return impossible(risk);
+  const running = payload && refusalWhileSent(stored, row, name, occasion);
+  if (running !== undefined) return running;
   const { key } = stored.state.branches[row] ?? {};
   let { definition } = stored;
   definition = { ...definition, branches: definition.branches.with(row, { ...branch, url }) };
@@ -221,7 +224,7 @@ function editRefusal(
 }
 
 function payloadRefusal(
-  { definition }: Transaction,
+  { definition, state }: Transaction,
   { row, branch, name }: Found,
   payload: Uint8Array | undefined,
 ): Refused | undefined {
@@ -235,6 +238,16 @@ function payloadRefusal(
       `the payload must be a JSON object, because branch ${branch.branchId} has inputs`,
     );
   }
+  const isShared =
+    definition.type === 'saga' &&
+    branch.op === 'action' &&
+    stepOptionsOf(definition, row)?.compensatePayload === undefined;
+  const needsFields = (isShared ? [row, row - 1] : [row]).some((at) => {
+    const call = state.branches[at]?.key?.call;
+    return call?.encoding === 'form' || call?.inputs !== undefined;
+  });
+  if (needsFields && !canTakeInputs(payload))
+    return impossible('the payload must be a JSON object, to be a form or to take inputs');
   const bytes = definition.payloads.reduce((sum, { length }) => sum + length, payload.length);
   return bytes <= PAYLOAD_BYTES_MAX
     ? undefined

@@ -1,0 +1,95 @@
+// Keyed steps through the real client and server: large workflows, deploys and old clusters.
+
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { defineWorkflow, type Flow, fetchHandler } from '../../../../src/client/index.ts';
+import { Admin } from '../../../../src/engine/operations/index.ts';
+import { startCluster } from '../../../../src/testing/index.ts';
+
+const CHARGE = { url: 'http://pay/charges', idempotency: 'key' } as const;
+
+async function served(run: (flow: Flow) => Promise<unknown>) {
+  const cluster = await startCluster();
+  onTestFinished(() => cluster.close());
+  const order = defineWorkflow({ name: 'order', run });
+  const worker = cluster.client.worker({
+    callback: 'http://shop/resume',
+    workflows: [order],
+    onError: () => undefined,
+  });
+  cluster.serve('http://shop/resume', fetchHandler({ '/resume': worker }));
+  return { cluster, start: () => cluster.run(worker.start(order, undefined, { gid: 'g' })) };
+}
+
+it('a workflow that is stored in parts repeats the recorded request, and takes inputs', async () => {
+  const payload = { note: 'x'.repeat(100_000) };
+  const compensate = { url: 'http://pay/{id}/refund', payload: {}, inputs: { id: '/id' } } as const;
+  const { cluster, start } = await served(async (flow) => {
+    await flow.call('charge', { ...CHARGE, payload, compensate });
+    await flow.sleep('nap', '1d');
+  });
+  let count = 0;
+  cluster.serve('http://pay', () => {
+    count += 1;
+    return Response.json(
+      { id: 'c1', ...(count < 3 ? {} : { more: 'y'.repeat(999) }) },
+      { status: count < 3 ? 503 : 200 },
+    );
+  });
+  const handle = await start();
+  await cluster.skip('1h');
+  await cluster.run(handle.cancel());
+  expect((await cluster.ended('g')).status).toBe('failed');
+  const calls = cluster.calls.filter(({ url }) => url.startsWith('http://pay'));
+  expect(calls.map(({ url, body }) => `${url} ${body.length}`)).toEqual([
+    ...Array.from({ length: 3 }, () => `${CHARGE.url} 100011`),
+    'http://pay/c1/refund 2',
+  ]);
+});
+
+it('a rollback does not repeat code that a deploy has taken the key from', async () => {
+  let isDeployed = false;
+  const runs: boolean[] = [];
+  const { cluster, start } = await served((flow) => {
+    const hasKey = !isDeployed;
+    const charge = () => {
+      runs.push(hasKey);
+      throw new Error('timeout');
+    };
+    return flow.step('charge', charge, {
+      ...(hasKey && { idempotency: 'key' as const }),
+      compensate: () => undefined,
+      retry: { initialInterval: '1h' },
+    });
+  });
+  const handle = await start();
+  await cluster.skip('1m');
+  isDeployed = true;
+  await cluster.run(handle.cancel());
+  await cluster.skip('1m');
+  expect(runs).toEqual([true]);
+  expect((await cluster.run(handle.status())).error).toContain('has begun with an idempotency key');
+});
+
+it('below cluster version 12, only steps with a key are rejected', async () => {
+  const version = vi
+    .spyOn(Admin.prototype, 'isAtLeast')
+    .mockImplementation((wanted) => wanted < 12);
+  onTestFinished(() => version.mockRestore());
+  let isLater = false;
+  const { cluster, start } = await served(async (flow) => {
+    if (isLater) await flow.step('plain', () => 1);
+    await flow.call('charge', CHARGE);
+  });
+  const { client } = cluster;
+  const message = 'a step has an idempotency key';
+  const step = { action: CHARGE.url, payload: {}, idempotency: 'key' } as const;
+  const saga = client.saga({ gid: 's' }).add({ ...step, compensate: '' });
+  await expect(cluster.run(saga.submit())).rejects.toThrow(message);
+  await expect(cluster.run(client.msg({ gid: 'm' }).add(step).submit())).rejects.toThrow(message);
+  await expect(start()).rejects.toThrow(message);
+  isLater = true;
+  const handle = await start();
+  await cluster.skip('1s');
+  expect((await cluster.run(handle.status())).error).toContain(message);
+  expect(cluster.calls.filter(({ url }) => url.startsWith('http://pay'))).toEqual([]);
+});

@@ -1,0 +1,174 @@
+// An operator resolves or corrects the keyed rows of sagas and messages.
+
+import { describe, expect, it } from 'vitest';
+import {
+  planRepair,
+  type RepairRequest,
+  repairReport,
+} from '../../../../src/engine/machine/index.ts';
+import { DAY_MS } from '../machine/fixtures.ts';
+import { KEYED, keyedInput } from '../machine/keyed-fixtures.ts';
+import { KeyedLeader, REFUSAL, UNKNOWN } from '../scheduler/keyed-leader.ts';
+import { PAUSE } from '../targets/leader.ts';
+
+const TWO = keyedInput([KEYED, KEYED]);
+const RESOLVE = { action: 'resolve-branch', branchId: '01', op: 'action' } as const;
+const NOT_DONE = { ...RESOLVE, outcome: 'not-done' } as const;
+const edit = (payload: string, more = {}) =>
+  ({ ...RESOLVE, action: 'edit-branch', payloadBase64: btoa(payload), ...more }) as const;
+
+/** The key of its first action has expired, and the provider is well again. */
+async function stuck(input = TWO): Promise<KeyedLeader> {
+  const node = await new KeyedLeader().start(input, { 'action 01': UNKNOWN });
+  node.plans = {};
+  await node.outage(2 * DAY_MS);
+  expect(node.errorKind).toBe('outcome_unknown');
+  return node;
+}
+
+/** The status, and the calls that follow from the repair. */
+async function following(node: KeyedLeader, request: RepairRequest): Promise<readonly unknown[]> {
+  const { length } = node.lines;
+  node.repair(request);
+  await node.clock.advance(5_000);
+  return [await node.status(), ...node.lines.slice(length)];
+}
+
+describe('resolving', () => {
+  it.each([
+    ['succeeded', ['succeed', 'action 02']],
+    ['refused', ['failed']],
+    ['not-done', ['succeed', 'action 01', 'action 02']],
+  ] as const)('the action of a saga as %s', async (outcome, expected) => {
+    const node = await stuck();
+    expect(await following(node, { ...RESOLVE, outcome })).toEqual(expected);
+    expect(new Set(node.keys).size).toBe(node.keys.length);
+  });
+
+  it.each([
+    ['succeeded', ['failed', 'compensate 01']],
+    ['refused', ['failed']],
+    ['not-done', ['failed']],
+  ] as const)('it in a rollback as %s', async (outcome, expected) => {
+    const node = await stuck();
+    await node.abort();
+    expect(await following(node, { ...RESOLVE, outcome })).toEqual(expected);
+  });
+
+  it.each([
+    ['succeeded', ['succeed']],
+    ['not-done', ['succeed', 'action 01']],
+  ] as const)('the action of a message as %s', async (outcome, expected) => {
+    const node = await stuck(keyedInput([{ provider: {} }], { type: 'msg' }));
+    expect(() => node.repair({ ...RESOLVE, outcome: 'refused' })).toThrow('cannot be refused');
+    expect(await following(node, { ...RESOLVE, outcome })).toEqual(expected);
+  });
+
+  it.each([
+    ['succeeded', ['failed']],
+    ['not-done', ['failed', 'compensate 01']],
+  ] as const)('a compensation as %s', async (outcome, expected) => {
+    const node = await new KeyedLeader().start(TWO, {
+      'action 02': REFUSAL,
+      'compensate 01': UNKNOWN,
+    });
+    node.plans = {};
+    await node.outage(2 * DAY_MS);
+    const undo = { ...RESOLVE, op: 'compensate' } as const;
+    expect(() => node.repair({ ...undo, outcome: 'refused' })).toThrow('cannot be refused');
+    expect(await following(node, { ...undo, outcome })).toEqual(expected);
+    expect(new Set(node.keys).size).toBe(node.keys.length);
+  });
+
+  it('needs the response that a compensation takes values from', async () => {
+    const node = await stuck(keyedInput([{ ...KEYED, compensateInputs: { id: '/id' } }]));
+    await node.abort();
+    expect(() => node.repair(RESOLVE)).toThrow("needs the provider's response");
+    expect(() => node.repair({ ...RESOLVE, response: '{}' })).toThrow('/id is missing');
+    await following(node, { ...RESOLVE, response: '{"id":"c1"}' });
+    expect(node.bodies.at(-1)).toBe('{"n":0,"id":"c1"}');
+  });
+
+  it('is refused for a row that was never sent, and an outcome for one without a key', async () => {
+    const node = await stuck(keyedInput([KEYED, KEYED, {}]));
+    expect(() => node.repair({ ...RESOLVE, branchId: '02' })).toThrow('was never sent');
+    expect(() => node.repair({ ...NOT_DONE, branchId: '03' })).toThrow('has no idempotency key');
+  });
+
+  it.each([NOT_DONE, { ...RESOLVE, outcome: 'refused' }, edit('{}', { force: true })] as const)(
+    'cannot deny a call that is on its way: %j',
+    async (request) => {
+      const node = await new KeyedLeader().start(TWO, { 'action 01': { kind: 'hang' } });
+      expect(() => node.repair(request)).toThrow('may be on its way');
+      await node.clock.advance(3_000);
+      expect(node.repair(request)).toMatchObject({ changed: true });
+    },
+  );
+
+  it('can deny an overdue call, one timeout after its target was paused', async () => {
+    const node = new KeyedLeader();
+    node.changeTarget('http://s0:80', PAUSE);
+    await node.start(TWO);
+    expect(() => node.repair(NOT_DONE)).toThrow('may be on its way');
+    await node.clock.advance(3_000);
+    expect(node.repair(NOT_DONE)).toMatchObject({ changed: true });
+  });
+
+  it('a preview holds for one outcome, and only until the next attempt', async () => {
+    const node = await new KeyedLeader().start(TWO, { 'action 01': UNKNOWN });
+    const previewed = (request: RepairRequest) => {
+      const stored = node.committedNow('g')!;
+      const occasion = { state: node.state, timeMs: node.clock.nowMs, by: 'ann', reason: '' };
+      const plan = planRepair(stored, request, occasion);
+      if (plan.kind === 'refused') throw new Error(plan.message);
+      return { planHash: repairReport(stored, request, plan, occasion).planHash };
+    };
+    const confirmed = { ...NOT_DONE, ...previewed(NOT_DONE) };
+    expect(() => node.repair({ ...NOT_DONE, ...previewed(RESOLVE) })).toThrow('has changed');
+    await following(node, confirmed);
+    expect(() => node.repair(confirmed)).toThrow('has changed');
+    expect(new Set(node.keys).size).toBe(2);
+  });
+});
+
+describe('correcting', () => {
+  it('a payload that may have been sent needs force, and gets a new key', async () => {
+    const node = await stuck();
+    expect(() => node.repair(edit('{"n":7}'))).toThrow('use force');
+    node.plans = { 'action 02': REFUSAL };
+    await following(node, edit('{"n":7}', { force: true }));
+    expect(node.bodies).toEqual(['{"n":0}', '{"n":7}', '{"n":1}', '{"n":7}']);
+    expect(new Set(node.keys).size).toBe(4);
+  });
+
+  it('a URL keeps the key, and so its expiry', async () => {
+    const node = await stuck();
+    const request = { ...RESOLVE, action: 'edit-branch', url: 'http://s0/new' } as const;
+    expect(await following(node, request)).toEqual(['submitted']);
+    expect(node.errorKind).toBe('outcome_unknown');
+  });
+
+  it.each([
+    { provider: { encoding: 'form' }, compensateProvider: {} },
+    { provider: {}, compensateProvider: { encoding: 'form' } },
+  ] as const)('the payload of a form needs a JSON object: %j', async (step) => {
+    const node = await stuck(keyedInput([KEYED, step]));
+    expect(() => node.repair(edit('a=1', { branchId: '02' }))).toThrow('must be a JSON object');
+  });
+
+  it.each([
+    ['its URL', { url: 'http://s0/refund' }, '{"refund":1}'],
+    ['its payload', { payloadBase64: btoa('{"refund":2}') }, '{"refund":2}'],
+  ])(
+    'an action leaves a compensation its own payload, after a correction of %s',
+    async (_, change, body) => {
+      const node = await stuck(
+        keyedInput([{ ...KEYED, compensatePayload: '{"refund":1}' }, KEYED]),
+      );
+      node.plans = { 'action 02': REFUSAL };
+      node.repair({ action: 'edit-branch', branchId: '01', op: 'compensate', ...change });
+      await following(node, edit('{"n":7}', { force: true }));
+      expect([node.lines.at(-1), node.bodies.at(-1)]).toEqual(['compensate 01', body]);
+    },
+  );
+});
