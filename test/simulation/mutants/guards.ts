@@ -2,6 +2,7 @@
 // of a port. Each names the unit test that must fail with it (guards.test.ts).
 
 import { DURABLE_GUARD_MUTANTS } from './durable.ts';
+import { KEYED_GUARD_MUTANTS } from './keyed.ts';
 import type { Variation } from './types.ts';
 
 export interface GuardMutant extends Variation {
@@ -20,6 +21,7 @@ const SHARES = 'unit/server/listener/fair-shares.test.ts';
 
 export const GUARD_MUTANTS: readonly GuardMutant[] = [
   ...DURABLE_GUARD_MUTANTS,
+  ...KEYED_GUARD_MUTANTS,
   {
     name: 'releaseHoldsNothing',
     what: 'the end of a quarantine lets every inherited transaction continue',

@@ -24,7 +24,8 @@ export const RESULT_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'engine/machine/advance.ts',
-        replace: "dropsValues: state.status === 'aborting' && result.term !== term,",
+        replace:
+          "dropsValues: state.status === 'aborting' && result.term !== term && !progress.key,",
         by: 'dropsValues: term < 0,',
       },
     ],

@@ -48,7 +48,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
       },
       {
         file: 'engine/scheduler/driver.ts',
-        replace: '    return this.#propose(run, command, nowMs);\n',
+        replace: '    return this.#propose(run, withKeyChanges(command, keys), nowMs);\n',
         by: `    const againMs = this.#propose(run, command, nowMs);
     if (run.outstanding?.command === command && record.decision?.to === 'aborting') {
       const pattern = this.#ports.patterns[run.transaction.definition.type];

@@ -1,0 +1,87 @@
+// Mutants of the invariants of steps with idempotency keys (engine/patterns/keyed-steps.ts).
+
+import type { GuardMutant } from './guards.ts';
+
+const LEADER_TEST = 'unit/engine/scheduler/keyed-calls.test.ts';
+const WORKER_TEST = 'unit/engine/machine/keyed-workflows.test.ts';
+const GATE = 'engine/scheduler/keyed-calls.ts';
+const PATTERN = 'engine/patterns/keyed-steps.ts';
+
+export const KEYED_GUARD_MUTANTS: readonly GuardMutant[] = [
+  {
+    name: 'sendUnannouncedKey',
+    what: 'a call is sent before the log says that it may be (IK1)',
+    testFile: LEADER_TEST,
+    testName: 'commits that a call may be sent',
+    edits: [{ file: GATE, replace: 'key.sinceMs === undefined || isRestored', by: 'isRestored' }],
+  },
+  {
+    name: 'forgetKeyOfLostRun',
+    what: 'a run declares unsent what a lost run may have sent (IK1)',
+    testFile: WORKER_TEST,
+    testName: 'doubts the call of a lost run',
+    edits: [
+      {
+        file: 'engine/machine/durable/checkpoint.ts',
+        replace: 'event.isUnsent && key?.sender === SENDER.worker',
+        by: 'event.isUnsent && key !== undefined',
+      },
+    ],
+  },
+  {
+    name: 'forgetKeyOfEarlierLeader',
+    what: 'a leader declares unsent what an earlier one may have sent (IK1)',
+    testFile: LEADER_TEST,
+    testName: 'still doubts it',
+    edits: [{ file: 'engine/machine/keys.ts', replace: 'key.sender === term', by: 'term > 0' }],
+  },
+  {
+    name: 'compensateBeforeResolving',
+    what: 'an action of unknown outcome is compensated (IK2)',
+    testFile: LEADER_TEST,
+    testName: 'compensates only when the repeat has succeeded',
+    edits: [
+      { file: PATTERN, replace: 'isResolving(transaction, action) ? action : row', by: 'row' },
+    ],
+  },
+  {
+    name: 'compensateRefusedKey',
+    what: 'an action that the provider has refused is compensated (IK3)',
+    testFile: LEADER_TEST,
+    testName: 'does not compensate a refused action',
+    edits: [{ file: PATTERN, replace: "action.status === 'failed' ||", by: '' }],
+  },
+  {
+    name: 'leaderSendsExpiredKey',
+    what: 'a leader repeats a call whose key the provider may have forgotten (IK4)',
+    testFile: LEADER_TEST,
+    testName: 'sends nothing with a key that has expired',
+    edits: [{ file: GATE, replace: 'if (hasExpired || (', by: 'if ((' }],
+  },
+  {
+    name: 'runGetsExpiredKey',
+    what: 'a run gets a key that the provider may have forgotten (IK4)',
+    testFile: WORKER_TEST,
+    testName: 'a run gets no key',
+    edits: [
+      {
+        file: 'engine/machine/durable/keyed.ts',
+        replace: 'at.timeMs >= keyExpiresMs(key) ||',
+        by: '',
+      },
+    ],
+  },
+  {
+    name: 'restoreRenewsKeys',
+    what: 'a restored cluster takes the keys of the old one for unused (IK4)',
+    testFile: LEADER_TEST,
+    testName: 'the lifetime counts from the backup',
+    edits: [
+      {
+        file: 'engine/machine/keys.ts',
+        replace: 'withRestoredKeys(state, transaction), timeMs',
+        by: 'transaction, timeMs',
+      },
+    ],
+  },
+];
