@@ -21,8 +21,8 @@ import {
   workflowNameIn,
 } from '../transaction/index.ts';
 import type { Actor } from './admin/types.ts';
-import { firstPrincipals } from './principals.ts';
-import { publishProblem, subscribersFor, type TopicTable } from './topics.ts';
+import { firstPrincipals, subscribedRows } from './principals.ts';
+import { authorsOfRows, publishProblem, subscribersFor, type TopicTable } from './topics.ts';
 import type { TransactionTable } from './transaction-table.ts';
 import type { OperationId } from './types.ts';
 
@@ -176,12 +176,14 @@ export function admitted(
   if (refused !== undefined) return refused;
   const pattern = context.patterns[input.type];
   if (pattern === undefined) throw new Error(`${input.type} was validated without a pattern`);
+  const principals = firstPrincipals(context);
   const created = pattern.create(input, defaults, {
     timeMs: context.timeMs,
     term: context.term,
     submitted,
-    subscribersOf: (topic) => subscribers.get(topic),
-    principals: firstPrincipals(context),
+    subscribersOf: (topic) => subscribers.get(topic)?.map(({ url }) => url),
+    principals,
+    subscribedBy: principals && subscribedRows(authorsOfRows(subscribers, input)),
   });
   const inVain = uncallable(created, pattern) ?? overloaded(context, created.definition);
   if (inVain !== undefined) return inVain;

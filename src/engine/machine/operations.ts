@@ -43,7 +43,7 @@ import {
   validateInput,
 } from './creation.ts';
 import { changeDurable, startDurable } from './durable/operations.ts';
-import { authored, joinedPrincipals } from './principals.ts';
+import { authored, joinedPrincipals, subscribingPrincipal } from './principals.ts';
 import { forceStopped } from './repairs/giving-up.ts';
 import { differingSchedule, differingWork, mergeSubmit } from './resubmit.ts';
 import { runTopicOperation } from './topics.ts';
@@ -75,7 +75,7 @@ export function runOperation(context: OperationContext, request: DtmOperation): 
     case 'subscribe':
     case 'unsubscribe':
     case 'deleteTopic':
-      return runTopicOperation(context.topics, request);
+      return runTopicOperation(context.topics, request, subscribingPrincipal(context));
     case 'resetNextCronTime':
       return resetNextCronTime(context, request);
     case 'releaseQuarantine':
@@ -215,7 +215,9 @@ function submitPrepared(
   const principals = isRescue
     ? definition.options.principals
     : joinedPrincipals(definition, context);
-  const at = { timeMs: state.createTimeMs, term: context.term, submitted: true, principals };
+  const { subscribedBy } = definition.options;
+  const { term } = context;
+  const at = { timeMs: state.createTimeMs, term, submitted: true, principals, subscribedBy };
   // A resumed import must still find it (features/migration/commands.ts MG2).
   const { retentionMs } = definition.options.isImported ? definition : defaults;
   const limits = retentionMs === defaults.retentionMs ? defaults : { ...defaults, retentionMs };

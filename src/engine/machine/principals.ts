@@ -6,15 +6,23 @@
 //   PR2. Whoever adds or changes a call, or submits a prepared one, becomes a principal.
 //   PR3. A transaction whose creator is not known never gets any, so nobody can adopt it.
 //   PR4. A repair adds none. Only an admin can change a call, and an admin can issue any token.
+//        An operator is trusted with the responses that it records, as with signals.
+//   PR5. Whoever has subscribed a URL to a topic is a principal of the calls to it, and of no others.
+//        An admin is none, as in PR4.
 
 import type { Answer } from '../patterns/index.ts';
-import type { Transaction, TransactionDefinition } from '../transaction/index.ts';
+import type {
+  Transaction,
+  TransactionDefinition,
+  TransactionOptions,
+} from '../transaction/index.ts';
 import { type Actor, PROVIDERS_VERSION } from './admin/types.ts';
 
 export const PRINCIPALS_MAX = 16;
 /** Stands for all beyond the limit. Like the next one, it is not a valid name of a token. */
 const TOO_MANY = ':too-many';
 const ANONYMOUS = ':anonymous';
+const ADMIN = ':admin';
 
 export interface Authored {
   readonly actor?: Actor | undefined;
@@ -31,6 +39,26 @@ export function firstPrincipals({ actor, clusterVersion = 0 }: Authored): string
   if (clusterVersion < PROVIDERS_VERSION) return undefined;
   const principal = principalOf(actor);
   return principal === ANONYMOUS ? undefined : [principal];
+}
+
+/** What a topic records with a new subscriber. Undefined: not known. */
+export function subscribingPrincipal(context: Authored): string | undefined {
+  const [principal] = firstPrincipals(context) ?? [];
+  return principal !== undefined && context.actor?.roles.includes('admin') ? ADMIN : principal;
+}
+
+/** PR5. `authors`: rows, each with its `subscribingPrincipal`. */
+export function subscribedRows(
+  authors: readonly (readonly [row: number, by: string | undefined])[],
+): TransactionOptions['subscribedBy'] {
+  if (authors.every(([, by]) => by === ADMIN)) return undefined;
+  const rowsBy = new Map<string, number[]>();
+  for (const [row, by = ANONYMOUS] of authors) {
+    const rows = rowsBy.get(by) ?? [];
+    rows.push(row);
+    if (by !== ADMIN) rowsBy.set(by, rows);
+  }
+  return [...rowsBy];
 }
 
 /** The same array if it has the actor already. */

@@ -8,7 +8,7 @@
 //   O3. Names, URLs, remarks and the number of subscribers are limited, and so are all subscribers
 //       of one message together (P8).
 
-import { MSG_ROWS_MAX, topicOf } from '../patterns/index.ts';
+import { MSG_ROWS_MAX, OWN_CALL_ROW, topicOf } from '../patterns/index.ts';
 import {
   decodeTopic,
   encodeTopic,
@@ -78,10 +78,15 @@ export class TopicTable {
   }
 }
 
-export function runTopicOperation(topics: TopicTable, request: TopicRequest): OperationResult {
+/** `by`: who asks, as it is recorded with a subscriber. */
+export function runTopicOperation(
+  topics: TopicTable,
+  request: TopicRequest,
+  by?: string,
+): OperationResult {
   switch (request.kind) {
     case 'subscribe':
-      return subscribe(topics, request);
+      return subscribe(topics, request, by);
     case 'unsubscribe':
       return unsubscribe(topics, request);
     case 'deleteTopic':
@@ -94,6 +99,7 @@ export function runTopicOperation(topics: TopicTable, request: TopicRequest): Op
 function subscribe(
   topics: TopicTable,
   request: Extract<TopicRequest, { readonly kind: 'subscribe' }>,
+  by: string | undefined,
 ): OperationResult {
   const { topic: name, url, remark } = request;
   const problem = subscriptionProblem(name, url) ?? remarkProblem(remark);
@@ -104,7 +110,10 @@ function subscribe(
   if (subscribers.length >= SUBSCRIBERS_MAX) {
     return error(`a topic has at most ${SUBSCRIBERS_MAX} subscribers`);
   }
-  topics.save(name, topic, [...subscribers, { url, remark }]);
+  topics.save(name, topic, [
+    ...subscribers,
+    by === undefined ? { url, remark } : { url, remark, by },
+  ]);
   return DONE;
 }
 
@@ -149,16 +158,16 @@ function remarkProblem(remark: string): string | undefined {
 // ------------------------------------------------------------------------------- publishing
 
 /** The subscribers of the topics that a message's steps name. */
-export type Subscribers = ReadonlyMap<string, readonly string[]>;
+export type Subscribers = ReadonlyMap<string, Topic['subscribers']>;
 const NO_SUBSCRIBERS: Subscribers = new Map();
 
 export function subscribersFor(topics: TopicTable, input: TransactionInput): Subscribers {
   if (input.type !== 'msg') return NO_SUBSCRIBERS;
-  const subscribers = new Map<string, readonly string[]>();
+  const subscribers = new Map<string, Topic['subscribers']>();
   for (const step of input.steps ?? []) {
     const name = topicOf(step);
     if (name === undefined || subscribers.has(name)) continue;
-    subscribers.set(name, topics.subscribersOf(name) ?? []);
+    subscribers.set(name, topics.load(name)?.subscribers ?? []);
   }
   return subscribers;
 }
@@ -197,7 +206,20 @@ export function publishProblem(
 
 function urlsOf(subscribers: Subscribers, step: StepInput): readonly string[] {
   const name = topicOf(step);
-  return name === undefined ? [step.action] : (subscribers.get(name) ?? []);
+  return name === undefined ? [step.action] : (subscribers.get(name) ?? []).map(({ url }) => url);
+}
+
+/** Who has subscribed the URL of each row that comes from a topic. Undefined: not known. */
+export function authorsOfRows(
+  subscribers: Subscribers,
+  { steps = [] }: TransactionInput,
+): readonly (readonly [row: number, by: string | undefined])[] {
+  if (subscribers.size === 0) return [];
+  const rows = steps.flatMap((step): readonly (Topic['subscribers'][number] | undefined)[] => {
+    const name = topicOf(step);
+    return name === undefined ? [undefined] : (subscribers.get(name) ?? []);
+  });
+  return rows.flatMap((one, at) => (one ? [[OWN_CALL_ROW + 1 + at, one.by] as const] : []));
 }
 
 /** Topics have neither gid nor status. */

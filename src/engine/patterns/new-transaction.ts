@@ -20,6 +20,7 @@ export interface CreatedAt {
   /** URLs that a topic has at this moment; absent where topics cannot be read. */
   readonly subscribersOf?: (topic: string) => readonly string[] | undefined;
   readonly principals?: readonly string[] | undefined;
+  readonly subscribedBy?: TransactionOptions['subscribedBy'] | undefined;
 }
 
 /** What a pattern makes of the input. */
@@ -42,9 +43,10 @@ export function newTransaction(
   at: CreatedAt,
   shape: Shape,
 ): Transaction {
-  const { principals } = at;
+  const { principals, subscribedBy } = at;
   const resolved = resolveOptions(input.options);
-  const given = principals === undefined ? resolved : { principals, ...resolved };
+  const authored = principals === undefined ? resolved : { principals, ...resolved };
+  const given = subscribedBy === undefined ? authored : { subscribedBy, ...authored };
   const commitsEach = defaults.commitEachResult === true && input.type === 'saga';
   const options: TransactionOptions = commitsEach ? { commitEachResult: true, ...given } : given;
   const limits: Limits = resolveLimits(options, defaults);

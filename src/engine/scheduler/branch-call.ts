@@ -51,7 +51,7 @@ export function branchCall(
     payload: payload === undefined ? NO_PAYLOAD : payloadBytes(payload),
     headers: headerOptionsOf(definition.options.branchHeaders).sent,
     timeoutMs: callTimeoutMs(definition, row),
-    principals: definition.options.principals,
+    principals: principalsOf(transaction, row),
   };
   const particular = pattern.callOf?.(transaction, row);
   const plain = particular === undefined ? call : { ...call, ...particular };
@@ -61,6 +61,14 @@ export function branchCall(
     return { ...call, ...request, protocol: 'http', plainMethod: method, payload: body };
   }
   return definition.options.extensions === undefined ? plain : extended(plain, transaction, row);
+}
+
+/** machine/principals.ts PR5. */
+function principalsOf({ definition }: Transaction, row: number): BranchCall['principals'] {
+  const { principals, subscribedBy } = definition.options;
+  const by = subscribedBy?.find(([, rows]) => rows.includes(row))?.[0];
+  if (by === undefined || principals === undefined) return principals;
+  return principals.includes(by) ? principals : [...principals, by];
 }
 
 function extended(call: BranchCall, transaction: Transaction, row: number): BranchCall {

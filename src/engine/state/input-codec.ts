@@ -132,6 +132,7 @@ function packPartialOptions(options: Partial<TransactionOptions>): readonly unkn
 const EXTENSIONS_AT = 10;
 /** Only in stored options: a request cannot carry them. */
 const PRINCIPALS_AT = 11;
+const SUBSCRIBED_BY_AT = 12;
 
 function unpackExtensions(fields: readonly unknown[]): Extensions {
   return JSON.parse(fields[EXTENSIONS_AT] as string) as Extensions;
@@ -166,11 +167,12 @@ function unpackPartialOptions(fields: readonly unknown[]): Partial<TransactionOp
 
 export function packOptions(options: TransactionOptions): readonly unknown[] {
   const fields = packPartialOptions(options) ?? [];
-  const { extensions, principals } = options;
+  const { extensions, principals, subscribedBy } = options;
   if (principals !== undefined) {
-    if (extensions !== undefined) return [...fields, principals];
+    const authors = subscribedBy === undefined ? [principals] : [principals, subscribedBy];
+    if (extensions !== undefined) return [...fields, ...authors];
     const { commitEachResult = false, isImported = false } = options;
-    return [...fields, commitEachResult, isImported, null, principals];
+    return [...fields, commitEachResult, isImported, null, ...authors];
   }
   if (extensions !== undefined) return fields;
   if (options.isImported) return [...fields, options.commitEachResult === true, true];
@@ -195,7 +197,9 @@ export function unpackOptions(fields: readonly unknown[]): TransactionOptions {
   const isExtended = typeof fields[EXTENSIONS_AT] === 'string';
   const given = isExtended ? { extensions: unpackExtensions(fields), ...all } : all;
   const principals = fields[PRINCIPALS_AT] as readonly string[] | undefined;
-  return principals === undefined ? given : { principals, ...given };
+  if (principals === undefined) return given;
+  const subscribedBy = fields[SUBSCRIBED_BY_AT] as TransactionOptions['subscribedBy'];
+  return subscribedBy ? { principals, subscribedBy, ...given } : { principals, ...given };
 }
 
 export function packDefaults(defaults: TransactionDefaults): readonly unknown[] {

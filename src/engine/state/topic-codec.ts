@@ -10,7 +10,14 @@ export interface Topic {
   readonly version: number;
   readonly createTimeMs: number;
   readonly updateTimeMs: number;
-  readonly subscribers: readonly { readonly url: string; readonly remark: string }[];
+  readonly subscribers: readonly Subscriber[];
+}
+
+interface Subscriber {
+  readonly url: string;
+  readonly remark: string;
+  /** Who has subscribed it (machine/principals.ts). Absent: not known. Requires cluster version 12. */
+  readonly by?: string;
 }
 
 const TOPIC_VERSION = 1;
@@ -18,21 +25,26 @@ const TOPIC_VERSION = 1;
 export function encodeTopic(topic: Topic): Uint8Array {
   const { version, createTimeMs, updateTimeMs, subscribers } = topic;
   const flat = subscribers.flatMap(({ url, remark }) => [url, remark]);
-  return packVersioned(TOPIC_VERSION, [version, createTimeMs, updateTimeMs, flat]);
+  const fields = [version, createTimeMs, updateTimeMs, flat];
+  const authors = subscribers.map(({ by = '' }) => by);
+  return packVersioned(TOPIC_VERSION, authors.some(Boolean) ? [...fields, authors] : fields);
 }
 
 /** @throws {FormatError} The node must stop. */
 export function decodeTopic(name: string, bytes: Uint8Array): Topic {
   const fields = unpackVersioned('topic', TOPIC_VERSION, bytes);
-  const [version, createTimeMs, updateTimeMs, flat] = fields as readonly [
+  const [version, createTimeMs, updateTimeMs, flat, authors] = fields as readonly [
     number,
     number,
     number,
     readonly string[],
+    (readonly string[])?,
   ];
-  const subscribers: { readonly url: string; readonly remark: string }[] = [];
+  const subscribers: Subscriber[] = [];
   for (let at = 0; at + 1 < flat.length; at += 2) {
-    subscribers.push({ url: flat[at] ?? '', remark: flat[at + 1] ?? '' });
+    const subscriber = { url: flat[at] ?? '', remark: flat[at + 1] ?? '' };
+    const by = authors?.[at / 2] ?? '';
+    subscribers.push(by === '' ? subscriber : { by, ...subscriber });
   }
   return { name, version, createTimeMs, updateTimeMs, subscribers };
 }

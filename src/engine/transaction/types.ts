@@ -48,6 +48,8 @@ export interface TransactionOptions {
   readonly extensions?: Extensions;
   /** Who has written its calls (machine/principals.ts). Requires cluster version 12. */
   readonly principals?: readonly string[];
+  /** Who else has chosen the URLs of some rows, by subscribing them to a topic. Only with `principals`. */
+  readonly subscribedBy?: readonly (readonly [principal: string, rows: readonly number[]])[];
 }
 
 /** What dtm's protocol lacks (docs/protocol.md §13). It is stored as JSON, so keys never change. */

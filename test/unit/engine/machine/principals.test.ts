@@ -116,3 +116,35 @@ it('those beyond the limit are one that nobody can allow by mistake', () => {
   for (let n = 0; n < PRINCIPALS_MAX + 3; n += 1) as(token(`t${n}`), register(`0${n}`));
   expect(principals()?.slice(PRINCIPALS_MAX)).toEqual([':too-many']);
 });
+
+it.each([false, true])(
+  'who subscribed a URL joins its call alone (PR5), prepared: %s',
+  (isPrepared) => {
+    const { node, as } = cluster({ version: PROVIDERS_VERSION - 1, isLarge: isPrepared });
+    const subscribe = (actor: Actor, name: string): void =>
+      as(actor, { kind: 'subscribe', topic: 'sales', url: `http://s/${name}`, remark: '' });
+    const admin: Actor = { ...token('ada'), roles: ['admin'] };
+    subscribe(admin, 'old');
+    node.clusterVersion = PROVIDERS_VERSION;
+    subscribe(ANONYMOUS, 'stranger');
+    subscribe({ ...token('bob'), roles: ['operator'] }, 'operator');
+    subscribe(admin, 'admin');
+    const steps = ['http://s/own', 'topic://sales'].map((action) => ({ action, compensate: '' }));
+    const payloads = steps.map(() => bytes('{}'));
+    const message = bareInput('g', { type: 'msg', queryPrepared: 'http://s/ask', steps, payloads });
+    if (isPrepared) as(ORDERS, prepare(message));
+    as(ORDERS, submit(message));
+    const stored = node.get('g');
+    const calls = stored.definition.branches.map((_, row) =>
+      branchCall(stored, createPatterns().msg!, row),
+    );
+    expect(Object.fromEntries(calls.map(({ url, principals }) => [url, principals]))).toEqual({
+      'http://s/ask': ['orders'],
+      'http://s/own': ['orders'],
+      'http://s/old': ['orders', ':anonymous'],
+      'http://s/stranger': ['orders', ':anonymous'],
+      'http://s/operator': ['orders', 'bob'],
+      'http://s/admin': ['orders'],
+    });
+  },
+);
