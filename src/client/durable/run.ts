@@ -240,16 +240,9 @@ export class Run {
         ? [{ type: 'suspend', retries: [], ...force }]
         : this.#eventsOf({ kind: 'broken', error });
     }
-    const reached = await this.#execution.reach(due.name);
-    const isReached = reached?.step.work?.compensate !== undefined;
-    const begin = reached?.step.begin;
-    // Without its key, a repeat would do the work twice.
-    const lacksKey = due.idempotency !== undefined && begin?.type === 'step' && !begin.keyed;
-    if (isReached && !lacksKey) return [];
+    const what = obstacleTo(due, (await this.#execution.reach(due.name))?.step);
+    if (what === undefined) return [];
     const { ending } = this.#execution;
-    const what = isReached
-      ? `step ${due.name} has begun with an idempotency key, and has none now`
-      : `the function does not reach the compensation of step ${due.name}`;
     const difference = `${what}. Deploy the earlier code, or do it by hand and mark it as done`;
     const error =
       ending?.kind === 'broken'
@@ -457,6 +450,16 @@ export class Run {
   #now(): number {
     return this.#parts.context.clock.nowMs();
   }
+}
+
+/** Why today's code cannot compensate the step, or undefined. */
+function obstacleTo({ name, idempotency }: OpenStep, step: Step | undefined): string | undefined {
+  if (step?.work?.compensate === undefined)
+    return `the function does not reach the compensation of step ${name}`;
+  // Without its key, a repeat would do the work twice.
+  return idempotency !== undefined && step.begin.type === 'step' && !step.begin.keyed
+    ? `step ${name} has begun with an idempotency key, and has none now`
+    : undefined;
 }
 
 /** What is recorded of an attempt whose end the cluster has rejected. */

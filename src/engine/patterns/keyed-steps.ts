@@ -161,8 +161,7 @@ function reopened(undo: BranchProgress, timeMs: number): BranchProgress {
 /** Forgets what a rollback has noted in the row's key. */
 export function withoutRollback(progress: BranchProgress): BranchProgress {
   if (progress.key === undefined) return progress;
-  const { closedMs: _closed, isSkipped: _skipped, ...key } = progress.key;
-  return { ...progress, key };
+  return { ...progress, key: { ...progress.key, closedMs: undefined, isSkipped: undefined } };
 }
 
 /** Notes when the rollback began. That ends the action's backoff, unless its provider asked for it. */

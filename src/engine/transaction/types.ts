@@ -103,9 +103,9 @@ export interface IdempotencyKey {
   /** The term of the only leader that may have sent it, or one of `SENDER`. */
   readonly sender: number;
   /** Of an action: when its rollback began. */
-  readonly closedMs?: number;
+  readonly closedMs?: number | undefined;
   /** Of a compensation that was not needed. */
-  readonly isSkipped?: true;
+  readonly isSkipped?: true | undefined;
   /** The `timeMs` of the origin for which `sinceMs` has been corrected. */
   readonly originMs?: number;
   /** Likewise, of the origin whose cluster an operator has found not to have sent it. */

@@ -52,15 +52,8 @@ export function planKeyedOutcome(
 ): Plan {
   const { outcome = 'succeeded', response } = resolution;
   const { timeMs } = occasion;
-  if (!rowsInDoubt(stored).includes(row))
-    return impossible(`the ${name} has ended, or was never sent`);
-  if (timeMs < leasedUntilMs(stored))
-    return impossible('its program is running it, and may get the outcome; try again shortly');
-  if (outcome !== 'succeeded' && response !== undefined)
-    return impossible(`the ${name} takes a response only if it has succeeded`);
-  const running =
-    outcome === 'succeeded' ? undefined : refusalWhileSent(stored, row, name, occasion);
-  if (running !== undefined) return running;
+  const refused = outcomeRefusal(stored, { row, name }, resolution, occasion);
+  if (refused !== undefined) return refused;
   const planned = (after: Transaction, summary: string): Plan => ({
     kind: 'planned',
     after: retryNow(withProgramWoken(after, timeMs), timeMs),
@@ -96,6 +89,22 @@ export function planKeyedOutcome(
     return impossible(`the ${name} needs another response: ${values}`);
   const result = { detail: signed('marked as done', occasion), data: response ?? '', values };
   return planned(ended(stored, row, 'succeed', result, timeMs), 'counts as a success.');
+}
+
+function outcomeRefusal(
+  stored: Transaction,
+  { row, name }: { readonly row: number; readonly name: string },
+  { outcome = 'succeeded', response }: Resolution,
+  occasion: Occasion,
+): Refused | undefined {
+  if (!rowsInDoubt(stored).includes(row))
+    return impossible(`the ${name} has ended, or was never sent`);
+  if (occasion.timeMs < leasedUntilMs(stored))
+    return impossible('its program is running it, and may get the outcome; try again shortly');
+  if (outcome === 'succeeded') return undefined;
+  return response === undefined
+    ? refusalWhileSent(stored, row, name, occasion)
+    : impossible(`the ${name} takes a response only if it has succeeded`);
 }
 
 /** The provider cannot have told that a call had no effect while one is on its way. */

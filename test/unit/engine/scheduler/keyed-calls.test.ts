@@ -167,6 +167,7 @@ describe('a new leader', () => {
     const node = await new KeyedLeader().start(ONE, { 'action 01': UNKNOWN });
     node.plans = {};
     await node.outage(23.5 * HOUR_MS);
+    expect(node.lines).toEqual(['action 01']);
     node.repair({ action: 'retry' });
     await node.settle();
     expect([node.errorKind, node.lines]).toEqual(['outcome_unknown', ['action 01']]);
