@@ -4,7 +4,15 @@
 const CORE = ['protocol', 'client', 'seeds-replica', 'seeds-cluster', 'chaos'];
 const RAFT = ['members', 'seeds-raft', 'seeds-managed', 'seeds-zones', 'simulator', ...CORE];
 const STORAGE = ['storage', 'seeds-history', 'seeds-integrity', 'seeds-replica', 'chaos', 'drills'];
-const PATTERNS = [...CORE, 'test-kit', 'seeds-durable', 'seeds-results', 'seeds-repair', 'interop'];
+const PATTERNS = [
+  ...CORE,
+  'test-kit',
+  'seeds-durable',
+  'seeds-results',
+  'seeds-payments',
+  'seeds-repair',
+  'interop',
+];
 const LISTENERS = [
   'protocol',
   'libraries',

@@ -57,7 +57,7 @@ function platform(name: string, seconds: number, paths: string): Suite {
 }
 
 const SAMPLE_SEEDS =
-  'raft:40 replica:40 cluster:10 repair:8 webhook:2 integrity:8 targets:2 history:16 copies:4 managed:4 durable:6 zones:4';
+  'raft:40 replica:40 cluster:10 repair:8 webhook:2 integrity:8 targets:2 history:16 copies:4 managed:4 durable:6 zones:4 payments:4';
 
 const REQUIRED: readonly Suite[] = [
   {

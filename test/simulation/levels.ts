@@ -14,6 +14,7 @@ import {
 } from './options.ts';
 import type { Level } from './run-result.ts';
 import { drawCopiesOptions } from './scenarios/copies.ts';
+import { drawPaymentOptions } from './scenarios/payments.ts';
 import { drawResultsOptions } from './scenarios/saga-results.ts';
 import { drawZonesOptions } from './scenarios/zones.ts';
 
@@ -60,6 +61,12 @@ const DEFINITIONS: readonly LevelDefinition[] = [
     summary: 'whole nodes with sagas that put the result of a step into later payloads',
     ciSeeds: 24,
     drawOptions: drawResultsOptions,
+  },
+  {
+    name: 'payments',
+    summary: 'whole nodes with sagas whose provider has idempotency keys and no barrier',
+    ciSeeds: 24,
+    drawOptions: drawPaymentOptions,
   },
   {
     name: 'copies',

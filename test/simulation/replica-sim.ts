@@ -35,6 +35,7 @@ import { DeadService } from './scenarios/dead-service.ts';
 import { HistoryDamage } from './scenarios/history-damage.ts';
 import { HistoryWatch } from './scenarios/history-watch.ts';
 import { Pauses } from './scenarios/pauses.ts';
+import { Payments } from './scenarios/payments.ts';
 import { Restores } from './scenarios/restores.ts';
 import { RivalRuns } from './scenarios/rival-runs.ts';
 import { SagaResults } from './scenarios/saga-results.ts';
@@ -63,6 +64,7 @@ const OWN_SCENARIOS: Partial<Record<Level, new (world: ScenarioWorld, random: Pr
     durable: DurableWorkflows,
     copies: CopiedQuorum,
     results: SagaResults,
+    payments: Payments,
     zones: PreferredZones,
   };
 

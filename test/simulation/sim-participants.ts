@@ -74,6 +74,8 @@ export class Participants {
   readonly local: LocalTransactions;
   /** Resumes a workflow; set by whoever runs workflows. */
   onCallback: (call: BranchCall) => Promise<Answer> = () => Promise.resolve(TIMED_OUT);
+  /** Serves the calls that have an idempotency key; set by whoever makes them. */
+  onPlainCall: (call: BranchCall) => Promise<Answer> = () => Promise.resolve(DOWN);
   readonly #time: VirtualTime;
   readonly #random: Prng;
   readonly #options: ParticipantOptions;
@@ -216,6 +218,7 @@ export class Participants {
 
   #serve(call: BranchCall): Answer | Promise<Answer> {
     if (this.deadUrls.has(call.url)) return DOWN;
+    if (call.plainMethod !== undefined) return this.onPlainCall(call);
     switch (call.type) {
       case 'xa':
         return this.xa.settle(call);

@@ -13,6 +13,7 @@ import { INTEGRITY_MUTANTS } from './integrity.ts';
 import { MANAGED_MUTANTS } from './managed.ts';
 import { MEMBER_MUTANTS } from './members.ts';
 import { OPERATING_MUTANTS } from './operating.ts';
+import { PAYMENT_MUTANTS } from './payments.ts';
 import { REPAIR_MUTANTS } from './repairs.ts';
 import { RESULT_MUTANTS } from './results.ts';
 import { STORAGE_MUTANTS } from './storage.ts';
@@ -32,6 +33,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...OPERATING_MUTANTS,
   ...REPAIR_MUTANTS,
   ...RESULT_MUTANTS,
+  ...PAYMENT_MUTANTS,
   ...INTEGRITY_MUTANTS,
   ...COPY_MUTANTS,
   ...TARGET_MUTANTS,
