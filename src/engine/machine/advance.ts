@@ -117,7 +117,7 @@ function recordResults(
     const op = definition.branches[result.row]?.op;
     const progress = branches[result.row];
     if (op === undefined || progress === undefined) continue;
-    if (op === 'resume' && isSuperseded(stored, result)) continue;
+    if (isSuperseded(stored, result)) continue;
     const how = {
       timeMs,
       rowCount: branches.length,

@@ -44,6 +44,7 @@ export {
   isSkipped,
   newKey,
   notRepeatedText,
+  replaced,
   UNTIL_RESOLVED_MS,
   unsent,
   withCompensationsAligned,

@@ -12,6 +12,7 @@
 import {
   type BranchOp,
   type BranchProgress,
+  type BranchResult,
   lastAttempt,
   type Transaction,
   type TransactionDefinition,
@@ -149,11 +150,15 @@ export function isProgramFailing({ state }: Transaction): boolean {
 /**
  * A run that takes the lease counts as the callback's attempt, so the response to that callback is
  * not recorded, however late it comes. Otherwise its backoff would delay the next wake-up.
+ *
+ * Nor does an error count that came for a key which an operator has replaced since.
  */
 export function isSuperseded(
   transaction: Transaction,
-  { row, attempt }: { readonly row: number; readonly attempt: number },
+  { row, attempt, outcome, repairSeq = 0 }: BranchResult,
 ): boolean {
+  const replacedSeq = transaction.state.branches[row]?.key?.repairSeq;
+  if (replacedSeq !== undefined) return repairSeq < replacedSeq && outcome !== 'success';
   if (row !== OWN_CALL_ROW || !isDurable(transaction)) return false;
   const attemptCount = transaction.state.branches[row]?.attemptCount ?? 0;
   return attempt <= attemptCount || !needsProgram(transaction);

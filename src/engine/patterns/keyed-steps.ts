@@ -40,6 +40,12 @@ export function unsent(key: IdempotencyKey): IdempotencyKey {
   return { ...key, sinceMs: undefined, sender: SENDER.anybody };
 }
 
+/** The key that the transaction's next repair gives to the row. */
+export function replaced(key: IdempotencyKey, { state }: Transaction): IdempotencyKey {
+  const repairSeq = (state.repairs?.at(-1)?.seq ?? 0) + 1;
+  return { ...unsent(key), generation: key.generation + 1, repairSeq };
+}
+
 /** Whoever could have told that nothing was sent no longer can. */
 export function inDoubt(progress: BranchProgress): BranchProgress {
   const { key } = progress;

@@ -78,6 +78,7 @@ export function notRepeatedResult(
   return {
     ...emptyUrlResult(transaction, row, at),
     atMs: Math.round(at.nowMs),
+    repairSeq: transaction.state.repairs?.at(-1)?.seq ?? 0,
     outcome: 'unknown',
     detail: notRepeatedText(transaction, row),
     retryAtMs: Math.round(at.nowMs) + UNTIL_RESOLVED_MS,

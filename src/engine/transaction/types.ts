@@ -98,6 +98,8 @@ export interface IdempotencyKey {
   readonly call: ProviderCall;
   /** How often an operator has replaced the key. */
   readonly generation: number;
+  /** The repair that did so last. A call that began before it had another key. */
+  readonly repairSeq?: number;
   /** No call with this key was sent earlier. Absent: none was sent. */
   readonly sinceMs?: number | undefined;
   /** The term of the only leader that may have sent it, or one of `SENDER`. */

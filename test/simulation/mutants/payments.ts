@@ -2,7 +2,12 @@
 
 import type { Mutant } from './types.ts';
 
-const mutant = (name: string, what: string, knownSeed: number, edit: Mutant['edits'][number]): Mutant => ({
+const mutant = (
+  name: string,
+  what: string,
+  knownSeed: number,
+  edit: Mutant['edits'][number],
+): Mutant => ({
   name,
   level: 'payments',
   what,
@@ -31,9 +36,14 @@ export const PAYMENT_MUTANTS: readonly Mutant[] = [
     replace: 'Math.max(at.nowMs, at.wallMs) >= keyExpiresMs(key)',
     by: 'keyExpiresMs(key) < 0',
   }),
-  mutant('believesEarlyLookup', 'a lookup that finds nothing counts while the action is on its way', 1, {
-    file: 'engine/scheduler/keyed-calls.ts',
-    replace: 'if (result.atMs >= settledMs) return result;',
-    by: 'if (result.atMs >= 0) return result;',
-  }),
+  mutant(
+    'believesEarlyLookup',
+    'a lookup that finds nothing counts while the action is on its way',
+    1,
+    {
+      file: 'engine/scheduler/keyed-calls.ts',
+      replace: 'if (result.atMs >= settledMs) return result;',
+      by: 'if (result.atMs >= 0) return result;',
+    },
+  ),
 ];

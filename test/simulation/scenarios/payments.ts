@@ -84,7 +84,7 @@ export class Payments implements Scenario {
       const { branchId, op } = transaction.definition.branches[row]!;
       const response = outcome === 'succeeded' ? record?.detail : undefined;
       const request = { gid, action: 'resolve-branch', branchId, op, outcome, response } as const;
-      // He asks once, and looks again later.
+      // The request may be lost, so it is repeated later.
       this.#stuckSinceMs.set(key, time.nowMs);
       void this.#random
         .pick(hosts)

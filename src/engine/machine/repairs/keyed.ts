@@ -4,8 +4,8 @@ import {
   isDurable,
   isResolving,
   leasedUntilMs,
+  replaced,
   retryNow,
-  unsent,
   valuesNeededOf,
 } from '../../patterns/index.ts';
 import { originOf } from '../../state/index.ts';
@@ -145,7 +145,7 @@ function withNewKey(
 ): Transaction {
   const checkedForMs =
     old.sender === SENDER.oldCluster ? originOf(occasion.state)?.timeMs : undefined;
-  const key = { ...unsent(old), generation: old.generation + 1, checkedForMs };
+  const key = { ...replaced(old, { definition, state }), checkedForMs };
   const branches = state.branches.map((progress, at) =>
     at === row
       ? { ...progress, key, updateTimeMs: occasion.timeMs, intervalMs: definition.baseIntervalMs }

@@ -14,10 +14,10 @@ import {
   canTakeInputs,
   isOwnCall,
   nextCompensation,
+  replaced,
   retryNow,
   takesResults,
   twoPhaseOf,
-  unsent,
   valuesIn,
 } from '../../patterns/index.ts';
 import {
@@ -157,7 +157,7 @@ export function planEdit(stored: Transaction, correction: Correction, occasion: 
     );
   }
   // A provider rejects a key that comes with another payload.
-  const rekeyed = payload && key && { key: { ...unsent(key), generation: key.generation + 1 } };
+  const rekeyed = payload && key && { key: replaced(key, stored) };
   // A row's progress tells a reader that its part is newer than the head (reading.ts).
   const branches = stored.state.branches.map((progress, at) =>
     at === row
