@@ -31,7 +31,7 @@ export const PAYMENT_MUTANTS: readonly Mutant[] = [
     replace: '{ ...key, sinceMs: timeMs, sender: term }',
     by: '{ ...key, sinceMs: timeMs, sender: term + 1 }',
   }),
-  mutant('repeatsExpiredKey', 'an unknown outcome is repeated after the lifetime of its key', 1, {
+  mutant('repeatsExpiredKey', 'an unknown outcome is repeated after the lifetime of its key', 2, {
     file: 'engine/scheduler/keyed-calls.ts',
     replace: 'Math.max(at.nowMs, at.wallMs) >= keyExpiresMs(key)',
     by: 'keyExpiresMs(key) < 0',
