@@ -32,7 +32,9 @@ export function verdictOf(transaction: Transaction, row: number, at: KeyMoment):
   const { key } = progressOf(transaction, row);
   if (key === undefined) return 'call';
   const isOnlyToUndo = isResolving(transaction, row);
-  const hasExpired = Math.max(at.nowMs, at.wallMs) >= keyExpiresMs(key);
+  // This leader's own announcement has seen no outage. By a fast clock, it would be renewed forever.
+  const wallMs = key.sender === at.term ? 0 : at.wallMs;
+  const hasExpired = Math.max(at.nowMs, wallMs) >= keyExpiresMs(key);
   // Any call of this leader would have left a result, and that changes the sender.
   if (key.sender === at.term && (isOnlyToUndo || hasExpired)) return 'unsent';
   if (isLookup(transaction, row)) return 'call';

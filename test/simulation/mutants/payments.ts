@@ -33,7 +33,7 @@ export const PAYMENT_MUTANTS: readonly Mutant[] = [
   }),
   mutant('repeatsExpiredKey', 'an unknown outcome is repeated after the lifetime of its key', 2, {
     file: 'engine/scheduler/keyed-calls.ts',
-    replace: 'Math.max(at.nowMs, at.wallMs) >= keyExpiresMs(key)',
+    replace: 'Math.max(at.nowMs, wallMs) >= keyExpiresMs(key)',
     by: 'keyExpiresMs(key) < 0',
   }),
   mutant(
