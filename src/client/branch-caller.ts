@@ -11,6 +11,7 @@ import type { HttpAnswer } from './coordinator/http-answer.ts';
 import { type HttpRequest, sendHttp } from './coordinator/http-request.ts';
 import { BranchError, CancelledError, messageOf } from './errors.ts';
 import type { Ports } from './ports.ts';
+import { isSameRoute } from './signature/token.ts';
 import type { WorkerSigner } from './signature/worker-signer.ts';
 
 export const NO_GRPC = 'gRPC is not available in a test cluster';
@@ -120,7 +121,9 @@ export class BranchCaller {
     const { branch, method, body = '' } = request;
     if (this.#sign === undefined || branch === undefined || request.hasLeftOrigin === true)
       return request;
-    const { origin, pathname, search } = new URL(request.url);
+    const url = new URL(request.url);
+    if (!isSameRoute(new URL(branch.url ?? request.url), url)) return request;
+    const { origin, pathname, search } = url;
     const { gid, transactionType, branchId, op } = branch;
     const path = pathname + search;
     const header = this.#sign({ origin, method, path, gid, transactionType, branchId, op, body });

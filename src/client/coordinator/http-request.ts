@@ -23,7 +23,7 @@ export interface HttpRequest {
   readonly hasLeftOrigin?: boolean | undefined;
   /** Not sent. It tells the signer, and a test cluster, which step makes the call. */
   readonly branch?:
-    | Readonly<Record<'gid' | 'transactionType' | 'branchId' | 'op', string>>
+    | Readonly<Record<'gid' | 'transactionType' | 'branchId' | 'op', string> & { url?: string }>
     | undefined;
 }
 

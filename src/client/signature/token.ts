@@ -27,6 +27,14 @@ export function isSignatureRejection(status: number, body: string): boolean {
   return status === 401 && body.includes(`"${SIGNATURE_REJECTED}"`);
 }
 
+/**
+ * Whether a redirect within one origin is signed anew. Behind a gateway another path may be another
+ * service, which the first must not be able to call in the caller's name.
+ */
+export function isSameRoute(from: URL, to: URL): boolean {
+  return from.pathname.replace(/\/$/, '') === to.pathname.replace(/\/$/, '');
+}
+
 export interface SignedCall {
   /** The creator of the transaction first. Undefined or empty: not known. */
   readonly principals: readonly string[] | undefined;

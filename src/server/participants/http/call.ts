@@ -4,7 +4,7 @@
 // exactly once. The outcome is `notSent` only if no byte was written, even before a redirect.
 
 import { errors } from 'undici';
-import { isSignatureRejection } from '../../../client/signature/token.ts';
+import { isSameRoute, isSignatureRejection } from '../../../client/signature/token.ts';
 import {
   type BranchCall,
   type CallOutcome,
@@ -141,7 +141,7 @@ export class HttpCall implements RoutedCall, QueuedCall {
   #answerBytes = 0;
   #redirection: Redirection | undefined;
   /** Otherwise a service could have calls signed for another, by redirecting them. */
-  #hasLeftOrigin = false;
+  #hasLeftRoute = false;
 
   constructor(
     callbacks: {
@@ -194,7 +194,7 @@ export class HttpCall implements RoutedCall, QueuedCall {
   }
 
   #signature(sign: Sign): string | undefined {
-    if (this.#hasLeftOrigin) return undefined;
+    if (this.#hasLeftRoute) return undefined;
     const { call, body } = this;
     return sign({
       principals: call.principals,
@@ -224,7 +224,7 @@ export class HttpCall implements RoutedCall, QueuedCall {
       lostBody: before?.lostBody === true || (!hop.keepBody && this.method !== 'GET'),
       isRepeated: before?.isRepeated !== false && hop.keepBody,
     };
-    this.#hasLeftOrigin ||= hop.target.name !== this.target.name;
+    this.#hasLeftRoute ||= hop.target.name !== this.target.name || !isSameRoute(this.url, hop.url);
     this.grant = hop.grant;
     this.target = hop.target;
     this.url = hop.url;

@@ -55,3 +55,20 @@ it('a redirect gets no signature for another service, whose 401 is no refusal', 
   const rule = { refusedBy: [401], trustAnyPage: true };
   expect(verdictOf(response, rule)).toBe('unknown');
 });
+
+it.each([
+  ['/ads/track/', true],
+  ['/bank/refund', false],
+])(
+  'a redirect from /ads/track to %s of the same gateway is signed: %s',
+  async (location, isSigned) => {
+    const { caller } = await bank();
+    const signed: boolean[] = [];
+    const gateway = await listen(({ headers }, response) => {
+      signed.push('assent-signature' in headers);
+      response.writeHead(signed.length === 1 ? 307 : 200, { location }).end();
+    });
+    await exchange(caller.send, { ...CALL, url: `${gateway}/ads/track` });
+    expect(signed).toEqual([true, isSigned]);
+  },
+);

@@ -56,20 +56,22 @@ it.each(['EdDSA', 'HS256'] as const)(
   },
 );
 
-it('signs a redirect anew, but never once it has left the origin', async () => {
+it('signs a redirect anew, but never once it has left the origin or the path', async () => {
   const [own, other] = [await service(), await service()];
   const { call, keys } = await callerWith([], fileOf(generateKey()));
-  await call(via(`${own.url}/a`, '/b'));
+  await call(via(`${own.url}/a`, '/a/'));
   const published = createLocalJWKSet(keys?.published as JSONWebKeySet);
   const { payload } = await jwtVerify(String(own.sent('assent-signature')[1]), published);
-  expect(payload['path']).toBe('/b');
-  await call(via(`${own.url}/a`, via(`${other.url}/a`, via(`${other.url}/b`, `${own.url}/c`))));
+  expect(payload['path']).toBe('/a/');
+  await call(via(`${own.url}/a`, via(`${other.url}/a`, via(`${other.url}/a`, `${own.url}/a`))));
   expect([...other.sent('assent-signature'), own.sent('assent-signature')[3]]).toEqual([
     undefined,
     undefined,
     undefined,
   ]);
-  expect(own.seen[3]?.url).toBe('/c');
+  expect(own.seen[3]?.url).toBe('/a');
+  await call(via(`${own.url}/ads/track`, via('/bank/refund', '/bank/refund/')));
+  expect(own.sent('assent-signature').slice(4).map(Boolean)).toEqual([true, false, false]);
 });
 
 it('signs with the first key of the last file that could be used', async () => {
