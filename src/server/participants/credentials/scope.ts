@@ -81,7 +81,11 @@ function isAmbiguous(scopes: readonly Scope[], path: string, prefix: string): bo
   if (scopes[0]?.pathPrefix === '') return false;
   const lenient = lenientPath(path);
   if (lenient === undefined) return true;
-  const found = scopes.find(({ pathPrefix }) => isUnder(lenient, pathPrefix.toLowerCase()));
+  // Rails and others route /refunds.json as /refunds.
+  const readings = [lenient, lenient.replace(/\.[^/.]*$/, '')];
+  const found = scopes.find(({ pathPrefix }) =>
+    readings.some((one) => isUnder(one, pathPrefix.toLowerCase())),
+  );
   return found?.pathPrefix.toLowerCase() !== prefix.toLowerCase();
 }
 

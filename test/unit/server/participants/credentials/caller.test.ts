@@ -86,11 +86,12 @@ describe('headers', () => {
       '/v1//refunds',
       '/v1/refunds;a',
       '/v1%2Frefunds',
+      '/v1/refunds.json',
     ])
       await call(url + path);
     await call(`${url}/v1/refunds/1`, { principals: ['billing'] });
-    await call(`${url}/v1/charges`);
-    expect(sent('x-key')).toEqual([...Array<undefined>(5), 'key-from-variable', KEY]);
+    await call(`${url}/v1/charges.json`);
+    expect(sent('x-key')).toEqual([...Array<undefined>(6), 'key-from-variable', KEY]);
   });
 
   it('need every principal to be allowed, and say why they were withheld (scope.ts CR3)', async () => {
