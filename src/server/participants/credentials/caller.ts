@@ -5,6 +5,9 @@
 //   CR5. Missing or rejected credentials never refuse a step: an earlier attempt may have succeeded.
 
 import type { Clock } from '../../../base/ports.ts';
+import type { TokenResult } from '../../../client/credentials/shared/access-tokens.ts';
+import { redacted, spellingsOf } from '../../../client/credentials/shared/redaction.ts';
+import { type Choice, chooseScope } from '../../../client/credentials/shared/scope.ts';
 import type {
   BranchCall,
   CallOutcome,
@@ -19,10 +22,7 @@ import type { ParticipantsConfig } from '../config.ts';
 import type { Grant, GrantedCall } from '../grant.ts';
 import { GrpcUrlCache } from '../grpc/request.ts';
 import { CallUrlCache } from '../http/call-url.ts';
-import type { TokenResult } from './access-tokens.ts';
 import type { Credential } from './credential.ts';
-import { redacted, spellingsOf } from './redaction.ts';
-import { type Choice, chooseScope } from './scope.ts';
 import type { CredentialStore } from './store.ts';
 
 type Answered = Exclude<CallOutcome, { readonly kind: 'notSent' }>;

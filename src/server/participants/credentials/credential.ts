@@ -2,6 +2,11 @@
 
 import { hash, type X509Certificate } from 'node:crypto';
 import { resolve } from 'node:path';
+import type { Clock } from '../../../base/ports.ts';
+import { AccessTokens, type TokenPorts } from '../../../client/credentials/shared/access-tokens.ts';
+import { spellingsOf } from '../../../client/credentials/shared/redaction.ts';
+import { prefixed, secretProblem } from '../../../client/credentials/shared/rules.ts';
+import type { Scope } from '../../../client/credentials/shared/scope.ts';
 import {
   type Files,
   materialOf,
@@ -10,12 +15,7 @@ import {
   unusable,
 } from '../../tls/index.ts';
 import type { ClientIdentity } from '../grant.ts';
-import { AccessTokens, type TokenPorts } from './access-tokens.ts';
-import { type Entry, HEADER_VALUE, type SecretSource } from './entries.ts';
-import { SECRET_LENGTH_MIN, spellingsOf } from './redaction.ts';
-import type { Scope } from './scope.ts';
-
-const SECRET_LENGTH_MAX = 8_192;
+import type { Entry, SecretSource } from './entries.ts';
 
 export interface Credential extends Scope {
   readonly entry: Entry;
@@ -31,6 +31,7 @@ export interface Credential extends Scope {
 }
 
 export interface Sources extends TokenPorts {
+  readonly clock: Clock;
   readonly files: SecretFiles;
   /** Relative paths begin here. */
   readonly directory: string;
@@ -52,8 +53,7 @@ export function readCredential(
   const headers: Record<string, string> = {};
   for (const [name, { prefix = '', value, ...source }] of Object.entries(entry.headers)) {
     const text = value ?? readSecret(nameOf(`the header ${name}`), source, sources);
-    // "Bearer" means "Bearer ", whose space YAML drops unless it is quoted.
-    const whole = /^(?:bearer|basic)$/i.test(prefix) ? `${prefix} ${text}` : prefix + text;
+    const whole = prefixed(prefix, text);
     headers[name.toLowerCase()] = whole;
     if (value === undefined) secrets.push(text, ...(/^basic /i.test(whole) ? [whole] : []));
   }
@@ -92,14 +92,6 @@ function readSecret(name: string, { file, env = '' }: SecretSource, sources: Sou
   const complaint = raw === undefined ? 'is not set' : secretProblem(secret);
   if (complaint !== undefined) throw unusable([name, place], complaint);
   return secret;
-}
-
-function secretProblem(secret: string): string | undefined {
-  if (secret === '') return 'is empty';
-  if (!HEADER_VALUE.test(secret)) return 'must be one line of printable ASCII';
-  return secret.length < SECRET_LENGTH_MIN || secret.length > SECRET_LENGTH_MAX
-    ? `must have ${SECRET_LENGTH_MIN} to ${SECRET_LENGTH_MAX} characters`
-    : undefined;
 }
 
 interface Certificate {

@@ -4,22 +4,22 @@
 
 import { parseDocument } from 'yaml';
 import { z } from 'zod';
+import {
+  ENTRIES_MAX,
+  HEADER_NAME,
+  HEADER_VALUE,
+  HEADERS_MAX,
+  isPathPrefix,
+  isTokenUrl,
+  RESERVED_HEADER,
+} from '../../../client/credentials/shared/rules.ts';
+import { EVERYBODY } from '../../../client/credentials/shared/scope.ts';
 import { INVALID_TARGET, targetNameOf } from '../../../engine/transaction/index.ts';
 import { isConnectionHeader } from '../http/call-headers.ts';
-import { EVERYBODY, lenientPath } from './scope.ts';
 
-const ENTRIES_MAX = 256;
-const HEADERS_MAX = 16;
 const TOKENS_MAX = 256;
 /** Each TLS thread keeps a context for every one. */
 const CERTIFICATES_MAX = 32;
-
-const PREFIX = /^(?:\/[\w.~:@=+,-]+)*\/?$/;
-const HEADER_NAME = /^[\w.-]{1,128}$/;
-/** The node sets them, or they say what the body is. */
-const RESERVED_HEADER =
-  /^(?:(?:assent|dtm|grpc|proxy|content)-.*|.*-bin|user-agent|accept-encoding|http2-settings|dapr-app-id|__proto__)$/i;
-export const HEADER_VALUE = /^[ -~]*$/;
 
 const word = z.string().min(1).max(2_048);
 const headerText = z.string().max(2_048).regex(HEADER_VALUE, 'must be printable ASCII');
@@ -67,7 +67,7 @@ const entry = z
       .string()
       .max(2_048)
       .refine(
-        (text) => PREFIX.test(text) && lenientPath(text) !== undefined,
+        isPathPrefix,
         'must be a plain path like /v1/charges, without wildcards, escapes or dot segments',
       )
       .transform((text) => text.replace(/\/$/, ''))
@@ -94,13 +94,6 @@ const FILE = z.strictObject(
 
 export type Entry = z.output<typeof entry>;
 export type SecretSource = z.output<typeof secret>;
-export type OAuth2Entry = z.output<typeof oauth2>;
-
-function isTokenUrl(text: string): boolean {
-  if (!URL.canParse(text)) return false;
-  const { protocol, username, password } = new URL(text);
-  return /^https?:$/.test(protocol) && username === '' && password === '';
-}
 
 function isTarget(text: string): boolean {
   if (/^https?:\/\/[^/\\?#@*\s]+\/?$/i.test(text) || /^[^/\\?#@*\s]+:\d+$/.test(text))

@@ -6,6 +6,8 @@
 
 import type { X509Certificate } from 'node:crypto';
 import { dirname, resolve } from 'node:path';
+import type { Logger } from '../../../base/ports.ts';
+import type { TokenPorts } from '../../../client/credentials/shared/access-tokens.ts';
 import { ConfigError } from '../../config/index.ts';
 import {
   type NamedFile,
@@ -15,11 +17,12 @@ import {
   unusable,
   type When,
 } from '../../tls/index.ts';
-import type { TokenPorts } from './access-tokens.ts';
 import { type Credential, readCredential, type Sources } from './credential.ts';
 import { parseEntries } from './entries.ts';
 
 export interface StoreParts extends Omit<TokenPorts, 'signal'> {
+  readonly clock: Sources['clock'];
+  readonly logger: Logger;
   readonly path: string;
   readonly isStrict: boolean;
   readonly environment: Sources['environment'];

@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import {
   AccessTokens,
   type TokenRequest,
-} from '../../../../../src/server/participants/credentials/access-tokens.ts';
+} from '../../../../../src/client/credentials/shared/access-tokens.ts';
 import { REAL_CLOCK } from '../../../../helpers/real-clock.ts';
 import { RecordingLog } from '../../fakes.ts';
 
@@ -14,7 +14,6 @@ function tokensWith(answer: (count: number) => object | Error) {
   const client = {
     tokenUrl: 'https://id.example/token',
     clientId: 'shop',
-    clientSecret: {},
     authMethod: 'client_secret_post',
   } as const;
   const tokens = new AccessTokens(client, 'a&b', undefined, {

@@ -4,12 +4,21 @@
 // before it expires, and is used until then even if that fails. A problem never quotes the response,
 // which may echo the secret.
 
-import { messageOf } from '../../../base/errors.ts';
-import { isObject, jsonOrUndefined } from '../../../base/parse.ts';
-import type { Cancel, Clock, Logger } from '../../../base/ports.ts';
-import type { ClientIdentity } from '../grant.ts';
-import { escapeQuery } from '../http/call-url.ts';
-import type { OAuth2Entry } from './entries.ts';
+export interface OAuth2Client {
+  readonly tokenUrl: string;
+  readonly clientId: string;
+  readonly scope?: string | undefined;
+  readonly audience?: string | undefined;
+  readonly resource?: string | undefined;
+  /** Default: `client_secret_basic`. */
+  readonly authMethod?: 'client_secret_basic' | 'client_secret_post' | undefined;
+}
+
+/** A client certificate, in PEM. */
+interface Tls {
+  readonly cert?: string;
+  readonly key?: string;
+}
 
 export interface TokenRequest {
   readonly method: 'POST';
@@ -18,17 +27,17 @@ export interface TokenRequest {
   readonly timeoutMs: number;
   readonly bytesMax: number;
   readonly signal: AbortSignal;
-  readonly tls: ClientIdentity['tls'] | undefined;
+  readonly tls: Tls | undefined;
 }
 
 export interface TokenPorts {
-  /** Under the egress policy. It follows no redirect. */
+  /** It follows no redirect. */
   readonly request: (
     url: URL,
     request: TokenRequest,
-  ) => Promise<{ readonly status: number; readonly body: Buffer }>;
-  readonly clock: Clock;
-  readonly logger: Logger;
+  ) => Promise<{ readonly status: number; readonly body: Uint8Array }>;
+  readonly clock: { monotonicMs(): number; after(delayMs: number, run: () => void): () => void };
+  readonly logger: { warn(fields: { reason: string }, message: string): void };
   /** Aborts when the node stops. */
   readonly signal: AbortSignal;
 }
@@ -55,7 +64,7 @@ const ERROR_CODE =
   /^(?:invalid_(?:request|client|grant|scope|target)|unauthorized_client|unsupported_grant_type|access_denied)$/;
 
 export class AccessTokens {
-  readonly #client: OAuth2Entry;
+  readonly #client: OAuth2Client;
   readonly #ports: TokenPorts;
   readonly #request: Pick<TokenRequest, 'headers' | 'body' | 'tls'>;
   #held: Held | undefined;
@@ -64,12 +73,7 @@ export class AccessTokens {
   #nextFetchAtMs = -Infinity;
 
   /** `tls`: a client certificate is shown to the token endpoint too (RFC 8705). */
-  constructor(
-    client: OAuth2Entry,
-    secret: string,
-    tls: ClientIdentity['tls'] | undefined,
-    ports: TokenPorts,
-  ) {
+  constructor(client: OAuth2Client, secret: string, tls: Tls | undefined, ports: TokenPorts) {
     this.#client = client;
     this.#ports = ports;
     this.#request = { ...tokenRequestOf(client, secret), tls };
@@ -101,7 +105,9 @@ export class AccessTokens {
   async #fetch(): Promise<TokenResult> {
     const { clock, logger } = this.#ports;
     await this.#turn();
-    const found = await this.#ask().catch((error: unknown) => `gave none: ${messageOf(error)}`);
+    const found = await this.#ask().catch(
+      (error: unknown) => `gave none: ${error instanceof Error ? error.message : String(error)}`,
+    );
     this.#fetching = undefined;
     this.#nextFetchAtMs = clock.monotonicMs() + INTERVAL_MS_MIN;
     if (typeof found !== 'string') {
@@ -126,7 +132,7 @@ export class AccessTokens {
         signal.removeEventListener('abort', end);
         resolve();
       };
-      const cancel: Cancel = clock.after(waitMs, end);
+      const cancel = clock.after(waitMs, end);
       signal.addEventListener('abort', end);
     });
   }
@@ -141,12 +147,12 @@ export class AccessTokens {
       bytesMax: RESPONSE_BYTES_MAX,
       signal,
     });
-    return readTokenResponse(status, body.toString(), askedAtMs);
+    return readTokenResponse(status, Buffer.from(body).toString(), askedAtMs);
   }
 }
 
 function tokenRequestOf(
-  client: OAuth2Entry,
+  client: OAuth2Client,
   secret: string,
 ): Pick<TokenRequest, 'headers' | 'body'> {
   const form = new URLSearchParams({ grant_type: 'client_credentials' });
@@ -162,15 +168,28 @@ function tokenRequestOf(
     form.set('client_id', client.clientId);
     form.set('client_secret', secret);
   } else {
-    const pair = `${escapeQuery(client.clientId)}:${escapeQuery(secret)}`;
+    const pair = `${formEncoded(client.clientId)}:${formEncoded(secret)}`;
     headers['authorization'] = `Basic ${Buffer.from(pair).toString('base64')}`;
   }
   return { headers, body: form.toString() };
 }
 
+/** As Go writes it. A server that does not decode the pair accepts a secret with `~`. */
+function formEncoded(text: string): string {
+  const pair = new URLSearchParams({ '': text }).toString();
+  return pair.slice(1).replaceAll('%7E', '~').replaceAll('*', '%2A');
+}
+
+function fieldsIn(json: string): Readonly<Record<string, unknown>> {
+  try {
+    return Object(JSON.parse(json)) as Readonly<Record<string, unknown>>;
+  } catch {
+    return {};
+  }
+}
+
 function readTokenResponse(status: number, text: string, askedAtMs: number): Held | string {
-  const json = jsonOrUndefined(text);
-  const fields = isObject(json) ? json : {};
+  const fields = fieldsIn(text);
   const { access_token: token, token_type: type = 'Bearer', expires_in: seconds, error } = fields;
   if (status !== 200) {
     const code = typeof error === 'string' && ERROR_CODE.test(error) ? ` (${error})` : '';
