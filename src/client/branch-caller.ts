@@ -6,9 +6,10 @@
 import { grpcBranchError, httpBranchError, httpStepError } from './branch-outcome.ts';
 import { isHttpUrl, splitGrpcUrl } from './branch-url.ts';
 import { AttemptError } from './coordinator/failover.ts';
-import type { GrpcChannels } from './coordinator/grpc-channels.ts';
+import type { GrpcAnswer, GrpcCall, GrpcChannels } from './coordinator/grpc-channels.ts';
 import type { HttpAnswer } from './coordinator/http-answer.ts';
 import { type HttpRequest, sendHttp } from './coordinator/http-request.ts';
+import type { Targets } from './credentials/targets.ts';
 import { BranchError, CancelledError, messageOf } from './errors.ts';
 import type { Ports } from './ports.ts';
 import { isSameRoute } from './signature/token.ts';
@@ -74,14 +75,26 @@ export function branchUrl(call: BranchCall): string {
   return `${call.url}${call.url.includes('?') ? '&' : '?'}${query.toString()}`;
 }
 
+interface CallSecrets {
+  readonly sign?: WorkerSigner | undefined;
+  readonly targets?: Targets | undefined;
+}
+
 export class BranchCaller {
   readonly #channels: GrpcChannels;
   readonly timeoutMs: number;
   readonly #ports: Ports;
   readonly #sign: WorkerSigner | undefined;
+  readonly #targets: Targets | undefined;
 
-  constructor(channels: GrpcChannels, timeoutMs: number, ports: Ports, sign?: WorkerSigner) {
+  constructor(
+    channels: GrpcChannels,
+    timeoutMs: number,
+    ports: Ports,
+    { sign, targets }: CallSecrets = {},
+  ) {
     this.#sign = sign;
+    this.#targets = targets;
     this.#ports = ports;
     this.#channels = channels;
     this.timeoutMs = timeoutMs;
@@ -114,6 +127,9 @@ export class BranchCaller {
 
   /** The response of an HTTP service, whatever its status. The caller sets the timeout. */
   readonly send = (request: HttpRequest): Promise<HttpAnswer> =>
+    this.#targets?.sendHttp(request, this.#sendSigned) ?? this.#sendSigned(request);
+
+  readonly #sendSigned = (request: HttpRequest): Promise<HttpAnswer> =>
     sendHttp(this.#signed(request), this.#ports.transport);
 
   /** Another origin could redirect the call to any service, so nothing after it is signed. */
@@ -130,10 +146,10 @@ export class BranchCaller {
     return { ...request, headers: { ...request.headers, ...header } };
   }
 
-  #grpcSignature(call: BranchCall): Record<string, string> | undefined {
+  #grpcSignature(call: BranchCall, isSecure: boolean): Record<string, string> | undefined {
     const { gid, transactionType, branchId, op, dtm, phase2Url, payload: body = '' } = call;
     const { target, method: path } = splitGrpcUrl(call.url);
-    const origin = `${this.#channels.isSecure ? 'grpcs' : 'grpc'}://${target}`;
+    const origin = `${isSecure ? 'grpcs' : 'grpc'}://${target}`;
     return this.#sign?.({
       origin,
       method: 'POST',
@@ -169,12 +185,17 @@ export class BranchCaller {
     const metadata = Object.fromEntries(
       parameters(call).map(([key, value]) => [`dtm-${key}`, value]),
     );
-    const answer = await this.#channels.call({
+    const send = (one: GrpcCall, channels = this.#channels): Promise<GrpcAnswer> => {
+      const signature = this.#grpcSignature(call, channels.isSecure);
+      return channels.call({ ...one, metadata: { ...one.metadata, ...signature } });
+    };
+    const request = {
       ...splitGrpcUrl(call.url),
       message: call.payload ?? new Uint8Array(),
-      metadata: { ...metadata, ...call.headers, ...this.#grpcSignature(call) },
+      metadata: { ...metadata, ...call.headers },
       signal: call.signal,
-    });
+    };
+    const answer = await (this.#targets?.sendGrpc(request, send) ?? send(request));
     const error = grpcBranchError(answer);
     if (error !== undefined || answer.kind !== 'ok') throw error ?? new BranchError('no response');
     return new BranchReply(answer.message);

@@ -14,7 +14,9 @@ import {
   type TlsOptions,
   type Token,
 } from './coordinator/identity.ts';
+import type { TargetCredentials } from './credentials/options.ts';
 import type { SecretSource } from './credentials/secret.ts';
+import { Targets } from './credentials/targets.ts';
 import type { Signals, Workflow } from './durable/definition.ts';
 import { WorkflowHandle } from './durable/handle.ts';
 import { WorkflowWire } from './durable/wire.ts';
@@ -60,6 +62,8 @@ export interface ClientOptions extends Partial<FailoverOptions> {
   readonly credentials?: Credentials;
   /** A JWKS whose first key signs the branch calls that this client makes itself. */
   readonly signingKeys?: SecretSource;
+  /** Credentials for the branch calls that this client makes itself. They are never stored. */
+  readonly targets?: readonly TargetCredentials[];
   /** Receives an error that another one masks. Default: a process warning. */
   readonly onHiddenError?: (error: unknown, doing: string) => void;
 }
@@ -77,6 +81,7 @@ const CLIENT_OPTIONS: FieldsOf<ClientOptions> = {
   tls: true,
   credentials: true,
   signingKeys: true,
+  targets: true,
   onHiddenError: true,
 };
 
@@ -88,6 +93,7 @@ export class DtmClient {
   readonly #options: ClientOptions;
   readonly #ports: Ports;
   readonly #channels: GrpcChannels;
+  readonly #targets: Targets | undefined;
   readonly #context: Context;
   readonly #foreign = new Map<string, Context>();
 
@@ -97,13 +103,14 @@ export class DtmClient {
     this.#options = options;
     this.#ports = ports;
     this.#channels = new GrpcChannels(options.credentials);
+    const { signingKeys, targets } = options;
+    const sign = signingKeys === undefined ? undefined : workerSignerOf(signingKeys, ports.clock);
+    this.#targets = targets === undefined ? undefined : new Targets(targets, ports);
     const caller = new BranchCaller(
       this.#channels,
       options.branchTimeoutMs ?? BRANCH_TIMEOUT_MS,
       ports,
-      options.signingKeys === undefined
-        ? undefined
-        : workerSignerOf(options.signingKeys, ports.clock),
+      { sign, targets: this.#targets },
     );
     const coordinator = this.#ownCoordinator();
     const onHiddenError = options.onHiddenError ?? warn;
@@ -207,6 +214,7 @@ export class DtmClient {
   close(): void {
     this.#context.coordinator.close();
     this.#channels.close();
+    this.#targets?.close();
   }
 
   #ownCoordinator(): Coordinator {

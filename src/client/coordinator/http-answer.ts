@@ -30,6 +30,8 @@ export interface RawParts {
   readonly retryAfter: string | undefined;
   /** The body was too long, and is missing. */
   readonly isCut: boolean;
+  /** To be removed from the decoded body. */
+  readonly secrets?: readonly string[];
 }
 
 export function rawPartsOf(

@@ -21,6 +21,8 @@ export interface HttpRequest {
   readonly rawBytesMax?: number | undefined;
   /** A redirect has led to another origin, now or before. */
   readonly hasLeftOrigin?: boolean | undefined;
+  /** The URLs that have redirected to this one, in order. */
+  readonly redirectedFrom?: readonly string[] | undefined;
   /** Not sent. It tells the signer, and a test cluster, which step makes the call. */
   readonly branch?:
     | Readonly<Record<'gid' | 'transactionType' | 'branchId' | 'op', string> & { url?: string }>

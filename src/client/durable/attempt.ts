@@ -4,6 +4,7 @@ import { createHash } from 'node:crypto';
 import { Branch } from '../branch.ts';
 import type { Context } from '../context.ts';
 import { AttemptError } from '../coordinator/failover.ts';
+import { CredentialsError } from '../credentials/credential.ts';
 import { failureIn, messageOf, OngoingError } from '../errors.ts';
 import type { Refusal } from './errors.ts';
 import { exchange } from './exchange.ts';
@@ -178,6 +179,7 @@ async function call(
     const reason = messageOf(error).replace(/^[A-Z]+ \S+: /, '');
     const [, kind = ''] = NETWORK_ERRORS.find(([pattern]) => pattern.test(reason)) ?? [];
     const isUnsent = responses === 0 && error instanceof AttemptError && error.outcome === 'none';
+    if (error instanceof CredentialsError) return { kind: 'unknown', detail: reason, isUnsent };
     return { kind: 'unknown', detail: `got no answer: ${kind}${reason}`, isUnsent };
   }
 }

@@ -3,6 +3,7 @@
 import { type BranchCall, branchUrl } from '../branch-caller.ts';
 import type { HttpAnswer } from '../coordinator/http-answer.ts';
 import type { HttpRequest } from '../coordinator/http-request.ts';
+import { redacted } from '../credentials/shared/redaction.ts';
 import { decodedBody } from './content-coding.ts';
 import type { Redirection, ServiceResponse } from './response.ts';
 
@@ -20,6 +21,7 @@ export async function exchange(
   let { method = 'POST', payload: body, headers } = call;
   let redirection: Redirection | undefined;
   let hasLeftOrigin = false;
+  const redirectedFrom: string[] = [];
   for (let count = 0; ; count += 1) {
     const url = redirection?.to.href ?? first;
     const response = await send({
@@ -31,22 +33,25 @@ export async function exchange(
       rawBytesMax: BODY_BYTES_MAX,
       branch: call,
       hasLeftOrigin,
+      redirectedFrom,
     });
     const { status, raw } = response;
     const to = count < REDIRECTS_MAX ? redirectOf(response, url) : undefined;
-    if (to === undefined) {
-      const bytes =
-        raw?.isCut === true
-          ? undefined
-          : await decodedBody(response.bytes, raw?.coding ?? '', BODY_BYTES_MAX);
-      return { status, text: bytes?.toString(), retryAfter: raw?.retryAfter, redirection };
-    }
+    if (to === undefined)
+      return { status, text: await textOf(response), retryAfter: raw?.retryAfter, redirection };
+    redirectedFrom.push(url);
     hasLeftOrigin ||= to.origin !== new URL(first).origin;
     // Any of them may be a credential.
     if (!isSameHost(new URL(url), to)) headers = undefined;
     if (status < 307) [method, body] = ['GET', undefined];
     redirection = { from: new URL(first), to, lostBody: body === undefined };
   }
+}
+
+async function textOf({ bytes, raw }: HttpAnswer): Promise<string | undefined> {
+  if (raw?.isCut === true) return undefined;
+  const decoded = await decodedBody(bytes, raw?.coding ?? '', BODY_BYTES_MAX);
+  return decoded && redacted(decoded.toString(), raw?.secrets ?? []);
 }
 
 function redirectOf({ status, raw }: HttpAnswer, url: string): URL | undefined {

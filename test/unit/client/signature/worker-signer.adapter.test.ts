@@ -33,7 +33,7 @@ async function bank() {
     { signature: { workerKeys: { orders: publicKeys }, audience: origin, callers: ['orders'] } },
   );
   const sign = workerSignerOf({ env: 'WORKER_KEYS' }, SYSTEM_PORTS.clock);
-  const caller = new BranchCaller(new GrpcChannels(), 5_000, SYSTEM_PORTS, sign);
+  const caller = new BranchCaller(new GrpcChannels(), 5_000, SYSTEM_PORTS, { sign });
   return { url: `${origin}/refund`, served, caller };
 }
 

@@ -1,0 +1,76 @@
+// The client certificate of one target, with connections that no other call shares.
+
+import { Agent } from 'node:https';
+import { GrpcChannels } from '../coordinator/grpc-channels.ts';
+import { secureContextOf } from '../coordinator/identity.ts';
+import { messageOf, UsageError } from '../errors.ts';
+import type { ClientCertificate } from './options.ts';
+import { Secret, type SecretPorts } from './secret.ts';
+
+export interface Connections {
+  readonly agent: Agent;
+  /** For the token endpoint (RFC 8705), which the CAs of the target do not verify. */
+  readonly tokenAgent: Agent;
+  readonly channels: GrpcChannels;
+}
+
+/** As Node's global agent. Idle sockets end, so a replaced agent need not be destroyed. */
+const POOLING = { keepAlive: true, timeout: 5_000 };
+
+export class Certificate {
+  readonly #option: string;
+  readonly #ports: SecretPorts;
+  readonly #files: readonly Secret<string>[];
+  #pems: readonly string[];
+  #connections: Connections;
+
+  /** @throws UsageError */
+  constructor(given: ClientCertificate, option: string, ports: SecretPorts) {
+    this.#option = option;
+    this.#ports = ports;
+    this.#files = (['certificatesFile', 'privateKeyFile', 'authoritiesFile'] as const)
+      .filter((name) => given[name] !== undefined)
+      .map((name) => new Secret({ file: given[name] }, `${option}.${name}`, pemIn, ports));
+    this.#pems = this.#files.map((file) => file.get());
+    this.#connections = this.#open();
+  }
+
+  /** The old pair stays in use while only one of its files has been replaced. */
+  get(): Connections {
+    const pems = this.#files.map((file) => file.get());
+    if (pems.every((pem, at) => pem === this.#pems[at])) return this.#connections;
+    this.#pems = pems;
+    try {
+      const old = this.#connections;
+      this.#connections = this.#open();
+      old.channels.close();
+    } catch (error) {
+      this.#ports.onProblem(error, 'reading a client certificate, whose last value stays in use');
+    }
+    return this.#connections;
+  }
+
+  close(): void {
+    this.#connections.channels.close();
+  }
+
+  #open(): Connections {
+    const [cert = '', key = '', ca] = this.#pems;
+    try {
+      const own = secureContextOf({ cert, key });
+      const secureContext = ca === undefined ? own : secureContextOf({ cert, key, ca });
+      return {
+        agent: new Agent({ secureContext, ...POOLING }),
+        tokenAgent: new Agent({ secureContext: own }),
+        channels: new GrpcChannels(secureContext),
+      };
+    } catch (error) {
+      throw new UsageError(messageOf(error).replace(/^tls/, this.#option));
+    }
+  }
+}
+
+function pemIn(text: string): string {
+  if (!text.includes('-----BEGIN ')) throw new Error('it is not in PEM format');
+  return text;
+}

@@ -1,0 +1,133 @@
+// The current secrets of one entry of `targets`.
+
+import { AttemptError } from '../coordinator/failover.ts';
+import { sendHttp } from '../coordinator/http-request.ts';
+import { messageOf, warn } from '../errors.ts';
+import type { Ports } from '../ports.ts';
+import { Certificate, type Connections } from './certificate.ts';
+import type { HeaderCredential, TargetCredentials } from './options.ts';
+import { Secret, type SecretPorts } from './secret.ts';
+import { AccessTokens, type TokenPorts } from './shared/access-tokens.ts';
+import { spellingsOf } from './shared/redaction.ts';
+import { prefixed, secretProblem } from './shared/rules.ts';
+import { EVERYBODY, type Scope } from './shared/scope.ts';
+
+/** The credentials were missing or not accepted, which says nothing about earlier attempts. */
+export class CredentialsError extends AttemptError {}
+
+/** What one call is sent with. */
+export interface Grant {
+  /** By their names in lower case. */
+  readonly headers: Readonly<Record<string, string>>;
+  /** Of the secrets in `headers`. */
+  readonly spellings: readonly string[];
+  readonly connections: Connections | undefined;
+  /** The service has answered 401 or UNAUTHENTICATED. */
+  readonly rejected: () => void;
+}
+
+interface Header {
+  readonly value: string;
+  readonly spellings: readonly string[];
+}
+
+export class Credential implements Scope {
+  readonly target: string;
+  readonly pathPrefix: string;
+  /** A program makes only its own calls. */
+  readonly tokens = [EVERYBODY];
+  readonly #headers: readonly (readonly [string, Pick<Secret<Header>, 'get'>])[];
+  readonly #accessTokens: Secret<AccessTokens> | undefined;
+  readonly #certificate: Certificate | undefined;
+
+  /** @throws UsageError */
+  constructor(entry: TargetCredentials & { pathPrefix: string }, option: string, ports: Ports) {
+    const { headers = {}, oauth2, clientCertificate } = entry;
+    const reading = { nowMs: () => ports.clock.nowMs(), onProblem: warn };
+    this.target = entry.target;
+    this.pathPrefix = entry.pathPrefix;
+    this.#headers = Object.entries(headers).map(([name, source]) => [
+      name.toLowerCase(),
+      headerOf(source, `${option}.headers.${name}`, reading),
+    ]);
+    this.#certificate =
+      clientCertificate &&
+      new Certificate(clientCertificate, `${option}.clientCertificate`, reading);
+    const tokenPorts = tokenPortsOf(ports, this.#certificate);
+    this.#accessTokens =
+      oauth2 &&
+      new Secret(
+        oauth2.clientSecret,
+        `${option}.oauth2.clientSecret`,
+        (text) => new AccessTokens(oauth2, checked(text), undefined, tokenPorts),
+        reading,
+      );
+  }
+
+  /** @throws CredentialsError if there is no access token. */
+  async grant(): Promise<Grant> {
+    const accessTokens = this.#accessTokens?.get();
+    const access = await accessTokens?.get();
+    if (access !== undefined && 'problem' in access)
+      throw new CredentialsError(`no access token, so nothing was sent: ${access.problem}`, 'none');
+    const all = this.#headers.map(([name, header]) => [name, header.get()] as const);
+    if (access !== undefined) all.push(['authorization', secretHeader('Bearer', access.token)]);
+    return {
+      headers: Object.fromEntries(all.map(([name, { value }]) => [name, value])),
+      spellings: all.flatMap(([, { spellings }]) => spellings),
+      connections: this.#certificate?.get(),
+      rejected: () => accessTokens?.rejected(access?.token ?? ''),
+    };
+  }
+
+  close(): void {
+    this.#certificate?.close();
+  }
+}
+
+function checked(secret: string): string {
+  const problem = secretProblem(secret);
+  if (problem !== undefined) throw new Error(`it ${problem}`);
+  return secret;
+}
+
+function secretHeader(prefix: string, secret: string): Header {
+  const value = prefixed(prefix, secret);
+  return { value, spellings: spellingsOf(/^basic /i.test(value) ? [secret, value] : [secret]) };
+}
+
+function headerOf(
+  source: HeaderCredential,
+  option: string,
+  ports: SecretPorts,
+): Pick<Secret<Header>, 'get'> {
+  const { prefix = '', value }: { prefix?: string; value?: string } = source;
+  if (value !== undefined)
+    return { get: () => ({ value: prefixed(prefix, value), spellings: [] }) };
+  return new Secret(source, option, (text) => secretHeader(prefix, checked(text)), ports);
+}
+
+function tokenPortsOf({ clock, transport }: Ports, certificate?: Certificate): TokenPorts {
+  return {
+    clock: { monotonicMs: () => clock.nowMs(), after: (delayMs, run) => clock.after(delayMs, run) },
+    logger: { warn: ({ reason }) => warn(reason, 'getting an OAuth 2 access token') },
+    // A closed client can be used again, and a request ends by its timeout.
+    signal: new AbortController().signal,
+    async request(url, { method, headers, body, timeoutMs, bytesMax: rawBytesMax }) {
+      const abort = new AbortController();
+      const late = new Error(`no response within ${timeoutMs} ms`);
+      const cancel = clock.after(timeoutMs, () => abort.abort(late));
+      const agent = url.protocol === 'https:' ? certificate?.get().tokenAgent : undefined;
+      const request = { method, url: url.href, headers, body, agent, rawBytesMax };
+      try {
+        const { status, bytes } = await sendHttp({ ...request, signal: abort.signal }, transport);
+        return { status, body: bytes };
+      } catch (error) {
+        // Without the URL, whose query may hold a secret.
+        throw new Error(messageOf(error).replace(/^POST \S+: /, ''), { cause: error });
+      } finally {
+        cancel();
+      }
+    },
+  };
+}

@@ -1,0 +1,116 @@
+// Gives the calls that a program makes itself the credentials of their targets, by the rules of the
+// nodes: CR1 and CR2 of shared/scope.ts, and CR4 and CR5 of server/participants/credentials/caller.ts.
+
+import type { GrpcAnswer, GrpcCall, GrpcChannels } from '../coordinator/grpc-channels.ts';
+import type { HttpAnswer } from '../coordinator/http-answer.ts';
+import type { HttpRequest } from '../coordinator/http-request.ts';
+import type { Ports } from '../ports.ts';
+import { Credential, CredentialsError, type Grant } from './credential.ts';
+import { checkedTargets, type TargetCredentials } from './options.ts';
+import { redacted } from './shared/redaction.ts';
+import { type Choice, chooseScope } from './shared/scope.ts';
+
+type Headers = Readonly<Record<string, string>>;
+
+const UNAUTHORIZED = 401;
+const UNAUTHENTICATED = 16;
+
+export class Targets {
+  /** The longest prefix first. */
+  readonly #credentials: readonly Credential[];
+
+  /** @throws UsageError */
+  constructor(given: readonly TargetCredentials[], ports: Ports) {
+    this.#credentials = checkedTargets(given)
+      .map((entry, at) => new Credential(entry, `targets[${at}]`, ports))
+      .sort((one, other) => other.pathPrefix.length - one.pathPrefix.length);
+  }
+
+  /** @throws CredentialsError */
+  async sendHttp(
+    request: HttpRequest,
+    send: (request: HttpRequest) => Promise<HttpAnswer>,
+  ): Promise<HttpAnswer> {
+    const [first, ...later] = [...(request.redirectedFrom ?? []), request.url].map((text) => {
+      const { origin, pathname } = new URL(text);
+      return this.#choose(origin, pathname, request.headers);
+    });
+    if (first === undefined) return send(request);
+    const credential = credentialIn(first);
+    const grant = await credential?.grant();
+    const isCovered = grant !== undefined && later.every((one) => credentialIn(one) === credential);
+    const answer = await send(
+      isCovered
+        ? { ...request, headers: merged(request.headers, grant), agent: grant.connections?.agent }
+        : request,
+    );
+    if (answer.status === UNAUTHORIZED) {
+      if (isCovered) grant.rejected();
+      const left = grant !== undefined && !isCovered;
+      throw rejection('answered 401', left ? { withheld: 'a redirect left their prefix' } : first);
+    }
+    // A redirect may have carried a secret on, so its response is cleaned too.
+    return grant === undefined ? answer : withoutSecrets(answer, grant.spellings);
+  }
+
+  /** `send` gets the channels of a client certificate. @throws CredentialsError */
+  async sendGrpc(
+    call: GrpcCall,
+    send: (call: GrpcCall, channels?: GrpcChannels) => Promise<GrpcAnswer>,
+  ): Promise<GrpcAnswer> {
+    const choice = this.#choose(call.target.toLowerCase(), call.method, call.metadata);
+    if (choice === undefined) return send(call);
+    const grant = await credentialIn(choice)?.grant();
+    const metadata = grant === undefined ? call.metadata : merged(call.metadata, grant);
+    const answer = await send({ ...call, metadata }, grant?.connections?.channels);
+    if (answer.kind === 'ok') return withoutSecretsInMessage(answer, grant?.spellings ?? []);
+    if (answer.code !== UNAUTHENTICATED)
+      return { ...answer, details: redacted(answer.details, grant?.spellings ?? []) };
+    grant?.rejected();
+    throw rejection('answered UNAUTHENTICATED', choice);
+  }
+
+  close(): void {
+    for (const credential of this.#credentials) credential.close();
+  }
+
+  #choose(target: string, path: string, headers: Headers = {}): Choice<Credential> | undefined {
+    const scopes = this.#credentials.filter((one) => one.target === target);
+    return chooseScope(scopes, path, { headers });
+  }
+}
+
+function credentialIn(choice: Choice<Credential> | undefined): Credential | undefined {
+  return choice !== undefined && 'scope' in choice ? choice.scope : undefined;
+}
+
+function merged(own: Headers | undefined, { headers }: Grant): Headers {
+  const kept = Object.entries(own ?? {}).filter(
+    ([name]) => !Object.hasOwn(headers, name.toLowerCase()),
+  );
+  return { ...Object.fromEntries(kept), ...headers };
+}
+
+function rejection(what: string, choice: Choice<Credential>): CredentialsError {
+  const why = 'withheld' in choice ? `withheld, because ${choice.withheld}` : 'not accepted';
+  return new CredentialsError(`${what}; the credentials were ${why}`, 'unknown');
+}
+
+/** A raw body may be compressed, so whoever decodes it removes them. */
+function withoutSecrets(answer: HttpAnswer, spellings: readonly string[]): HttpAnswer {
+  if (answer.raw !== undefined) return { ...answer, raw: { ...answer.raw, secrets: spellings } };
+  // Latin-1 keeps every other byte as it is.
+  const text = redacted(Buffer.from(answer.bytes).toString('latin1'), spellings);
+  const bytes = Buffer.from(text, 'latin1');
+  return { ...answer, bytes, text: bytes.toString() };
+}
+
+/** Protobuf has lengths, so a secret is overwritten in place. */
+function withoutSecretsInMessage(
+  answer: GrpcAnswer & { kind: 'ok' },
+  spellings: readonly string[],
+): GrpcAnswer {
+  let text = Buffer.from(answer.message).toString('latin1');
+  for (const spelling of spellings) text = text.replaceAll(spelling, '*'.repeat(spelling.length));
+  return { kind: 'ok', message: Buffer.from(text, 'latin1') };
+}
