@@ -15,6 +15,7 @@ const action = z.enum([
   'add-branch',
   'reverse',
   'release',
+  'edit-headers',
 ]);
 
 const planHash = text(64)
@@ -136,6 +137,24 @@ export const REPAIR_ENDPOINTS = {
         .boolean()
         .optional()
         .describe('Replace the payload even if a call with the old one may have taken effect.'),
+      reason: givenReason,
+      planHash,
+      dryRun,
+    }),
+    answer: repaired,
+  },
+  'POST /v1/transactions/{gid}/edit-headers': {
+    // A dry run tells whether a guess of a value is right.
+    needs: 'payload:read',
+    summary: 'Change the headers that are stored with a transaction, and retry it.',
+    input: z.strictObject({
+      gid,
+      branchId: text(1_024)
+        .optional()
+        .describe("Change this step's own headers, instead of those of the transaction."),
+      headers: z
+        .record(z.string(), z.string().nullable())
+        .describe('New values by name, in any case. Null removes a header. All others stay.'),
       reason: givenReason,
       planHash,
       dryRun,

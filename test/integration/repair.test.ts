@@ -83,6 +83,36 @@ describe('one transaction', () => {
     expect(JSON.stringify(records)).not.toContain('secret');
   });
 
+  it('takes corrected headers, which are checked and stay out of errors and the audit log', async () => {
+    const gid = 'headers';
+    await stick(gid, [gid], { branch_headers: { 'X-Key': 'old', 'X-Gone': 'old' } });
+    const edit = (headers: Record<string, string | null>, more = {}) =>
+      node.v1('POST /v1/transactions/{gid}/edit-headers', { gid, headers, reason: 'why', ...more });
+    for (const bad of [
+      {},
+      { 'a b': 'secret' },
+      { a: 'secret\n' },
+      { a: 'secret', A: null },
+      { Host: 'secret/' },
+      { Connection: 'secret' },
+      { 'Assent-Step-Timeouts': null },
+    ]) {
+      const message: unknown = expect.not.stringContaining('secret');
+      await expect(edit(bad)).rejects.toMatchObject({ status: 400, message });
+    }
+    const headers = { 'x-key': 'secret', 'x-gone': null };
+    const { planHash } = await edit(headers, { dryRun: true });
+    await expect(edit({ 'x-key': 'other' }, { planHash })).rejects.toThrow('dry run');
+    expect(await edit(headers, { planHash })).toMatchObject({ changed: true });
+    expect(await edit(headers)).toMatchObject({ changed: false });
+    const { records } = await node.v1('GET /v1/audit', { subject: gid });
+    expect(records).toMatchObject([
+      { action: 'txn.edit-headers', after: { set: ['x-key'], removed: ['x-gone'] } },
+    ]);
+    expect(JSON.stringify(records)).not.toContain('secret');
+    await node.v1('POST /v1/transactions/{gid}/force-stop', { gid });
+  });
+
   it('is not aborted if it has moved on since the dry run, with its hash or without', async () => {
     const gid = 'moved';
     const steps = ['/busy', '/busy', '/busy'].map((path, at) => ({

@@ -8,6 +8,7 @@ import {
   choice,
   flag,
   integer,
+  list,
   optional,
   orElse,
   REASON,
@@ -235,6 +236,52 @@ const edit = command({
   show: showRepaired,
 });
 
+/** An error quotes no line, which may hold a secret. */
+function headersIn(lines: string): [string, string][] {
+  return lines.split('\n').flatMap((line, at): [string, string][] => {
+    if (line.trim() === '') return [];
+    const colon = line.indexOf(':');
+    if (colon < 1) throw usageFailure(`header line ${at + 1} must be like "Name: value"`);
+    return [[line.slice(0, colon).trim(), line.slice(colon + 1).trim()]];
+  });
+}
+
+const editHeaders = command({
+  name: 'txn edit-headers',
+  summary: 'Change the headers that are stored with a transaction.',
+  details: 'Requires the admin role. Headers that are not named stay as they are.',
+  example: 'order-7 --headers-file new-key.txt --reason "the key was rotated"',
+  args: { gid: GID },
+  options: {
+    branch: optional(text('branch', "Change this step's own headers.")),
+    header: optional(
+      text('header', 'One "Name: value". It is visible to other users in the process list.'),
+    ),
+    headersFile: optional(text('file', 'Read one "Name: value" per line from this file.')),
+    remove: optional(list(text('name', 'Headers to remove.'))),
+    ...CHANGE_OPTIONS,
+    reason: REASON,
+  },
+  prints: ['POST /v1/transactions/{gid}/edit-headers'],
+  run(input, session) {
+    const { gid, branch: branchId, header = '', headersFile, remove = [], reason } = input;
+    const changes: [string, string | null][] = [
+      ...headersIn(header),
+      ...headersIn(headersFile === undefined ? '' : contentOf(headersFile).toString()),
+      ...remove.map((name): [string, null] => [name, null]),
+    ];
+    if (changes.length === 0)
+      throw usageFailure('give --header, --remove, or a --headers-file that is not empty');
+    const headers = Object.fromEntries(changes);
+    if (Object.keys(headers).length < changes.length) throw usageFailure('a header is named twice');
+    const edited = { gid, branchId, headers, reason };
+    return confirmed(session, input, (binding) =>
+      session.cluster.call('POST /v1/transactions/{gid}/edit-headers', { ...edited, ...binding }),
+    );
+  },
+  show: showRepaired,
+});
+
 const resolve = command({
   name: 'txn resolve',
   summary: 'Record the outcome of a step without calling it.',
@@ -342,6 +389,7 @@ export const REPAIR_COMMANDS = [
     'order-9 --reason "refunded by hand"',
   ),
   edit,
+  editHeaders,
   resolve,
   addBranch,
   reverse,

@@ -1,5 +1,8 @@
 // Gives the calls that a program makes itself the credentials of their targets, by the rules of the
-// nodes: CR1 and CR2 of shared/scope.ts, and CR4 and CR5 of server/participants/credentials/caller.ts.
+// nodes.
+//
+// Invariants: no response contains a secret that its call was sent with. Missing or rejected
+// credentials never refuse a step, because an earlier attempt may have succeeded.
 
 import type { GrpcAnswer, GrpcCall, GrpcChannels } from '../coordinator/grpc-channels.ts';
 import type { HttpAnswer } from '../coordinator/http-answer.ts';

@@ -358,6 +358,7 @@ export interface Repair {
     | 'abort'
     | 'force-stop'
     | 'edit-branch'
+    | 'edit-headers'
     | 'resolve-branch'
     /** From cluster version 5 on. */
     | 'add-branch'

@@ -71,6 +71,7 @@ export const REPAIR_ACTIONS = [
   'add-branch',
   'reverse',
   'release',
+  'edit-headers',
 ] as const satisfies readonly Repair['action'][];
 
 export function isFinal(status: TransactionStatus): boolean {

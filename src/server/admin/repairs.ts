@@ -18,7 +18,7 @@ import {
 import { findRemains } from '../../engine/queries/index.ts';
 import { readTransaction } from '../../engine/store/index.ts';
 import { shownUrl, type Transaction } from '../../engine/transaction/index.ts';
-import { checkCorrection, lostRegistration, shownValue } from '../dtm/index.ts';
+import { checkCorrection, checkHeaderChanges, lostRegistration, shownValue } from '../dtm/index.ts';
 import { inputLimits } from '../dtm/input-defaults.ts';
 import { InvalidRequestError } from '../listener/errors.ts';
 import { ApiError, type Call, type Handlers } from './call.ts';
@@ -58,6 +58,16 @@ export const repairHandlers = (repair = repairing(new Previews<string>(PREVIEWS_
         ),
       );
       return repair({ ...input, registration, action: 'add-branch' }, call);
+    },
+    'POST /v1/transactions/{gid}/edit-headers': async (input, call) => {
+      if (!(await call.read(() => call.replica.admin.isAtLeast(PROVIDERS_VERSION))))
+        throw new ApiError(
+          'NOT_POSSIBLE',
+          `this needs cluster version ${PROVIDERS_VERSION}; finalize the upgrade first`,
+        );
+      const { definition } = await find(input.gid, call);
+      checked(() => checkHeaderChanges(input.headers, definition.protocol));
+      return repair({ ...input, action: 'edit-headers' }, call);
     },
     'POST /v1/transactions/{gid}/edit-branch': async (input, call) => {
       const stored = await find(input.gid, call);

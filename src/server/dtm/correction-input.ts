@@ -13,7 +13,7 @@ import { InvalidRequestError } from '../listener/errors.ts';
 import { checkRegistrationAllowed } from './allowed-urls.ts';
 import { checkBytes, type InputLimits, mayBeJsonRpc, textOf } from './input-limits.ts';
 import { registrationInput } from './registration-input.ts';
-import { checkBranchUrl } from './validation.ts';
+import { checkBranchHeaders, checkBranchUrl } from './validation.ts';
 
 /** An admin command is not held back as a large new transaction is, so it must be smaller. */
 const PAYLOAD_BYTES_MAX = 1024 * 1024;
@@ -41,6 +41,29 @@ export function checkCorrection(
   if (excess !== undefined) throw new InvalidRequestError(`the payload has ${excess}`);
   if (!isJsonPayload(payload))
     throw new InvalidRequestError('the payload must be JSON to be sent by JSON-RPC');
+}
+
+/** Null removes a header. An error quotes no value. @throws InvalidRequestError */
+export function checkHeaderChanges(
+  changes: Readonly<Record<string, string | null>>,
+  protocol: Transaction['definition']['protocol'],
+): void {
+  const names = Object.keys(changes);
+  if (names.length === 0) throw new InvalidRequestError('headers must not be empty');
+  if (new Set(names.map((name) => name.toLowerCase())).size < names.length)
+    throw new InvalidRequestError('headers must not have a name twice');
+  // An empty Host is invalid, also where only the name counts.
+  const given = new Map(names.map((name) => [name, changes[name] ?? 'none']));
+  let kept: Readonly<Record<string, string>>;
+  try {
+    kept = checkBranchHeaders(given, protocol, 'headers');
+  } catch (error) {
+    if (!(error instanceof InvalidRequestError)) throw error;
+    throw new InvalidRequestError(error.message.replace(/, got (?!\d+$).*/s, ''));
+  }
+  const reserved = names.find((name) => /^assent-/i.test(name) || !Object.hasOwn(kept, name));
+  if (reserved !== undefined)
+    throw new InvalidRequestError(`headers must not have ${reserved}, which is reserved`);
 }
 
 function payloadOf(payloadBase64: string, limits: InputLimits): Uint8Array {

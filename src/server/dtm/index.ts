@@ -2,7 +2,7 @@
 // validates it (an InvalidRequestError's message is for the client), calls a function here, and
 // encodes the `Reply`. Only the error catalogue knows status codes.
 
-export { checkCorrection, lostRegistration } from './correction-input.ts';
+export { checkCorrection, checkHeaderChanges, lostRegistration } from './correction-input.ts';
 export type { InputLimits } from './input-limits.ts';
 export {
   type GivenRegistration,

@@ -6,6 +6,7 @@ import { withReplayPlanned } from '../../patterns/index.ts';
 import { originOf } from '../../state/index.ts';
 import { calledTargetOf, isFinal, type Transaction } from '../../transaction/index.ts';
 import { type AdminContext, load } from '../creation.ts';
+import { changedNames } from '../repairs/headers.ts';
 import type { RepairRequest } from '../repairs/plan.ts';
 import { planMismatch, planRepair, type RepairReport, repairReport } from '../repairs/repair.ts';
 import { held, isHeld, isUncertain, mayBeUncommitted } from '../uncertain.ts';
@@ -15,6 +16,7 @@ import { type AdminOutcome, refuse } from './types.ts';
 
 const FURTHER_NEEDS: Partial<Record<RepairRequest['action'], Permission>> = {
   'edit-branch': 'payload:read',
+  'edit-headers': 'payload:read',
   'add-branch': 'cluster:admin',
   reverse: 'cluster:admin',
   release: 'cluster:admin',
@@ -53,8 +55,7 @@ export const repairTransaction = adminCommand({
       before: audited(stored, plan.row),
       after: {
         ...audited(plan.after, plan.row),
-        ...(request.action === 'add-branch' ? { branchId: request.branchId } : {}),
-        ...(request.action === 'edit-branch' && request.force === true ? { force: true } : {}),
+        ...auditedRequest(request),
         ...(compensated.count + notUndone.count > 0 ? { compensated, notUndone } : {}),
       },
     };
@@ -95,6 +96,13 @@ export function saveRepaired(
     withReplayPlanned(stored, after, { timeMs, clusterVersion }),
     isFinal(after.state.status) || isHeld(after) ? { opId } : { opId, dueMs: timeMs },
   );
+}
+
+function auditedRequest(request: RepairRequest): object {
+  if (request.action === 'add-branch') return { branchId: request.branchId };
+  if (request.action === 'edit-headers')
+    return { branchId: request.branchId, ...changedNames(request.headers) };
+  return request.action === 'edit-branch' && request.force === true ? { force: true } : {};
 }
 
 /** Any part of a URL but its target can be secret, and a hash can reveal a short payload. */

@@ -24,6 +24,13 @@ export interface Resolution extends NamedRow {
   readonly outcome?: 'succeeded' | 'refused' | 'not-done' | undefined;
 }
 
+export interface HeaderCorrection {
+  /** Absent: the headers of the transaction. */
+  readonly branchId?: string | undefined;
+  /** Null removes one. Names match in any case. */
+  readonly headers: Readonly<Record<string, string | null>>;
+}
+
 export interface LostBranch {
   readonly branchId: string;
   readonly registration: Registration;
@@ -36,6 +43,7 @@ export type RepairRequest =
   | { readonly action: JobAction | 'release' | 'reverse' }
   | ({ readonly action: 'add-branch' } & LostBranch)
   | ({ readonly action: 'edit-branch' } & Correction)
+  | ({ readonly action: 'edit-headers' } & HeaderCorrection)
   | ({ readonly action: 'resolve-branch' } & Resolution);
 
 export interface Occasion {

@@ -15,6 +15,7 @@ import { awaitedRows, pathOfRow, targetOfRow } from '../obstacles.ts';
 import { unparked } from '../parking.ts';
 import { held, isHeld, isUncertain, mayBeUncommitted } from '../uncertain.ts';
 import { planAbort, planForceStop } from './giving-up.ts';
+import { planHeaders } from './headers.ts';
 import {
   branchesText,
   hasEnded,
@@ -84,6 +85,8 @@ function planOfAction(stored: Transaction, request: RepairRequest, occasion: Occ
       return planForceStop(stored, occasion);
     case 'edit-branch':
       return planEdit(stored, request, occasion);
+    case 'edit-headers':
+      return planHeaders(stored, request, occasion);
     case 'resolve-branch':
       return planResolve(stored, request, occasion);
   }
@@ -157,6 +160,8 @@ function hashOf({ state }: Transaction, request: RepairRequest, plan: Planned): 
     [plan.after.state.status, plan.compensated, plan.notUndone, plan.warnings],
     // What the provider has said holds only until the next attempt, and only for that key.
     ...(key === undefined ? [] : [[outcome, key.generation, attemptCount]]),
+    // Only here, so that older nodes compute the same hash for other repairs.
+    ...(request.action === 'edit-headers' ? [request.headers] : []),
   ];
   return hashPayload(encoder.encode(JSON.stringify(agreed)));
 }

@@ -1,9 +1,9 @@
-// A program's credentials reach their target and nothing else, and are never stored (CR1 to CR5).
+// A program's credentials reach their target and nothing else, and are never stored.
 
 import { writeFileSync } from 'node:fs';
 import type { IncomingHttpHeaders, ServerResponse } from 'node:http';
 import { createServer } from 'node:https';
-import type { TLSSocket } from 'node:tls';
+import { TLSSocket } from 'node:tls';
 import { gzipSync } from 'node:zlib';
 import { ServerCredentials, status } from '@grpc/grpc-js';
 import { expect, it, onTestFinished, vi } from 'vitest';
@@ -149,7 +149,7 @@ it('shows a client certificate under its prefix, and rotates it as a pair', asyn
   const options = { ...IDENTITY, ca: CA, requestCert: true, rejectUnauthorized: false };
   const { port } = await served(
     createServer(options, ({ socket }, response) => {
-      response.end((socket as TLSSocket).getPeerX509Certificate()?.toString());
+      response.end(socket instanceof TLSSocket ? socket.getPeerX509Certificate()?.toString() : '');
     }),
   );
   const warning = vi.spyOn(process, 'emitWarning').mockReturnValue();
@@ -168,7 +168,7 @@ it('shows a client certificate under its prefix, and rotates it as a pair', asyn
   // It has neither the connection nor the CAs of the prefix.
   await expect(step(`${target}/other`)).rejects.toThrow('certificate');
   expect(await shownAfter({ cert: IDENTITY.cert })).toBe(CERT.trim());
-  expect(String(warning.mock.calls)).toContain('mismatch');
+  expect(warning.mock.calls[0]?.[0]).toContain('mismatch');
   expect(await shownAfter({ key: IDENTITY.key })).toBe(IDENTITY.cert.trim());
 });
 

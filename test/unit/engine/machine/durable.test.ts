@@ -2,6 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { CLUSTER_ACTOR, obstacleOf } from '../../../../src/engine/machine/index.ts';
+import { providerRequestOf } from '../../../../src/engine/patterns/index.ts';
 import { encodeOrigin, ORIGIN_KEY } from '../../../../src/engine/state/index.ts';
 import type { WorkflowEvent } from '../../../../src/engine/transaction/index.ts';
 import { bareInput, DAY_MS, DEFAULTS, Replica, result, START_MS } from './fixtures.ts';
@@ -289,4 +290,33 @@ it('a lost replay is no attempt of a compensation that the cluster calls', () =>
   node.nowMs = state().lease!.untilMs;
   send('c', 0);
   expect([state().lease?.run, state().branches[3]]).toEqual(['c', before]);
+});
+
+it('a repair corrects the headers of a keyed step and its compensation, and keeps their keys', () => {
+  const provider = { headers: { Authorization: 'old' } };
+  const keyed = (name: string): WorkflowEvent => ({
+    type: 'step',
+    name,
+    url: 'http://s/do',
+    fingerprint: 'f',
+    provider,
+    compensation: { url: 'http://s/undo', payload: '{}', provider },
+  });
+  const { node, admin } = started([keyed('a'), keyed('b'), step('c')], {
+    extensions: { keySeed: 'seed' },
+  });
+  const sent = () =>
+    node
+      .get('g')
+      .state.branches.flatMap(({ key }, row) =>
+        key === undefined ? [] : providerRequestOf(node.get('g'), row, key.call).headers,
+      );
+  const before = sent();
+  const edit = { gid: 'g', action: 'edit-headers', headers: { Authorization: 'new' } };
+  admin('repairTransaction', { ...edit, branchId: 'a' });
+  expect(before).toHaveLength(4);
+  expect(sent()).toEqual(before.map((one, at) => (at < 2 ? { ...one, ...edit.headers } : one)));
+  expect(JSON.stringify(admin('repairTransaction', { ...edit, branchId: 'c' }))).toContain(
+    'must name a call with an idempotency key',
+  );
 });
