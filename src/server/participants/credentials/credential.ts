@@ -2,7 +2,7 @@
 
 import { hash, type X509Certificate } from 'node:crypto';
 import { resolve } from 'node:path';
-import type { Clock } from '../../../base/ports.ts';
+import type { Clock, Logger } from '../../../base/ports.ts';
 import { AccessTokens, type TokenPorts } from '../../../client/credentials/shared/access-tokens.ts';
 import { spellingsOf } from '../../../client/credentials/shared/redaction.ts';
 import { prefixed, secretProblem } from '../../../client/credentials/shared/rules.ts';
@@ -32,6 +32,7 @@ export interface Credential extends Scope {
 
 export interface Sources extends TokenPorts {
   readonly clock: Clock;
+  readonly logger: Logger;
   readonly files: SecretFiles;
   /** Relative paths begin here. */
   readonly directory: string;
