@@ -32,7 +32,6 @@ export function payments(api: string, headers: Record<string, string>) {
             // Releases the hold, or refunds the charge once it is captured.
             compensate: {
               url: `${api}/v1/refunds`,
-              encoding: 'form',
               payload: {},
               inputs: { charge: '/id' },
             },

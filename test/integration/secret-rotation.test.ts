@@ -198,9 +198,7 @@ it('no call is rejected while all secrets rotate, and no data, backup, query or 
       texts.some((text) => words.some((word) => text.includes(word))) ? [name] : [],
     );
   // The search does see stored responses and log lines.
-  expect(having(['[redacted]'])).toEqual(
-    expect.arrayContaining(['queries', 'backup', 'data']),
-  );
+  expect(having(['[redacted]'])).toEqual(expect.arrayContaining(['queries', 'backup', 'data']));
   expect(having(['this node uses new signing keys'])).toContain('logs');
   expect(having(secrets)).toEqual([]);
 }, 180_000);

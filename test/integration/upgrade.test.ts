@@ -123,7 +123,7 @@ it.each(VERSIONS.filter((version) => Number(version.split('.')[1]) >= 17))(
       outcome: 'refused',
       reason: 'declined',
     });
-    expect(summary).toContain(`with the key ${labels?.['key']}, counts as refused`);
+    expect(summary).toContain(`with the key ${labels['key']}, counts as refused`);
   },
 );
 

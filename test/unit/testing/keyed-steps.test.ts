@@ -67,12 +67,13 @@ describe('under any failure, the customer pays once or not at all', () => {
       ordering(async (flow, account) => {
         await flow.step(
           'charge',
-          async (_, { idempotencyKey }) => JSON.parse(await withSdk(account, '', idempotencyKey)),
+          async (_, { idempotencyKey }) =>
+            JSON.parse(await withSdk(account, '', idempotencyKey)) as { id: number },
           {
             idempotency: 'key',
             retry: { maxAttempts: 1 },
             compensate: (_, paid, { idempotencyKey }) =>
-              withSdk(account, `/${paid.id}/refund`, idempotencyKey),
+              withSdk(account, `/${paid!.id}/refund`, idempotencyKey),
           },
         );
         await ship(flow);
@@ -229,21 +230,18 @@ describe('past the lifetime of its key', () => {
       isUp ? undefined : unavailable(),
     );
     const idempotency = { lifetime: '1h' as const };
-    const handle =
+    const saga = cluster.client.saga({ gid: 'g', timeoutToFailSeconds: 7_200 });
+    if (type === 'saga') await cluster.run(saga.add(sagaStep({ idempotency })).submit());
+    const workflow =
       type === 'saga'
-        ? await cluster.run(
-            cluster.client
-              .saga({ gid: 'g', timeoutToFailSeconds: 7_200 })
-              .add(sagaStep({ idempotency }))
-              .submit(),
-          )
-        : (await start((flow) => flow.call('charge', charge({ idempotency })))).handle;
+        ? undefined
+        : await start((flow) => flow.call('charge', charge({ idempotency })));
     await cluster.skip('1h');
     const { length } = calls();
     expect(length).toBeGreaterThan(3);
     isUp = true;
     await cluster.skip('30m');
-    if (handle) await cluster.run(handle.cancel());
+    if (workflow) await cluster.run(workflow.handle.cancel());
     await cluster.skip('3d');
     expect(calls()).toHaveLength(length);
     expect(await status()).toBe('aborting');

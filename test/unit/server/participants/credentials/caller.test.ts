@@ -1,7 +1,7 @@
 // Credentials reach their target and nothing else, and never come back in an outcome.
 
 import { createServer } from 'node:https';
-import type { TLSSocket } from 'node:tls';
+import { TLSSocket } from 'node:tls';
 import { ServerCredentials, status } from '@grpc/grpc-js';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { errorKindOf } from '../../../../../src/engine/machine/index.ts';
@@ -228,7 +228,8 @@ describe('a client certificate', () => {
     const { port } = await served(
       createServer(options, ({ socket, url }, response) => {
         if (url?.startsWith('/close')) response.setHeader('connection', 'close');
-        response.end((socket as TLSSocket).getPeerX509Certificate()?.toString() ?? 'none');
+        const peer = socket instanceof TLSSocket ? socket.getPeerX509Certificate() : undefined;
+        response.end(peer?.toString() ?? 'none');
       }),
     );
     const target = `https://127.0.0.1:${port}`;
