@@ -309,7 +309,7 @@ it('a repair corrects the headers of a keyed step and its compensation, and keep
     node
       .get('g')
       .state.branches.flatMap(({ key }, row) =>
-        key === undefined ? [] : providerRequestOf(node.get('g'), row, key.call).headers,
+        key === undefined ? [] : [providerRequestOf(node.get('g'), row, key.call).headers],
       );
   const before = sent();
   const edit = { gid: 'g', action: 'edit-headers', headers: { Authorization: 'new' } };

@@ -37,6 +37,7 @@ it('a row keeps every field of its key', () => {
   const key: Required<IdempotencyKey> = {
     call: { header: 'K', lookup: { url: 'http://s0/ü' }, inputs: { id: '/id' }, refusedBy: [402] },
     generation: 2,
+    repairSeq: 3,
     sinceMs: START_MS,
     sender: SENDER.oldCluster,
     closedMs: START_MS + 1,
