@@ -27,6 +27,7 @@ import { waitReply } from './wait-reply.ts';
 import { readBack, WorkflowRequests } from './workflow-requests.ts';
 
 export interface RequestsOptions {
+  readonly newKeySeed?: () => string;
   readonly defaults: TransactionDefaults;
   readonly operationTimeoutMs: number;
 }

@@ -30,6 +30,8 @@ import { newKeySeed } from './provider-input.ts';
 interface Options {
   readonly defaults: TransactionDefaults;
   readonly operationTimeoutMs: number;
+  /** The simulator has its own. */
+  readonly newKeySeed?: () => string;
 }
 
 export class WorkflowRequests {
@@ -61,7 +63,10 @@ export class WorkflowRequests {
     const { run, events } = first;
     const { options } = transaction;
     // Any later step may need a key, and it must be the same after a restore.
-    const extensions = { ...options.extensions, keySeed: newKeySeed() };
+    const extensions = {
+      ...options.extensions,
+      keySeed: (this.#options.newKeySeed ?? newKeySeed)(),
+    };
     const { defaults } = this.#options;
     return this.#execute(coordinator, gid, {
       kind: 'startWorkflow',

@@ -56,7 +56,11 @@ export class Program {
     this.#routes = transactionRoutes({
       reader: new TransactionBodyReader(LIMITS, { cleansGids: true }),
       requests: new TransactionRequests(
-        { defaults: client.defaults, operationTimeoutMs: 3_000 },
+        {
+          defaults: client.defaults,
+          operationTimeoutMs: 3_000,
+          newKeySeed: () => `seed-${time.nowMs}`,
+        },
         EGRESS,
       ),
     } as TransactionRoutesOptions);
