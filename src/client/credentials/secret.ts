@@ -5,6 +5,7 @@
 
 import { readFileSync, statSync } from 'node:fs';
 import { messageOf, UsageError } from '../errors.ts';
+import { shownVariable } from './shared/rules.ts';
 
 export type SecretSource = { readonly file: string } | { readonly env: string };
 
@@ -36,13 +37,14 @@ export class Secret<T> {
     if (!isSecretSource(source)) {
       throw new UsageError(`${option} must be { file: PATH } or { env: NAME }`);
     }
-    this.#source = source;
-    this.#name = `${option} (${'file' in source ? source.file : `$${source.env}`})`;
+    const { file, env = '' }: { file?: unknown; env?: string } = source;
+    this.#source = typeof file === 'string' ? { file } : { env };
+    this.#name = `${option} (${typeof file === 'string' ? file : shownVariable(env)})`;
     this.#parse = parse;
     this.#ports = ports;
     this.#readAtMs = ports.nowMs();
     try {
-      this.#text = read(source);
+      this.#text = read(this.#source);
       this.#value = parse(this.#text);
     } catch (error) {
       throw new UsageError(`${this.#name} cannot be used: ${messageOf(error)}`);

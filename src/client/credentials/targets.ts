@@ -35,6 +35,8 @@ export class Targets {
     send: (request: HttpRequest) => Promise<HttpAnswer>,
   ): Promise<HttpAnswer> {
     const [first, ...later] = [...(request.redirectedFrom ?? []), request.url].map((text) => {
+      // The transport reports it.
+      if (!URL.canParse(text)) return undefined;
       const { origin, pathname } = new URL(text);
       return this.#choose(origin, pathname, request.headers);
     });

@@ -28,6 +28,8 @@ export interface Task {
   readonly work: Work;
   readonly keepsBody: boolean;
   readonly key: HandedKey | undefined;
+  /** The step is listed in `changedSteps`. */
+  readonly isWaived?: boolean;
 }
 
 type Outcome =
@@ -44,6 +46,8 @@ const REFUSAL_CHARS_MAX = 4_096;
 const DETAIL_CHARS_MAX = 1_024;
 const JITTER = 0.1;
 const KEY_EXPIRED = "was not sent, because its idempotency key has expired by this worker's clock";
+const OTHER_ROUTE =
+  'was not sent, because its idempotency key is on record with another method, origin or path than the code has. Deploy the earlier code, or list the step in changedSteps to repeat the recorded call';
 
 /** In the words of the cluster's own calls, by which it groups stuck transactions. */
 const NETWORK_ERRORS: readonly (readonly [RegExp, string])[] = [
@@ -63,9 +67,9 @@ export async function attempt(
   const startedMs = clock.nowMs();
   const timeoutMs = work.timeoutMs ?? caller.timeoutMs;
   const outcome = await new Promise<Outcome>((resolve) => {
-    // After an outage, the cluster's time may not have caught up yet.
-    if (clock.wallMs() >= (task.key?.expires_at_ms ?? Number.POSITIVE_INFINITY)) {
-      resolve({ kind: 'unknown', detail: KEY_EXPIRED, isUnsent: true });
+    const objection = objectionTo(task, clock.wallMs());
+    if (objection !== undefined) {
+      resolve({ kind: 'unknown', detail: objection, isUnsent: true });
       return;
     }
     const cancel = clock.after(timeoutMs, () => {
@@ -131,7 +135,30 @@ export function thrownText(error: unknown): string {
   return `threw ${error instanceof Error ? `${error.name}: ` : ''}${messageOf(error)}`;
 }
 
-/** The request is the recorded one. Only headers come from today's code, as credentials rotate. */
+/** Why a call with a key must not be made, or undefined. */
+function objectionTo({ key, action, isWaived }: Task, wallMs: number): string | undefined {
+  if (key === undefined) return undefined;
+  // After an outage, the cluster's time may not have caught up yet.
+  if (wallMs >= key.expires_at_ms) return KEY_EXPIRED;
+  if (key.request === undefined || typeof action === 'function' || isWaived === true)
+    return undefined;
+  // Any client of the cluster can write a record, but only the code decides where this program's
+  // credentials and signature go.
+  return routeOf(key.request) === routeOf(action) ? undefined : OTHER_ROUTE;
+}
+
+function routeOf({ method, url }: Pick<HttpCall, 'url'> & { readonly method: string }): string {
+  return `${method} ${originOf(url)}${URL.canParse(url) ? new URL(url).pathname : ''}`;
+}
+
+function originOf(url: string): string {
+  return URL.canParse(url) ? new URL(url).origin : url;
+}
+
+/**
+ * The request is the recorded one. Only headers come from today's code, as credentials rotate,
+ * unless they are meant for another origin.
+ */
 function withKey(http: HttpCall, key: HandedKey | undefined): HttpCall {
   if (key?.request === undefined) return http;
   const { request, header = '', refused_by: refusedBy = [] } = key;
@@ -139,7 +166,8 @@ function withKey(http: HttpCall, key: HandedKey | undefined): HttpCall {
   const headers = new Map(
     Object.entries(request.headers).map((one) => [one[0].toLowerCase(), one]),
   );
-  for (const one of Object.entries(http.headers ?? {}))
+  const current = originOf(request.url) === originOf(http.url) ? http.headers : undefined;
+  for (const one of Object.entries(current ?? {}))
     if (!fixed.includes(one[0].toLowerCase())) headers.set(one[0].toLowerCase(), one);
   const sent = Object.fromEntries(headers.values());
   return { ...request, headers: sent, refusedBy, trustAnyPage: false, isOfProvider: true };

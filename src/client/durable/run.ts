@@ -14,6 +14,7 @@ import { InvalidRequestError, NondeterminismError, UsageError } from '../errors.
 import type { TransactionRequest } from '../transaction.ts';
 import { type AttemptEnd, attempt, type Task, thrownText } from './attempt.ts';
 import { Batch, EVENTS_MAX } from './batch.ts';
+import { isWaived } from './changes.ts';
 import type { Workflow } from './definition.ts';
 import { WorkflowNotFoundError } from './errors.ts';
 import { type Ending, Execution } from './execution.ts';
@@ -317,6 +318,7 @@ export class Run {
       work,
       keepsBody: schema !== undefined || isInput,
       key: open.idempotency,
+      isWaived: isWaived(this.#parts.workflow, name),
     });
   }
 

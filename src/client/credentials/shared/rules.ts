@@ -6,9 +6,9 @@ import { lenientPath } from './scope.ts';
 export const ENTRIES_MAX = 256;
 export const HEADERS_MAX = 16;
 export const HEADER_NAME = /^[\w.-]{1,128}$/;
-/** The caller sets them, or they say what the body is. */
+/** The caller sets them, or they say what the body is. With one key, all charges would be one. */
 export const RESERVED_HEADER =
-  /^(?:(?:assent|dtm|grpc|proxy|content)-.*|.*-bin|user-agent|accept-encoding|http2-settings|dapr-app-id|__proto__)$/i;
+  /^(?:(?:assent|dtm|grpc|proxy|content)-.*|.*-bin|user-agent|accept-encoding|http2-settings|dapr-app-id|idempotency-key|__proto__)$/i;
 export const HEADER_VALUE = /^[ -~]*$/;
 
 const PREFIX = /^(?:\/[\w.~:@=+,-]+)*\/?$/;
@@ -22,6 +22,11 @@ export function isTokenUrl(text: string): boolean {
   if (!URL.canParse(text)) return false;
   const { protocol, username, password } = new URL(text);
   return /^https?:$/.test(protocol) && username === '' && password === '';
+}
+
+/** For an error. Another text may be the secret itself, as after `env: process.env.KEY`. */
+export function shownVariable(name: string): string {
+  return /^[A-Z_][A-Z\d_]*$/.test(name) ? `variable ${name}` : 'the variable that env names';
 }
 
 export function secretProblem(secret: string): string | undefined {

@@ -4,6 +4,8 @@
 //   CR1. The longest path prefix decides, on segment boundaries. A shorter one is never a fallback.
 //   CR2. A path that a server could read as lying under another prefix gets no credentials.
 //   CR3. Every principal of the call must be allowed. Unknown principals pass only `*`.
+//   CR6. For a call with an idempotency key, the creator alone selects the entry. Whoever joins
+//        later must not move a repeat to another account, which does not know the key.
 
 import { unescape as percentDecoded } from 'node:querystring';
 
@@ -58,6 +60,8 @@ export function chooseScope<S extends Scope>(
   call: {
     readonly principals?: readonly string[] | undefined;
     readonly headers: Readonly<Record<string, string>>;
+    /** Only the calls and lookups of steps with idempotency keys have one. */
+    readonly plainMethod?: string | undefined;
   },
 ): Choice<S> | undefined {
   const normalized = normalizedPath(path);
@@ -67,8 +71,9 @@ export function chooseScope<S extends Scope>(
   const rerouting = Object.keys(call.headers).find((name) => REROUTING_HEADER.test(name));
   if (rerouting !== undefined) return { withheld: `the transaction sets the header ${rerouting}` };
   const { principals = [] } = call;
-  const scope = scopes.find((one) => one.pathPrefix === prefix && allows(one, principals));
-  if (scope !== undefined) return { scope };
+  const selecting = call.plainMethod === undefined ? principals : principals.slice(0, 1);
+  const scope = scopes.find((one) => one.pathPrefix === prefix && allows(one, selecting));
+  if (scope !== undefined && allows(scope, principals)) return { scope };
   return {
     withheld:
       principals.length === 0

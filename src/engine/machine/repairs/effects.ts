@@ -9,7 +9,7 @@ import type { Occasion } from './plan.ts';
 
 /** The request was never sent, or was rejected. 408 and 499 only mean a timeout. */
 const REJECTED =
-  /^(?:egress_denied|invalid_call|refused|http_4(?!08|99)\d\d|grpc_(?:invalid_argument|unimplemented|unauthenticated|permission_denied))$/;
+  /^(?:egress_denied|invalid_call|no_access_token|refused|http_4(?!08|99)\d\d|grpc_(?:invalid_argument|unimplemented|unauthenticated|permission_denied))$/;
 
 function wasInVain(attempt: Attempt): boolean {
   const kind = errorKindOf(attempt);

@@ -5,7 +5,11 @@ import { resolve } from 'node:path';
 import type { Clock, Logger } from '../../../base/ports.ts';
 import { AccessTokens, type TokenPorts } from '../../../client/credentials/shared/access-tokens.ts';
 import { spellingsOf } from '../../../client/credentials/shared/redaction.ts';
-import { prefixed, secretProblem } from '../../../client/credentials/shared/rules.ts';
+import {
+  prefixed,
+  secretProblem,
+  shownVariable,
+} from '../../../client/credentials/shared/rules.ts';
 import type { Scope } from '../../../client/credentials/shared/scope.ts';
 import {
   type Files,
@@ -86,7 +90,7 @@ function ownOf(tls: ClientIdentity['tls'] | undefined): ClientIdentity['tls'] | 
 }
 
 function readSecret(name: string, { file, env = '' }: SecretSource, sources: Sources): string {
-  const place = file === undefined ? `variable ${env}` : resolve(sources.directory, file);
+  const place = file === undefined ? shownVariable(env) : resolve(sources.directory, file);
   const raw =
     file === undefined ? sources.environment[env] : sources.files.text([name, place], true);
   const secret = raw?.trim() ?? '';

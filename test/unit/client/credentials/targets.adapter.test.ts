@@ -210,6 +210,43 @@ it("retries a workflow's step after a 401 until the key is rotated, and stores n
   expect(JSON.stringify(await cluster.ended('g'))).not.toMatch(/sk_live|next-key/);
 });
 
+it('a rollback neither repeats nor compensates a keyed call that never had a token', async () => {
+  const cluster = await startCluster();
+  const warning = vi.spyOn(process, 'emitWarning').mockReturnValue();
+  onTestFinished(() => warning.mockRestore());
+  onTestFinished(() => cluster.close());
+  cluster.serve('http://id', () => new Response('', { status: 503 }));
+  const provider = vi.fn(() => Response.json({}));
+  cluster.serve('http://pay', provider);
+  const compensate = { url: 'http://pay/refunds' };
+  const pay = defineWorkflow({
+    name: 'pay',
+    run: (flow) =>
+      flow.call('charge', {
+        url: 'http://pay/charges',
+        idempotency: { lifetime: '1m' },
+        compensate,
+      }),
+  });
+  const clientSecret = { file: keyFile().file };
+  const oauth2 = { tokenUrl: 'http://id/token', clientId: 'shop', clientSecret };
+  const client = cluster.newClient({ targets: [{ target: 'http://pay', oauth2 }] });
+  const worker = client.worker({ callback: 'http://shop/callback', workflows: [pay] });
+  cluster.serve('http://shop', fetchHandler({ '/callback': worker }));
+  const handle = await cluster.run(worker.start(pay, undefined, { gid: 'g' }));
+  // Longer than the lifetime of the key, had it been sent.
+  await cluster.skip('5m');
+  expect((await cluster.run(handle.status())).error).toContain('no access token');
+  await cluster.run(handle.cancel());
+  expect((await cluster.ended('g')).status).toBe('failed');
+  expect(provider).not.toHaveBeenCalled();
+});
+
+it('reports an invalid URL as a client without targets does', async () => {
+  const { call } = callerWith([{ target: 'http://pay', headers: keyFile().headers }]);
+  await expect(call('http://[')).rejects.toThrow(BranchError);
+});
+
 const target = 'https://pay';
 const header = (source: unknown, name = 'X-Key') => [{ target, headers: { [name]: source } }];
 
@@ -222,6 +259,8 @@ it.each([
   [header(KEY), 'X-Key must be an object with fields of file, env, value'],
   [header({ env: 'ASSENT_NO_SUCH_VARIABLE' }), 'it is not set'],
   [header({ value: `${KEY}\n` }), 'must be printable ASCII'],
+  [header({ env: KEY, file: undefined }), 'it is not set'],
+  [header({ value: 'a' }, 'Idempotency-Key'), 'Idempotency-Key is reserved'],
   [header({ value: 'a' }, 'Host'), 'Host is reserved'],
   [[...header({ value: 'a' }), ...header({ value: 'b' })], 'of an earlier one'],
   [[{ target, oauth2: { tokenUrl: 'id' } }], 'tokenUrl must be'],

@@ -1,16 +1,17 @@
 // Keyed steps through the real client and server: large workflows, deploys and old clusters.
 
 import { expect, it, onTestFinished, vi } from 'vitest';
+import * as steps from '../../../../src/client/durable/steps.ts';
 import { defineWorkflow, type Flow, fetchHandler } from '../../../../src/client/index.ts';
 import { Admin } from '../../../../src/engine/operations/index.ts';
 import { startCluster } from '../../../../src/testing/index.ts';
 
 const CHARGE = { url: 'http://pay/charges', idempotency: 'key' } as const;
 
-async function served(run: (flow: Flow) => Promise<unknown>) {
+async function served(run: (flow: Flow) => Promise<unknown>, changedSteps: string[] = []) {
   const cluster = await startCluster();
   onTestFinished(() => cluster.close());
-  const order = defineWorkflow({ name: 'order', run });
+  const order = defineWorkflow({ name: 'order', run, changedSteps });
   const worker = cluster.client.worker({
     callback: 'http://shop/resume',
     workflows: [order],
@@ -68,6 +69,49 @@ it('a rollback does not repeat code that a deploy has taken the key from', async
   await cluster.skip('1m');
   expect(runs).toEqual([true]);
   expect((await cluster.run(handle.status())).error).toContain('has begun with an idempotency key');
+});
+
+it.each([
+  ['http://bank/charges', [], ['old']],
+  ['http://bank/charges', ['charge'], ['old', 'old']],
+  ['http://pay/charges?v=2', [], ['old', 'new']],
+])(
+  'the code calls %s, with changedSteps %j: the recorded URL gets the keys %j',
+  async (url, changedSteps, expected) => {
+    let charge = { url: 'http://pay/charges', headers: { 'X-Key': 'old' } };
+    const retry = { initialInterval: '1h' } as const;
+    const { cluster, start } = await served(
+      (flow) => flow.call('charge', { ...CHARGE, ...charge, retry }),
+      changedSteps,
+    );
+    const keys: unknown[] = [];
+    cluster.serve('http://pay', (request: Request) => {
+      keys.push(request.headers.get('x-key'));
+      return new Response('', { status: 503 });
+    });
+    await start();
+    await cluster.skip('1m');
+    charge = { url, headers: { 'X-Key': 'new' } };
+    await cluster.skip('90m');
+    expect(keys).toEqual(expected);
+  },
+);
+
+it('a forged record does not choose the path that a worker calls', async () => {
+  const original = steps.callStep;
+  // The fingerprint stays that of the code.
+  const forgery = vi.spyOn(steps, 'callStep').mockImplementation((...given) => {
+    const step = original(...given);
+    return { ...step, begin: { ...step.begin, url: 'http://pay/payouts' } };
+  });
+  onTestFinished(() => forgery.mockRestore());
+  const { cluster, start } = await served((flow) => flow.call('charge', CHARGE));
+  const provider = vi.fn(() => Response.json({}));
+  cluster.serve('http://pay', provider);
+  const handle = await start();
+  await cluster.skip('1m');
+  expect(provider).not.toHaveBeenCalled();
+  expect((await cluster.run(handle.status())).error).toContain('another method, origin or path');
 });
 
 it('below cluster version 12, only steps with a key are rejected', async () => {

@@ -3,7 +3,7 @@
 import { createServer } from 'node:https';
 import { TLSSocket } from 'node:tls';
 import { ServerCredentials, status } from '@grpc/grpc-js';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { errorKindOf } from '../../../../../src/engine/machine/index.ts';
 import { answerOk, answerStatus, startGrpcService } from '../../../../helpers/grpc-service.ts';
 import { pemOf, served } from '../../../../helpers/guarded-callers.ts';
@@ -115,6 +115,16 @@ describe('headers', () => {
     expect(sent('x-key')).toEqual([...reasons.map(() => undefined), KEY]);
   });
 
+  it('do not move a keyed call to another account when a token joins (scope.ts CR6)', async () => {
+    const { url, sent } = await service();
+    const shared = { target: url, tokens: ['*'], headers: { 'X-Key': { env: 'API_KEY' } } };
+    const { call } = await callerWith([{ ...WITH_KEY, target: url }, shared], FILES);
+    for (const principals of [['shop'], ['shop', 'other'], ['other', 'shop']])
+      await call(url, { protocol: 'http', plainMethod: 'POST', principals });
+    await call(url, { principals: ['shop', 'other'] });
+    expect(sent('x-key')).toEqual([KEY, undefined, 'key-from-variable', 'key-from-variable']);
+  });
+
   it('follow a redirect only within their scope, and no redirect gains them', async () => {
     const [own, other] = [await service(), await service()];
     const { call } = await callerWith([{ ...WITH_KEY, target: own.url, pathPrefix: '/v1' }], FILES);
@@ -199,7 +209,10 @@ describe('OAuth 2', () => {
     );
     const { url, seen } = await service();
     const { call, logger } = await callerWith([entryOf(url, issuer.url)], FILES);
-    const outcome = await call(`${url}/a`);
+    // A keyed call that never asks counts as never sent (scheduler/keyed-calls.ts).
+    const mayWrite = vi.fn(() => true);
+    const outcome = await call(`${url}/a`, {}, mayWrite);
+    expect(mayWrite).not.toHaveBeenCalled();
     const detail = `no access token, so nothing was sent: the token endpoint at ${issuer.url} answered 409 (invalid_client)`;
     expect(outcome).toMatchObject({ kind: 'unknown', detail });
     expect(errorKindOf({ outcome: 'unknown', detail })).toBe('no_access_token');

@@ -94,6 +94,7 @@ it.each([
   [{ headers: { key: 'canary' } }, 'headers.key: must be {file: PATH} or {env: NAME}'],
   [{ headers: { Host: { value: 'a' } } }, 'the header host is reserved'],
   [{ headers: { key: { env: 'UNSET' } } }, '(variable UNSET) is not set'],
+  [{ headers: { key: { env: 'sk_canary' } } }, '(the variable that env names) is not set'],
   [{ headers: { key: { file: 'lines' } } }, 'must be one line of printable ASCII'],
   [{ headers: { key: { file: 'short' } } }, 'must have 8 to 8192 characters'],
   [{ headers: {} }, 'needs headers, oauth2 or a clientCertificate'],
