@@ -152,9 +152,21 @@ export const REPAIR_ENDPOINTS = {
       branchId: text(1_024)
         .optional()
         .describe("Change this step's own headers, instead of those of the transaction."),
+      op: z
+        .enum(['action', 'compensate'])
+        .optional()
+        .describe(
+          "Only this call of a workflow's step. Required if the two have different targets.",
+        ),
       headers: z
         .record(z.string(), z.string().nullable())
         .describe('New values by name, in any case. Null removes a header. All others stay.'),
+      force: z
+        .boolean()
+        .optional()
+        .describe(
+          "Also if a call with an idempotency key may have taken effect, or if the transaction gets a header that was a step's own.",
+        ),
       reason: givenReason,
       planHash,
       dryRun,
@@ -171,7 +183,9 @@ export const REPAIR_ENDPOINTS = {
         .string()
         .max(65_536)
         .optional()
-        .describe('The JSON response of the step. Required if other calls take inputs from it.'),
+        .describe(
+          'The JSON response of the step. Required if other calls take inputs from it, and then it needs `payload:read`.',
+        ),
       outcome: z
         .enum(['succeeded', 'refused', 'not-done'])
         .optional()

@@ -134,6 +134,38 @@ it('a step with an idempotency key is refused until the upgrade is finalized', a
   expect((await client.post('submit', saga)).text).toContain('needs cluster version 12');
 });
 
+it('outcomes and corrections of headers are refused until the upgrade is finalized', async () => {
+  const { client, node } = await openRecorded('0.16.0');
+  const v1 = v1At(node.node(1).url);
+  const gid = 'repaired';
+  const steps = [{ action: `${node.node(1).url}/missing` }];
+  await client.post('submit', { gid, trans_type: 'saga', steps, payloads: ['{}'] });
+  const edit = (dryRun: boolean) =>
+    v1('POST /v1/transactions/{gid}/edit-headers', {
+      gid,
+      headers: { a: 'b' },
+      reason: 'why',
+      dryRun,
+    });
+  const step = { gid, branchId: '01', op: 'action', reason: 'why' };
+  const resolve = (outcome: 'succeeded' | 'refused' | 'not-done', dryRun: boolean) =>
+    v1('POST /v1/transactions/{gid}/resolve-branch', { ...step, outcome, dryRun });
+  const listed = () => v1('GET /v1/transactions/{gid}/repairs', { gid });
+  for (const dryRun of [true, false]) {
+    await expect(edit(dryRun)).rejects.toThrow('needs cluster version 12');
+    for (const outcome of ['succeeded', 'refused', 'not-done'] as const)
+      await expect(resolve(outcome, dryRun)).rejects.toThrow('needs cluster version 12');
+  }
+  expect((await listed()).repairs).toEqual([]);
+  expect((await listed()).actions.map(({ action }) => action)).not.toContain('edit-headers');
+  await v1('POST /v1/upgrade/finalize');
+  expect((await listed()).actions).toContainEqual(
+    expect.objectContaining({ action: 'edit-headers', possible: true }),
+  );
+  expect(await edit(false)).toMatchObject({ changed: true });
+  expect(await resolve('succeeded', false)).toMatchObject({ changed: true });
+});
+
 /** Nobody listens at its URLs, so a repeated step would never end. */
 function workerAt(url: string) {
   const workflow = recordedWorkflow('http://127.0.0.1:9');

@@ -240,9 +240,11 @@ const edit = command({
 function headersIn(lines: string): [string, string][] {
   return lines.split('\n').flatMap((line, at): [string, string][] => {
     if (line.trim() === '') return [];
-    const colon = line.indexOf(':');
-    if (colon < 1) throw usageFailure(`header line ${at + 1} must be like "Name: value"`);
-    return [[line.slice(0, colon).trim(), line.slice(colon + 1).trim()]];
+    // A bare secret such as `sk_live_1:` must not pass for a name, which is audited.
+    const [, name, value] = /^([\w!#$%&'*+.^`|~-]+)\s*:\s*(\S.*)$/s.exec(line.trim()) ?? [];
+    if (name === undefined || value === undefined)
+      throw usageFailure(`header line ${at + 1} must be like "Name: value", in UTF-8`);
+    return [[name, value]];
   });
 }
 
@@ -254,11 +256,13 @@ const editHeaders = command({
   args: { gid: GID },
   options: {
     branch: optional(text('branch', "Change this step's own headers.")),
+    op: optional(choice('op', "Only this call of a workflow's step.", ['action', 'compensate'])),
     header: optional(
       text('header', 'One "Name: value". It is visible to other users in the process list.'),
     ),
     headersFile: optional(text('file', 'Read one "Name: value" per line from this file.')),
     remove: optional(list(text('name', 'Headers to remove.'))),
+    force: flag('Also if a call with an idempotency key may have taken effect.'),
     ...CHANGE_OPTIONS,
     reason: REASON,
   },
@@ -274,7 +278,7 @@ const editHeaders = command({
       throw usageFailure('give --header, --remove, or a --headers-file that is not empty');
     const headers = Object.fromEntries(changes);
     if (Object.keys(headers).length < changes.length) throw usageFailure('a header is named twice');
-    const edited = { gid, branchId, headers, reason };
+    const edited = { gid, branchId, op: input.op, headers, force: input.force, reason };
     return confirmed(session, input, (binding) =>
       session.cluster.call('POST /v1/transactions/{gid}/edit-headers', { ...edited, ...binding }),
     );
@@ -289,7 +293,10 @@ const resolve = command({
   args: STEP,
   options: {
     response: optional(
-      text('json', 'The response of the step, if other calls take inputs from it.'),
+      text(
+        'json',
+        'The response of the step, if other calls take inputs from it. Requires the admin role.',
+      ),
     ),
     outcome: optional(
       choice('outcome', 'For a step with an idempotency key. Default: succeeded.', [

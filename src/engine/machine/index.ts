@@ -35,6 +35,7 @@ export { isOwnGid, lackForSettings, lackOf, may, PERMISSIONS } from './admin/per
 export { releaseMoved } from './admin/quarantine.ts';
 export {
   holdInherited,
+  lackForPlan,
   repairTransaction,
   STEP_BYTES_MAX,
   saveRepaired,

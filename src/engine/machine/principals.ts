@@ -5,8 +5,8 @@
 //   PR1. Principals come from the actor that the leader has checked, never from a request's fields.
 //   PR2. Whoever adds or changes a call, or submits a prepared one, becomes a principal.
 //   PR3. A transaction whose creator is not known never gets any, so nobody can adopt it.
-//   PR4. A repair adds none. Only an admin can change a call, and an admin can issue any token.
-//        An operator is trusted with the responses that it records, as with signals.
+//   PR4. A repair adds none. Only an admin can change a call, or record a response that calls
+//        take inputs from, and an admin can issue any token.
 //   PR5. Whoever has subscribed a URL to a topic is a principal of the calls to it, and of no others.
 //        An admin is none, as in PR4.
 

@@ -5,6 +5,7 @@ import type { AnswerOf, CheckedInputOf } from '../../contract/index.ts';
 import {
   discardTransaction,
   INTEGRITY_VERSION,
+  lackForPlan,
   type Occasion,
   objectionToDiscard,
   PROVIDERS_VERSION,
@@ -30,9 +31,12 @@ export const repairHandlers = (repair = repairing(new Previews<string>(PREVIEWS_
   ({
     'GET /v1/transactions/{gid}/repairs': async ({ gid }, call) => {
       const stored = await find(gid, call);
+      const editsHeaders = call.replica.admin.isAtLeast(PROVIDERS_VERSION);
       return {
         gid,
-        actions: possibleRepairs(stored, occasionOf(call)),
+        actions: possibleRepairs(stored, occasionOf(call)).filter(
+          ({ action }) => editsHeaders || action !== 'edit-headers',
+        ),
         repairs: shownRepairs(stored),
       };
     },
@@ -152,6 +156,8 @@ async function reportOf(request: RepairRequest & { readonly gid: string }, call:
   const occasion = occasionOf(call);
   const plan = planRepair(stored, request, occasion);
   if (plan.kind === 'refused') throw new ApiError(plan.code, plan.message);
+  const lack = lackForPlan(call.actor, plan);
+  if (lack !== undefined) throw new ApiError('FORBIDDEN', lack);
   return repairReport(stored, request, plan, occasion);
 }
 

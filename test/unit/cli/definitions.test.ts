@@ -56,6 +56,7 @@ it.each([
   ],
   ['txn list --target a --target b', '--target must be given only once'],
   ['txn list --created-to 2026-02-30T00:00:00Z', '--created-to must be a UTC timestamp'],
+  ['txn edit-headers g --reason r --header sk_live_1:', 'header line 1 must be like'],
   ['txn list --stuck --not-stuck', 'but not both'],
   ['txn retry --yes', 'give either a gid, or a filter'],
   ['txn retry a --stuck', 'give either a gid, or a filter'],

@@ -7,12 +7,12 @@ import { originOf } from '../../state/index.ts';
 import { calledTargetOf, isFinal, type Transaction } from '../../transaction/index.ts';
 import { type AdminContext, load } from '../creation.ts';
 import { changedNames } from '../repairs/headers.ts';
-import type { RepairRequest } from '../repairs/plan.ts';
+import type { Planned, RepairRequest } from '../repairs/plan.ts';
 import { planMismatch, planRepair, type RepairReport, repairReport } from '../repairs/repair.ts';
 import { held, isHeld, isUncertain, mayBeUncommitted } from '../uncertain.ts';
 import { adminCommand } from './command.ts';
 import { lackOf } from './permissions.ts';
-import { type AdminOutcome, refuse } from './types.ts';
+import { type Actor, type AdminOutcome, refuse } from './types.ts';
 
 const FURTHER_NEEDS: Partial<Record<RepairRequest['action'], Permission>> = {
   'edit-branch': 'payload:read',
@@ -43,6 +43,8 @@ export const repairTransaction = adminCommand({
     const occasion = { state, timeMs, by: actor.name, reason };
     const plan = planRepair(stored, request, occasion);
     if (plan.kind === 'refused') return plan;
+    const lackOfPlan = lackForPlan(actor, plan);
+    if (lackOfPlan !== undefined) return refuse('FORBIDDEN', lackOfPlan);
     const answer = repairReport(stored, request, plan, occasion);
     const mismatch = planMismatch(answer, request.planHash);
     if (mismatch !== undefined) return mismatch;
@@ -62,6 +64,12 @@ export const repairTransaction = adminCommand({
     return { kind: 'done', answer, auditEvent };
   },
 });
+
+/** Choosing the inputs of a call is an edit of it (principals.ts PR4). */
+export function lackForPlan(actor: Actor, { shapesCalls }: Planned): string | undefined {
+  const lack = shapesCalls === true ? lackOf(actor, 'payload:read') : undefined;
+  return lack && `later calls take their inputs from the response, so ${lack}`;
+}
 
 /** Answers with the number of gids that it has looked at (uncertain.ts U1). */
 export const holdInherited = adminCommand({
@@ -100,9 +108,12 @@ export function saveRepaired(
 
 function auditedRequest(request: RepairRequest): object {
   if (request.action === 'add-branch') return { branchId: request.branchId };
-  if (request.action === 'edit-headers')
-    return { branchId: request.branchId, ...changedNames(request.headers) };
-  return request.action === 'edit-branch' && request.force === true ? { force: true } : {};
+  if (request.action === 'resolve-branch')
+    return request.outcome === undefined ? {} : { outcome: request.outcome };
+  const forced = 'force' in request && request.force === true ? { force: true } : {};
+  if (request.action !== 'edit-headers') return forced;
+  const { branchId, op, headers } = request;
+  return { branchId, op, ...changedNames(headers), ...forced };
 }
 
 /** Any part of a URL but its target can be secret, and a hash can reveal a short payload. */

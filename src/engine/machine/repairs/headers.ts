@@ -5,16 +5,18 @@
 //       secrets under one name.
 //   H2. No message, summary or audit record has a header's value.
 //   H3. Idempotency keys stay. A call under a new key could repeat one that has taken effect.
+//   H4. What could repeat a call, or spread a step's secret, needs force (header-risks.ts).
 
 import { retryNow } from '../../patterns/index.ts';
 import {
   extensionsLength,
   isFinal,
   metadataProblem,
-  stepOptionsOf,
   type Transaction,
   transportOf,
 } from '../../transaction/index.ts';
+import { targetOfRow } from '../obstacles.ts';
+import { keyHeaderProblem, lowerNames, overridingIds, riskOf } from './header-risks.ts';
 import {
   branchesText,
   type HeaderCorrection,
@@ -38,18 +40,25 @@ const encoder = new TextEncoder();
 
 export function planHeaders(
   stored: Transaction,
-  { branchId, headers: changes }: HeaderCorrection,
-  { timeMs }: Occasion,
+  correction: HeaderCorrection,
+  occasion: Occasion,
 ): Plan {
+  const { branchId, op, headers: changes } = correction;
   if (isFinal(stored.state.status)) return hasEnded(stored);
+  if (op !== undefined && (branchId === undefined || stored.definition.type !== 'workflow'))
+    return impossible("op is only for a workflow's step, which branchId must name");
   const edited =
-    branchId === undefined ? ofTransaction(stored, changes) : ofStep(stored, branchId, changes);
+    branchId === undefined ? ofTransaction(stored, changes) : ofStep(stored, branchId, correction);
   if ('kind' in edited) return edited;
-  const whose = branchId === undefined ? 'the transaction' : branchesText([branchId]);
+  const step = branchId === undefined ? 'the transaction' : branchesText([branchId]);
+  const whose = op === undefined ? step : `the ${op} of ${step}`;
   const warnings = warningsOf(stored, branchId, changes);
   if (edited === stored)
     return { ...unchanged(stored, `the headers of ${whose} are so already`), warnings };
-  const problem = grpcProblem(stored, branchId, changes);
+  const problem =
+    grpcProblem(stored, branchId, changes) ??
+    keyHeaderProblem(stored, edited) ??
+    (correction.force === true ? undefined : riskOf(stored, edited, correction, occasion));
   if (problem !== undefined) return impossible(problem);
   const { set, removed } = changedNames(changes);
   const parts = [
@@ -57,7 +66,7 @@ export function planHeaders(
     ...(removed.length > 0 ? [`loses ${removed.join(', ')}`] : []),
   ];
   const summary = `Of its headers, ${whose} ${parts.join(' and ')}. The transaction is tried again now.`;
-  return { kind: 'planned', after: retryNow(edited, timeMs), summary, warnings };
+  return { kind: 'planned', after: retryNow(edited, occasion.timeMs), summary, warnings };
 }
 
 export function changedNames(changes: Changes): Record<'set' | 'removed', readonly string[]> {
@@ -66,10 +75,6 @@ export function changedNames(changes: Changes): Record<'set' | 'removed', readon
     set: names.filter((name) => changes[name] !== null),
     removed: names.filter((name) => changes[name] === null),
   };
-}
-
-function lowerNames(headers: object): ReadonlySet<string> {
-  return new Set(Object.keys(headers).map((name) => name.toLowerCase()));
 }
 
 /** Undefined: they are so already. A string says why they cannot be stored. */
@@ -98,9 +103,14 @@ function ofTransaction(stored: Transaction, changes: Changes): Transaction | Ref
   };
 }
 
-function ofStep(stored: Transaction, branchId: string, changes: Changes): Transaction | Refused {
+function ofStep(
+  stored: Transaction,
+  branchId: string,
+  { op, headers: changes }: HeaderCorrection,
+): Transaction | Refused {
   const { definition, state } = stored;
-  if (definition.type === 'workflow') return ofKeyedRows(stored, branchId, changes);
+  if (definition.type === 'workflow')
+    return ofKeyedRows(stored, { branchId, op, headers: changes });
   const { steps, options } = definition;
   const at = /^(?:0[1-9]|[1-9]\d+)$/.test(branchId) ? Number(branchId) - 1 : steps.length;
   if (at >= steps.length) {
@@ -123,24 +133,28 @@ function ofStep(stored: Transaction, branchId: string, changes: Changes): Transa
 /** The action and the compensation of a workflow's step each have a copy. */
 function ofKeyedRows(
   stored: Transaction,
-  branchId: string,
-  changes: Changes,
+  { branchId, op, headers: changes }: HeaderCorrection,
 ): Transaction | Refused {
   const { definition, state } = stored;
   let { branches } = state;
-  let isFound = false;
+  const targets = new Set<string>();
   for (const [row, progress] of state.branches.entries()) {
     const { key } = progress;
-    if (key === undefined || key.call.isCode || definition.branches[row]?.branchId !== branchId)
-      continue;
-    isFound = true;
+    const branch = definition.branches[row];
+    if (key === undefined || key.call.isCode || branch?.branchId !== branchId) continue;
+    if (op !== undefined && branch?.op !== op) continue;
+    targets.add(targetOfRow(stored, row));
     const headers = corrected(key.call.headers, changes);
     if (typeof headers === 'string') return impossible(headers);
     if (headers === undefined) continue;
     branches = branches.with(row, { ...progress, key: { ...key, call: { ...key.call, headers } } });
   }
-  if (!isFound)
-    return impossible('in a workflow, branchId must name a call with an idempotency key');
+  if (targets.size === 0)
+    return impossible('in a workflow, branchId and op must name a call with an idempotency key');
+  if (targets.size > 1)
+    return impossible(
+      `the step calls ${[...targets].join(' and ')}, so name one call with op: action or compensate`,
+    );
   return branches === state.branches ? stored : { definition, state: { ...state, branches } };
 }
 
@@ -160,18 +174,14 @@ function grpcProblem(
 }
 
 function warningsOf(
-  { definition, state }: Transaction,
+  stored: Transaction,
   step: string | undefined,
   changes: Changes,
 ): readonly string[] {
+  const { definition, state } = stored;
   const warnings: string[] = [];
-  const names = lowerNames(changes);
-  const overriding = definition.branches.filter((_branch, row) => {
-    const own = state.branches[row]?.key?.call.headers ?? stepOptionsOf(definition, row)?.headers;
-    return step === undefined && [...lowerNames(own ?? {})].some((name) => names.has(name));
-  });
-  if (overriding.length > 0) {
-    const branchIds = [...new Set(overriding.map(({ branchId }) => branchId))];
+  const branchIds = step === undefined ? overridingIds(stored, lowerNames(changes)) : [];
+  if (branchIds.length > 0) {
     warnings.push(
       `The own header of that name stays in ${branchesText(branchIds)}. Name a branch to correct it.`,
     );

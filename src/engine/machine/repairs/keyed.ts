@@ -27,6 +27,7 @@ import {
   impossible,
   type Occasion,
   type Plan,
+  type Planned,
   type Refused,
   type Resolution,
   signed,
@@ -54,7 +55,7 @@ export function planKeyedOutcome(
   const { timeMs } = occasion;
   const refused = outcomeRefusal(stored, { row, name }, resolution, occasion);
   if (refused !== undefined) return refused;
-  const planned = (after: Transaction, summary: string): Plan => ({
+  const planned = (after: Transaction, summary: string): Planned => ({
     kind: 'planned',
     after: retryNow(withProgramWoken(after, timeMs), timeMs),
     summary: `The ${name}, with the key ${keyTextOf(stored, row)}, ${summary}`,
@@ -88,7 +89,8 @@ export function planKeyedOutcome(
   if (typeof values === 'string')
     return impossible(`the ${name} needs another response: ${values}`);
   const result = { detail: signed('marked as done', occasion), data: response ?? '', values };
-  return planned(ended(stored, row, 'succeed', result, timeMs), 'counts as a success.');
+  const plan = planned(ended(stored, row, 'succeed', result, timeMs), 'counts as a success.');
+  return { ...plan, shapesCalls: isResult || values !== undefined };
 }
 
 function outcomeRefusal(

@@ -27,8 +27,12 @@ export interface Resolution extends NamedRow {
 export interface HeaderCorrection {
   /** Absent: the headers of the transaction. */
   readonly branchId?: string | undefined;
+  /** In a workflow, only this call of the step. */
+  readonly op?: string | undefined;
   /** Null removes one. Names match in any case. */
   readonly headers: Readonly<Record<string, string | null>>;
+  /** It is made although it may repeat a call, or give a secret to other services. */
+  readonly force?: boolean | undefined;
 }
 
 export interface LostBranch {
@@ -65,6 +69,8 @@ export interface Planned {
   readonly notUndone?: readonly string[];
   /** Of a repair that concerns one row. */
   readonly row?: number;
+  /** Later calls are made of the response that it records. */
+  readonly shapesCalls?: boolean;
 }
 
 export interface Refused {

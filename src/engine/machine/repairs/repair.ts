@@ -227,8 +227,10 @@ export function possibleRepairs(stored: Transaction, occasion: Occasion) {
       .flatMap((row) => stored.definition.branches[row] ?? [])
       .map(({ branchId, op }) => ({ branchId, op })),
   });
+  const ended = isFinal(stored.state.status) ? hasEnded(stored).message : null;
   return [
     ...ofWhole,
+    { action: 'edit-headers' as const, possible: ended === null, whyNot: ended, branches: [] },
     ofRows('edit-branch', editableRows(stored), 'no call is to be made in its present status'),
     ofRows(
       'resolve-branch',

@@ -345,5 +345,7 @@ function planDone(stored: Transaction, found: Found, named: Resolution, occasion
   );
   const warnings = isCorrected === true ? [warning, CORRECTED_WARNING] : [warning];
   const notUndone = state.status === 'aborting' ? [named.branchId] : [];
-  return { kind: 'planned', after, summary, warnings, notUndone, row };
+  // Without principals, its calls get only what is open to everybody.
+  const shapesCalls = values !== undefined && definition.options.principals !== undefined;
+  return { kind: 'planned', after, summary, warnings, notUndone, row, shapesCalls };
 }

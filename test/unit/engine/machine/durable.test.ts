@@ -312,11 +312,29 @@ it('a repair corrects the headers of a keyed step and its compensation, and keep
         key === undefined ? [] : [providerRequestOf(node.get('g'), row, key.call).headers],
       );
   const before = sent();
-  const edit = { gid: 'g', action: 'edit-headers', headers: { Authorization: 'new' } };
+  const edit = { gid: 'g', action: 'edit-headers', headers: { Authorization: 'new' }, force: true };
   admin('repairTransaction', { ...edit, branchId: 'a' });
   expect(before).toHaveLength(4);
   expect(sent()).toEqual(before.map((one, at) => (at < 2 ? { ...one, ...edit.headers } : one)));
   expect(JSON.stringify(admin('repairTransaction', { ...edit, branchId: 'c' }))).toContain(
     'must name a call with an idempotency key',
   );
+});
+
+it('a repair gives a header to only one of the two targets of a keyed step', () => {
+  const provider = { headers: { Authorization: 'old' } };
+  const compensation = { url: 'http://other/undo', payload: '{}', provider };
+  const { node, admin } = started([
+    { type: 'step', name: 'a', url: 'http://s/do', fingerprint: 'f', provider, compensation },
+  ]);
+  const edit = {
+    gid: 'g',
+    action: 'edit-headers',
+    branchId: 'a',
+    headers: { Authorization: 'new' },
+  };
+  expect(JSON.stringify(admin('repairTransaction', edit))).toContain('name one call with op');
+  admin('repairTransaction', { ...edit, op: 'compensate' });
+  const stored = node.get('g').state.branches.flatMap(({ key }) => key?.call.headers ?? []);
+  expect(stored).toEqual([edit.headers, provider.headers]);
 });

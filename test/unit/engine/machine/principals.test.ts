@@ -9,6 +9,7 @@ import { createPatterns } from '../../../../src/engine/patterns/index.ts';
 import { branchCall } from '../../../../src/engine/scheduler/branch-call.ts';
 import type { TransactionInput, WorkflowEvent } from '../../../../src/engine/transaction/index.ts';
 import { bareInput, bytes, DEFAULTS, Replica, sagaInput } from './fixtures.ts';
+import { HOUR_MS, keyedStep } from './keyed-fixtures.ts';
 
 const token = (name: string): Actor => ({ method: 'token', name, roles: ['service'], address: '' });
 const ORDERS = token('orders');
@@ -107,6 +108,49 @@ it('an admin who repairs or rescues does not join them (PR4)', () => {
   const input = JSON.stringify(edit);
   as(actor, { kind: 'directive', name: 'repairTransaction', input, actor, reason: '' });
   expect(node.get('g').definition.branches.map(({ url }) => url)).toContain('http://t/');
+  expect(principals()).toEqual(['orders']);
+});
+
+function resolving(node: Replica, role: 'operator' | 'admin', branchId: string): string {
+  const actor: Actor = { ...token('ada'), roles: [role] };
+  const response = '{"id":"c1"}';
+  const input = JSON.stringify({
+    gid: 'g',
+    action: 'resolve-branch',
+    branchId,
+    op: 'action',
+    response,
+  });
+  const directive = {
+    kind: 'directive',
+    name: 'repairTransaction',
+    input,
+    actor,
+    reason: '',
+  } as const;
+  return JSON.stringify(node.operate(directive));
+}
+
+it.each([
+  [PROVIDERS_VERSION, 'role admin', ['orders']],
+  [PROVIDERS_VERSION - 1, 'counts as a success', undefined],
+])('in version %i, an operator who chooses inputs is told "%s" (PR4)', (version, told, names) => {
+  const { node, as, principals } = cluster({ version });
+  const extensions = { steps: [{ compensateInputs: { id: '/id' } }, {}] };
+  as(ORDERS, submit(sagaInput('g', 2, { options: { extensions } })));
+  expect(resolving(node, 'operator', '01')).toContain(told);
+  resolving(node, 'admin', '01');
+  expect([node.get('g').state.branches[1]?.status, principals()]).toEqual(['succeed', names]);
+});
+
+it("only an admin records the result of a workflow's step (PR4)", () => {
+  const { node, as, principals } = cluster();
+  const transaction = bareInput('g', { type: 'workflow', queryPrepared: 'http://app/' });
+  const events = [keyedStep('charge')];
+  as(ORDERS, { kind: 'startWorkflow', transaction, defaults: DEFAULTS, run: 'a', events });
+  node.nowMs += HOUR_MS;
+  expect(resolving(node, 'operator', 'charge')).toContain('role admin');
+  expect(resolving(node, 'admin', 'charge')).toContain('counts as a success');
   expect(principals()).toEqual(['orders']);
 });
 

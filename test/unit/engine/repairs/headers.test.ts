@@ -2,6 +2,8 @@
 
 import { expect, it } from 'vitest';
 import { saga } from '../../../helpers/scheduler-node.ts';
+import { KEYED, keyedInput } from '../machine/keyed-fixtures.ts';
+import { KeyedLeader, UNKNOWN } from '../scheduler/keyed-leader.ts';
 import { OperatedNode } from './operated-node.ts';
 
 const EDIT = { action: 'edit-headers' } as const;
@@ -63,4 +65,52 @@ it('is refused for an unknown step, beyond the limits, and to an operator', asyn
   expect(() => node.repair({ ...EDIT, headers: { a: 'b'.repeat(8_190) } })).toThrow('8192 bytes');
   node.actor = { ...node.actor, roles: ['operator'] };
   expect(() => node.repair({ ...EDIT, headers: { a: 'b' } })).toThrow('payload:read');
+});
+
+it("the name of a step's own header goes to all other services only by force", async () => {
+  const { node, lastSent } = await stuck(2, [{ headers: { Authorization: 'old' } }, {}]);
+  const edit = { ...EDIT, headers: { authorization: 'secret' } };
+  expect(() => node.repair(edit)).toThrow('belongs to branch 01');
+  expect(() => node.repair({ ...edit, branchId: '01', op: 'action' })).toThrow('op is only for');
+  node.repair({ ...edit, force: true });
+  await node.clock.advance(50);
+  node.repair({ ...EDIT, branchId: '01', headers: { Authorization: null, 'X-Key': 'new' } });
+  await node.clock.advance(50);
+  expect(lastSent('02')).toMatchObject(edit.headers);
+});
+
+it('a key that a program has stored as a header changes only by force once it may be used', async () => {
+  const { node } = await stuck(2);
+  const edit = { ...EDIT, headers: { 'Idempotency-Key': 'other' } };
+  expect(() => node.repair({ ...edit, branchId: '01' })).toThrow('may have taken effect');
+  expect(node.repair({ ...edit, branchId: '01', force: true }).changed).toBe(true);
+});
+
+it('a keyed call of unknown outcome gets other headers only by force, and keeps its key', async () => {
+  const input = keyedInput([KEYED, KEYED], { options: { branchHeaders: { Account: 'a' } } });
+  const node = await new KeyedLeader().start(input, { 'action 01': UNKNOWN });
+  for (const more of [
+    { headers: { account: 'b' } },
+    { headers: { Account: null } },
+    { branchId: '01', headers: { 'Content-Type': 'text/plain' } },
+  ])
+    expect(() => node.repair({ ...EDIT, ...more })).toThrow('branch 01 may have taken effect');
+  expect(node.repair({ ...EDIT, branchId: '02', headers: { Account: 'b' } }).changed).toBe(true);
+  await node.settle();
+  node.repair({ ...EDIT, headers: { Account: 'c' }, force: true });
+  await node.settle();
+  expect(node.caller.written.at(-1)?.call.headers).toMatchObject({ Account: 'c' });
+  expect(new Set(node.keys).size).toBe(1);
+});
+
+it.each([
+  [{}, 'idempotency-key'],
+  [{ header: 'Request-Id' }, 'REQUEST-ID'],
+])('the header of the key cannot be edited, even by force: %j', async (provider, name) => {
+  const input = keyedInput([{ provider, compensateProvider: provider }]);
+  const node = await new KeyedLeader().start(input, { 'action 01': UNKNOWN });
+  for (const branchId of [undefined, '01']) {
+    const edit = { ...EDIT, branchId, headers: { [name]: 'mine' }, force: true };
+    expect(() => node.repair(edit)).toThrow('carries the idempotency key of branch 01');
+  }
 });

@@ -89,6 +89,18 @@ describe('resolving', () => {
     expect(node.bodies.at(-1)).toBe('{"n":0,"id":"c1"}');
   });
 
+  it('lets an operator record all but a response that calls take inputs from (principals.ts PR4)', async () => {
+    const node = await stuck(keyedInput([{ ...KEYED, compensateInputs: { id: '/id' } }]));
+    await node.abort();
+    node.actor = { ...node.actor, roles: ['operator'] };
+    const chosen = { ...RESOLVE, response: '{"id":"another-charge"}' };
+    expect(() => node.repair(chosen)).toThrow(/take their inputs.*role admin/);
+    expect(await following(node, NOT_DONE)).toEqual(['failed']);
+    const plain = await stuck();
+    plain.actor = node.actor;
+    expect(await following(plain, chosen)).toEqual(['succeed', 'action 02']);
+  });
+
   it('is refused for a row that was never sent, and an outcome for one without a key', async () => {
     const node = await stuck(keyedInput([KEYED, KEYED, {}]));
     expect(() => node.repair({ ...RESOLVE, branchId: '02' })).toThrow('was never sent');
