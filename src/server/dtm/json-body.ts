@@ -163,6 +163,16 @@ export interface GivenStep {
   readonly options?: JsonObject;
 }
 
+/** The options of a step that need `idempotency` (docs/protocol.md §15). */
+export const PROVIDER_FIELDS: readonly string[] = [
+  'refused_by',
+  'method',
+  'encoding',
+  'compensate_method',
+  'compensate_encoding',
+  'compensate_payload',
+];
+
 /** The options of a step, which dtm lacks (docs/protocol.md §13). */
 export const STEP_FIELDS: readonly string[] = [
   'name',
@@ -172,12 +182,7 @@ export const STEP_FIELDS: readonly string[] = [
   'inputs',
   'compensate_inputs',
   'idempotency',
-  'refused_by',
-  'method',
-  'encoding',
-  'compensate_method',
-  'compensate_encoding',
-  'compensate_payload',
+  ...PROVIDER_FIELDS,
 ];
 
 /** @throws InvalidRequestError */

@@ -12,7 +12,7 @@ import {
 } from '../../engine/transaction/index.ts';
 import { InvalidRequestError } from '../listener/errors.ts';
 import { checkBytes } from './input-limits.ts';
-import { type JsonObject, objectOf, readTexts, wrongType } from './json-body.ts';
+import { type JsonObject, objectOf, PROVIDER_FIELDS, readTexts, wrongType } from './json-body.ts';
 import { checkBranchHeaders, checkBranchUrl } from './validation.ts';
 
 const METHODS = ['POST', 'PUT', 'PATCH', 'DELETE'] as const;
@@ -128,15 +128,6 @@ export function checkObjectPayload(json: string, field: string): void {
 
 // ------------------------------------------------------------------------------------------------
 // The steps of sagas and messages.
-
-const PROVIDER_FIELDS = [
-  'refused_by',
-  'method',
-  'encoding',
-  'compensate_method',
-  'compensate_encoding',
-  'compensate_payload',
-];
 
 interface GivenProviderStep {
   readonly action: string;
