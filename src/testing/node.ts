@@ -8,7 +8,7 @@ import { formatDirectory } from '../engine/log/index.ts';
 import type { AppliedEntry } from '../engine/machine/index.ts';
 import type { Coordinator } from '../engine/operations/index.ts';
 import { LocalReplica } from '../engine/replica/index.ts';
-import { isFinal } from '../engine/transaction/index.ts';
+import { isFinal, type Transaction } from '../engine/transaction/index.ts';
 import { NO_PEERS, soleIdentity } from '../server/node/in-memory/alone.ts';
 import { MemoryFiles, MemoryKv } from '../server/node/in-memory/storage.ts';
 import { memoryCaller } from './caller.ts';
@@ -43,6 +43,8 @@ class Life {
 export class MemoryNode {
   /** The gids with that status. */
   readonly prepared = new Set<string>();
+  /** Hears of every version of a transaction that is stored. */
+  onStored: ((transaction: Transaction) => void) | undefined;
   readonly #time: VirtualTime;
   readonly #network: Network;
   readonly #settings: Settings;
@@ -152,6 +154,7 @@ export class MemoryNode {
     this.#appliedIndex = index;
     for (const { gid, before, after } of changes) {
       this.#time.noteEvent();
+      if (after !== undefined) this.onStored?.(after);
       if (after?.state.status === 'prepared') this.prepared.add(gid);
       else this.prepared.delete(gid);
       this.#records.changed(gid, {

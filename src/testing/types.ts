@@ -206,6 +206,8 @@ export interface Scenario<State, Value = unknown, Client = DtmClient>
   /** Throws or returns false if it does not hold. It runs when everything has ended. */
   readonly invariant: (state: State, outcome: Outcome<Value>) => unknown;
   readonly teardown?: (state: State) => unknown;
+  /** Texts that no transaction may store, since queries and backups show what it stores. */
+  readonly secrets?: readonly string[];
   /** The most failures in one run. Default: 2. */
   readonly depth?: number;
   /** Default: 5,000. */
@@ -242,8 +244,8 @@ export interface Exploration {
 }
 
 export interface Finding {
-  /** `error`: `transaction` threw something other than an outcome of the client. */
-  readonly problem: 'invariant' | 'never-ends' | 'error';
+  /** `error`: `transaction` threw something other than an outcome of the client. `secret`: one is stored. */
+  readonly problem: 'invariant' | 'never-ends' | 'error' | 'secret';
   readonly failures: readonly Failure[];
   /** Everything that happened, in words. */
   readonly story: readonly string[];

@@ -1,5 +1,6 @@
 // Searches breadth first, so the first sequence that is found is among the shortest.
 
+import { SECRET_LENGTH_MIN } from '../../client/credentials/shared/redaction.ts';
 import { CLUSTER_OPTIONS } from '../cluster.ts';
 import { ExplorationError } from '../exploration-error.ts';
 import { checkOptions } from '../options.ts';
@@ -19,7 +20,7 @@ const COUNTS = ['depth', 'runsMax', 'attemptsMax'] as const;
 const OPTIONS = [
   ...FUNCTIONS,
   ...COUNTS,
-  ...['teardown', 'allow', 'mustSucceed', 'seed', 'within'],
+  ...['teardown', 'allow', 'mustSucceed', 'secrets', 'seed', 'within'],
   ...CLUSTER_OPTIONS.filter((name) => name !== 'services'),
 ];
 
@@ -31,12 +32,21 @@ function check(scenario: Scenario<unknown>): void {
   if (missing !== undefined) throw new TypeError(`${missing} must be a function`);
   if (!['boolean', 'undefined'].includes(typeof scenario.mustSucceed))
     throw new TypeError('mustSucceed must be true or false');
+  const { secrets = [] }: { readonly secrets?: unknown } = scenario;
+  if (!Array.isArray(secrets) || !secrets.every(isSecret))
+    throw new TypeError(
+      `secrets must be a list of texts of at least ${SECRET_LENGTH_MIN} characters`,
+    );
   for (const name of COUNTS) {
     const least = name === 'depth' ? 0 : 1;
     const { [name]: count = least } = scenario;
     if (!Number.isSafeInteger(count) || count < least)
       throw new TypeError(`${name} must be an integer from ${least}, got ${String(count)}`);
   }
+}
+
+function isSecret(given: unknown): boolean {
+  return typeof given === 'string' && given.length >= SECRET_LENGTH_MIN;
 }
 
 interface Gap {

@@ -10,6 +10,7 @@ import { StandstillError } from '../time.ts';
 import type { Failure, Finding, Outcome, OutcomeCounts, Scenario } from '../types.ts';
 import { Injector } from './injector.ts';
 import { Program } from './program.ts';
+import { storedSecretIn } from './secrets.ts';
 import type { Plan, Planned } from './seed.ts';
 import { storyOf } from './story.ts';
 import { nameOf, shown } from './words.ts';
@@ -46,6 +47,7 @@ export async function runTrial(
   const cluster = new MemoryCluster(scenario);
   try {
     await cluster.ready();
+    const leak = watchSecrets(cluster, scenario.secrets ?? []);
     const program = new Program(cluster);
     const state = await cluster.runAs('the setup', async () => await scenario.setup(cluster));
     try {
@@ -53,13 +55,37 @@ export async function runTrial(
       const untilMs = cluster.time.nowMs + durationMs(scenario.within ?? WITHIN, 'within');
       const bounds = { attemptsMax, untilMs };
       const injector = new Injector(cluster, program, { plan, allow, looksFurther, ...bounds });
-      return await new Run({ scenario, cluster, program, injector, state, ...bounds }).trial();
+      const trial = await new Run({
+        scenario,
+        cluster,
+        program,
+        injector,
+        state,
+        ...bounds,
+      }).trial();
+      return { ...trial, problem: leak() ?? trial.problem };
     } finally {
       await scenario.teardown?.(state);
     }
   } finally {
     await cluster.close();
   }
+}
+
+/** Every version counts: the log keeps what a later one has dropped. */
+function watchSecrets(
+  { node }: MemoryCluster,
+  secrets: readonly string[],
+): () => Problem | undefined {
+  let found: string | undefined;
+  if (secrets.length > 0) {
+    node.onStored = (transaction) => {
+      found ??= storedSecretIn(transaction, secrets);
+    };
+  }
+  const advice =
+    'where a query or a backup can show it. Give credentials to their target, and sign the calls of your own services.';
+  return () => (found === undefined ? undefined : { kind: 'secret', text: `${found}, ${advice}` });
 }
 
 interface RunParts {

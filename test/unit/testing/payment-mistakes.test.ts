@@ -124,6 +124,16 @@ describe("a secret in a workflow's headers", () => {
     expect(message).toContain('Without any failure, the invariant does not hold');
   });
 
+  it('is readable by a query', async () => {
+    const scene = sceneOf(ordering(charging, { headers: { 'X-Internal': 'opens-refunds' } }));
+    const { problem, message } = await findingOf({ ...scene, secrets: ['opens-refunds'] });
+    expect(problem).toBe('secret');
+    expect(message).toMatch(
+      /^Without any failure, secrets\[0\] is stored in the headers .* a query/,
+    );
+    expect(await explore({ ...scene, depth: 0 })).toMatchObject({ isComplete: true });
+  });
+
   it('strands the refund when it is rotated', async () => {
     let secret = '';
     const waiting = ordering((flow) => charging(flow).then(() => flow.sleep('ship', '1h')), {

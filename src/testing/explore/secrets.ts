@@ -1,0 +1,46 @@
+// Finds a secret in what the cluster stores of a transaction. Pure.
+
+import { spellingsOf } from '../../client/credentials/shared/redaction.ts';
+import { workflowDataOf } from '../../engine/patterns/index.ts';
+import type { Transaction } from '../../engine/transaction/index.ts';
+
+const decoder = new TextDecoder();
+
+/** Says where the first one is, by its position in `secrets`. Undefined: there is none. */
+export function storedSecretIn(
+  transaction: Transaction,
+  secrets: readonly string[],
+): string | undefined {
+  const parts = Object.entries(partsOf(transaction)).map(
+    ([name, value]) => [name, textsIn(value).join('\n')] as const,
+  );
+  for (const [at, secret] of secrets.entries()) {
+    const spellings = spellingsOf([secret]);
+    const [name] = parts.find(([, text]) => spellings.some((one) => text.includes(one))) ?? [];
+    if (name !== undefined)
+      return `secrets[${at}] is stored in ${name} of the transaction ${transaction.definition.gid}`;
+  }
+  return undefined;
+}
+
+function partsOf({ definition, state }: Transaction): Readonly<Record<string, unknown>> {
+  const { type, options, branches, queryPrepared, customData, payloads } = definition;
+  return {
+    'the headers': [
+      options.branchHeaders,
+      options.extensions?.steps?.map(({ headers }) => headers),
+      state.branches.map(({ key }) => key?.call.headers),
+    ],
+    'a URL': [queryPrepared, branches.map(({ url }) => url)],
+    'the input': type === 'workflow' ? workflowDataOf(customData) : undefined,
+    'a payload, signal or result': [payloads, state.result],
+    'a response or an error': state.branches.map((one) => [one.firstAttempts, one.lastAttempts]),
+    'the record': [definition, state],
+  };
+}
+
+function textsIn(value: unknown): readonly string[] {
+  if (typeof value === 'string') return [value];
+  if (value instanceof Uint8Array) return [decoder.decode(value)];
+  return typeof value === 'object' && value !== null ? Object.values(value).flatMap(textsIn) : [];
+}
