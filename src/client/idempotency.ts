@@ -4,6 +4,7 @@
 
 import { type Duration, durationMs } from './duration.ts';
 import { checkFields, checkObject, checkText, refused } from './given.ts';
+import type { FieldRule, FieldValue, JsonPointer } from './outcome-rule.ts';
 
 export interface KeyOptions {
   /** How long the provider keeps a key. Past that, an unknown outcome is not repeated. Default: 1 day. */
@@ -27,6 +28,21 @@ export interface ProviderRequestOptions {
   readonly method?: 'POST' | 'PUT' | 'PATCH' | 'DELETE';
   /** `form` sends the payload as application/x-www-form-urlencoded. Default: JSON. */
   readonly encoding?: 'json' | 'form';
+}
+
+/**
+ * A response that proves that nothing was done. 400, 403 and 422 can also answer the repeat of a
+ * success, so they need an object. `{ status }` alone vouches for every response with that status.
+ */
+export type ProviderRefusal =
+  | number
+  | { readonly status: number }
+  | { readonly status: number; readonly path: JsonPointer; readonly values: readonly FieldValue[] }
+  | { readonly status: number; readonly path: JsonPointer; readonly except: readonly FieldValue[] };
+
+/** For a provider that also reports a refusal with a 2xx. */
+export interface ProviderOutcome {
+  readonly field: FieldRule;
 }
 
 export interface IdempotencyOnWire {

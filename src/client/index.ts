@@ -71,7 +71,12 @@ export { type ExpressMiddleware, expressMiddleware } from './handlers/express.ts
 export { fastifyPlugin } from './handlers/fastify.ts';
 export { type FetchHandlerOptions, fetchHandler } from './handlers/fetch.ts';
 export type { CallbackServer, RouteOptions, Routes } from './handlers/routes.ts';
-export type { CallKeyOptions, KeyOptions } from './idempotency.ts';
+export type {
+  CallKeyOptions,
+  KeyOptions,
+  ProviderOutcome,
+  ProviderRefusal,
+} from './idempotency.ts';
 export type { Msg, MsgOptions, MsgStep } from './msg.ts';
 export type { JsonPointer, OutcomeRule } from './outcome-rule.ts';
 export type { Payload } from './payload.ts';

@@ -5,7 +5,15 @@
 /** A JSON Pointer, such as `/id` or `/items/0/price`. Empty: the whole response. */
 export type JsonPointer = '' | `/${string}`;
 
-type FieldValue = string | number | boolean | null;
+export type FieldValue = string | number | boolean | null;
+
+/** A JSON field decides where the status says success. Any other value is retried. */
+export interface FieldRule {
+  readonly path: JsonPointer;
+  readonly success: readonly FieldValue[];
+  readonly failure?: readonly FieldValue[];
+  readonly ongoing?: readonly FieldValue[];
+}
 
 /** The statuses are in addition to 200, 409 and 425, which keep their meaning unless listed. */
 export interface OutcomeRule {
@@ -15,13 +23,7 @@ export interface OutcomeRule {
   readonly ongoing?: readonly number[];
   /** FAILURE and ONGOING in the body mean nothing. */
   readonly ignoreWords?: boolean;
-  /** A JSON field decides where the status says success. Any other value is retried. */
-  readonly field?: {
-    readonly path: JsonPointer;
-    readonly success: readonly FieldValue[];
-    readonly failure?: readonly FieldValue[];
-    readonly ongoing?: readonly FieldValue[];
-  };
+  readonly field?: FieldRule;
 }
 
 /** Unknown keys are passed on, for the coordinator to refuse. */

@@ -10,6 +10,7 @@ import { checkObject, checkStep, checkText, checkTexts } from './given.ts';
 import {
   type CallKeyOptions,
   idempotencyOnWire,
+  type ProviderRefusal,
   type ProviderRequestOptions,
 } from './idempotency.ts';
 import { type JsonPointer, type OutcomeRule, outcomeOnWire } from './outcome-rule.ts';
@@ -45,8 +46,8 @@ export interface SagaStepOptions extends StepOptions {
    * action. A field is null if the action's result is not known, although it may have run.
    */
   readonly compensateInputs?: Readonly<Record<string, Partial<StepResult>>>;
-  /** With `idempotency`: the only statuses that refuse the action. */
-  readonly refusedBy?: readonly number[];
+  /** With `idempotency`: the only errors that refuse the action. */
+  readonly refusedBy?: readonly ProviderRefusal[];
   /** With `idempotency`. Default: the action's payload and encoding, by POST. */
   readonly compensatePayload?: Payload;
   readonly compensateMethod?: ProviderRequestOptions['method'];

@@ -101,6 +101,8 @@ export interface ProviderOptions {
   readonly comparesRequests?: boolean;
   /** With which `explore` declines an action. Default: 402. */
   readonly declineStatus?: number;
+  /** The JSON of that response. With it, the status can be 200. */
+  readonly declineBody?: object;
   /** False gives 401. */
   readonly authorize?: (headers: Headers) => boolean | PromiseLike<boolean>;
 }

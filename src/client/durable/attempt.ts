@@ -170,7 +170,8 @@ function withKey(http: HttpCall, key: HandedKey | undefined): HttpCall {
   for (const one of Object.entries(current ?? {}))
     if (!fixed.includes(one[0].toLowerCase())) headers.set(one[0].toLowerCase(), one);
   const sent = Object.fromEntries(headers.values());
-  return { ...request, headers: sent, refusedBy, trustAnyPage: false, isOfProvider: true };
+  const field = key.outcome?.field;
+  return { ...request, headers: sent, refusedBy, field, trustAnyPage: false, isOfProvider: true };
 }
 
 async function call(
@@ -228,7 +229,7 @@ function outcomeOf(response: ServiceResponse, http: HttpCall, keepsBody: boolean
       const body = text.trim() === '' ? '' : `: ${text.trim()}`;
       return {
         kind: 'unknown',
-        detail: `answered ${status}${doubtOf(response)}${body}`,
+        detail: `answered ${status}${doubtOf(response, http)}${body}`,
         retryAfter,
       };
     }
@@ -236,10 +237,13 @@ function outcomeOf(response: ServiceResponse, http: HttpCall, keepsBody: boolean
 }
 
 /** Why a status that looks like a result is none. */
-function doubtOf({ status, text, redirection }: ServiceResponse): string {
+function doubtOf({ status, text, redirection }: ServiceResponse, { field }: HttpCall): string {
   if (text === undefined) return ' with a body that is too large or cannot be decompressed';
   if (redirection !== undefined) return ' after a redirect';
-  return status < 300 ? ' with an HTML page, like a login page' : '';
+  if (status >= 300) return '';
+  return field === undefined
+    ? ' with an HTML page, like a login page'
+    : ` without a listed value at ${field.path}`;
 }
 
 /** The jitter is a hash, so that a test replays exactly. */

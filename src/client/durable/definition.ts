@@ -3,7 +3,13 @@
 import type { Branch } from '../branch.ts';
 import { type Duration, durationMs } from '../duration.ts';
 import { checkFields, checkObject, checkTexts, type FieldsOf, refused } from '../given.ts';
-import type { CallKeyOptions, KeyOptions, ProviderRequestOptions } from '../idempotency.ts';
+import type {
+  CallKeyOptions,
+  KeyOptions,
+  ProviderOutcome,
+  ProviderRefusal,
+  ProviderRequestOptions,
+} from '../idempotency.ts';
 import type { JsonPointer } from '../outcome-rule.ts';
 import type { Payload } from '../payload.ts';
 import { type InputOf, isSchema, type OutputOf, type Schema, type Serialized } from '../schema.ts';
@@ -20,7 +26,7 @@ export interface RetryPolicy {
   readonly maxInterval?: Duration;
 }
 
-/** `method`, `encoding` and `inputs` need a step with `idempotency`, whose encoding is the default. */
+/** All but `url` and `payload` need a step with `idempotency`, whose encoding is the default. */
 export interface CompensationCall extends ProviderRequestOptions {
   /** `{name}` stands for the input of that name, which is then no field of the payload. */
   readonly url: string;
@@ -28,6 +34,8 @@ export interface CompensationCall extends ProviderRequestOptions {
   readonly payload?: Payload;
   /** Fields that are added to the payload, from the action's response: `{ charge: '/id' }`. */
   readonly inputs?: Readonly<Record<string, JsonPointer>>;
+  /** It is repeated until the field has a value of `success`. */
+  readonly outcome?: ProviderOutcome;
 }
 
 export interface CallStep extends ProviderRequestOptions {
@@ -41,8 +49,10 @@ export interface CallStep extends ProviderRequestOptions {
   readonly idempotency?: 'key' | CallKeyOptions;
   /** With `idempotency` they are stored, and also sent with the compensation. */
   readonly headers?: Readonly<Record<string, string>>;
-  /** Statuses that refuse the step, besides 409. With `idempotency`, only these do. */
-  readonly refusedBy?: readonly number[];
+  /** Statuses that refuse the step, besides 409. With `idempotency`, only these do, and they can name errors. */
+  readonly refusedBy?: readonly ProviderRefusal[];
+  /** With `idempotency`: a field of the response decides what a 2xx means. */
+  readonly outcome?: ProviderOutcome;
   /** Lets an HTML page, or any response behind a redirect, decide the step. It may be a login page. */
   readonly trustAnyPage?: boolean;
   /** Sent by the cluster in a rollback. */

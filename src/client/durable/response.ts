@@ -4,7 +4,10 @@
 // package imports no server code, so test/unit/client/durable/responses.test.ts keeps both alike.
 
 import { wordInError } from '../branch-outcome.ts';
+import type { ProviderRefusal } from '../idempotency.ts';
+import type { FieldRule } from '../outcome-rule.ts';
 import { isSignatureRejection } from '../signature/token.ts';
+import { refuses, verdictByField } from './body-rules.ts';
 
 export type Verdict = 'success' | 'failure' | 'ongoing' | 'unknown';
 
@@ -25,10 +28,12 @@ export interface ServiceResponse {
 }
 
 export interface ResponseRule {
-  readonly refusedBy: readonly number[];
+  readonly refusedBy: readonly ProviderRefusal[];
   readonly trustAnyPage: boolean;
   /** The service has idempotency keys: 409 means that the key is in use, and words mean nothing. */
   readonly isOfProvider?: true;
+  /** Only of a provider. */
+  readonly field?: FieldRule | undefined;
 }
 
 const STATED_ONGOING = /"dtm_result\\?"\s*:\s*\\?"ONGOING\\?"/;
@@ -66,12 +71,13 @@ function verdictOfService(response: ServiceResponse, rule: ResponseRule): Verdic
   return isOk && (rule.trustAnyPage || !isHtmlPage(body)) ? 'success' : 'unknown';
 }
 
-function verdictOfProvider(response: ServiceResponse, { refusedBy }: ResponseRule): Verdict {
+function verdictOfProvider(response: ServiceResponse, { refusedBy, field }: ResponseRule): Verdict {
   const { status, text, redirection } = response;
   if (redirection?.lostBody === true) return 'unknown';
-  if (refusedBy.includes(status)) return 'failure';
+  if (refusedBy.some((one) => refuses(one, status, text ?? ''))) return 'failure';
   const isOk = status >= 200 && status < 300;
-  return isOk && text !== undefined && !isHtmlPage(text.trim()) ? 'success' : 'unknown';
+  if (!isOk || text === undefined || isHtmlPage(text.trim())) return 'unknown';
+  return field === undefined ? 'success' : (verdictByField(field, text) ?? 'unknown');
 }
 
 /** A word in the data of a success means nothing. It counts only in the forms that state a result. */

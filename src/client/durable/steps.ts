@@ -66,6 +66,7 @@ const CALL_FIELDS: FieldsOf<CallStep & { result: unknown }> = {
   idempotency: true,
   headers: true,
   refusedBy: true,
+  outcome: true,
   trustAnyPage: true,
   result: true,
   compensate: true,
@@ -84,6 +85,7 @@ const UNDO_FIELDS: FieldsOf<Undo> = {
   method: true,
   encoding: true,
   inputs: true,
+  outcome: true,
 };
 const RETRY_FIELDS: FieldsOf<RetryPolicy> = {
   maxAttempts: true,
@@ -106,10 +108,7 @@ export function callStep(
   const { url, method = 'POST', headers, refusedBy = [], result, compensate, timeout } = given;
   const path = pathOf(url);
   if (!METHODS.includes(method)) throw refused('method', `one of ${METHODS.join(', ')}`, method);
-  const isStatus = (status: number): boolean =>
-    Number.isInteger(status) && status >= 400 && status < 600;
-  if (!Array.isArray(refusedBy) || !refusedBy.every(isStatus))
-    throw refused('refusedBy', 'a list of statuses from 400 to 599', refusedBy);
+  checkRefusals(refusedBy, given.idempotency !== undefined);
   if (result !== undefined) checkSchema(result, 'result');
   checkTexts(headers, 'headers');
   const body = bodyOf(given);
@@ -139,18 +138,35 @@ export function callStep(
   };
 }
 
+/** The cluster checks the entries of a keyed call. */
+function checkRefusals(given: unknown, isKeyed: boolean): void {
+  const isStatus = (status: unknown): boolean =>
+    typeof status === 'number' && Number.isInteger(status) && status >= 400 && status < 600;
+  if (!Array.isArray(given) || !(isKeyed || given.every(isStatus)))
+    throw refused('refusedBy', 'a list of statuses from 400 to 599', given);
+}
+
 type Keyed = Extract<BeginEvent, { readonly type: 'step' }>['keyed'];
 
 function keyedFieldsOf(given: CallStep, payload: string): Keyed {
-  const { idempotency, method, encoding, headers, refusedBy = [] } = given;
+  const { idempotency, method, encoding, headers, outcome, refusedBy = [] } = given;
   if (idempotency === undefined) {
     if (encoding !== undefined) throw new UsageError("encoding needs idempotency: 'key'");
+    if (outcome !== undefined) throw new UsageError("outcome needs idempotency: 'key'");
     return undefined;
   }
   if (given.trustAnyPage === true)
     throw new UsageError('trustAnyPage is not for a step with idempotency');
   const onWire = idempotencyOnWire(idempotency, 'call');
-  return { idempotency: onWire, payload, method, encoding, headers, refused_by: refusedBy };
+  return {
+    idempotency: onWire,
+    payload,
+    method,
+    encoding,
+    headers,
+    outcome,
+    refused_by: refusedBy,
+  };
 }
 
 export function codeStep(
@@ -218,18 +234,18 @@ function bodyOf(holder: { readonly payload?: unknown }, absent = '{}'): string {
 function undoOf(undo: Undo, stepBody: string, keyed: Keyed): Compensation {
   if (typeof undo !== 'object') throw refused('compensate', '{ url, payload }', undo);
   checkFields(checkObject(undo, 'compensate'), 'compensate', UNDO_FIELDS);
-  const { url, method, encoding = keyed?.encoding, inputs } = undo;
+  const { url, method, encoding = keyed?.encoding, inputs, outcome } = undo;
   if (typeof url !== 'string' || url === '') throw refused('compensate.url', 'a URL', url);
   const payload = bodyOf(undo, stepBody);
   if (keyed === undefined) {
-    if ((method ?? encoding ?? inputs) === undefined) return { url, payload };
+    if ((method ?? encoding ?? inputs ?? outcome) === undefined) return { url, payload };
     throw new UsageError(
-      "method, encoding and inputs of compensate need a call with idempotency: 'key'",
+      "method, encoding, inputs and outcome of compensate need a call with idempotency: 'key'",
     );
   }
   checkTexts(inputs, 'compensate.inputs');
   const idempotency = { ...keyed.idempotency, lookup: undefined };
-  return { url, payload, idempotency, method, encoding, inputs, headers: keyed.headers };
+  return { url, payload, idempotency, method, encoding, inputs, outcome, headers: keyed.headers };
 }
 
 function positiveMs(duration: Duration, option: string): number {

@@ -10,7 +10,7 @@ import {
   RefusedError,
   UsageError,
 } from '../errors.ts';
-import type { IdempotencyOnWire } from '../idempotency.ts';
+import type { IdempotencyOnWire, ProviderOutcome, ProviderRefusal } from '../idempotency.ts';
 import { payloadBytes, payloadText } from '../payload.ts';
 import type { TransactionRequest } from '../transaction.ts';
 import { WorkflowNotFoundError } from './errors.ts';
@@ -32,6 +32,7 @@ interface KeyedFields {
   readonly method?: string | undefined;
   readonly encoding?: string | undefined;
   readonly headers?: Headers | undefined;
+  readonly outcome?: ProviderOutcome | undefined;
 }
 
 export type BeginEvent =
@@ -42,7 +43,7 @@ export type BeginEvent =
       readonly fingerprint: string;
       readonly compensation: Compensation | undefined;
       /** The event is then sent with the type `keyed_step`. */
-      readonly keyed?: KeyedFields & { readonly refused_by?: readonly number[] };
+      readonly keyed?: KeyedFields & { readonly refused_by?: readonly ProviderRefusal[] };
     }
   | { readonly type: 'sleep' | 'wait'; readonly name: string; readonly duration_ms: number };
 
@@ -103,9 +104,10 @@ export interface OpenStep {
 export interface HandedKey {
   readonly key: string;
   readonly expires_at_ms: number;
-  /** These three are for a call. The request is as recorded, so that every attempt is the same. */
+  /** These four are for a call. The request is as recorded, so that every attempt is the same. */
   readonly header?: string;
-  readonly refused_by?: readonly number[];
+  readonly refused_by?: readonly ProviderRefusal[];
+  readonly outcome?: ProviderOutcome;
   readonly request?: {
     readonly url: string;
     readonly method: string;

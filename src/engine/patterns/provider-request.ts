@@ -60,7 +60,8 @@ export function providerRequestOf(
   const { op, url = '' } = definition.branches[row] ?? {};
   const key = keyTextOf(transaction, row);
   const shared = overridden(sentHeadersOf(definition, row), call.headers ?? {});
-  const field = op === 'action' ? stepOptionsOf(definition, row)?.outcome?.field : undefined;
+  const step = stepOptionsOf(definition, row);
+  const field = call.field ?? (op === 'action' ? step?.outcome : step?.compensateOutcome)?.field;
   const rule = { isOfProvider: true, ignoresWords: true, ...(field && { field }) } as const;
   if (call.lookup !== undefined && isLookup(transaction, row)) {
     return {
@@ -84,7 +85,14 @@ export function providerRequestOf(
     method: call.method ?? 'POST',
     headers: overridden(shared, own),
     body: isForm ? encoder.encode(formOf(decoder.decode(json).trim() || '{}')) : json,
-    outcomeRule: { ...rule, failure: call.refusedBy ?? [] },
+    outcomeRule: { ...rule, ...refusalsOf(call) },
+  };
+}
+
+function refusalsOf({ refusedBy = [] }: ProviderCall): OutcomeRule {
+  return {
+    failure: refusedBy.filter((one) => typeof one === 'number'),
+    bodyRefusals: refusedBy.filter((one) => typeof one !== 'number'),
   };
 }
 

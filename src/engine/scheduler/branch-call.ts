@@ -17,6 +17,7 @@ import {
   type BranchProgress,
   type BranchResult,
   callTimeoutMs,
+  DETAIL_BYTES_MAX,
   headerOptionsOf,
   lastAttempt,
   outcomeRuleOf,
@@ -24,6 +25,7 @@ import {
   type StepValues,
   sentHeadersOf,
   type Transaction,
+  truncateText,
 } from '../transaction/index.ts';
 
 const NO_PAYLOAD = new Uint8Array();
@@ -58,7 +60,8 @@ export function branchCall(
   const { key } = progressOf(transaction, row);
   if (key !== undefined) {
     const { method, body, ...request } = providerRequestOf(transaction, row, key.call);
-    return { ...call, ...request, protocol: 'http', plainMethod: method, payload: body };
+    const isSource = isSourceRow(transaction, row);
+    return { ...call, ...request, protocol: 'http', plainMethod: method, payload: body, isSource };
   }
   return definition.options.extensions === undefined ? plain : extended(plain, transaction, row);
 }
@@ -86,7 +89,13 @@ function extended(call: BranchCall, transaction: Transaction, row: number): Bran
     timeoutMs: call.timeoutMs,
     principals: call.principals,
     outcomeRule: outcomeRuleOf(definition, row) ?? call.outcomeRule,
+    isSource: isSourceRow(transaction, row),
   };
+}
+
+/** Only a row that no call needs is content with an empty response. */
+function isSourceRow(transaction: Transaction, row: number): boolean {
+  return valuesNeededOf(transaction, row, '') !== undefined;
 }
 
 // ------------------------------------------------------------------------------------------------
@@ -102,12 +111,14 @@ export function withValues(transaction: Transaction, row: number, end: CallEnd):
   const isPlain = transaction.definition.options.extensions === undefined;
   if (isPlain && transaction.state.branches[row]?.key === undefined) return end;
   const values = valuesNeededOf(transaction, row, end.detail);
-  if (typeof values !== 'string') return values === undefined ? end : { values, ...end };
+  if (values === undefined) return end;
+  const detail = truncateText(end.detail, DETAIL_BYTES_MAX);
+  if (typeof values !== 'string') return { values, ...end, detail };
   const reason = `sent an answer without the values that other calls need: ${values}`;
   return {
     kind: 'unknown',
     reason,
-    detail: `${reason}: ${end.detail}`,
+    detail: `${reason}: ${detail}`,
     durationMs: end.durationMs,
   };
 }

@@ -24,6 +24,8 @@ export interface BranchCall {
   readonly principals?: readonly string[] | undefined;
   /** The service does not speak dtm's protocol: this method is used, and no query is added. */
   readonly plainMethod?: HttpMethod | undefined;
+  /** Other calls take values from its response, so a success keeps more than the start of it. */
+  readonly isSource?: boolean | undefined;
 }
 
 export type CallOutcome =

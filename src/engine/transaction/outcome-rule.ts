@@ -1,7 +1,7 @@
 // A client's rule for what a response over HTTP means (docs/protocol.md §13.3).
 
 import { jsonValueAt } from './json-pointer.ts';
-import type { Attempt, OutcomeRule } from './types.ts';
+import type { Attempt, BodyRefusal, OutcomeRule } from './types.ts';
 
 type Verdict = Exclude<Attempt['outcome'], 'unknown'>;
 
@@ -34,6 +34,13 @@ function statusOfProvider({ failure = [] }: OutcomeRule, status: number): number
   return status >= 200 && status < 300 ? DTM_STATUSES.success : NO_RESULT;
 }
 
+/** Whether the start of a long response is not enough. */
+export function readsBody(rule: OutcomeRule | undefined): boolean {
+  if (rule === undefined) return false;
+  const { field, bodyRefusals = [], isOfTypedWorkflow } = rule;
+  return field !== undefined || bodyRefusals.length > 0 || isOfTypedWorkflow === true;
+}
+
 export function isDtmStatus(status: number): boolean {
   return status === 200 || status === 409 || status === 425;
 }
@@ -43,10 +50,22 @@ export function verdictByField(
   field: NonNullable<OutcomeRule['field']>,
   body: string,
 ): Verdict | undefined {
-  const text = isReadableJson(body) ? jsonValueAt(body, field.path) : undefined;
-  if (text === undefined) return undefined;
-  const value: unknown = JSON.parse(text);
+  const value = valueAt(body, field.path);
   return VERDICTS.find((verdict) => field[verdict]?.some((listed) => listed === value));
+}
+
+/** In doubt it is none: `except: [704]` also leaves out "704", and a missing value proves nothing. */
+export function isRefusedByBody(refusal: BodyRefusal, body: string): boolean {
+  const value = valueAt(body, refusal.path);
+  if (refusal.values !== undefined) return refusal.values.some((one) => one === value);
+  const isScalar =
+    typeof value === 'string' || typeof value === 'number' || typeof value === 'boolean';
+  return isScalar && refusal.except?.every((one) => String(one) !== String(value)) === true;
+}
+
+function valueAt(body: string, path: string): unknown {
+  const text = isReadableJson(body) ? jsonValueAt(body, path) : undefined;
+  return text === undefined ? undefined : JSON.parse(text);
 }
 
 export function isReadableJson(body: string): boolean {

@@ -84,13 +84,24 @@ export interface ProviderCall {
   readonly lifetimeMs?: number | undefined;
   readonly method?: HttpMethod | undefined;
   readonly encoding?: 'form' | undefined;
-  readonly refusedBy?: readonly number[] | undefined;
+  readonly refusedBy?: readonly ProviderRefusal[] | undefined;
   /** A rollback asks there by GET, instead of repeating the action. */
   readonly lookup?: { readonly url: string; readonly settleMs?: number | undefined } | undefined;
-  /** These three are for workflows. `inputs`: JSON Pointers into the result of the action. */
+  /** These four are for workflows. `inputs`: JSON Pointers into the result of the action. */
   readonly inputs?: StepValues | undefined;
   readonly headers?: Readonly<Record<string, string>> | undefined;
+  readonly field?: OutcomeRule['field'] | undefined;
   readonly isCode?: true | undefined;
+}
+
+export type ProviderRefusal = number | BodyRefusal;
+
+/** The status refuses only if the body has one of `values` at `path`, or one that is not in `except`. */
+export interface BodyRefusal {
+  readonly status: number;
+  readonly path: string;
+  readonly values?: readonly FieldValue[];
+  readonly except?: readonly FieldValue[];
 }
 
 /** What is known of a row's idempotency key (patterns/keyed-steps.ts). Stored as JSON. */
@@ -139,8 +150,9 @@ export interface OutcomeRule {
   };
   /** The cluster's own rule, which is never stored: the body is read as by `flow.call`. */
   readonly isOfTypedWorkflow?: true;
-  /** Likewise: any 2xx is a success, and only the statuses in `failure` refuse. */
+  /** Likewise: any 2xx is a success, and only `failure` and `bodyRefusals` refuse. */
   readonly isOfProvider?: true;
+  readonly bodyRefusals?: readonly BodyRefusal[];
 }
 
 /** Defaults of the node that received the request; they travel with the command (P3). */

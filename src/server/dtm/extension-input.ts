@@ -177,6 +177,9 @@ function stepsOf(
 /** As `objectIn`, and `idempotency` may be the word `key`. */
 function withProviderFieldsParsed(given: JsonObject, step: string, limits: JsonLimits): JsonObject {
   const { idempotency, refused_by: statuses } = given;
+  const isWord = typeof idempotency === 'string' && !idempotency.includes('{');
+  if (isWord && idempotency !== 'key')
+    throw wrongType(`${step}.idempotency`, '"key" or an object', idempotency);
   return present<JsonObject>({
     ...given,
     idempotency: idempotency === 'key' ? {} : objectIn(idempotency, `${step}.idempotency`, limits),

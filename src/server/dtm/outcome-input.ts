@@ -53,13 +53,25 @@ export function outcomeRuleOf(given: JsonObject, name: string): OutcomeRule {
 
 function fieldOf(given: unknown, name: string): NonNullable<OutcomeRule['field']> {
   const field = objectOf(given, name, ['path', ...VERDICTS]);
-  const path = field['path'] ?? null;
-  if (typeof path !== 'string' || path.length > TEXT_LENGTH_MAX || !isJsonPointer(path)) {
-    throw wrongType(`${name}.path`, 'a JSON Pointer such as "/status"', path);
-  }
+  const path = pointerOf(field['path'], `${name}.path`);
   const lists = listsOf(field, name, VALUE);
   if (lists.success !== undefined) return { path, ...lists };
   throw new InvalidRequestError(`${name}.success must list the values that mean success`);
+}
+
+/** @throws InvalidRequestError */
+export function pointerOf(path: unknown, name: string): string {
+  if (typeof path === 'string' && path.length <= TEXT_LENGTH_MAX && isJsonPointer(path))
+    return path;
+  throw wrongType(name, 'a JSON Pointer such as "/status"', path ?? null);
+}
+
+/** @throws InvalidRequestError */
+export function fieldValuesOf(given: unknown, name: string): readonly FieldValue[] {
+  const list: readonly unknown[] = Array.isArray(given) ? given : [];
+  const fits = (item: unknown): item is FieldValue => VALUE.fits(item, 'failure');
+  if (list.length > 0 && list.length <= LISTED_MAX && list.every(fits)) return list;
+  throw wrongType(name, `an array of 1 to ${LISTED_MAX} ${VALUE.wanted('failure')}`, given);
 }
 
 function listsOf<T>(given: JsonObject, name: string, { wanted, fits }: Item<T>): Lists<T> {

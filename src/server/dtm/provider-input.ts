@@ -5,6 +5,7 @@ import {
   isHttpUrl,
   isJsonPointer,
   KEY_PLACEHOLDER,
+  type OutcomeRule,
   PLACEHOLDERS,
   type ProviderCall,
   placeholdersIn,
@@ -13,19 +14,17 @@ import {
 import { InvalidRequestError } from '../listener/errors.ts';
 import { checkBytes } from './input-limits.ts';
 import { type JsonObject, objectOf, PROVIDER_FIELDS, readTexts, wrongType } from './json-body.ts';
+import { outcomeRuleOf } from './outcome-input.ts';
+import { refusalsOf } from './refusal-input.ts';
 import { checkBranchHeaders, checkBranchUrl } from './validation.ts';
 
 const METHODS = ['POST', 'PUT', 'PATCH', 'DELETE'] as const;
 const DURATION_MS_MIN = 1_000;
 const DURATION_MS_MAX = 3_650 * 86_400_000;
-const STATUSES_MAX = 32;
 const CALL_BYTES_MAX = 8 * 1024;
 const HEADER_NAME = /^[A-Za-z][\w-]{0,63}$/;
 const RESERVED_HEADER =
   /^(?:assent-.*|accept.*|content-.*|proxy-.*|authorization|connection|expect|host|keep-alive|te|trailer|transfer-encoding|upgrade|user-agent)$/i;
-/** These can come before the provider has looked at the key, so an earlier attempt may have won. */
-const NO_REFUSALS: readonly unknown[] = [401, 407, 408, 409, 425, 429];
-const REFUSALS_RULE = `at most ${STATUSES_MAX} statuses from 400 to 499, except ${NO_REFUSALS.join(', ')}, which say nothing about an earlier attempt`;
 
 export function newKeySeed(): string {
   return randomUUID();
@@ -64,12 +63,10 @@ function providerCallOf({ idempotency, holder, place, prefix = '' }: Given): Pro
 function providerActionOf(given: Given, url: string): ProviderCall {
   const { idempotency, holder, place } = given;
   const refusedBy: unknown = holder['refused_by'] ?? undefined;
-  if (refusedBy !== undefined && !areRefusals(refusedBy))
-    throw wrongType(`${place}.refused_by`, REFUSALS_RULE, refusedBy);
   const lookup = idempotency['lookup'] ?? undefined;
   return {
     ...providerCallOf(given),
-    refusedBy,
+    refusedBy: refusedBy === undefined ? undefined : refusalsOf(refusedBy, `${place}.refused_by`),
     lookup: lookup === undefined ? undefined : lookupOf(lookup, url, `${place}.idempotency.lookup`),
   };
 }
@@ -78,10 +75,12 @@ function isKeyHeader(name: unknown): name is string {
   return typeof name === 'string' && HEADER_NAME.test(name) && !RESERVED_HEADER.test(name);
 }
 
-function areRefusals(list: unknown): list is readonly number[] {
-  const isRefusal = (status: unknown): boolean =>
-    typeof status === 'number' && /^4\d\d$/.test(String(status)) && !NO_REFUSALS.includes(status);
-  return Array.isArray(list) && list.length <= STATUSES_MAX && list.every(isRefusal);
+/** @throws InvalidRequestError */
+function checkOnlyField(rule: OutcomeRule | undefined, field: string): void {
+  if ((rule?.success ?? rule?.failure ?? rule?.ongoing) === undefined) return;
+  throw new InvalidRequestError(
+    `${field} can only have a field: its step has an idempotency key, so refused_by lists its statuses`,
+  );
 }
 
 function durationOf(value: unknown, field: string): number | undefined {
@@ -155,12 +154,9 @@ export function providerOptionsOf(step: GivenProviderStep, place: string): StepO
     const why = isOfSaga ? 'the step has no compensation' : 'a message cannot be rolled back';
     throw new InvalidRequestError(`${place}.${idle} has no effect, because ${why}`);
   }
-  const { outcome = {}, compensateOutcome, inputs = {}, compensateInputs = {} } = options;
-  if ((outcome.success ?? outcome.failure ?? outcome.ongoing ?? compensateOutcome) !== undefined) {
-    throw new InvalidRequestError(
-      `${place} has an idempotency key, so refused_by lists its statuses, and an outcome rule can only have a field`,
-    );
-  }
+  const { outcome, compensateOutcome, inputs = {}, compensateInputs = {} } = options;
+  checkOnlyField(outcome, `${place}.outcome`);
+  checkOnlyField(compensateOutcome, `${place}.compensate_outcome`);
   checkProviderUrl(action, Object.keys(inputs), `${place}.action`);
   const idempotency = objectOf(fields['idempotency'], `${place}.idempotency`);
   const given = { idempotency, holder: fields, place };
@@ -208,7 +204,8 @@ export function workflowActionOf(event: JsonObject, place: string, url: string):
   };
   if (url === '') return codeOf(given);
   checkProviderUrl(url, [], `${place}.url`);
-  return bounded({ ...providerActionOf(given, url), headers: headersOf(event, place) }, place);
+  const own = { headers: headersOf(event, place), field: fieldRuleOf(event, place) };
+  return bounded({ ...providerActionOf(given, url), ...own }, place);
 }
 
 /** @throws InvalidRequestError */
@@ -228,6 +225,7 @@ export function workflowCompensationOf(undo: JsonObject, place: string, url: str
   const call = {
     ...providerCallOf(given),
     headers: headersOf(undo, place),
+    field: fieldRuleOf(undo, place),
     inputs: inputs.size === 0 ? undefined : Object.fromEntries(inputs),
   };
   return bounded(call, place);
@@ -237,6 +235,13 @@ function codeOf({ idempotency, place }: Given): ProviderCall {
   const field = `${place}.idempotency`;
   const { lifetime_ms: lifetimeMs } = objectOf(idempotency, field, ['lifetime_ms']);
   return { isCode: true, lifetimeMs: durationOf(lifetimeMs, `${field}.lifetime_ms`) };
+}
+
+function fieldRuleOf(holder: JsonObject, place: string): ProviderCall['field'] {
+  const [given, field] = [holder['outcome'] ?? {}, `${place}.outcome`];
+  const rule = outcomeRuleOf(objectOf(given, field), field);
+  checkOnlyField(rule, field);
+  return rule.field;
 }
 
 function textsOf(holder: JsonObject, name: string, place: string): ReadonlyMap<string, string> {
@@ -252,6 +257,6 @@ function headersOf(holder: JsonObject, place: string): ProviderCall['headers'] {
 /** It is part of the row's state, which every attempt rewrites. */
 function bounded(call: ProviderCall, place: string): ProviderCall {
   const bytes = Buffer.byteLength(JSON.stringify(call));
-  checkBytes(`the headers, inputs and lookup of ${place}`, bytes, CALL_BYTES_MAX);
+  checkBytes(`the headers, inputs, rules and lookup of ${place}`, bytes, CALL_BYTES_MAX);
   return call;
 }

@@ -13,9 +13,18 @@ import { type KeyState, Keys } from './keys.ts';
 import { fieldsOf, parametersOf, type Route, routesOf } from './routes.ts';
 
 const FLAGS = ['storesErrors', 'comparesRequests'] as const;
-const OPTIONS = ['routes', 'header', 'keyLifetime', 'declineStatus', 'authorize', ...FLAGS];
+const OPTIONS = [
+  'routes',
+  'header',
+  'keyLifetime',
+  'declineStatus',
+  'declineBody',
+  'authorize',
+  ...FLAGS,
+];
 const KEY_CHARS_MAX = 255;
 const DELAY_MS_MAX = 600_000;
+const DECLINED = { error: { code: 'declined', message: 'declined by the test' } };
 
 const errorOf = (status: number, code: string, message: string): Received =>
   jsonReceived(status, { error: { code, message } });
@@ -30,6 +39,7 @@ interface SlowCall {
 export class MemoryProvider implements Provider {
   readonly keyLifetimeMs: number;
   readonly declineStatus: number;
+  readonly #declineBody: object;
   readonly #prefix: string;
   readonly #header: string;
   readonly #routes: readonly Route[];
@@ -46,6 +56,7 @@ export class MemoryProvider implements Provider {
     if (this.keyLifetimeMs === 0) throw new TypeError('keyLifetime must be above 0');
     validateHeaderName(header);
     this.declineStatus = options.declineStatus ?? 402;
+    this.#declineBody = options.declineBody ?? DECLINED;
     this.#prefix = prefixOf(url);
     this.#header = header;
     this.#routes = routesOf(options.routes);
@@ -145,8 +156,7 @@ export class MemoryProvider implements Provider {
   }
 
   async #execute({ handle }: Route, request: ProviderRequest, sent: Sent): Promise<Received> {
-    if (sent.mishap === 'decline')
-      return errorOf(this.declineStatus, 'declined', 'declined by the test');
+    if (sent.mishap === 'decline') return jsonReceived(this.declineStatus, this.#declineBody);
     const value = await handle(request);
     return value instanceof Response ? await receivedOf(value) : jsonReceived(200, value ?? {});
   }
@@ -190,11 +200,17 @@ function answerTo(state: KeyState): Received | undefined {
 
 function check(options: ProviderOptions): void {
   checkOptions(options, OPTIONS);
-  const { declineStatus = 402, authorize } = options;
+  const { declineStatus = 402, declineBody, authorize } = options;
   const flag = FLAGS.find((name) => !['boolean', 'undefined'].includes(typeof options[name]));
   if (flag !== undefined) throw new TypeError(`${flag} must be true or false`);
   if (!['function', 'undefined'].includes(typeof authorize))
     throw new TypeError('authorize must be a function');
-  if (!Number.isInteger(declineStatus) || declineStatus < 400 || declineStatus > 499)
-    throw new TypeError(`declineStatus must be from 400 to 499, got ${declineStatus}`);
+  if (declineBody !== undefined && Object(declineBody) !== declineBody)
+    throw new TypeError('declineBody must be an object');
+  const statuses = declineBody === undefined ? /^4\d\d$/ : /^(?:4\d\d|20[0-2])$/;
+  if (typeof declineStatus !== 'number' || !statuses.test(String(declineStatus))) {
+    throw new TypeError(
+      `declineStatus must be from 400 to 499, or with a declineBody from 200 to 202, got ${declineStatus}`,
+    );
+  }
 }

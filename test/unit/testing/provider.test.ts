@@ -144,6 +144,7 @@ it('names what is wrong with its options', async () => {
     [{ routes, keyLifetime: 'a day' }, 'keyLifetime'],
     [{ routes, header: 'a b' }, 'Header name'],
     [{ routes, declineStatus: 200 }, 'declineStatus'],
+    [{ routes, declineBody: 'no' }, 'declineBody'],
     [{ routes, storesErrors: 'no' }, 'storesErrors'],
     [{ routes, authorize: 'secret' }, 'authorize'],
   ];

@@ -82,6 +82,7 @@ function keyView(transaction: Transaction, row: number): View | undefined {
     ...view,
     header: key.call.header ?? KEY_HEADER,
     refused_by: key.call.refusedBy ?? [],
+    outcome: key.call.field && { field: key.call.field },
     request,
   };
 }

@@ -13,7 +13,12 @@ import {
   NOT_SENT,
 } from '../../../engine/targets/index.ts';
 import type { HttpMethod } from '../../../engine/transaction/index.ts';
-import { statusByRule, truncateText } from '../../../engine/transaction/index.ts';
+import {
+  READ_RESPONSE_LENGTH_MAX,
+  readsBody,
+  statusByRule,
+  truncateText,
+} from '../../../engine/transaction/index.ts';
 import {
   brokenOff,
   noAnswerWithin,
@@ -345,7 +350,8 @@ export class HttpCall implements RoutedCall, QueuedCall {
       answerMemory,
       detailBytesMax,
       this.#form.readsWholeAnswers ||
-        this.call.outcomeRule?.isOfTypedWorkflow === true ||
+        this.call.isSource === true ||
+        readsBody(this.call.outcomeRule) ||
         !PLAIN_ENCODING.test(this.#encoding),
     );
     if (this.#answer.add(chunk)) return;
@@ -440,7 +446,9 @@ export class HttpCall implements RoutedCall, QueuedCall {
       rule === undefined
         ? this.#form.read(status, said, trustAnyPage)
         : readByRule(this.#form, rule, { status, said }, trustAnyPage);
-    const detail = truncateText(said.toString(), detailBytesMax);
+    const hasValues = kind === 'success' && this.call.isSource === true;
+    const bytesMax = hasValues ? READ_RESPONSE_LENGTH_MAX : detailBytesMax;
+    const detail = truncateText(said.toString(), bytesMax);
     if (rule !== undefined && status === 401 && isSignatureRejection(status, said.toString()))
       return this.unknown(unusableAnswer(status), detail);
     if (kind === 'unknown') return this.unknown(this.#whyNoResult(), detail);

@@ -7,6 +7,7 @@ import type { BranchCall } from '../../../engine/targets/index.ts';
 import type { HttpMethod } from '../../../engine/transaction/index.ts';
 import {
   isDtmStatus,
+  isRefusedByBody,
   type OutcomeRule,
   statusByRule,
   verdictByField,
@@ -123,6 +124,10 @@ export function readByRule(
   trustAnyPage: boolean,
 ): AnswerKind {
   const { said } = response;
+  const isRefused = rule.bodyRefusals?.some(
+    (one) => one.status === response.status && isRefusedByBody(one, said.toString()),
+  );
+  if (isRefused === true) return 'failure';
   const status = statusByRule(rule, response.status);
   if (rule.isOfTypedWorkflow === true)
     return readStepResponse(status, said.toString(), trustAnyPage);

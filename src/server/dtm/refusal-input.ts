@@ -1,0 +1,50 @@
+// Validates `refused_by` of a step with an idempotency key (docs/protocol.md §15). A refusal ends
+// the step without a compensation, so it must prove that no earlier attempt has succeeded either.
+
+import type { ProviderRefusal } from '../../engine/transaction/index.ts';
+import { InvalidRequestError } from '../listener/errors.ts';
+import { objectOf, wrongType } from './json-body.ts';
+import { fieldValuesOf, pointerOf } from './outcome-input.ts';
+
+const REFUSALS_MAX = 32;
+/** These can come before the provider has looked at the key. */
+const NO_REFUSALS: readonly unknown[] = [401, 407, 408, 409, 425, 429];
+/** Providers decline with these, but also answer a repeat with them. */
+const AMBIGUOUS: ReadonlyMap<unknown, string> = new Map([
+  [400, 'that the key is known'],
+  [403, 'that a gateway has blocked a repeat'],
+  [422, 'that the key is in use'],
+]);
+const RULE = `a list of at most ${REFUSALS_MAX} statuses from 400 to 499, except ${NO_REFUSALS.join(', ')}, which say nothing about an earlier attempt`;
+
+/** @throws InvalidRequestError */
+export function refusalsOf(given: unknown, field: string): readonly ProviderRefusal[] {
+  if (!Array.isArray(given) || given.length > REFUSALS_MAX) throw wrongType(field, RULE, given);
+  return given.map((entry: unknown, at) => {
+    const isObject = typeof entry === 'object' && entry !== null;
+    const status: unknown = isObject ? Reflect.get(entry, 'status') : entry;
+    if (!isRefusing(status)) throw wrongType(field, RULE, given);
+    if (isObject) return conditionOf(entry, status, `${field}[${at}]`);
+    const meaning = AMBIGUOUS.get(status);
+    if (meaning === undefined) return status;
+    throw new InvalidRequestError(
+      `${field} has ${status}, which can also mean ${meaning}, after an attempt that has succeeded. Name the errors that refuse, as in {"status":${status},"path":"/error/code","values":["declined"]}`,
+    );
+  });
+}
+
+function isRefusing(status: unknown): status is number {
+  return (
+    typeof status === 'number' && /^4\d\d$/.test(String(status)) && !NO_REFUSALS.includes(status)
+  );
+}
+
+function conditionOf(entry: object, status: number, field: string): ProviderRefusal {
+  const given = objectOf(entry, field, ['status', 'path', 'values', 'except']);
+  const [list, another] = (['values', 'except'] as const).filter((name) => name in given);
+  if (list === undefined && !('path' in given)) return status;
+  if (list === undefined || another !== undefined)
+    throw new InvalidRequestError(`${field} must have either values or except`);
+  const path = pointerOf(given['path'], `${field}.path`);
+  return { status, path, [list]: fieldValuesOf(given[list], `${field}.${list}`) };
+}
