@@ -13,7 +13,7 @@ const cluster = process.env['ASSENT_URL'] ?? 'http://127.0.0.1:36789';
 const client = new DtmClient({ endpoints: [cluster], signingKeys: { file: 'orders-keys.json' } });
 const { app, worker } = createApp(client, pool, {
   signature: {
-    keys: { url: `${cluster}/v1/signing-keys` },
+    keys: { file: 'service-keys.json' },
     workerKeys: { orders: { file: 'orders-public.json' } },
     audience: SELF,
     callers: 'any',

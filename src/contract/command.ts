@@ -46,7 +46,7 @@ export const OUTPUTS = {
     ),
     hosts: z.array(z.string()),
   }),
-  publicKeys: z.object({ keys: z.array(z.record(z.string(), z.string())) }),
+  jwks: z.object({ keys: z.array(z.record(z.string(), z.string())) }),
   issued: z.object({
     certificateFile: z.string(),
     keyFile: z.string(),

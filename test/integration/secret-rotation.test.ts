@@ -5,7 +5,7 @@ import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { createLocalJWKSet, type JSONWebKeySet, jwtVerify } from 'jose';
+import { importJWK, type JSONWebKeySet, jwtVerify } from 'jose';
 import { expect, it, onTestFinished } from 'vitest';
 import { assent } from '../helpers/command.ts';
 import { LocalCluster } from '../helpers/local-cluster.ts';
@@ -54,12 +54,16 @@ async function startServices() {
     if (!valid.clientSecrets.includes(last.clientSecret)) rejected.push(`token of ${url}`);
     response.writeHead(url.startsWith('/down') ? 500 : 200).end(`{"token":"${authorization}"}`);
   });
+  const keyOf = ({ kid }: { kid?: string }) =>
+    importJWK(valid.jwks.keys.find((key) => key.kid === kid) ?? {});
   const own = await service(({ headers, url = '' }, response) =>
-    jwtVerify(String(headers['assent-signature']), createLocalJWKSet(valid.jwks), {
+    jwtVerify(String(headers['assent-signature']), keyOf, {
       audience: own.url,
       subject: 'shop',
     })
-      .then(({ protectedHeader }) => Object.assign(last, { kid: protectedHeader.kid }))
+      .then(({ protectedHeader }) =>
+        Object.assign(last, { kid: protectedHeader.kid?.split('.')[0] }),
+      )
       .catch((error: unknown) => rejected.push(`signature of ${url}: ${String(error)}`))
       .finally(() => response.end('{}')),
   );
@@ -85,7 +89,7 @@ it('no call is rejected while all secrets rotate, and no data, backup, query or 
   const signingKeys = async (verb: string): Promise<string> => {
     expect(await assent(`signing-key ${verb} ${path('keys.json')}`)).toMatchObject({ code: 0 });
     const { keys } = JSON.parse(readFileSync(path('keys.json'), 'utf8')) as JSONWebKeySet;
-    secrets.push(...keys.map(({ d }) => String(d)));
+    secrets.push(...keys.map(({ k }) => String(k)));
     return String(keys[0]?.kid);
   };
   await signingKeys('create');
@@ -116,12 +120,12 @@ it('no call is rejected while all secrets rotate, and no data, backup, query or 
   const { secret: token } = JSON.parse(
     await run('token create shop --role service --yes --json'),
   ) as { secret: string };
-  const fetchKeys = async (): Promise<void> => {
-    const { url: leader } = await cluster.leader();
-    valid.jwks = (await (await fetch(`${leader}/v1/signing-keys`)).json()) as JSONWebKeySet;
+  const exportKeys = async (): Promise<void> => {
+    const exported = await run(`signing-key export ${path('keys.json')} --audience ${own.url}`);
+    valid.jwks = JSON.parse(exported) as JSONWebKeySet;
   };
-  await fetchKeys();
-  expect(JSON.parse(await run(`signing-key public ${path('keys.json')}`))).toEqual(valid.jwks);
+  await exportKeys();
+  expect(await (await fetch(`${url}/v1/signing-keys`)).json()).toEqual({ keys: [] });
 
   const submit = async (
     gid: string,
@@ -163,7 +167,7 @@ it('no call is rejected while all secrets rotate, and no data, backup, query or 
     await expect.poll(() => last, { timeout: 30_000 }).toEqual(next);
     await loadGoesOn();
     Object.assign(valid, { keys: [next.key], clientSecrets: [next.clientSecret] });
-    await fetchKeys();
+    await exportKeys();
   }
   await loadGoesOn();
   end.abort();

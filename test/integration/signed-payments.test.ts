@@ -55,7 +55,7 @@ async function startNode(providerUrl: string, key: string) {
     expect(ran.code, `${line}: ${ran.stderr}`).toBe(0);
     return ran.stdout;
   };
-  await run(`signing-key create ${files.path('keys.json')}`);
+  await run(`signing-key create ${files.path('keys.json')} --algorithm EdDSA`);
   Object.assign(settings, {
     'participants.credentialsFile': files.path('credentials.yaml'),
     'participants.signingKeysFile': files.path('keys.json'),

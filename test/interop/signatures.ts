@@ -1,6 +1,6 @@
 // A Go, a Python and a Java JWT library verify the calls of a real node. Needs a build and the toolchains.
 //
-// Each program in signatures/ gets the URL of the keys, and reads lines of `TOKEN ORIGIN METHOD PATH BODY`.
+// Each program in signatures/ gets the algorithm and a JWKS file, and reads lines of `TOKEN ORIGIN METHOD PATH BODY`.
 // For each it prints `GID BRANCH OP`, or `rejected`.
 
 import assert from 'node:assert/strict';
@@ -14,6 +14,7 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { firstKeys, keysText } from '../../src/cli/init/signing-keys.ts';
 import { DtmClient, RefusedError } from '../../src/client/index.ts';
+import { type Algorithm, parseKeys, serviceKeys } from '../../src/client/signature/keys.ts';
 import { LocalCluster } from '../helpers/local-cluster.ts';
 
 type Call = Readonly<Record<'token' | 'origin' | 'method' | 'path' | 'body', string>>;
@@ -74,32 +75,47 @@ async function callsOfSaga(endpoint: string): Promise<readonly Call[]> {
   }
 }
 
-const cluster = await LocalCluster.create({ nodes: 1 });
+async function check(algorithm: Algorithm, verifiers: ReturnType<typeof buildVerifiers>) {
+  const cluster = await LocalCluster.create({ nodes: 1 });
+  try {
+    const [keysFile, serviceFile] = [join(folder, 'keys.json'), join(folder, 'service.json')];
+    const keys = firstKeys(algorithm);
+    writeFileSync(keysFile, keysText(keys), { mode: 0o600 });
+    const { url, settings } = cluster.node(1);
+    settings['participants.signingKeysFile'] = keysFile;
+    await cluster.startAll();
+    const [charge, refund] = await callsOfSaga(url);
+    assert.ok(charge && refund);
+    writeFileSync(
+      serviceFile,
+      algorithm === 'EdDSA'
+        ? await (await fetch(`${url}/v1/signing-keys`)).text()
+        : keysText(serviceKeys(parseKeys(keys), [charge.origin])),
+    );
+    const signatureOfOther = charge.token.replace(/.*\./, '');
+    const cases: readonly (readonly [Call, string])[] = [
+      [charge, 'g 01 action'],
+      [refund, 'g 01 compensate'],
+      [{ ...refund, body: '{"é":1000000}' }, 'rejected'],
+      [{ ...refund, token: charge.token }, 'rejected'],
+      [{ ...refund, origin: 'http://other' }, 'rejected'],
+      [{ ...refund, token: refund.token.replace(/[^.]*$/, signatureOfOther) }, 'rejected'],
+    ];
+    const input = cases.map(([call]) => `${Object.values(call).join(' ')}\n`).join('');
+    const expected = cases.map(([, verdict]) => `${verdict}\n`).join('');
+    for (const [name, [command, ...args]] of Object.entries(verifiers)) {
+      assert.equal(run(command, [...args, algorithm, serviceFile], input), expected);
+      console.log(`${name}, ${algorithm}: all ${cases.length} verdicts are right`);
+    }
+  } finally {
+    await cluster.destroy();
+  }
+}
+
 try {
   const verifiers = buildVerifiers();
-  const keysFile = join(folder, 'keys.json');
-  writeFileSync(keysFile, keysText(firstKeys('EdDSA')), { mode: 0o600 });
-  const { url, settings } = cluster.node(1);
-  settings['participants.signingKeysFile'] = keysFile;
-  await cluster.startAll();
-  const [charge, refund] = await callsOfSaga(url);
-  assert.ok(charge && refund);
-  const signatureOfOther = charge.token.replace(/.*\./, '');
-  const cases: readonly (readonly [Call, string])[] = [
-    [charge, 'g 01 action'],
-    [refund, 'g 01 compensate'],
-    [{ ...refund, body: '{"é":1000000}' }, 'rejected'],
-    [{ ...refund, token: charge.token }, 'rejected'],
-    [{ ...refund, origin: 'http://other' }, 'rejected'],
-    [{ ...refund, token: refund.token.replace(/[^.]*$/, signatureOfOther) }, 'rejected'],
-  ];
-  const input = cases.map(([call]) => `${Object.values(call).join(' ')}\n`).join('');
-  const expected = cases.map(([, verdict]) => `${verdict}\n`).join('');
-  for (const [name, [command, ...args]] of Object.entries(verifiers)) {
-    assert.equal(run(command, [...args, `${url}/v1/signing-keys`], input), expected);
-    console.log(`${name}: all ${cases.length} verdicts are right`);
-  }
+  await check('HS256', verifiers);
+  await check('EdDSA', verifiers);
 } finally {
-  await cluster.destroy();
   rmSync(folder, { recursive: true });
 }

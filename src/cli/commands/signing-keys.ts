@@ -1,7 +1,13 @@
 // assent signing-key: the keys that sign calls (docs/operations/credentials.md). No node is contacted.
 
 import { join } from 'node:path';
-import { type Jwks, parseKeys, publicKeys } from '../../client/signature/keys.ts';
+import {
+  isOrigin,
+  type Jwks,
+  parseKeys,
+  publicKeys,
+  serviceKeys,
+} from '../../client/signature/keys.ts';
 import type { OutputOf } from '../../contract/command.ts';
 import { writeFileAtomically } from '../atomic-file.ts';
 import { FILES } from '../cluster-folder.ts';
@@ -9,7 +15,7 @@ import { command } from '../definition.ts';
 import { Failure, usageFailure } from '../failure.ts';
 import { replaceInPlace } from '../init/files.ts';
 import { algorithmOf, firstKeys, keysIn, keysText, rotated } from '../init/signing-keys.ts';
-import { choice, optional, orElse, parsed } from '../parameters.ts';
+import { choice, list, optional, parsed } from '../parameters.ts';
 import type { Session } from '../session.ts';
 import type { Lines, View } from '../view.ts';
 import { folderOf } from './init.ts';
@@ -22,6 +28,15 @@ const FILE = optional(
     'Default: that of the folder that "assent init" wrote.',
     'a path',
     (word) => word || undefined,
+  ),
+);
+
+const AUDIENCE = list(
+  parsed(
+    'origin',
+    "The origins in the service's URLs.",
+    'an origin such as https://bank:8443 or grpc://bank:50051',
+    (word) => (isOrigin(word) ? word : undefined),
   ),
 );
 
@@ -57,6 +72,10 @@ function show({ file, keys, hosts }: OutputOf<'signingKeys'>, view: View): Lines
   ];
 }
 
+function showJwks(keys: OutputOf<'jwks'>): Lines {
+  return JSON.stringify(keys, undefined, 2).split('\n');
+}
+
 export const SIGNING_KEY_COMMANDS = [
   command({
     name: 'signing-key create',
@@ -65,9 +84,12 @@ export const SIGNING_KEY_COMMANDS = [
     example: 'signing-keys.json',
     args: { file: FILE },
     options: {
-      algorithm: orElse(
-        'EdDSA',
-        choice('algorithm', 'HS256 is faster, but all who verify can also sign.', ALGORITHMS),
+      algorithm: optional(
+        choice(
+          'algorithm',
+          'EdDSA has public keys, but costs more CPU. Default: HS256, and EdDSA for a worker.',
+          ALGORITHMS,
+        ),
       ),
       worker: optional(
         parsed(
@@ -83,7 +105,7 @@ export const SIGNING_KEY_COMMANDS = [
     async run({ file, algorithm, worker }, session) {
       if (file === undefined && worker !== undefined)
         throw usageFailure("a worker's keys need a file of their own");
-      const keys = firstKeys(algorithm, worker);
+      const keys = firstKeys(algorithm ?? (worker === undefined ? 'HS256' : 'EdDSA'), worker);
       if (file !== undefined) {
         await writeFileAtomically(file, keysText(keys));
         return resultOf(file, keys, []);
@@ -98,7 +120,7 @@ export const SIGNING_KEY_COMMANDS = [
     name: 'signing-key rotate',
     summary: 'Let the next key sign, and add a new next key.',
     details:
-      'The key that signed stays published, and older ones are dropped. Give the file to all nodes, and the public keys to all services, before you rotate again.',
+      'The key that signed stays published, and older ones are dropped. Give the file to all nodes, and the new keys to all services, before you rotate again.',
     example: 'signing-keys.json',
     args: { file: FILE },
     options: {
@@ -124,18 +146,33 @@ export const SIGNING_KEY_COMMANDS = [
   }),
   command({
     name: 'signing-key public',
-    summary: 'Print the public keys, as a JWKS for services.',
+    summary: 'Print the public EdDSA keys, as a JWKS for all services.',
     example: 'signing-keys.json',
     args: { file: FILE },
-    prints: ['publicKeys'],
+    prints: ['jwks'],
     ownsFolder: true,
     run({ file }, session) {
       const path = fileOf(file, session);
       const { keys } = publicKeys(parseKeys(keysIn(path)));
       if (keys.length > 0) return Promise.resolve({ keys: keys.map((key) => ({ ...key })) });
       const message = `${path} has only HS256 keys, which have no public part`;
-      throw new Failure('notPossible', 'NOT_POSSIBLE', message, 'Give services the file itself.');
+      throw new Failure('notPossible', 'NOT_POSSIBLE', message, 'Use "assent signing-key export".');
     },
-    show: (keys) => JSON.stringify(keys, undefined, 2).split('\n'),
+    show: showJwks,
+  }),
+  command({
+    name: 'signing-key export',
+    summary: 'Print the keys of one service, as a JWKS.',
+    details: 'HS256 keys are secret: they sign calls to that service, and to no other.',
+    example: 'signing-keys.json --audience https://bank.internal',
+    args: { file: FILE },
+    options: { audience: AUDIENCE },
+    prints: ['jwks'],
+    ownsFolder: true,
+    run({ file, audience }, session) {
+      const { keys } = serviceKeys(parseKeys(keysIn(fileOf(file, session))), audience);
+      return Promise.resolve({ keys: keys.map((key) => ({ ...key })) });
+    },
+    show: showJwks,
   }),
 ];

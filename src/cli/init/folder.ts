@@ -94,7 +94,7 @@ export async function initialize(
   const shared = {
     [FILES.authority]: issued.certificate,
     [FILES.token]: `${randomBytes(32).toString('hex')}\n`,
-    [FILES.signingKeys]: keysText(firstKeys('EdDSA')),
+    [FILES.signingKeys]: keysText(firstKeys('HS256')),
   };
   const all: Record<string, string> = {
     ...shared,

@@ -38,7 +38,7 @@ peerTls:
   authoritiesFile: /etc/assent/authority.pem
   requireBinding: true
 participants:
-  # Calls to services are signed. Their public keys are at /v1/signing-keys.
+  # Calls to services are signed. "assent signing-key export" prints a service's keys.
   signingKeysFile: /etc/assent/signing-keys.json
 `;
 }

@@ -12,7 +12,7 @@ import {
 } from '../credentials/secret.ts';
 import { messageOf, UsageError } from '../errors.ts';
 import { checkFields } from '../given.ts';
-import { type Jwks, type Key, parseKeys } from './keys.ts';
+import { type Jwks, type Key, parseVerifyingKeys } from './keys.ts';
 
 export interface KeysUrl {
   /** Such as `https://assent:36789/v1/signing-keys`. Of several, the first that responds counts. */
@@ -36,11 +36,12 @@ const FETCH_INTERVAL_MS_MIN = 1_000;
 const FETCH_TIMEOUT_MS = 2_000;
 const RESPONSE_BYTES_MAX = 1024 * 1024;
 const URLS_MAX = 16;
+const NO_KEYS = /^\{"keys":\[\]\}\s*$/;
 
 /** @throws UsageError */
 export function keyRingOf(source: KeySource, option: string, ports: SecretPorts): KeyRing {
   if (isSecretSource(source)) {
-    const secret = new Secret(source, option, parseKeys, ports);
+    const secret = new Secret(source, option, parseVerifyingKeys, ports);
     return { keys: () => secret.get() };
   }
   const given = Object(source) as Partial<Jwks & KeysUrl>;
@@ -49,7 +50,7 @@ export function keyRingOf(source: KeySource, option: string, ports: SecretPorts)
     throw new UsageError(`${option} must be { file }, { env }, { url } or a JWKS`);
   }
   try {
-    const keys = parseKeys(source);
+    const keys = parseVerifyingKeys(source);
     return { keys: () => keys };
   } catch (error) {
     throw new UsageError(`${option} cannot be used: ${messageOf(error)}`);
@@ -115,8 +116,10 @@ class FetchedKeys implements KeyRing {
       rawBytesMax: RESPONSE_BYTES_MAX,
     });
     if (status !== 200) throw new Error(`it answered ${status}`);
-    const keys = parseKeys(Buffer.from(bytes).toString());
-    if (keys.some(({ signing }) => signing !== undefined)) {
+    const text = Buffer.from(bytes).toString();
+    if (NO_KEYS.test(text)) throw new Error('it has none: only EdDSA keys are published');
+    const keys = parseVerifyingKeys(text);
+    if (keys.some(({ alg, signing }) => alg === 'HS256' || signing !== undefined)) {
       throw new Error('it publishes a secret, with which anybody could sign');
     }
     return keys;

@@ -1,9 +1,13 @@
 // Signing keys as JSON Web Key Sets (RFC 7517): Ed25519, or a secret for HS256. The server shares
 // this file, so it imports nothing else of the client.
 //
-// Invariant: an error names a key by its position or id, and never quotes the file.
+// Invariants
+//   - An error names a key by its position or id, and never quotes the file.
+//   - An HS256 root key stays with the signer. Each audience gets a key derived from it, so one
+//     service cannot sign calls to another.
 
 import {
+  createHmac,
   createPrivateKey,
   createPublicKey,
   createSecretKey,
@@ -25,6 +29,8 @@ export interface Jwk {
   readonly k?: string;
   /** Of a worker's key: the only caller that it signs for. The cluster's keys have none. */
   readonly sub?: string;
+  /** Of a derived HS256 key: the only origin that it verifies calls to. */
+  readonly aud?: string;
 }
 
 export interface Jwks {
@@ -35,14 +41,16 @@ export interface Key {
   readonly kid: string;
   readonly alg: Algorithm;
   readonly sub: string | undefined;
+  readonly aud: string | undefined;
   readonly verifying: KeyObject;
-  /** Undefined for a public key. */
+  /** Undefined for a public or derived key. */
   readonly signing: KeyObject | undefined;
 }
 
 const KEYS_MAX = 256;
 const SECRET_BYTES_MIN = 32;
 const KID = /^[\w.:@/+=-]{1,128}$/;
+const DERIVED_KID_PREFIX_MAX = 100;
 const ED25519_PART = /^[\w-]{43}$/;
 
 /** `source` is a key set or its JSON text. Throws an Error that says what is wrong with it. */
@@ -54,6 +62,16 @@ export function parseKeys(source: unknown): readonly Key[] {
   const parsed = keys.map((jwk, at) => parseKey(Object(jwk) as Partial<Jwk>, at));
   checkDistinct(parsed);
   return parsed;
+}
+
+/** As `parseKeys`, for a service. */
+export function parseVerifyingKeys(source: unknown): readonly Key[] {
+  const keys = parseKeys(source);
+  const root = keys.find(({ alg, aud }) => alg === 'HS256' && aud === undefined);
+  if (root === undefined) return keys;
+  throw new Error(
+    `the key "${root.kid}" signs calls to all services; use the output of "assent signing-key export"`,
+  );
 }
 
 function checkDistinct(keys: readonly Key[]): void {
@@ -70,7 +88,7 @@ function jsonOf(text: string): unknown {
 }
 
 function parseKey(jwk: Partial<Jwk>, at: number): Key {
-  const { kid, sub } = jwk;
+  const { kid, sub, aud } = jwk;
   if (typeof kid !== 'string' || !KID.test(kid)) {
     throw new Error(`key ${at + 1} needs a kid of 1 to 128 letters, digits and _.:@/+=-`);
   }
@@ -78,11 +96,14 @@ function parseKey(jwk: Partial<Jwk>, at: number): Key {
     if (sub !== undefined && (typeof sub !== 'string' || sub === '')) {
       throw new Error('has a sub that is no name');
     }
+    if (aud !== undefined && (typeof aud !== 'string' || jwk.kty !== 'oct')) {
+      throw new Error('has an aud, which must be the origin of an HS256 key');
+    }
     const material = jwk.kty === 'oct' ? secretOf(jwk) : pairOf(jwk);
     if ((jwk.alg ?? material.alg) !== material.alg) {
       throw new Error(`must have the alg ${material.alg}`);
     }
-    return { kid, sub, ...material };
+    return { kid, sub, aud, ...material };
   } catch (error) {
     throw new Error(`the key "${kid}" ${(error as Error).message}`, { cause: error });
   }
@@ -90,13 +111,13 @@ function parseKey(jwk: Partial<Jwk>, at: number): Key {
 
 type Material = Pick<Key, 'alg' | 'verifying' | 'signing'>;
 
-function secretOf({ k }: Partial<Jwk>): Material {
+function secretOf({ k, aud }: Partial<Jwk>): Material {
   const bytes = Buffer.from(typeof k === 'string' && /^[\w-]+$/.test(k) ? k : '', 'base64url');
   if (bytes.length < SECRET_BYTES_MIN) {
     throw new Error(`needs a k of at least ${SECRET_BYTES_MIN} bytes in base64url`);
   }
   const secret = createSecretKey(bytes);
-  return { alg: 'HS256', verifying: secret, signing: secret };
+  return { alg: 'HS256', verifying: secret, signing: aud === undefined ? secret : undefined };
 }
 
 function pairOf({ kty, crv, x, d }: Partial<Jwk>): Material {
@@ -127,6 +148,47 @@ export function generateKey(alg: Algorithm = 'EdDSA', sub?: string): Jwk {
   }
   const { x = '', d = '' } = generateKeyPairSync('ed25519').privateKey.export({ format: 'jwk' });
   return { kty: 'OKP', ...common, crv: 'Ed25519', x, d };
+}
+
+/** One spelling for each origin. */
+export function audienceOf(origin: string): string {
+  return origin
+    .toLowerCase()
+    .replace(/\/$/, '')
+    .replace(/^(http:.*):80$|^((?:https|grpcs?):.*):443$/, '$1$2');
+}
+
+export function isOrigin(text: string): boolean {
+  return (
+    /^[a-z][\w+.-]*:\/\/[^\s?#]+$/i.test(text) && !/^(?:https?|grpcs?):\/\/[^/]*\/./i.test(text)
+  );
+}
+
+/** The key of an HS256 root for the calls to one origin. */
+export function derivedKey(root: Key, origin: string): Jwk & { readonly k: string } {
+  const aud = audienceOf(origin);
+  const derive = (purpose: string): string =>
+    createHmac('sha256', root.verifying).update(`assent ${purpose} ${aud}`).digest('base64url');
+  return {
+    kty: 'oct',
+    // A service with several origins needs distinct ids in one set.
+    kid: `${root.kid.slice(0, DERIVED_KID_PREFIX_MAX)}.${derive('kid').slice(0, 8)}`,
+    alg: 'HS256',
+    use: 'sig',
+    ...(root.sub === undefined ? {} : { sub: root.sub }),
+    aud,
+    k: derive('key'),
+  };
+}
+
+/** What a service with these origins needs. It is secret if it has an HS256 key. */
+export function serviceKeys(keys: readonly Key[], origins: readonly string[]): Jwks {
+  const audiences = [...new Set(origins.map(audienceOf))];
+  return {
+    keys: keys.flatMap((key) =>
+      key.alg === 'HS256' ? audiences.map((aud) => derivedKey(key, aud)) : publicKeys([key]).keys,
+    ),
+  };
 }
 
 /** What may be published. It leaves out HS256 keys, which have no public part. */

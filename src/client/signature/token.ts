@@ -6,9 +6,18 @@
 //   SG1. The key decides the algorithm; the token's header only has to agree.
 //   SG2. A key with a `sub` vouches for that caller alone.
 //   SG3. Every principal of a call must be an allowed caller.
+//   SG4. An HS256 key vouches only for calls to its own audience.
 
-import { createHmac, hash, type KeyObject, sign, timingSafeEqual, verify } from 'node:crypto';
-import type { Key } from './keys.ts';
+import {
+  createHmac,
+  createSecretKey,
+  hash,
+  type KeyObject,
+  sign,
+  timingSafeEqual,
+  verify,
+} from 'node:crypto';
+import { audienceOf, derivedKey, type Key } from './keys.ts';
 
 /** In lower case, as gRPC metadata needs it. */
 export const SIGNATURE_HEADER = 'assent-signature';
@@ -17,7 +26,10 @@ export const SIGNATURE_LIFETIME_S = 300;
 const CLOCK_SKEW_S = 60;
 const TYPE = 'JWT';
 const TOKEN_LENGTH_MAX = 64 * 1024;
+const DERIVED_KEYS_MAX = 4_096;
 const TOKEN = /^([\w-]+)\.([\w-]+)\.([\w-]+)$/;
+
+const EXPORT_HINT = ': run "assent signing-key export" for the origin that is called';
 
 /** The `code` in the body of a verifier's 401. */
 export const SIGNATURE_REJECTED = 'SIGNATURE_REJECTED';
@@ -89,10 +101,37 @@ function mac(key: KeyObject, input: string): string {
   return createHmac('sha256', key).update(input).digest('base64url');
 }
 
-/** Throws if the key is a public one. */
-export function signerOf({ kid, alg, signing }: Key, issuer: string): Signer {
-  if (signing === undefined) throw new Error(`the key "${kid}" is public, and cannot sign`);
-  const header = encode({ alg, kid, typ: TYPE });
+/** Turns encoded claims into a token for a call to `origin`. */
+type Encoder = (payload: string, origin: string) => string;
+
+function edDsaEncoder(kid: string, key: KeyObject): Encoder {
+  const header = encode({ alg: 'EdDSA', kid, typ: TYPE });
+  return (payload) => {
+    const input = `${header}.${payload}`;
+    return `${input}.${sign(null, Buffer.from(input), key).toString('base64url')}`;
+  };
+}
+
+function hs256Encoder(root: Key): Encoder {
+  const cache = new Map<string, { readonly header: string; readonly key: KeyObject }>();
+  return (payload, origin) => {
+    let derived = cache.get(origin);
+    if (derived === undefined) {
+      if (cache.size >= DERIVED_KEYS_MAX) cache.clear();
+      const { alg, kid, k } = derivedKey(root, origin);
+      derived = { header: encode({ alg, kid, typ: TYPE }), key: createSecretKey(k, 'base64url') };
+      cache.set(origin, derived);
+    }
+    const input = `${derived.header}.${payload}`;
+    return `${input}.${mac(derived.key, input)}`;
+  };
+}
+
+/** Throws if the key only verifies. */
+export function signerOf(key: Key, issuer: string): Signer {
+  const { kid, alg, signing } = key;
+  if (signing === undefined) throw new Error(`the key "${kid}" is a service's, and cannot sign`);
+  const tokenOf = alg === 'HS256' ? hs256Encoder(key) : edDsaEncoder(kid, signing);
   return (call, nowMs) => {
     const { principals, body } = call;
     const iat = Math.floor(nowMs / 1000);
@@ -113,9 +152,7 @@ export function signerOf({ kid, alg, signing }: Key, issuer: string): Signer {
       iat,
       exp: iat + SIGNATURE_LIFETIME_S,
     };
-    const input = `${header}.${encode(claims)}`;
-    if (alg === 'HS256') return `${input}.${mac(signing, input)}`;
-    return `${input}.${sign(null, Buffer.from(input), signing).toString('base64url')}`;
+    return tokenOf(encode(claims), call.origin);
   };
 }
 
@@ -144,7 +181,10 @@ export function verifySignature(token: string | undefined, expected: Expected): 
   if (header['typ'] !== TYPE || 'crit' in header) return { problem: 'the signature is malformed' };
   // Workers choose their own kids, and one must not hide the key of another.
   const named = expected.keys.filter(({ kid }) => kid === header['kid']);
-  if (named.length === 0) return { problem: 'the signing key is not known', isKeyUnknown: true };
+  if (named.length === 0) {
+    const hint = header['alg'] === 'HS256' ? EXPORT_HINT : '';
+    return { problem: `the signing key is not known${hint}`, isKeyUnknown: true };
+  }
   const input = `${head}.${payload}`;
   const key = named.find((one) => header['alg'] === one.alg && isSignedBy(one, input, signature));
   if (key === undefined)
@@ -154,6 +194,7 @@ export function verifySignature(token: string | undefined, expected: Expected): 
   const problem =
     timeProblem(claims, expected.nowMs / 1000) ??
     requestProblem(claims, expected) ??
+    audienceProblem(claims, key) ??
     callerProblem(claims, key, expected.callers);
   return problem === undefined ? { claims } : { problem };
 }
@@ -207,19 +248,16 @@ function requestProblem(claims: Claims, expected: Expected): string | undefined 
   return isSame ? undefined : 'the call was signed for another body';
 }
 
-/** One spelling for each origin. */
-export function audienceOf(origin: string): string {
-  return origin
-    .toLowerCase()
-    .replace(/\/$/, '')
-    .replace(/^(http:.*):80$|^((?:https|grpcs?):.*):443$/, '$1$2');
-}
-
 /** A Fetch handler sees a path only after some of its characters were escaped. */
 function asFetchWrites(path: string): string {
   if (!path.startsWith('/')) return path;
   const { pathname, search } = new URL(`http://host${path}`);
   return pathname + search;
+}
+
+function audienceProblem({ aud }: Claims, key: Key): string | undefined {
+  if (key.alg !== 'HS256' || key.aud === audienceOf(aud)) return undefined;
+  return `the key "${key.kid}" is not for ${aud}`;
 }
 
 function callerProblem(

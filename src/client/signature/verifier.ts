@@ -7,8 +7,8 @@ import { SYSTEM_CLOCK } from '../clock.ts';
 import { SignatureError, warn } from '../errors.ts';
 import { checkFields, checkObject, type FieldsOf, refused } from '../given.ts';
 import { type KeyRing, type KeySource, keyRingOf } from './key-source.ts';
-import type { Key } from './keys.ts';
-import { audienceOf, type Claims, type Expected, verifySignature } from './token.ts';
+import { audienceOf, isOrigin, type Key } from './keys.ts';
+import { type Claims, type Expected, verifySignature } from './token.ts';
 
 export interface SignatureOptions {
   /** The cluster's keys, which vouch for any caller. */
@@ -49,8 +49,6 @@ const OPTIONS: FieldsOf<SignatureOptions> = {
   callers: true,
   strippedPrefix: true,
 };
-const AUDIENCE = /^[a-z][\w+.-]*:\/\/[^\s?#]+$/i;
-const HTTP_PATH = /^(?:https?|grpcs?):\/\/[^/]*\/./i;
 const BRANCH_CLAIMS = ['gid', 'trans_type', 'branch_id', 'op'] as const;
 
 export class SignatureVerifier {
@@ -71,7 +69,7 @@ export class SignatureVerifier {
       throw refused('signature.callers', "a list of the names of tokens, or 'any'", callers);
     }
     const origins = [audience].flat();
-    if (!isNames(origins) || !origins.every((one) => AUDIENCE.test(one) && !HTTP_PATH.test(one))) {
+    if (!isNames(origins) || !origins.every(isOrigin)) {
       const allowed =
         "the origin of this service, such as 'https://bank:8443' or 'grpc://bank:50051'";
       throw refused('signature.audience', allowed, audience);

@@ -312,11 +312,17 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'engine/machine/topics.ts',
-        replace: '    return this.load(name)?.subscribers.map(({ url }) => url);\n',
-        by: `    const topic = this.load(name);
-    const urls = topic?.subscribers.map(({ url }) => url);
-    return topic !== undefined && topic.updateTimeMs > this.#timeMs - 3_000 && urls.length > 1 ? urls.slice(0, -1) : urls;
-`,
+        replace: 'subscribers.set(name, topics.load(name)?.subscribers ?? []);',
+        by: 'subscribers.set(name, topics.stale(name));',
+      },
+      {
+        file: 'engine/machine/topics.ts',
+        replace: '  subscribersOf(name: string)',
+        by: `  stale(name) {
+    const { subscribers = [], updateTimeMs } = this.load(name) ?? {};
+    return updateTimeMs > this.#timeMs - 3_000 && subscribers.length > 1 ? subscribers.slice(0, -1) : subscribers;
+  }
+  subscribersOf(name: string)`,
       },
     ],
   },

@@ -21,6 +21,7 @@ import { endpointsIn, withFolder } from '../../../src/cli/cluster-folder.ts';
 import { prepareAddition, renew } from '../../../src/cli/init/folder.ts';
 import type { Globals } from '../../../src/cli/parameters.ts';
 import type { Terminal } from '../../../src/cli/terminal.ts';
+import type { Jwks } from '../../../src/client/signature/keys.ts';
 import { loadConfig } from '../../../src/server/config/index.ts';
 import { assent, assertFits } from '../../helpers/command.ts';
 import { ROOT } from '../../helpers/pattern-pages.ts';
@@ -66,11 +67,18 @@ describe('assent signing-key', () => {
     const { folder, run, read } = await initialized();
     const { participants } = configOf(read('hosts/a.example/node.yaml')).config;
     expect(participants.signingKeysFile).toBe('/etc/assent/signing-keys.json');
-    const published = (await run('signing-key public')).stdout;
-    expect(published).not.toContain('"d"');
-    const [first, second] = (JSON.parse(published) as { keys: { kid: string }[] }).keys;
+    const [first, second] = (JSON.parse(read('signing-keys.json')) as Jwks).keys;
+    const exported = async () => {
+      const { stdout } = await run('signing-key export --audience https://bank --json');
+      assertFits(stdout, ['jwks']);
+      return (JSON.parse(stdout) as Jwks).keys;
+    };
+    const before = await exported();
+    expect(before).toMatchObject([0, 1].map(() => ({ alg: 'HS256', aud: 'https://bank' })));
+    expect(JSON.stringify(before)).not.toContain(first?.k);
     const once = rolesOf(await run('signing-key rotate --json'));
     expect(once).toEqual([second?.kid, expect.any(String), first?.kid]);
+    expect(await exported()).toEqual([before[1], expect.anything(), before[0]]);
     expect(rolesOf(await run('signing-key rotate --json'))).toEqual([
       once[1],
       expect.any(String),
@@ -103,6 +111,8 @@ describe('assent signing-key', () => {
     expect((await run('rotate')).code).toBe(0);
     expect(statSync(file).mode).toBe(0o100_640);
     expect((await run('public')).stderr).toContain('HS256');
+    expect((await run('export')).stderr).toContain('--audience');
+    expect((await run('export', '--audience https://bank/pay')).stderr).toContain('an origin');
     writeFileSync(file, '{"keys":');
     expect((await run('rotate', '--json')).stderr).toContain('it is not JSON');
     expect(readFileSync(file, 'utf8')).toBe('{"keys":');

@@ -17,7 +17,7 @@ import (
 func verdict(keys jwt.Keyfunc, token, origin, method, path, body string) string {
 	claims := jwt.MapClaims{}
 	_, err := jwt.ParseWithClaims(token, claims, keys,
-		jwt.WithValidMethods([]string{"EdDSA"}), jwt.WithAudience(origin), jwt.WithExpirationRequired())
+		jwt.WithValidMethods([]string{os.Args[1]}), jwt.WithAudience(origin), jwt.WithExpirationRequired())
 	digest := sha256.Sum256([]byte(body))
 	if err != nil || claims["method"] != method || claims["path"] != path ||
 		claims["body_sha256"] != base64.RawURLEncoding.EncodeToString(digest[:]) {
@@ -27,7 +27,11 @@ func verdict(keys jwt.Keyfunc, token, origin, method, path, body string) string 
 }
 
 func main() {
-	keys, err := keyfunc.NewDefault([]string{os.Args[1]})
+	jwks, err := os.ReadFile(os.Args[2])
+	if err != nil {
+		log.Fatal(err)
+	}
+	keys, err := keyfunc.NewJWKSetJSON(jwks)
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -2,17 +2,21 @@
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.security.MessageDigest;
 import java.util.Base64;
 import org.jose4j.jwa.AlgorithmConstraints.ConstraintType;
-import org.jose4j.jwk.HttpsJwks;
+import org.jose4j.jwk.JsonWebKeySet;
 import org.jose4j.jwt.JwtClaims;
 import org.jose4j.jwt.consumer.InvalidJwtException;
 import org.jose4j.jwt.consumer.JwtConsumerBuilder;
-import org.jose4j.keys.resolvers.HttpsJwksVerificationKeyResolver;
+import org.jose4j.keys.resolvers.JwksVerificationKeyResolver;
 import org.jose4j.keys.resolvers.VerificationKeyResolver;
 
 public class Verify {
+  static String algorithm;
+
   static String verdict(
       VerificationKeyResolver keys, String token, String origin, String method, String path, String body)
       throws Exception {
@@ -21,7 +25,7 @@ public class Verify {
       claims =
           new JwtConsumerBuilder()
               .setVerificationKeyResolver(keys)
-              .setJwsAlgorithmConstraints(ConstraintType.PERMIT, "EdDSA")
+              .setJwsAlgorithmConstraints(ConstraintType.PERMIT, algorithm)
               .setExpectedAudience(origin)
               .setRequireExpirationTime()
               .build()
@@ -41,7 +45,9 @@ public class Verify {
   }
 
   public static void main(String[] args) throws Exception {
-    var keys = new HttpsJwksVerificationKeyResolver(new HttpsJwks(args[0]));
+    algorithm = args[0];
+    var jwks = new JsonWebKeySet(Files.readString(Path.of(args[1])));
+    var keys = new JwksVerificationKeyResolver(jwks.getJsonWebKeys());
     for (String line : new String(System.in.readAllBytes(), UTF_8).split("\n")) {
       String[] call = line.split(" ", 5);
       System.out.println(verdict(keys, call[0], call[1], call[2], call[3], call[4]));

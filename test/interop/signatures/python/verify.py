@@ -3,17 +3,19 @@
 import base64
 import hashlib
 import sys
+from pathlib import Path
 
 import jwt
 
-keys = jwt.PyJWKClient(sys.argv[1])
+algorithm = sys.argv[1]
+keys = jwt.PyJWKSet.from_json(Path(sys.argv[2]).read_text(encoding="utf-8"))
 
 
 def verdict(token: str, origin: str, method: str, path: str, body: str) -> str:
     try:
-        key = keys.get_signing_key_from_jwt(token)
-        claims = jwt.decode(token, key, ["EdDSA"], {"require": ["exp"]}, audience=origin)
-    except jwt.InvalidTokenError:
+        key = keys[jwt.get_unverified_header(token)["kid"]]
+        claims = jwt.decode(token, key, [algorithm], {"require": ["exp"]}, audience=origin)
+    except (jwt.InvalidTokenError, KeyError):
         return "rejected"
     digest = base64.urlsafe_b64encode(hashlib.sha256(body.encode()).digest()).rstrip(b"=").decode()
     if (claims["method"], claims["path"], claims["body_sha256"]) != (method, path, digest):

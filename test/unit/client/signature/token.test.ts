@@ -1,10 +1,12 @@
-import { importJWK, jwtVerify, SignJWT } from 'jose';
+import { decodeJwt, decodeProtectedHeader, importJWK, jwtVerify, SignJWT } from 'jose';
 import { describe, expect, it } from 'vitest';
 import {
   generateKey,
   type Jwk,
   parseKeys,
+  parseVerifyingKeys,
   publicKeys,
+  serviceKeys,
 } from '../../../../src/client/signature/keys.ts';
 import {
   type Expected,
@@ -30,9 +32,12 @@ function signed(jwk: Jwk, call: Partial<SignedCall> = {}): string {
   return signerOf(parseKeys({ keys: [jwk] })[0]!, 'assent')({ ...CALL, ...call }, NOW_MS);
 }
 
+const exported = (jwk: Jwk, ...origins: string[]) =>
+  serviceKeys(parseKeys({ keys: [jwk] }), origins).keys;
+
 function problem(token: string | undefined, jwk: Jwk, expected: Partial<Expected> = {}) {
   const { method, path, body } = CALL;
-  const keys = parseKeys({ keys: [generateKey(), jwk] });
+  const keys = parseVerifyingKeys({ keys: [generateKey(), ...exported(jwk, CALL.origin)] });
   const usual = { keys, audience: [CALL.origin], callers: ['orders'], method, path, body };
   const verdict = verifySignature(token, { ...usual, nowMs: NOW_MS, ...expected });
   return 'problem' in verdict ? verdict.problem : undefined;
@@ -42,7 +47,7 @@ describe.each(['EdDSA', 'HS256'] as const)('a signature with %s', (alg) => {
   const jwk = generateKey(alg);
 
   it('is a JWT that jose verifies', async () => {
-    const key = alg === 'HS256' ? jwk : publicKeys(parseKeys({ keys: [jwk] })).keys[0]!;
+    const key = exported(jwk, CALL.origin)[0]!;
     const { payload } = await jwtVerify(signed(jwk), await importJWK(key), {
       audience: CALL.origin,
       currentDate: new Date(NOW_MS),
@@ -81,7 +86,8 @@ describe.each(['EdDSA', 'HS256'] as const)('a signature with %s', (alg) => {
 
   it('rejects other keys, and what is no signature', () => {
     expect(problem(signed(generateKey(alg)), jwk)).toMatch(/not known/);
-    expect(problem(signed({ ...generateKey(alg), kid: jwk.kid }), jwk)).toMatch(/not made with/);
+    const forged = signed(jwk).replace(/[^.]*$/, signed(generateKey(alg)).split('.')[2]!);
+    expect(problem(forged, jwk)).toMatch(/not made with/);
     expect(problem(signed(jwk).slice(0, -4), jwk)).toMatch(/not made with/);
     expect(problem(undefined, jwk)).toMatch(/no Assent-Signature/);
     for (const text of ['x', 'a.b.c', 'bnVsbA.e30.e30']) {
@@ -96,6 +102,44 @@ it('does not take a public key for a secret (SG1)', async () => {
     .setProtectedHeader({ alg: 'HS256', kid: jwk.kid, typ: 'JWT' })
     .sign(Buffer.from(jwk.x!, 'base64url'));
   expect(problem(token, jwk)).toMatch(/not made with/);
+});
+
+describe('the HS256 key of a service (SG4)', () => {
+  const root = generateKey('HS256');
+  const [bank, ads] = exported(root, 'HTTPS://bank:443/', 'https://ads') as [Jwk, Jwk];
+  const forgedWith = async ({ k }: Jwk, kid: string) =>
+    new SignJWT(decodeJwt(signed(root)))
+      .setProtectedHeader({ alg: 'HS256', kid, typ: 'JWT' })
+      .sign(Buffer.from(k!, 'base64url'));
+
+  it('signs no call to another, even where both keys are known', async () => {
+    const keys = parseVerifyingKeys({ keys: [bank, ads] });
+    expect(problem(await forgedWith(bank, bank.kid), root, { keys })).toBeUndefined();
+    expect(problem(await forgedWith(ads, bank.kid), root, { keys })).toMatch(/not made with/);
+    expect(problem(await forgedWith(ads, ads.kid), root, { keys })).toMatch(/is not for/);
+  });
+
+  it('is chosen for each call', () => {
+    const sign = signerOf(parseKeys({ keys: [root] })[0]!, 'assent');
+    const kids = ['https://bank', 'https://ads', 'https://bank'].map(
+      (origin) => decodeProtectedHeader(sign({ ...CALL, origin }, NOW_MS)).kid,
+    );
+    expect(kids).toEqual([bank.kid, ads.kid, bank.kid]);
+  });
+
+  // Services keep their files across upgrades.
+  it('is derived in the same way by every release', () => {
+    const fixed = { kty: 'oct', kid: 'a', k: 'A'.repeat(43) };
+    expect(exported(fixed, 'https://bank')).toMatchObject([
+      { kid: 'a.NAT53hGO', k: 'O7XmHacPNgUZ_WIfD2n-u6zoUf865Wf89saSY2dCY14' },
+    ]);
+  });
+
+  it('is not confused with its root', () => {
+    expect(() => parseVerifyingKeys({ keys: [root] })).toThrow(/signing-key export/);
+    expect(() => signed(bank)).toThrow(/cannot sign/);
+    expect(problem(signed(root, { origin: 'https://ads' }), root)).toMatch(/signing-key export/);
+  });
 });
 
 describe('a key set', () => {

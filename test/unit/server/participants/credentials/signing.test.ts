@@ -3,7 +3,7 @@
 import { createHash } from 'node:crypto';
 import { createLocalJWKSet, decodeProtectedHeader, type JSONWebKeySet, jwtVerify } from 'jose';
 import { expect, it, onTestFinished } from 'vitest';
-import { generateKey } from '../../../../../src/client/signature/keys.ts';
+import { derivedKey, generateKey, parseKeys } from '../../../../../src/client/signature/keys.ts';
 import { answerOk, startGrpcService } from '../../../../helpers/grpc-service.ts';
 import { callerWith, service, via } from './fixture.ts';
 
@@ -41,7 +41,10 @@ it.each(['EdDSA', 'HS256'] as const)(
     for (const { token, body, claims } of received) {
       const { payload } = await (alg === 'EdDSA'
         ? jwtVerify(String(token), createLocalJWKSet(keys?.published as JSONWebKeySet))
-        : jwtVerify(String(token), Buffer.from(key.k ?? '', 'base64url')));
+        : jwtVerify(
+            String(token),
+            Buffer.from(derivedKey(parseKeys({ keys: [key] })[0]!, claims.aud).k, 'base64url'),
+          ));
       expect(payload).toMatchObject({
         ...claims,
         iss: 'cluster-1',
