@@ -8,15 +8,7 @@
 //   SG3. Every principal of a call must be an allowed caller.
 //   SG4. An HS256 key vouches only for calls to its own audience.
 
-import {
-  createHmac,
-  createSecretKey,
-  hash,
-  type KeyObject,
-  sign,
-  timingSafeEqual,
-  verify,
-} from 'node:crypto';
+import { createHmac, hash, type KeyObject, sign, timingSafeEqual, verify } from 'node:crypto';
 import { audienceOf, derivedKey, type Key } from './keys.ts';
 
 /** In lower case, as gRPC metadata needs it. */
@@ -26,6 +18,7 @@ export const SIGNATURE_LIFETIME_S = 300;
 const CLOCK_SKEW_S = 60;
 const TYPE = 'JWT';
 const TOKEN_LENGTH_MAX = 64 * 1024;
+const BLOCK_BYTES = 64;
 const DERIVED_KEYS_MAX = 4_096;
 const TOKEN = /^([\w-]+)\.([\w-]+)\.([\w-]+)$/;
 
@@ -101,6 +94,19 @@ function mac(key: KeyObject, input: string): string {
   return createHmac('sha256', key).update(input).digest('base64url');
 }
 
+type Mac = (ascii: string) => string;
+
+/** As `mac` (RFC 2104), for a key of at most one block. `createHmac` would double its time. */
+function fastMac(key: Uint8Array): Mac {
+  const padded = (pad: number): string =>
+    String.fromCharCode(...Array.from({ length: BLOCK_BYTES }, (_, at) => (key[at] ?? 0) ^ pad));
+  const [inner, outer] = [padded(0x36), padded(0x5c)];
+  return (ascii) => {
+    const digest = hash('sha256', Buffer.from(inner + ascii, 'latin1'), 'binary');
+    return hash('sha256', Buffer.from(outer + digest, 'latin1'), 'base64url');
+  };
+}
+
 /** Turns encoded claims into a token for a call to `origin`. */
 type Encoder = (payload: string, origin: string) => string;
 
@@ -113,17 +119,20 @@ function edDsaEncoder(kid: string, key: KeyObject): Encoder {
 }
 
 function hs256Encoder(root: Key): Encoder {
-  const cache = new Map<string, { readonly header: string; readonly key: KeyObject }>();
+  const cache = new Map<string, { readonly header: string; readonly mac: Mac }>();
   return (payload, origin) => {
     let derived = cache.get(origin);
     if (derived === undefined) {
       if (cache.size >= DERIVED_KEYS_MAX) cache.clear();
       const { alg, kid, k } = derivedKey(root, origin);
-      derived = { header: encode({ alg, kid, typ: TYPE }), key: createSecretKey(k, 'base64url') };
+      derived = {
+        header: encode({ alg, kid, typ: TYPE }),
+        mac: fastMac(Buffer.from(k, 'base64url')),
+      };
       cache.set(origin, derived);
     }
     const input = `${derived.header}.${payload}`;
-    return `${input}.${mac(derived.key, input)}`;
+    return `${input}.${derived.mac(input)}`;
   };
 }
 

@@ -407,6 +407,8 @@ export class RequestHeads {
   /** Most calls have the same headers, so the lines of the last ones are kept. */
   #lastHeaders: readonly string[] | undefined;
   #lastLines = '';
+  /** Up to the last header's value. Signed calls differ only in that. */
+  #lastPrefix = '';
 
   /** `proxy`: it gets the requests, without TLS. */
   constructor(host: string, proxy?: HttpProxy) {
@@ -438,6 +440,10 @@ export class RequestHeads {
   }
 
   #linesOf(headers: readonly string[]): string | Error {
+    const last = headers.at(-1) ?? '';
+    if (differInLastOnly(headers, this.#lastHeaders) && !INVALID_IN_VALUE.test(last)) {
+      return `${this.#lastPrefix}${last}\r\n`;
+    }
     const hasHost = virtualHostIn(headers) !== undefined;
     let lines = `${hasHost ? '' : `Host: ${this.#host}\r\n`}Connection: keep-alive\r\n${this.#proxyLine}`;
     for (let i = 0; i + 1 < headers.length; i += 2) {
@@ -451,6 +457,13 @@ export class RequestHeads {
       }
       lines += `${name}: ${value}\r\n`;
     }
+    this.#lastPrefix = lines.slice(0, -last.length - 2);
     return lines;
   }
+}
+
+function differInLastOnly(a: readonly string[], b: readonly string[] | undefined): boolean {
+  if (a.length === 0 || a.length !== b?.length) return false;
+  for (let i = 0; i < a.length - 1; i += 1) if (a[i] !== b[i]) return false;
+  return true;
 }
