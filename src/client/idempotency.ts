@@ -32,7 +32,7 @@ export interface ProviderRequestOptions {
 
 /**
  * A response that proves that nothing was done. 400, 403 and 422 can also answer the repeat of a
- * success, so they need an object. `{ status }` alone vouches for every response with that status.
+ * success, so as numbers they refuse only a first attempt. `{ status }` vouches for every attempt.
  */
 export type ProviderRefusal =
   | number

@@ -54,7 +54,13 @@ export {
 } from './keyed-steps.ts';
 export { earlyByMs, isDelayed, MSG_ROWS_MAX, parseDelivery, topicOf } from './msg-input.ts';
 export { freshProgress } from './new-transaction.ts';
-export { isLookup, providerRequestOf, valuesNeededOf } from './provider-request.ts';
+export {
+  isLookup,
+  mayAnswerRepeat,
+  providerRequestOf,
+  refusalsOf,
+  valuesNeededOf,
+} from './provider-request.ts';
 export {
   REGISTERED_BYTES_MAX,
   REGISTERED_ROWS_MAX,

@@ -9,6 +9,7 @@
 //   IK3. An action that was refused or never sent is not compensated.
 //   IK4. No call is sent with a key that the provider may have forgotten.
 //   IK5. Every call with one key has the same bytes.
+//   IK6. A status that can also answer the repeat of a success refuses only the first call.
 
 import {
   actionRowOf,

@@ -3,6 +3,8 @@
 
 import {
   actionRowOf,
+  type BodyRefusal,
+  type BranchResult,
   FORM_TYPE,
   formOf,
   type HttpMethod,
@@ -41,6 +43,8 @@ export interface ProviderRequest {
 
 const NO_BODY = new Uint8Array();
 const NOT_FOUND = 404;
+/** They can also mean that the key is known, that a gateway blocks repeats, or that the key is in use. */
+const ANSWERS_TO_REPEATS: readonly number[] = [400, 403, 422];
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
@@ -55,6 +59,7 @@ export function providerRequestOf(
   transaction: Transaction,
   row: number,
   call: ProviderCall,
+  isFirst = false,
 ): ProviderRequest {
   const { definition } = transaction;
   const { op, url = '' } = definition.branches[row] ?? {};
@@ -85,11 +90,33 @@ export function providerRequestOf(
     method: call.method ?? 'POST',
     headers: overridden(shared, own),
     body: isForm ? encoder.encode(formOf(decoder.decode(json).trim() || '{}')) : json,
-    outcomeRule: { ...rule, ...refusalsOf(call) },
+    outcomeRule: { ...rule, ...ruleOf(refusalsOf(call, isFirst)) },
   };
 }
 
-function refusalsOf({ refusedBy = [] }: ProviderCall): OutcomeRule {
+/** keyed-steps.ts IK6. `isFirst`: no earlier call with this key can have been sent. */
+export function refusalsOf(
+  { refusedBy = [] }: ProviderCall,
+  isFirst: boolean,
+): readonly (number | BodyRefusal)[] {
+  return refusedBy.flatMap<number | BodyRefusal>((one) => {
+    if (typeof one !== 'number') return 'path' in one ? one : one.status;
+    return isFirst || !ANSWERS_TO_REPEATS.includes(one) ? one : [];
+  });
+}
+
+/** keyed-steps.ts IK6. The call of an earlier leader may have arrived after its successor's. */
+export function mayAnswerRepeat(
+  { state }: Transaction,
+  result: BranchResult,
+  term: number,
+): boolean {
+  const key = state.branches[result.row]?.key;
+  if (key === undefined || result.outcome !== 'failure' || result.term === term) return false;
+  return refusalsOf(key.call, true).length > refusalsOf(key.call, false).length;
+}
+
+function ruleOf(refusedBy: ReturnType<typeof refusalsOf>): OutcomeRule {
   return {
     failure: refusedBy.filter((one) => typeof one === 'number'),
     bodyRefusals: refusedBy.filter((one) => typeof one !== 'number'),

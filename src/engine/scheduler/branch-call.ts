@@ -34,7 +34,7 @@ export function branchCall(
   transaction: Transaction,
   pattern: Pattern,
   row: number,
-  route?: string,
+  { route, term }: { readonly route?: string | undefined; readonly term?: number } = {},
 ): BranchCall {
   const { definition } = transaction;
   const branch = definition.branches[row];
@@ -59,7 +59,8 @@ export function branchCall(
   const plain = particular === undefined ? call : { ...call, ...particular };
   const { key } = progressOf(transaction, row);
   if (key !== undefined) {
-    const { method, body, ...request } = providerRequestOf(transaction, row, key.call);
+    const isFirst = key.sender === term;
+    const { method, body, ...request } = providerRequestOf(transaction, row, key.call, isFirst);
     const isSource = isSourceRow(transaction, row);
     return { ...call, ...request, protocol: 'http', plainMethod: method, payload: body, isSource };
   }

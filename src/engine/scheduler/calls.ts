@@ -186,7 +186,10 @@ export class Calls {
     { row, route }: { readonly row: number; readonly route: Route },
     nowMs: number,
   ): void {
-    const bare = branchCall(run.transaction, pattern, row, route.route);
+    const bare = branchCall(run.transaction, pattern, row, {
+      route: route.route,
+      term: this.#term,
+    });
     const request = this.#ports.observer?.withContext(bare, run.transaction) ?? bare;
     const { target } = route.target.record;
     const call: StartedCall = {

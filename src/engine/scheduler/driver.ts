@@ -19,6 +19,7 @@ import {
   earlyByMs,
   hasKeys,
   isOwnCall,
+  mayAnswerRepeat,
   type NextActions,
   type Pattern,
   recordedResults,
@@ -162,6 +163,7 @@ export class Driver {
 
   /** Holds a call's result from any node. A success or failure is never replaced. */
   accept(run: Run, result: BranchResult): void {
+    if (mayAnswerRepeat(run.transaction, result, this.#term)) return;
     const before = run.held.get(result.row)?.outcome;
     const ended = before === 'success' || before === 'failure';
     if (!ended && !needsNoRecording(run.transaction, result)) {

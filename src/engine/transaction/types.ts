@@ -94,7 +94,7 @@ export interface ProviderCall {
   readonly isCode?: true | undefined;
 }
 
-export type ProviderRefusal = number | BodyRefusal;
+export type ProviderRefusal = number | { readonly status: number } | BodyRefusal;
 
 /** The status refuses only if the body has one of `values` at `path`, or one that is not in `except`. */
 export interface BodyRefusal {

@@ -9,12 +9,6 @@ import { fieldValuesOf, pointerOf } from './outcome-input.ts';
 const REFUSALS_MAX = 32;
 /** These can come before the provider has looked at the key. */
 const NO_REFUSALS: readonly unknown[] = [401, 407, 408, 409, 425, 429];
-/** Providers decline with these, but also answer a repeat with them. */
-const AMBIGUOUS: ReadonlyMap<unknown, string> = new Map([
-  [400, 'that the key is known'],
-  [403, 'that a gateway has blocked a repeat'],
-  [422, 'that the key is in use'],
-]);
 const RULE = `a list of at most ${REFUSALS_MAX} statuses from 400 to 499, except ${NO_REFUSALS.join(', ')}, which say nothing about an earlier attempt`;
 
 /** @throws InvalidRequestError */
@@ -24,12 +18,7 @@ export function refusalsOf(given: unknown, field: string): readonly ProviderRefu
     const isObject = typeof entry === 'object' && entry !== null;
     const status: unknown = isObject ? Reflect.get(entry, 'status') : entry;
     if (!isRefusing(status)) throw wrongType(field, RULE, given);
-    if (isObject) return conditionOf(entry, status, `${field}[${at}]`);
-    const meaning = AMBIGUOUS.get(status);
-    if (meaning === undefined) return status;
-    throw new InvalidRequestError(
-      `${field} has ${status}, which can also mean ${meaning}, after an attempt that has succeeded. Name the errors that refuse, as in {"status":${status},"path":"/error/code","values":["declined"]}`,
-    );
+    return isObject ? conditionOf(entry, status, `${field}[${at}]`) : status;
   });
 }
 
@@ -42,7 +31,7 @@ function isRefusing(status: unknown): status is number {
 function conditionOf(entry: object, status: number, field: string): ProviderRefusal {
   const given = objectOf(entry, field, ['status', 'path', 'values', 'except']);
   const [list, another] = (['values', 'except'] as const).filter((name) => name in given);
-  if (list === undefined && !('path' in given)) return status;
+  if (list === undefined && !('path' in given)) return { status };
   if (list === undefined || another !== undefined)
     throw new InvalidRequestError(`${field} must have either values or except`);
   const path = pointerOf(given['path'], `${field}.path`);

@@ -72,6 +72,19 @@ export const KEYED_GUARD_MUTANTS: readonly GuardMutant[] = [
     ],
   },
   {
+    name: 'lateRefusalOfRepeat',
+    what: "an earlier leader's 422 refuses, although it may answer a repeat (IK6)",
+    testFile: LEADER_TEST,
+    testName: 'with a late 422',
+    edits: [
+      {
+        file: 'engine/scheduler/driver.ts',
+        replace: 'if (mayAnswerRepeat(run.transaction, result, this.#term)) return;',
+        by: '',
+      },
+    ],
+  },
+  {
     name: 'restoreRenewsKeys',
     what: 'a restored cluster takes the keys of the old one for unused (IK4)',
     testFile: LEADER_TEST,

@@ -128,6 +128,14 @@ describe.each([
     expect([status, ...counts, callsOf(SHIP).length]).toEqual(['failed', 2, 0, 0]);
   });
 
+  it.each([400, 403, 422])('a plain %i refuses the first attempt, and no repeat', async (code) => {
+    const plain = paying({ refusedBy: [code] });
+    const first = await ordered(plain, [[code, {}], AUTHORISED]);
+    expect([first.status, ...first.counts]).toEqual(['failed', 1, 0]);
+    const repeated = await ordered(plain, [LOST, [code, {}], AUTHORISED]);
+    expect([repeated.status, ...repeated.counts]).toEqual(['failed', 3, 1]);
+  });
+
   it('a refund that fails with 200 is not taken for done', async () => {
     const refund = {
       field: { path: '/status', success: ['succeeded'], failure: ['failed'] },
@@ -155,9 +163,6 @@ describe.each([
   });
 
   it.each<[unknown, RegExp]>([
-    [{ refusedBy: [400] }, /has 400, which can also mean that the key is known/],
-    [{ refusedBy: [402, 403] }, /has 403, .*Name the errors/],
-    [{ refusedBy: [422] }, /has 422, which can also mean that the key is in use/],
     [{ refusedBy: [{ ...DECLINED, status: 409 }] }, /except 401/],
     [{ refusedBy: [null] }, /refused_by must be a list/],
     [{ refusedBy: [{ status: 422, path: '/code' }] }, /\[0\] must have either values or except/],

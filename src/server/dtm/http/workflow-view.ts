@@ -14,6 +14,7 @@ import {
   nextCompensation,
   openTimers,
   providerRequestOf,
+  refusalsOf,
   workerKeyOf,
 } from '../../../engine/patterns/index.ts';
 import {
@@ -23,6 +24,7 @@ import {
   keyTextOf,
   nameOfTransaction,
   payloadBytes,
+  SENDER,
   splitStepPayload,
   type Transaction,
 } from '../../../engine/transaction/index.ts';
@@ -81,7 +83,7 @@ function keyView(transaction: Transaction, row: number): View | undefined {
   return {
     ...view,
     header: key.call.header ?? KEY_HEADER,
-    refused_by: key.call.refusedBy ?? [],
+    refused_by: refusalsOf(key.call, key.sender === SENDER.worker),
     outcome: key.call.field && { field: key.call.field },
     request,
   };

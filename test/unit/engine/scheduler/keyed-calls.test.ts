@@ -152,6 +152,22 @@ describe('a new leader', () => {
     expect([await node.status(), node.lines]).toEqual(['failed', []]);
   });
 
+  it.each([
+    [402, 'failed'],
+    [422, 'submitted'],
+  ])('with a late %i of an earlier one, the saga is %s', async (refusal, status) => {
+    const node = await new KeyedLeader().start(
+      keyedInput([{ provider: { refusedBy: [refusal] } }]),
+      {
+        'action 01': { kind: 'failure', afterMs: 2_000 },
+      },
+    );
+    Object.assign(node, { deliverForwarded: true, plans: { 'action 01': UNKNOWN } });
+    await node.outage(0);
+    await node.clock.advance(5_000);
+    expect(await node.status()).toBe(status);
+  });
+
   it('takes the values for a compensation from the late result of an earlier one', async () => {
     const input = keyedInput([{ ...KEYED, compensateInputs: { id: '/id' } }]);
     const node = await new KeyedLeader().start(input, {
