@@ -12,9 +12,9 @@ import {
   drawReplicaOptions,
   drawTargetOptions,
 } from './options.ts';
+import { drawPaymentOptions } from './payments/scenario.ts';
 import type { Level } from './run-result.ts';
 import { drawCopiesOptions } from './scenarios/copies.ts';
-import { drawPaymentOptions } from './scenarios/payments.ts';
 import { drawResultsOptions } from './scenarios/saga-results.ts';
 import { drawZonesOptions } from './scenarios/zones.ts';
 

@@ -4,13 +4,7 @@
 import { SYSTEM_CLOCK } from '../../../src/client/clock.ts';
 import type { HttpAnswer } from '../../../src/client/coordinator/http-answer.ts';
 import type { HttpRequest } from '../../../src/client/coordinator/http-request.ts';
-import {
-  type Branch,
-  branchFromQuery,
-  DtmClient,
-  FailureError,
-  type Worker,
-} from '../../../src/client/index.ts';
+import { DtmClient, type Worker, type Workflow } from '../../../src/client/index.ts';
 import {
   type TransactionRoutesOptions,
   transactionRoutes,
@@ -21,14 +15,12 @@ import type { Egress } from '../../../src/server/egress/index.ts';
 import { Parameters as Query } from '../../../src/server/http/request-body.ts';
 import type { ApiRequest, Route } from '../../../src/server/http/route.ts';
 import { UNLIMITED } from '../../../src/server/listener/ticket.ts';
-import { type Movement, plannedWorkflow } from '../../helpers/planned-workflow.ts';
-import { type Answer, encodeMovement } from '../bank.ts';
+import type { Answer } from '../bank.ts';
 import type { Prng } from '../prng.ts';
 import type { ScenarioWorld } from '../scenario.ts';
+import { EPOCH_MS } from '../sim-clock.ts';
 import { InvariantViolated } from '../violation.ts';
 
-const BANK = 'http://durable-bank/move';
-const STATUSES = { success: 200, failure: 409, ongoing: 425, unknown: 500 };
 const LIMITS = {
   rowsMax: 2_000,
   transactionBytesMax: 1e6,
@@ -39,17 +31,35 @@ const LIMITS = {
 const EGRESS = { refusalOfText: () => undefined } as unknown as Egress;
 const NEVER = new Promise<never>(() => undefined);
 
-export class Program {
-  readonly workflows;
+export interface Reply {
+  readonly status: number;
+  readonly text: string;
+  readonly code?: string | undefined;
+}
+
+/** What a program runs, and the service that it calls. */
+export interface Application<Input> {
+  readonly workflows: readonly Workflow<Input>[];
+  readonly serviceUrl: string;
+  /** Rejects only with an error of the network. */
+  send(request: HttpRequest): Promise<Reply>;
+}
+
+/** `awake` resolves when the process runs, and never after a crash. */
+export type Deploy<Input> = (awake: () => Promise<void>, random: Prng) => Application<Input>;
+
+export class Program<Input> {
+  readonly workflows: readonly Workflow<Input>[];
   readonly client: DtmClient;
   readonly worker: Worker;
   readonly #world: ScenarioWorld;
   readonly #random: Prng;
   readonly #routes: readonly Route[];
+  readonly #application: Application<Input>;
   #frozenUntilMs = 0;
   isDead = false;
 
-  constructor(world: ScenarioWorld, random: Prng) {
+  constructor(world: ScenarioWorld, random: Prng, deploy: Deploy<Input>) {
     this.#world = world;
     this.#random = random;
     const { time, hosts, client } = world;
@@ -64,19 +74,13 @@ export class Program {
         EGRESS,
       ),
     } as TransactionRoutesOptions);
-    const services = {
-      url: BANK,
-      move: async (branch: Branch, movement: Movement) => {
-        const { kind, detail } = await this.#callBank(branch, encodeMovement(movement));
-        if (kind !== 'success') throw kind === 'failure' ? new FailureError() : new Error(detail);
-      },
-    };
-    this.workflows = [plannedWorkflow(services), plannedWorkflow(services, 4_000)];
+    this.#application = deploy(() => this.#awake(), random);
+    this.workflows = this.#application.workflows;
     const endpoints = random.shuffle(hosts).map(({ nodeId }) => `http://n${nodeId}`);
     const clock = {
       ...SYSTEM_CLOCK,
       nowMs: () => time.nowMs,
-      wallMs: () => time.nowMs,
+      wallMs: () => EPOCH_MS + time.nowMs,
       after: (delayMs: number, fire: () => void) => {
         let isCancelled = false;
         time.after(delayMs, () => this.#enter(() => isCancelled || fire()));
@@ -143,30 +147,21 @@ export class Program {
       request.signal?.addEventListener('abort', () => reject(request.signal?.reason as Error), {
         once: true,
       });
-      const sent = request.url.startsWith(BANK) ? this.#toBank(request) : this.#toNode(request);
+      const isOfService = request.url.startsWith(this.#application.serviceUrl);
+      const sent = isOfService ? this.#application.send(request) : this.#toNode(request);
       sent.then(
         ({ status, text, code }) =>
           this.#enter(() => resolve({ status, text, assentCode: code, bytes: Buffer.from(text) })),
-        (error: unknown) => this.#world.fail(error),
+        (error: Error) =>
+          isOfService && 'syscall' in error
+            ? this.#enter(() => reject(error))
+            : this.#world.fail(error),
       );
     });
   }
 
-  async #toBank({ url, body }: HttpRequest) {
-    const { kind, detail } = await this.#callBank(branchFromQuery(url), body as Uint8Array);
-    return { status: STATUSES[kind], text: detail, code: undefined };
-  }
-
-  async #callBank({ gid, branchId, op }: Branch, payload: Uint8Array): Promise<Answer> {
-    const { participants } = this.#world;
-    const work = { gid, branchId, op, payload };
-    const answer = await participants.request(work, 2_500, () => participants.bank.serve(work));
-    await this.#awake();
-    return answer;
-  }
-
   /** A request may be lost, lose its response, or arrive a second time much later. */
-  async #toNode(request: HttpRequest) {
+  async #toNode(request: HttpRequest): Promise<Reply> {
     const { client, participants } = this.#world;
     const happens = (probability: number) =>
       participants.faulty && this.#random.chance(probability);

@@ -1,7 +1,7 @@
 // Typed workflows with random plans, run by programs that crash and freeze. Their clients signal
 // and cancel them, and hold the cluster to what it has told them.
 
-import { RefusedError, type WorkflowHandle } from '../../../src/client/index.ts';
+import type { WorkflowHandle } from '../../../src/client/index.ts';
 import type { AppliedEntry } from '../../../src/engine/machine/index.ts';
 import type { BranchCall } from '../../../src/engine/targets/index.ts';
 import { drawPlan, type Part } from '../../helpers/planned-workflow.ts';
@@ -10,13 +10,12 @@ import type { Prng } from '../prng.ts';
 import type { ReplicaHost } from '../replica-host.ts';
 import { repeatWhileFaulty, type Scenario, type ScenarioWorld } from '../scenario.ts';
 import { InvariantViolated } from '../violation.ts';
-import { Program } from './program.ts';
+import { bankApplication } from './bank-application.ts';
+import { Fleet } from './fleet.ts';
+import type { Program } from './program.ts';
 import { DurableWatch } from './watch.ts';
 
-const PROGRAMS = 3;
 const WAIT_MS_MAX = 3_000;
-/** Longer than a client's request may take, unless its program has crashed. */
-const PATIENCE_MS = 30_000;
 
 export function drawDurableOptions(random: Prng, nodes: number | undefined): ReplicaOptions {
   const options = drawReplicaOptions(random, nodes);
@@ -32,7 +31,7 @@ export class DurableWorkflows implements Scenario {
   readonly #world: ScenarioWorld;
   readonly #random: Prng;
   readonly #watch = new DurableWatch();
-  readonly #programs: Program[] = [];
+  readonly #fleet: Fleet<Part[]>;
   /** By gid and part: whether its signal was accepted. */
   readonly #signals = new Map<string, Map<number, boolean>>();
   readonly #counts = {
@@ -46,6 +45,7 @@ export class DurableWorkflows implements Scenario {
   constructor(world: ScenarioWorld, random: Prng) {
     this.#world = world;
     this.#random = random;
+    this.#fleet = new Fleet(world, random, (awake) => bankApplication(world.participants, awake));
   }
 
   get stats(): Record<string, number> {
@@ -55,19 +55,17 @@ export class DurableWorkflows implements Scenario {
   start(): void {
     const world = this.#world;
     const random = this.#random;
-    for (let at = 0; at < PROGRAMS; at++) this.#deploy(at);
+    this.#fleet.start();
     const { participants } = world;
     const others = participants.onCallback;
     participants.onCallback = (call) =>
-      call.op.startsWith('planned')
-        ? random.pick(this.#programs).serve(call.gid, call.op)
-        : others(call);
+      call.op.startsWith('planned') ? this.#fleet.serve(call) : others(call);
     repeatWhileFaulty(world, random.split('starts'), random.pick([150, 400]), () => {
       const gid = `d${++this.#made}`;
       world.client.launch(() => this.#live(gid, random.split(gid)));
     });
     repeatWhileFaulty(world, random.split('faults'), random.pick([1_500, 5_000]), () =>
-      this.#harm(),
+      this.#fleet.harm(),
     );
   }
 
@@ -97,42 +95,16 @@ export class DurableWorkflows implements Scenario {
     return undefined;
   }
 
-  #deploy(at: number): void {
-    this.#programs[at] = new Program(
-      this.#world,
-      this.#random.split(`program ${at} ${this.#world.time.nowMs}`),
-    );
-  }
-
-  #harm(): void {
-    const random = this.#random;
-    const at = random.int(PROGRAMS);
-    const program = this.#programs[at]!;
-    const harm = random.pick(['crash', 'freeze', 'close']);
-    if (program.isDead) return;
-    this.#world.note(0, 'program', `${at} ${harm}`);
-    if (harm === 'freeze') {
-      program.freeze(random.between(100, 14_000));
-      return;
-    }
-    if (harm === 'crash') program.crash();
-    else void program.worker.close();
-    this.#world.time.after(
-      random.between(0, 4_000),
-      () => this.#programs[at] === program && this.#deploy(at),
-    );
-  }
-
   async #live(gid: string, random: Prng): Promise<void> {
     const { client, participants } = this.#world;
     const plan = drawPlan(random, participants.bank.balances.length, WAIT_MS_MAX);
     const which = random.chance(0.2) ? 1 : 0;
-    await this.#insist(random, ({ worker, workflows }) =>
+    await this.#fleet.insist(random, ({ worker, workflows }) =>
       worker.start(workflows[which]!, plan, { gid }),
     );
     client.accepted(gid);
     this.#counts['durable.started']++;
-    const handleAt = ({ client: own, worker, workflows }: Program) =>
+    const handleAt = ({ client: own, worker, workflows }: Program<Part[]>) =>
       random.chance(0.5)
         ? worker.handle(workflows[which]!, gid)
         : own.workflow(workflows[which]!, gid);
@@ -140,7 +112,7 @@ export class DurableWorkflows implements Scenario {
       await client.pause(
         random.chance(0.4) ? random.exponential(20) : random.between(0, WAIT_MS_MAX),
       );
-      return this.#insist(random, (program) => request(handleAt(program)));
+      return this.#fleet.insist(random, (program) => request(handleAt(program)));
     };
     for (const [at, part] of plan.entries()) {
       if (wantsSignal(part, random)) client.launch(() => this.#signal(gid, at, random, ask));
@@ -183,28 +155,8 @@ export class DurableWorkflows implements Scenario {
         `a cancel of ${gid}, which is ${status}, is ${isAccepted ? 'accepted' : 'refused'}`,
       );
   }
-
-  /** Repeats it in any program until the cluster answers. False: it was refused. */
-  async #insist(random: Prng, request: (program: Program) => Promise<unknown>): Promise<boolean> {
-    const { client } = this.#world;
-    for (;;) {
-      const program = random.pick(this.#programs);
-      const asked = program.isDead
-        ? Promise.resolve(undefined)
-        : request(program).then(() => true, answerOf);
-      const isAccepted = await Promise.race([asked, client.pause(PATIENCE_MS)]);
-      if (isAccepted !== undefined) return isAccepted;
-      await client.pause(random.between(100, 1_000));
-    }
-  }
 }
 
 function wantsSignal({ kind, ms }: Part, random: Prng): boolean {
   return kind === 'wait' && (ms === 0 || random.chance(0.8));
-}
-
-function answerOf(error: Error & { code?: string }): false | undefined {
-  if (error instanceof RefusedError) return false;
-  if (error.code === 'UNAVAILABLE' || error.message === 'this worker is closed') return undefined;
-  throw error;
 }

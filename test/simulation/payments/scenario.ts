@@ -7,7 +7,7 @@ import { drawReplicaOptions, type ReplicaOptions } from '../options.ts';
 import { drawMovements, inputOf } from '../plans.ts';
 import type { Prng } from '../prng.ts';
 import { repeatWhileFaulty, type Scenario, type ScenarioWorld } from '../scenario.ts';
-import { type Payment, PROVIDER, Provider, WORK_MS_MAX } from '../sim-provider.ts';
+import { type Payment, PROVIDER, Provider, WORK_MS_MAX } from './provider.ts';
 
 const LATE_MS_MAX = 1_500;
 /** By then a call has arrived and been worked on. In production, a key's margin covers this. */

@@ -1,10 +1,10 @@
 // A payment provider: idempotency keys, which it forgets, and no barrier. It does whatever a new key asks for, so
 // a refund without a charge, or a second charge, reaches the ledger.
 
-import type { BranchCall } from '../../src/engine/targets/index.ts';
-import type { Answer, LedgerEntry } from './bank.ts';
-import type { Prng } from './prng.ts';
-import type { VirtualTime } from './virtual-time.ts';
+import type { BranchCall } from '../../../src/engine/targets/index.ts';
+import type { Answer, LedgerEntry } from '../bank.ts';
+import type { Prng } from '../prng.ts';
+import type { VirtualTime } from '../virtual-time.ts';
 
 export const PROVIDER = 'http://pay.example';
 export const WORK_MS_MAX = 1_200;
