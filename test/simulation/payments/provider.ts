@@ -2,20 +2,36 @@
 // a refund without a charge, or a second charge, reaches the ledger.
 
 import type { BranchCall } from '../../../src/engine/targets/index.ts';
-import type { Answer, LedgerEntry } from '../bank.ts';
+import type { Answer, LedgerEntry, Movement } from '../bank.ts';
 import type { Prng } from '../prng.ts';
+import { InvariantViolated } from '../violation.ts';
 import type { VirtualTime } from '../virtual-time.ts';
 
 export const PROVIDER = 'http://pay.example';
-export const WORK_MS_MAX = 1_200;
+export const CHARGES = `${PROVIDER}/charges`;
+export const REFUNDS = `${PROVIDER}/refunds`;
+export const LATE_MS_MAX = 1_500;
+export const LATENCY_MEAN_MS = 5;
+/** By then a call has arrived. */
+const ARRIVAL_MS = LATE_MS_MAX + 30 * LATENCY_MEAN_MS;
+const WORK_MS_MAX = 1_200;
+/** By then it has also been worked on. In production, a key's margin covers this. */
+export const SETTLE_MS = ARRIVAL_MS + WORK_MS_MAX + 1_000;
+export const LOOKUP = { url: `${PROVIDER}/requests/{idempotency_key}`, settleMs: ARRIVAL_MS };
 
-export interface Payment {
-  readonly account: number;
-  readonly amount: number;
+export interface Payment extends Movement {
   readonly isDeclined: boolean;
   /** How long the provider keeps the keys of this payment. */
   readonly keptMs: number;
+  /** In a refund: the id of its charge. */
+  readonly charge?: string;
 }
+
+/** Gid, branch and op are for the ledger alone. */
+export type ProviderRequest = Pick<
+  BranchCall,
+  'gid' | 'branchId' | 'op' | 'url' | 'headers' | 'payload' | 'plainMethod'
+>;
 
 const IN_USE: Answer = { kind: 'unknown', detail: 'answered 409, so its outcome is unknown' };
 const NOT_FOUND: Answer = { kind: 'failure', detail: 'no such request' };
@@ -26,7 +42,12 @@ export class Provider {
   readonly #random: Prng;
   readonly #effect: (entry: LedgerEntry) => void;
   /** By key. Its records outlast its keys, so lookups and operators can read them. */
-  readonly #records = new Map<string, { answer: Answer; readonly untilMs: number }>();
+  readonly #records = new Map<
+    string,
+    { answer: Answer; readonly untilMs: number; readonly request: string }
+  >();
+  /** By gid and branch: the id of its charge. */
+  readonly #charges = new Map<string, string>();
 
   constructor(time: VirtualTime, random: Prng, effect: (entry: LedgerEntry) => void) {
     this.#time = time;
@@ -38,37 +59,41 @@ export class Provider {
     return this.#records.get(key)?.answer;
   }
 
-  async serve({
-    gid,
-    branchId,
-    op,
-    url,
-    headers,
-    payload,
-    plainMethod,
-  }: BranchCall): Promise<Answer> {
-    if (plainMethod === 'GET') {
+  async serve(call: ProviderRequest): Promise<Answer> {
+    const { gid, branchId, op, url } = call;
+    if (call.plainMethod === 'GET') {
       this.stats['provider.lookups'] += 1;
       return this.recordOf(url.slice(url.lastIndexOf('/') + 1)) ?? NOT_FOUND;
     }
-    const key = headers['Idempotency-Key']!;
+    const step = `${gid}/${branchId}`;
+    const key = call.headers['Idempotency-Key'];
+    demand(key !== undefined, `${op} of ${step} has no key`);
+    const body = new TextDecoder().decode(call.payload);
+    const request = `${step} ${url} ${body}`;
     const known = this.#records.get(key);
+    demand((known?.request ?? request) === request, `one key for ${known?.request} and ${request}`);
     if (known !== undefined && this.#time.nowMs < known.untilMs) {
       this.stats[known.answer === IN_USE ? 'provider.inUse' : 'provider.replays'] += 1;
       return known.answer;
     }
-    const { account, amount, isDeclined, keptMs } = JSON.parse(
-      new TextDecoder().decode(payload),
-    ) as Payment;
-    const record = { answer: IN_USE, untilMs: this.#time.nowMs + keptMs };
+    const { account, amount, isDeclined, keptMs, charge } = JSON.parse(body) as Payment;
+    const record = { answer: IN_USE, untilMs: this.#time.nowMs + keptMs, request };
     this.#records.set(key, record);
     const workMs = this.#random.chance(0.2) ? this.#random.between(0, WORK_MS_MAX) : 1;
     await new Promise<void>((done) => this.#time.after(workMs, done));
-    if (op === 'action' && isDeclined) record.answer = { kind: 'failure', detail: 'declined' };
+    const isCharge = url === CHARGES;
+    if (isCharge) this.#charges.set(step, key);
+    else if (charge !== undefined)
+      demand(charge === this.#charges.get(step), `${step} refunds the charge ${charge}`);
+    if (isCharge && isDeclined) record.answer = { kind: 'failure', detail: 'declined' };
     else {
       record.answer = { kind: 'success', detail: JSON.stringify({ id: key }) };
-      this.#effect({ gid, branchId, op, account, amount: op === 'action' ? amount : -amount });
+      this.#effect({ gid, branchId, op, account, amount: isCharge ? amount : -amount });
     }
     return record.answer;
   }
+}
+
+function demand(isTrue: boolean, message: string): asserts isTrue {
+  if (!isTrue) throw new InvariantViolated('MONEY', message);
 }
