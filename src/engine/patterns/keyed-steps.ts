@@ -25,6 +25,7 @@ import {
 } from '../transaction/index.ts';
 import { isCompensation } from './journal.ts';
 import type { Knowledge, NextActions } from './types.ts';
+import { leasedUntilMs } from './workflow-lease.ts';
 
 /** Only an operator ends this wait. */
 export const UNTIL_RESOLVED_MS = 3_650 * 86_400_000;
@@ -145,7 +146,8 @@ export function withCompensationsAligned(transaction: Transaction, timeMs: numbe
     if (undo.status !== 'prepared' || state.status !== 'aborting') branches[row] = undo;
     else if (mustSkip) branches[row] = skipped(undo, timeMs);
     else {
-      branches[at] = closed(action, timeMs);
+      // A run hears of the rollback only with its next checkpoint, and may call until then.
+      branches[at] = closed(action, Math.max(timeMs, leasedUntilMs(transaction)));
       branches[row] = following(undo, branches[at]);
     }
   }
@@ -171,12 +173,12 @@ export function withoutRollback(progress: BranchProgress): BranchProgress {
   return { ...progress, key: { ...progress.key, closedMs: undefined, isSkipped: undefined } };
 }
 
-/** Notes when the rollback began. That ends the action's backoff, unless its provider asked for it. */
-function closed(action: BranchProgress, timeMs: number): BranchProgress {
+/** The rollback has begun. That ends the action's backoff, unless its provider asked for it. */
+function closed(action: BranchProgress, closedMs: number): BranchProgress {
   const { key, status } = action;
   if (key === undefined || key.closedMs !== undefined || status !== 'prepared') return action;
   const retryAtMs = lastAttempt(action)?.status === undefined ? undefined : action.retryAtMs;
-  return { ...action, retryAtMs, key: { ...key, closedMs: timeMs } };
+  return { ...action, retryAtMs, key: { ...key, closedMs } };
 }
 
 /** Patterns plan by the compensation's row, so that has the retry time of an open action. */

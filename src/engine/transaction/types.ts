@@ -115,7 +115,7 @@ export interface IdempotencyKey {
   readonly sinceMs?: number | undefined;
   /** The term of the only leader that may have sent it, or one of `SENDER`. */
   readonly sender: number;
-  /** Of an action: when its rollback began. */
+  /** Of an action in a rollback: from then on, only the rollback calls it. */
   readonly closedMs?: number | undefined;
   /** Of a compensation that was not needed. */
   readonly isSkipped?: true | undefined;

@@ -45,6 +45,15 @@ export const KEYED_GUARD_MUTANTS: readonly GuardMutant[] = [
     ],
   },
   {
+    name: 'settleBeforeRunStops',
+    what: 'the settle time of a lookup counts while a run may still send the action (IK2)',
+    testFile: WORKER_TEST,
+    testName: 'counts the settle time of a lookup',
+    edits: [
+      { file: PATTERN, replace: 'Math.max(timeMs, leasedUntilMs(transaction))', by: 'timeMs' },
+    ],
+  },
+  {
     name: 'compensateRefusedKey',
     what: 'an action that the provider has refused is compensated (IK3)',
     testFile: LEADER_TEST,

@@ -139,6 +139,14 @@ describe('a rollback', () => {
     expect(flow.send(attempt({ isUnsent: true }), FAIL).next).toBe('action');
   });
 
+  it('counts the settle time of a lookup from the end of the lease of a run that has not heard of it', () => {
+    const flow = new Workflow(keyedStep('a'));
+    const { untilMs } = flow.get('g').state.lease!;
+    flow.operate({ kind: 'abort', gid: 'g', type: 'workflow', rollbackReason: '' });
+    expect(untilMs).toBeGreaterThan(flow.nowMs);
+    expect(flow.get('g').state.branches.at(-1)?.key?.closedMs).toBe(untilMs);
+  });
+
   it('has the program resolve code under its key, and compensate it under another', () => {
     const flow = new Workflow(keyedStep('a', CODE));
     const key = flow.keyOf('a');
