@@ -40,7 +40,7 @@ export const AREAS: Readonly<Record<string, readonly string[]>> = {
   'src/client/coordinator/': CLIENT,
   'src/client/credentials/': CLIENT,
   'src/client/credentials/shared/': [...CLIENT, 'protocol', 'features'],
-  'src/client/durable/': [...CLIENT, 'providers', 'seeds-durable', 'chaos'],
+  'src/client/durable/': [...CLIENT, 'providers', 'seeds-durable', 'seeds-payments', 'chaos'],
   'src/client/handlers/': CLIENT,
   'src/client/signature/': [...CLIENT, 'protocol', 'signatures'],
   'src/client/workflow/': [...CLIENT, 'interop'],

@@ -64,7 +64,8 @@ const DEFINITIONS: readonly LevelDefinition[] = [
   },
   {
     name: 'payments',
-    summary: 'whole nodes with sagas whose provider has idempotency keys and no barrier',
+    summary:
+      'whole nodes with sagas, messages and workflows whose provider has idempotency keys and no barrier',
     ciSeeds: 24,
     drawOptions: drawPaymentOptions,
   },

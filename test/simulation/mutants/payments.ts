@@ -6,13 +6,13 @@ const mutant = (
   name: string,
   what: string,
   knownSeed: number,
-  edit: Mutant['edits'][number],
+  ...edits: Mutant['edits']
 ): Mutant => ({
   name,
   level: 'payments',
   what,
   knownSeed,
-  edits: [edit],
+  edits,
 });
 
 export const PAYMENT_MUTANTS: readonly Mutant[] = [
@@ -39,11 +39,102 @@ export const PAYMENT_MUTANTS: readonly Mutant[] = [
   mutant(
     'believesEarlyLookup',
     'a lookup that finds nothing counts while the action is on its way',
-    1,
+    6,
     {
       file: 'engine/scheduler/keyed-calls.ts',
       replace: 'if (result.atMs >= settledMs) return result;',
       by: 'if (result.atMs >= 0) return result;',
     },
   ),
+  mutant(
+    'messageRepeatsExpiredKey',
+    'a message is delivered again after the lifetime of its key',
+    2,
+    {
+      file: 'engine/scheduler/keyed-calls.ts',
+      replace: 'if (hasExpired || (',
+      by: "if ((hasExpired && transaction.state.type !== 'msg') || (",
+    },
+  ),
+  mutant(
+    'workflowRefundOvertakesCharge',
+    'the cluster refunds a call of a run before it knows its outcome',
+    1,
+    {
+      file: 'engine/patterns/durable.ts',
+      replace: 'return resolvingFirst(transaction, knowledge, actions);',
+      by: 'return actions;',
+    },
+  ),
+  mutant(
+    'rollbackWaitsForProgram',
+    'the cluster leaves the repeat of a call to a program that is down',
+    1,
+    {
+      file: 'engine/patterns/durable.ts',
+      replace: 'return resolvingFirst(transaction, knowledge, actions);',
+      by: `const resolving = resolvingFirst(transaction, knowledge, actions);
+  return resolving === actions ? actions : waiting(undefined, response);`,
+    },
+  ),
+  mutant(
+    'codeRefundOvertakesCharge',
+    'a run compensates code before it knows its outcome',
+    1,
+    {
+      file: 'server/dtm/http/workflow-view.ts',
+      replace: 'const called = calledInsteadOf(transaction, row);',
+      by: 'const called = row;',
+    },
+    {
+      file: 'engine/machine/durable/keyed.ts',
+      replace: '[calledInsteadOf(transaction, row)]',
+      by: '[row]',
+    },
+  ),
+  mutant('trustsRunsLastAttempt', 'a refused connection counts for the earlier attempts too', 12, {
+    file: 'engine/machine/durable/checkpoint.ts',
+    replace: 'event.isUnsent && key?.sender === SENDER.worker',
+    by: 'event.isUnsent && key !== undefined',
+  }),
+  mutant('runTakesTimeoutForUnsent', 'a run reports a call that has timed out as not sent', 2, {
+    file: 'client/durable/attempt.ts',
+    replace: "resolve({ kind: 'unknown', detail });",
+    by: "resolve({ kind: 'unknown', detail, isUnsent: true });",
+  }),
+  mutant(
+    'runRepeatsExpiredKey',
+    'a run repeats a call after the lifetime of its key',
+    2,
+    {
+      file: 'engine/machine/durable/keyed.ts',
+      replace: 'at.timeMs >= keyExpiresMs(key) ||',
+      by: '',
+    },
+    {
+      file: 'client/durable/attempt.ts',
+      replace: 'task.key?.expires_at_ms ?? Number.POSITIVE_INFINITY',
+      by: 'Number.POSITIVE_INFINITY',
+    },
+  ),
+  mutant('runRenewsKey', 'the lifetime of a key starts again with each run', 10, {
+    file: 'engine/machine/durable/checkpoint.ts',
+    replace: 'draft.change(row, inDoubt(progress));',
+    by: 'draft.change(row, inDoubt({ ...progress, key: { ...progress.key, sinceMs: at.timeMs } }));',
+  }),
+  mutant(
+    'refundsDeclinedCardOnSuccess',
+    'a workflow that succeeds refunds the card that was declined',
+    1,
+    {
+      file: 'engine/machine/durable/checkpoint.ts',
+      replace: "step?.status === 'failed' && step.key === undefined",
+      by: "step?.status === 'failed'",
+    },
+  ),
+  mutant('runDropsChargeId', 'a run does not record the response that the refund needs', 1, {
+    file: 'client/durable/run.ts',
+    replace: 'schema !== undefined || isInput',
+    by: 'schema !== undefined',
+  }),
 ];

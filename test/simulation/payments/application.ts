@@ -14,16 +14,16 @@ import type { Prng } from '../prng.ts';
 import type { Participants } from '../sim-participants.ts';
 import {
   CHARGES,
+  GRACE_MS,
   LOOKUP,
   type Payment,
   PROVIDER,
   type Provider,
   type ProviderRequest,
   REFUNDS,
-  SETTLE_MS,
 } from './provider.ts';
 
-const KINDS = ['calls', 'parallel', 'fallback', 'limited', 'code'] as const;
+const KINDS = ['calls', 'parallel', 'fallback', 'once', 'twice', 'code'] as const;
 const STATUSES = { success: 200, failure: 402, ongoing: 409, unknown: 500 };
 const TIMEOUT_MS = 1_000;
 const RETRY = { initialInterval: 200, maxInterval: 2_000 };
@@ -46,7 +46,7 @@ export function drawOrders(random: Prng, accounts: number, mayRunCode: boolean):
       account: random.int(accounts),
       amount,
       isDeclined: random.chance(0.15),
-      keptMs: lifetimeMs + SETTLE_MS,
+      keptMs: lifetimeMs + GRACE_MS,
     });
     const amount = 1 + random.int(100);
     return {
@@ -68,7 +68,7 @@ export function paymentApplication(
   random: Prng,
 ): Application<Order[]> {
   const send: Send = async (request) => {
-    if (participants.faulty && random.chance(0.1))
+    if (participants.faulty && random.chance(0.2))
       throw Object.assign(new Error('ECONNREFUSED'), { code: 'ECONNREFUSED', syscall: 'connect' });
     const answer = await participants.request(request, 2 * TIMEOUT_MS, () =>
       provider.serve(request),
@@ -132,11 +132,14 @@ async function pay(flow: Flow, order: Order, at: number, send: Send): Promise<vo
       });
       break;
     }
+    case 'once':
+    case 'twice':
+      await call('out', out, kind === 'once' ? 1 : 2);
+      break;
     case 'calls':
-    case 'limited':
       await call('out', out);
   }
-  await call('in', into, kind === 'limited' ? 1 : undefined);
+  await call('in', into);
 }
 
 /** Resolves to the provider's response, which is also what an operator records. */

@@ -15,8 +15,11 @@ export const LATENCY_MEAN_MS = 5;
 /** By then a call has arrived. */
 const ARRIVAL_MS = LATE_MS_MAX + 30 * LATENCY_MEAN_MS;
 const WORK_MS_MAX = 1_200;
-/** By then it has also been worked on. In production, a key's margin covers this. */
-export const SETTLE_MS = ARRIVAL_MS + WORK_MS_MAX + 1_000;
+export const WALL_ERROR_MS_MAX = 400;
+/** The provider keeps a key this much longer than its lifetime. In production, the key's margin covers this. */
+export const GRACE_MS = ARRIVAL_MS + 2 * WALL_ERROR_MS_MAX;
+/** By then a call has been worked on. */
+export const SETTLE_MS = GRACE_MS + WORK_MS_MAX;
 export const LOOKUP = { url: `${PROVIDER}/requests/{idempotency_key}`, settleMs: ARRIVAL_MS };
 
 export interface Payment extends Movement {

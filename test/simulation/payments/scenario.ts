@@ -9,7 +9,7 @@ import type { Prng } from '../prng.ts';
 import type { ReplicaHost } from '../replica-host.ts';
 import { repeatWhileFaulty, type Scenario, type ScenarioWorld } from '../scenario.ts';
 import { PaymentOperator } from './operator.ts';
-import { LATE_MS_MAX, LATENCY_MEAN_MS, Provider } from './provider.ts';
+import { LATE_MS_MAX, LATENCY_MEAN_MS, Provider, WALL_ERROR_MS_MAX } from './provider.ts';
 import { payByMessage, payBySaga } from './submissions.ts';
 import { PayingWorkflows } from './workflows.ts';
 
@@ -28,7 +28,11 @@ export function drawPaymentOptions(random: Prng, nodes: number | undefined): Rep
     hasNewestVersion: true,
     durationMs: Math.round(options.durationMs / 2),
     // Keys live for seconds here. Clocks that are wrong by more than a key's margin can repeat a payment.
-    faults: { ...options.faults, transferMeanMs: random.pick([700, 3_000]), wallJumpMaxMs: 400 },
+    faults: {
+      ...options.faults,
+      transferMeanMs: random.pick([700, 3_000]),
+      wallJumpMaxMs: WALL_ERROR_MS_MAX,
+    },
     participants: { ...options.participants, ...trouble },
     workload: { ...options.workload, sagaMeanMs: 1_000 },
   };

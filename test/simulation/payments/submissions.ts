@@ -5,7 +5,7 @@ import { encodeMovement } from '../bank.ts';
 import { drawMovements, inputOf } from '../plans.ts';
 import type { Prng } from '../prng.ts';
 import type { ScenarioWorld } from '../scenario.ts';
-import { CHARGES, LOOKUP, type Payment, REFUNDS, SETTLE_MS } from './provider.ts';
+import { CHARGES, GRACE_MS, LOOKUP, type Payment, REFUNDS } from './provider.ts';
 
 const STEPS_MAX = 3;
 const LIFETIMES_MS = [2_000, 3_600_000];
@@ -70,7 +70,7 @@ function drawPayloads(
 ): Uint8Array[] {
   return drawMovements(random, participants.bank.balances.length, STEPS_MAX).map((move) => {
     const isDeclined = random.chance(declineProbability);
-    const payment: Payment = { ...move, isDeclined, keptMs: lifetimeMs + SETTLE_MS };
+    const payment: Payment = { ...move, isDeclined, keptMs: lifetimeMs + GRACE_MS };
     return new TextEncoder().encode(JSON.stringify(payment));
   });
 }
