@@ -1,5 +1,5 @@
 // A payment provider with idempotency keys and no barrier. It declines, is slow, and loses responses.
-// A refund is not idempotent by itself.
+// A refund is not idempotent by itself. It forgets the key of a request whose body has `keptMs`.
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { text } from 'node:stream/consumers';
@@ -11,11 +11,19 @@ interface Reply {
   readonly body?: object;
 }
 
+interface Known {
+  readonly request: string;
+  readonly untilMs: number;
+  reply?: Reply;
+}
+
 export class FlakyProvider {
   readonly counts = { charged: 0, refunded: 0, declined: 0, inUse: 0, replayed: 0, lost: 0 };
   /** Requests that no correct caller sends. */
   readonly misuses: string[] = [];
-  readonly #keys = new Map<string, { readonly request: string; reply?: Reply }>();
+  /** Whether it does the work for this body, and then responds with 502. */
+  isMute: (body: string) => boolean = () => false;
+  readonly #keys = new Map<string, Known>();
   /** By the id of the charge. */
   readonly #customers: string[] = [];
   readonly #balances = new Map<string, number>();
@@ -31,6 +39,18 @@ export class FlakyProvider {
     return [...this.#keys.values()].every(({ reply }) => reply !== undefined);
   }
 
+  get hasForgottenShortKeys(): boolean {
+    const nowMs = performance.now();
+    return [...this.#keys.values()].every(
+      ({ untilMs }) => untilMs <= nowMs || untilMs === Number.POSITIVE_INFINITY,
+    );
+  }
+
+  /** Its records outlast its keys. */
+  recordOf(key: string): Readonly<Known> | undefined {
+    return this.#keys.get(key);
+  }
+
   /** Charges less refunds. */
   balanceOf(customer: string): number {
     return this.#balances.get(customer) ?? 0;
@@ -41,6 +61,7 @@ export class FlakyProvider {
     const body = await text(request).catch(() => undefined);
     if (body === undefined) return;
     const reply = await this.#once(request.headers['idempotency-key'], request.url ?? '', body);
+    if (this.isMute(body)) return void response.writeHead(502).end();
     if (!this.#random.chance(0.06))
       return void response.writeHead(reply.status).end(JSON.stringify(reply.body));
     this.counts.lost++;
@@ -52,16 +73,17 @@ export class FlakyProvider {
     const request = `${path} ${body}`;
     if (typeof key !== 'string') return this.#misuse(`no key: ${request}`);
     const known = this.#keys.get(key);
-    if (known !== undefined) {
+    if (known !== undefined && performance.now() < known.untilMs) {
       if (known.request !== request) return this.#misuse(`the key of ${known.request}: ${request}`);
       this.counts[known.reply === undefined ? 'inUse' : 'replayed']++;
       return known.reply ?? { status: 409 };
     }
-    this.#keys.set(key, { request });
+    const { keptMs = Number.POSITIVE_INFINITY } = JSON.parse(body) as { keptMs?: number };
+    const record: Known = { request, untilMs: performance.now() + keptMs };
+    this.#keys.set(key, record);
     await pause(this.#random.chance(0.08) ? this.#slowMs : this.#random.exponential(20));
-    const reply = this.#execute(path, body);
-    this.#keys.set(key, { request, reply });
-    return reply;
+    record.reply = this.#execute(path, body);
+    return record.reply;
   }
 
   #execute(path: string, body: string): Reply {
