@@ -109,10 +109,13 @@ const row = z.object({
   payload: z.object({ encoding: z.enum(['utf8', 'base64']), data: z.string() }).nullable(),
   headers: texts.optional().describe("The step's own headers. Shown with the payloads."),
   inputs: texts.optional().describe('Fields that are added to the payload, and their sources.'),
+  idempotencyKey: z.string().optional().describe('Of a step with `idempotency`.'),
   needsResponse: z
     .literal(true)
     .optional()
-    .describe('Other calls take inputs from its response, so resolve-branch needs one.'),
+    .describe(
+      'Other calls or a workflow use its response, so resolve-branch needs one for a success.',
+    ),
   values: texts
     .optional()
     .describe('What other calls take from its response, by JSON Pointer. Shown with the payloads.'),

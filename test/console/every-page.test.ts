@@ -30,7 +30,7 @@ const PLANS: Readonly<Record<(typeof CONSOLE_PAGES)[number], Plan>> = {
   },
   '/transaction': {
     query: `gid=${PREFIX}order-1`,
-    dialogs: ['Abort', 'Edit the call', 'Mark as done'],
+    dialogs: ['Abort', 'Edit the headers', 'Edit the call', 'Mark as done'],
   },
   '/stuck': { dialogs: ['Retry all'] },
   '/jobs': {},

@@ -285,6 +285,47 @@ describe('one transaction', () => {
       await sees(page.getByLabel(name), `reason ${MARKUP}`);
   });
 
+  it('corrects a header of a keyed step, and records its outcome with the id for its refund', async () => {
+    const { service, target, untilStuck } = await failing();
+    const gid = 'keyed-1';
+    const steps = [
+      {
+        action: `${target}/pay`,
+        compensate: `${target}/refund/{id}`,
+        compensate_inputs: { id: '/id' },
+        idempotency: {},
+      },
+    ];
+    await seed.saga(gid, [], { fields: { steps, payloads: ['{}'] } });
+    await untilStuck(1);
+    const page = await open(`/transaction?gid=${gid}`);
+    const dialog = page.getByRole('dialog');
+    await button(page, 'Edit the headers').click();
+    await dialog.getByLabel('Header name').fill('X-Key');
+    await dialog.getByLabel('New value').fill('rotated');
+    await sees(dialog, 'may have taken effect');
+    await dialog.getByText('Force it').click();
+    await carryOut(page, 'Edit the headers');
+    await button(page, 'Show payload and curl').click();
+    await sees(page.getByRole('figure', { name: 'Headers' }), 'X-Key: rotated');
+    await sees(page, 'without inputs or idempotency keys');
+
+    await v1('POST /v1/transactions/{gid}/abort', { gid });
+    const { idempotencyKey = '?' } = (await detailOf(gid)).rows.find(({ op }) => op === 'action')!;
+    await button(page, 'Record the outcome').click();
+    await sees(dialog, idempotencyKey);
+    await dialog.getByLabel('Reason').fill('asked');
+    expect(await button(dialog, 'Record the outcome').isDisabled(), 'no outcome').toBe(true);
+    await dialog.getByRole('button', { name: /Outcome/ }).click();
+    await page.getByRole('option', { name: 'It succeeded' }).click();
+    await dialog.getByLabel('Response (JSON)').fill('{"id":"ch_1"}');
+    await sees(dialog, `with the key ${idempotencyKey}, counts as a success`);
+    await expect.poll(() => barriers(page)).toEqual([]);
+    await agree(page, 'Record the outcome');
+    await sees(page, 'The saga failed');
+    expect(service.calls.at(-1)).toMatchObject({ path: '/refund/ch_1' });
+  });
+
   it('opens 2,000 rows at the call that is stuck, and explains it in Chinese', async () => {
     const { urls, untilStuck } = await failing();
     const steps = Array.from({ length: 1_000 }, (_, at) => ({ action: at < 30 ? '' : urls[1] }));
@@ -365,6 +406,7 @@ describe('a group that is stuck', () => {
       'Retry',
       'Abort',
       'Force-stop',
+      'Edit the headers',
       'Edit the call',
       'Mark as done',
       'Show payload and curl',

@@ -12,8 +12,8 @@ const statusOf = async (gid: string) => (await v1('GET /v1/transactions/{gid}', 
 const boxesOn = (page: Page) => page.locator('.one-step-name strong').allTextContents();
 const region = (page: Page, name: string) => page.getByRole('region', { name, exact: true });
 
-async function program() {
-  const started = await startProgram(stage);
+async function program(idempotency?: 'key') {
+  const started = await startProgram(stage, 'order', idempotency);
   onTestFinished(() => started.close());
   return started;
 }
@@ -137,4 +137,28 @@ it('a saga shows its names, headers and inputs, folds equal errors, and asks for
   await button(page, `${MARKUP} action Succeeded`).click();
   await shows(page.getByRole('figure', { name: 'Inputs' }), 'paymentId ← charge/id');
   await expectUsable(page);
+});
+
+it("an operator records that a workflow's keyed step was refused", async () => {
+  const { payments, start } = await program('key');
+  payments.fail({ status: 503 });
+  const handle = await start('flow-keyed');
+  await handle.signal('approval', { approved: true });
+  const page = await open('/transaction?gid=flow-keyed', { as: 'operator' });
+  const dialog = page.getByRole('dialog');
+  await button(page, 'charge action Stuck').click();
+  await button(page, 'Record the outcome').click();
+  await dialog.getByLabel('Reason').fill('declined');
+  const choose = async (name: string) => {
+    await dialog.getByRole('button', { name: /Outcome/ }).click();
+    await page.getByRole('option', { name }).click();
+  };
+  await choose('It succeeded');
+  await dialog.getByLabel('Response (JSON)').fill('{}');
+  await shows(dialog, 'comes with the role admin');
+  await choose('It was refused');
+  await shows(dialog, 'counts as refused');
+  await button(dialog, 'Record the outcome').click();
+  await expect.poll(() => statusOf('flow-keyed')).toBe('failed');
+  expect(payments.calls.map(({ path }) => path)).toEqual(['/charge']);
 });

@@ -4,6 +4,7 @@
 import { describe, expect, it } from 'vitest';
 import { DtmClient } from '../../src/client/index.ts';
 import { amendedWorkflow, recordedWorkflow } from '../fixtures/recorded-workflow.ts';
+import { listen } from '../helpers/frameworks.ts';
 import { v1At } from '../helpers/v1.ts';
 import type { BranchView, Client, QueryView, TransactionView } from './lib/client.ts';
 import { openRecorded, VERSIONS } from './lib/recorded-data.ts';
@@ -138,8 +139,9 @@ it('outcomes and corrections of headers are refused until the upgrade is finaliz
   const { client, node } = await openRecorded('0.16.0');
   const v1 = v1At(node.node(1).url);
   const gid = 'repaired';
-  const steps = [{ action: `${node.node(1).url}/missing` }];
-  await client.post('submit', { gid, trans_type: 'saga', steps, payloads: ['{}'] });
+  const steps = [{ action: await listen((_request, response) => response.writeHead(503).end()) }];
+  const saga = { gid, trans_type: 'saga', steps, payloads: ['{}'] };
+  expect(await client.post('submit', saga)).toMatchObject({ status: 200 });
   const edit = (dryRun: boolean) =>
     v1('POST /v1/transactions/{gid}/edit-headers', {
       gid,

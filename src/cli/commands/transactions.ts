@@ -125,10 +125,13 @@ const WRONG_CALL =
 type Stuck = Pick<Summary, 'gid' | 'type' | 'obstacle'>;
 
 function corrections({ gid, type, obstacle }: Stuck, url: string | null | undefined) {
-  if (obstacle === null || !WRONG_CALL.test(obstacle.errorKind)) return {};
+  if (obstacle === null) return {};
   const words = [gid, obstacle.branchId ?? '', obstacle.op ?? ''];
   const step =
     (words.some((word) => word.startsWith('-')) ? '-- ' : '') + words.map(shellWord).join(' ');
+  if (obstacle.errorKind === 'outcome_unknown')
+    return { 'Record the outcome': `txn resolve --outcome OUTCOME --reason WHY ${step}` };
+  if (!WRONG_CALL.test(obstacle.errorKind)) return {};
   return {
     'Check the policy':
       obstacle.errorKind === 'egress_denied' && `check egress ${operand(url ?? 'URL')}`,

@@ -29,6 +29,7 @@ import { type Circumstances, explain, holdOn, rollbackWords } from '../../engine
 import {
   awaitsOperator,
   hasPrefix,
+  keyTextOf,
   labelsOf,
   lastAttempt,
   nameOfTransaction,
@@ -240,14 +241,18 @@ function stepView(
   { definition, state }: Transaction,
   row: number,
   shown: Shown,
-): Pick<Row, 'stepName' | 'headers' | 'inputs' | 'needsResponse' | 'values'> {
+): Pick<Row, 'stepName' | 'headers' | 'inputs' | 'idempotencyKey' | 'needsResponse' | 'values'> {
   const { name = null, headers, inputs, compensateInputs } = stepOptionsOf(definition, row) ?? {};
   const more = definition.branches[row]?.op === 'compensate' ? compensateInputs : undefined;
   const progress = state.branches[row];
+  const isKeyed = progress?.key !== undefined;
+  const isResult =
+    isKeyed && definition.type === 'workflow' && definition.branches[row]?.op === 'action';
   return {
     stepName: name,
+    idempotencyKey: isKeyed ? keyTextOf({ definition, state }, row) : undefined,
     inputs: more === undefined ? inputs : { ...inputs, ...more },
-    needsResponse: valuesIn(definition, row, '') === undefined ? undefined : true,
+    needsResponse: isResult || valuesIn(definition, row, '') !== undefined ? true : undefined,
     ...(shown.payloads ? { headers, values: progress && lastAttempt(progress)?.values } : {}),
   };
 }

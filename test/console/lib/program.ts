@@ -7,7 +7,7 @@ import { z } from 'zod';
 import { DtmClient, defineWorkflow, FailureError } from '../../../src/client/index.ts';
 import type { Stage } from './stage.ts';
 
-export async function startProgram(stage: Stage, name = 'order') {
+export async function startProgram(stage: Stage, name = 'order', idempotency?: 'key') {
   const [stock, payments] = await Promise.all([stage.service(), stage.service()]);
   const bug: { message?: string } = {};
   const order = defineWorkflow({
@@ -27,6 +27,7 @@ export async function startProgram(stage: Stage, name = 'order') {
       if (!approval?.approved) throw new FailureError('not approved');
       await flow.call('charge', {
         url: `${payments.url}/charge`,
+        ...(idempotency && { idempotency }),
         compensate: { url: `${payments.url}/refund` },
         retry: { initialInterval: '30m', maxInterval: '30m' },
       });

@@ -9,6 +9,7 @@ import {
   Checkbox,
   commandLine,
   Notice,
+  Select,
   ServerText,
   Status,
   TextField,
@@ -25,6 +26,7 @@ import { useWords } from './words.ts';
 type Repaired = AnswerOf<'POST /v1/transactions/{gid}/retry'>;
 export type Intent =
   | { readonly action: JobRequest['action']; readonly isCancel?: boolean }
+  | { readonly action: 'edit-headers' }
   | { readonly action: 'edit-branch' | 'resolve-branch'; readonly row: Row };
 
 export interface RepairProps {
@@ -32,14 +34,21 @@ export interface RepairProps {
   readonly onIntent: (intent: Intent) => void;
 }
 
-const ALL_ICONS = { ...ICONS, 'edit-branch': Pencil, 'resolve-branch': CheckCheck };
+const ALL_ICONS = {
+  ...ICONS,
+  'edit-branch': Pencil,
+  'edit-headers': Pencil,
+  'resolve-branch': CheckCheck,
+};
 /** A node lists at most this many branches that allow an action. For the others, the preview decides. */
 const NAMED_MAX = 100;
 
 /** For a typed workflow, an abort is called a cancellation. */
 function useLabel(intent: Intent): string {
   const words = useWords();
-  return 'row' in intent || !intent.isCancel ? words.actions[intent.action] : words.cancel;
+  if (intent.action === 'resolve-branch' && intent.row.idempotencyKey !== undefined)
+    return words.recordOutcome;
+  return 'isCancel' in intent && intent.isCancel ? words.cancel : words.actions[intent.action];
 }
 
 export function RepairButton({ intent, repairs, onIntent }: RepairProps & { intent: Intent }) {
@@ -55,9 +64,11 @@ export function RepairButton({ intent, repairs, onIntent }: RepairProps & { inte
   return (
     <Button
       small={'row' in intent}
-      variant={'row' in intent ? undefined : VARIANTS[intent.action]}
+      variant={
+        'row' in intent || intent.action === 'edit-headers' ? undefined : VARIANTS[intent.action]
+      }
       icon={ALL_ICONS[intent.action]}
-      permission={intent.action === 'edit-branch' ? 'payload:read' : 'txn:operate'}
+      permission={intent.action.startsWith('edit-') ? 'payload:read' : 'txn:operate'}
       disabledReason={reason && visible(reason)}
       onPress={() => onIntent(intent)}
     >
@@ -116,6 +127,7 @@ interface Props {
 export function RepairDialog({ gid, intent, onClose }: Props & { intent: Intent }) {
   const words = useWords();
   const common = useCommon(intent, onClose);
+  if (intent.action === 'edit-headers') return <EditHeaders gid={gid} onClose={onClose} />;
   if (!('row' in intent)) {
     const { action } = intent;
     return (
@@ -135,20 +147,45 @@ export function RepairDialog({ gid, intent, onClose }: Props & { intent: Intent 
   return <Resolve gid={gid} row={intent.row} onClose={onClose} />;
 }
 
+const OUTCOMES = ['succeeded', 'refused', 'not-done'] as const;
+const UNCHOSEN = 'unchosen';
+
 function Resolve({ gid, row, onClose }: Props & { row: Row }) {
   const words = useWords();
   const common = useCommon({ action: 'resolve-branch', row }, onClose);
-  const { json: response, field } = useJsonField();
-  const { branchId, op, needsResponse } = row;
+  const { json, field } = useJsonField();
+  // No outcome is a safe default.
+  const [chosen, setChosen] = useState<(typeof OUTCOMES)[number] | typeof UNCHOSEN>(UNCHOSEN);
+  const { branchId, op, idempotencyKey } = row;
+  const isKeyed = idempotencyKey !== undefined;
+  const outcome = chosen === UNCHOSEN ? undefined : chosen;
+  const needsResponse = row.needsResponse === true && (!isKeyed || outcome === 'succeeded');
+  const response = needsResponse ? json : undefined;
+  const isComplete = needsResponse ? response !== undefined : !isKeyed || outcome !== undefined;
   return (
     <ActionDialog
       {...common}
       endpoint="POST /v1/transactions/{gid}/resolve-branch"
-      input={needsResponse && response === undefined ? undefined : { gid, branchId, op, response }}
-      command={(reason) => commandLine('txn resolve', [gid, branchId, op], { response, reason })}
+      input={isComplete ? { gid, branchId, op, outcome, response } : undefined}
+      command={(reason) =>
+        commandLine('txn resolve', [gid, branchId, op], { outcome, response, reason })
+      }
     >
       <UntrustedText mono text={`${gid} ${branchId} ${op}`} />
-      <p>{words.effects['resolve-branch']}</p>
+      <p>{isKeyed ? words.askProvider : words.effects['resolve-branch']}</p>
+      {isKeyed && (
+        <>
+          <UntrustedText mono text={idempotencyKey} />
+          <Select
+            label={words.keyedOutcome}
+            value={chosen}
+            options={([UNCHOSEN, ...OUTCOMES] as const)
+              .filter((value) => value !== 'refused' || op === 'action')
+              .map((value) => ({ value, label: words.keyedOutcomes[value] }))}
+            onChange={setChosen}
+          />
+        </>
+      )}
       {needsResponse && (
         <TextField
           mono
@@ -159,6 +196,48 @@ function Resolve({ gid, row, onClose }: Props & { row: Row }) {
           {...field}
         />
       )}
+    </ActionDialog>
+  );
+}
+
+/** One header, of the transaction or of a step. */
+function EditHeaders({ gid, onClose }: Props) {
+  const words = useWords();
+  const common = useCommon({ action: 'edit-headers' }, onClose);
+  const [typedBranch, setBranch] = useState('');
+  const [typedName, setName] = useState('');
+  const [value, setValue] = useState('');
+  const [removes, setRemoves] = useState(false);
+  const [force, setForce] = useState(false);
+  const [branchId, name] = [typedBranch.trim() || undefined, typedName.trim()];
+  const headers = { [name]: removes ? null : value.trim() };
+  // The command is copied and shared, so it has no value.
+  const change = removes ? { remove: name } : { 'headers-file': 'FILE' };
+  return (
+    <ActionDialog
+      {...common}
+      endpoint="POST /v1/transactions/{gid}/edit-headers"
+      input={name === '' || headers[name] === '' ? undefined : { gid, branchId, headers, force }}
+      command={(reason) =>
+        commandLine('txn edit-headers', [gid], { branch: branchId, ...change, force, reason })
+      }
+    >
+      <UntrustedText mono text={gid} />
+      <TextField mono autoFocus label={words.headerName} value={typedName} onChange={setName} />
+      <Checkbox isSelected={removes} onChange={setRemoves}>
+        {words.removeHeader}
+      </Checkbox>
+      {!removes && <TextField mono label={words.headerValue} value={value} onChange={setValue} />}
+      <TextField
+        mono
+        label={words.headerBranch}
+        description={words.headerBranchHint}
+        value={typedBranch}
+        onChange={setBranch}
+      />
+      <Checkbox isSelected={force} onChange={setForce}>
+        {words.forceHeaders}
+      </Checkbox>
     </ActionDialog>
   );
 }

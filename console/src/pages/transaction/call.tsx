@@ -59,12 +59,15 @@ export function Call({
   const isOfProgram = isTypedWorkflow(detail) && (row.op === 'action' || isTimer(row));
   const dataRow = isOfProgram ? resultOf(row, detail) : row;
   const notKept = row.op === 'resume' ? 0 : row.attemptCount - row.attempts.length;
+  const actions = (['edit-branch', 'resolve-branch'] as const).filter(
+    (action) => !isOfProgram || (action === 'resolve-branch' && row.idempotencyKey !== undefined),
+  );
   return (
     <Card
       title={titleOf(row, detail, words)}
       actions={
-        !isOfProgram &&
-        (['edit-branch', 'resolve-branch'] as const).map((action) => (
+        actions.length > 0 &&
+        actions.map((action) => (
           <RepairButton key={action} intent={{ action, row }} {...repairProps} />
         ))
       }
@@ -88,6 +91,7 @@ export function Call({
         </div>
         {row.attempts.length > 0 && <Attempts row={row} />}
         {notKept > 0 && <p className="small muted">{words.notKept(notKept)}</p>}
+        <Text label={words.idempotencyKey} text={row.idempotencyKey ?? ''} />
         <Text label={words.inputs} text={linesOf(row.inputs, ' ← ')} />
         {detail.redacted && <p className="small muted">{words.redacted}</p>}
         {dataRow && row.op !== 'resume' && (

@@ -13,8 +13,12 @@ export function base64Of(text: string): string {
   );
 }
 
-/** The steps of a workflow are called by its client, and other protocols wrap the payload. */
-export function isPlainHttp({ protocol, type }: Detail, { url }: Row): boolean {
+/**
+ * The steps of a workflow are called by its client, and other protocols wrap the payload. A keyed
+ * call that differed from the node's could charge twice.
+ */
+export function isPlainHttp({ protocol, type }: Detail, { url, idempotencyKey }: Row): boolean {
+  if (idempotencyKey !== undefined) return false;
   return (
     protocol !== 'json-rpc' && type !== 'workflow' && /^https?:/i.test(url) && URL.canParse(url)
   );

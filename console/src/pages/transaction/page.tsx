@@ -77,6 +77,7 @@ function Transaction({ gid }: { gid: string }) {
           <>
             <CopyButton text={gid} label={words.copy('gid')} />
             {isTyped && <SignalButton detail={found} />}
+            <RepairButton intent={{ action: 'edit-headers' }} {...repairProps} />
             {ACTIONS.map((action) => (
               <RepairButton
                 key={action}
