@@ -14,8 +14,8 @@ import {
   type TlsOptions,
   type Token,
 } from './coordinator/identity.ts';
-import type { TargetCredentials } from './credentials/options.ts';
 import type { SecretSource } from './credentials/secret.ts';
+import type { TargetCredentials } from './credentials/shared/entry.ts';
 import { Targets } from './credentials/targets.ts';
 import type { Signals, Workflow } from './durable/definition.ts';
 import { WorkflowHandle } from './durable/handle.ts';

@@ -23,7 +23,7 @@ export { BranchReply } from './branch-caller.ts';
 export { type ClientOptions, DtmClient } from './client.ts';
 export type { StartOptions } from './context.ts';
 export type { CallOptions, Subscription } from './coordinator/coordinator.ts';
-export type { TargetCredentials } from './credentials/options.ts';
+export type { TargetCredentials } from './credentials/shared/entry.ts';
 export {
   type CallStep,
   type CompensationCall,

@@ -4,8 +4,8 @@ import { Agent } from 'node:https';
 import { GrpcChannels } from '../coordinator/grpc-channels.ts';
 import { secureContextOf } from '../coordinator/identity.ts';
 import { messageOf, UsageError } from '../errors.ts';
-import type { ClientCertificate } from './options.ts';
 import { Secret, type SecretPorts } from './secret.ts';
+import type { ClientCertificate } from './shared/entry.ts';
 
 export interface Connections {
   readonly agent: Agent;

@@ -5,9 +5,10 @@
 
 import { readFileSync, statSync } from 'node:fs';
 import { messageOf, UsageError } from '../errors.ts';
+import type { SecretSource } from './shared/entry.ts';
 import { shownVariable } from './shared/rules.ts';
 
-export type SecretSource = { readonly file: string } | { readonly env: string };
+export type { SecretSource };
 
 export interface SecretPorts {
   readonly nowMs: () => number;

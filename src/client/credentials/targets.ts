@@ -9,7 +9,8 @@ import type { HttpAnswer } from '../coordinator/http-answer.ts';
 import type { HttpRequest } from '../coordinator/http-request.ts';
 import type { Ports } from '../ports.ts';
 import { Credential, CredentialsError, type Grant } from './credential.ts';
-import { checkedTargets, type TargetCredentials } from './options.ts';
+import { checkedTargets } from './options.ts';
+import type { TargetCredentials } from './shared/entry.ts';
 import { redacted } from './shared/redaction.ts';
 import { type Choice, chooseScope } from './shared/scope.ts';
 

@@ -1,28 +1,9 @@
-// What nodes and workers accept as the credentials of a target. Pure.
+// What nodes and workers accept as a secret. Pure.
 
 import { SECRET_LENGTH_MIN } from './redaction.ts';
-import { lenientPath } from './scope.ts';
 
-export const ENTRIES_MAX = 256;
-export const HEADERS_MAX = 16;
-export const HEADER_NAME = /^[\w.-]{1,128}$/;
-/** The caller sets them, or they say what the body is. With one key, all charges would be one. */
-export const RESERVED_HEADER =
-  /^(?:(?:assent|dtm|grpc|proxy|content)-.*|.*-bin|user-agent|accept-encoding|http2-settings|dapr-app-id|idempotency-key|__proto__)$/i;
 export const HEADER_VALUE = /^[ -~]*$/;
-
-const PREFIX = /^(?:\/[\w.~:@=+,-]+)*\/?$/;
 const SECRET_LENGTH_MAX = 8_192;
-
-export function isPathPrefix(text: string): boolean {
-  return PREFIX.test(text) && lenientPath(text) !== undefined;
-}
-
-export function isTokenUrl(text: string): boolean {
-  if (!URL.canParse(text)) return false;
-  const { protocol, username, password } = new URL(text);
-  return /^https?:$/.test(protocol) && username === '' && password === '';
-}
 
 /** For an error. Another text may be the secret itself, as after `env: process.env.KEY`. */
 export function shownVariable(name: string): string {

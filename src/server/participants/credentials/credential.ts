@@ -19,7 +19,7 @@ import {
   unusable,
 } from '../../tls/index.ts';
 import type { ClientIdentity } from '../grant.ts';
-import type { Entry, SecretSource } from './entries.ts';
+import type { Entry } from './entries.ts';
 
 export interface Credential extends Scope {
   readonly entry: Entry;
@@ -33,6 +33,8 @@ export interface Credential extends Scope {
   readonly identity: ClientIdentity | undefined;
   readonly certificates: readonly X509Certificate[];
 }
+
+type Source = Readonly<Partial<Record<'file' | 'env', string>>>;
 
 export interface Sources extends TokenPorts {
   readonly clock: Clock;
@@ -56,7 +58,8 @@ export function readCredential(
   const nameOf = (what: string): string => `${what} for ${target}${pathPrefix}`;
   const secrets: string[] = [];
   const headers: Record<string, string> = {};
-  for (const [name, { prefix = '', value, ...source }] of Object.entries(entry.headers)) {
+  for (const [name, header] of Object.entries(entry.headers ?? {})) {
+    const { prefix = '', value, ...source }: Source & { prefix?: string; value?: string } = header;
     const text = value ?? readSecret(nameOf(`the header ${name}`), source, sources);
     const whole = prefixed(prefix, text);
     headers[name.toLowerCase()] = whole;
@@ -89,7 +92,7 @@ function ownOf(tls: ClientIdentity['tls'] | undefined): ClientIdentity['tls'] | 
   return tls && { cert: tls.cert ?? '', key: tls.key ?? '' };
 }
 
-function readSecret(name: string, { file, env = '' }: SecretSource, sources: Sources): string {
+function readSecret(name: string, { file, env = '' }: Source, sources: Sources): string {
   const place = file === undefined ? shownVariable(env) : resolve(sources.directory, file);
   const raw =
     file === undefined ? sources.environment[env] : sources.files.text([name, place], true);

@@ -256,7 +256,7 @@ it.each([
   [[{ target: `${target}/v1` }], 'a path goes into pathPrefix'],
   [[{ target, pathPrefix: '/v1/*' }], 'must be a plain path'],
   [[{ target, tokens: [] }], 'unknown field "tokens"'],
-  [header(KEY), 'X-Key must be an object with fields of file, env, value'],
+  [header(KEY), 'X-Key must be {file: PATH} or {env: NAME}'],
   [header({ env: 'ASSENT_NO_SUCH_VARIABLE' }), 'it is not set'],
   [header({ value: `${KEY}\n` }), 'must be printable ASCII'],
   [header({ env: KEY, file: undefined }), 'it is not set'],

@@ -84,15 +84,15 @@ it('adopts an edited file whole or not at all', () => {
 });
 
 it.each([
-  [{ target: 'https://pay.example/v1' }, 'targets[0].target: must be like https://host'],
-  [{ target: 'https://a:canary@pay.example' }, 'targets[0].target: must be like'],
-  [{ target: 'pay.example' }, 'targets[0].target: must be like'],
+  [{ target: 'https://pay.example/v1' }, 'targets[0].target must be like https://host'],
+  [{ target: 'https://a:canary@pay.example' }, 'targets[0].target must be like'],
+  [{ target: 'pay.example' }, 'targets[0].target must be like'],
   [{ pathPrefix: '/v1/*' }, 'must be a plain path'],
   [{ pathPrefix: '/v1/..' }, 'must be a plain path'],
-  [{ tokens: undefined }, 'targets[0].tokens: must list the names of tokens'],
-  [{ token: ['a'] }, 'Unrecognized key: "token"'],
-  [{ headers: { key: 'canary' } }, 'headers.key: must be {file: PATH} or {env: NAME}'],
-  [{ headers: { Host: { value: 'a' } } }, 'the header host is reserved'],
+  [{ tokens: undefined }, 'targets[0].tokens must list the names of'],
+  [{ token: ['a'] }, 'unknown field "token"'],
+  [{ headers: { key: 'canary' } }, 'headers.key must be {file: PATH} or {env: NAME}'],
+  [{ headers: { Host: { value: 'a' } } }, 'headers.Host is reserved'],
   [{ headers: { key: { env: 'UNSET' } } }, '(variable UNSET) is not set'],
   [{ headers: { key: { env: 'sk_canary' } } }, '(the variable that env names) is not set'],
   [{ headers: { key: { file: 'lines' } } }, 'must be one line of printable ASCII'],
@@ -100,7 +100,7 @@ it.each([
   [{ headers: {} }, 'needs headers, oauth2 or a clientCertificate'],
   [
     { oauth2: { tokenUrl: 'https://a.example', clientId: 'a', clientSecret: 'canary' } },
-    'clientSecret: must be {file',
+    'clientSecret must be {file',
   ],
   [
     { target: 'http://a', clientCertificate: { certificatesFile: 'a', privateKeyFile: 'a' } },

@@ -1,0 +1,205 @@
+// Checks the credentials of one target, as nodes and workers both take them. Pure.
+//
+// Invariant: an error names a place and never quotes a value, which may be a secret.
+
+import type { OAuth2Client } from './access-tokens.ts';
+import { HEADER_VALUE } from './rules.ts';
+import { lenientPath } from './scope.ts';
+
+export type SecretSource = { readonly file: string } | { readonly env: string };
+
+/** `value` is for what is no secret. `prefix`: such as `Bearer`. */
+export type HeaderCredential = (SecretSource | { readonly value: string }) & {
+  readonly prefix?: string;
+};
+
+export interface ClientCertificate {
+  readonly certificatesFile: string;
+  readonly privateKeyFile: string;
+  /** The CAs of the service. Default: Node's. */
+  readonly authoritiesFile?: string;
+}
+
+export interface TargetCredentials {
+  /** An origin such as `https://api.stripe.com`, or `host:port` for gRPC. */
+  readonly target: string;
+  /** Whole segments, such as `/v1`. Default: the whole target. */
+  readonly pathPrefix?: string;
+  /** They replace a call's own headers of the same name. */
+  readonly headers?: Readonly<Record<string, HeaderCredential>>;
+  readonly oauth2?: OAuth2Client & { readonly clientSecret: SecretSource };
+  readonly clientCertificate?: ClientCertificate;
+}
+
+type Fields = Readonly<Record<string, unknown>>;
+
+/** What nodes and workers do differently. */
+export interface Dialect {
+  readonly moreFields: readonly string[];
+  /** As calls are compared with it. Undefined: it is no target. */
+  readonly targetOf: (text: string) => string | undefined;
+}
+
+export class InvalidEntryError extends Error {}
+
+export const ENTRIES_MAX = 256;
+const HEADERS_MAX = 16;
+const TEXT_LENGTH_MAX = 2_048;
+
+const ENTRY_FIELDS = ['target', 'pathPrefix', 'headers', 'oauth2', 'clientCertificate'];
+const OAUTH2_TEXTS = ['scope', 'audience', 'resource'];
+const OAUTH2_FIELDS = ['tokenUrl', 'clientId', 'clientSecret', ...OAUTH2_TEXTS, 'authMethod'];
+const CERTIFICATE_FIELDS = ['certificatesFile', 'privateKeyFile', 'authoritiesFile'];
+const SOURCE_FORM = 'must be {file: PATH} or {env: NAME}';
+const HEADER_FORM = `${SOURCE_FORM}, or {value: TEXT} for what is no secret`;
+
+export const ORIGIN = /^https?:\/\/[^/\\?#@*\s]+\/?$/i;
+export const GRPC_TARGET = /^[^/\\?#@*\s]+:\d+$/;
+const PREFIX = /^(?:\/[\w.~:@=+,-]+)*\/?$/;
+const HEADER_NAME = /^[\w.-]{1,128}$/;
+/** The caller sets them, or they say what the body is. With one key, all charges would be one. */
+const RESERVED_HEADER =
+  /^(?:(?:assent|dtm|grpc|proxy|content)-.*|.*-bin|user-agent|accept-encoding|http2-settings|dapr-app-id|idempotency-key|__proto__)$/i;
+const CONNECTION_HEADER =
+  /^(?:connection|expect|host|keep-alive|te|trailer|transfer-encoding|upgrade)$/i;
+
+/** With `target` and `pathPrefix` as calls are compared with them. @throws InvalidEntryError */
+export function checkedEntry(
+  given: unknown,
+  place: string,
+  { moreFields, targetOf }: Dialect,
+): TargetCredentials & { readonly pathPrefix: string } {
+  const fields = fieldsOf(given, place, [...ENTRY_FIELDS, ...moreFields]);
+  const { target: text, pathPrefix = '', headers = {}, oauth2, clientCertificate } = fields;
+  const target = isText(text) ? targetOf(text) : undefined;
+  demand(
+    target !== undefined,
+    `${place}.target`,
+    'must be like https://host or, for gRPC, host:port; a path goes into pathPrefix',
+  );
+  demand(
+    isPathPrefix(pathPrefix),
+    `${place}.pathPrefix`,
+    'must be a plain path like /v1/charges, without wildcards, escapes or dot segments',
+  );
+  const names = checkHeaders(headers, `${place}.headers`);
+  if (oauth2 !== undefined) {
+    checkOAuth2(oauth2, `${place}.oauth2`);
+    demand(!names.has('authorization'), place, 'cannot have oauth2 and an Authorization header');
+  }
+  if (clientCertificate !== undefined)
+    checkCertificate(clientCertificate, `${place}.clientCertificate`, target);
+  const hasAny = names.size > 0 || (oauth2 ?? clientCertificate) !== undefined;
+  demand(hasAny, place, 'needs headers, oauth2 or a clientCertificate');
+  return { ...fields, target, pathPrefix: pathPrefix.replace(/\/$/, '') };
+}
+
+export function demand(holds: boolean, place: string, rule: string): asserts holds {
+  if (!holds) throw new InvalidEntryError(`${place} ${rule}`);
+}
+
+export function isText(value: unknown): value is string {
+  return typeof value === 'string' && value !== '' && value.length <= TEXT_LENGTH_MAX;
+}
+
+function isObject(given: unknown): given is Fields {
+  return typeof given === 'object' && given !== null && !Array.isArray(given);
+}
+
+export function fieldsOf(given: unknown, place: string, known: readonly string[]): Fields {
+  demand(isObject(given), place, `must be an object with fields of ${known.join(', ')}`);
+  const unknown = Object.keys(given).find((name) => !known.includes(name));
+  demand(
+    unknown === undefined,
+    `${place}:`,
+    `unknown field "${unknown ?? ''}"; there are ${known.join(', ')}`,
+  );
+  return given;
+}
+
+function isPathPrefix(given: unknown): given is string {
+  return given === '' || (isText(given) && PREFIX.test(given) && lenientPath(given) !== undefined);
+}
+
+/** Returns their names in lower case. */
+function checkHeaders(headers: unknown, place: string): ReadonlySet<string> {
+  demand(isObject(headers), place, 'must be an object');
+  const names = new Set<string>();
+  for (const [name, source] of Object.entries(headers)) {
+    demand(HEADER_NAME.test(name), place, 'has a name that cannot be sent');
+    const own = `${place}.${name}`;
+    demand(!RESERVED_HEADER.test(name) && !CONNECTION_HEADER.test(name), own, 'is reserved');
+    demand(!names.has(name.toLowerCase()), own, 'is given twice');
+    names.add(name.toLowerCase());
+    checkHeader(source, own);
+  }
+  demand(names.size <= HEADERS_MAX, place, `must be at most ${HEADERS_MAX}`);
+  return names;
+}
+
+function checkHeader(source: unknown, place: string): void {
+  demand(isObject(source), place, HEADER_FORM);
+  const { file, env, value, prefix } = fieldsOf(source, place, ['file', 'env', 'value', 'prefix']);
+  const isPrintable = (one: unknown = ''): boolean =>
+    one === '' || (isText(one) && HEADER_VALUE.test(one));
+  demand(
+    value === undefined ? isSource(file, env) : (file ?? env) === undefined,
+    place,
+    HEADER_FORM,
+  );
+  demand(
+    isPrintable(value) && isPrintable(prefix),
+    place,
+    `must be printable ASCII text of at most ${TEXT_LENGTH_MAX} characters`,
+  );
+}
+
+function isSource(file: unknown, env: unknown): boolean {
+  return file === undefined ? isText(env) : isText(file) && env === undefined;
+}
+
+function checkOAuth2(oauth2: unknown, place: string): void {
+  const fields = fieldsOf(oauth2, place, OAUTH2_FIELDS);
+  const { tokenUrl, clientSecret, authMethod = 'client_secret_basic' } = fields;
+  demand(
+    isText(tokenUrl) && isTokenUrl(tokenUrl),
+    `${place}.tokenUrl`,
+    'must be an http:// or https:// URL without a user',
+  );
+  checkTexts(fields, place, ['clientId'], OAUTH2_TEXTS);
+  const own = `${place}.clientSecret`;
+  demand(isObject(clientSecret), own, SOURCE_FORM);
+  const { file, env } = fieldsOf(clientSecret, own, ['file', 'env']);
+  demand(isSource(file, env), own, SOURCE_FORM);
+  demand(
+    authMethod === 'client_secret_basic' || authMethod === 'client_secret_post',
+    `${place}.authMethod`,
+    'must be client_secret_basic or client_secret_post',
+  );
+}
+
+function isTokenUrl(text: string): boolean {
+  if (!URL.canParse(text)) return false;
+  const { protocol, username, password } = new URL(text);
+  return /^https?:$/.test(protocol) && username === '' && password === '';
+}
+
+function checkCertificate(certificate: unknown, place: string, target: string): void {
+  const fields = fieldsOf(certificate, place, CERTIFICATE_FIELDS);
+  checkTexts(fields, place, ['certificatesFile', 'privateKeyFile'], ['authoritiesFile']);
+  demand(!target.startsWith('http://'), place, 'needs an https:// or gRPC target');
+}
+
+function checkTexts(
+  fields: Fields,
+  place: string,
+  required: readonly string[],
+  optional: readonly string[],
+): void {
+  for (const name of [...required, ...optional.filter((one) => fields[one] !== undefined)])
+    demand(
+      isText(fields[name]),
+      `${place}.${name}`,
+      `must be text of 1 to ${TEXT_LENGTH_MAX} characters`,
+    );
+}
