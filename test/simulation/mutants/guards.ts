@@ -1,6 +1,7 @@
 // Mutants of guards that the simulator does not reach: the release after a restore, who gets in, and fair shares
 // of a port. Each names the unit test that must fail with it (guards.test.ts).
 
+import { BORROWING_GUARD_MUTANTS } from './borrowing.ts';
 import { DURABLE_GUARD_MUTANTS } from './durable.ts';
 import { KEYED_GUARD_MUTANTS } from './keyed.ts';
 import type { Variation } from './types.ts';
@@ -22,6 +23,7 @@ const SHARES = 'unit/server/listener/fair-shares.test.ts';
 export const GUARD_MUTANTS: readonly GuardMutant[] = [
   ...DURABLE_GUARD_MUTANTS,
   ...KEYED_GUARD_MUTANTS,
+  ...BORROWING_GUARD_MUTANTS,
   {
     name: 'releaseHoldsNothing',
     what: 'the end of a quarantine lets every inherited transaction continue',

@@ -65,7 +65,7 @@ function mayBeRepeated(
   occasion: Occasion,
 ): boolean {
   const { status, key } = stored.state.branches[row] ?? {};
-  if (status !== 'prepared' || key?.call.isCode) return false;
+  if (status !== 'prepared' || key?.call.isCode === true) return false;
   const [before, after] = [headersOf(stored, row), headersOf(edited, row)];
   const changed = [...before.keys(), ...after.keys()].filter(
     (name) => before.get(name) !== after.get(name),
@@ -82,7 +82,7 @@ function riskOfSpreading(
   { branchId, headers }: HeaderCorrection,
 ): string | undefined {
   if (branchId !== undefined) return undefined;
-  const shared = lowerNames(stored.definition.options.branchHeaders ?? {});
+  const shared = lowerNames(stored.definition.options.branchHeaders);
   const added = Object.keys(headers)
     .filter((name) => headers[name] !== null)
     .map((name) => name.toLowerCase())

@@ -1,0 +1,41 @@
+// Mutants of the rules that keep credentials with the calls, and the accounts, that they are for.
+
+import type { GuardMutant } from './guards.ts';
+
+export const BORROWING_GUARD_MUTANTS: readonly GuardMutant[] = [
+  {
+    name: 'editHeadersInDoubt',
+    what: 'a keyed call of unknown outcome gets other headers without force (H4)',
+    testFile: 'unit/engine/repairs/headers.test.ts',
+    testName: 'gets other headers only by force',
+    edits: [
+      {
+        file: 'engine/machine/repairs/header-risks.ts',
+        replace: 'key.sinceMs !== undefined && changed.length > 0',
+        by: 'false',
+      },
+    ],
+  },
+  {
+    name: 'operatorChoosesInputs',
+    what: 'an operator records a response that later calls are made of (PR4)',
+    testFile: 'unit/engine/machine/principals.test.ts',
+    testName: 'only an admin records the result',
+    edits: [
+      { file: 'engine/machine/admin/repairs.ts', replace: 'shapesCalls === true', by: 'false' },
+    ],
+  },
+  {
+    name: 'workerCallsAnyRecord',
+    what: 'a worker sends a keyed call to whatever URL is on record',
+    testFile: 'unit/client/durable/keyed-runs.test.ts',
+    testName: 'the code calls http://bank',
+    edits: [
+      {
+        file: 'client/durable/attempt.ts',
+        replace: 'routeOf(key.request) === routeOf(action)',
+        by: 'true',
+      },
+    ],
+  },
+];
