@@ -125,11 +125,11 @@ export function many<T>(one: Parameter<T>): Parameter<T[]> {
 }
 
 /** An option whose values are separated by commas, or that is given several times. */
-export function list<T>(one: Parameter<T>): Parameter<T[]> {
+export function list<T>(one: Parameter<T>, separator = /,/): Parameter<T[]> {
   const read = (words: readonly string[]): T[] =>
     words.length === 0
       ? [one.read([])]
-      : words.flatMap((word) => word.split(',')).map((word) => one.read([word.trim()]));
+      : words.flatMap((word) => word.split(separator)).map((word) => one.read([word.trim()]));
   return { ...one, placeholder: `${one.placeholder ?? ''},…`, read };
 }
 

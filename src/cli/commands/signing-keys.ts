@@ -31,14 +31,18 @@ const FILE = optional(
   ),
 );
 
-const AUDIENCE = list(
-  parsed(
-    'origin',
-    "The origins in the service's URLs.",
-    'an origin such as https://bank:8443 or grpc://bank:50051',
-    (word) => (isOrigin(word) ? word : undefined),
-  ),
+const ORIGIN = parsed(
+  'origin',
+  "The origins in the service's URLs, or its target in a registry.",
+  'an origin such as https://bank:8443 or grpc://bank:50051, or a target as "assent target list" names it',
+  (word) => {
+    // The usual complaint would show the password.
+    if (word.includes('@')) throw new RangeError('must not have a user or a password');
+    return isOrigin(word) ? word : undefined;
+  },
 );
+/** The target of a registry has commas of its own. */
+const AUDIENCE = list(ORIGIN, /,(?=\s*\w+:\/\/)/);
 
 function fileOf(file: string | undefined, session: Session): string {
   return file ?? join(folderOf(session), FILES.signingKeys);

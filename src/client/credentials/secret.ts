@@ -85,5 +85,7 @@ function readFile(path: string): string {
   if (!stats.isFile() || stats.size > BYTES_MAX) {
     throw new Error(`it must be a regular file of at most ${BYTES_MAX} bytes`);
   }
-  return readFileSync(path, 'utf8');
+  const bytes = readFileSync(path);
+  // Windows PowerShell redirects output as UTF-16.
+  return bytes.toString(bytes[0] === 0xff && bytes[1] === 0xfe ? 'utf16le' : 'utf8');
 }

@@ -119,7 +119,7 @@ class FetchedKeys implements KeyRing {
     const text = Buffer.from(bytes).toString();
     if (NO_KEYS.test(text)) throw new Error('it has none: only EdDSA keys are published');
     const keys = parseVerifyingKeys(text);
-    if (keys.some(({ alg, signing }) => alg === 'HS256' || signing !== undefined)) {
+    if (keys.some(({ alg }) => alg === 'HS256')) {
       throw new Error('it publishes a secret, with which anybody could sign');
     }
     return keys;

@@ -52,6 +52,11 @@ const SECRET_BYTES_MIN = 32;
 const KID = /^[\w.:@/+=-]{1,128}$/;
 const DERIVED_KID_PREFIX_MAX = 100;
 const ED25519_PART = /^[\w-]{43}$/;
+const ADDRESS_SCHEME = /^(?:https?|grpcs?):/i;
+const ADDRESS = /^(\w+):\/\/([^\s/\\?#@,*]+)\/?$/;
+/** As src/engine/transaction/service-url.ts names them. */
+const LISTED_TARGET =
+  /^(?:etcd|discovery|consul|nacos|k8s|direct|daprhttp|daprgrpc):\/\/[\w.:,/?&=%[\]-]+$/;
 
 /** `source` is a key set or its JSON text. Throws an Error that says what is wrong with it. */
 export function parseKeys(source: unknown): readonly Key[] {
@@ -67,7 +72,7 @@ export function parseKeys(source: unknown): readonly Key[] {
 /** As `parseKeys`, for a service. */
 export function parseVerifyingKeys(source: unknown): readonly Key[] {
   const keys = parseKeys(source);
-  const root = keys.find(({ alg, aud }) => alg === 'HS256' && aud === undefined);
+  const root = keys.find(({ signing }) => signing !== undefined);
   if (root === undefined) return keys;
   throw new Error(
     `the key "${root.kid}" signs calls to all services; use the output of "assent signing-key export"`,
@@ -150,18 +155,23 @@ export function generateKey(alg: Algorithm = 'EdDSA', sub?: string): Jwk {
   return { kty: 'OKP', ...common, crv: 'Ed25519', x, d };
 }
 
-/** One spelling for each origin. */
+/** One spelling for each origin. The target of a registry stays as it is: there `Pay` is not `pay`. */
 export function audienceOf(origin: string): string {
-  return origin
-    .toLowerCase()
-    .replace(/\/$/, '')
-    .replace(/^(http:.*):80$|^((?:https|grpcs?):.*):443$/, '$1$2');
+  return (ADDRESS_SCHEME.test(origin) ? addressOf(origin) : undefined) ?? origin.replace(/\/$/, '');
 }
 
+/** Also the name of a registry's target, which can have a path and a query. */
 export function isOrigin(text: string): boolean {
-  return (
-    /^[a-z][\w+.-]*:\/\/[^\s?#]+$/i.test(text) && !/^(?:https?|grpcs?):\/\/[^/]*\/./i.test(text)
-  );
+  return ADDRESS_SCHEME.test(text) ? addressOf(text) !== undefined : LISTED_TARGET.test(text);
+}
+
+function addressOf(origin: string): string | undefined {
+  const [, given = '', authority = ''] = ADDRESS.exec(origin) ?? [];
+  const scheme = given.toLowerCase();
+  // Without a port, gRPC is called at that of HTTPS.
+  const url = `${scheme === 'http' ? 'http' : 'https'}://${authority}`;
+  if (!URL.canParse(url)) return undefined;
+  return `${scheme}://${new URL(url).host.replace(/(?<=[^.])\.(?=:|$)/, '')}`;
 }
 
 /** The key of an HS256 root for the calls to one origin. */

@@ -9,7 +9,7 @@
 //   SG4. An HS256 key vouches only for calls to its own audience.
 
 import { createHmac, hash, type KeyObject, sign, timingSafeEqual, verify } from 'node:crypto';
-import { audienceOf, derivedKey, type Key } from './keys.ts';
+import { audienceOf, derivedKey, isOrigin, type Key } from './keys.ts';
 
 /** In lower case, as gRPC metadata needs it. */
 export const SIGNATURE_HEADER = 'assent-signature';
@@ -19,10 +19,9 @@ const CLOCK_SKEW_S = 60;
 const TYPE = 'JWT';
 const TOKEN_LENGTH_MAX = 64 * 1024;
 const BLOCK_BYTES = 64;
-const DERIVED_KEYS_MAX = 4_096;
+const AUDIENCES_MAX = 4_096;
+const SHOWN_ORIGIN = /^[\w.:,/?&=%[\]-]{1,400}$/;
 const TOKEN = /^([\w-]+)\.([\w-]+)\.([\w-]+)$/;
-
-const EXPORT_HINT = ': run "assent signing-key export" for the origin that is called';
 
 /** The `code` in the body of a verifier's 401. */
 export const SIGNATURE_REJECTED = 'SIGNATURE_REJECTED';
@@ -107,48 +106,46 @@ function fastMac(key: Uint8Array): Mac {
   };
 }
 
-/** Turns encoded claims into a token for a call to `origin`. */
-type Encoder = (payload: string, origin: string) => string;
-
-function edDsaEncoder(kid: string, key: KeyObject): Encoder {
-  const header = encode({ alg: 'EdDSA', kid, typ: TYPE });
-  return (payload) => {
-    const input = `${header}.${payload}`;
-    return `${input}.${sign(null, Buffer.from(input), key).toString('base64url')}`;
-  };
+/** What the calls to one origin share. */
+interface Audience {
+  readonly aud: string;
+  readonly header: string;
+  readonly signatureOf: (input: string) => string;
 }
 
-function hs256Encoder(root: Key): Encoder {
-  const cache = new Map<string, { readonly header: string; readonly mac: Mac }>();
-  return (payload, origin) => {
-    let derived = cache.get(origin);
-    if (derived === undefined) {
-      if (cache.size >= DERIVED_KEYS_MAX) cache.clear();
-      const { alg, kid, k } = derivedKey(root, origin);
-      derived = {
-        header: encode({ alg, kid, typ: TYPE }),
-        mac: fastMac(Buffer.from(k, 'base64url')),
-      };
-      cache.set(origin, derived);
-    }
-    const input = `${derived.header}.${payload}`;
-    return `${input}.${derived.mac(input)}`;
+function audienceFor(key: Key, signing: KeyObject, origin: string): Audience {
+  const aud = audienceOf(origin);
+  if (key.alg === 'HS256') {
+    const { alg, kid, k } = derivedKey(key, aud);
+    const signatureOf = fastMac(Buffer.from(k, 'base64url'));
+    return { aud, header: encode({ alg, kid, typ: TYPE }), signatureOf };
+  }
+  return {
+    aud,
+    header: encode({ alg: key.alg, kid: key.kid, typ: TYPE }),
+    signatureOf: (input) => sign(null, Buffer.from(input), signing).toString('base64url'),
   };
 }
 
 /** Throws if the key only verifies. */
 export function signerOf(key: Key, issuer: string): Signer {
-  const { kid, alg, signing } = key;
+  const { kid, signing } = key;
   if (signing === undefined) throw new Error(`the key "${kid}" is a service's, and cannot sign`);
-  const tokenOf = alg === 'HS256' ? hs256Encoder(key) : edDsaEncoder(kid, signing);
+  const audiences = new Map<string, Audience>();
   return (call, nowMs) => {
-    const { principals, body } = call;
+    const { principals, origin, body } = call;
+    let audience = audiences.get(origin);
+    if (audience === undefined) {
+      if (audiences.size >= AUDIENCES_MAX) audiences.clear();
+      audience = audienceFor(key, signing, origin);
+      audiences.set(origin, audience);
+    }
     const iat = Math.floor(nowMs / 1000);
     const claims: Claims = {
       iss: issuer,
       sub: principals?.[0],
       others: principals !== undefined && principals.length > 1 ? principals.slice(1) : undefined,
-      aud: call.origin,
+      aud: audience.aud,
       method: call.method,
       path: call.path,
       gid: call.gid,
@@ -161,7 +158,8 @@ export function signerOf(key: Key, issuer: string): Signer {
       iat,
       exp: iat + SIGNATURE_LIFETIME_S,
     };
-    return tokenOf(encode(claims), call.origin);
+    const input = `${audience.header}.${encode(claims)}`;
+    return `${input}.${audience.signatureOf(input)}`;
   };
 }
 
@@ -191,7 +189,7 @@ export function verifySignature(token: string | undefined, expected: Expected): 
   // Workers choose their own kids, and one must not hide the key of another.
   const named = expected.keys.filter(({ kid }) => kid === header['kid']);
   if (named.length === 0) {
-    const hint = header['alg'] === 'HS256' ? EXPORT_HINT : '';
+    const hint = header['alg'] === 'HS256' ? exportHint(decode(payload)) : '';
     return { problem: `the signing key is not known${hint}`, isKeyUnknown: true };
   }
   const input = `${head}.${payload}`;
@@ -206,6 +204,13 @@ export function verifySignature(token: string | undefined, expected: Expected): 
     audienceProblem(claims, key) ??
     callerProblem(claims, key, expected.callers);
   return problem === undefined ? { claims } : { problem };
+}
+
+/** The claim is not verified, so it is shown only if it is a plain origin, and never as a command. */
+function exportHint({ aud }: Readonly<Record<string, unknown>>): string {
+  const isShown = typeof aud === 'string' && SHOWN_ORIGIN.test(aud) && isOrigin(aud);
+  const named = isShown ? ` (the call names ${aud})` : '';
+  return `: run "assent signing-key export" for the origin of this service${named}`;
 }
 
 function decode(part: string): Readonly<Record<string, unknown>> {

@@ -113,6 +113,14 @@ describe('assent signing-key', () => {
     expect((await run('public')).stderr).toContain('HS256');
     expect((await run('export')).stderr).toContain('--audience');
     expect((await run('export', '--audience https://bank/pay')).stderr).toContain('an origin');
+    const withUser = await run('export', '--audience https://shop:hunter2@bank');
+    expect(withUser.stderr).toContain('must not have a user');
+    expect(withUser.stderr).not.toContain('hunter2');
+    const audiences = ['etcd://a:2379,b:2379/Pay', 'https://bank'];
+    const { keys } = JSON.parse(
+      (await run('export', `--audience ${audiences.join()}`)).stdout,
+    ) as Jwks;
+    expect([...new Set(keys.map(({ aud }) => aud))]).toEqual(audiences);
     writeFileSync(file, '{"keys":');
     expect((await run('rotate', '--json')).stderr).toContain('it is not JSON');
     expect(readFileSync(file, 'utf8')).toBe('{"keys":');

@@ -2,6 +2,7 @@ import { decodeJwt, decodeProtectedHeader, importJWK, jwtVerify, SignJWT } from 
 import { describe, expect, it } from 'vitest';
 import {
   generateKey,
+  isOrigin,
   type Jwk,
   parseKeys,
   parseVerifyingKeys,
@@ -14,6 +15,7 @@ import {
   signerOf,
   verifySignature,
 } from '../../../../src/client/signature/token.ts';
+import { targetNameOf } from '../../../../src/engine/transaction/index.ts';
 
 const NOW_MS = 1_800_000_000_000;
 const CALL: SignedCall = {
@@ -37,7 +39,9 @@ const exported = (jwk: Jwk, ...origins: string[]) =>
 
 function problem(token: string | undefined, jwk: Jwk, expected: Partial<Expected> = {}) {
   const { method, path, body } = CALL;
-  const keys = parseVerifyingKeys({ keys: [generateKey(), ...exported(jwk, CALL.origin)] });
+  const keys = parseVerifyingKeys({
+    keys: [generateKey(), jwk].flatMap((one) => exported(one, CALL.origin)),
+  });
   const usual = { keys, audience: [CALL.origin], callers: ['orders'], method, path, body };
   const verdict = verifySignature(token, { ...usual, nowMs: NOW_MS, ...expected });
   return 'problem' in verdict ? verdict.problem : undefined;
@@ -142,6 +146,68 @@ describe('the HS256 key of a service (SG4)', () => {
   });
 });
 
+describe('an audience', () => {
+  const root = generateKey('HS256');
+
+  it.each([
+    ['https://bank', 'HTTPS://Bank.:0443/'],
+    ['http://bank:443', 'http://bank.:443'],
+    ['http://xn--bcher-kva.example', 'http://Bücher.example:80'],
+    ['http://[fd00::1]:8080', 'http://[FD00:0:0::1]:8080'],
+    ['grpc://bank', 'grpc://Bank:443'],
+    ['grpcs://bank:80', 'grpcs://bank:80/'],
+  ])('%s is also spelled %s', (aud, other) => {
+    expect(isOrigin(other)).toBe(true);
+    expect(exported(root, other)).toEqual(exported(root, aud));
+    expect(exported(root, other)).toMatchObject([{ aud }]);
+    // Libraries in other languages compare the claim as it is.
+    expect(decodeJwt(signed(root, { origin: other })).aud).toBe(aud);
+  });
+
+  it.each([
+    'etcd://b,a/Pay.rpc/shop.Pay/In',
+    'etcd:///[::1]?key=shop%2Fpay/shop.Pay/In',
+    'consul://user:password@consul/pay?tag=Live&dc=eu/shop.Pay/In',
+    'nacos://nacos/pay?namespaceid=Prod&clusters=B,A/shop.Pay/In',
+    'k8s://shop/pay:9000/shop.Pay/In',
+    'direct:///a:1,b:2/shop.Pay/In',
+    'discovery:///pay/shop.Pay/In',
+    'lb://PAY/in?group=G',
+    'daprphttp://DAPR_ENV/pay/in',
+    'daprpgrpc://DAPR_ENV/pay/shop.Pay/In',
+  ])('is the target of %s', (url) => {
+    const origin = targetNameOf(url);
+    expect(isOrigin(origin)).toBe(true);
+    const keys = parseVerifyingKeys({ keys: exported(root, origin) });
+    expect(problem(signed(root, { origin }), root, { keys, audience: [origin] })).toBeUndefined();
+  });
+
+  it('tells services apart that a registry tells apart', () => {
+    const [one, other] = exported(root, 'etcd://a:2379/pay', 'etcd://a:2379/Pay');
+    expect(other?.aud).toBe('etcd://a:2379/Pay');
+    expect(other?.k).not.toBe(one?.k);
+  });
+
+  it.each([
+    'https://user:password@bank',
+    'https://bank:99999',
+    'https://bank?a',
+    'https://*.bank',
+    'https://bank,shop',
+    'https://',
+    'htps://bank',
+    'dns:///bank:9000',
+  ])('is not %s, which no call can have', (text) => {
+    expect(isOrigin(text)).toBe(false);
+  });
+
+  it('is named when its key is missing, unless it is no origin', () => {
+    const of = (origin: string) => problem(signed(root, { origin }), root);
+    expect(of('https://bank:8443')).toMatch(/the call names https:\/\/bank:8443\)$/);
+    expect(of('https://bank\nforged line')).toMatch(/of this service$/);
+  });
+});
+
 describe('a key set', () => {
   const jwk = generateKey();
 
@@ -156,6 +222,10 @@ describe('a key set', () => {
     [{ keys: [{ ...jwk, x: generateKey().x }] }, /does not belong to its d/],
   ])('is refused with its fault: %#', (source, why) => {
     expect(() => parseKeys(source)).toThrow(why);
+  });
+
+  it('is refused by a service if it has a private key', () => {
+    expect(() => parseVerifyingKeys({ keys: [jwk] })).toThrow(/signs calls to all services/);
   });
 
   it('is published without secrets', () => {

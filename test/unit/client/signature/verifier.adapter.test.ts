@@ -131,7 +131,7 @@ it('follows a rotation in a file, and outlives a broken one', async () => {
   writeFileSync(file, JSON.stringify(open(KEY)));
   const { clock, accepts } = verifierOf({ keys: { file } });
   const next = generateKey();
-  const after = async (text: string) => {
+  const after = async (text: string | Buffer) => {
     writeFileSync(file, text);
     clock.ms += 1_000;
     return [await accepts(KEY), await accepts(next)];
@@ -140,6 +140,8 @@ it('follows a rotation in a file, and outlives a broken one', async () => {
   expect(await after('{"keys":')).toEqual([true, true]);
   expect(warning).toHaveBeenCalledOnce();
   expect(await after(JSON.stringify(open(next)))).toEqual(['the signing key is not known', true]);
+  const ofPowerShell = Buffer.from(`\ufeff${JSON.stringify(open(KEY))}\r\n`, 'utf16le');
+  expect(await after(ofPowerShell)).toEqual([true, 'the signing key is not known']);
 });
 
 it('fetches a new key at most once a second, and drops a removed one within a minute', async () => {
