@@ -15,6 +15,7 @@
 //        placeholders. So neither can change the structure of the other.
 
 import {
+  detached,
   isJsonPayload,
   isJsonPointer,
   isReadableJson,
@@ -213,7 +214,7 @@ export function valuesAt(
     if (value === 'null') return `${what} is missing or null`;
     const problem = textProblem(what, value, VALUE_BYTES_MAX);
     if (problem !== undefined) return problem;
-    values[pointer] = value;
+    values[pointer] = detached(value);
   }
   return values;
 }

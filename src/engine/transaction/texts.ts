@@ -15,7 +15,12 @@ export function truncateText(text: string, bytesMax: number): string {
   // A UTF-16 unit takes at most three bytes: most texts need no counting.
   if (text.length * 3 <= bytesMax) return text;
   const { read } = encoder.encodeInto(text, new Uint8Array(bytesMax));
-  return read === text.length ? text : text.slice(0, read);
+  return read === text.length ? text : detached(text.slice(0, read));
+}
+
+/** A copy. V8 keeps a whole text in memory for as long as a slice of it lives. */
+export function detached(slice: string): string {
+  return structuredClone(slice);
 }
 
 /** Lone surrogates are rejected, because UTF-8 cannot encode them. */
