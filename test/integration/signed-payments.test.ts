@@ -173,6 +173,19 @@ it("the shop's own calls pass, and nobody else moves its money", async () => {
   await submit('ads-card', `${provider.url}/v1/refunds`);
   await shown('ads-card').toContain('they are not for ads');
 
+  // An operator would choose whom the shop refunds.
+  const step = { action: `${url}/nowhere`, compensate: `${url}/refund` };
+  await client
+    .saga({ gid: 'open' })
+    .add({ ...step, compensateInputs: { cents: { path: '/cents' } } })
+    .submit();
+  const resolved = await fetch(`${node.url}/v1/transactions/open/resolve-branch`, {
+    method: 'POST',
+    headers: { authorization: `Bearer ${await node.tokenOf('ada', 'operator')}` },
+    body: JSON.stringify({ branchId: '01', op: 'action', response: '{"cents":9}', reason: 'test' }),
+  });
+  expect(await resolved.text()).toContain('role admin');
+
   // It would be the shop's program that charges the card.
   const workflow = await fetch(`${node.url}/api/dtmsvr/prepareWorkflow`, {
     method: 'POST',

@@ -47,8 +47,12 @@ export const repairHandlers = (repair = repairing(new Previews<string>(PREVIEWS_
       repair({ ...input, action: 'abort' }, call),
     'POST /v1/transactions/{gid}/force-stop': (input, call) =>
       repair({ ...input, action: 'force-stop' }, call),
-    'POST /v1/transactions/{gid}/resolve-branch': (input, call) =>
-      repair({ ...input, action: 'resolve-branch' }, call),
+    'POST /v1/transactions/{gid}/resolve-branch': (input, call) => {
+      const { credentialsFile, signingKeysFile } = call.parts.settings.current.participants;
+      const secrets =
+        credentialsFile === '' && signingKeysFile === '' ? {} : { hasCallSecrets: true };
+      return repair({ ...input, ...secrets, action: 'resolve-branch' }, call);
+    },
     'POST /v1/transactions/{gid}/release': (input, call) =>
       repair({ ...input, action: 'release' }, call),
     'POST /v1/transactions/{gid}/reverse': (input, call) =>

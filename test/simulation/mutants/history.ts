@@ -85,7 +85,7 @@ export const HISTORY_MUTANTS: readonly Mutant[] = [
     name: 'recordsHiddenDuringFlush',
     level: 'history',
     what: 'records cannot be read while they are being flushed',
-    knownSeed: 2,
+    knownSeed: 4,
     edits: [
       {
         file: 'engine/store/state-layers.ts',

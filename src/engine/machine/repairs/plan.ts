@@ -22,6 +22,8 @@ export interface Resolution extends NamedRow {
   readonly response?: string | undefined;
   /** Only a call with an idempotency key can have another one than `succeeded`. */
   readonly outcome?: 'succeeded' | 'refused' | 'not-done' | undefined;
+  /** The node that was asked adds credentials or a signature to calls. */
+  readonly hasCallSecrets?: boolean | undefined;
 }
 
 export interface HeaderCorrection {

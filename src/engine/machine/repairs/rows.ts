@@ -346,6 +346,7 @@ function planDone(stored: Transaction, found: Found, named: Resolution, occasion
   const warnings = isCorrected === true ? [warning, CORRECTED_WARNING] : [warning];
   const notUndone = state.status === 'aborting' ? [named.branchId] : [];
   // Without principals, its calls get only what is open to everybody.
-  const shapesCalls = values !== undefined && definition.options.principals !== undefined;
+  const isTrusted = named.hasCallSecrets === true && definition.options.principals !== undefined;
+  const shapesCalls = values !== undefined && isTrusted;
   return { kind: 'planned', after, summary, warnings, notUndone, row, shapesCalls };
 }

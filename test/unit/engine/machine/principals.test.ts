@@ -111,7 +111,12 @@ it('an admin who repairs or rescues does not join them (PR4)', () => {
   expect(principals()).toEqual(['orders']);
 });
 
-function resolving(node: Replica, role: 'operator' | 'admin', branchId: string): string {
+function resolving(
+  node: Replica,
+  role: 'operator' | 'admin',
+  branchId: string,
+  hasCallSecrets = true,
+): string {
   const actor: Actor = { ...token('ada'), roles: [role] };
   const response = '{"id":"c1"}';
   const input = JSON.stringify({
@@ -120,6 +125,7 @@ function resolving(node: Replica, role: 'operator' | 'admin', branchId: string):
     branchId,
     op: 'action',
     response,
+    hasCallSecrets,
   });
   const directive = {
     kind: 'directive',
@@ -141,6 +147,13 @@ it.each([
   expect(resolving(node, 'operator', '01')).toContain(told);
   resolving(node, 'admin', '01');
   expect([node.get('g').state.branches[1]?.status, principals()]).toEqual(['succeed', names]);
+});
+
+it('an operator may choose inputs where calls have neither credentials nor a signature', () => {
+  const { node, as } = cluster();
+  const extensions = { steps: [{ compensateInputs: { id: '/id' } }, {}] };
+  as(ORDERS, submit(sagaInput('g', 2, { options: { extensions } })));
+  expect(resolving(node, 'operator', '01', false)).toContain('counts as a success');
 });
 
 it("only an admin records the result of a workflow's step (PR4)", () => {
