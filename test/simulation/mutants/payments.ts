@@ -113,8 +113,8 @@ export const PAYMENT_MUTANTS: readonly Mutant[] = [
     },
     {
       file: 'client/durable/attempt.ts',
-      replace: 'task.key?.expires_at_ms ?? Number.POSITIVE_INFINITY',
-      by: 'Number.POSITIVE_INFINITY',
+      replace: 'wallMs >= key.expires_at_ms',
+      by: 'wallMs < 0',
     },
   ),
   mutant('runRenewsKey', 'the lifetime of a key starts again with each run', 10, {

@@ -47,6 +47,25 @@ it('a workflow that is stored in parts repeats the recorded request, and takes i
   ]);
 });
 
+it('a rollback lets code with a key finish, and compensates its result', async () => {
+  const seen: unknown[] = [];
+  const { cluster, start } = await served((flow) =>
+    flow.step(
+      'charge',
+      async (_branch, { signal }) => {
+        await cluster.sleep('10s');
+        seen.push(signal.aborted);
+        return 'c1';
+      },
+      { idempotency: 'key', compensate: (_branch, id) => void seen.push(id) },
+    ),
+  );
+  const handle = await start();
+  await cluster.run(handle.cancel());
+  expect((await cluster.ended('g')).status).toBe('failed');
+  expect(seen).toEqual([false, 'c1']);
+});
+
 it('a rollback does not repeat code that a deploy has taken the key from', async () => {
   let isDeployed = false;
   const runs: boolean[] = [];

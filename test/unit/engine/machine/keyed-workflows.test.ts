@@ -147,6 +147,20 @@ describe('a rollback', () => {
     expect(flow.get('g').state.branches.at(-1)?.key?.closedMs).toBe(untilMs);
   });
 
+  it("believes no run's word that nothing was sent, as the cluster may have sent it since", () => {
+    const flow = new Workflow(keyedStep('a'));
+    flow.operate({ kind: 'abort', gid: 'g', type: 'workflow', rollbackReason: '' });
+    expect(flow.send(attempt({ isUnsent: true }), SUSPEND).next).toBe('action');
+  });
+
+  it('does not run code that only the old cluster may have run, just to compensate it', () => {
+    const flow = new Workflow(keyedStep('a', CODE));
+    flow.send(attempt({ isUnsent: true }), { type: 'suspend', retries: ['a'] });
+    flow.releaseAfter(HOUR_MS).repair({ action: 'abort' }).resume();
+    expect(flow.view.compensation?.idempotency).toBeUndefined();
+    expect(flow.send(SUSPEND).errorKind).toBe('outcome_unknown');
+  });
+
   it('has the program resolve code under its key, and compensate it under another', () => {
     const flow = new Workflow(keyedStep('a', CODE));
     const key = flow.keyOf('a');
