@@ -152,8 +152,8 @@ export class Program<Input> {
       sent.then(
         ({ status, text, code }) =>
           this.#enter(() => resolve({ status, text, assentCode: code, bytes: Buffer.from(text) })),
-        (error: Error) =>
-          isOfService && 'syscall' in error
+        (error: unknown) =>
+          isOfService && error instanceof Error && 'syscall' in error
             ? this.#enter(() => reject(error))
             : this.#world.fail(error),
       );

@@ -24,7 +24,7 @@ function charge(send: Transport, { wallMs = 0, headers = {} } = {}) {
   const context = {
     clock: { ...SYSTEM_CLOCK, wallMs: () => wallMs },
     caller: { timeoutMs: 60_000, send },
-  } as Context;
+  } as unknown as Context;
   const task = { gid: 'g', name: 'a', op: 'action', number: 1, keepsBody: false } as const;
   return attempt(context, { ...task, action: work.action, work, key }, new AbortController());
 }

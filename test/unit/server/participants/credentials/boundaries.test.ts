@@ -21,7 +21,9 @@ it('a redirect does not carry them to a path that has other credentials', async 
 });
 
 it('a 401 refuses no step whose credentials were withheld (CR5)', async () => {
-  const { url } = await service((_seen, response) => response.writeHead(401).end('FAILURE'));
+  const { url } = await service((_seen, response) =>
+    response.writeHead(401).end('{"dtm_result":"FAILURE"}'),
+  );
   const entry = { target: url, tokens: ['shop'], headers: { 'X-Key': { env: 'API_KEY' } } };
   const { call } = await callerWith([entry]);
   const outcome = await call(`${url}/a`, { principals: ['other'] });
