@@ -12,7 +12,8 @@ import {
   status,
 } from '@grpc/grpc-js';
 import { expect, it, onTestFinished } from 'vitest';
-import { type Jwks, verifiedGrpcService } from '../../src/client/index.ts';
+import { verifiedGrpcService } from '../../src/client/index.ts';
+import type { Jwks } from '../../src/client/signature/keys.ts';
 import { assent } from '../helpers/command.ts';
 import { LocalCluster } from '../helpers/local-cluster.ts';
 import { folderWith } from '../unit/server/participants/credentials/fixture.ts';
