@@ -1,4 +1,4 @@
-// What a correction of headers can break (headers.ts H3, H4). No text has a header's value.
+// What a correction of headers can break (headers.ts H3, headers.ts H4). No text has a header's value.
 
 import {
   KEY_HEADER,
