@@ -45,6 +45,10 @@ type Outcome =
 const REFUSAL_CHARS_MAX = 4_096;
 const DETAIL_CHARS_MAX = 1_024;
 const JITTER = 0.1;
+/** The cluster leaves them out of a repeat's `refused_by`. */
+const ANSWERS_TO_REPEATS = [400, 403, 422];
+const ONLY_FIRST_ATTEMPT =
+  ', which refuses only a first attempt, and this may be a repeat (if the provider has declined it, record that with "assent txn resolve")';
 const KEY_EXPIRED = "was not sent, because its idempotency key has expired by this worker's clock";
 const OTHER_ROUTE =
   'was not sent, because its idempotency key is on record with another method, origin or path than the code has. Deploy the earlier code, or list the step in changedSteps to repeat the recorded call';
@@ -171,7 +175,9 @@ function withKey(http: HttpCall, key: HandedKey | undefined): HttpCall {
     if (!fixed.includes(one[0].toLowerCase())) headers.set(one[0].toLowerCase(), one);
   const sent = Object.fromEntries(headers.values());
   const field = key.outcome?.field;
-  return { ...request, headers: sent, refusedBy, field, trustAnyPage: false, isOfProvider: true };
+  const firstOnly = ANSWERS_TO_REPEATS.filter((status) => http.refusedBy.includes(status));
+  const rule = { refusedBy, firstOnly, field, trustAnyPage: false, isOfProvider: true } as const;
+  return { ...request, headers: sent, ...rule };
 }
 
 async function call(
@@ -237,10 +243,13 @@ function outcomeOf(response: ServiceResponse, http: HttpCall, keepsBody: boolean
 }
 
 /** Why a status that looks like a result is none. */
-function doubtOf({ status, text, redirection }: ServiceResponse, { field }: HttpCall): string {
+function doubtOf(
+  { status, text, redirection }: ServiceResponse,
+  { field, firstOnly }: HttpCall,
+): string {
   if (text === undefined) return ' with a body that is too large or cannot be decompressed';
   if (redirection !== undefined) return ' after a redirect';
-  if (status >= 300) return '';
+  if (status >= 300) return firstOnly?.includes(status) === true ? ONLY_FIRST_ATTEMPT : '';
   return field === undefined
     ? ' with an HTML page, like a login page'
     : ` without a listed value at ${field.path}`;

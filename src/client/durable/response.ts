@@ -32,8 +32,9 @@ export interface ResponseRule {
   readonly trustAnyPage: boolean;
   /** The service has idempotency keys: 409 means that the key is in use, and words mean nothing. */
   readonly isOfProvider?: true;
-  /** Only of a provider. */
+  /** These two are only for a provider. `firstOnly`: the statuses that refuse no repeat. */
   readonly field?: FieldRule | undefined;
+  readonly firstOnly?: readonly number[];
 }
 
 const STATED_ONGOING = /"dtm_result\\?"\s*:\s*\\?"ONGOING\\?"/;

@@ -55,6 +55,7 @@ export {
 export { earlyByMs, isDelayed, MSG_ROWS_MAX, parseDelivery, topicOf } from './msg-input.ts';
 export { freshProgress } from './new-transaction.ts';
 export {
+  firstOnlyRefusalsOf,
   isLookup,
   mayAnswerRepeat,
   providerRequestOf,
@@ -72,6 +73,7 @@ export { sagaOrderOf } from './saga-input.ts';
 export {
   canTakeInputs,
   hasSameInputs,
+  shadowedInput,
   takesResults,
   valuesIn,
   withInputs,

@@ -70,7 +70,7 @@ export function providerRequestOf(
   const rule = { isOfProvider: true, ignoresWords: true, ...(field && { field }) } as const;
   if (call.lookup !== undefined && isLookup(transaction, row)) {
     return {
-      url: filled(call.lookup.url, new Map([[KEY_PLACEHOLDER, JSON.stringify(key)]])),
+      url: call.lookup.url.replaceAll(`{${KEY_PLACEHOLDER}}`, key),
       method: 'GET',
       headers: shared,
       body: NO_BODY,
@@ -79,18 +79,20 @@ export function providerRequestOf(
   }
   const values = valuesOf(transaction, row, call);
   const inUrl = new Set(
-    placeholdersIn(originalUrlOf(transaction, row)).concat(placeholdersIn(url)),
+    (call.urlInputs ?? placeholdersIn(originalUrlOf(transaction, row))).concat(placeholdersIn(url)),
   );
   const inBody = [...values].filter(([name]) => !inUrl.has(name));
-  const json = withFields(payloadOf(transaction, row), new Map(inBody), true);
+  const missingIn = (place: 'payload' | 'URL') => (name: string) =>
+    new Error(missingInputText(transaction, row, name, place));
+  const json = withFields(payloadOf(transaction, row), new Map(inBody), missingIn('payload'));
   const isForm = call.encoding === 'form';
   const own = { [call.header ?? KEY_HEADER]: key, ...(isForm && { 'Content-Type': FORM_TYPE }) };
   return {
-    url: filled(url, values),
+    url: filled(url, values, missingIn('URL')),
     method: call.method ?? 'POST',
     headers: overridden(shared, own),
     body: isForm ? encoder.encode(formOf(decoder.decode(json).trim() || '{}')) : json,
-    outcomeRule: { ...rule, ...ruleOf(refusalsOf(call, isFirst)) },
+    outcomeRule: { ...rule, ...ruleOf(call, isFirst) },
   };
 }
 
@@ -105,6 +107,11 @@ export function refusalsOf(
   });
 }
 
+/** The statuses of `refusedBy` that refuse no repeat (keyed-steps.ts IK6). */
+export function firstOnlyRefusalsOf({ refusedBy = [] }: ProviderCall): readonly number[] {
+  return ANSWERS_TO_REPEATS.filter((status) => refusedBy.includes(status));
+}
+
 /** keyed-steps.ts IK6. The call of an earlier leader may have arrived after its successor's. */
 export function mayAnswerRepeat(
   { state }: Transaction,
@@ -113,13 +120,15 @@ export function mayAnswerRepeat(
 ): boolean {
   const key = state.branches[result.row]?.key;
   if (key === undefined || result.outcome !== 'failure' || result.term === term) return false;
-  return refusalsOf(key.call, true).length > refusalsOf(key.call, false).length;
+  return firstOnlyRefusalsOf(key.call).length > 0;
 }
 
-function ruleOf(refusedBy: ReturnType<typeof refusalsOf>): OutcomeRule {
+function ruleOf(call: ProviderCall, isFirst: boolean): OutcomeRule {
+  const refusedBy = refusalsOf(call, isFirst);
   return {
     failure: refusedBy.filter((one) => typeof one === 'number'),
     bodyRefusals: refusedBy.filter((one) => typeof one !== 'number'),
+    firstOnly: firstOnlyRefusalsOf(call),
   };
 }
 
@@ -167,16 +176,9 @@ function valuesOf(
   if (!isDurable(transaction)) return inputValuesOf(transaction, row);
   const named = Object.entries(inputs);
   if (named.length === 0) return new Map();
-  const { definition, state } = transaction;
-  const action = state.branches[actionRowOf(transaction, row)];
+  const action = transaction.state.branches[actionRowOf(transaction, row)];
   const recorded = action && lastAttempt(action)?.values;
-  const name = definition.branches[row]?.branchId;
-  const result = definition.branches.find(
-    ({ op, branchId }) => op === 'result' && branchId === name,
-  );
-  const response = decoder.decode(
-    payloadBytes(definition.payloads[result?.payload ?? -1] ?? NO_BODY),
-  );
+  const response = stepResultOf(transaction, row);
   const valueAt = (pointer: string): string | undefined => {
     const value = isReadableJson(response) ? jsonValueAt(response, pointer) : undefined;
     return recorded?.[pointer] ?? (value === 'null' ? undefined : value);
@@ -184,12 +186,41 @@ function valuesOf(
   return new Map(named.map(([field, pointer]) => [field, valueAt(pointer)]));
 }
 
-function filled(url: string, values: ReadonlyMap<string, string | undefined>): string {
+/** What a worker or an operator has recorded as the response of the row's step. */
+function stepResultOf({ definition: { branches, payloads } }: Transaction, row: number): string {
+  const name = branches[row]?.branchId;
+  const result = branches.find(({ op, branchId }) => op === 'result' && branchId === name);
+  return decoder.decode(payloadBytes(payloads[result?.payload ?? -1] ?? NO_BODY));
+}
+
+/** A worker records a success whatever its response has, so a wrong pointer shows only here. */
+function missingInputText(
+  transaction: Transaction,
+  row: number,
+  name: string,
+  place: 'payload' | 'URL',
+): string {
+  const { definition, state } = transaction;
+  const call = state.branches[row]?.key?.call ?? {};
+  const pointer = call.inputs?.[name];
+  if (pointer === undefined)
+    return `the input ${name} is not on record${place === 'URL' ? ' as an id' : ''}; correct the ${place} of its step`;
+  const isRecorded = valuesOf(transaction, row, call).get(name) !== undefined;
+  const found = isRecorded ? undefined : valuesAt([pointer], stepResultOf(transaction, row));
+  const reason = typeof found === 'string' ? found : `${pointer} is no id`;
+  return `the compensation of step ${definition.branches[row]?.branchId} lacks its input ${name} from the step's response: ${reason}. Put it into the ${place} with "assent txn edit"`;
+}
+
+function filled(
+  url: string,
+  values: ReadonlyMap<string, string | undefined>,
+  missing: (name: string) => Error,
+): string {
   return url.replace(PLACEHOLDERS, (_, name: string) => {
     const value = parseKeepingDigits(values.get(name) ?? 'null');
     // URL parsers resolve these, also when they are escaped.
     if (typeof value === 'string' && !/^\.{0,2}$/.test(value)) return percentEncoded(value);
-    throw new Error(`the input ${name} is not on record as an id; correct the URL of its step`);
+    throw missing(name);
   });
 }
 

@@ -181,6 +181,12 @@ export function canTakeInputs(payload: Uint8Array): boolean {
   return fieldsOf(payload) !== undefined;
 }
 
+/** The first of the inputs that `withFields` would leave out, because the payload has it. */
+export function shadowedInput(payload: Uint8Array, inputs: readonly string[]): string | undefined {
+  const fields = fieldsOf(payload);
+  return inputs.find((name) => fields?.has(name.toLowerCase()));
+}
+
 // --------------------------------------------------------------------------------------- running
 
 /**
@@ -247,15 +253,26 @@ export function inputValuesOf(
 
 export function withInputs(transaction: Transaction, row: number, payload: Uint8Array): Uint8Array {
   return takesResults(transaction.definition, row)
-    ? withFields(payload, inputValuesOf(transaction, row), isActionRow(row))
+    ? withFields(
+        payload,
+        inputValuesOf(transaction, row),
+        isActionRow(row) ? notOnRecord : undefined,
+      )
     : payload;
 }
 
-/** Fields that the payload has stay as they are: only an operator's correction can have set them. */
+function notOnRecord(field: string): Error {
+  return new Error(`the input ${field} is not on record; correct the payload of its step`);
+}
+
+/**
+ * Fields that the payload has stay as they are: only an operator's correction can have set them.
+ * `missing` makes the error for a value that is not on record. Without it, that becomes null.
+ */
 export function withFields(
   payload: Uint8Array,
   values: ReadonlyMap<string, string | undefined>,
-  needsAll: boolean,
+  missing: ((field: string) => Error) | undefined,
 ): Uint8Array {
   const fields = values.size === 0 ? undefined : fieldsOf(payload);
   if (fields === undefined) return payload;
@@ -263,9 +280,7 @@ export function withFields(
   let separator = fields.size === 0 ? '' : ',';
   for (const [field, value] of values) {
     if (fields.has(field.toLowerCase())) continue;
-    if (value === undefined && needsAll) {
-      throw new Error(`the input ${field} is not on record; correct the payload of its step`);
-    }
+    if (value === undefined && missing !== undefined) throw missing(field);
     text += `${separator}${JSON.stringify(field)}:${value ?? 'null'}`;
     separator = ',';
   }

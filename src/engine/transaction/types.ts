@@ -92,6 +92,8 @@ export interface ProviderCall {
   readonly headers?: Readonly<Record<string, string>> | undefined;
   readonly field?: OutcomeRule['field'] | undefined;
   readonly isCode?: true | undefined;
+  /** The inputs that stood in a workflow's URL until an operator replaced it. */
+  readonly urlInputs?: readonly string[] | undefined;
 }
 
 export type ProviderRefusal = number | { readonly status: number } | BodyRefusal;
@@ -153,6 +155,8 @@ export interface OutcomeRule {
   /** Likewise: any 2xx is a success, and only `failure` and `bodyRefusals` refuse. */
   readonly isOfProvider?: true;
   readonly bodyRefusals?: readonly BodyRefusal[];
+  /** Statuses that refuse only a first attempt. It explains why a repeat has no result. */
+  readonly firstOnly?: readonly number[];
 }
 
 /** Defaults of the node that received the request; they travel with the command (P3). */

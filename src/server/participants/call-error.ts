@@ -49,6 +49,11 @@ export function unruledAnswer(status: number, lacksField: boolean): string {
     : `answered ${status}, which is no result by the outcome rule`;
 }
 
+/** A worker has the same words (client/durable/attempt.ts). */
+export function refusalOfRepeat(status: number): string {
+  return `answered ${status}, which refuses only a first attempt, and this may be a repeat (if the provider has declined it, record that with "assent txn resolve")`;
+}
+
 export function noAnswerWithin(timeoutMs: number, isConnected: boolean): string {
   return isConnected
     ? `did not answer within ${timeoutMs} ms`

@@ -94,6 +94,19 @@ export const KEYED_GUARD_MUTANTS: readonly GuardMutant[] = [
     ],
   },
   {
+    name: 'overtakenRunRefuses',
+    what: "a run's 422 refuses, although the rollback's repeat may have come first (IK6)",
+    testFile: WORKER_TEST,
+    testName: "after a run's 422, 60000 ms",
+    edits: [
+      {
+        file: 'engine/machine/durable/checkpoint.ts',
+        replace: "if (status === 'succeed' || !mayBeOvertaken(draft, row)) draft.end(",
+        by: 'draft.end(',
+      },
+    ],
+  },
+  {
     name: 'restoreRenewsKeys',
     what: 'a restored cluster takes the keys of the old one for unused (IK4)',
     testFile: LEADER_TEST,

@@ -13,6 +13,7 @@ import {
   acquireLease,
   awaitsReplay,
   compensatedRows,
+  firstOnlyRefusalsOf,
   inDoubt,
   isProgramsTurn,
   leasedUntilMs,
@@ -210,8 +211,18 @@ function recordStepResult(draft: WorkflowDraft, event: Event<'result'>): string 
     return draft.state.status === 'prepared' ? `step ${name} is not open` : undefined;
   if (draft.rows[row]?.op === 'wait' && !draft.hasSignal(name))
     return `the signal ${name} has not arrived`;
-  draft.end(row, status, data);
+  if (status === 'succeed' || !mayBeOvertaken(draft, row)) draft.end(row, status, data);
   return undefined;
+}
+
+/**
+ * keyed-steps.ts IK6. Once the rollback repeats a call, the run's first attempt may arrive second.
+ * Then only the repeat tells the outcome.
+ */
+function mayBeOvertaken(draft: WorkflowDraft, row: number): boolean {
+  const { key } = draft.progressOf(row) ?? {};
+  if (key?.closedMs === undefined || draft.at.timeMs < key.closedMs) return false;
+  return firstOnlyRefusalsOf(key.call).length > 0;
 }
 
 function recordAttempt(

@@ -23,7 +23,9 @@ import {
 import {
   type BranchDefinition,
   calledTargetOf,
+  type IdempotencyKey,
   isFinal,
+  placeholdersIn,
   samePayload,
   stepOptionsOf,
   type Transaction,
@@ -156,8 +158,7 @@ export function planEdit(stored: Transaction, correction: Correction, occasion: 
       'A call with the old payload may have taken effect. Then the barrier ignores the new one, and a compensation would undo something else than was done.',
     );
   }
-  // A provider rejects a key that comes with another payload.
-  const rekeyed = payload && key && { key: replaced(key, stored) };
+  const rekeyed = key && { key: editedKey(stored, key, branch, payload !== undefined) };
   // A row's progress tells a reader that its part is newer than the head (reading.ts).
   const branches = stored.state.branches.map((progress, at) =>
     at === row
@@ -167,6 +168,19 @@ export function planEdit(stored: Transaction, correction: Correction, occasion: 
   const after = retryNow({ definition, state: { ...stored.state, branches } }, timeMs);
   const summary = `${sentences.join(' ')} The transaction is tried again now.`;
   return { kind: 'planned', after, summary, warnings, row };
+}
+
+function editedKey(
+  stored: Transaction,
+  key: IdempotencyKey,
+  { url }: BranchDefinition,
+  hasNewPayload: boolean,
+): IdempotencyKey {
+  const { inputs, urlInputs = placeholdersIn(url) } = key.call;
+  // Unlike a saga, a workflow keeps no original URL, whose inputs must not move to the body.
+  const kept = inputs === undefined ? key : { ...key, call: { ...key.call, urlInputs } };
+  // A provider rejects a key that comes with another payload.
+  return hasNewPayload ? replaced(kept, stored) : kept;
 }
 
 /** E4. */

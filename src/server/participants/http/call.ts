@@ -22,6 +22,7 @@ import {
 import {
   brokenOff,
   noAnswerWithin,
+  refusalOfRepeat,
   requestName,
   unknownOutcome,
   unreadableAnswer,
@@ -472,6 +473,8 @@ export class HttpCall implements RoutedCall, QueuedCall {
   }
 
   #whyNoResult(): string {
+    if (this.call.outcomeRule?.firstOnly?.includes(this.#status) === true)
+      return refusalOfRepeat(this.#status);
     if (this.call.outcomeRule?.isOfProvider === true && this.#dtmStatus() !== 200)
       return `answered ${this.#status}, so its outcome is unknown`;
     if (this.call.outcomeRule?.isOfTypedWorkflow === true && this.#dtmStatus() === 200)

@@ -6,7 +6,7 @@ import {
   type RepairRequest,
   repairTransaction,
 } from '../../../../src/engine/machine/index.ts';
-import { createPatterns } from '../../../../src/engine/patterns/index.ts';
+import { createPatterns, providerRequestOf } from '../../../../src/engine/patterns/index.ts';
 import { NOTHING_KNOWN } from '../../../../src/engine/patterns/saga-compensation.ts';
 import type { WorkflowEvent } from '../../../../src/engine/transaction/index.ts';
 import { runView } from '../../../../src/server/dtm/http/workflow-view.ts';
@@ -153,6 +153,20 @@ describe('a rollback', () => {
     expect(flow.send(attempt({ isUnsent: true }), SUSPEND).next).toBe('action');
   });
 
+  it.each([
+    [422, 0, 'failed'],
+    [422, 60_000, 'action'],
+    [402, 60_000, 'failed'],
+  ])("after a run's %i, %i ms into it, goes on with: %s", (status, afterMs, next) => {
+    const flow = new Workflow(keyedStep('a', { refusedBy: [status] }));
+    flow.operate({ kind: 'abort', gid: 'g', type: 'workflow', rollbackReason: '' });
+    // Once the lease has ended, the cluster's repeat may overtake the run's call.
+    flow.nowMs += afterMs;
+    const data = JSON.stringify({ status, body: '' });
+    flow.send({ type: 'result', name: 'a', status: 'failed', data }, SUSPEND);
+    expect(flow.next).toBe(next);
+  });
+
   it('does not run code that only the old cluster may have run, just to compensate it', () => {
     const flow = new Workflow(keyedStep('a', CODE));
     flow.send(attempt({ isUnsent: true }), { type: 'suspend', retries: ['a'] });
@@ -179,6 +193,48 @@ describe('a rollback', () => {
     flow.releaseAfter(HOUR_MS, 'all').resolve('succeeded').resume();
     expect(flow.view.compensation?.name).toBe('a');
     expect(flow.send({ type: 'compensated', name: 'a' }).view.compensation?.name).toBe('b');
+  });
+});
+
+describe('a compensation whose input is not in the response', () => {
+  const EDIT = { action: 'edit-branch', branchId: 'a', op: 'compensate' } as const;
+  const LONG = JSON.stringify({ id: 'ch_1', more: 'x'.repeat(70_000) });
+
+  function rollingBack(url: string, data: string): Workflow {
+    const compensation = { url, payload: '{}', provider: { inputs: { charge: '/id' } } };
+    const step = { ...keyedStep('a'), compensation } as WorkflowEvent;
+    return new Workflow(step).send({ type: 'result', name: 'a', status: 'succeed', data }, FAIL);
+  }
+
+  function refundOf(flow: Workflow): string {
+    const stored = flow.get('g');
+    const { url, body } = providerRequestOf(stored, 1, stored.state.branches[1]!.key!.call);
+    return `${url} ${new TextDecoder().decode(body)}`;
+  }
+
+  it.each([
+    ['{"ID":"ch_1"}', '/id is missing or null'],
+    [LONG, 'it is not JSON of up to 65536 bytes'],
+  ])('is not made until its payload is corrected (%#)', (response, why) => {
+    const flow = rollingBack('http://pay/refunds', response);
+    expect(() => refundOf(flow)).toThrow(
+      `the compensation of step a lacks its input charge from the step's response: ${why}. Put it into the payload with "assent txn edit"`,
+    );
+    flow.repair({ ...EDIT, payloadBase64: btoa('{"charge":"ch_1"}') });
+    expect(refundOf(flow)).toBe('http://pay/refunds {"charge":"ch_1"}');
+  });
+
+  it('needs only another URL if it stands there', () => {
+    const flow = rollingBack('http://pay/{charge}/refund', LONG);
+    expect(() => refundOf(flow)).toThrow('Put it into the URL');
+    for (const id of ['typo', 'ch_1']) flow.repair({ ...EDIT, url: `http://pay/${id}/refund` });
+    expect(refundOf(flow)).toBe('http://pay/ch_1/refund {}');
+  });
+
+  it('gets no field for a known input that an edit has taken out of its URL', () => {
+    const flow = rollingBack('http://pay/{charge}/refund', '{"id":"ch_1"}');
+    flow.repair({ ...EDIT, url: 'http://pay/v2/ch_1/refund' });
+    expect(refundOf(flow)).toBe('http://pay/v2/ch_1/refund {}');
   });
 });
 
