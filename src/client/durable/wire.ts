@@ -14,6 +14,7 @@ import type { IdempotencyOnWire, ProviderOutcome, ProviderRefusal } from '../ide
 import { payloadBytes, payloadText } from '../payload.ts';
 import type { TransactionRequest } from '../transaction.ts';
 import { WorkflowNotFoundError } from './errors.ts';
+import { inTermsOfStep } from './step-errors.ts';
 
 const UNKNOWN_GID = /^no TransGlobal with gid: (.*) found$/s;
 
@@ -200,18 +201,18 @@ export class WorkflowWire {
         options,
       );
     } catch (error) {
-      if (!(error instanceof RefusedError)) throw error;
+      if (!(error instanceof RefusedError)) throw inTermsOfStep(error, events);
       const message = `gid ${request.gid} belongs to another transaction, or to this workflow with another input. Nothing was started`;
       throw new GidTakenError(message, { cause: error });
     }
   }
 
   checkpoint(gid: string, checkpoint: Checkpoint, options: AttemptOptions): Promise<WorkflowView> {
-    return this.#send(
-      'checkpointWorkflow',
-      { gid, ...checkpoint, events: checkpoint.events.map(eventOnWire) },
-      options,
-    );
+    const { events } = checkpoint;
+    const body = { gid, ...checkpoint, events: events.map(eventOnWire) };
+    return this.#send('checkpointWorkflow', body, options).catch((error: unknown) => {
+      throw inTermsOfStep(error, events);
+    });
   }
 
   signal(

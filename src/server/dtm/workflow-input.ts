@@ -1,13 +1,19 @@
 // Validates the requests on durable workflows (docs/protocol.md §14).
 
 import { canonicalJson } from '../../engine/machine/index.ts';
+import { shadowedInput } from '../../engine/patterns/index.ts';
 import type {
   Checkpoint,
   Compensation,
   Signal,
   WorkflowEvent,
 } from '../../engine/transaction/index.ts';
-import { DETAIL_BYTES_MAX, isHttpUrl, truncateText } from '../../engine/transaction/index.ts';
+import {
+  DETAIL_BYTES_MAX,
+  isHttpUrl,
+  placeholdersIn,
+  truncateText,
+} from '../../engine/transaction/index.ts';
 import { InvalidRequestError } from '../listener/errors.ts';
 import { wellFormed } from '../listener/text.ts';
 import { checkBytes, type InputLimits } from './input-limits.ts';
@@ -202,12 +208,13 @@ function stepOf(event: Members, name: string, limits: InputLimits): StepEvent {
 
 /** It has a type of its own, because older nodes would ignore a field. */
 function keyedStepOf(event: Members, name: string, limits: InputLimits): StepEvent {
+  // The action comes first, because a client copies its options to the compensation.
+  const provider = event.read((given, place) => workflowActionOf(given, place, urlOf(event)));
+  const body = event.text('payload', limits.transactionBytesMax);
+  if (provider.encoding === 'form') checkObjectPayload(body, event.placeOf('payload'));
   const step = stepOf(event, name, limits);
   if (step.fingerprint.includes('\n'))
     throw wrongType(event.placeOf('fingerprint'), 'one line', step.fingerprint);
-  const provider = event.read((given, place) => workflowActionOf(given, place, step.url));
-  const body = event.text('payload', limits.transactionBytesMax);
-  if (provider.encoding === 'form') checkObjectPayload(body, event.placeOf('payload'));
   return { ...step, provider, body };
 }
 
@@ -218,7 +225,13 @@ function compensationOf(event: Members, limits: InputLimits): Compensation {
   const provider = undo.read((given, place) => workflowCompensationOf(given, place, url));
   if (provider.encoding === 'form' || provider.inputs !== undefined)
     checkObjectPayload(payload, undo.placeOf('payload'));
-  return { url, payload, provider };
+  const inUrl = placeholdersIn(url);
+  const inBody = Object.keys(provider.inputs ?? {}).filter((name) => !inUrl.includes(name));
+  const shadowed = inBody.length === 0 ? undefined : shadowedInput(Buffer.from(payload), inBody);
+  if (shadowed === undefined) return { url, payload, provider };
+  throw new InvalidRequestError(
+    `${undo.placeOf('inputs')}.${shadowed} is a field that the payload has already; give the compensation a payload without it`,
+  );
 }
 
 /** The data is re-encoded, so that a repeat with other spacing or key order counts as the same signal. */

@@ -1,7 +1,7 @@
 // Responses of real providers that move money wrongly if they are read by their status alone. The
 // cluster reads them for a saga, and the client for a workflow.
 
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import type {
   CallKeyOptions,
   CallStep,
@@ -136,6 +136,13 @@ describe.each([
     expect([repeated.status, ...repeated.counts]).toEqual(['failed', 3, 1]);
   });
 
+  it('a plain status that answers a repeat says why it does not refuse', async () => {
+    const { record } = await ordered(paying({ refusedBy: [422] }), [LOST, [422, {}]]);
+    expect((await record()).lastError).toMatch(
+      /answered 422, which refuses only a first attempt.*"assent txn resolve"/,
+    );
+  });
+
   it('a refund that fails with 200 is not taken for done', async () => {
     const refund = {
       field: { path: '/status', success: ['succeeded'], failure: ['failed'] },
@@ -164,7 +171,7 @@ describe.each([
 
   it.each<[unknown, RegExp]>([
     [{ refusedBy: [{ ...DECLINED, status: 409 }] }, /except 401/],
-    [{ refusedBy: [null] }, /refused_by must be a list/],
+    [{ refusedBy: [null] }, /refused(_b|B)y must be a list/],
     [{ refusedBy: [{ status: 422, path: '/code' }] }, /\[0\] must have either values or except/],
     [{ refusedBy: [{ ...DECLINED, except: [1] }] }, /must have either values or except/],
     [{ refusedBy: [{ status: 422, values: [1] }] }, /\[0\].path must be a JSON Pointer/],
@@ -212,6 +219,61 @@ it.each<[Partial<CallStep>, RegExp]>([
 ])('a call without a key rejects %j', async (more, message) => {
   const paying = ordering((flow) => flow.call('charge', { url: CHARGES, ...more }));
   await expect(ordered(paying, [])).rejects.toThrow(message);
+});
+
+it.each<[object, string]>([
+  [{ refusedBy: [409] }, 'refusedBy must be a list'],
+  [{ refusedBy: [{ status: 422, values: [1] }] }, 'refusedBy[0].path must be'],
+  [{ encoding: 'xml' }, 'encoding must be one of json, form, got "xml"'],
+  [{ headers: { 'a b': 'c' } }, 'headers: "a b" is not a header name'],
+  [{ idempotency: { header: 'Host' } }, 'idempotency.header must be'],
+  [{ idempotency: { lifetime: 5 } }, 'idempotency.lifetime, in ms, must be an integer from 1000'],
+  [
+    { idempotency: { lookup: { url: `${CHARGES}/x`, settleTime: 5 } } },
+    'idempotency.lookup.settleTime, in ms, must be',
+  ],
+  [
+    { outcome: { failure: [402] } },
+    'outcome can only have a field: its step has an idempotency key, so refusedBy lists',
+  ],
+  [{ compensate: { url: REFUNDS, inputs: { refused_by: 'id' } } }, 'compensate.inputs.refused_by '],
+  [
+    { payload: { ID: 'order-1' }, compensate: { url: REFUNDS, inputs: { id: '/id' } } },
+    'compensate.inputs.id is a field that the payload has already',
+  ],
+  [{ headers: { a: 'x'.repeat(8_180) } }, 'the headers, inputs, rules and lookup of its call'],
+  [{ compensate: { url: `${REFUNDS}/{id}` } }, 'compensate.url has the placeholder {id}'],
+  [{ compensate: { url: 'refunds' }, idempotency: undefined }, 'compensate.url must be'],
+])("the cluster's error about %j names the step and the option", async (more, message) => {
+  await expect(ordered(workflow({}, more), [])).rejects.toThrow(`step charge: ${message}`);
+});
+
+it('so does that about a later step, as the error of its workflow', async () => {
+  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
+  onTestFinished(() => warn.mockRestore());
+  const paying = ordering(async (flow) => {
+    await flow.call('first', { url: CHARGES });
+    await flow.call('second', { url: CHARGES, idempotency: 'key', refusedBy: [409] });
+  });
+  const { record } = await ordered(paying, [AUTHORISED]);
+  expect((await record()).lastError).toContain('step second: refusedBy must be a list');
+});
+
+describe.each<[string, Reply, string]>([
+  ['without it', [200, { ID: 'ch_1' }], '/id is missing or null'],
+  ['over 64 KiB', [200, { id: 'ch_1', more: 'x'.repeat(70_000) }], 'not JSON of up to 65536'],
+])('no refund is sent without its id, after a response %s', (_, reply, why) => {
+  const compensate = { url: REFUNDS, inputs: { id: '/id' } } as const;
+  const compensateInputs = { id: { path: '/id' } };
+
+  it.each([
+    ['in a saga', saga({ compensateInputs } as Rules), 'submitted'],
+    ['in a workflow', workflow({}, { compensate }), 'aborting'],
+  ])('%s', async (_, paying, expected) => {
+    const { status, record, callsOf } = await ordered(paying, [reply]);
+    expect([status, callsOf(REFUNDS).length]).toEqual([expected, 0]);
+    expect(JSON.stringify(await record())).toContain(why);
+  });
 });
 
 describe('a refund gets the id from a response of 60 KB', () => {

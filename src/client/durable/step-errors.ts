@@ -1,0 +1,36 @@
+// Rewords the cluster's error about an event in the terms of the step that the user wrote. Pure.
+
+import { InvalidRequestError } from '../errors.ts';
+
+/** The place of the event, the path of its field, and the rest. */
+const ABOUT_EVENT = /^(.*?)events\[(\d+)\]((?:\.[^\s:]+)?)(.*)$/s;
+
+/** Anchored, because the rest of a path may be the user's name of a header or an input. */
+const OPTIONS: readonly (readonly [RegExp, string])[] = [
+  // A compensation takes these from its step.
+  [/^compensation\.(?=idempotency|headers)/, ''],
+  [/^compensation/, 'compensate'],
+  [/^refused_by/, 'refusedBy'],
+  [/^idempotency\.lifetime_ms$/, 'idempotency.lifetime, in ms,'],
+  [/^idempotency\.lookup\.settle_ms$/, 'idempotency.lookup.settleTime, in ms,'],
+  [/^duration_ms$/, 'its duration, in ms,'],
+  [/^name$/, 'its name'],
+  [/^$/, 'its call'],
+];
+
+const BEGINNINGS: readonly string[] = ['step', 'compensation', 'sleep', 'wait'];
+
+/** Any other error is returned as it is. `events`: those of the request. */
+export function inTermsOfStep(
+  error: unknown,
+  events: readonly { readonly type: string; readonly name?: string }[],
+): unknown {
+  if (!(error instanceof InvalidRequestError)) return error;
+  const [, before = '', at, path = '', after = ''] = ABOUT_EVENT.exec(error.message) ?? [];
+  const event = events[Number(at)];
+  if (event === undefined || !BEGINNINGS.includes(event.type)) return error;
+  const option = OPTIONS.reduce((text, [wire, own]) => text.replace(wire, own), path.slice(1));
+  const rest = after.replace('so refused_by lists', 'so refusedBy lists');
+  const message = `step ${event.name}: ${before}${option}${rest}`;
+  return new InvalidRequestError(message, error.outcome, error);
+}
