@@ -68,6 +68,9 @@ export function stepOptionsOnWire(
   transaction: TransactionOptions,
 ): Readonly<Record<string, unknown>> {
   const { idempotency, compensatePayload: payload } = step;
+  // The cluster would ignore them.
+  if (idempotency === undefined && (step.method ?? step.encoding) !== undefined)
+    throw new UsageError("method and encoding need idempotency: 'key'");
   const inherits = idempotency === undefined && /^https?:/.test(step.action);
   const inherited = inherits ? transaction.outcome : undefined;
   const { name, headers, outcome = inherited, compensateOutcome } = step;

@@ -161,7 +161,7 @@ function stepsOf(
   }
   const all = steps.map(({ options, ...urls }, at) => {
     const more = objectIn(inHeader[at], `${field}[${at}]`, setting.limits, STEP_FIELDS);
-    const [given, place] = [{ ...more, ...options }, `steps[${at}]`];
+    const [given, place] = [mergedOptions(more, options), `steps[${at}]`];
     const own = stepOf(given, place, setting);
     const fields = withProviderFieldsParsed(given, place, setting.limits);
     const step = { ...urls, fields, options: own, isOfSaga: setting.type === 'saga' };
@@ -172,6 +172,13 @@ function stepsOf(
   throw new InvalidRequestError(
     `steps have no effect in a ${setting.type}, nor have their options`,
   );
+}
+
+/** Without `idempotency`, these two common words in a step stay unknown keys, which dtm ignores. */
+function mergedOptions(inHeader: JsonObject | undefined, inStep: JsonObject = {}): JsonObject {
+  const all = { ...inHeader, ...inStep };
+  if ((all['idempotency'] ?? undefined) !== undefined) return all;
+  return { ...all, method: inHeader?.['method'], encoding: inHeader?.['encoding'] };
 }
 
 /** As `objectIn`, and `idempotency` may be the word `key`. */

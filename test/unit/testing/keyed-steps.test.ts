@@ -168,11 +168,12 @@ describe('the requests of a keyed step', () => {
     [{ idempotency: { header: 'Host' } }, /idempotency.header must be/],
     [{ idempotency: { lookup: { url: 'http://other/x' } } }, /host and port of its action/],
     [{ idempotency: undefined }, /refused_by is only for a step with idempotency/],
+    [{ idempotency: undefined, refusedBy: undefined, method: 'PUT' }, /method .*idempotency/],
     [{ outcome: { failure: [400] } }, /refused_by lists its statuses/],
   ])('are rejected with %j', async (more, message) => {
     const { cluster } = await started();
-    const saga = cluster.client.saga({ gid: 'g' }).add(sagaStep(more));
-    await expect(cluster.run(saga.submit())).rejects.toThrow(message);
+    const submit = async () => cluster.client.saga({ gid: 'g' }).add(sagaStep(more)).submit();
+    await expect(cluster.run(submit)).rejects.toThrow(message);
   });
 });
 

@@ -157,3 +157,19 @@ describe('the progress of a workflow', () => {
     ]);
   });
 });
+
+describe('a step without idempotency', () => {
+  const withStep = (more: object) =>
+    inputs.transaction({
+      ...GIVEN,
+      steps: givenStepsOfText(JSON.stringify([{ action: 'http://a/', ...more }]), LIMITS),
+    });
+
+  it('may have a method and an encoding, which are ignored like any key that dtm does not know', () => {
+    expect(withStep({ method: 'GET', encoding: 'utf-8' })).toEqual(withStep({}));
+  });
+
+  it('must not have refused_by', () => {
+    expect(() => withStep({ refused_by: [402] })).toThrow('only for a step with idempotency');
+  });
+});
