@@ -16,7 +16,7 @@ import { insist } from './lib/insist.ts';
 import { FlakyProvider } from './lib/provider.ts';
 
 const SHORT_MS = 8_000;
-const PATIENCE_MS = 90_000;
+const TIMEOUT_MS = 90_000;
 /** The keys of `long` outlast the test. The provider never tells the old cluster the outcome of `mute`. */
 const GIDS = ['long', 'short', 'mute'].flatMap((keys) =>
   ['saga', 'workflow'].flatMap((type) =>
@@ -54,7 +54,7 @@ function post({ url }: LocalNode, path: string, body: object = {}): Promise<Resp
 
 /** Resolves once each transaction has ended or is stuck. */
 function settled({ url }: LocalNode): Promise<Summary[]> {
-  return until('each has ended or is stuck', PATIENCE_MS, async () => {
+  return until('each has ended or is stuck', TIMEOUT_MS, async () => {
     const response = await fetch(`${url}/v1/transactions?limit=100`);
     const { transactions = [] } = (await response.json()) as { transactions?: Summary[] };
     const isSettled = transactions.every((one) => hasEnded(one) || isStuck(one));
@@ -154,13 +154,13 @@ it('charges nobody twice across the expiry of keys and a restore', async () => {
   expect(stuckOf(await settled(node))).toEqual(expect.arrayContaining(withKeys(/^mute/)));
 
   provider.isMute = () => false;
-  await until('keys expire', PATIENCE_MS, async () => provider.hasForgottenShortKeys || undefined);
+  await until('keys expire', TIMEOUT_MS, async () => provider.hasForgottenShortKeys || undefined);
   const { charged, refunded } = provider.counts;
   await restore(cluster, file);
   expect(stuckOf(await settled(node)).sort()).toEqual(withKeys(/^(mute|short)/).sort());
   expect(provider.counts).toMatchObject({ charged, refunded });
 
-  const ends = await until('the end of all', PATIENCE_MS, async () => {
+  const ends = await until('the end of all', TIMEOUT_MS, async () => {
     const all = await settled(node);
     for (const stuck of all.filter(isStuck)) await askProvider(node, provider, stuck);
     return all.every(hasEnded) ? all : undefined;

@@ -202,7 +202,7 @@ it("the shop's own calls pass, and nobody else moves its money", async () => {
   expect(workflow.status).toBe(200);
   await shown('mail-order').toContain('mail is not among the allowed callers');
 
-  // The profile is `open`, so a stranger can subscribe.
+  // The profile is `open`, so an unauthenticated client can subscribe.
   for (const [topic, target] of Object.entries({ wallet: url, card: `${provider.url}/v1` })) {
     const query = new URLSearchParams({ topic, url: `${target}/refund` }).toString();
     expect((await fetch(`${node.url}/api/dtmsvr/subscribe?${query}`)).status).toBe(200);

@@ -36,7 +36,7 @@ const ORIGIN = parsed(
   "The origins in the service's URLs, or its target in a registry.",
   'an origin such as https://bank:8443 or grpc://bank:50051, or a target as "assent target list" names it',
   (word) => {
-    // The usual complaint would show the password.
+    // The usual validation error would show the password.
     if (word.includes('@')) throw new RangeError('must not have a user or a password');
     return isOrigin(word) ? word : undefined;
   },

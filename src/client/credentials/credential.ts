@@ -19,7 +19,7 @@ export class CredentialsError extends AttemptError {}
 export interface Grant {
   /** By their names in lower case. */
   readonly headers: Readonly<Record<string, string>>;
-  /** Of the secrets in `headers`. */
+  /** The encodings in which a response may echo the secrets in `headers`. */
   readonly spellings: readonly string[];
   readonly connections: Connections | undefined;
   /** The service has answered 401 or UNAUTHENTICATED. */

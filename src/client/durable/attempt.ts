@@ -71,9 +71,9 @@ export async function attempt(
   const startedMs = clock.nowMs();
   const timeoutMs = work.timeoutMs ?? caller.timeoutMs;
   const outcome = await new Promise<Outcome>((resolve) => {
-    const objection = objectionTo(task, clock.wallMs());
-    if (objection !== undefined) {
-      resolve({ kind: 'unknown', detail: objection, isUnsent: true });
+    const reason = whyNotSent(task, clock.wallMs());
+    if (reason !== undefined) {
+      resolve({ kind: 'unknown', detail: reason, isUnsent: true });
       return;
     }
     const cancel = clock.after(timeoutMs, () => {
@@ -140,7 +140,7 @@ export function thrownText(error: unknown): string {
 }
 
 /** Why a call with a key must not be made, or undefined. */
-function objectionTo({ key, action, isWaived }: Task, wallMs: number): string | undefined {
+function whyNotSent({ key, action, isWaived }: Task, wallMs: number): string | undefined {
   if (key === undefined) return undefined;
   // After an outage, the cluster's time may not have caught up yet.
   if (wallMs >= key.expires_at_ms) return KEY_EXPIRED;

@@ -241,7 +241,7 @@ export class Run {
         ? [{ type: 'suspend', retries: [], ...force }]
         : this.#eventsOf({ kind: 'broken', error });
     }
-    const what = obstacleTo(due, (await this.#execution.reach(due.name))?.step);
+    const what = whyNotCompensable(due, (await this.#execution.reach(due.name))?.step);
     if (what === undefined) return [];
     const { ending } = this.#execution;
     const difference = `${what}. Deploy the earlier code, or do it by hand and mark it as done`;
@@ -455,7 +455,10 @@ export class Run {
 }
 
 /** Why today's code cannot compensate the step, or undefined. */
-function obstacleTo({ name, idempotency }: OpenStep, step: Step | undefined): string | undefined {
+function whyNotCompensable(
+  { name, idempotency }: OpenStep,
+  step: Step | undefined,
+): string | undefined {
   if (step?.work?.compensate === undefined)
     return `the function does not reach the compensation of step ${name}`;
   // Without its key, a repeat would do the work twice.

@@ -96,9 +96,9 @@ export interface OpenStep {
   readonly name: string;
   readonly attempts: number;
   readonly retry_in_ms: number;
-  /** Of a keyed step that may be sent now. */
+  /** Present if the step has a key, and may be sent now. */
   readonly idempotency?: HandedKey;
-  /** Of a compensation: the outcome of its action must be found out first. */
+  /** The compensation must wait until the outcome of its action is known. */
   readonly resolve?: true;
 }
 

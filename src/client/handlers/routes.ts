@@ -90,7 +90,7 @@ export class Router {
     }
     this.#bodyBytesMax = bodyBytesMax;
     this.#onError = onError;
-    // `signature: undefined` is more likely a missing setting than a wish for open routes.
+    // `signature: undefined` is probably a missing setting, so it must not leave the routes open.
     if ('signature' in options) this.#verifier = new SignatureVerifier(options.signature);
     checkObject(routes, 'routes');
     for (const [given, route] of Object.entries(routes)) {

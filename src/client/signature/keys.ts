@@ -27,9 +27,9 @@ export interface Jwk {
   readonly x?: string;
   readonly d?: string;
   readonly k?: string;
-  /** Of a worker's key: the only caller that it signs for. The cluster's keys have none. */
+  /** The only caller that a worker's key signs for. The cluster's keys have none. */
   readonly sub?: string;
-  /** Of a derived HS256 key: the only origin that it verifies calls to. */
+  /** The only origin whose calls a derived HS256 key verifies. */
   readonly aud?: string;
 }
 

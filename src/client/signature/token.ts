@@ -54,7 +54,7 @@ export interface SignedCall {
   readonly op: string;
   /** As it is sent. For gRPC: the message without its frame. */
   readonly body: Uint8Array | string;
-  /** Of a worker's call over gRPC, where they are not part of the path. */
+  /** Only for a worker's call over gRPC, whose path does not have these two. */
   readonly dtm?: string | undefined;
   readonly phase2Url?: string | undefined;
 }
@@ -284,6 +284,6 @@ function callerProblem(
   }
   if (callers === 'any') return undefined;
   if (sub === undefined) return 'the signature names no caller';
-  const stranger = [sub, ...others].find((name) => !callers.includes(name));
-  return stranger === undefined ? undefined : `${stranger} is not among the allowed callers`;
+  const denied = [sub, ...others].find((name) => !callers.includes(name));
+  return denied === undefined ? undefined : `${denied} is not among the allowed callers`;
 }

@@ -34,8 +34,8 @@ export {
 export { isOwnGid, lackForSettings, lackOf, may, PERMISSIONS } from './admin/permissions.ts';
 export { releaseMoved } from './admin/quarantine.ts';
 export {
+  denialOfPlan,
   holdInherited,
-  lackForPlan,
   repairTransaction,
   STEP_BYTES_MAX,
   saveRepaired,

@@ -55,8 +55,8 @@ export function gated(
   const command = run.outstanding?.command;
   const withdrawn = (command?.kind === 'advance' && command.keys?.unsent) || [];
   const call = those('call').filter((row) => !withdrawn.includes(row));
-  const room = Math.max(call.length > 0 ? 0 : 1, callsMax - call.length - run.inflight.size);
-  return { call, announced: those('announce').slice(0, room), unsent: those('unsent') };
+  const capacity = Math.max(call.length > 0 ? 0 : 1, callsMax - call.length - run.inflight.size);
+  return { call, announced: those('announce').slice(0, capacity), unsent: those('unsent') };
 }
 
 /** The results that were not sent are added. Only this node's own have that mark. */

@@ -117,13 +117,13 @@ export interface IdempotencyKey {
   readonly sinceMs?: number | undefined;
   /** The term of the only leader that may have sent it, or one of `SENDER`. */
   readonly sender: number;
-  /** Of an action in a rollback: from then on, only the rollback calls it. */
+  /** From then on, only the rollback calls this action. */
   readonly closedMs?: number | undefined;
-  /** Of a compensation that was not needed. */
+  /** The compensation was not needed. */
   readonly isSkipped?: true | undefined;
   /** The `timeMs` of the origin for which `sinceMs` has been corrected. */
   readonly originMs?: number;
-  /** Likewise, of the origin whose cluster an operator has found not to have sent it. */
+  /** The `timeMs` of the origin whose cluster did not send it, as an operator has checked. */
   readonly checkedForMs?: number | undefined;
 }
 

@@ -3,9 +3,9 @@
 
 import type { AnswerOf, CheckedInputOf } from '../../contract/index.ts';
 import {
+  denialOfPlan,
   discardTransaction,
   INTEGRITY_VERSION,
-  lackForPlan,
   type Occasion,
   objectionToDiscard,
   PROVIDERS_VERSION,
@@ -160,8 +160,8 @@ async function reportOf(request: RepairRequest & { readonly gid: string }, call:
   const occasion = occasionOf(call);
   const plan = planRepair(stored, request, occasion);
   if (plan.kind === 'refused') throw new ApiError(plan.code, plan.message);
-  const lack = lackForPlan(call.actor, plan);
-  if (lack !== undefined) throw new ApiError('FORBIDDEN', lack);
+  const denial = denialOfPlan(call.actor, plan);
+  if (denial !== undefined) throw new ApiError('FORBIDDEN', denial);
   return repairReport(stored, request, plan, occasion);
 }
 

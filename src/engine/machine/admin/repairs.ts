@@ -43,8 +43,8 @@ export const repairTransaction = adminCommand({
     const occasion = { state, timeMs, by: actor.name, reason };
     const plan = planRepair(stored, request, occasion);
     if (plan.kind === 'refused') return plan;
-    const lackOfPlan = lackForPlan(actor, plan);
-    if (lackOfPlan !== undefined) return refuse('FORBIDDEN', lackOfPlan);
+    const denial = denialOfPlan(actor, plan);
+    if (denial !== undefined) return refuse('FORBIDDEN', denial);
     const answer = repairReport(stored, request, plan, occasion);
     const mismatch = planMismatch(answer, request.planHash);
     if (mismatch !== undefined) return mismatch;
@@ -66,9 +66,9 @@ export const repairTransaction = adminCommand({
 });
 
 /** Choosing the inputs of a call is an edit of it (principals.ts PR4). */
-export function lackForPlan(actor: Actor, { shapesCalls }: Planned): string | undefined {
-  const lack = shapesCalls === true ? lackOf(actor, 'payload:read') : undefined;
-  return lack && `later calls take their inputs from the response, so ${lack}`;
+export function denialOfPlan(actor: Actor, { shapesCalls }: Planned): string | undefined {
+  const denial = shapesCalls === true ? lackOf(actor, 'payload:read') : undefined;
+  return denial && `later calls take their inputs from the response, so ${denial}`;
 }
 
 /** Answers with the number of gids that it has looked at (uncertain.ts U1). */

@@ -23,11 +23,11 @@ import type { Entry } from './entries.ts';
 
 export interface Credential extends Scope {
   readonly entry: Entry;
-  /** Of the entry and all that it names. */
+  /** A hash of the entry and of all that it names. */
   readonly digest: string;
   /** By their names in lower case. */
   readonly headers: Readonly<Record<string, string>>;
-  /** Of the secrets in `headers`. */
+  /** The encodings in which a response may echo the secrets in `headers`. */
   readonly spellings: readonly string[];
   readonly accessTokens: AccessTokens | undefined;
   readonly identity: ClientIdentity | undefined;
@@ -97,8 +97,8 @@ function readSecret(name: string, { file, env = '' }: Source, sources: Sources):
   const raw =
     file === undefined ? sources.environment[env] : sources.files.text([name, place], true);
   const secret = raw?.trim() ?? '';
-  const complaint = raw === undefined ? 'is not set' : secretProblem(secret);
-  if (complaint !== undefined) throw unusable([name, place], complaint);
+  const problem = raw === undefined ? 'is not set' : secretProblem(secret);
+  if (problem !== undefined) throw unusable([name, place], problem);
   return secret;
 }
 
