@@ -184,7 +184,7 @@ export const REPAIR_ENDPOINTS = {
         .max(65_536)
         .optional()
         .describe(
-          'The JSON response of the step. Required if other calls take inputs from it, and then it needs `payload:read`.',
+          'The JSON response of the step. Required if other calls or a workflow use it. It can then need `payload:read`.',
         ),
       outcome: z
         .enum(['succeeded', 'refused', 'not-done'])

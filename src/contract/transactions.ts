@@ -109,7 +109,7 @@ const row = z.object({
   payload: z.object({ encoding: z.enum(['utf8', 'base64']), data: z.string() }).nullable(),
   headers: texts.optional().describe("The step's own headers. Shown with the payloads."),
   inputs: texts.optional().describe('Fields that are added to the payload, and their sources.'),
-  idempotencyKey: z.string().optional().describe('Of a step with `idempotency`.'),
+  idempotencyKey: z.string().optional().describe('Present if the step has `idempotency`.'),
   needsResponse: z
     .literal(true)
     .optional()

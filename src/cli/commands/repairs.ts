@@ -295,7 +295,7 @@ const resolve = command({
     response: optional(
       text(
         'json',
-        'The response of the step, if other calls take inputs from it. Requires the admin role.',
+        'The response of the step, if other calls or a workflow use it. It can require the admin role.',
       ),
     ),
     outcome: optional(
