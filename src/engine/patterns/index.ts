@@ -55,6 +55,7 @@ export {
 export { earlyByMs, isDelayed, MSG_ROWS_MAX, parseDelivery, topicOf } from './msg-input.ts';
 export { freshProgress } from './new-transaction.ts';
 export {
+  checkInputs,
   firstOnlyRefusalsOf,
   isLookup,
   mayAnswerRepeat,

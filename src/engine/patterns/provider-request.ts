@@ -96,6 +96,12 @@ export function providerRequestOf(
   };
 }
 
+/** @throws if the row is a workflow's compensation that lacks an input. */
+export function checkInputs(transaction: Transaction, row: number): void {
+  const call = transaction.state.branches[row]?.key?.call;
+  if (call?.inputs !== undefined) providerRequestOf(transaction, row, call);
+}
+
 /** keyed-steps.ts IK6. `isFirst`: no earlier call with this key can have been sent. */
 export function refusalsOf(
   { refusedBy = [] }: ProviderCall,

@@ -16,6 +16,7 @@ import { asError } from '../../base/errors.ts';
 import { SlotMap } from '../../base/slot-map.ts';
 import { isParked, parkedUntilMs } from '../machine/index.ts';
 import {
+  checkInputs,
   earlyByMs,
   hasKeys,
   isOwnCall,
@@ -51,6 +52,7 @@ const DATE_RECHECK_MS_MAX = 10 * 60_000;
 const PROPOSE_RETRY_MS_MAX = 1000;
 /** Results per command. Each can have a kilobyte of text, and a command's size is limited. */
 const RESULTS_AT_ONCE_MAX = 512;
+const NO_ROWS: readonly number[] = [];
 
 /** What became of a run after it was driven. */
 export interface DriverEvents {
@@ -220,6 +222,8 @@ export class Driver {
     const gate = hasKeys(run.transaction)
       ? gated(run, actions.call, this.#momentAt(nowMs), this.#config.callsPerTransactionMax)
       : undefined;
+    // Parked after its announcement, a call that cannot be made would count as possibly sent.
+    for (const row of gate?.announced ?? NO_ROWS) checkInputs(run.transaction, row);
     const changesKeys = gate !== undefined && gate.announced.length + gate.unsent.length > 0;
     const record = actions.record ?? (changesKeys ? heldRecord(run) : undefined);
     const recordMs = record === undefined ? undefined : this.#record(run, record, nowMs, gate);

@@ -6,8 +6,9 @@ import {
   type RepairRequest,
   repairReport,
 } from '../../../../src/engine/machine/index.ts';
-import { DAY_MS } from '../machine/fixtures.ts';
-import { KEYED, keyedInput } from '../machine/keyed-fixtures.ts';
+import type { WorkflowEvent } from '../../../../src/engine/transaction/index.ts';
+import { bareInput, DAY_MS, DEFAULTS } from '../machine/fixtures.ts';
+import { KEYED, keyedInput, keyedStep } from '../machine/keyed-fixtures.ts';
 import { KeyedLeader, REFUSAL, UNKNOWN } from '../scheduler/keyed-leader.ts';
 import { PAUSE } from '../targets/leader.ts';
 
@@ -151,6 +152,26 @@ describe('correcting', () => {
     await following(node, edit('{"n":7}', { force: true }));
     expect(node.bodies).toEqual(['{"n":0}', '{"n":7}', '{"n":1}', '{"n":7}']);
     expect(new Set(node.keys).size).toBe(4);
+  });
+
+  it("the payload of a workflow's refund that lacks its input lets the rollback end", async () => {
+    const node = new KeyedLeader();
+    const provider = { inputs: { charge: '/id' } };
+    const compensation = { url: 'http://pay/refunds', payload: '{}', provider };
+    const events = [
+      { ...keyedStep('a'), compensation },
+      { type: 'result', name: 'a', status: 'succeed', data: '{"ID":"ch_1"}' },
+      { type: 'fail', reason: 'no' },
+      { type: 'suspend', retries: [] },
+    ] as WorkflowEvent[];
+    const transaction = bareInput('g', { type: 'workflow', queryPrepared: 'http://app/' });
+    node.ask({ kind: 'startWorkflow', transaction, defaults: DEFAULTS, run: '0', events });
+    await node.settle();
+    expect([node.errorKind, node.lines]).toEqual(['parked', []]);
+    // It was never sent, so it needs no force.
+    node.repair(edit('{"charge":"ch_1"}', { branchId: 'a', op: 'compensate' }));
+    await node.settle();
+    expect([await node.status(), node.bodies]).toEqual(['failed', ['{"charge":"ch_1"}']]);
   });
 
   it('a URL keeps the key, and so its expiry', async () => {
