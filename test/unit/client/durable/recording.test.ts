@@ -92,7 +92,7 @@ it('a step that the cluster rejects does not cut a running one short', async () 
     await flow.call('bad', { url: S, compensate: { url: 'undefined/undo' } });
   });
   await at.cluster.skip('1m');
-  expect((await at.cluster.run(handle.status())).error).toContain('compensation.url must');
+  expect((await at.cluster.run(handle.status())).error).toContain('step bad: compensate.url must');
   const record = await at.cluster.run(at.cluster.client.query('g'));
   expect(record?.branches.find(({ branchId }) => branchId === 'slow')?.status).toBe('succeed');
   expect([runs, at.calls()]).toEqual([1, ['action first']]);

@@ -308,7 +308,7 @@ it.each<[string, (flow: Flow) => Promise<unknown>]>([
     (flow) => flow.step('outer', () => flow.sleep('inner', 1)),
   ],
   [
-    'compensation.url must',
+    'step s: compensate.url must',
     (flow) => flow.call('s', { url: S, compensate: { url: 'undefined/undo' } }),
   ],
   ['awaits something that is not a step', () => new Promise(() => undefined)],
