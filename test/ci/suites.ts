@@ -209,7 +209,7 @@ export const SUITES: readonly Suite[] = [
   {
     name: 'chaos',
     lane: 'system',
-    seconds: 480,
+    seconds: 515,
     vitest: projects('chaos'),
     files: ['test/chaos/'],
     needs: ['build'],

@@ -1,6 +1,6 @@
 // Every command of `assent` against real nodes: what it shows people, what it gives scripts, and how it is refused.
 
-import { mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Level } from 'level';
@@ -173,12 +173,13 @@ it.each(['people', 'scripts'])(
       .toMatchObject({ alerts: [{ state: 'open' }] });
     await step('alert list --open', /\nopen +http\S+ +http_503/);
 
+    await step('txn edit-headers a-1 --header x-api-key:new --reason rotated --yes', /Done/);
     await step(
       `txn edit a-1 01 action --url ${bank.url('new')} --payload {} --force --reason moved --yes`,
       /Done/,
     );
     await becomes('a-1', 'succeed');
-    expect(bank.callsOf('new')).toMatchObject([{ body: '{}' }]);
+    expect(bank.callsOf('new')).toMatchObject([{ body: '{}', headers: { 'x-api-key': 'new' } }]);
     await step('txn abort a-1 --reason late --yes', /NOT_POSSIBLE/, 7);
     await step('txn resolve a-2 01 action --reason booked --yes', /Done/);
     await becomes('a-2', 'succeed');
@@ -382,7 +383,11 @@ describe('the example in the help of every command', () => {
     '$name ends with 9 if it is not allowed, and with 3 if the cluster is down',
     async (definition) => {
       const folder = temporaryFolder();
-      const line = exampleOf(definition).replace(/\w+\.(backup|jsonl|tar)/, `${folder}/$&`);
+      const headersFile = join(temporaryFolder(), 'new-key.txt');
+      writeFileSync(headersFile, 'x-api-key: new\n');
+      const line = exampleOf(definition)
+        .replace(/\w+\.(backup|jsonl|tar)/, `${folder}/$&`)
+        .replace('new-key.txt', headersFile);
       // A service may do these.
       const isOpen = /^(whoami|topic (\w*subscribe|delete))$/.test(definition.name);
       const refused = await assent(`${line} --json`, {
