@@ -9,6 +9,7 @@
 //   SG4. An HS256 key vouches only for calls to its own audience.
 
 import { createHmac, hash, type KeyObject, sign, timingSafeEqual, verify } from 'node:crypto';
+import { hmacSigner } from './hmac.ts';
 import { audienceOf, derivedKey, isOrigin, type Key } from './keys.ts';
 
 /** In lower case, as gRPC metadata needs it. */
@@ -18,7 +19,6 @@ export const SIGNATURE_LIFETIME_S = 300;
 const CLOCK_SKEW_S = 60;
 const TYPE = 'JWT';
 const TOKEN_LENGTH_MAX = 64 * 1024;
-const BLOCK_BYTES = 64;
 const AUDIENCES_MAX = 4_096;
 const SHOWN_ORIGIN = /^[\w.:,/?&=%[\]-]{1,400}$/;
 const TOKEN = /^([\w-]+)\.([\w-]+)\.([\w-]+)$/;
@@ -93,19 +93,6 @@ function mac(key: KeyObject, input: string): string {
   return createHmac('sha256', key).update(input).digest('base64url');
 }
 
-type Mac = (ascii: string) => string;
-
-/** As `mac` (RFC 2104), for a key of at most one block. `createHmac` would double its time. */
-function fastMac(key: Uint8Array): Mac {
-  const padded = (pad: number): string =>
-    String.fromCharCode(...Array.from({ length: BLOCK_BYTES }, (_, at) => (key[at] ?? 0) ^ pad));
-  const [inner, outer] = [padded(0x36), padded(0x5c)];
-  return (ascii) => {
-    const digest = hash('sha256', Buffer.from(inner + ascii, 'latin1'), 'binary');
-    return hash('sha256', Buffer.from(outer + digest, 'latin1'), 'base64url');
-  };
-}
-
 /** What the calls to one origin share. */
 interface Audience {
   readonly aud: string;
@@ -117,7 +104,7 @@ function audienceFor(key: Key, signing: KeyObject, origin: string): Audience {
   const aud = audienceOf(origin);
   if (key.alg === 'HS256') {
     const { alg, kid, k } = derivedKey(key, aud);
-    const signatureOf = fastMac(Buffer.from(k, 'base64url'));
+    const signatureOf = hmacSigner(Buffer.from(k, 'base64url'));
     return { aud, header: encode({ alg, kid, typ: TYPE }), signatureOf };
   }
   return {
