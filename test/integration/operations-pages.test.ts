@@ -18,6 +18,7 @@ const PAGES = [
   'audit.md',
   'debugging.md',
   'egress.md',
+  'credentials.md',
   'targets.md',
   'webhooks.md',
   'discovery.md',
