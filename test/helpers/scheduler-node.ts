@@ -48,6 +48,7 @@ import type {
   TransactionDefaults,
   TransactionInput,
 } from '../../src/engine/transaction/index.ts';
+import type { ClockEvidence } from '../../src/raft/index.ts';
 import { moveIndexKeys } from './index-keys.ts';
 import { SILENT } from './raft-memory.ts';
 import { ManualClock, seededRandom } from './scheduler-clock.ts';
@@ -205,6 +206,7 @@ export class SchedulerNode {
   deliverForwarded = false;
   loadCount = 0;
   lease = true;
+  clockEvidence: ClockEvidence | undefined;
   /** Proposals are refused, as by a leader that is handing over. */
   refusing = false;
   term = 1;
@@ -255,6 +257,7 @@ export class SchedulerNode {
       patterns: options.patterns ?? createPatterns(),
       lease: () => this.lease,
       logTimeNowMs: () => this.clock.nowMs,
+      clockEvidence: () => this.clockEvidence,
       forwardResult: (gid, result) => {
         this.forwarded.push({ gid, outcome: result.outcome });
         if (this.deliverForwarded) {

@@ -28,6 +28,8 @@ export interface Task {
   readonly work: Work;
   readonly keepsBody: boolean;
   readonly key: HandedKey | undefined;
+  /** The time since the run asked for the response that has `key`. */
+  readonly waitedMs: number;
   /** The step is listed in `changedSteps`. */
   readonly isWaived?: boolean;
 }
@@ -71,7 +73,7 @@ export async function attempt(
   const startedMs = clock.nowMs();
   const timeoutMs = work.timeoutMs ?? caller.timeoutMs;
   const outcome = await new Promise<Outcome>((resolve) => {
-    const reason = whyNotSent(task, clock.wallMs());
+    const reason = whyNotSent(task);
     if (reason !== undefined) {
       resolve({ kind: 'unknown', detail: reason, isUnsent: true });
       return;
@@ -140,10 +142,9 @@ export function thrownText(error: unknown): string {
 }
 
 /** Why a call with a key must not be made, or undefined. */
-function whyNotSent({ key, action, isWaived }: Task, wallMs: number): string | undefined {
+function whyNotSent({ key, action, isWaived, waitedMs }: Task): string | undefined {
   if (key === undefined) return undefined;
-  // After an outage, the cluster's time may not have caught up yet.
-  if (wallMs >= key.expires_at_ms) return KEY_EXPIRED;
+  if (waitedMs >= key.expires_in_ms) return KEY_EXPIRED;
   if (key.request === undefined || typeof action === 'function' || isWaived === true)
     return undefined;
   // Any client of the cluster can write a record, but only the code decides where this program's

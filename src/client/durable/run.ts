@@ -58,6 +58,8 @@ export class Run {
   #view: WorkflowView | undefined;
   #seq = 0;
   #sentMs = Number.NEGATIVE_INFINITY;
+  /** The same moment. Only the wall clock runs while the machine is suspended. */
+  #sentWallMs = 0;
   #answeredMs = 0;
   #blockedSinceMs: number | undefined;
   #isClosing = false;
@@ -83,7 +85,7 @@ export class Run {
       if (ending?.kind === 'broken') throw ending.error;
       const first = { run: this.#parts.id, seq: 1, known: 0, events };
       this.#seq = 1;
-      this.#sentMs = this.#now();
+      this.#noteSent();
       this.#take(await this.#parts.wire.start(request, first, { signal }));
     } catch (error) {
       this.#execution.close();
@@ -93,7 +95,7 @@ export class Run {
 
   /** `view`: the response that granted the lease, to a request made at `askedMs`. */
   async resume(view: WorkflowView, askedMs: number): Promise<void> {
-    this.#sentMs = askedMs;
+    this.#noteSent(askedMs);
     this.#take(view);
     await this.#replay();
   }
@@ -345,13 +347,17 @@ export class Run {
     });
   }
 
-  #start(task: Omit<Task, 'gid'>): void {
+  #start(task: Omit<Task, 'gid' | 'waitedMs'>): void {
     const { context, gid } = this.#parts;
     const abort = new AbortController();
     const isCode = task.op === 'action' && typeof task.action === 'function';
     this.#blockedSinceMs = undefined;
     this.#running.set(task.name, { abort, isCode, isKeyed: task.key !== undefined });
-    void attempt(context, { gid, ...task }, abort).then((end) => {
+    const waitedMs = Math.max(
+      this.#now() - this.#sentMs,
+      context.clock.wallMs() - this.#sentWallMs,
+    );
+    void attempt(context, { gid, waitedMs, ...task }, abort).then((end) => {
       this.#ended.push(end);
       this.#notify();
     });
@@ -405,12 +411,17 @@ export class Run {
     const { wire, gid, id } = this.#parts;
     this.#seq += 1;
     this.#mustCheckpoint = false;
-    this.#sentMs = this.#now();
+    this.#noteSent();
     const options = {
       signal: this.#halted.signal,
       attemptTimeoutMs: this.#leaseMs / ATTEMPTS_PER_LEASE,
     };
     return wire.checkpoint(gid, { run: id, seq: this.#seq, known, events }, options);
+  }
+
+  #noteSent(atMs = this.#now()): void {
+    this.#sentMs = atMs;
+    this.#sentWallMs = this.#parts.context.clock.wallMs() - (this.#now() - atMs);
   }
 
   #take(view: WorkflowView): void {

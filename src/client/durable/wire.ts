@@ -104,7 +104,8 @@ export interface OpenStep {
 
 export interface HandedKey {
   readonly key: string;
-  readonly expires_at_ms: number;
+  /** Counts from the request that the response belongs to. */
+  readonly expires_in_ms: number;
   /** These four are for a call. The request is as recorded, so that every attempt is the same. */
   readonly header?: string;
   readonly refused_by?: readonly ProviderRefusal[];

@@ -34,6 +34,8 @@ export interface OperationContext {
   readonly timeMs: number;
   /** How far `timeMs` is ahead of the wall clocks. It is subtracted for clients' dates. */
   readonly aheadMs?: number;
+  /** How far it is behind them. It is added to the age of idempotency keys. */
+  readonly behindMs?: number;
   readonly term: number;
   /** Of the entry in the log. */
   readonly index: number;

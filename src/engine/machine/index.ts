@@ -127,7 +127,7 @@ export {
 } from './repairs/plan.ts';
 export { planMismatch, planRepair, possibleRepairs, repairReport } from './repairs/repair.ts';
 export { sessionBootOf } from './sessions.ts';
-export { type Now, retentionTimeMs, timeJumpsOf } from './time-jumps.ts';
+export { aheadUntilMsOf, type Now, retentionTimeMs, timeJumpsOf } from './time-jumps.ts';
 export { REMARK_BYTES_MAX, SUBSCRIBER_URL_BYTES_MAX, subscribersProblem } from './topics.ts';
 export type * from './types.ts';
 export type { StatusListener } from './types.ts';

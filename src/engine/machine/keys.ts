@@ -45,7 +45,7 @@ export function withAnnounced(
   { term, timeMs }: { readonly term: number; readonly timeMs: number },
 ): Transaction {
   return changed(stored, announced, (key) => {
-    if (key.sinceMs === undefined) return { ...key, sinceMs: timeMs, sender: term };
+    if (key.sinceMs === undefined) return { ...key, sinceMs: timeMs, term, sender: term };
     return key.sender === SENDER.oldCluster ? { ...key, sender: SENDER.anybody } : key;
   });
 }
@@ -96,7 +96,7 @@ export function withRestoredKeys(
     state.repairs?.some(({ action, atMs }) => action === 'abort' && atMs > origin.timeMs) !== true;
   return changed(transaction, state.branches.keys(), (known, row) => {
     if (known.originMs === origin.timeMs) return known;
-    const key = { ...known, originMs: origin.timeMs };
+    const key = { ...known, term: undefined, originMs: origin.timeMs };
     const isAction = definition.branches[row]?.op === 'action';
     const reachedMs = reachedByOldClusterMs(transaction, row, origin);
     if (reachedMs === undefined) return key;

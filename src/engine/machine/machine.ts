@@ -21,6 +21,7 @@ import { ACCEPTED_BEFORE, error, type OperationResult } from '../transaction/ind
 import type { AdminCommands } from './admin/command.ts';
 import { commandsByName } from './admin/commands.ts';
 import { hasArchive } from './admin/settings.ts';
+import { PROVIDERS_VERSION } from './admin/types.ts';
 import { advance, park, postpone, purge } from './advance.ts';
 import { runIfAllowed } from './authorization.ts';
 import type { MachineFeature } from './feature.ts';
@@ -28,7 +29,7 @@ import { gidsOf } from './operations.ts';
 import { guardPatterns, PatternFault, parkedUntilMs } from './parking.ts';
 import { ReadBudget } from './read-budget.ts';
 import { Sessions } from './sessions.ts';
-import { recordClockCheck, recordTimeJump, timeJumpsOf } from './time-jumps.ts';
+import { recordAhead, recordClockCheck, recordTimeJump, timeJumpsOf } from './time-jumps.ts';
 import { TopicTable } from './topics.ts';
 import { type IsLarge, RememberedParts } from './transaction-parts.ts';
 import { RunningTransactions, type TableBasis, TransactionTable } from './transaction-table.ts';
@@ -120,6 +121,8 @@ export class Execution {
     if (position.timeJump !== undefined) recordTimeJump(state, position.timeJump);
     if (position.clockCheck !== undefined)
       recordClockCheck(state, position.timeMs, position.clockCheck);
+    if (position.aheadUntilMs !== undefined && (position.clusterVersion ?? 0) >= PROVIDERS_VERSION)
+      recordAhead(state, position.aheadUntilMs);
     if (position.copied !== undefined) quarantineCopy(state, position.copied);
   }
 
@@ -202,7 +205,7 @@ export class Execution {
     if (admission.kind === 'repeat') this.#operations.push({ opId, result: admission.result });
     if (admission.kind !== 'run') return;
     const { state, table, topics, patterns, timeMs, aheadMs, term } = this.#context;
-    const { index, fullTargets, clusterVersion } = this.#position;
+    const { index, behindMs = 0, fullTargets, clusterVersion } = this.#position;
     const context = {
       state,
       table,
@@ -210,6 +213,7 @@ export class Execution {
       patterns,
       timeMs,
       aheadMs,
+      behindMs,
       term,
       index,
       opId,

@@ -20,6 +20,8 @@ export interface Now {
 
 const CLOCK = new Catalog<readonly TimeJump[]>('clock', 1);
 const UNCONFIRMED = new Catalog<{ readonly sinceMs: number }>('clock-unconfirmed', 1);
+const AHEAD = new Catalog<{ readonly untilMs: number }>('clock-ahead', 1);
+const AHEAD_PRECISION_MS = 1_000;
 const JUMPS_MAX = 64;
 /** Spares most entries a write while cluster time is ahead. */
 const RESTART_GAP_MS_MIN = 500;
@@ -49,6 +51,17 @@ export function recordClockCheck(state: MutableState, timeMs: number, check: Clo
   const isConfirmedAgain = !wasConfirmed && check.isConfirmed;
   if (isConfirmedAgain) UNCONFIRMED.delete(state, 'time');
   if (isConfirmedAgain || check.wasAhead) restartProbation(state, check.countsFromMs);
+}
+
+/** Until then, a leader has seen cluster time ahead of the clocks (patterns/key-age.ts). 0: never. */
+export function aheadUntilMsOf(state: ReadableState): number {
+  return AHEAD.get(state, 'time')?.untilMs ?? 0;
+}
+
+/** Rounded up, which spares most entries a write. */
+export function recordAhead(state: MutableState, timeMs: number): void {
+  if (timeMs <= aheadUntilMsOf(state)) return;
+  AHEAD.put(state, 'time', { untilMs: timeMs + AHEAD_PRECISION_MS });
 }
 
 /** Clocks that go back and forth have not stood by an outage. */

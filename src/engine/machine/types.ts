@@ -207,6 +207,10 @@ export interface CommandEntry {
   readonly timeMs: number;
   /** How far `timeMs` is ahead of the wall clocks. */
   readonly aheadMs?: number;
+  /** When cluster time was last ahead of them. Absent: never in this term. */
+  readonly aheadUntilMs?: number | undefined;
+  /** How far `timeMs` is behind them, or behind the leader's own. */
+  readonly behindMs?: number;
   /** The one that the leader has applied. Absent: no rule that depends on it is in force. */
   readonly clusterVersion?: number | undefined;
   /** The targets that have as many unfinished transactions as they may. Absent: none. */

@@ -36,6 +36,7 @@ export {
   pendingSignals,
   timerEndMs,
 } from './journal.ts';
+export { type KeyMoment, mayBeForgotten } from './key-age.ts';
 export {
   calledInsteadOf,
   hasKeys,

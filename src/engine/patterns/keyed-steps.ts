@@ -7,7 +7,7 @@
 //   IK2. Resolve, then compensate. While an action's outcome is unknown, the turn of its
 //        compensation goes to the action: it is repeated under its key, or looked up.
 //   IK3. An action that was refused or never sent is not compensated.
-//   IK4. No call is sent with a key that the provider may have forgotten.
+//   IK4. No call is sent with a key that the provider may have forgotten (key-age.ts).
 //   IK5. Every call with one key has the same bytes.
 //   IK6. A status that can also answer the repeat of a success refuses only the first call.
 
@@ -39,7 +39,13 @@ export function newKey(call: ProviderCall): IdempotencyKey {
 }
 
 export function unsent(key: IdempotencyKey): IdempotencyKey {
-  return { ...key, sinceMs: undefined, sender: SENDER.anybody };
+  return {
+    ...key,
+    sinceMs: undefined,
+    term: undefined,
+    behindMs: undefined,
+    sender: SENDER.anybody,
+  };
 }
 
 /** The key that the transaction's next repair gives to the row. */

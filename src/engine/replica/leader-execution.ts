@@ -109,7 +109,7 @@ export class LeaderExecution implements EntryBuilder<Command> {
     const startedMs = this.#clock.monotonicMs();
     const view = this.#view;
     view.begin(at.index);
-    const { index, term, timeMs, aheadMs = 0 } = at;
+    const { index, term, timeMs, aheadMs = 0, evidence } = at;
     const fullTargets = this.#fullTargets?.();
     const timeJump = this.#timeJumpOf(at);
     const clockCheck = this.#takeClockCheck(at);
@@ -121,6 +121,8 @@ export class LeaderExecution implements EntryBuilder<Command> {
       term,
       timeMs,
       aheadMs,
+      aheadUntilMs: evidence?.aheadUntilMs || undefined,
+      behindMs: evidence?.behindMs ?? 0,
       fullTargets,
       timeJump,
       clockCheck,

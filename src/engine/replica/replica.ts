@@ -21,6 +21,7 @@ import {
 import { AlertManager } from '../alerts/index.ts';
 import type { Identity, SegmentedLog } from '../log/index.ts';
 import {
+  aheadUntilMsOf,
   type Command,
   hasArchive,
   INTEGRITY_VERSION,
@@ -497,6 +498,8 @@ export class LocalReplica {
         patterns: createPatterns(),
         lease: () => this.raft.leaseValid(),
         timeAheadMs: () => this.raft.timeAheadMs(),
+        clockEvidence: () => this.raft.clockEvidence(),
+        recordedAheadUntilMs: () => aheadUntilMsOf(this.admin.state),
         logTimeNowMs: () => this.raft.logTimeNowMs(),
         forwardResult: (gid, result) => {
           const { leaderId, isLeader } = this.raft.leadership();

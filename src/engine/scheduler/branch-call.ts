@@ -134,6 +134,9 @@ export interface StartedCall {
   atMs: number;
   /** The transport was allowed to write it. */
   mayBeSent?: true;
+  /** These two are for a lookup, as of `atMs`: of its key, and of cluster time (`ClockEvidence`). */
+  mayBeForgotten?: boolean;
+  steadySinceMs?: number | undefined;
 }
 
 export function progressOf(transaction: Transaction, row: number): BranchProgress {

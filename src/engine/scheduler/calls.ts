@@ -15,7 +15,7 @@
 //       there is no attempt.
 
 import type { Cancel } from '../../base/ports.ts';
-import type { Pattern } from '../patterns/index.ts';
+import { mayBeForgotten, type Pattern } from '../patterns/index.ts';
 import type { BranchCall, CallOutcome, Route, TargetThrottle } from '../targets/index.ts';
 import type { BranchResult } from '../transaction/index.ts';
 import {
@@ -29,7 +29,7 @@ import {
   withValues,
 } from './branch-call.ts';
 import type { SchedulerConfig } from './config.ts';
-import { keyedResult, verdictOf } from './keyed-calls.ts';
+import { keyedResult, momentOf, verdictOf } from './keyed-calls.ts';
 import type { SchedulerPorts } from './ports.ts';
 import type { Run } from './run.ts';
 import { isLightRoute, type Room, TargetPlaces } from './target-places.ts';
@@ -268,9 +268,11 @@ export class Calls {
       const { key } = progressOf(run.transaction, row);
       if (key !== undefined) {
         // The key may have expired while the call was queued.
-        const at = { term: call.term, nowMs: writtenMs, wallMs: this.#ports.clock.wallMs() };
+        const at = momentOf(this.#ports, call.term, writtenMs);
         if (verdictOf(run.transaction, row, at) !== 'call' && !call.mayBeSent) return false;
         call.mayBeSent = true;
+        call.mayBeForgotten = mayBeForgotten(key, at, false);
+        call.steadySinceMs = this.#ports.clockEvidence?.()?.steadySinceMs;
       }
       call.atMs = writtenMs;
       return true;

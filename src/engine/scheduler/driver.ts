@@ -20,6 +20,7 @@ import {
   earlyByMs,
   hasKeys,
   isOwnCall,
+  type KeyMoment,
   mayAnswerRepeat,
   type NextActions,
   type Pattern,
@@ -33,7 +34,7 @@ import type { SchedulerConfig } from './config.ts';
 import {
   type AdvanceCommand,
   gated,
-  type KeyMoment,
+  momentOf,
   notRepeatedResult,
   verdictOf,
   withKeyChanges,
@@ -234,7 +235,7 @@ export class Driver {
   }
 
   #momentAt(nowMs: number): KeyMoment {
-    return { term: this.#term, nowMs, wallMs: this.#ports.clock.wallMs() };
+    return momentOf(this.#ports, this.#term, nowMs);
   }
 
   /** Asks the pattern what is next. Rows that end without a call do so at once, and it asks again. */

@@ -1,28 +1,39 @@
 // Decides which calls with an idempotency key may start, and what must be on record first
 // (patterns/keyed-steps.ts).
 
-import { isLookup, isResolving, notRepeatedText, UNTIL_RESOLVED_MS } from '../patterns/index.ts';
+import {
+  isLookup,
+  isResolving,
+  type KeyMoment,
+  leaseMsOf,
+  mayBeForgotten,
+  notRepeatedText,
+  UNTIL_RESOLVED_MS,
+} from '../patterns/index.ts';
 import type { BranchCall } from '../targets/index.ts';
 import {
   type BranchResult,
   KEY_PLACEHOLDER,
   type KeyChanges,
-  keyExpiresMs,
   LOOKUP_SETTLE_MS,
   placeholdersIn,
   SENDER,
   type Transaction,
 } from '../transaction/index.ts';
 import { emptyUrlResult, progressOf, type StartedCall } from './branch-call.ts';
+import type { SchedulerPorts } from './ports.ts';
 import type { LeaderCommand, Run } from './run.ts';
 
 export type AdvanceCommand = Extract<LeaderCommand, { readonly kind: 'advance' }>;
 
-export interface KeyMoment {
-  readonly term: number;
-  readonly nowMs: number;
-  /** After an outage, cluster time may not have caught up with it yet. */
-  readonly wallMs: number;
+export function momentOf(ports: SchedulerPorts, term: number, nowMs: number): KeyMoment {
+  const { behindMs = 0, aheadUntilMs = 0 } = ports.clockEvidence?.() ?? {};
+  return {
+    term,
+    nowMs,
+    wallMs: Math.max(ports.clock.wallMs(), nowMs + behindMs),
+    aheadUntilMs: Math.max(aheadUntilMs, ports.recordedAheadUntilMs?.() ?? 0),
+  };
 }
 
 type Verdict = 'call' | 'announce' | 'unsent' | 'stuck';
@@ -32,9 +43,7 @@ export function verdictOf(transaction: Transaction, row: number, at: KeyMoment):
   const { key } = progressOf(transaction, row);
   if (key === undefined) return 'call';
   const isOnlyToUndo = isResolving(transaction, row);
-  // This leader's own announcement has seen no outage. By a fast clock, it would be renewed forever.
-  const wallMs = key.sender === at.term ? 0 : at.wallMs;
-  const hasExpired = Math.max(at.nowMs, wallMs) >= keyExpiresMs(key);
+  const hasExpired = mayBeForgotten(key, at, key.sender === at.term);
   // Any call of this leader would have left a result, and that changes the sender.
   if (key.sender === at.term && (isOnlyToUndo || hasExpired)) return 'unsent';
   if (isLookup(transaction, row)) return 'call';
@@ -93,21 +102,28 @@ export function keyedResult(
   call: StartedCall,
   result: BranchResult,
 ): BranchResult {
-  if (request.plainMethod === 'GET') return withSettleTime(transaction, result);
+  if (request.plainMethod === 'GET') return withSettleTime(transaction, call, result);
   return call.mayBeSent ? result : { ...result, isUnsent: true };
 }
 
 /** An action that is still on its way is not found either, so a 404 counts only after a while. */
-function withSettleTime(transaction: Transaction, result: BranchResult): BranchResult {
+function withSettleTime(
+  transaction: Transaction,
+  call: StartedCall,
+  result: BranchResult,
+): BranchResult {
   const { key } = progressOf(transaction, result.row);
   if (result.outcome !== 'failure' || key?.closedMs === undefined) return result;
   // Nor is an action found under a key that the provider has forgotten (keyed-steps.ts IK4).
   const isByKey = placeholdersIn(key.call.lookup?.url ?? '').includes(KEY_PLACEHOLDER);
-  if (isByKey && result.atMs >= keyExpiresMs(key)) {
+  if (isByKey && call.mayBeForgotten === true) {
     const detail = notRepeatedText(transaction, result.row);
     return { ...result, outcome: 'unknown', detail, retryAtMs: result.atMs + UNTIL_RESOLVED_MS };
   }
-  const settledMs = key.closedMs + (key.call.lookup?.settleMs ?? LOOKUP_SETTLE_MS);
+  // A step of cluster time shortens no wait, nor the lease under which a run may still call.
+  const leaseMs = transaction.state.lease === undefined ? 0 : leaseMsOf(transaction.definition);
+  const closedMs = Math.max(key.closedMs, (call.steadySinceMs ?? -leaseMs) + leaseMs);
+  const settledMs = closedMs + (key.call.lookup?.settleMs ?? LOOKUP_SETTLE_MS);
   if (result.atMs >= settledMs) return result;
   const detail = 'the lookup has not found the action, which may still be on its way';
   return { ...result, outcome: 'ongoing', detail, retryAtMs: settledMs };

@@ -2,6 +2,7 @@
 // implement it, too.
 
 import type { Clock, Fatal, Random } from '../../base/ports.ts';
+import type { ClockEvidence } from '../../raft/index.ts';
 import type { AlertManager } from '../alerts/index.ts';
 import type { Command } from '../machine/index.ts';
 import type { Patterns } from '../patterns/index.ts';
@@ -62,6 +63,10 @@ export interface SchedulerPorts {
   readonly logTimeNowMs: () => number;
   /** How far that is ahead of the wall clocks. Absent: not at all. */
   readonly timeAheadMs?: () => number;
+  /** What this leader has seen of the wall clocks. Absent: they agree with cluster time. */
+  readonly clockEvidence?: () => ClockEvidence | undefined;
+  /** Until when the log says that cluster time was ahead of them. Absent: it never was. */
+  readonly recordedAheadUntilMs?: () => number;
   /** The result of a call that ended after this node stopped leading, for the new leader. */
   readonly forwardResult: (gid: string, result: BranchResult) => void;
   readonly targets: Targets;

@@ -23,12 +23,15 @@ export const SENDER = {
 /** For the way to the provider, and for its clock. */
 const MARGIN_SHARE = 0.1;
 const MARGIN_MS_MAX = 60 * 60_000;
+/** The slowest that cluster time runs (raft/core/cluster-time.ts). */
+const SLEWED_RATE = 0.9;
 
 /** From then on, the provider may take a repeat for a new request. Infinite: nothing was sent. */
-export function keyExpiresMs({ call, sinceMs }: IdempotencyKey): number {
+export function keyExpiresMs({ call, sinceMs, behindMs = 0 }: IdempotencyKey): number {
   if (sinceMs === undefined) return Number.POSITIVE_INFINITY;
   const { lifetimeMs = KEY_LIFETIME_MS } = call;
-  return sinceMs + lifetimeMs - Math.min(Math.ceil(MARGIN_SHARE * lifetimeMs), MARGIN_MS_MAX);
+  const usableMs = lifetimeMs - Math.min(MARGIN_SHARE * lifetimeMs, MARGIN_MS_MAX);
+  return sinceMs + Math.floor(SLEWED_RATE * usableMs) - behindMs;
 }
 
 /** A UUID. Providers have it on record, so the way to derive it never changes. */

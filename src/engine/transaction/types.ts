@@ -115,6 +115,10 @@ export interface IdempotencyKey {
   readonly repairSeq?: number;
   /** No call with this key was sent earlier. Absent: none was sent. */
   readonly sinceMs?: number | undefined;
+  /** The term in which `sinceMs` was read from the clock. Absent: not in this cluster. */
+  readonly term?: number | undefined;
+  /** The most by which cluster time was behind the wall clocks when a worker got it for a repeat. */
+  readonly behindMs?: number | undefined;
   /** The term of the only leader that may have sent it, or one of `SENDER`. */
   readonly sender: number;
   /** From then on, only the rollback calls this action. */

@@ -22,6 +22,7 @@
 import { voterIds } from './membership.ts';
 import { hasQuorum, majorityOf } from './quorum.ts';
 import type {
+  ClockEvidence,
   ClockJump,
   Configuration,
   Instant,
@@ -70,6 +71,9 @@ export class ClusterClock {
   #suspect = false;
   #aheadMs = 0;
   #wasAhead = false;
+  #aheadUntilMs: LogTimeMs = 0;
+  #behindMs = 0;
+  #steadySinceMs: LogTimeMs;
   /** Since when a majority has been more than a step ahead. */
   #heldSinceMs: MonotonicMs | undefined;
   /** The jump that no entry has yet. */
@@ -81,6 +85,7 @@ export class ClusterClock {
   constructor(lastTimeMs: LogTimeMs, now: Instant, continuity: Continuity = 'outage') {
     this.#timeMs = lastTimeMs;
     this.#startMs = lastTimeMs;
+    this.#steadySinceMs = lastTimeMs;
     this.#continuity = continuity;
     this.#agreedAtMs = now.monotonicMs;
     this.#atMs = now.monotonicMs;
@@ -111,6 +116,15 @@ export class ClusterClock {
    */
   get aheadMs(): number {
     return this.#aheadMs;
+  }
+
+  evidence(now: Instant): ClockEvidence {
+    const timeMs = this.read(now);
+    return {
+      behindMs: Math.max(this.#behindMs, Math.ceil(now.wallMs - timeMs)),
+      aheadUntilMs: this.#aheadMs > 0 ? timeMs : this.#aheadUntilMs,
+      steadySinceMs: this.#steadySinceMs,
+    };
   }
 
   /** Cluster time for an entry that cannot record a jump (CT2). */
@@ -167,6 +181,7 @@ export class ClusterClock {
     this.#atMs = now.monotonicMs;
     this.#errorMs = 0;
     this.#suspect = false;
+    if (this.#aheadMs > 0) this.#aheadUntilMs = this.read(now);
     const walls = this.#walls(configuration, self, now);
     const medianMs = lowerMedian(walls.values());
     if (medianMs === undefined) return;
@@ -176,10 +191,16 @@ export class ClusterClock {
     const aheadMs = Math.floor(this.#timeMs - (isAgreed ? medianMs : Math.max(...walls.values())));
     this.#aheadMs = aheadMs > CLOCK_AGREEMENT_MS ? aheadMs : 0;
     this.#wasAhead ||= aheadMs > STEP_MS_MAX;
+    this.#behindMs = Math.max(0, -aheadMs);
     if (!isAgreed) return;
     this.#agreedAtMs = now.monotonicMs;
     this.#suspect = Math.abs(now.wallMs - medianMs) > CLOCK_AGREEMENT_MS;
+    const beforeMs = this.#timeMs;
     this.#follow(medianMs, now.monotonicMs);
+    if (this.#timeMs > beforeMs) {
+      this.#steadySinceMs = this.read(now);
+      this.#behindMs = 0;
+    }
     this.#tookOver = true;
     if (!this.#suspect && this.#heldSinceMs === undefined) this.#errorMs = medianMs - this.#timeMs;
   }

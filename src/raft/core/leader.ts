@@ -152,7 +152,9 @@ export function propose(state: CoreState, offer: EntryOffer): ProposeResult {
   const { aheadMs, tookOver, isAdrift } = leader.clock;
   const isUnconfirmed = !tookOver || isAdrift;
   const wasAhead = leader.clock.takeWasAhead();
-  const commands = offer.build({ index, term, timeMs, aheadMs, isUnconfirmed, wasAhead, jump });
+  const evidence = leader.clock.evidence(state.now);
+  const at = { index, term, timeMs, aheadMs, isUnconfirmed, wasAhead, jump, evidence };
+  const commands = offer.build(at);
   assertThat(commands.length > 0, 'a commands entry has at least one command');
   appendOwn(state, leader, { kind: 'commands', index, term, timeMs, commands });
   replicateNewEntry(state, leader);

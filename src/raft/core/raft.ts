@@ -67,6 +67,7 @@ import type {
   Amendment,
   ChangeRefusal,
   ChangeResult,
+  ClockEvidence,
   Entry,
   EntryOffer,
   Instant,
@@ -208,6 +209,11 @@ export class RaftCore {
   /** How far cluster time is ahead of the wall clocks. Only a leader knows; others say 0. */
   timeAheadMs(): number {
     return this.#state.leader?.clock.aheadMs ?? 0;
+  }
+
+  /** Only a leader has any. */
+  clockEvidence(now: Instant): ClockEvidence | undefined {
+    return this.#state.leader?.clock.evidence(now);
   }
 
   /** Checks all local invariants. Some also run after every step. @throws {InvariantViolation} */

@@ -257,6 +257,17 @@ export interface EntryPosition extends EntryBase {
   readonly wasAhead?: boolean;
   /** Cluster time has jumped, and this is the first entry that shows it. */
   readonly jump?: ClockJump | undefined;
+  readonly evidence?: ClockEvidence;
+}
+
+/** Why a difference of two cluster times may not be the time that has passed. */
+export interface ClockEvidence {
+  /** How far cluster time is behind the voters' wall clocks, or behind the leader's own. */
+  readonly behindMs: number;
+  /** When it was last ahead of them. 0: never in this term. */
+  readonly aheadUntilMs: LogTimeMs;
+  /** Since then, this leader's monotonic clock has moved it, without a step or a jump. */
+  readonly steadySinceMs: LogTimeMs;
 }
 
 export interface ClockJump {

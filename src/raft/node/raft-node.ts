@@ -10,6 +10,7 @@ import { asError } from '../../base/errors.ts';
 import type { Clock, Fatal, Logger, Random } from '../../base/ports.ts';
 import type { Priority } from '../../base/priority.ts';
 import {
+  type ClockEvidence,
   type DropReason,
   type Entry,
   type EntryPosition,
@@ -221,6 +222,11 @@ export class RaftNode<Command = Uint8Array> {
 
   timeAheadMs(): number {
     return this.#core.timeAheadMs();
+  }
+
+  clockEvidence(): ClockEvidence | undefined {
+    const { clock } = this.#deps;
+    return this.#core.clockEvidence({ monotonicMs: clock.monotonicMs(), wallMs: clock.wallMs() });
   }
 
   /** Compacts up to `index`, if applied and not pinned. Callers keep some for slow followers. */

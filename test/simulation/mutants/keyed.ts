@@ -75,10 +75,17 @@ export const KEYED_GUARD_MUTANTS: readonly GuardMutant[] = [
     edits: [
       {
         file: 'engine/machine/durable/keyed.ts',
-        replace: 'at.timeMs >= keyExpiresMs(key) ||',
+        replace: 'mayBeForgotten(key, moment, isFirstCall) ||',
         by: '',
       },
     ],
+  },
+  {
+    name: 'forgetClocksSetBack',
+    what: 'a leader trusts clocks that an earlier one has seen set back (IK4)',
+    testFile: 'unit/engine/replica/key-lifetimes.test.ts',
+    testName: 'a later leader knows',
+    edits: [{ file: GATE, replace: 'ports.recordedAheadUntilMs?.() ?? 0', by: '0' }],
   },
   {
     name: 'lateRefusalOfRepeat',

@@ -28,14 +28,24 @@ export const PAYMENT_MUTANTS: readonly Mutant[] = [
   }),
   mutant('trustsFormerLeadersSilence', "a leader takes its predecessor's call for unsent", 1, {
     file: 'engine/machine/keys.ts',
-    replace: '{ ...key, sinceMs: timeMs, sender: term }',
-    by: '{ ...key, sinceMs: timeMs, sender: term + 1 }',
+    replace: '{ ...key, sinceMs: timeMs, term, sender: term }',
+    by: '{ ...key, sinceMs: timeMs, term, sender: term + 1 }',
   }),
   mutant('repeatsExpiredKey', 'an unknown outcome is repeated after the lifetime of its key', 2, {
     file: 'engine/scheduler/keyed-calls.ts',
-    replace: 'Math.max(at.nowMs, wallMs) >= keyExpiresMs(key)',
-    by: 'keyExpiresMs(key) < 0',
+    replace: 'mayBeForgotten(key, at, key.sender === at.term)',
+    by: 'at.nowMs < 0',
   }),
+  mutant(
+    'trustsClocksSetBack',
+    'an outage that wrong clocks hide adds nothing to the age of a key',
+    79,
+    {
+      file: 'engine/patterns/key-age.ts',
+      replace: 'return isAgeUnknown || ',
+      by: 'return ',
+    },
+  ),
   mutant(
     'believesEarlyLookup',
     'a lookup that finds nothing counts while the action is on its way',
@@ -108,13 +118,13 @@ export const PAYMENT_MUTANTS: readonly Mutant[] = [
     2,
     {
       file: 'engine/machine/durable/keyed.ts',
-      replace: 'at.timeMs >= keyExpiresMs(key) ||',
+      replace: 'mayBeForgotten(key, moment, isFirstCall) ||',
       by: '',
     },
     {
       file: 'client/durable/attempt.ts',
-      replace: 'wallMs >= key.expires_at_ms',
-      by: 'wallMs < 0',
+      replace: 'waitedMs >= key.expires_in_ms',
+      by: 'waitedMs < 0',
     },
   ),
   mutant('runRenewsKey', 'the lifetime of a key starts again with each run', 10, {

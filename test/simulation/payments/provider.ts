@@ -15,12 +15,17 @@ export const LATENCY_MEAN_MS = 5;
 /** By then a call has arrived. */
 const ARRIVAL_MS = LATE_MS_MAX + 30 * LATENCY_MEAN_MS;
 const WORK_MS_MAX = 1_200;
-export const WALL_ERROR_MS_MAX = 400;
+/** What clocks that count as agreeing can hide of a key's age, beyond the margin of the shortest key. */
+const CLOCK_ERROR_MS = 800;
 /** The provider keeps a key this much longer than its lifetime. In production, the key's margin covers this. */
-export const GRACE_MS = ARRIVAL_MS + 2 * WALL_ERROR_MS_MAX;
+export const GRACE_MS = ARRIVAL_MS + CLOCK_ERROR_MS;
 /** By then a call has been worked on. */
 export const SETTLE_MS = GRACE_MS + WORK_MS_MAX;
-export const LOOKUP = { url: `${PROVIDER}/requests/{idempotency_key}`, settleMs: ARRIVAL_MS };
+/** Cluster time can run a tenth fast. */
+export const LOOKUP = {
+  url: `${PROVIDER}/requests/{idempotency_key}`,
+  settleMs: Math.round(1.1 * ARRIVAL_MS),
+};
 
 export interface Payment extends Movement {
   readonly isDeclined: boolean;
@@ -47,7 +52,7 @@ export class Provider {
   /** By key. Its records outlast its keys, so lookups and operators can read them. */
   readonly #records = new Map<
     string,
-    { answer: Answer; readonly untilMs: number; readonly request: string }
+    { answer: Answer; untilMs: number; readonly request: string }
   >();
   /** By gid and branch: the id of its charge. */
   readonly #charges = new Map<string, string>();
@@ -60,6 +65,11 @@ export class Provider {
 
   recordOf(key: string): Answer | undefined {
     return this.#records.get(key)?.answer;
+  }
+
+  /** The time does not count towards the lifetime of the keys that it has now. */
+  excuse(hiddenMs: number): void {
+    for (const record of this.#records.values()) record.untilMs += hiddenMs;
   }
 
   async serve(call: ProviderRequest): Promise<Answer> {

@@ -8,8 +8,9 @@ import { drawReplicaOptions, type ReplicaOptions } from '../options.ts';
 import type { Prng } from '../prng.ts';
 import type { ReplicaHost } from '../replica-host.ts';
 import { repeatWhileFaulty, type Scenario, type ScenarioWorld } from '../scenario.ts';
+import { HiddenTime } from './hidden-time.ts';
 import { PaymentOperator } from './operator.ts';
-import { LATE_MS_MAX, LATENCY_MEAN_MS, Provider, WALL_ERROR_MS_MAX } from './provider.ts';
+import { LATE_MS_MAX, LATENCY_MEAN_MS, Provider } from './provider.ts';
 import { payByMessage, payBySaga } from './submissions.ts';
 import { PayingWorkflows } from './workflows.ts';
 
@@ -27,11 +28,10 @@ export function drawPaymentOptions(random: Prng, nodes: number | undefined): Rep
     ...options,
     hasNewestVersion: true,
     durationMs: Math.round(options.durationMs / 2),
-    // Keys live for seconds here. Clocks that are wrong by more than a key's margin can repeat a payment.
     faults: {
       ...options.faults,
       transferMeanMs: random.pick([700, 3_000]),
-      wallJumpMaxMs: WALL_ERROR_MS_MAX,
+      wallJumpMeanMs: options.faults.wallJumpMeanMs && options.faults.wallJumpMeanMs / 4,
     },
     participants: { ...options.participants, ...trouble },
     workload: { ...options.workload, sagaMeanMs: 1_000 },
@@ -44,6 +44,7 @@ export class Payments implements Scenario {
   readonly #provider: Provider;
   readonly #operator: PaymentOperator;
   readonly #workflows: PayingWorkflows;
+  readonly #hidden: HiddenTime;
   readonly #watch = new DurableWatch();
   readonly #gids: string[] = [];
 
@@ -54,6 +55,7 @@ export class Payments implements Scenario {
       world.note(0, 'effect', `${entry.op} ${entry.gid}/${entry.branchId} ${entry.amount}`);
       world.oracle.effect(entry);
     });
+    this.#hidden = new HiddenTime(world, (hiddenMs) => this.#provider.excuse(hiddenMs));
     this.#operator = new PaymentOperator(world, random.split('operator'), this.#provider);
     this.#workflows = new PayingWorkflows(world, random.split('workflows'), this.#provider);
     world.participants.onPlainCall = (call) => this.#provider.serve(call);
@@ -62,6 +64,7 @@ export class Payments implements Scenario {
   get stats() {
     return {
       ...this.#provider.stats,
+      'provider.excusedOutages': this.#hidden.count,
       'provider.stuck': this.#operator.stuckCount,
       'provider.orphans': this.#workflows.failedOrphanCount,
     };
@@ -87,9 +90,11 @@ export class Payments implements Scenario {
 
   applied(entry: AppliedEntry): void {
     this.#watch.applied(entry);
+    this.#hidden.applied(entry);
   }
 
   called({ replica }: ReplicaHost, call: BranchCall): void {
+    this.#hidden.observe();
     // The watch would take the cluster's repeat of an action for a callback.
     if (replica !== undefined && call.op !== 'action')
       this.#watch.called(call, replica.store.appliedIndex, replica.raft.logTimeNowMs());

@@ -6,38 +6,46 @@ import {
   hasKeys,
   isProgramsTurn,
   leaseHolder,
+  mayBeForgotten,
   nextCompensation,
   notRepeatedText,
   UNTIL_RESOLVED_MS,
   withCompensationsAligned,
-  workerKeyOf,
 } from '../../patterns/index.ts';
-import type { MutableState } from '../../state/index.ts';
-import { keyExpiresMs, SENDER, type Transaction } from '../../transaction/index.ts';
+import type { ReadableState } from '../../state/index.ts';
+import { SENDER, type Transaction } from '../../transaction/index.ts';
 import { withRestoredKeys } from '../keys.ts';
+import { aheadUntilMsOf } from '../time-jumps.ts';
 import { type Moment, WorkflowDraft } from './draft.ts';
 
 /** keyed-steps.ts IK1 and keyed-steps.ts IK4, for the rows that the holder of the lease may run now. */
 export function withKeysHandedOut(
-  stored: Pick<MutableState, 'get'>,
+  stored: ReadableState,
   given: Transaction,
   at: Moment,
+  behindMs: number,
 ): Transaction {
   if (leaseHolder(given) === undefined || !hasKeys(given)) return given;
   const transaction = withCompensationsAligned(withRestoredKeys(stored, given), at.timeMs);
   const draft = new WorkflowDraft(transaction, at);
+  const { term, timeMs: nowMs } = at;
+  const moment = { term, nowMs, wallMs: nowMs + behindMs, aheadUntilMs: aheadUntilMsOf(stored) };
   for (const row of rowsOfWorker(transaction)) {
     const { key, retryAtMs = 0 } = draft.progressOf(row) ?? {};
     if (key === undefined || retryAtMs > at.timeMs) continue;
     const isRestored = key.sender === SENDER.oldCluster;
     const isOnlyToUndo = draft.state.status === 'aborting' && draft.rows[row]?.op === 'action';
-    if (at.timeMs >= keyExpiresMs(key) || (isRestored && isOnlyToUndo)) {
+    const isFirstCall = key.sender === SENDER.worker;
+    if (mayBeForgotten(key, moment, isFirstCall) || (isRestored && isOnlyToUndo)) {
       const detail = notRepeatedText(transaction, row);
       const intervalMs = UNTIL_RESOLVED_MS;
       draft.recordAttempt(row, { outcome: 'unknown', detail, durationMs: 0, intervalMs });
-    } else if (workerKeyOf(draft.transaction, row) === undefined) {
-      const sender = isRestored ? SENDER.anybody : SENDER.worker;
-      draft.change(row, { key: { ...key, sinceMs: key.sinceMs ?? at.timeMs, sender } });
+    } else if (key.sinceMs === undefined) {
+      draft.change(row, { key: { ...key, sinceMs: nowMs, term, sender: SENDER.worker } });
+    } else if (isRestored || (!isFirstCall && behindMs > (key.behindMs ?? 0))) {
+      // The run is told how long the key lasts, which must allow for the lag.
+      const lagMs = Math.max(behindMs, key.behindMs ?? 0);
+      draft.change(row, { key: { ...key, behindMs: lagMs, sender: SENDER.anybody } });
     }
   }
   return draft.transaction;

@@ -70,9 +70,10 @@ export function changeDurable(context: OperationContext, request: ChangeWorkflow
 }
 
 /** What the holder of the lease may run now depends on pauses and on idempotency keys. */
-function cleared({ state, timeMs, term }: OperationContext, answer: Answer): Answer {
+function cleared(context: OperationContext, answer: Answer): Answer {
+  const { state, timeMs, term, behindMs = 0 } = context;
   if (answer.after === undefined) return answer;
   const paused = withPausesApplied(state, answer.after, timeMs);
-  const after = withKeysHandedOut(state, paused, { timeMs, term });
+  const after = withKeysHandedOut(state, paused, { timeMs, term }, behindMs);
   return after === answer.after ? answer : { result: success(after), after };
 }

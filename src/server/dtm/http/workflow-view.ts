@@ -76,7 +76,8 @@ function journalView({ definition, state }: Transaction, known: number): readonl
 function keyView(transaction: Transaction, row: number): View | undefined {
   const key = workerKeyOf(transaction, row);
   if (key === undefined) return undefined;
-  const view = { key: keyTextOf(transaction, row), expires_at_ms: keyExpiresMs(key) };
+  const leftMs = Math.max(0, keyExpiresMs(key) - transaction.state.updateTimeMs);
+  const view = { key: keyTextOf(transaction, row), expires_in_ms: leftMs };
   if (key.call.isCode === true) return view;
   const { url, method, headers, body } = providerRequestOf(transaction, row, key.call);
   const request = { url, method, headers, body: textOf(body) };

@@ -16,17 +16,21 @@ const RECORDED = { 'Idempotency-Key': 'recorded', 'Content-Type': 'recorded' };
 const OK: HttpAnswer = { status: 200, assentCode: undefined, bytes: Buffer.alloc(0), text: '' };
 const REFUSED = new AttemptError('ECONNREFUSED', 'none');
 
-function charge(send: Transport, { wallMs = 0, headers = {} } = {}) {
+function charge(send: Transport, { waitedMs = 0, headers = {} } = {}) {
   const workflow = defineWorkflow({ name: 'order', run: async () => undefined });
   const work = callStep(workflow, 'a', { url: CHARGES, idempotency: 'key', headers }).work!;
   const request = { url: CHARGES, method: 'POST', headers: RECORDED, body: '{}' };
-  const key = { key: 'recorded', expires_at_ms: EXPIRES_MS, header: 'Idempotency-Key', request };
+  const key = { key: 'recorded', expires_in_ms: EXPIRES_MS, header: 'Idempotency-Key', request };
   const context = {
-    clock: { ...SYSTEM_CLOCK, wallMs: () => wallMs },
+    clock: SYSTEM_CLOCK,
     caller: { timeoutMs: 60_000, send },
   } as unknown as Context;
   const task = { gid: 'g', name: 'a', op: 'action', number: 1, keepsBody: false } as const;
-  return attempt(context, { ...task, action: work.action, work, key }, new AbortController());
+  return attempt(
+    context,
+    { ...task, action: work.action, work, key, waitedMs },
+    new AbortController(),
+  );
 }
 
 it('a refused connection counts as never sent, but not behind a redirect', async () => {
@@ -38,11 +42,11 @@ it('a refused connection counts as never sent, but not behind a redirect', async
   expect(send).toHaveBeenCalledTimes(2);
 });
 
-it("sends nothing with a key that has expired by the worker's clock", async () => {
+it('sends nothing with a key that has expired since the run asked for it', async () => {
   const send = vi.fn<Transport>().mockResolvedValue(OK);
-  expect(await charge(send, { wallMs: EXPIRES_MS })).toMatchObject({ not_sent: true });
+  expect(await charge(send, { waitedMs: EXPIRES_MS })).toMatchObject({ not_sent: true });
   expect(send).not.toHaveBeenCalled();
-  expect(await charge(send, { wallMs: EXPIRES_MS - 1 })).toMatchObject({ status: 'succeed' });
+  expect(await charge(send, { waitedMs: EXPIRES_MS - 1 })).toMatchObject({ status: 'succeed' });
 });
 
 it("today's headers replace neither the key nor the content type", async () => {

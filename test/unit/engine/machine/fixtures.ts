@@ -114,6 +114,7 @@ export class Replica {
   nowMs = START_MS;
   seq = 0;
   clusterVersion: number | undefined;
+  clocks: { readonly behindMs?: number; readonly aheadUntilMs?: number } = {};
 
   constructor(options: MachineOptions = {}) {
     this.machine = new Machine(options);
@@ -124,7 +125,10 @@ export class Replica {
     this.index += 1;
     const decoded = commands.map((command) => decodeCommand(encodeCommand(command)));
     const entry = { index: this.index, term: this.term, timeMs: this.nowMs, commands: decoded };
-    return this.machine.execute({ ...entry, clusterVersion: this.clusterVersion }, this.state);
+    return this.machine.execute(
+      { ...entry, ...this.clocks, clusterVersion: this.clusterVersion },
+      this.state,
+    );
   }
 
   operate(request: OperationRequest): OperationResult {

@@ -39,6 +39,8 @@ it('a row keeps every field of its key', () => {
     generation: 2,
     repairSeq: 3,
     sinceMs: START_MS,
+    term: 4,
+    behindMs: 5,
     sender: SENDER.oldCluster,
     closedMs: START_MS + 1,
     isSkipped: true,
@@ -58,7 +60,13 @@ it.each([1, 300])('a saga of %i steps keeps its keys, also in the history', (cou
   node.submit(keyedInput(Array.from({ length: count }, () => KEYED)));
   node.apply(ANNOUNCE);
   const keys = () => node.get('g').state.branches.map(({ key }) => key);
-  expect(keys()[1]).toEqual({ call: KEYED.provider, generation: 0, sender: 1, sinceMs: START_MS });
+  expect(keys()[1]).toEqual({
+    call: KEYED.provider,
+    generation: 0,
+    term: 1,
+    sender: 1,
+    sinceMs: START_MS,
+  });
   const decision = { to: 'aborting', reason: '', compensate: [0] } as const;
   node.advance('g', 'submitted', [result(1, 'failure')], decision);
   const before = keys();

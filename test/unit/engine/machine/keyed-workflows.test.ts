@@ -3,6 +3,7 @@
 import { describe, expect, it } from 'vitest';
 import {
   obstaclesOf,
+  PROVIDERS_VERSION,
   type RepairRequest,
   repairTransaction,
 } from '../../../../src/engine/machine/index.ts';
@@ -37,7 +38,7 @@ const attempt = (more: { isUnsent?: true; retryInMs?: number } = {}): WorkflowEv
 
 interface Open {
   readonly name: string;
-  readonly idempotency?: { readonly key: string };
+  readonly idempotency?: { readonly key: string; readonly expires_in_ms: number };
   readonly resolve?: true;
 }
 
@@ -247,6 +248,36 @@ describe('past the lifetime', () => {
     expect([flow.keyOf('a'), flow.errorKind]).toEqual([undefined, 'outcome_unknown']);
     expect(() => flow.resolve('not-done')).toThrow('its program is running it');
   });
+
+  it('a run is told what is left of it, less the lag of cluster time', () => {
+    const flow = new Workflow(keyedStep('a'));
+    const leftMs = () => flow.view.open[0]?.idempotency?.expires_in_ms;
+    const usableMs = 0.9 * 23 * HOUR_MS;
+    flow.clocks = { behindMs: 2 * HOUR_MS };
+    // A first call is safe at any age.
+    expect([flow.send().errorKind, leftMs()]).toEqual([undefined, usableMs]);
+    flow.resume(HOUR_MS);
+    expect(leftMs()).toBe(usableMs - 3 * HOUR_MS);
+    flow.clocks = { behindMs: usableMs - HOUR_MS };
+    expect([flow.send().keyOf('a'), flow.errorKind]).toEqual([undefined, 'outcome_unknown']);
+  });
+
+  it.each([
+    [PROVIDERS_VERSION, 0, false],
+    [PROVIDERS_VERSION, 1, true],
+    [PROVIDERS_VERSION - 1, 1, false],
+  ])(
+    'clocks were set back, at version %i, %i terms ago: stuck is %s',
+    (version, terms, isStuck) => {
+      const flow = new Workflow(keyedStep('a'));
+      flow.clusterVersion = version;
+      flow.clocks = { aheadUntilMs: flow.nowMs };
+      flow.send(attempt(), { type: 'suspend', retries: ['a'] });
+      flow.clocks = {};
+      flow.term += terms;
+      expect(flow.resume(HOUR_MS).keyOf('a') === undefined).toBe(isStuck);
+    },
+  );
 
   it('does not apply to a key that was never sent', () => {
     const flow = new Workflow(keyedStep('a'));

@@ -22,6 +22,7 @@ export class Cluster {
   /** After `start`, the first leader is the first of them. */
   readonly hosts: ReplicaHost[] = [];
   readonly network: SimNetwork;
+  readonly participants: Participants;
   /** Appends with entries that have been sent. */
   appendCount = 0;
   readonly #time = new VirtualTime();
@@ -40,6 +41,7 @@ export class Cluster {
       ...more,
     });
     this.network = world.network;
+    this.participants = world.participants;
     const voters = Array.from({ length: nodes }, (_, at) => ({
       nodeId: at + 1,
       birthId: `b${at}`,

@@ -203,6 +203,34 @@ describe('a new leader', () => {
     await node.outage(2 * DAY_MS);
     expect([await node.status(), node.errorKind]).toEqual([status, errorKind]);
   });
+
+  it.each([
+    ['the wall clocks say that it has expired', { behindMs: DAY_MS }],
+    ['its age is unknown', { aheadUntilMs: Number.MAX_SAFE_INTEGER }],
+  ])('a lookup by the key proves nothing if %s', async (_, evidence) => {
+    const node = await new KeyedLeader().start(BY_KEY, {
+      'action 01': UNKNOWN,
+      'lookup 01': REFUSAL,
+    });
+    await node.abort();
+    node.clockEvidence = { behindMs: 0, aheadUntilMs: 0, steadySinceMs: 0, ...evidence };
+    await node.outage(HOUR_MS);
+    expect([await node.status(), node.errorKind]).toEqual(['aborting', 'outcome_unknown']);
+  });
+
+  it('a step of cluster time does not count as settle time', async () => {
+    const node = await new KeyedLeader().start(BY_ORDER, {
+      'action 01': UNKNOWN,
+      'lookup 01': REFUSAL,
+    });
+    await node.abort();
+    await node.outage(HOUR_MS, () => {
+      node.clockEvidence = { behindMs: 0, aheadUntilMs: 0, steadySinceMs: node.clock.nowMs };
+    });
+    expect(await node.status()).toBe('aborting');
+    await node.clock.advance(HOUR_MS);
+    expect(await node.status()).toBe('failed');
+  });
 });
 
 describe('after a restore', () => {

@@ -16,7 +16,11 @@ async function announced() {
   });
   const transaction = node.committedNow('g')!;
   const key = transaction.state.branches[ACTION]!.key!;
-  return { transaction, key, at: { term: node.term, nowMs: key.sinceMs!, wallMs: key.sinceMs! } };
+  return {
+    transaction,
+    key,
+    at: { term: node.term, nowMs: key.sinceMs!, wallMs: key.sinceMs!, aheadUntilMs: 0 },
+  };
 }
 
 it('a key never changes its derivation, and depends on the seed', async () => {

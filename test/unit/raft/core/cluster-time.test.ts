@@ -26,6 +26,29 @@ function hear(clock: ClusterClock, now: Instant, offsets: readonly (number | und
   }
 }
 
+describe('evidence', () => {
+  test("without agreement, the latest voter's clock says how far time is behind", () => {
+    const clock = new ClusterClock(EPOCH - 60_000, at(0));
+    hear(clock, at(0), [0, undefined]);
+    clock.evaluate(THREE, 1, at(0, -55_000));
+    expect(clock.evidence(at(0, -55_000)).behindMs).toBe(60_000);
+  });
+
+  test('a step ends the lag, and begins a steady period', () => {
+    const clock = new ClusterClock(EPOCH - 60_000, at(0));
+    clock.evaluate(ALONE, 1, at(0));
+    expect(clock.evidence(at(0))).toEqual({ behindMs: 0, aheadUntilMs: 0, steadySinceMs: EPOCH });
+  });
+
+  test('clocks that were set back are remembered after they are right again', () => {
+    const clock = new ClusterClock(EPOCH, at(0));
+    clock.evaluate(ALONE, 1, at(0, -5_000));
+    expect(clock.evidence(at(100)).aheadUntilMs).toBe(EPOCH + 90);
+    clock.evaluate(ALONE, 1, at(1_000));
+    expect(clock.evidence(at(9_000)).aheadUntilMs).toBe(EPOCH + 900);
+  });
+});
+
 describe('at takeover', () => {
   test('time goes on from the log at the monotonic pace until a quorum of clocks is known', () => {
     const clock = new ClusterClock(EPOCH - 60_000, at(0));

@@ -1,0 +1,27 @@
+// Whether a provider may have forgotten an idempotency key (keyed-steps.ts IK4, docs/protocol.md §15.3).
+//
+// Cluster time can understate a key's age in three ways. It runs slow while it is slewed, which
+// `keyExpiresMs` allows for. It lags after an outage, until it has caught up with the wall clocks.
+// And it never catches up if they have been set back, because a new leader has only them to tell
+// how long the cluster was down.
+
+import { type IdempotencyKey, keyExpiresMs } from '../transaction/index.ts';
+
+/** What a leader knows of the time. */
+export interface KeyMoment {
+  readonly term: number;
+  readonly nowMs: number;
+  /** The latest time that its own wall clock or those of the voters show. */
+  readonly wallMs: number;
+  /** Until then, this leader or an earlier one has seen cluster time ahead of the wall clocks. */
+  readonly aheadUntilMs: number;
+}
+
+/** `isFirstCall`: nobody can have sent it yet. A fast wall clock would renew such a key forever. */
+export function mayBeForgotten(key: IdempotencyKey, at: KeyMoment, isFirstCall: boolean): boolean {
+  if (key.sinceMs === undefined) return false;
+  if (at.nowMs >= keyExpiresMs(key)) return true;
+  if (isFirstCall) return false;
+  const isAgeUnknown = key.term !== at.term && key.sinceMs <= at.aheadUntilMs;
+  return isAgeUnknown || at.wallMs >= keyExpiresMs(key) + (key.behindMs ?? 0);
+}
