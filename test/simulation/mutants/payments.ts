@@ -26,7 +26,7 @@ export const PAYMENT_MUTANTS: readonly Mutant[] = [
     replace: "action.status === 'failed' ||",
     by: '',
   }),
-  mutant('trustsFormerLeadersSilence', "a leader takes its predecessor's call for unsent", 1, {
+  mutant('trustsFormerLeadersSilence', "a leader takes its predecessor's call for unsent", 2, {
     file: 'engine/machine/keys.ts',
     replace: '{ ...key, sinceMs: timeMs, term, sender: term }',
     by: '{ ...key, sinceMs: timeMs, term, sender: term + 1 }',
@@ -39,7 +39,7 @@ export const PAYMENT_MUTANTS: readonly Mutant[] = [
   mutant(
     'trustsClocksSetBack',
     'an outage that wrong clocks hide adds nothing to the age of a key',
-    79,
+    183,
     {
       file: 'engine/patterns/key-age.ts',
       replace: 'return isAgeUnknown || ',
@@ -49,7 +49,7 @@ export const PAYMENT_MUTANTS: readonly Mutant[] = [
   mutant(
     'believesEarlyLookup',
     'a lookup that finds nothing counts while the action is on its way',
-    6,
+    30,
     {
       file: 'engine/scheduler/keyed-calls.ts',
       replace: 'if (result.atMs >= settledMs) return result;',
@@ -102,7 +102,7 @@ export const PAYMENT_MUTANTS: readonly Mutant[] = [
       by: '[row]',
     },
   ),
-  mutant('trustsRunsLastAttempt', 'a refused connection counts for the earlier attempts too', 12, {
+  mutant('trustsRunsLastAttempt', 'a refused connection counts for the earlier attempts too', 57, {
     file: 'engine/machine/durable/checkpoint.ts',
     replace: 'event.isUnsent && key?.sender === SENDER.worker',
     by: 'event.isUnsent && key !== undefined',
