@@ -24,7 +24,7 @@ async function scene(nodes: number) {
   return {
     cluster,
     setClocks,
-    async pay(): Promise<void> {
+    pay: async (): Promise<void> => {
       const step = { provider: { lifetimeMs: LIFETIME_MS }, compensateProvider: {} };
       const request = {
         kind: 'submit',
@@ -35,7 +35,7 @@ async function scene(nodes: number) {
       await cluster.pass(1_000);
       expect(sentMs).toHaveLength(1);
     },
-    async outage(downMs: number, ...offsets: number[]): Promise<void> {
+    outage: async (downMs: number, ...offsets: number[]): Promise<void> => {
       for (const host of cluster.hosts) host.kill(false);
       await cluster.pass(downMs);
       setClocks(...offsets);
@@ -43,7 +43,7 @@ async function scene(nodes: number) {
       await cluster.pass(2_000);
     },
     /** After the first backoff: whether the call was repeated, and the kind of error. */
-    async outcome(): Promise<readonly [boolean, string | undefined]> {
+    outcome: async (): Promise<readonly [boolean, string | undefined]> => {
       await cluster.pass(15_000);
       const { store, raft } = cluster.replica(0);
       const transaction = await cluster.settled(readTransaction(store.reader, 'g'));
