@@ -124,6 +124,8 @@ async function bundleProgram(source: string, entry: string): Promise<readonly st
     external: ['msgpackr-extract', ...DRIVERS],
     plugins: [ownPlaces(bundle), levelBinding, lazyUndici, englishZod, unmappedLibraries],
     // Names stay as they are, so that stack traces can be read without the map.
+    minifyWhitespace: true,
+    lineLimit: 200,
     sourcemap: 'linked',
     sourcesContent: false,
     metafile: true,

@@ -8,9 +8,9 @@ import type { QuerySource } from '../branch.ts';
 import { messageOf, UsageError } from '../errors.ts';
 import { checkFields, checkObject, refused } from '../given.ts';
 import {
-  type Received,
   type SignatureOptions,
   SignatureVerifier,
+  type SignedRequest,
   signedQuery,
 } from '../signature/verifier.ts';
 import { type BranchHandler, badRequest, type ErrorListener } from './branch-handler.ts';
@@ -35,7 +35,7 @@ export interface RouteOptions {
 }
 
 /** A request without its body. `url` is the whole path and the query. */
-export type Head = Omit<Received, 'body'>;
+export type Head = Omit<SignedRequest, 'body'>;
 
 export type Body =
   | { readonly kind: 'bytes'; readonly bytes: Uint8Array }
@@ -140,7 +140,7 @@ export class Router {
     log?: ErrorListener,
   ): Promise<BranchHttpAnswer> {
     if (this.#verifier === undefined) return this.#dispatch(route, head.url, body, log);
-    let signed: Received['body'];
+    let signed: Uint8Array | string | undefined;
     if (body.kind === 'bytes') signed = body.bytes;
     else if (!('serveCallback' in route)) {
       if (body.kind === 'lost') return badRequest(body.status, body.why);
