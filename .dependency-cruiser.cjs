@@ -42,7 +42,7 @@ const ORDER = [
 ];
 const anyOf = (folders) => `^src/(${folders.join('|')})/`;
 /** What workers and nodes both do to a call. It is in the client, which can import nothing else. */
-const SHARED = '^src/client/(signature/(keys|token)[.]ts$|credentials/shared/)';
+const SHARED = '^src/client/(signature/(hmac|keys|token)[.]ts$|credentials/shared/)';
 const pure = [
   anyOf(['raft/core', 'engine/transaction', 'engine/patterns', 'engine/state', 'engine/machine']),
   '^src/features/[^/]+/commands[.]ts$',
