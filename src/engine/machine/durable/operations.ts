@@ -3,7 +3,9 @@
 import {
   type Answer,
   asDurable,
+  hasKeys,
   isDurable,
+  leaseHolder,
   leaseMsOf,
   REGISTERED_ROWS_MAX,
   withReplayPlanned,
@@ -11,6 +13,7 @@ import {
 import {
   draftOf,
   failure,
+  isFinal,
   type OperationResult,
   success,
   unknownGid,
@@ -66,6 +69,12 @@ export function changeDurable(context: OperationContext, request: ChangeWorkflow
   const last = 'checkpoint' in change ? change.checkpoint.events.at(-1) : undefined;
   if (last?.type === 'suspend' && last.unchecked === true && answer.after !== undefined)
     answer = { ...answer, after: withReplayPlanned(stored, answer.after, context) };
+  // A repeat records nothing, but its response hands out keys as well (keyed-steps.ts IK4).
+  const { run } = 'checkpoint' in change ? change.checkpoint : change.signal;
+  const isHolder =
+    run !== undefined && run === leaseHolder(stored) && !isFinal(stored.state.status);
+  if (answer.after === undefined && answer.result.kind === 'success' && isHolder && hasKeys(stored))
+    answer = { ...answer, after: stored };
   return carryOut(context, stored, cleared(context, answer));
 }
 
