@@ -12,6 +12,7 @@ export {
   memberIds,
   membersOf,
   RaftCore,
+  SMALL_STEP_BACK_MS,
   toleranceOf,
   VOTERS_MAX,
   wasRemoved,

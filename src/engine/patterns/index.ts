@@ -36,7 +36,7 @@ export {
   pendingSignals,
   timerEndMs,
 } from './journal.ts';
-export { type KeyMoment, mayBeForgotten } from './key-age.ts';
+export { type KeyMoment, mayBeForgotten, unnoticedAgeMs } from './key-age.ts';
 export {
   calledInsteadOf,
   hasKeys,

@@ -7,6 +7,9 @@
 
 import { type IdempotencyKey, keyExpiresMs } from '../transaction/index.ts';
 
+/** Leaders take no note of clocks that are set back by this much (raft/core/cluster-time.ts). */
+const SMALL_STEP_BACK_MS = 2_000;
+
 /** What a leader knows of the time. */
 export interface KeyMoment {
   readonly term: number;
@@ -17,11 +20,17 @@ export interface KeyMoment {
   readonly aheadUntilMs: number;
 }
 
+/** How much of the key's age a change of leader can have hidden without any sign. */
+export function unnoticedAgeMs(key: IdempotencyKey, term: number): number {
+  return key.term === term ? 0 : SMALL_STEP_BACK_MS;
+}
+
 /** `isFirstCall`: nobody can have sent it yet. A fast wall clock would renew such a key forever. */
 export function mayBeForgotten(key: IdempotencyKey, at: KeyMoment, isFirstCall: boolean): boolean {
   if (key.sinceMs === undefined) return false;
   if (at.nowMs >= keyExpiresMs(key)) return true;
   if (isFirstCall) return false;
   const isAgeUnknown = key.term !== at.term && key.sinceMs <= at.aheadUntilMs;
-  return isAgeUnknown || at.wallMs >= keyExpiresMs(key) + (key.behindMs ?? 0);
+  const latestMs = at.wallMs + unnoticedAgeMs(key, at.term);
+  return isAgeUnknown || latestMs >= keyExpiresMs(key) + (key.behindMs ?? 0);
 }

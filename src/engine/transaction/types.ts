@@ -117,7 +117,7 @@ export interface IdempotencyKey {
   readonly sinceMs?: number | undefined;
   /** The term in which `sinceMs` was read from the clock. Absent: not in this cluster. */
   readonly term?: number | undefined;
-  /** The most by which cluster time was behind the wall clocks when a worker got it for a repeat. */
+  /** The most by which cluster time may have understated its age when a worker got it for a repeat. */
   readonly behindMs?: number | undefined;
   /** The term of the only leader that may have sent it, or one of `SENDER`. */
   readonly sender: number;

@@ -34,6 +34,8 @@ import type {
 
 /** Wall clocks within this distance of the median agree. */
 export const CLOCK_AGREEMENT_MS = 500;
+/** Clocks that are this far behind may just differ, and have taken a step such as a leap second. */
+export const SMALL_STEP_BACK_MS = 2_000;
 /** Cluster time runs at most this much faster or slower than the monotonic clock. */
 const SLEW_SHARE = 0.1;
 /** An answer that took longer is not used, because the time in it can be wrong by half of that. */
@@ -122,7 +124,7 @@ export class ClusterClock {
     const timeMs = this.read(now);
     return {
       behindMs: Math.max(this.#behindMs, Math.ceil(now.wallMs - timeMs)),
-      aheadUntilMs: this.#aheadMs > 0 ? timeMs : this.#aheadUntilMs,
+      aheadUntilMs: this.#aheadMs > SMALL_STEP_BACK_MS ? timeMs : this.#aheadUntilMs,
       steadySinceMs: this.#steadySinceMs,
     };
   }
@@ -181,7 +183,7 @@ export class ClusterClock {
     this.#atMs = now.monotonicMs;
     this.#errorMs = 0;
     this.#suspect = false;
-    if (this.#aheadMs > 0) this.#aheadUntilMs = this.read(now);
+    if (this.#aheadMs > SMALL_STEP_BACK_MS) this.#aheadUntilMs = this.read(now);
     const walls = this.#walls(configuration, self, now);
     const medianMs = lowerMedian(walls.values());
     if (medianMs === undefined) return;

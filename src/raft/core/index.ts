@@ -1,4 +1,4 @@
-export { CLOCK_AGREEMENT_MS } from './cluster-time.ts';
+export { CLOCK_AGREEMENT_MS, SMALL_STEP_BACK_MS } from './cluster-time.ts';
 export { DivergedLogError } from './divergence.ts';
 export { LEASE_SHARE } from './leader.ts';
 export { MEMBERS_MAX, VOTERS_MAX } from './members/plan.ts';

@@ -264,7 +264,7 @@ export interface EntryPosition extends EntryBase {
 export interface ClockEvidence {
   /** How far cluster time is behind the voters' wall clocks, or behind the leader's own. */
   readonly behindMs: number;
-  /** When it was last ahead of them. 0: never in this term. */
+  /** When it was last ahead of them by more than a small step. 0: never in this term. */
   readonly aheadUntilMs: LogTimeMs;
   /** Since then, this leader's monotonic clock has moved it, without a step or a jump. */
   readonly steadySinceMs: LogTimeMs;

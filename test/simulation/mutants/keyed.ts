@@ -81,6 +81,15 @@ export const KEYED_GUARD_MUTANTS: readonly GuardMutant[] = [
     ],
   },
   {
+    name: 'trustsClocksSetBack',
+    what: 'an outage that wrong clocks hide adds nothing to the age of a key (IK4)',
+    testFile: 'unit/engine/replica/key-lifetimes.test.ts',
+    testName: 'an outage has an unknown length',
+    edits: [
+      { file: 'engine/patterns/key-age.ts', replace: 'return isAgeUnknown || ', by: 'return ' },
+    ],
+  },
+  {
     name: 'forgetClocksSetBack',
     what: 'a leader trusts clocks that an earlier one has seen set back (IK4)',
     testFile: 'unit/engine/replica/key-lifetimes.test.ts',

@@ -37,16 +37,6 @@ export const PAYMENT_MUTANTS: readonly Mutant[] = [
     by: 'at.nowMs < 0',
   }),
   mutant(
-    'trustsClocksSetBack',
-    'an outage that wrong clocks hide adds nothing to the age of a key',
-    183,
-    {
-      file: 'engine/patterns/key-age.ts',
-      replace: 'return isAgeUnknown || ',
-      by: 'return ',
-    },
-  ),
-  mutant(
     'believesEarlyLookup',
     'a lookup that finds nothing counts while the action is on its way',
     30,
@@ -59,7 +49,7 @@ export const PAYMENT_MUTANTS: readonly Mutant[] = [
   mutant(
     'messageRepeatsExpiredKey',
     'a message is delivered again after the lifetime of its key',
-    2,
+    3,
     {
       file: 'engine/scheduler/keyed-calls.ts',
       replace: 'if (hasExpired || (',
@@ -115,7 +105,7 @@ export const PAYMENT_MUTANTS: readonly Mutant[] = [
   mutant(
     'runRepeatsExpiredKey',
     'a run repeats a call after the lifetime of its key',
-    2,
+    4,
     {
       file: 'engine/machine/durable/keyed.ts',
       replace: 'mayBeForgotten(key, moment, isFirstCall) ||',

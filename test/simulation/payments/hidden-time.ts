@@ -2,7 +2,7 @@
 // set back by less than the time since the last entry. It then shows a plausible time, and the gap looks shorter.
 
 import type { AppliedEntry } from '../../../src/engine/machine/index.ts';
-import { CLOCK_AGREEMENT_MS } from '../../../src/raft/index.ts';
+import { CLOCK_AGREEMENT_MS, SMALL_STEP_BACK_MS } from '../../../src/raft/index.ts';
 import type { ScenarioWorld } from '../scenario.ts';
 import { EPOCH_MS } from '../sim-clock.ts';
 
@@ -35,7 +35,7 @@ export class HiddenTime {
     if (term > this.#term) {
       const plausible = hosts
         .map(({ process }) => process.wallMs)
-        .filter((wallMs) => wallMs >= this.#lastEntryMs - CLOCK_AGREEMENT_MS);
+        .filter((wallMs) => wallMs >= this.#lastEntryMs - SMALL_STEP_BACK_MS);
       const hiddenMs =
         trueMs + this.#errorMs - Math.max(raft.logTimeNowMs(), Math.min(...plausible));
       if (hiddenMs > CLOCK_AGREEMENT_MS) {

@@ -10,6 +10,7 @@ import {
   nextCompensation,
   notRepeatedText,
   UNTIL_RESOLVED_MS,
+  unnoticedAgeMs,
   withCompensationsAligned,
 } from '../../patterns/index.ts';
 import type { ReadableState } from '../../state/index.ts';
@@ -36,15 +37,15 @@ export function withKeysHandedOut(
     const isRestored = key.sender === SENDER.oldCluster;
     const isOnlyToUndo = draft.state.status === 'aborting' && draft.rows[row]?.op === 'action';
     const isFirstCall = key.sender === SENDER.worker;
+    const lagMs = Math.max(behindMs + unnoticedAgeMs(key, term), key.behindMs ?? 0);
     if (mayBeForgotten(key, moment, isFirstCall) || (isRestored && isOnlyToUndo)) {
       const detail = notRepeatedText(transaction, row);
       const intervalMs = UNTIL_RESOLVED_MS;
       draft.recordAttempt(row, { outcome: 'unknown', detail, durationMs: 0, intervalMs });
     } else if (key.sinceMs === undefined) {
       draft.change(row, { key: { ...key, sinceMs: nowMs, term, sender: SENDER.worker } });
-    } else if (isRestored || (!isFirstCall && behindMs > (key.behindMs ?? 0))) {
+    } else if (isRestored || (!isFirstCall && lagMs > (key.behindMs ?? 0))) {
       // The run is told how long the key lasts, which must allow for the lag.
-      const lagMs = Math.max(behindMs, key.behindMs ?? 0);
       draft.change(row, { key: { ...key, behindMs: lagMs, sender: SENDER.anybody } });
     }
   }

@@ -62,6 +62,12 @@ class Workflow extends Replica {
     return this;
   }
 
+  /** The last checkpoint again, as after a lost response. */
+  repeat(): this {
+    this.#checkpoints -= 1;
+    return this.send();
+  }
+
   /** Another run takes the lease. */
   resume(afterMs = 0): this {
     this.nowMs += afterMs;
@@ -278,6 +284,41 @@ describe('past the lifetime', () => {
       expect(flow.resume(HOUR_MS).keyOf('a') === undefined).toBe(isStuck);
     },
   );
+
+  it('a restored cluster has not measured the age, although its term has the same number', () => {
+    const flow = new Workflow(keyedStep('a'));
+    flow.clusterVersion = PROVIDERS_VERSION;
+    flow.clocks = { aheadUntilMs: flow.nowMs };
+    flow.send(attempt(), { type: 'suspend', retries: ['a'] });
+    flow.clocks = {};
+    flow.releaseAfter(HOUR_MS).resume();
+    expect([flow.keyOf('a'), flow.errorKind]).toEqual([undefined, 'outcome_unknown']);
+  });
+
+  it('another leader allows for a step back that nobody has noted', () => {
+    const flow = new Workflow(keyedStep('a')).send(attempt(), { type: 'suspend', retries: ['a'] });
+    const usableMs = 0.9 * 23 * HOUR_MS;
+    flow.term += 1;
+    expect(flow.resume(usableMs - 2_001).view.open[0]?.idempotency?.expires_in_ms).toBe(1);
+  });
+
+  it('the response to a repeated checkpoint has no key of unknown age', () => {
+    const flow = new Workflow(keyedStep('a')).send(attempt());
+    flow.clusterVersion = PROVIDERS_VERSION;
+    flow.clocks = { aheadUntilMs: flow.nowMs };
+    flow.term += 1;
+    flow.repair({ action: 'retry' });
+    expect([flow.repeat().keyOf('a'), flow.errorKind]).toEqual([undefined, 'outcome_unknown']);
+  });
+
+  it('a repeated checkpoint changes nothing after the end', () => {
+    const flow = new Workflow(keyedStep('a')).send(attempt({ isUnsent: true }), FAIL);
+    flow.nowMs += 60_000;
+    flow.advance('g', 'aborting', [], { to: 'failed' });
+    const ended = flow.get('g');
+    expect(ended.state.status).toBe('failed');
+    expect(flow.repeat().get('g')).toEqual(ended);
+  });
 
   it('does not apply to a key that was never sent', () => {
     const flow = new Workflow(keyedStep('a'));

@@ -3,8 +3,8 @@
 import { expect, it } from 'vitest';
 import { obstacleOf } from '../../../../src/engine/machine/index.ts';
 import { readTransaction } from '../../../../src/engine/store/index.ts';
-import { DEFAULTS } from '../machine/fixtures.ts';
-import { HOUR_MS, keyedInput } from '../machine/keyed-fixtures.ts';
+import { bareInput, DAY_MS, DEFAULTS } from '../machine/fixtures.ts';
+import { HOUR_MS, keyedInput, keyedStep } from '../machine/keyed-fixtures.ts';
 import { Cluster } from './simulated-cluster.ts';
 
 const LIFETIME_MS = 60_000;
@@ -35,6 +35,12 @@ async function scene(nodes: number) {
       await cluster.pass(1_000);
       expect(sentMs).toHaveLength(1);
     },
+    /** Any entry carries what the leader has seen of the clocks. */
+    write: async (): Promise<void> => {
+      const transaction = { ...keyedInput([]), gid: 'other' };
+      const request = { kind: 'submit', transaction, defaults: DEFAULTS } as const;
+      await cluster.settled(cluster.replica(0).coordinator.execute(request, 20_000));
+    },
     outage: async (downMs: number, ...offsets: number[]): Promise<void> => {
       for (const host of cluster.hosts) host.kill(false);
       await cluster.pass(downMs);
@@ -64,6 +70,16 @@ it.each([
   expect((await outcome())[0]).toBe(true);
 });
 
+it('a step back by a leap second leaves the key usable after a later outage', async () => {
+  const { cluster, pay, setClocks, write, outage, outcome } = await scene(3);
+  await pay();
+  setClocks(-700, -1_000, -1_300);
+  await cluster.pass(500);
+  await write();
+  await outage(2_000, -700, -1_000, -1_300);
+  expect((await outcome())[0]).toBe(true);
+});
+
 it('an outage has an unknown length if the clocks come back earlier than they stopped', async () => {
   const { pay, outage, outcome } = await scene(1);
   await pay();
@@ -72,13 +88,11 @@ it('an outage has an unknown length if the clocks come back earlier than they st
 });
 
 it('a later leader knows that the clocks were set back, although they no longer show it', async () => {
-  const { cluster, pay, setClocks, outage, outcome } = await scene(1);
+  const { cluster, pay, setClocks, write, outage, outcome } = await scene(1);
   await pay();
   setClocks(-50_000);
   await cluster.pass(1_000);
-  const transaction = { ...keyedInput([]), gid: 'other' };
-  const request = { kind: 'submit', transaction, defaults: DEFAULTS } as const;
-  await cluster.settled(cluster.replica(0).coordinator.execute(request, 20_000));
+  await write();
   await outage(LIFETIME_MS, -50_000);
   expect(await outcome()).toEqual(STUCK);
 });
@@ -88,4 +102,19 @@ it('a leader that has measured the age itself repeats the call, whatever the clo
   await pay();
   setClocks(-HOUR_MS);
   expect((await outcome())[0]).toBe(true);
+});
+
+it('a run gets no key that has expired by the wall clock, while cluster time lags', async () => {
+  const { cluster, setClocks } = await scene(1);
+  const { coordinator, store, raft } = cluster.replica(0);
+  const transaction = bareInput('g', { type: 'workflow', queryPrepared: 'http://app/' });
+  const start = { transaction, defaults: DEFAULTS, run: 'r', events: [keyedStep('a')] };
+  await cluster.settled(coordinator.execute({ kind: 'startWorkflow', ...start }, 20_000));
+  setClocks(DAY_MS);
+  const attempt = { type: 'attempt', name: 'a', op: 'action', outcome: 'unknown' } as const;
+  const events = [{ ...attempt, detail: 'answered 500', durationMs: 1, retryInMs: 0 }];
+  const change = { checkpoint: { run: 'r', seq: 2, known: 9, events } };
+  await cluster.settled(coordinator.execute({ kind: 'changeWorkflow', gid: 'g', change }, 20_000));
+  const stored = await cluster.settled(readTransaction(store.reader, 'g'));
+  expect(obstacleOf(stored!, raft.logTimeNowMs())?.errorKind).toBe('outcome_unknown');
 });

@@ -4,6 +4,7 @@ import { expect, it } from 'vitest';
 import { gated, verdictOf, withKeyChanges } from '../../../../src/engine/scheduler/keyed-calls.ts';
 import type { Run } from '../../../../src/engine/scheduler/run.ts';
 import { keyExpiresMs, keyTextOf } from '../../../../src/engine/transaction/index.ts';
+import { SMALL_STEP_BACK_MS } from '../../../../src/raft/index.ts';
 import { KEYED, keyedInput } from '../machine/keyed-fixtures.ts';
 import { KeyedLeader, REFUSAL, UNKNOWN } from './keyed-leader.ts';
 
@@ -36,8 +37,10 @@ it('after an outage, a key expires by the wall clock before cluster time has cau
   const { transaction, key, at } = await announced();
   const verdictAt = (term: number, wallMs: number) =>
     verdictOf(transaction, ACTION, { ...at, term, wallMs });
-  expect(verdictAt(at.term + 1, keyExpiresMs(key) - 1)).toBe('call');
-  expect(verdictAt(at.term + 1, keyExpiresMs(key))).toBe('stuck');
+  // The clocks may have taken a step back that no leader notes.
+  const expiresMs = keyExpiresMs(key) - SMALL_STEP_BACK_MS;
+  expect(verdictAt(at.term + 1, expiresMs - 1)).toBe('call');
+  expect(verdictAt(at.term + 1, expiresMs)).toBe('stuck');
   expect(verdictAt(at.term, keyExpiresMs(key))).toBe('call');
 });
 

@@ -40,6 +40,16 @@ describe('evidence', () => {
     expect(clock.evidence(at(0))).toEqual({ behindMs: 0, aheadUntilMs: 0, steadySinceMs: EPOCH });
   });
 
+  test.each([
+    [2_000, 0],
+    [2_001, EPOCH],
+  ])('clocks that are %i ms behind are noted until %i', (behindMs, aheadUntilMs) => {
+    const clock = new ClusterClock(EPOCH, at(0));
+    clock.evaluate(ALONE, 1, at(0, -behindMs));
+    clock.evaluate(ALONE, 1, at(0, -behindMs));
+    expect(clock.evidence(at(0)).aheadUntilMs).toBe(aheadUntilMs);
+  });
+
   test('clocks that were set back are remembered after they are right again', () => {
     const clock = new ClusterClock(EPOCH, at(0));
     clock.evaluate(ALONE, 1, at(0, -5_000));
