@@ -34,6 +34,7 @@ const Booking = z.object({ seat: z.string() });
 
 const booking = defineWorkflow({
   name: 'booking',
+  strict: true,
   input: Booking,
   async run(flow, payload) {
     // The workflow is suspended here, and the cluster's callback resumes it.

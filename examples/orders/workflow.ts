@@ -4,6 +4,7 @@ import { Approval, Order, Payment, SELF } from './model.ts';
 
 export const order = defineWorkflow({
   name: 'order',
+  strict: true,
   input: Order,
   signals: { approval: Approval },
   async run(flow, payload) {

@@ -19,6 +19,8 @@ import type { TargetCredentials } from './credentials/shared/entry.ts';
 import { Targets } from './credentials/targets.ts';
 import type { Signals, Workflow } from './durable/definition.ts';
 import { WorkflowHandle } from './durable/handle.ts';
+import { type ReplayOptions, type ReplayReport, replayWorkflows } from './durable/replay-check.ts';
+import { type RemoteStartOptions, startRemotely } from './durable/start.ts';
 import { WorkflowWire } from './durable/wire.ts';
 import { Worker, type WorkerOptions } from './durable/worker.ts';
 import { UsageError, warn } from './errors.ts';
@@ -172,6 +174,23 @@ export class DtmClient {
   ): WorkflowHandle<Result, Declared> {
     const { coordinator, clock } = this.#context;
     return new WorkflowHandle(gid, { wire: new WorkflowWire(coordinator), clock, workflow });
+  }
+
+  /** As `worker.start`, for a process that does not run the workflow. The cluster calls a worker. */
+  startWorkflow<Input, Result, Declared extends Signals>(
+    workflow: Workflow<Input, Result, Declared>,
+    input: NoInfer<Input>,
+    options: RemoteStartOptions,
+  ): Promise<WorkflowHandle<Result, Declared>> {
+    return startRemotely(this.#context, workflow, input, options);
+  }
+
+  /** Before a deploy: replays the running workflows against these definitions, and runs no step. */
+  async replayWorkflows(
+    workflows: readonly Workflow[],
+    options: ReplayOptions = {},
+  ): Promise<ReplayReport> {
+    return await replayWorkflows(new WorkflowWire(this.#context.coordinator), workflows, options);
   }
 
   /** Runs dtm's kind of workflow, whose steps are positions. */

@@ -42,7 +42,10 @@ export {
   WorkflowNotFoundError,
 } from './durable/errors.ts';
 export type { WorkflowHandle, WorkflowStatus } from './durable/handle.ts';
-export type { Worker, WorkerOptions, WorkflowStartOptions } from './durable/worker.ts';
+export type { ReplayFinding, ReplayOptions, ReplayReport } from './durable/replay-check.ts';
+export type { RemoteStartOptions, WorkflowStartOptions } from './durable/start.ts';
+export { stepName } from './durable/step-name.ts';
+export type { Worker, WorkerOptions } from './durable/worker.ts';
 export type { Duration } from './duration.ts';
 export {
   BranchError,

@@ -3,7 +3,7 @@
 //
 // A new step that comes before recorded ones may be inserted, which is safe. It may also be one of
 // them under a new name, which a barrier would take for new work. So it runs only if nothing
-// suggests that a recorded step is gone.
+// suggests that a recorded step is gone (see also lookahead.ts), and never in strict mode.
 
 import type { Workflow } from './definition.ts';
 import { isNamedIn, KEYED, type Step } from './steps.ts';
@@ -84,6 +84,22 @@ export function replacementBy(
       return `the new step ${name} does the same as the recorded step ${row.name}, and would repeat it. Keep the name, or list the old one in changedSteps`;
   }
   return undefined;
+}
+
+/** In strict mode. `next`: the first recorded step that the function has not taken so far. */
+export function insertionOf(
+  workflow: Workflow,
+  { name }: Step,
+  next: JournalRow | undefined,
+): string | undefined {
+  return workflow.strict !== true || next === undefined || isWaived(workflow, name)
+    ? undefined
+    : `the new step ${name} comes before the recorded step ${next.name}. Put it behind flow.patched(), or deploy the earlier code`;
+}
+
+export function skipOf({ name }: JournalRow, newName: string | undefined): string {
+  const instead = newName === undefined ? '' : `, so the new step ${newName} may repeat its work`;
+  return `step ${name} is on record, but the function skips it${instead}. Keep it behind flow.patched(), deploy the earlier code, or list the step in changedSteps`;
 }
 
 /** When the function has ended. */

@@ -2,6 +2,7 @@
 
 import type { Branch } from '../branch.ts';
 import { type Duration, durationMs } from '../duration.ts';
+import { UsageError } from '../errors.ts';
 import { checkFields, checkObject, checkTexts, type FieldsOf, refused } from '../given.ts';
 import type {
   CallKeyOptions,
@@ -115,6 +116,11 @@ export interface Flow<Declared extends Signals = Signals> {
     options?: StepOptions<Serialized<Result>>,
   ): Promise<Serialized<Result>>;
   sleep(name: string, duration: Duration): Promise<void>;
+  /**
+   * False in a workflow that had passed this point before a deploy added the call, and otherwise
+   * true. An id has one value for the whole workflow, so in a loop add the iteration to it.
+   */
+  patched(id: string): boolean;
   /** Resolves with the signal's data, or with undefined after the timeout. */
   waitFor<Name extends keyof Declared & string>(
     signal: Name,
@@ -134,8 +140,10 @@ interface Settings {
   readonly retryInterval?: Duration;
   /** Sent with every call, compensation and callback. */
   readonly headers?: Readonly<Record<string, string>>;
-  /** Steps that a deploy has changed or removed on purpose. They do not stop older workflows. */
+  /** Steps that a deploy has changed, removed or inserted on purpose. They do not stop older workflows. */
   readonly changedSteps?: readonly string[];
+  /** A step that is inserted before recorded ones stops the workflow, instead of running late. */
+  readonly strict?: boolean;
 }
 
 export interface WorkflowDefinition<Input extends Schema, Declared extends Signals, Result>
@@ -163,6 +171,7 @@ const FIELDS: FieldsOf<WorkflowDefinition<Schema, Signals, unknown>> = {
   retryInterval: true,
   headers: true,
   changedSteps: true,
+  strict: true,
   run: true,
 };
 
@@ -187,8 +196,27 @@ export function defineWorkflow<
       throw refused(option, 'above 0', value);
   }
   if (!Array.isArray(changedSteps)) throw refused('changedSteps', 'a list of names', changedSteps);
+  if (typeof (definition.strict ?? false) !== 'boolean')
+    throw refused('strict', 'true or false', definition.strict);
   checkTexts(definition.headers, 'headers');
   return { ...definition };
+}
+
+export function workflowsByName(workflows: readonly Workflow[]): ReadonlyMap<string, Workflow> {
+  const given: unknown = workflows;
+  if (!Array.isArray(given)) throw refused('workflows', 'a list of workflows', given);
+  const byName = new Map<string, Workflow>();
+  for (const workflow of workflows) {
+    checkWorkflow(workflow);
+    if (byName.has(workflow.name)) throw new UsageError(`two workflows are named ${workflow.name}`);
+    byName.set(workflow.name, workflow);
+  }
+  return byName;
+}
+
+export function checkWorkflow(workflow: Workflow): void {
+  if (typeof checkObject(workflow, 'a workflow')['run'] !== 'function')
+    throw refused('a workflow', 'the result of defineWorkflow', workflow);
 }
 
 export function checkName(name: unknown, what: string): string {

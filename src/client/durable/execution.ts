@@ -13,6 +13,7 @@
 
 import { WatchedPromise } from '../calls.ts';
 import { afterEffect, failureIn, messageOf, NondeterminismError, UsageError } from '../errors.ts';
+import { refused } from '../given.ts';
 import { PromiseScope } from '../promise-scope.ts';
 import { validate } from '../schema.ts';
 import type { Batch } from './batch.ts';
@@ -20,19 +21,23 @@ import {
   addedCompensationOf,
   changeOf,
   hasLeftCode,
+  insertionOf,
   isWaived,
   missingOf,
   replacementBy,
+  skipOf,
 } from './changes.ts';
 import { checkName, type Flow, type Workflow } from './definition.ts';
 import { type Refusal, reasonOf, StepRefusedError } from './errors.ts';
+import { type Lookahead, skippedStep } from './lookahead.ts';
 import { recordedValue, resultJson, whyUnrecorded } from './results.ts';
-import { callStep, codeStep, type Step, sleepStep, waitStep } from './steps.ts';
+import { callStep, codeStep, PATCH, patchStep, type Step, sleepStep, waitStep } from './steps.ts';
 import { validateTwice } from './validation.ts';
 import {
   fromJson,
   type JournalRow,
   type ResultEvent,
+  type RunView,
   type WorkflowEvent,
   type WorkflowView,
 } from './wire.ts';
@@ -66,6 +71,9 @@ interface ExecutionHost {
 
 /** Bounds an execution's searches behind inserted steps, which never yield to the event loop. */
 const SKIPPED_MAX = 1_000;
+const PATCH_ID = /^[\w.:-]{1,94}$/;
+/** For a replay without effects. */
+const NO_HOST: ExecutionHost = { changed: ignore, isCodeRunning: () => false, leftBehind: ignore };
 
 export class Execution {
   readonly #workflow: Workflow;
@@ -82,6 +90,8 @@ export class Execution {
   /** Compensations that a deploy has added to recorded steps. */
   readonly #added: WorkflowEvent[] = [];
   readonly #promises = new PromiseScope((error) => this.#host.leftBehind(error));
+  readonly #patches = new Map<string, boolean>();
+  #inputJson = '';
   #lateSignals: ReadonlySet<string> = new Set();
   /** Once a step is passed over, the function computes with values that it never had. */
   #skippedCount = 0;
@@ -91,7 +101,7 @@ export class Execution {
   #isRollingBack = false;
   #isAdvancing = false;
 
-  constructor(workflow: Workflow, gid: string, host: ExecutionHost) {
+  constructor(workflow: Workflow, gid: string, host = NO_HOST) {
     this.#workflow = workflow;
     this.#gid = gid;
     this.#host = host;
@@ -102,7 +112,12 @@ export class Execution {
   }
 
   /** Adds what the cluster has recorded since the last call. */
-  merge({ status, run }: WorkflowView): void {
+  merge({
+    status,
+    run,
+  }: Pick<WorkflowView, 'status'> & {
+    readonly run?: Pick<RunView, 'journal' | 'late_signals'>;
+  }): void {
     this.#isRollingBack = status !== 'prepared';
     this.#lateSignals = new Set(run?.late_signals);
     for (const row of run?.journal ?? []) {
@@ -119,6 +134,7 @@ export class Execution {
   /** @throws UsageError if the input does not fit its schema. */
   async start(inputJson: string): Promise<void> {
     const { input: schema, name, run } = this.#workflow;
+    this.#inputJson = inputJson;
     const input =
       schema === undefined
         ? { value: fromJson(inputJson) }
@@ -205,6 +221,15 @@ export class Execution {
     return endings.find(({ kind }) => kind === 'broken') ?? endings[0] ?? ending;
   }
 
+  /** After `advance`: how it has ended, or the stop that lies ahead because it skips a step. */
+  async foreseenEnding(): Promise<Ending | undefined> {
+    if (this.#ending !== undefined) return this.conclusion(this.#ending);
+    const change = await this.#changeBy([]);
+    return change === undefined
+      ? undefined
+      : { kind: 'broken', error: new NondeterminismError(this.#gid, change) };
+  }
+
   /**
    * The step with its result, for its compensation. Steps that were inserted before it never ran,
    * so they resolve with undefined to let the function get there.
@@ -258,12 +283,20 @@ export class Execution {
     while (this.#skippedCount < SKIPPED_MAX && this.#find(name) === undefined) {
       const inserted = [...this.#taken.values()].find((one) => !one.isDelivered && maySkip(one));
       if (inserted === undefined) break;
-      this.#skippedCount += 1;
-      inserted.isDelivered = true;
-      inserted.resolve(undefined);
-      do await untilBlocked();
-      while (await this.#replayNext());
+      await this.#skip(inserted, undefined);
     }
+  }
+
+  async #skip(taken: Taken, value: unknown): Promise<void> {
+    this.#skippedCount += 1;
+    taken.isDelivered = true;
+    taken.resolve(value);
+    await this.#replayAll();
+  }
+
+  async #replayAll(): Promise<void> {
+    do await untilBlocked();
+    while (await this.#replayNext());
   }
 
   #flow(): Flow {
@@ -277,9 +310,41 @@ export class Execution {
       step: (name, execute, options) =>
         take(name, () => codeStep(workflow, name, execute, options as never)),
       sleep: (name, duration) => take(name, () => sleepStep(name, duration)),
+      patched: (id) => this.#patched(id),
       waitFor: (signal: string, options?: Parameters<typeof waitStep>[2]) =>
         take(signal, () => waitStep(workflow, signal, options)),
     };
+  }
+
+  /** Only true is recorded. False follows from the journal, which only grows. */
+  #patched(id: string): boolean {
+    if (typeof id !== 'string' || !PATCH_ID.test(id))
+      this.#stop(refused('the id of a patch', 'at most 94 letters, digits and _ . : -', id));
+    const known = this.#patches.get(id);
+    if (known !== undefined) return known;
+    const step = patchStep(id);
+    this.#checkOutsideCode(step.name);
+    const isNew = !this.#isRollingBack && this.#unreached().length === 0;
+    const isPatched = isNew || this.#recorded.get(step.name)?.data === PATCH;
+    this.#patches.set(id, isPatched);
+    if (!isPatched) return false;
+    void this.#take(step.name, () => step);
+    const marker = this.#find(step.name);
+    // The function does not wait for it.
+    if (marker !== undefined) marker.isDelivered = true;
+    return true;
+  }
+
+  /** A replay skips that code, and would miss this step. */
+  #checkOutsideCode(name: string): void {
+    if (!this.#isAdvancing && this.#host.isCodeRunning())
+      this.#stop(new UsageError(`step ${name}: the code of a step cannot take steps`));
+  }
+
+  /** EX3. */
+  #stop(error: unknown): never {
+    this.end({ kind: 'broken', error });
+    throw error;
   }
 
   #take(name: string, make: () => Step): Promise<unknown> {
@@ -287,12 +352,7 @@ export class Execution {
     const promise = new WatchedPromise<unknown>((resolve, reject) => {
       settle = { resolve, reject };
     });
-    if (!this.#isAdvancing && this.#host.isCodeRunning()) {
-      // A replay skips that code, and would miss this step.
-      const error = new UsageError(`step ${name}: the code of a step cannot take steps`);
-      this.end({ kind: 'broken', error });
-      throw error;
-    }
+    this.#checkOutsideCode(name);
     // What lost a race, or was left behind, takes no further step.
     if (this.#ending !== undefined && !this.#isRollingBack) return promise;
     try {
@@ -345,8 +405,11 @@ export class Execution {
     return taken?.step.name === name ? taken : undefined;
   }
 
+  /** Without the markers of patches, so that a deploy can remove `flow.patched`. */
   #unreached(): readonly JournalRow[] {
-    return [...this.#recorded.values()].filter(({ name }) => this.#find(name) === undefined);
+    return [...this.#recorded.values()].filter(
+      ({ name, data }) => data !== PATCH && this.#find(name) === undefined,
+    );
   }
 
   /** EX1. False: there is no recorded result to deliver. */
@@ -414,7 +477,7 @@ export class Execution {
 
   /** Records the new steps, then gives one wait its signal. False: there is none to give. */
   async #deliverSignal(batch: Batch): Promise<boolean> {
-    if (!this.#beginNewSteps(batch) || this.#ending !== undefined) return false;
+    if (!(await this.#beginNewSteps(batch)) || this.#ending !== undefined) return false;
     // In the order of their arrival, which decides a race.
     for (const [name, data] of this.#signals) {
       if (batch.isFull || this.#lateSignals.has(name)) return false;
@@ -436,7 +499,7 @@ export class Execution {
   }
 
   /** False: no step may begin any more. */
-  #beginNewSteps(batch: Batch): boolean {
+  async #beginNewSteps(batch: Batch): Promise<boolean> {
     while (!batch.isFull && this.#ending?.kind !== 'broken') {
       const compensation = this.#added.shift();
       if (compensation === undefined) break;
@@ -445,11 +508,10 @@ export class Execution {
     if (this.#isRollingBack || (this.#ending !== undefined && this.#ending.kind !== 'returned'))
       return false;
     const added = [...this.#taken.values()].filter(({ isBegun }) => !isBegun);
-    const unreached = added.length === 0 ? [] : this.#unreached();
-    for (const { step } of added) {
-      const replaced = replacementBy(this.#workflow, step, unreached);
-      if (replaced === undefined) continue;
-      this.end({ kind: 'broken', error: new NondeterminismError(this.#gid, replaced) });
+    if (added.length === 0) return true;
+    const change = await this.#changeBy(added.map(({ step }) => step));
+    if (change !== undefined) {
+      this.end({ kind: 'broken', error: new NondeterminismError(this.#gid, change) });
       return false;
     }
     for (const taken of added) {
@@ -458,6 +520,62 @@ export class Execution {
       batch.add(taken.step.begin);
     }
     return true;
+  }
+
+  /** Why these new steps must not run ahead of the recorded ones, or undefined. */
+  async #changeBy(added: readonly Step[]): Promise<string | undefined> {
+    const workflow = this.#workflow;
+    const unreached = this.#unreached().filter(({ name }) => !isWaived(workflow, name));
+    if (unreached.length === 0) return undefined;
+    for (const step of added) {
+      const change =
+        replacementBy(workflow, step, unreached) ?? insertionOf(workflow, step, unreached[0]);
+      if (change !== undefined) return change;
+    }
+    const results = unreached.map(({ name }) => this.#results.get(name));
+    const skipped = await skippedStep({
+      workflow,
+      unreached,
+      newNames: added.map(({ name }) => name),
+      likelyResult: results.find((result) => result?.status === 'succeed')?.data,
+      replayWith: (placeholder) => this.#copy().#lookAhead(placeholder),
+    });
+    return skipped && skipOf(skipped, added[0]?.name);
+  }
+
+  /** With the same journal, not yet started. */
+  #copy(): Execution {
+    const copy = new Execution(this.#workflow, this.#gid);
+    copy.#inputJson = this.#inputJson;
+    for (const [name, row] of this.#recorded) copy.#recorded.set(name, row);
+    for (const [name, data] of this.#signals) copy.#signals.set(name, data);
+    for (const result of this.#results.values()) copy.#undelivered.push(result);
+    return copy;
+  }
+
+  /** Replays, and resolves every step without a result, until no recorded step is left. */
+  async #lookAhead(placeholder: unknown): Promise<Lookahead> {
+    let isGuessed = false;
+    await this.start(this.#inputJson).catch((error: unknown) => this.end(endingBy(error)));
+    await this.#replayAll();
+    const wanted = this.#unreached();
+    // The iteration also visits the steps that are taken meanwhile.
+    for (const next of this.#taken.values()) {
+      if (next.isDelivered) continue;
+      const isOver = this.#ending !== undefined || this.#skippedCount === SKIPPED_MAX;
+      if (isOver || wanted.every(({ name }) => this.#find(name) !== undefined)) break;
+      const { schema, work } = next.step;
+      const hasValue = schema !== undefined || typeof work?.action === 'function';
+      isGuessed ||= hasValue;
+      await this.#skip(next, hasValue ? placeholder : undefined);
+    }
+    this.close();
+    const isEndless = this.#skippedCount === SKIPPED_MAX && !isGuessed;
+    return {
+      unreached: new Set(this.#unreached().map(({ name }) => name)),
+      isComplete: isEndless || this.#ending?.kind === 'returned',
+      isGuessed,
+    };
   }
 }
 

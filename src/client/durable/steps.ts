@@ -205,6 +205,21 @@ export function sleepStep(name: string, duration: Duration): Step {
   return { name, begin: { type: 'sleep', name, duration_ms: ms } };
 }
 
+/** The marker of `flow.patched`: a step that does nothing. */
+export function patchStep(id: string): Step {
+  const name = `patch:${id}`;
+  return {
+    name,
+    begin: { type: 'step', name, url: '', fingerprint: PATCH, compensation: undefined },
+    work: {
+      action: () => undefined,
+      compensate: undefined,
+      retries: DEFAULT_RETRIES,
+      timeoutMs: CODE_TIMEOUT_MS,
+    },
+  };
+}
+
 export function waitStep(
   workflow: Workflow,
   signal: string,
@@ -281,6 +296,7 @@ function retriesOf(policy: RetryPolicy): Retries {
 
 /** Ends the kind of a step with an idempotency key. */
 export const KEYED = '+key';
+export const PATCH = 'patch:';
 
 function fingerprintOf(workflow: Workflow, name: string, kind: string, content: string): string {
   const hash = createHash('sha256').update(content).digest('base64url').slice(0, 10);
@@ -296,4 +312,9 @@ export function isNamedIn(workflow: Workflow, name: string): boolean {
     literals.set(workflow, names);
   }
   return names.has(name);
+}
+
+/** The fixed beginnings of the computed names in the function's source. */
+export function namePrefixesIn(workflow: Workflow): readonly string[] {
+  return String(workflow.run).match(/(?<=['"`])[\w.:-]+(?=\$\{|['"`]\s*[+,])/g) ?? [];
 }

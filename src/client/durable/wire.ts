@@ -142,6 +142,18 @@ export interface WorkflowView {
   readonly waiting_for?: string;
   readonly error?: string;
   readonly run?: RunView;
+  /** Only on request, and while it is `prepared`. */
+  readonly history?: History;
+}
+
+export interface History {
+  readonly input: string;
+  readonly journal: readonly JournalRow[];
+}
+
+interface Page {
+  readonly transactions?: readonly { readonly gid: string }[] | null;
+  readonly next_position?: string;
 }
 
 interface Checkpoint {
@@ -231,6 +243,24 @@ export class WorkflowWire {
       undefined,
       options,
     );
+  }
+
+  async history(gid: string, options: AttemptOptions): Promise<WorkflowView> {
+    const route = `queryWorkflow?gid=${encodeURIComponent(gid)}&history=true`;
+    const view = await this.#send(route, undefined, options);
+    if (view.status !== 'prepared' || view.history !== undefined) return view;
+    throw new CoordinatorError('replayWorkflows needs Assent 0.17 or later', 200, 'none');
+  }
+
+  /** The gids of the running workflows of both kinds, in pages. */
+  async *running(options: AttemptOptions): AsyncGenerator<readonly string[]> {
+    let position = '';
+    do {
+      const route = `all?transType=workflow&status=prepared&position=${encodeURIComponent(position)}`;
+      const page = (await this.#coordinator.send(route, undefined, options)) as unknown as Page;
+      yield (page.transactions ?? []).map(({ gid }) => gid);
+      position = page.next_position ?? '';
+    } while (position !== '');
   }
 
   async cancel(gid: string, reason: string, options: AttemptOptions): Promise<void> {

@@ -5,14 +5,14 @@ import { type BranchHttpAnswer, httpAnswerOf } from '../answer.ts';
 import { branchFromQuery, type QuerySource } from '../branch.ts';
 import type { Context } from '../context.ts';
 import type { CallOptions } from '../coordinator/coordinator.ts';
-import { durationMs } from '../duration.ts';
 import { OngoingError, UsageError } from '../errors.ts';
 import { newGid } from '../gid.ts';
-import { checkFields, checkObject, checkUrl, type FieldsOf, refused } from '../given.ts';
-import { checkGid, type TransactionOptions, type TransactionRequest } from '../transaction.ts';
-import type { Signals, Workflow } from './definition.ts';
+import { checkFields, checkObject, type FieldsOf, refused } from '../given.ts';
+import { checkGid } from '../transaction.ts';
+import { type Signals, type Workflow, workflowsByName } from './definition.ts';
 import { type Host, type LocalRun, WorkflowHandle } from './handle.ts';
 import { Run } from './run.ts';
+import { checkCallback, START_OPTIONS, startRequest, type WorkflowStartOptions } from './start.ts';
 import { PROBE, verifyCallback } from './verify.ts';
 import { canonical, toJson, type WorkflowView, WorkflowWire } from './wire.ts';
 
@@ -30,12 +30,6 @@ export interface WorkerOptions {
   readonly onError?: (error: unknown, gid: string) => void;
 }
 
-export interface WorkflowStartOptions extends CallOptions {
-  /** The idempotency key. Default: a locally generated one. */
-  readonly gid?: string;
-  readonly labels?: Readonly<Record<string, string>>;
-}
-
 const OPTIONS: FieldsOf<WorkerOptions> = {
   callback: true,
   formerCallbacks: true,
@@ -44,7 +38,6 @@ const OPTIONS: FieldsOf<WorkerOptions> = {
   runsMax: true,
   onError: true,
 };
-const START_OPTIONS: FieldsOf<WorkflowStartOptions> = { gid: true, labels: true, signal: true };
 const RUNS_MAX = 1_000;
 const FORMER_CALLBACKS_MAX = 15;
 
@@ -52,7 +45,7 @@ export class Worker {
   readonly #context: Context;
   readonly #options: WorkerOptions;
   readonly #wire: WorkflowWire;
-  readonly #workflows = new Map<string, Workflow>();
+  readonly #workflows: ReadonlyMap<string, Workflow>;
   readonly #runs = new Map<Run, Promise<unknown>>();
   readonly #byGid = new Map<string, Run>();
   readonly #host: Host = {
@@ -67,8 +60,7 @@ export class Worker {
   constructor(context: Context, options: WorkerOptions) {
     checkFields(checkObject(options, 'options'), 'the options of a worker', OPTIONS);
     const { callback, formerCallbacks: former = [], workflows, runsMax = RUNS_MAX } = options;
-    checkUrl(callback, 'callback', 'the URL at which the cluster reaches this program');
-    if (!callback.includes('://')) throw refused('callback', 'a URL', callback);
+    checkCallback(callback);
     const isList = Array.isArray(former) && former.every((url) => typeof url === 'string');
     if (!isList || former.length > FORMER_CALLBACKS_MAX)
       throw refused('formerCallbacks', `a list of at most ${FORMER_CALLBACKS_MAX} URLs`, former);
@@ -77,13 +69,7 @@ export class Worker {
     this.#context = context;
     this.#options = options;
     this.#wire = new WorkflowWire(context.coordinator);
-    for (const workflow of [PROBE, ...options.workflows]) {
-      if (typeof checkObject(workflow, 'a workflow')['run'] !== 'function')
-        throw refused('a workflow', 'the result of defineWorkflow', workflow);
-      if (this.#workflows.has(workflow.name))
-        throw new UsageError(`two workflows are named ${workflow.name}`);
-      this.#workflows.set(workflow.name, workflow);
-    }
+    this.#workflows = workflowsByName([PROBE, ...options.workflows]);
   }
 
   /**
@@ -183,16 +169,7 @@ export class Worker {
   ): Promise<WorkflowHandle<Result, Declared>> {
     if (this.#state !== 'open') throw new UsageError('this worker is closed');
     const { gid, signal } = options;
-    const request: TransactionRequest = {
-      gid,
-      transactionType: 'workflow',
-      options: transactionOptionsOf(workflow, options),
-      queryPrepared: this.#options.callback,
-      customData: JSON.stringify({
-        data: Buffer.from(input).toString('base64'),
-        name: workflow.name,
-      }),
-    };
+    const request = startRequest(workflow, input, { ...options, callback: this.#options.callback });
     const run = this.#newRun(workflow, gid, this.#context.newRunId());
     const created = run.create(request, input, signal);
     const ended = this.#drive(gid, run, created);
@@ -265,19 +242,4 @@ export class Worker {
     this.#runs.set(run, ended);
     return ended;
   }
-}
-
-function transactionOptionsOf(
-  workflow: Workflow,
-  { labels }: WorkflowStartOptions,
-): TransactionOptions {
-  const { timeout, retryInterval, headers } = workflow;
-  const seconds = (duration: NonNullable<typeof timeout>): number =>
-    Math.ceil(durationMs(duration, 'a duration') / 1_000);
-  return {
-    ...(timeout === undefined ? {} : { timeoutToFailSeconds: seconds(timeout) }),
-    ...(retryInterval === undefined ? {} : { retryIntervalSeconds: seconds(retryInterval) }),
-    ...(headers === undefined ? {} : { branchHeaders: headers }),
-    ...(labels === undefined ? {} : { labels }),
-  };
 }

@@ -103,6 +103,7 @@ export const DURABLE_MUTANTS: readonly Mutant[] = [
   ]),
 ];
 
+const DEPLOYS_TEST = 'unit/client/durable/deploys.test.ts';
 const MACHINE_TEST = 'unit/engine/machine/durable.test.ts';
 const OUTAGES_TEST = 'unit/client/durable/outages.test.ts';
 
@@ -142,6 +143,41 @@ export const DURABLE_GUARD_MUTANTS: readonly GuardMutant[] = [
     testName: 'the last of all is late',
     edits: [
       { file: 'client/durable/execution.ts', replace: ' || this.#lateSignals.has(name)', by: '' },
+    ],
+  },
+  {
+    name: 'renameInLoopRuns',
+    what: 'a step that was renamed in a loop runs again',
+    testFile: DEPLOYS_TEST,
+    testName: 'with another payload stops',
+    edits: [
+      {
+        file: 'client/durable/execution.ts',
+        replace: 'return skipped && skipOf(skipped, added[0]?.name);',
+        by: 'return undefined;',
+      },
+    ],
+  },
+  {
+    name: 'strictInserts',
+    what: 'a strict workflow runs an inserted step for past iterations',
+    testFile: DEPLOYS_TEST,
+    testName: 'stops a strict workflow',
+    edits: [
+      { file: 'client/durable/changes.ts', replace: 'workflow.strict !== true ||', by: 'true ||' },
+    ],
+  },
+  {
+    name: 'patchChangesValue',
+    what: 'a patch turns true halfway through a workflow',
+    testFile: DEPLOYS_TEST,
+    testName: 'has one value for an id',
+    edits: [
+      {
+        file: 'client/durable/execution.ts',
+        replace: 'if (known !== undefined) return known;',
+        by: 'if (known === true) return known;',
+      },
     ],
   },
 ];

@@ -10,7 +10,7 @@ import { checkpointOf, Members, signalOf } from '../workflow-input.ts';
 import type { WorkflowRequests } from '../workflow-requests.ts';
 import type { TransactionBodyReader } from './transaction-body.ts';
 import { heldBytes } from './transaction-text.ts';
-import { progressView, runView } from './workflow-view.ts';
+import { historyView, progressView, runView } from './workflow-view.ts';
 
 export function workflowRoutes(
   reader: TransactionBodyReader,
@@ -47,6 +47,8 @@ export function workflowRoutes(
   async function query(request: ApiRequest): Promise<Answer> {
     const { coordinator, parameters, ticket, hold } = request;
     const gid = checkGid(parameters.text('gid'));
+    if (parameters.text('history') === 'true')
+      return answerOf(request, await requests.read(coordinator, gid, ticket), historyView);
     if (parameters.text('wait') !== 'true')
       return answerOf(request, await requests.read(coordinator, gid, ticket), progressView);
     let held = 0;

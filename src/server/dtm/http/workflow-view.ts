@@ -51,6 +51,14 @@ export function progressView(transaction: Transaction): View {
   return view;
 }
 
+/** For a replay that takes no lease. It has no idempotency keys, so nothing can be sent with it. */
+export function historyView(transaction: Transaction): View {
+  const view = statusView(transaction, true);
+  if (transaction.state.status !== 'prepared') return view;
+  const input = textOf(callbackOf(transaction.definition).payload);
+  return { ...view, history: { input, journal: journalView(transaction, 0) } };
+}
+
 function journalView({ definition, state }: Transaction, known: number): readonly View[] {
   const rows = definition.branches.slice(known);
   // A compensation is recorded with its step or later.

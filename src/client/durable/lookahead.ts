@@ -1,0 +1,56 @@
+// Tells a renamed step from an inserted one, before the new step runs. Pure.
+//
+// The function is replayed without effects, with a placeholder for each result that is not recorded.
+// After an insertion it still gets to every recorded step. After a rename it passes one by.
+
+import type { Workflow } from './definition.ts';
+import { recordedValue } from './results.ts';
+import { isNamedIn, namePrefixesIn } from './steps.ts';
+import type { JournalRow } from './wire.ts';
+
+/** How far one replay with placeholders has got. */
+export interface Lookahead {
+  readonly unreached: ReadonlySet<string>;
+  /** The function has returned, or goes on without end whatever the placeholders are. */
+  readonly isComplete: boolean;
+  /** A placeholder stood for a value, so the function may take another path with the real one. */
+  readonly isGuessed: boolean;
+}
+
+export interface LookaheadParts {
+  readonly workflow: Workflow;
+  /** The recorded steps that the function has not taken so far, in the order of the journal. */
+  readonly unreached: readonly JournalRow[];
+  readonly newNames: readonly string[];
+  /** Of the first unreached step that has succeeded. A renamed step would return the like. */
+  readonly likelyResult: string | undefined;
+  readonly replayWith: (placeholder: unknown) => Promise<Lookahead>;
+}
+
+/** The first recorded step that the function skips. An exception in a replay is no evidence. */
+export async function skippedStep(parts: LookaheadParts): Promise<JournalRow | undefined> {
+  const { unreached, likelyResult, replayWith } = parts;
+  let suspects = unreached;
+  const passed = new Set<JournalRow>();
+  for (const placeholder of [undefined, {}, recordedValue(likelyResult)]) {
+    const ahead = await replayWith(placeholder);
+    const lastReached = unreached.findLastIndex(({ name }) => !ahead.unreached.has(name));
+    for (const row of ahead.isComplete ? unreached : unreached.slice(0, lastReached + 1))
+      passed.add(row);
+    suspects = suspects.filter(
+      ({ name }) => ahead.unreached.has(name) && !(ahead.isGuessed && isStillInCode(parts, name)),
+    );
+    if (suspects.length === 0 || !ahead.isGuessed) break;
+  }
+  return suspects.find((row) => passed.has(row));
+}
+
+/** A prefix that a new step shares may be all that is left of the old name. */
+function isStillInCode({ workflow, newNames }: LookaheadParts, name: string): boolean {
+  return (
+    isNamedIn(workflow, name) ||
+    namePrefixesIn(workflow).some(
+      (prefix) => name.startsWith(prefix) && !newNames.some((other) => other.startsWith(prefix)),
+    )
+  );
+}

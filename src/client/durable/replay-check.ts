@@ -1,0 +1,110 @@
+// Replays running workflows against the code that is about to be deployed. It only reads.
+
+import type { CallOptions } from '../coordinator/coordinator.ts';
+import { messageOf, RefusedError } from '../errors.ts';
+import { checkFields, checkObject, type FieldsOf, refused } from '../given.ts';
+import { checkGid } from '../transaction.ts';
+import { Batch, EVENTS_MAX } from './batch.ts';
+import { type Workflow, workflowsByName } from './definition.ts';
+import { WorkflowNotFoundError } from './errors.ts';
+import { type Ending, Execution } from './execution.ts';
+import { PATCH } from './steps.ts';
+import type { BeginEvent, History, WorkflowEvent, WorkflowWire } from './wire.ts';
+
+export interface ReplayOptions extends CallOptions {
+  /** Default: all running workflows with one of the names, which needs the role admin. */
+  readonly gids?: readonly string[];
+}
+
+export interface ReplayFinding {
+  readonly gid: string;
+  readonly workflow: string;
+  /** Why it would stop or be rolled back. Undefined: it would go on. */
+  readonly error: string | undefined;
+  /** What it would take at its next wake-up, without a signal or the end of a timer. */
+  readonly newSteps: readonly string[];
+}
+
+export interface ReplayReport {
+  readonly replayedCount: number;
+  /** The workflows that would stop or take a new step. At most 1,000. */
+  readonly findings: readonly ReplayFinding[];
+  /** Findings beyond the first 1,000. */
+  readonly omittedCount: number;
+}
+
+const OPTIONS: FieldsOf<ReplayOptions> = { gids: true, signal: true };
+const FINDINGS_MAX = 1_000;
+const CONCURRENCY = 8;
+
+export async function replayWorkflows(
+  wire: WorkflowWire,
+  workflows: readonly Workflow[],
+  options: ReplayOptions,
+): Promise<ReplayReport> {
+  checkFields(checkObject(options, 'options'), 'the options of replayWorkflows', OPTIONS);
+  const { gids, signal } = options;
+  if (gids !== undefined && !Array.isArray(gids)) throw refused('gids', 'a list of gids', gids);
+  const byName = workflowsByName(workflows);
+  const findings: ReplayFinding[] = [];
+  const counts = { replayedCount: 0, omittedCount: 0 };
+
+  async function check(gid: string): Promise<ReplayFinding | undefined> {
+    const view = await wire.history(gid, { signal }).catch((error: unknown) => {
+      // The list also has dtm's kind of workflow, and what has been deleted since.
+      const isOther = error instanceof RefusedError || error instanceof WorkflowNotFoundError;
+      if (gids !== undefined || !isOther) throw error;
+    });
+    const workflow = byName.get(view?.workflow ?? '');
+    if (view?.history === undefined || workflow === undefined) return undefined;
+    counts.replayedCount += 1;
+    return findingOf(workflow, gid, view.history);
+  }
+
+  for await (const page of gids === undefined ? wire.running({ signal }) : [gids.map(checkGid)]) {
+    for (let at = 0; at < page.length; at += CONCURRENCY) {
+      for (const finding of await Promise.all(page.slice(at, at + CONCURRENCY).map(check))) {
+        if (finding === undefined) continue;
+        if (findings.length < FINDINGS_MAX) findings.push(finding);
+        else counts.omittedCount += 1;
+      }
+    }
+  }
+  return { ...counts, findings };
+}
+
+async function findingOf(
+  workflow: Workflow,
+  gid: string,
+  { input, journal }: History,
+): Promise<ReplayFinding | undefined> {
+  const execution = new Execution(workflow, gid);
+  const batch = new Batch(EVENTS_MAX);
+  // What follows a signal that has not been taken yet is progress, not a change.
+  const taken = new Set(journal.flatMap(({ op, name }) => (op === 'result' ? [name] : [])));
+  const rows = journal.filter(({ op, name }) => op !== 'signal' || taken.has(name));
+  try {
+    execution.merge({ status: 'prepared', run: { journal: rows } });
+    await execution.start(input).catch((error: unknown) => {
+      execution.end({ kind: 'broken', error });
+    });
+    await execution.advance(batch);
+    const ending = await execution.foreseenEnding();
+    const error = ending?.kind === 'broken' ? messageOf(ending.error) : failureOf(ending);
+    const newSteps = batch.events.flatMap((event) => (isNewStep(event) ? [event.name] : []));
+    return error === undefined && newSteps.length === 0
+      ? undefined
+      : { gid, workflow: workflow.name, error, newSteps };
+  } finally {
+    execution.close();
+  }
+}
+
+function failureOf(ending: Ending | undefined): string | undefined {
+  return ending?.kind === 'failed' ? `it would be rolled back (${ending.reason})` : undefined;
+}
+
+function isNewStep(event: WorkflowEvent): event is BeginEvent {
+  if (event.type === 'step') return event.fingerprint !== PATCH;
+  return event.type === 'sleep' || event.type === 'wait';
+}

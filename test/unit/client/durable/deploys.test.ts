@@ -1,0 +1,301 @@
+// Deploys into a billing loop that has paid three months, an hour before the fourth: renames, insertions, patches and the check before.
+
+import { describe, expect, it } from 'vitest';
+import { z } from 'zod';
+import { defineWorkflow, FailureError, type Flow, typed } from '../../../../src/client/index.ts';
+import { S, undoable, world } from './world.ts';
+
+type Month = (flow: Flow, month: number) => Promise<unknown>;
+type Settings = { strict?: boolean; changedSteps?: string[] };
+
+const plan = (each: Month, settings: Settings = {}) =>
+  defineWorkflow({
+    name: 'plan',
+    signals: { go: typed<{ price: { cents: number } }>() },
+    ...settings,
+    async run(flow) {
+      for (let month = 1; month <= 5; month += 1) {
+        if ((await each(flow, month)) === 'quit') return;
+        await flow.sleep(`month-${month}`, '30d');
+      }
+    },
+  });
+
+const RECEIPT = z.object({ receipt: z.object({ id: z.string() }) });
+const charge: Month = (flow, month) => flow.call(`charge-${month}`, undoable('charge', { month }));
+const fee: Month = (flow, month) => flow.call(`fee-${month}`, undoable('fee', { month }));
+const invoice: Month = (flow, month) =>
+  flow.call(`invoice-${month}`, undoable('charge', { month, currency: 'eur' }));
+const both =
+  (first: Month, second: Month): Month =>
+  async (flow, month) => {
+    await first(flow, month);
+    await second(flow, month);
+  };
+const patchedFee: Month = async (flow, month) =>
+  flow.patched(`fee-${month}`) && (await fee(flow, month));
+
+async function subscribed(old = plan(charge)) {
+  const at = await world({ 'retention.finishedMs': '365d' });
+  at.answers.set('/charge', () => Response.json({ receipt: { id: 'r' } }));
+  const handle = await at.cluster.run(at.deploy(old).start(old, undefined, { gid: 'g' }));
+  await at.cluster.skip('2159h');
+  const known = at.calls().length;
+  const after = async (time: `${number}${'m' | 'h' | 'd'}` = '100d') => {
+    await at.cluster.skip(time);
+    const calls = at.calls().slice(known);
+    const names = calls.map((call) => call.replace('action ', '')).join(' ');
+    return { ...(await at.cluster.run(handle.status())), calls: names };
+  };
+  const replayed = (workflow: typeof old, gids?: string[]) =>
+    at.cluster.run(at.cluster.newClient().replayWorkflows([workflow], gids && { gids }));
+  return { ...at, handle, after, replayed };
+}
+
+describe('a rename in a loop', () => {
+  const used =
+    (name: string): Month =>
+    async (flow, month) => {
+      const step = { ...undoable('charge', { month, name }), result: RECEIPT };
+      return (await flow.call(`${name}-${month}`, step)).receipt.id;
+    };
+
+  it.each<[string, Month, Month]>([
+    ['with another payload', charge, invoice],
+    ['whose result is used', used('charge'), used('invoice')],
+    [
+      'that gains a result',
+      charge,
+      async (flow, month) => {
+        const step = { ...undoable('charge', { month, v: 2 }), result: RECEIPT };
+        const { receipt } = await flow.call(`invoice-${month}`, step);
+        return receipt;
+      },
+    ],
+    ['to code', charge, (flow, month) => flow.step(`pay-${month}`, () => fetch(`${S}/charge`))],
+    ['beside an inserted step', charge, both(fee, invoice)],
+  ])('%s stops before any effect, and goes on with the earlier code', async (_name, old, next) => {
+    const at = await subscribed(plan(old));
+    at.deploy(plan(next));
+    expect(await at.after('61m')).toMatchObject({
+      status: 'running',
+      error: expect.stringContaining('step charge-1 is on record, but the function skips it'),
+      calls: '',
+    });
+    at.deploy(plan(old));
+    expect(await at.after()).toMatchObject({ status: 'succeed', calls: 'charge-4 charge-5' });
+  });
+
+  it('stops if the new names only extend the old ones, in a loop without an end', async () => {
+    const old = defineWorkflow({
+      name: 'plan',
+      async run(flow) {
+        for (let month = 1; ; month += 1) {
+          await flow.step(`charge-${month}`, () => month);
+          await flow.sleep(`month-${month}`, '30d');
+        }
+      },
+    });
+    const at = await subscribed(old as never);
+    let repeats = 0;
+    const run = async (flow: Flow) => {
+      for (let month = 1; ; month += 1) {
+        await flow.step(`charge-${2026}-${month}`, () => (repeats += 1));
+        await flow.sleep(`month-${month}`, '30d');
+      }
+    };
+    at.deploy(defineWorkflow({ name: 'plan', run }));
+    expect((await at.after('61m')).error).toContain('step charge-1 is on record');
+    expect(repeats).toBe(0);
+  });
+
+  it('stops although the function throws at a later placeholder', async () => {
+    const waiting =
+      (each: Month): Month =>
+      async (flow, month) => {
+        await each(flow, month);
+        if (month < 3) return;
+        const signal = await flow.waitFor('go', { key: `m${month}`, timeout: '40d' });
+        return (signal as { price: { cents: number } }).price.cents;
+      };
+    const at = await subscribed(plan(waiting(charge)));
+    const { findings } = await at.replayed(plan(waiting(invoice)));
+    expect(findings).toMatchObject([{ error: expect.stringContaining('function skips it') }]);
+  });
+});
+
+describe('an inserted step', () => {
+  it('runs for the past months too, unless the workflow is strict', async () => {
+    const at = await subscribed();
+    at.deploy(plan(both(charge, fee)));
+    expect(await at.after()).toMatchObject({
+      status: 'succeed',
+      calls: 'fee-1 fee-2 fee-3 charge-4 fee-4 charge-5 fee-5',
+    });
+  });
+
+  it.each<[string, unknown, (verdict: never) => boolean]>([
+    ['is true', true, (verdict) => verdict],
+    ['is false', false, (verdict) => !verdict],
+    ['has a nested field', { a: { b: 1 } }, (verdict: { a: { b: 1 } }) => verdict.a.b === 1],
+  ])('runs if the recorded steps need a result that %s', async (_name, verdict, allows) => {
+    const at = await subscribed();
+    at.deploy(
+      plan(async (flow, month) =>
+        allows((await flow.step(`check-${month}`, () => verdict)) as never)
+          ? await charge(flow, month)
+          : 'quit',
+      ),
+    );
+    expect(await at.after()).toMatchObject({ status: 'succeed', calls: 'charge-4 charge-5' });
+  });
+
+  it('runs if no placeholder passes it, but the recorded names are still in the code', async () => {
+    const at = await subscribed();
+    const run = async (flow: Flow) => {
+      if ((await flow.step('check', () => 'clear')) !== 'clear') return;
+      for (let month = 1; month <= 4; month += 1) {
+        await flow.call(`charge-${month}`, undoable('charge', { month }));
+        await flow.sleep(`month-${month}`, '30d');
+      }
+    };
+    at.deploy(defineWorkflow({ name: 'plan', run }));
+    expect(await at.after()).toMatchObject({ status: 'succeed', calls: 'charge-4' });
+  });
+
+  it('stops a strict workflow before any effect, unless it is listed', async () => {
+    const at = await subscribed();
+    at.deploy(plan(both(charge, fee), { strict: true }));
+    expect(await at.after('61m')).toMatchObject({
+      error: expect.stringContaining('the new step fee-1 comes before the recorded step month-1'),
+      calls: '',
+    });
+    at.deploy(plan(both(charge, fee), { strict: true, changedSteps: ['fee-1', 'fee-2', 'fee-3'] }));
+    expect((await at.after()).calls).toBe('fee-1 fee-2 fee-3 charge-4 fee-4 charge-5 fee-5');
+  });
+});
+
+describe('flow.patched', () => {
+  it('adds a fee from the next month on, through a crash and the removal of the patch', async () => {
+    const at = await subscribed();
+    at.deploy(plan(both(charge, patchedFee), { strict: true }));
+    expect((await at.after('30d')).calls).toBe('charge-4 fee-4');
+    at.deploy(plan(both(charge, patchedFee), { strict: true }));
+    expect((await at.after('30d')).calls).toBe('charge-4 fee-4 charge-5 fee-5');
+    const unpatched: Month = async (flow, month) => month > 3 && (await fee(flow, month));
+    at.deploy(plan(both(charge, unpatched), { strict: true }));
+    expect(await at.after()).toMatchObject({ status: 'succeed', error: undefined });
+    expect(at.errors).toEqual([]);
+  });
+
+  it('has one value for an id, so that a moved charge is made once', async () => {
+    const moved: Month = async (flow, month) =>
+      await (flow.patched('invoices') ? invoice : charge)(flow, month);
+    const at = await subscribed();
+    const workflow = plan(moved, { strict: true });
+    const worker = at.deploy(workflow);
+    expect((await at.after()).calls).toBe('charge-4 charge-5');
+    await at.cluster.run(worker.start(workflow, undefined, { gid: 'new' }));
+    expect((await at.after('31d')).calls).toBe('charge-4 charge-5 invoice-1 invoice-2');
+    expect(at.errors).toEqual([]);
+  });
+
+  it('makes a worker with the earlier code stop, instead of charging again', async () => {
+    const at = await subscribed();
+    at.deploy(plan((flow, month) => (flow.patched(`v${month}`) ? invoice : charge)(flow, month)));
+    await at.after('30d');
+    at.deploy(plan(charge));
+    expect(await at.after('61m')).toMatchObject({
+      error: expect.stringContaining('step invoice-4 is on record'),
+      calls: 'invoice-4',
+    });
+  });
+
+  it('takes the same paths in a rollback, whose compensations are code', async () => {
+    const undone: string[] = [];
+    const code =
+      (name: string): Month =>
+      (flow, month) =>
+        flow.step(`${name}-${month}`, () => name, {
+          compensate: () => undone.push(`${name}-${month}`),
+        });
+    const at = await subscribed(plan(code('old')));
+    at.deploy(plan((flow, month) => code(flow.patched(`v${month}`) ? 'new' : 'old')(flow, month)));
+    await at.after('61m');
+    await at.cluster.run(at.cluster.newClient().workflow(plan(charge), 'g').cancel());
+    expect((await at.after('1d')).status).toBe('failed');
+    expect(undone).toEqual(['new-4', 'old-3', 'old-2', 'old-1']);
+  });
+
+  it.each<[string, Month, string]>([
+    ['a bad id', async (flow) => flow.patched('a b'), 'the id of a patch'],
+    ['a call by a step', (flow) => flow.step('s', () => flow.patched('p')), 'cannot take steps'],
+  ])('stops at %s, even if the function catches that', async (_name, each, message) => {
+    const at = await subscribed();
+    at.deploy(
+      plan(both(charge, async (flow, month) => month > 3 && each(flow, month).catch(() => 0))),
+    );
+    expect((await at.after('61m')).error).toContain(message);
+  });
+});
+
+describe('replayWorkflows', () => {
+  const failing: Month = () => Promise.reject(new FailureError('no'));
+
+  it.each<[string, Month, object[], Settings?]>([
+    ['the same code', charge, []],
+    ['a patch', both(charge, patchedFee), [], { strict: true }],
+    ['an insertion', both(charge, fee), [{ error: undefined, newSteps: ['fee-1'] }]],
+    [
+      'an insertion in strict mode',
+      both(charge, fee),
+      [{ error: expect.stringContaining('fee-1 comes before'), newSteps: [] }],
+      { strict: true },
+    ],
+    ['a rename', invoice, [{ error: expect.stringContaining('charge-1'), newSteps: [] }]],
+    ['a removal', async () => 0, [{ error: expect.stringContaining('the function skips it') }]],
+    [
+      'another payload',
+      (flow, month) => flow.call(`charge-${month}`, undoable('charge')),
+      [{ error: expect.stringContaining('another method, path, payload') }],
+    ],
+    ['a bug', () => Promise.reject(new Error('oops')), [{ error: 'oops' }]],
+    ['an early failure', failing, [{ error: expect.stringContaining('ended without it') }]],
+  ])('reports on %s, and changes nothing', async (_name, each, findings, settings) => {
+    const at = await subscribed();
+    const stored = () => at.cluster.run(at.cluster.newClient().query('g'));
+    const before = await stored();
+    expect(await at.replayed(plan(each, settings))).toMatchObject({
+      replayedCount: 1,
+      findings: findings.map((finding) => ({ gid: 'g', workflow: 'plan', ...finding })),
+    });
+    expect(await stored()).toEqual(before);
+    expect(at.calls()).toHaveLength(3);
+  });
+
+  it('reads every page, and leaves out other and finished workflows', async () => {
+    const at = await subscribed();
+    const old = plan(charge);
+    const other = defineWorkflow({ name: 'other', run: (flow) => flow.sleep('nap', '9d') });
+    const worker = at.deploy(old, other);
+    const starts = Array.from({ length: 120 }, (_, n) =>
+      worker.start(old, undefined, { gid: `p${n}` }),
+    );
+    await at.cluster.run(Promise.all([...starts, worker.start(other, undefined)]));
+    await at.cluster.run(at.handle.cancel());
+    await at.cluster.skip('1m');
+    const { replayedCount, findings } = await at.replayed(plan(invoice));
+    expect([replayedCount, new Set(findings.map(({ gid }) => gid)).size]).toEqual([120, 120]);
+    expect(await at.replayed(old, ['p7', 'g'])).toMatchObject({ replayedCount: 1, findings: [] });
+    await expect(at.replayed(old, ['nobody'])).rejects.toThrow('no workflow with the gid nobody');
+  });
+
+  it('does not take the steps behind a pending signal for a change', async () => {
+    const waiting = plan(both((flow, month) => flow.waitFor('go', { key: `m${month}` }), charge));
+    const at = await subscribed(waiting);
+    at.crash();
+    const handle = at.cluster.newClient().workflow(waiting, 'g');
+    await at.cluster.run(handle.signal('go', { price: { cents: 1 } }, { key: 'm1' }));
+    expect(await at.replayed(waiting)).toMatchObject({ replayedCount: 1, findings: [] });
+  });
+});
