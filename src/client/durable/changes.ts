@@ -92,7 +92,7 @@ export function insertionOf(
   { name }: Step,
   next: JournalRow | undefined,
 ): string | undefined {
-  return workflow.strict !== true || next === undefined || isWaived(workflow, name)
+  return next === undefined || isWaived(workflow, name)
     ? undefined
     : `the new step ${name} comes before the recorded step ${next.name}. Put it behind flow.patched(), or deploy the earlier code`;
 }

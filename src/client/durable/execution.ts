@@ -29,7 +29,8 @@ import {
 } from './changes.ts';
 import { checkName, type Flow, type Workflow } from './definition.ts';
 import { type Refusal, reasonOf, StepRefusedError } from './errors.ts';
-import { type Lookahead, skippedStep } from './lookahead.ts';
+import { type Lookahead, nextToSkip, skippedStep } from './lookahead.ts';
+import { isAtEnd, isMarker, PATCH_ID } from './patches.ts';
 import { recordedValue, resultJson, whyUnrecorded } from './results.ts';
 import { callStep, codeStep, PATCH, patchStep, type Step, sleepStep, waitStep } from './steps.ts';
 import { validateTwice } from './validation.ts';
@@ -71,7 +72,6 @@ interface ExecutionHost {
 
 /** Bounds an execution's searches behind inserted steps, which never yield to the event loop. */
 const SKIPPED_MAX = 1_000;
-const PATCH_ID = /^[\w.:-]{1,94}$/;
 /** For a replay without effects. */
 const NO_HOST: ExecutionHost = { changed: ignore, isCodeRunning: () => false, leftBehind: ignore };
 
@@ -316,7 +316,6 @@ export class Execution {
     };
   }
 
-  /** Only true is recorded. False follows from the journal, which only grows. */
   #patched(id: string): boolean {
     if (typeof id !== 'string' || !PATCH_ID.test(id))
       this.#stop(refused('the id of a patch', 'at most 94 letters, digits and _ . : -', id));
@@ -324,8 +323,10 @@ export class Execution {
     if (known !== undefined) return known;
     const step = patchStep(id);
     this.#checkOutsideCode(step.name);
-    const isNew = !this.#isRollingBack && this.#unreached().length === 0;
-    const isPatched = isNew || this.#recorded.get(step.name)?.data === PATCH;
+    const isPatched =
+      this.#recorded.get(step.name)?.data === PATCH ||
+      (!this.#isRollingBack &&
+        isAtEnd(this.#workflow, [...this.#recorded.values()], (name) => this.#find(name)));
     this.#patches.set(id, isPatched);
     if (!isPatched) return false;
     void this.#take(step.name, () => step);
@@ -408,7 +409,7 @@ export class Execution {
   /** Without the markers of patches, so that a deploy can remove `flow.patched`. */
   #unreached(): readonly JournalRow[] {
     return [...this.#recorded.values()].filter(
-      ({ name, data }) => data !== PATCH && this.#find(name) === undefined,
+      (row) => !isMarker(row) && this.#find(row.name) === undefined,
     );
   }
 
@@ -527,9 +528,13 @@ export class Execution {
     const workflow = this.#workflow;
     const unreached = this.#unreached().filter(({ name }) => !isWaived(workflow, name));
     if (unreached.length === 0) return undefined;
+    // Workers with and without a patch would take each other's path for an insertion.
+    const hasPatch = this.#patches.size > 0 || [...this.#recorded.values()].some(isMarker);
+    const isStrict = workflow.strict === true || hasPatch;
     for (const step of added) {
       const change =
-        replacementBy(workflow, step, unreached) ?? insertionOf(workflow, step, unreached[0]);
+        replacementBy(workflow, step, unreached) ??
+        (isStrict ? insertionOf(workflow, step, unreached[0]) : undefined);
       if (change !== undefined) return change;
     }
     const results = unreached.map(({ name }) => this.#results.get(name));
@@ -538,7 +543,8 @@ export class Execution {
       unreached,
       newNames: added.map(({ name }) => name),
       likelyResult: results.find((result) => result?.status === 'succeed')?.data,
-      replayWith: (placeholder) => this.#copy().#lookAhead(placeholder),
+      replayWith: (placeholder) =>
+        this.#copy().#lookAhead(placeholder, isStrict && added.length === 0),
     });
     return skipped && skipOf(skipped, added[0]?.name);
   }
@@ -554,16 +560,15 @@ export class Execution {
   }
 
   /** Replays, and resolves every step without a result, until no recorded step is left. */
-  async #lookAhead(placeholder: unknown): Promise<Lookahead> {
+  async #lookAhead(placeholder: unknown, endsAtInsertion: boolean): Promise<Lookahead> {
     let isGuessed = false;
     await this.start(this.#inputJson).catch((error: unknown) => this.end(endingBy(error)));
     await this.#replayAll();
     const wanted = this.#unreached();
-    // The iteration also visits the steps that are taken meanwhile.
-    for (const next of this.#taken.values()) {
-      if (next.isDelivered) continue;
-      const isOver = this.#ending !== undefined || this.#skippedCount === SKIPPED_MAX;
-      if (isOver || wanted.every(({ name }) => this.#find(name) !== undefined)) break;
+    while (this.#ending === undefined && this.#skippedCount < SKIPPED_MAX) {
+      const next = nextToSkip([...this.#taken.values()]);
+      if (next === undefined || wanted.every(({ name }) => this.#find(name) !== undefined)) break;
+      if (endsAtInsertion && !next.isBegun && !isWaived(this.#workflow, next.step.name)) break;
       const { schema, work } = next.step;
       const hasValue = schema !== undefined || typeof work?.action === 'function';
       isGuessed ||= hasValue;

@@ -36,6 +36,8 @@ export interface ReplayReport {
 const OPTIONS: FieldsOf<ReplayOptions> = { gids: true, signal: true };
 const FINDINGS_MAX = 1_000;
 const CONCURRENCY = 8;
+const BLOCKED =
+  'the function awaits something that is not a step, so it cannot be checked. Put that into flow.step()';
 
 export async function replayWorkflows(
   wire: WorkflowWire,
@@ -89,9 +91,11 @@ async function findingOf(
       execution.end({ kind: 'broken', error });
     });
     await execution.advance(batch);
-    const ending = await execution.foreseenEnding();
-    const error = ending?.kind === 'broken' ? messageOf(ending.error) : failureOf(ending);
     const newSteps = batch.events.flatMap((event) => (isNewStep(event) ? [event.name] : []));
+    // Before it began a new step, `advance` has looked ahead.
+    const isChecked = newSteps.length > 0 && execution.ending === undefined;
+    const ending = isChecked ? undefined : await execution.foreseenEnding();
+    const error = execution.awaitsNoStep() ? BLOCKED : errorOf(ending);
     return error === undefined && newSteps.length === 0
       ? undefined
       : { gid, workflow: workflow.name, error, newSteps };
@@ -100,7 +104,8 @@ async function findingOf(
   }
 }
 
-function failureOf(ending: Ending | undefined): string | undefined {
+function errorOf(ending: Ending | undefined): string | undefined {
+  if (ending?.kind === 'broken') return messageOf(ending.error);
   return ending?.kind === 'failed' ? `it would be rolled back (${ending.reason})` : undefined;
 }
 

@@ -296,7 +296,8 @@ function retriesOf(policy: RetryPolicy): Retries {
 
 /** Ends the kind of a step with an idempotency key. */
 export const KEYED = '+key';
-export const PATCH = 'patch:';
+/** Of a patch's marker. A client before 0.17 takes it for a step that has left the code, and stops. */
+export const PATCH = 'patch::named';
 
 function fingerprintOf(workflow: Workflow, name: string, kind: string, content: string): string {
   const hash = createHash('sha256').update(content).digest('base64url').slice(0, 10);

@@ -164,7 +164,7 @@ export const DURABLE_GUARD_MUTANTS: readonly GuardMutant[] = [
     testFile: DEPLOYS_TEST,
     testName: 'stops a strict workflow',
     edits: [
-      { file: 'client/durable/changes.ts', replace: 'workflow.strict !== true ||', by: 'true ||' },
+      { file: 'client/durable/execution.ts', replace: 'workflow.strict === true ||', by: '' },
     ],
   },
   {

@@ -2,8 +2,10 @@
 
 import { describe, expect, it } from 'vitest';
 import { z } from 'zod';
+import { replacementBy } from '../../../../src/client/durable/changes.ts';
+import { patchStep, sleepStep } from '../../../../src/client/durable/steps.ts';
 import { defineWorkflow, FailureError, type Flow, typed } from '../../../../src/client/index.ts';
-import { S, undoable, world } from './world.ts';
+import { S, status, undoable, world } from './world.ts';
 
 type Month = (flow: Flow, month: number) => Promise<unknown>;
 type Settings = { strict?: boolean; changedSteps?: string[] };
@@ -163,6 +165,26 @@ describe('an inserted step', () => {
     expect(await at.after()).toMatchObject({ status: 'succeed', calls: 'charge-4' });
   });
 
+  it.each<[string, boolean, (flow: Flow) => Promise<unknown>]>([
+    ['a recorded timer', true, (flow) => flow.sleep('term', '999d')],
+    ['a recorded wait', true, (flow) => flow.waitFor('go')],
+    ['an inserted timer', false, (flow) => flow.sleep('term', '999d')],
+  ])('runs in a loop that races %s', async (_name, isRecorded, rival) => {
+    const raced = (each: Month, hasRival: boolean) =>
+      defineWorkflow({
+        ...plan(each),
+        run: (flow) =>
+          Promise.race([...(hasRival ? [rival(flow)] : []), plan(each).run(flow, undefined)]),
+      } as never) as ReturnType<typeof plan>;
+    const at = await subscribed(raced(charge, isRecorded));
+    const pause: Month = (flow, month) => flow.sleep(`pause-${month}`, '1s');
+    at.deploy(raced(both(charge, both(fee, pause)), true));
+    expect(await at.after('2h')).toMatchObject({
+      error: undefined,
+      calls: 'fee-1 fee-2 fee-3 charge-4 fee-4',
+    });
+  });
+
   it('stops a strict workflow before any effect, unless it is listed', async () => {
     const at = await subscribed();
     at.deploy(plan(both(charge, fee), { strict: true }));
@@ -206,9 +228,70 @@ describe('flow.patched', () => {
     await at.after('30d');
     at.deploy(plan(charge));
     expect(await at.after('61m')).toMatchObject({
-      error: expect.stringContaining('step invoice-4 is on record'),
+      error: expect.stringContaining('the recorded step invoice-4'),
       calls: 'invoice-4',
     });
+  });
+
+  it('makes a worker with the earlier code stop, instead of running a step that it drops', async () => {
+    const old = plan(both(charge, fee));
+    const at = await subscribed(old);
+    at.deploy(plan(both(charge, async (flow, m) => flow.patched(`free-${m}`) || fee(flow, m))));
+    await at.after('30d');
+    at.deploy(old);
+    expect(await at.after('61m')).toMatchObject({
+      error: expect.stringContaining('the new step fee-4 comes before'),
+      calls: 'charge-4',
+    });
+  });
+
+  it('stops a worker that still has it, in a workflow that was started after its removal', async () => {
+    const paid = (name: string) => ({ ...undoable('charge', { name }), result: RECEIPT });
+    const withPatch = async (flow: Flow) => {
+      if (flow.patched('invoices')) await flow.call('invoice', paid('invoice'));
+      else await flow.call('charge', paid('charge'));
+      await flow.sleep('term', '90d');
+    };
+    const without = async (flow: Flow) => {
+      await flow.call('invoice', paid('invoice'));
+      await flow.sleep('term', '90d');
+    };
+    const at = await subscribed(defineWorkflow({ name: 'plan', run: without }) as never);
+    at.deploy(defineWorkflow({ name: 'plan', run: withPatch }));
+    expect(await at.after('61m')).toMatchObject({ status: 'running', calls: '' });
+    at.deploy(defineWorkflow({ name: 'plan', run: without }));
+    expect(await at.after('1h')).toMatchObject({ status: 'succeed', calls: '' });
+  });
+
+  it('has a marker that a client before 0.17 takes for a step that has left the code', () => {
+    const { name, begin } = patchStep('p');
+    const marker = { op: 'action', name, data: (begin as { fingerprint: string }).fingerprint };
+    expect(replacementBy(plan(charge), sleepStep('s', 1), [marker as never])).toContain(
+      'step patch:p is on record, but is missing from the code',
+    );
+  });
+
+  it('turns true although an earlier deploy has removed a step', async () => {
+    const welcome: Month = async (flow, month) => month === 1 && flow.step('welcome', () => 0);
+    const at = await subscribed(plan(both(charge, welcome)));
+    at.deploy(plan(both(charge, patchedFee), { strict: true, changedSteps: ['welcome'] }));
+    expect(await at.after()).toMatchObject({
+      status: 'succeed',
+      calls: 'charge-4 fee-4 charge-5 fee-5',
+    });
+  });
+
+  it('is false before an open step that is listed, also behind an inserted one', async () => {
+    const at = await subscribed();
+    at.answers.set('/charge', status(503));
+    await at.after('61m');
+    at.answers.clear();
+    const moved: Month = async (flow, month) => {
+      if (month === 4) await fee(flow, month);
+      await (flow.patched(`v${month}`) ? invoice : charge)(flow, month);
+    };
+    at.deploy(plan(moved, { strict: true, changedSteps: ['charge-4', 'fee-4'] }));
+    expect((await at.after()).calls).toMatch(/^(charge-4 )+fee-4 charge-4 invoice-5$/);
   });
 
   it('takes the same paths in a rollback, whose compensations are code', async () => {
@@ -271,6 +354,40 @@ describe('replayWorkflows', () => {
     });
     expect(await stored()).toEqual(before);
     expect(at.calls()).toHaveLength(3);
+  });
+
+  it.each<[string, Month, string]>([
+    [
+      'a skipped step, although the function throws at every placeholder',
+      async (flow, month) => {
+        if (month === 3) void flow.sleep('nap', '1d');
+        if (month < 4) return;
+        const signal = await flow.waitFor('go');
+        return (signal as { price: { cents: number } }).price.cents;
+      },
+      'step charge-1 is on record',
+    ],
+    ['an await that is not a step', () => new Promise(() => undefined), 'that is not a step'],
+  ])('reports %s', async (_name, each, message) => {
+    const last: Month = async (flow, month) => {
+      if (month === 3) void flow.sleep('nap', '1d').then(() => charge(flow, 1));
+    };
+    const at = await subscribed(plan(last));
+    expect((await at.replayed(plan(each))).findings).toMatchObject([
+      { error: expect.stringContaining(message) },
+    ]);
+  });
+
+  it.each([
+    [false, []],
+    [true, [{ error: expect.stringContaining('step charge-3 is on record') }]],
+  ])('foresees a new step before a postponed one, with strict: %s', async (strict, findings) => {
+    const at = await subscribed();
+    const late: Month = async (flow, month) => {
+      if (month < 3) await charge(flow, month);
+      if (month === 4) await both(fee, (flow) => charge(flow, 3))(flow, month);
+    };
+    expect((await at.replayed(plan(late, { strict }))).findings).toMatchObject(findings);
   });
 
   it('reads every page, and leaves out other and finished workflows', async () => {

@@ -16,6 +16,7 @@ const FIXED = ['deadline', 'wait'] as const;
 interface Leaf {
   readonly kind: (typeof TIMED)[number] | (typeof FIXED)[number];
   readonly fails: boolean;
+  readonly isPatched: boolean;
   /** Orders the durations. */
   readonly rank: number;
 }
@@ -38,6 +39,7 @@ export function programs(kinds: 'any' | 'fixed times'): fc.Arbitrary<Part> {
   const leaf = fc.record({
     kind: fc.constantFrom(...(kinds === 'any' ? [...TIMED, ...FIXED] : FIXED)),
     fails: fc.nat(3).map((lot) => lot === 3),
+    isPatched: fc.nat(3).map((lot) => lot === 3),
     rank: fc.noBias(fc.nat(99)),
   });
   const group = (part: fc.Arbitrary<Part>): fc.Arbitrary<Part> =>
@@ -79,6 +81,7 @@ export function compile(program: Part, effects: Effects) {
     async function act(leaf: Leaf): Promise<unknown> {
       const { kind, fails } = leaf;
       const name = nameOf(leaf);
+      if (leaf.isPatched && !flow.patched(name)) throw new Error(`the patch ${name} is false`);
       if (kind === 'timedWait') return await flow.waitFor('go', { key: name, timeout: msOf(leaf) });
       if (kind === 'wait') await flow.waitFor('go', { key: name });
       else await (deadlines.get(leaf) ?? flow.sleep(name, msOf(leaf)));
