@@ -3,7 +3,8 @@
 //
 // A new step that comes before recorded ones may be inserted, which is safe. It may also be one of
 // them under a new name, which a barrier would take for new work. So it runs only if nothing
-// suggests that a recorded step is gone (see also lookahead.ts), and never in strict mode.
+// suggests that a recorded step is gone (see also lookahead.ts), and never in strict mode, which a
+// patch implies.
 
 import type { Workflow } from './definition.ts';
 import { isNamedIn, KEYED, type Step } from './steps.ts';
@@ -92,9 +93,9 @@ export function insertionOf(
   { name }: Step,
   next: JournalRow | undefined,
 ): string | undefined {
-  return next === undefined || isWaived(workflow, name)
-    ? undefined
-    : `the new step ${name} comes before the recorded step ${next.name}. Put it behind flow.patched(), or deploy the earlier code`;
+  if (next === undefined || isWaived(workflow, name)) return undefined;
+  const why = workflow.strict === true ? '' : ', and a patch has made the workflow strict';
+  return `the new step ${name} comes before the recorded step ${next.name}${why}. Put it behind flow.patched(), or deploy the code that recorded ${next.name}`;
 }
 
 export function skipOf({ name }: JournalRow, newName: string | undefined): string {

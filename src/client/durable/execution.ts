@@ -91,6 +91,8 @@ export class Execution {
   readonly #added: WorkflowEvent[] = [];
   readonly #promises = new PromiseScope((error) => this.#host.leftBehind(error));
   readonly #patches = new Map<string, boolean>();
+  /** New steps behind which a lookahead got to all recorded ones. It spares each its own. */
+  readonly #inserted = new Set<string>();
   #inputJson = '';
   #lateSignals: ReadonlySet<string> = new Set();
   /** Once a step is passed over, the function computes with values that it never had. */
@@ -537,14 +539,20 @@ export class Execution {
         (isStrict ? insertionOf(workflow, step, unreached[0]) : undefined);
       if (change !== undefined) return change;
     }
+    if (added.length > 0 && added.every(({ name }) => this.#inserted.has(name))) return undefined;
     const results = unreached.map(({ name }) => this.#results.get(name));
     const skipped = await skippedStep({
       workflow,
       unreached,
       newNames: added.map(({ name }) => name),
       likelyResult: results.find((result) => result?.status === 'succeed')?.data,
-      replayWith: (placeholder) =>
-        this.#copy().#lookAhead(placeholder, isStrict && added.length === 0),
+      replayWith: async (placeholder) => {
+        const copy = this.#copy();
+        const ahead = await copy.#lookAhead(placeholder, isStrict && added.length === 0);
+        if (unreached.every(({ name }) => !ahead.unreached.has(name)))
+          for (const { step } of copy.#taken.values()) this.#inserted.add(step.name);
+        return ahead;
+      },
     });
     return skipped && skipOf(skipped, added[0]?.name);
   }
@@ -564,7 +572,8 @@ export class Execution {
     let isGuessed = false;
     await this.start(this.#inputJson).catch((error: unknown) => this.end(endingBy(error)));
     await this.#replayAll();
-    const wanted = this.#unreached();
+    // The last one is the most likely to be still missing.
+    const wanted = this.#unreached().toReversed();
     while (this.#ending === undefined && this.#skippedCount < SKIPPED_MAX) {
       const next = nextToSkip([...this.#taken.values()]);
       if (next === undefined || wanted.every(({ name }) => this.#find(name) !== undefined)) break;

@@ -33,6 +33,7 @@ export async function skippedStep(parts: LookaheadParts): Promise<JournalRow | u
   const { unreached, likelyResult, replayWith } = parts;
   let suspects = unreached;
   const isForecast = parts.newNames.length === 0;
+  const isStillInCode = codeSearchOf(parts);
   const passed = new Set(isForecast ? unreached : []);
   for (const placeholder of [undefined, {}, recordedValue(likelyResult)]) {
     const ahead = await replayWith(placeholder);
@@ -41,7 +42,7 @@ export async function skippedStep(parts: LookaheadParts): Promise<JournalRow | u
       passed.add(row);
     const mayBeAhead = ahead.isGuessed && !isForecast;
     suspects = suspects.filter(
-      ({ name }) => ahead.unreached.has(name) && !(mayBeAhead && isStillInCode(parts, name)),
+      ({ name }) => ahead.unreached.has(name) && !(mayBeAhead && isStillInCode(name)),
     );
     if (suspects.length === 0 || !ahead.isGuessed) break;
   }
@@ -65,11 +66,9 @@ export function nextToSkip<One extends Pending>(taken: readonly One[]): One | un
 }
 
 /** A prefix that a new step shares may be all that is left of the old name. */
-function isStillInCode({ workflow, newNames }: LookaheadParts, name: string): boolean {
-  return (
-    isNamedIn(workflow, name) ||
-    namePrefixesIn(workflow).some(
-      (prefix) => name.startsWith(prefix) && !newNames.some((other) => other.startsWith(prefix)),
-    )
+function codeSearchOf({ workflow, newNames }: LookaheadParts): (name: string) => boolean {
+  const prefixes = namePrefixesIn(workflow).filter(
+    (prefix) => !newNames.some((name) => name.startsWith(prefix)),
   );
+  return (name) => isNamedIn(workflow, name) || prefixes.some((prefix) => name.startsWith(prefix));
 }

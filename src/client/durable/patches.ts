@@ -21,12 +21,15 @@ export function isAtEnd(
   rows: readonly JournalRow[],
   takenAs: (name: string) => { readonly isDelivered: boolean } | undefined,
 ): boolean {
-  const steps = rows.filter((row) => !isMarker(row));
-  // A wait can get its signal before it is on record, and a listed step may have been inserted.
-  const passed = steps.findLastIndex(
-    ({ name, op }) => op !== 'wait' && !isWaived(workflow, name) && takenAs(name)?.isDelivered,
-  );
-  return steps.every(
-    ({ name }, at) => takenAs(name) !== undefined || (at < passed && isWaived(workflow, name)),
-  );
+  let isPassed = false;
+  // From the end, so that a patch in a long replay is decided by the first row.
+  for (const row of rows.toReversed()) {
+    if (isMarker(row)) continue;
+    const taken = takenAs(row.name);
+    const isListed = isWaived(workflow, row.name);
+    if (taken === undefined && !(isPassed && isListed)) return false;
+    // A wait can get its signal before it is on record, and a listed step may have been inserted.
+    if (row.op !== 'wait' && !isListed && taken?.isDelivered === true) isPassed = true;
+  }
+  return true;
 }

@@ -315,7 +315,8 @@ export function isNamedIn(workflow: Workflow, name: string): boolean {
   return names.has(name);
 }
 
-/** The fixed beginnings of the computed names in the function's source. */
+/** The fixed beginnings of the computed names in the function's source, also those of `stepName`. */
 export function namePrefixesIn(workflow: Workflow): readonly string[] {
-  return String(workflow.run).match(/(?<=['"`])[\w.:-]+(?=\$\{|['"`]\s*[+,])/g) ?? [];
+  const found = String(workflow.run).matchAll(/['"`]([\w.:-]+)(?=\$\{|['"`]\s*([+,]))/g);
+  return [...found].map(([, text = '', next]) => (next === ',' ? `${text}:` : text));
 }

@@ -180,4 +180,44 @@ export const DURABLE_GUARD_MUTANTS: readonly GuardMutant[] = [
       },
     ],
   },
+  {
+    name: 'patchIsNotStrict',
+    what: 'a worker with a patch repeats the work of one without it',
+    testFile: DEPLOYS_TEST,
+    testName: 'stops a worker that still has it',
+    edits: [{ file: 'client/durable/execution.ts', replace: 'this.#patches.size > 0 ||', by: '' }],
+  },
+  {
+    name: 'markerIsNotStrict',
+    what: 'after the rollback of a deploy, a step that its patch dropped runs late',
+    testFile: DEPLOYS_TEST,
+    testName: 'instead of running a step that it drops',
+    edits: [
+      {
+        file: 'client/durable/execution.ts',
+        replace: ' || [...this.#recorded.values()].some(isMarker)',
+        by: '',
+      },
+    ],
+  },
+  {
+    name: 'lookaheadClearsAll',
+    what: 'one lookahead clears new steps that were not on its path',
+    testFile: DEPLOYS_TEST,
+    testName: 'only the real result of an inserted step',
+    edits: [
+      {
+        file: 'client/durable/execution.ts',
+        replace: 'added.every(({ name }) => this.#inserted.has(name))',
+        by: 'this.#inserted.size > 0',
+      },
+    ],
+  },
+  {
+    name: 'anyTextIsPrefix',
+    what: 'any text in the function passes for the old name of a renamed step',
+    testFile: DEPLOYS_TEST,
+    testName: 'another text in the function',
+    edits: [{ file: 'client/durable/steps.ts', replace: "next === ',' ?", by: 'false ?' }],
+  },
 ];

@@ -111,6 +111,35 @@ describe('a rename in a loop', () => {
     expect(repeats).toBe(0);
   });
 
+  it('stops although another text in the function begins the old name', async () => {
+    const at = await subscribed(plan(used('charge')));
+    const run = async (flow: Flow) => {
+      for (let month = 1; month <= 5; month += 1) {
+        await flow.call(`invoice-${month}`, { ...undoable('charge', { month }), result: RECEIPT });
+        await flow.sleep(`month-${month}`, '30d');
+      }
+    };
+    at.deploy(defineWorkflow({ name: 'plan', run }));
+    expect(await at.after('61m')).toMatchObject({
+      error: expect.stringContaining('step charge-1 is on record'),
+      calls: '',
+    });
+  });
+
+  it('stops where only the real result of an inserted step leads to it', async () => {
+    const at = await subscribed();
+    at.deploy(
+      plan(async (flow, month) => {
+        const version = await flow.step(`version-${month}`, () => 2);
+        await (version === 2 ? invoice : charge)(flow, month);
+      }),
+    );
+    expect(await at.after('61m')).toMatchObject({
+      error: expect.stringContaining('the new step invoice-1 may repeat its work'),
+      calls: '',
+    });
+  });
+
   it('stops although the function throws at a later placeholder', async () => {
     const waiting =
       (each: Month): Month =>
@@ -134,6 +163,15 @@ describe('an inserted step', () => {
       status: 'succeed',
       calls: 'fee-1 fee-2 fee-3 charge-4 fee-4 charge-5 fee-5',
     });
+  });
+
+  it('costs one lookahead, not one for each past month', async () => {
+    const at = await subscribed();
+    let replayCount = 0;
+    const counted: Month = async (_flow, month) => month === 1 && (replayCount += 1);
+    at.deploy(plan(both(counted, both(charge, fee))));
+    expect((await at.after('61m')).calls).toBe('fee-1 fee-2 fee-3 charge-4 fee-4');
+    expect(replayCount).toBe(2);
   });
 
   it.each<[string, unknown, (verdict: never) => boolean]>([
@@ -261,6 +299,23 @@ describe('flow.patched', () => {
     expect(await at.after('61m')).toMatchObject({ status: 'running', calls: '' });
     at.deploy(defineWorkflow({ name: 'plan', run: without }));
     expect(await at.after('1h')).toMatchObject({ status: 'succeed', calls: '' });
+  });
+
+  it('can be removed while its marker has no result', async () => {
+    const at = await subscribed();
+    // The worker dies between the checkpoint with the marker and that with its result.
+    at.answers.set('/charge', () => {
+      at.crash();
+      return Response.json({});
+    });
+    at.deploy(plan((flow, month) => Promise.all([flow.patched(`v${month}`), charge(flow, month)])));
+    await at.after('61m');
+    expect((await at.cluster.run(at.cluster.newClient().query('g')))?.branches).toContainEqual(
+      expect.objectContaining({ branchId: 'patch:v4', status: 'prepared' }),
+    );
+    at.answers.clear();
+    at.deploy(plan(charge));
+    expect(await at.after()).toMatchObject({ status: 'succeed', error: undefined });
   });
 
   it('has a marker that a client before 0.17 takes for a step that has left the code', () => {
