@@ -118,7 +118,8 @@ export interface Flow<Declared extends Signals = Signals> {
   sleep(name: string, duration: Duration): Promise<void>;
   /**
    * False in a workflow that had passed this point before a deploy added the call, and otherwise
-   * true. An id has one value for the whole workflow, so in a loop add the iteration to it.
+   * true. An id has one value for the whole workflow, so in a loop add the iteration to it. It makes
+   * the workflow `strict`.
    */
   patched(id: string): boolean;
   /** Resolves with the signal's data, or with undefined after the timeout. */

@@ -168,7 +168,9 @@ describe('an inserted step', () => {
   it('costs one lookahead, not one for each past month', async () => {
     const at = await subscribed();
     let replayCount = 0;
-    const counted: Month = async (_flow, month) => month === 1 && (replayCount += 1);
+    const counted: Month = async (_flow, month) => {
+      if (month === 1) replayCount += 1;
+    };
     at.deploy(plan(both(counted, both(charge, fee))));
     expect((await at.after('61m')).calls).toBe('fee-1 fee-2 fee-3 charge-4 fee-4');
     expect(replayCount).toBe(2);
