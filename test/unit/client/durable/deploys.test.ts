@@ -23,6 +23,7 @@ const plan = (each: Month, settings: Settings = {}) =>
     },
   });
 
+const containing = (text: string): unknown => expect.stringContaining(text);
 const RECEIPT = z.object({ receipt: z.object({ id: z.string() }) });
 const charge: Month = (flow, month) => flow.call(`charge-${month}`, undoable('charge', { month }));
 const fee: Month = (flow, month) => flow.call(`fee-${month}`, undoable('fee', { month }));
@@ -81,7 +82,7 @@ describe('a rename in a loop', () => {
     at.deploy(plan(next));
     expect(await at.after('61m')).toMatchObject({
       status: 'running',
-      error: expect.stringContaining('step charge-1 is on record, but the function skips it'),
+      error: containing('step charge-1 is on record, but the function skips it'),
       calls: '',
     });
     at.deploy(plan(old));
@@ -102,7 +103,7 @@ describe('a rename in a loop', () => {
     let repeats = 0;
     const run = async (flow: Flow) => {
       for (let month = 1; ; month += 1) {
-        await flow.step(`charge-${2026}-${month}`, () => (repeats += 1));
+        await flow.step(`charge-2026-${month}`, () => (repeats += 1));
         await flow.sleep(`month-${month}`, '30d');
       }
     };
@@ -121,7 +122,7 @@ describe('a rename in a loop', () => {
     };
     at.deploy(defineWorkflow({ name: 'plan', run }));
     expect(await at.after('61m')).toMatchObject({
-      error: expect.stringContaining('step charge-1 is on record'),
+      error: containing('step charge-1 is on record'),
       calls: '',
     });
   });
@@ -135,7 +136,7 @@ describe('a rename in a loop', () => {
       }),
     );
     expect(await at.after('61m')).toMatchObject({
-      error: expect.stringContaining('the new step invoice-1 may repeat its work'),
+      error: containing('the new step invoice-1 may repeat its work'),
       calls: '',
     });
   });
@@ -151,7 +152,7 @@ describe('a rename in a loop', () => {
       };
     const at = await subscribed(plan(waiting(charge)));
     const { findings } = await at.replayed(plan(waiting(invoice)));
-    expect(findings).toMatchObject([{ error: expect.stringContaining('function skips it') }]);
+    expect(findings).toMatchObject([{ error: containing('function skips it') }]);
   });
 });
 
@@ -179,7 +180,7 @@ describe('an inserted step', () => {
   it.each<[string, unknown, (verdict: never) => boolean]>([
     ['is true', true, (verdict) => verdict],
     ['is false', false, (verdict) => !verdict],
-    ['has a nested field', { a: { b: 1 } }, (verdict: { a: { b: 1 } }) => verdict.a.b === 1],
+    ['has a nested field', { a: { b: 1 } }, (verdict: { a: { b: number } }) => verdict.a.b === 1],
   ])('runs if the recorded steps need a result that %s', async (_name, verdict, allows) => {
     const at = await subscribed();
     at.deploy(
@@ -210,12 +211,12 @@ describe('an inserted step', () => {
     ['a recorded wait', true, (flow) => flow.waitFor('go')],
     ['an inserted timer', false, (flow) => flow.sleep('term', '999d')],
   ])('runs in a loop that races %s', async (_name, isRecorded, rival) => {
-    const raced = (each: Month, hasRival: boolean) =>
-      defineWorkflow({
-        ...plan(each),
-        run: (flow) =>
-          Promise.race([...(hasRival ? [rival(flow)] : []), plan(each).run(flow, undefined)]),
-      } as never) as ReturnType<typeof plan>;
+    const raced = (each: Month, hasRival: boolean): ReturnType<typeof plan> => ({
+      ...plan(each),
+      async run(flow: never, input: never) {
+        await Promise.race([...(hasRival ? [rival(flow)] : []), plan(each).run(flow, input)]);
+      },
+    });
     const at = await subscribed(raced(charge, isRecorded));
     const pause: Month = (flow, month) => flow.sleep(`pause-${month}`, '1s');
     at.deploy(raced(both(charge, both(fee, pause)), true));
@@ -229,7 +230,7 @@ describe('an inserted step', () => {
     const at = await subscribed();
     at.deploy(plan(both(charge, fee), { strict: true }));
     expect(await at.after('61m')).toMatchObject({
-      error: expect.stringContaining('the new step fee-1 comes before the recorded step month-1'),
+      error: containing('the new step fee-1 comes before the recorded step month-1'),
       calls: '',
     });
     at.deploy(plan(both(charge, fee), { strict: true, changedSteps: ['fee-1', 'fee-2', 'fee-3'] }));
@@ -256,6 +257,7 @@ describe('flow.patched', () => {
     const at = await subscribed();
     const workflow = plan(moved, { strict: true });
     const worker = at.deploy(workflow);
+    expect((await at.after('61m')).calls).toBe('charge-4');
     expect((await at.after()).calls).toBe('charge-4 charge-5');
     await at.cluster.run(worker.start(workflow, undefined, { gid: 'new' }));
     expect((await at.after('31d')).calls).toBe('charge-4 charge-5 invoice-1 invoice-2');
@@ -268,7 +270,7 @@ describe('flow.patched', () => {
     await at.after('30d');
     at.deploy(plan(charge));
     expect(await at.after('61m')).toMatchObject({
-      error: expect.stringContaining('the recorded step invoice-4'),
+      error: containing('the recorded step invoice-4'),
       calls: 'invoice-4',
     });
   });
@@ -280,7 +282,7 @@ describe('flow.patched', () => {
     await at.after('30d');
     at.deploy(old);
     expect(await at.after('61m')).toMatchObject({
-      error: expect.stringContaining('the new step fee-4 comes before'),
+      error: containing('the new step fee-4 comes before'),
       calls: 'charge-4',
     });
   });
@@ -310,7 +312,12 @@ describe('flow.patched', () => {
       at.crash();
       return Response.json({});
     });
-    at.deploy(plan((flow, month) => Promise.all([flow.patched(`v${month}`), charge(flow, month)])));
+    at.deploy(
+      plan((flow, month) => {
+        flow.patched(`v${month}`);
+        return charge(flow, month);
+      }),
+    );
     await at.after('61m');
     expect((await at.cluster.run(at.cluster.newClient().query('g')))?.branches).toContainEqual(
       expect.objectContaining({ branchId: 'patch:v4', status: 'prepared' }),
@@ -389,18 +396,18 @@ describe('replayWorkflows', () => {
     [
       'an insertion in strict mode',
       both(charge, fee),
-      [{ error: expect.stringContaining('fee-1 comes before'), newSteps: [] }],
+      [{ error: containing('fee-1 comes before'), newSteps: [] }],
       { strict: true },
     ],
-    ['a rename', invoice, [{ error: expect.stringContaining('charge-1'), newSteps: [] }]],
-    ['a removal', async () => 0, [{ error: expect.stringContaining('the function skips it') }]],
+    ['a rename', invoice, [{ error: containing('charge-1'), newSteps: [] }]],
+    ['a removal', async () => 0, [{ error: containing('the function skips it') }]],
     [
       'another payload',
       (flow, month) => flow.call(`charge-${month}`, undoable('charge')),
-      [{ error: expect.stringContaining('another method, path, payload') }],
+      [{ error: containing('another method, path, payload') }],
     ],
     ['a bug', () => Promise.reject(new Error('oops')), [{ error: 'oops' }]],
-    ['an early failure', failing, [{ error: expect.stringContaining('ended without it') }]],
+    ['an early failure', failing, [{ error: containing('ended without it') }]],
   ])('reports on %s, and changes nothing', async (_name, each, findings, settings) => {
     const at = await subscribed();
     const stored = () => at.cluster.run(at.cluster.newClient().query('g'));
@@ -431,13 +438,13 @@ describe('replayWorkflows', () => {
     };
     const at = await subscribed(plan(last));
     expect((await at.replayed(plan(each))).findings).toMatchObject([
-      { error: expect.stringContaining(message) },
+      { error: containing(message) },
     ]);
   });
 
   it.each([
     [false, []],
-    [true, [{ error: expect.stringContaining('step charge-3 is on record') }]],
+    [true, [{ error: containing('step charge-3 is on record') }]],
   ])('foresees a new step before a postponed one, with strict: %s', async (strict, findings) => {
     const at = await subscribed();
     const late: Month = async (flow, month) => {
