@@ -4,7 +4,10 @@ import { expect, it, onTestFinished, vi } from 'vitest';
 import * as steps from '../../../../src/client/durable/steps.ts';
 import { defineWorkflow, type Flow, fetchHandler } from '../../../../src/client/index.ts';
 import { Admin } from '../../../../src/engine/operations/index.ts';
+import { ProgramPorts } from '../../../../src/testing/client-ports.ts';
+import { startMemoryCluster } from '../../../../src/testing/cluster.ts';
 import { startCluster } from '../../../../src/testing/index.ts';
+import { S, workflowOf } from './world.ts';
 
 const CHARGE = { url: 'http://pay/charges', idempotency: 'key' } as const;
 
@@ -155,4 +158,29 @@ it('below cluster version 12, only steps with a key are rejected', async () => {
   await cluster.skip('1s');
   expect((await cluster.run(handle.status())).error).toContain(message);
   expect(cluster.calls.filter(({ url }) => url.startsWith('http://pay'))).toEqual([]);
+});
+
+it.each([
+  [1_000, ['/charge']],
+  [2 * 86_400_000, []],
+])('a worker that was suspended for %i ms after it got a key calls %j', async (sleptMs, paths) => {
+  const cluster = await startMemoryCluster({ services: { [S]: () => Response.json({}) } });
+  onTestFinished(() => cluster.close());
+  const ports = new ProgramPorts(cluster);
+  let offsetMs = 0;
+  // The monotonic clock stands still meanwhile.
+  const clock = { ...ports.clock, wallMs: () => ports.clock.wallMs() + offsetMs };
+  const transport: typeof ports.transport = (request) =>
+    ports.transport(request).finally(() => {
+      offsetMs = sleptMs;
+    });
+  const workflow = workflowOf((flow) =>
+    flow.call('charge', { url: `${S}/charge`, idempotency: 'key' }),
+  );
+  const worker = cluster
+    .newClient({}, Object.assign(Object.create(ports) as ProgramPorts, { clock, transport }))
+    .worker({ callback: 'http://program/', workflows: [workflow], verifyCallback: false });
+  await cluster.run(worker.start(workflow, undefined, { gid: 'g' }));
+  await cluster.skip(100);
+  expect(cluster.calls.map(({ url }) => new URL(url).pathname)).toEqual(paths);
 });
