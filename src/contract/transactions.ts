@@ -97,6 +97,7 @@ const row = z.object({
     .boolean()
     .describe('Whether the transaction waits for this call, sleep or signal now.'),
   wanted: z.boolean().describe('Whether this compensation has been decided.'),
+  committed: z.literal(true).optional().describe('A commit point has made this step final.'),
   after: z.array(rowNumber).describe('The rows that come before it, if they are called at all.'),
   compensates: rowNumber.nullable().describe('The row that it undoes, or in whose place it runs.'),
   createdMs: time,

@@ -57,6 +57,11 @@ export function drawPlan(random: Prng, accounts: number, waitMsMax: number): Par
   });
 }
 
+/** Whether a commit point follows the part. */
+export function commits({ amount }: Part): boolean {
+  return amount % 3 === 0;
+}
+
 const approval: Schema<boolean> = {
   '~standard': {
     version: 1,
@@ -137,6 +142,7 @@ export function plannedWorkflow(services: Services, timeout?: number) {
         const approved = await run(flow, part, at);
         if (approved === false) throw new FailureError('not approved');
         if (approved === true) signalled.push(at);
+        if (commits(part)) await flow.commit();
       }
       return signalled;
     },

@@ -52,7 +52,7 @@ export function checkSucceeded(ended: Ended): void {
   demand(sum === 0, 'MONEY', `${gid} succeeded, and its movements sum to ${sum}`);
 }
 
-/** `failed`: the effects on every account cancel out. */
+/** `failed`: the effects on every account cancel out, but for those of committed steps. */
 export function checkFailed(ended: Ended): void {
   const { gid, type } = ended.transaction.definition;
   if (type === 'tcc') requireNone(ended, 'confirm');
@@ -62,13 +62,29 @@ export function checkFailed(ended: Ended): void {
     requireNone(ended, 'local');
   }
   requireNothingHeld(ended, 'failed');
+  const committed = checkCommitted(ended);
   const net = new Map<number, number>();
-  for (const { account, amount } of ended.effects) {
-    net.set(account, (net.get(account) ?? 0) + amount);
+  for (const { account, amount, branchId } of ended.effects) {
+    if (!committed.includes(branchId)) net.set(account, (net.get(account) ?? 0) + amount);
   }
   for (const [account, amount] of net) {
     demand(amount === 0, 'MONEY', `${gid} failed and leaves ${amount} on account ${account}`);
   }
+}
+
+/** Returns the committed steps. Each stands, and together they are whole transfers. */
+function checkCommitted({ transaction: { definition, state }, effects }: Ended): readonly string[] {
+  const { gid, branches } = definition;
+  const steps = branches.filter((_, row) => state.branches[row]?.isCommitted);
+  let sum = 0;
+  for (const step of steps) {
+    const own = effects.filter(({ branchId }) => branchId === step.branchId);
+    const ops = own.map(({ op }) => op).join();
+    demand(ops === 'action', 'MONEY', `${gid}/${step.branchId} is committed, and has had: ${ops}`);
+    sum += own[0]!.amount;
+  }
+  demand(sum === 0, 'MONEY', `the committed steps of ${gid} sum to ${sum}`);
+  return steps.map(({ branchId }) => branchId);
 }
 
 /** Every row of `op` that is recorded as a success, or must be by now. */

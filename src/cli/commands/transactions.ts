@@ -172,8 +172,8 @@ function showRows({ rows, nowMs }: Detail, view: View): Lines {
           branch: ({ branchId }) => branchId,
           ...columnIfUsed(rows, 'name', ({ stepName }) => stepName),
           op: ({ op }) => op,
-          status: ({ status, awaited }) =>
-            awaited ? view.colors.yellow('awaited') : view.state(status),
+          status: ({ status, awaited, committed }) =>
+            awaited ? view.colors.yellow('awaited') : view.state(committed ? 'committed' : status),
           tries: ({ attemptCount }) => attemptCount,
           'next retry': ({ nextTryMs }) => view.when(nextTryMs, nowMs),
           url: ({ url }) => url,

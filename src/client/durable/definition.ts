@@ -117,6 +117,11 @@ export interface Flow<Declared extends Signals = Signals> {
   ): Promise<Serialized<Result>>;
   sleep(name: string, duration: Duration): Promise<void>;
   /**
+   * Makes the steps that have succeeded final, so that a rollback compensates only later ones. It
+   * first waits until no call or code is running, and holds for all parallel branches.
+   */
+  commit(): Promise<void>;
+  /**
    * False in a workflow that had passed this point before a deploy added the call, and otherwise
    * true. An id has one value for the whole workflow, so in a loop add the iteration to it. It makes
    * the workflow `strict`.

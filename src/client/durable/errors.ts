@@ -56,26 +56,30 @@ const REASON_CHARS_MAX = 8_192;
 const STATED = /^(failed|refused|exhausted|cancelled)(?:: |$)/;
 const STEP = /^step ([\w.:-]+) /;
 
-/** The workflow has ended as `failed`. After a force stop its steps stand, so the outcome is `unknown`. */
+/** The workflow has ended as `failed`. If steps stand, after a commit point or a force stop, the outcome is `unknown`. */
 export class WorkflowFailedError extends FailureError {
   readonly gid: string;
   readonly kind: WorkflowFailure;
   /** The step that was refused, or that used up its attempts. */
   readonly step: string | undefined;
   readonly reason: string;
+  /** The steps before its last commit point. They were not compensated. */
+  readonly committed: readonly string[];
 
-  constructor(gid: string, stored: string, isForced: boolean) {
+  constructor(gid: string, stored: string, isForced: boolean, committed: readonly string[] = []) {
     const [prefix = '', stated] = STATED.exec(stored) ?? [];
     const reason = stored.slice(prefix.length);
-    super(
-      `workflow ${gid} was ${isForced ? 'stopped by force' : 'rolled back'}: ${reason || stored}`,
-    );
+    const last = committed.at(-1);
+    const extent = last === undefined ? '' : ` to its commit point after step ${last}`;
+    const end = isForced ? 'stopped by force' : `rolled back${extent}`;
+    super(`workflow ${gid} was ${end}: ${reason || stored}`);
+    this.committed = committed;
     this.gid = gid;
     this.reason = reason;
     const unstated = stored.startsWith('Timeout after') ? 'timeout' : 'cancelled';
     this.kind = isForced ? 'stopped' : ((stated as WorkflowFailure | undefined) ?? unstated);
     this.step = stated === 'refused' || stated === 'exhausted' ? STEP.exec(reason)?.[1] : undefined;
-    if (isForced) afterEffect(this);
+    if (isForced || last !== undefined) afterEffect(this);
   }
 }
 

@@ -27,6 +27,7 @@ import {
   replacementBy,
   skipOf,
 } from './changes.ts';
+import { CommitPoints } from './commit-points.ts';
 import { checkName, type Flow, type Workflow } from './definition.ts';
 import { type Refusal, reasonOf, StepRefusedError } from './errors.ts';
 import { type Lookahead, nextToSkip, skippedStep } from './lookahead.ts';
@@ -93,6 +94,7 @@ export class Execution {
   readonly #patches = new Map<string, boolean>();
   /** New steps behind which a lookahead got to all recorded ones. It spares each its own. */
   readonly #inserted = new Set<string>();
+  readonly #commits = new CommitPoints();
   #inputJson = '';
   #lateSignals: ReadonlySet<string> = new Set();
   /** Once a step is passed over, the function computes with values that it never had. */
@@ -213,14 +215,20 @@ export class Execution {
     const missing = missingOf(this.#workflow, this.#unreached());
     if (missing !== undefined)
       return { kind: 'broken', error: new NondeterminismError(this.#gid, missing) };
+    const misuse = this.#commits.missingAwait();
+    if (misuse !== undefined) return { kind: 'broken', error: misuse };
     if (ending.kind === 'failed') return ending;
     // A missing `await` must not let the workflow succeed without one of its steps.
+    const unhandled = this.#unhandled();
+    return unhandled.length === 0 ? ending : endingBy(unhandled[0]);
+  }
+
+  /** What steps and helper functions have thrown that nothing has awaited, the decisive one first. */
+  #unhandled(): readonly unknown[] {
     for (const { refusal, promise } of this.#taken.values())
-      if (refusal !== undefined && !promise.isAwaited)
-        return { kind: 'failed', reason: reasonOf(refusal) };
-    // Nor without a helper function that has thrown.
-    const endings = this.#promises.unhandled().map(endingBy);
-    return endings.find(({ kind }) => kind === 'broken') ?? endings[0] ?? ending;
+      if (refusal !== undefined && !promise.isAwaited) return [refusal];
+    const errors = this.#promises.unhandled();
+    return [...errors.filter((error) => failureIn(error) === undefined), ...errors];
   }
 
   /** After `advance`: how it has ended, or the stop that lies ahead because it skips a step. */
@@ -284,8 +292,14 @@ export class Execution {
   async #skipTo(name: string, maySkip: (taken: Taken) => boolean): Promise<void> {
     while (this.#skippedCount < SKIPPED_MAX && this.#find(name) === undefined) {
       const inserted = [...this.#taken.values()].find((one) => !one.isDelivered && maySkip(one));
-      if (inserted === undefined) break;
-      await this.#skip(inserted, undefined);
+      if (inserted !== undefined) await this.#skip(inserted, undefined);
+      else if (!this.#commits.isWaiting) break;
+      else {
+        // A deploy has added it, and it waits for a step that no longer runs.
+        this.#skippedCount += 1;
+        this.#commits.settle([]);
+        await this.#replayAll();
+      }
     }
   }
 
@@ -313,9 +327,40 @@ export class Execution {
         take(name, () => codeStep(workflow, name, execute, options as never)),
       sleep: (name, duration) => take(name, () => sleepStep(name, duration)),
       patched: (id) => this.#patched(id),
+      commit: () => this.#commit(),
       waitFor: (signal: string, options?: Parameters<typeof waitStep>[2]) =>
         take(signal, () => waitStep(workflow, signal, options)),
     };
+  }
+
+  #commit(): Promise<void> {
+    this.#checkOutsideCode('commit');
+    // What lost a race, or was left behind, commits nothing.
+    if (this.#ending !== undefined && !this.#isRollingBack) return new Promise(ignore);
+    this.#host.changed();
+    return this.#commits.request();
+  }
+
+  /** commit-points.ts CM1. False: no commit can be passed now. */
+  #passCommits(): boolean {
+    if (!this.#commits.isWaiting || (this.#ending !== undefined && !this.#isRollingBack))
+      return false;
+    const error = this.#commits.missingAwait();
+    if (error !== undefined) {
+      this.end({ kind: 'broken', error });
+      return false;
+    }
+    for (const { step, isDelivered } of this.#taken.values())
+      if (step.work !== undefined && !isDelivered) return false;
+    this.#commits.settle(this.#unhandled());
+    return true;
+  }
+
+  /** commit-points.ts CM2. It cannot be undone, so code that does not fit the journal records none. */
+  #recordCommit(batch: Batch): void {
+    if (!this.#commits.hasEvent || this.#isRollingBack || batch.isFull) return;
+    if (this.#unreached().every(({ name }) => isWaived(this.#workflow, name)))
+      batch.add(this.#commits.takeEvent());
   }
 
   #patched(id: string): boolean {
@@ -415,8 +460,9 @@ export class Execution {
     );
   }
 
-  /** EX1. False: there is no recorded result to deliver. */
+  /** EX1. False: there is no commit to pass, and no recorded result to deliver. */
   async #replayNext(): Promise<boolean> {
+    if (this.#passCommits()) return true;
     const at = this.#undelivered.findIndex(({ name }) => this.#find(name) !== undefined);
     const [result] = at < 0 ? [] : this.#undelivered.splice(at, 1);
     if (result !== undefined) await this.#deliver(result);
@@ -454,6 +500,9 @@ export class Execution {
       taken.resolve(undefined);
       return;
     }
+    const row = this.#recorded.get(name);
+    if (begin.type === 'step' && row !== undefined && row.committed !== true && !isMarker(row))
+      this.#commits.noteSuccess(name);
     const why = whyUnrecorded(data);
     if (why !== undefined) {
       this.#deliverUnrecorded(taken, why);
@@ -503,6 +552,7 @@ export class Execution {
 
   /** False: no step may begin any more. */
   async #beginNewSteps(batch: Batch): Promise<boolean> {
+    this.#recordCommit(batch);
     while (!batch.isFull && this.#ending?.kind !== 'broken') {
       const compensation = this.#added.shift();
       if (compensation === undefined) break;

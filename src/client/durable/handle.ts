@@ -20,6 +20,8 @@ export interface WorkflowStatus {
   /** The last error of the step, compensation or callback that is being retried. */
   readonly error: string | undefined;
   readonly rollbackReason: string | undefined;
+  /** The steps that `flow.commit()` has made final. Absent if there are none. */
+  readonly committed?: readonly string[];
 }
 
 /** Resolves with the last response that a run in this process got. */
@@ -102,12 +104,14 @@ export class WorkflowHandle<Result = unknown, Declared extends Signals = Signals
   }
 
   async status(options: CallOptions = {}): Promise<WorkflowStatus> {
-    const { status, waiting_for: waitingFor, error, reason } = await this.#query(false, options);
+    const view = await this.#query(false, options);
+    const { status, waiting_for: waitingFor, error, reason, committed } = view;
     return {
       status: status === 'prepared' || status === 'submitted' ? 'running' : status,
       waitingFor,
       error,
       rollbackReason: reason,
+      ...(committed && { committed }),
     };
   }
 
@@ -118,7 +122,12 @@ export class WorkflowHandle<Result = unknown, Declared extends Signals = Signals
     let view = await unlessCancelled(this.#run, options.signal);
     for (let polls = 0; view?.status !== 'succeed'; polls += 1) {
       if (view?.status === 'failed')
-        throw new WorkflowFailedError(this.gid, view.reason ?? '', view.forced === true);
+        throw new WorkflowFailedError(
+          this.gid,
+          view.reason ?? '',
+          view.forced === true,
+          view.committed,
+        );
       const ageMs = clock.nowMs() - startedMs;
       const pauseMs =
         ageMs < PAUSE_AFTER_MS ? PAUSE_MS_MIN : Math.min(PAUSE_MS_MAX, ageMs * PAUSE_SHARE);

@@ -73,6 +73,7 @@ export type WorkflowEvent =
   | { readonly type: 'compensation'; readonly name: string; readonly compensation: Compensation }
   | { readonly type: 'compensated'; readonly name: string }
   | { readonly type: 'reject'; readonly name: string; readonly detail: string }
+  | { readonly type: 'commit'; readonly steps: readonly string[] }
   | { readonly type: 'complete'; readonly result: string }
   | { readonly type: 'fail'; readonly reason: string }
   | { readonly type: 'error'; readonly detail: string }
@@ -90,6 +91,8 @@ export interface JournalRow {
   readonly data?: string | undefined;
   /** Of an action. Nodes before 0.15 do not say. */
   readonly has_compensation?: boolean;
+  /** Of an action that a commit point has made final. It then lacks `has_compensation`. */
+  readonly committed?: true;
 }
 
 export interface OpenStep {
@@ -139,6 +142,8 @@ export interface WorkflowView {
   readonly result?: string;
   readonly reason?: string;
   readonly forced?: true;
+  /** The steps that are final. A run is told only when the workflow has failed. */
+  readonly committed?: readonly string[];
   readonly waiting_for?: string;
   readonly error?: string;
   readonly run?: RunView;

@@ -93,6 +93,7 @@ export function notUndone({ definition, state }: Transaction): readonly string[]
   for (const [row, { branchId, op }] of definition.branches.entries()) {
     const wanted = state.branches[row - 1]?.wanted === true;
     if ((op !== 'action' && op !== 'business') || undone.has(branchId)) continue;
+    if (state.branches[row]?.isCommitted === true) continue;
     if (ran(state.branches[row]) || wanted) branchIds.add(branchId);
   }
   return [...branchIds];

@@ -13,6 +13,7 @@ import { IncompleteTransactionError, type TopicPage } from '../state/index.ts';
 import { isHistoryDamaged, isStateLost, StoreError } from '../store/index.ts';
 import {
   ADDED_COMPENSATION_VERSION,
+  COMMIT_POINT_VERSION,
   headerOptionsOf,
   type Transaction,
   type WorkflowEvent,
@@ -143,6 +144,7 @@ export class LocalCoordinator implements Coordinator {
 
   readonly #knowsAuthoring = (): boolean => this.#deps.isAtLeast(AUTHORING_VERSION);
   readonly #knowsKeys = (): boolean => this.#deps.isAtLeast(PROVIDERS_VERSION);
+  readonly #knowsCommitPoints = (): boolean => this.#deps.isAtLeast(COMMIT_POINT_VERSION);
   readonly #knowsAddedCompensations = (): boolean =>
     this.#deps.isAtLeast(ADDED_COMPENSATION_VERSION);
 
@@ -173,6 +175,10 @@ export class LocalCoordinator implements Coordinator {
     if (usesKeys(request) && !this.#knowsKeys()) {
       const message = `a step has an idempotency key, and ${notFinalized(PROVIDERS_VERSION)}`;
       return this.#executeIfUpgraded(request, timeoutMs, this.#knowsKeys, message);
+    }
+    if (hasCommitPoint(request) && !this.#knowsCommitPoints()) {
+      const message = `the workflow has a commit point, and ${notFinalized(COMMIT_POINT_VERSION)}`;
+      return this.#executeIfUpgraded(request, timeoutMs, this.#knowsCommitPoints, message);
     }
     const sent =
       request.kind === 'submit' && this.#deps.commitsEachResult?.() === true
@@ -288,6 +294,10 @@ function eventsOf(request: OperationRequest): readonly WorkflowEvent[] {
 
 function addsCompensation(request: OperationRequest): boolean {
   return eventsOf(request).some(({ type }) => type === 'compensation');
+}
+
+function hasCommitPoint(request: OperationRequest): boolean {
+  return eventsOf(request).some(({ type }) => type === 'commit');
 }
 
 function usesKeys(request: OperationRequest): boolean {

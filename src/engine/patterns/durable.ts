@@ -7,6 +7,7 @@
 //   DW2. While a lease is live, the cluster calls nothing. So a compensation does not overtake a
 //        running step, unless that outlasts the lease.
 //   DW3. A rollback compensates every step that was recorded, whatever its result, the last first.
+//        The exception is a step that has succeeded and was made final by a commit point.
 //   DW4. A refused step is compensated also if the workflow succeeds. An earlier attempt of it may
 //        still arrive, and only the compensation closes its barrier.
 //   DW5. It ends only when all these compensations have succeeded.
@@ -32,10 +33,9 @@ import {
 import { earliest, heldResults, OWN_CALL_ROW, recordedResults } from './attempts.ts';
 import {
   awaitsReplay,
-  compensatedRows,
+  committedSteps,
   compensationRows,
   isCompensating,
-  isCompensation,
   isDurable,
   isProgramFailing,
   isProgramsTurn,
@@ -206,8 +206,9 @@ export function rollingBack(
   draft.status = 'aborting';
   draft.updateTimeMs = timeMs;
   draft.rollbackReason = truncateText(reason, REASON_BYTES_MAX);
+  const due = new Set(compensationRows({ definition, state }));
   draft.branches = state.branches.map((progress, row) =>
-    isCompensation(definition.branches[row]?.op) ? { ...progress, wanted: true } : progress,
+    due.has(row) ? { ...progress, wanted: true } : progress,
   );
   return { definition, state: draft };
 }
@@ -224,7 +225,7 @@ export function withReplayPlanned(
   if (!hasBegun || !isDurable(after) || own === undefined) return after;
   if ((at.clusterVersion ?? 0) < ADDED_COMPENSATION_VERSION) return after;
   const steps = definition.branches.filter(({ op }) => op === 'action');
-  if (compensatedRows(definition).length === steps.length) return after;
+  if (compensationRows(after).length + committedSteps(after).length === steps.length) return after;
   const draft = draftOf(state);
   draft.branches = state.branches.with(OWN_CALL_ROW, {
     ...freshProgress(own.createTimeMs, definition.baseIntervalMs),

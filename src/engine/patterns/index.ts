@@ -20,6 +20,7 @@ export { asDurable, rollingBack, withReplayPlanned } from './durable.ts';
 export { type ImportedRecord, type ImportTerms, importedTransaction } from './imported.ts';
 export {
   awaitsReplay,
+  committedSteps,
   compensatedRows,
   isCompensating,
   isCompensation,

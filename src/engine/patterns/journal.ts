@@ -87,8 +87,18 @@ export function lateSignals(transaction: Transaction): readonly string[] {
   return pendingSignals(transaction).flatMap(({ name, atMs }) => (atMs >= endMs ? [name] : []));
 }
 
-export function compensationRows({ definition }: Transaction): readonly number[] {
-  return definition.branches.flatMap(({ op }, row) => (isCompensation(op) ? [row] : []));
+/** The compensations that a rollback makes. */
+export function compensationRows({ definition, state }: Transaction): readonly number[] {
+  return compensatedRows(definition).flatMap(([row, step]) =>
+    state.branches[step]?.isCommitted === true ? [] : [row],
+  );
+}
+
+/** The steps that a commit point has made final, in the order in which they began. */
+export function committedSteps({ definition, state }: Transaction): readonly string[] {
+  return definition.branches
+    .filter((_, row) => state.branches[row]?.isCommitted === true)
+    .map(({ branchId }) => branchId);
 }
 
 /** Compensations run one at a time, the last step's first. Undefined: none is left. */

@@ -143,7 +143,7 @@ export function withCompensationsAligned(transaction: Transaction, timeMs: numbe
     if (stored.key === undefined || !isCompensation(definition.branches[row]?.op)) continue;
     const at = actionRowOf(transaction, row);
     const action = branches[at];
-    if (action === undefined) continue;
+    if (action === undefined || action.isCommitted === true) continue;
     const isNeedless =
       action.status === 'failed' ||
       (action.status === 'prepared' && action.key?.sinceMs === undefined);

@@ -356,7 +356,9 @@ export function packProgress(progress: BranchProgress, baseMs: number): unknown 
     progress.firstAttempts.map((attempt) => packAttempt(attempt, baseMs)),
     progress.lastAttempts.map((attempt) => packAttempt(attempt, baseMs)),
   ];
-  return key === undefined ? fields : [...fields, null, JSON.stringify(key)];
+  const keyText = key === undefined ? null : JSON.stringify(key);
+  if (progress.isCommitted === true) return [...fields, null, keyText, true];
+  return keyText === null ? fields : [...fields, null, keyText];
 }
 
 type ProgressFields = readonly [
@@ -374,7 +376,8 @@ type ProgressFields = readonly [
   readonly (readonly unknown[])[],
   // Reserved: up to 0.5 this meant that an alert was delivered. Do not reuse the position.
   (true | null)?,
-  string?,
+  (string | null)?,
+  true?,
 ];
 
 export function unpackProgress(row: number | readonly unknown[], baseMs: number): BranchProgress {
@@ -395,8 +398,9 @@ export function unpackProgress(row: number | readonly unknown[], baseMs: number)
     firstAttempts: first.map((attempt) => unpackAttempt(attempt, baseMs)),
     lastAttempts: last.map((attempt) => unpackAttempt(attempt, baseMs)),
   };
-  const key = fields[13];
-  return key === undefined ? progress : { ...progress, key: JSON.parse(key) as IdempotencyKey };
+  const key = fields[13] ?? null;
+  const keyed = key === null ? progress : { ...progress, key: JSON.parse(key) as IdempotencyKey };
+  return fields[14] === true ? { ...keyed, isCommitted: true } : keyed;
 }
 
 function progressFields(row: number | readonly unknown[]): ProgressFields {

@@ -5,6 +5,9 @@ import type { ProviderCall } from './types.ts';
 /** From this cluster version on, a compensation may be recorded after its step, and a rollback waits for that. */
 export const ADDED_COMPENSATION_VERSION = 10;
 
+/** From this cluster version on, a workflow may have commit points. */
+export const COMMIT_POINT_VERSION = 12;
+
 /** Without a URL it is code. */
 export interface Compensation {
   readonly url: string;
@@ -53,6 +56,8 @@ export type WorkflowEvent =
   | { readonly type: 'compensated'; readonly name: string }
   /** The signal's data is invalid. The wait goes on, and another signal may be sent. */
   | { readonly type: 'reject'; readonly name: string; readonly detail: string }
+  /** These steps have succeeded, and no rollback compensates them. */
+  | { readonly type: 'commit'; readonly steps: readonly string[] }
   /** `result` is base64, as dtm's clients store it. */
   | { readonly type: 'complete'; readonly result: string }
   | { readonly type: 'fail'; readonly reason: string }

@@ -306,6 +306,8 @@ export interface BranchProgress {
   readonly lastAttempts: readonly Attempt[];
   /** Requires cluster version 12. */
   readonly key?: IdempotencyKey | undefined;
+  /** A commit point has made this step of a durable workflow final. */
+  readonly isCommitted?: true;
 }
 
 /** What is fixed when the transaction is created or submitted. */

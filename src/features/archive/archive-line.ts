@@ -97,6 +97,7 @@ function rowOf({ definition, state }: Transaction, row: number) {
     payload: branch.payload,
     status: progress.status,
     wanted: progress.wanted,
+    committed: progress.isCommitted,
     createdMs: progress.createTimeMs,
     finishedMs: progress.finishTimeMs,
     attemptCount: progress.attemptCount,

@@ -262,6 +262,7 @@ function progressView(progress: Progress, awaited: boolean, shown: Shown) {
     status: progress.status,
     awaited,
     wanted: progress.wanted,
+    committed: progress.isCommitted,
     createdMs: progress.createTimeMs,
     finishedMs: progress.finishTimeMs ?? null,
     nextTryMs: awaited ? (progress.retryAtMs ?? null) : null,

@@ -78,10 +78,10 @@ export class Members {
     throw wrongType(this.placeOf(key), `an integer from ${min} to ${max}`, value);
   }
 
-  list(key: string): readonly unknown[] {
+  list(key: string, lengthMax = EVENTS_MAX): readonly unknown[] {
     const value = this.#object[key] ?? [];
-    if (Array.isArray(value) && value.length <= EVENTS_MAX) return value as readonly unknown[];
-    throw wrongType(this.placeOf(key), `an array of at most ${EVENTS_MAX}`, value);
+    if (Array.isArray(value) && value.length <= lengthMax) return value as readonly unknown[];
+    throw wrongType(this.placeOf(key), `an array of at most ${lengthMax}`, value);
   }
 
   /** Lets a reader of plain JSON look at the members. */
@@ -131,6 +131,7 @@ function eventOf(event: Members, limits: InputLimits): WorkflowEvent {
     ...(['step', 'sleep', 'wait', 'result', 'attempt', 'compensated', 'reject'] as const),
     'compensation',
     'keyed_step',
+    'commit',
     ...(['complete', 'fail', 'error', 'suspend'] as const),
   );
   const name = (): string => checkName(event.text('name'), event.placeOf('name'));
@@ -170,6 +171,13 @@ function eventOf(event: Members, limits: InputLimits): WorkflowEvent {
       return { type, name: name() };
     case 'reject':
       return { type, name: name(), detail: detail() };
+    case 'commit':
+      return {
+        type,
+        steps: event
+          .list('steps', limits.rowsMax)
+          .map((one) => checkName(one, event.placeOf('steps'))),
+      };
     case 'complete':
       return { type, result: Buffer.from(data('result')).toString('base64') };
     case 'fail':

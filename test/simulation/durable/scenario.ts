@@ -4,7 +4,7 @@
 import type { WorkflowHandle } from '../../../src/client/index.ts';
 import type { AppliedEntry } from '../../../src/engine/machine/index.ts';
 import type { BranchCall } from '../../../src/engine/targets/index.ts';
-import { drawPlan, type Part } from '../../helpers/planned-workflow.ts';
+import { commits, drawPlan, type Part } from '../../helpers/planned-workflow.ts';
 import { drawReplicaOptions, type ReplicaOptions } from '../options.ts';
 import type { Prng } from '../prng.ts';
 import type { ReplicaHost } from '../replica-host.ts';
@@ -34,7 +34,9 @@ export class DurableWorkflows implements Scenario {
   readonly #fleet: Fleet<Part[]>;
   /** By gid and part: whether its signal was accepted. */
   readonly #signals = new Map<string, Map<number, boolean>>();
+  readonly #plans = new Map<string, readonly Part[]>();
   readonly #counts = {
+    'durable.partialRollbacks': 0,
     'durable.started': 0,
     'durable.signals': 0,
     'durable.refused': 0,
@@ -80,6 +82,7 @@ export class DurableWorkflows implements Scenario {
 
   /** A workflow that has succeeded got exactly the signals that were accepted. */
   missingAtEnd(): undefined {
+    for (const [gid, plan] of this.#plans) this.#checkCommitPoints(gid, plan);
     for (const [gid, told] of this.#signals) {
       const { status, result } = this.#world.oracle.transaction(gid)!.state;
       if (status !== 'succeed') continue;
@@ -95,6 +98,27 @@ export class DurableWorkflows implements Scenario {
     return undefined;
   }
 
+  /** By the plan: a step is final if a later part has begun behind a commit point, and not without one. */
+  #checkCommitPoints(gid: string, plan: readonly Part[]): void {
+    const { definition, state } = this.#world.oracle.transaction(gid)!;
+    const steps = definition.branches.flatMap(({ op, branchId }, row) =>
+      op === 'action'
+        ? [{ branchId, part: Number(branchId.split('-')[1]), ...state.branches[row]! }]
+        : [],
+    );
+    const reached = Math.max(...steps.map(({ part }) => part));
+    for (const { branchId, part, status, isCommitted = false } of steps) {
+      const isWrong = isCommitted
+        ? !plan.slice(part).some(commits)
+        : status === 'succeed' && plan.slice(part, reached).some(commits);
+      if (isWrong)
+        throw new InvariantViolated('DURABLE', `${gid}/${branchId} has committed: ${isCommitted}`);
+    }
+    this.#plans.delete(gid);
+    if (state.status === 'failed' && steps.some(({ isCommitted }) => isCommitted))
+      this.#counts['durable.partialRollbacks']++;
+  }
+
   async #live(gid: string, random: Prng): Promise<void> {
     const { client, participants } = this.#world;
     const plan = drawPlan(random, participants.bank.balances.length, WAIT_MS_MAX);
@@ -103,6 +127,7 @@ export class DurableWorkflows implements Scenario {
       worker.start(workflows[which]!, plan, { gid }),
     );
     client.accepted(gid);
+    this.#plans.set(gid, plan);
     this.#counts['durable.started']++;
     const handleAt = ({ client: own, worker, workflows }: Program<Part[]>) =>
       random.chance(0.5)

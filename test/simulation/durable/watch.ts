@@ -40,6 +40,11 @@ export class DurableWatch {
       );
     }
     const rows = rowsOf(after);
+    for (const [row, { branchId, isCommitted }] of rows.entries()) {
+      if (isCommitted === before.state.branches[row]?.isCommitted) continue;
+      demand(isCommitted === true, `${gid}/${branchId} is no longer committed`);
+      demand(before.state.status === 'prepared', `${gid}/${branchId} is committed in a rollback`);
+    }
     for (const { op, branchId, status } of rows.slice(before.state.branches.length)) {
       const step = rows.find(
         (row) => row.branchId === branchId && ['sleep', 'wait'].includes(row.op),

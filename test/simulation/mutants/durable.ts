@@ -20,6 +20,21 @@ function mutant(
 }
 
 export const DURABLE_MUTANTS: readonly Mutant[] = [
+  mutant('compensateCommitted', 1, 'a rollback goes past a commit point', [
+    JOURNAL,
+    'state.branches[step]?.isCommitted === true ? [] : [row]',
+    '[row]',
+  ]),
+  mutant('commitInRollback', 1, 'a commit point is recorded after a cancellation', [
+    CHECKPOINT,
+    'isRunning ? commit(draft, event) : undefined',
+    'commit(draft, event)',
+  ]),
+  mutant('forgetCommit', 1, 'a commit point is not stored', [
+    'engine/state/record-codec.ts',
+    'fields[14] === true ? { ...keyed, isCommitted: true } : keyed',
+    'keyed',
+  ]),
   mutant('sleepEndsEarly', 1, 'any checkpoint ends a sleep', [
     TIMERS,
     ' || endMs > draft.at.timeMs) break;',

@@ -28,6 +28,7 @@ import { useWords } from './words.ts';
 
 export const BADGES = {
   succeed: { tone: 'good', icon: Check },
+  committed: { tone: 'good', icon: Check },
   failed: { tone: 'bad', icon: X },
   retrying: { tone: 'warn', icon: RotateCw },
   unknown: { tone: 'warn', icon: CircleHelp },

@@ -62,6 +62,7 @@ function timerState({ op, status, awaited }: Row) {
 export function stateOf(row: Row, detail: Detail) {
   const { status } = detail;
   if (isTimer(row)) return timerState(row);
+  if (row.committed) return 'committed';
   if (row.status !== 'prepared') return row.status;
   // A program records its step before it runs it.
   if (row.op === 'action' && row.attemptCount === 0 && isTypedWorkflow(detail))

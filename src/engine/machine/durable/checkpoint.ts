@@ -2,7 +2,7 @@
 //
 // Invariants
 //   CP1. Only the run that holds the lease records anything, and each of its checkpoints once.
-//   CP2. No step is recorded after a rollback has begun, so none escapes its compensation.
+//   CP2. No step or commit point is recorded after a rollback has begun, so none escapes its compensation.
 //   CP3. Results are appended only by checkpoints: first the run's own, then the timers that have
 //        ended. So their order is the one in which the function saw them.
 //   CP4. A run is not suspended while the journal has something that it has not seen.
@@ -132,6 +132,8 @@ function record(draft: WorkflowDraft, event: WorkflowEvent): string | undefined 
       return recordAttempt(draft, event);
     case 'reject':
       return rejectSignal(draft, event);
+    case 'commit':
+      return isRunning ? commit(draft, event) : undefined;
     case 'complete':
       if (isRunning) complete(draft, event.result);
       return undefined;
@@ -198,7 +200,8 @@ function addCompensation(draft: WorkflowDraft, event: Event<'compensation'>): st
   if (problem !== undefined) return problem;
   appendCompensation(draft, name, compensation);
   const { status } = draft.state;
-  if (status === 'aborting' || (status === 'submitted' && needsClosing(step)))
+  const isUndone = status === 'aborting' && step.isCommitted !== true;
+  if (isUndone || (status === 'submitted' && needsClosing(step)))
     draft.change(draft.rows.length - 1, { wanted: true });
   return undefined;
 }
@@ -254,6 +257,18 @@ function rejectSignal(draft: WorkflowDraft, { name, detail }: Event<'reject'>): 
   draft.recordAttempt(row, { outcome: 'failure', detail, durationMs: 0, intervalMs: 0 });
   draft.close(row, 'failed');
   return undefined;
+}
+
+function commit(draft: WorkflowDraft, { steps }: Event<'commit'>): string | undefined {
+  const left = new Set(steps);
+  for (const [row, { op, branchId }] of draft.rows.entries()) {
+    if (op === 'action' && draft.progressOf(row)?.status === 'succeed' && left.delete(branchId))
+      draft.change(row, { isCommitted: true });
+  }
+  const [name] = left;
+  return name === undefined
+    ? undefined
+    : `step ${name} has not succeeded, so it cannot be committed`;
 }
 
 /** A provider has no barrier to close. */

@@ -9,7 +9,12 @@
 //   G3. A job aborts nothing whose outcome may have been decided elsewhere. That takes an operator
 //       who has looked at it.
 
-import { compensationsOfAnyLeader, createPatterns, isDurable } from '../../patterns/index.ts';
+import {
+  committedSteps,
+  compensationsOfAnyLeader,
+  createPatterns,
+  isDurable,
+} from '../../patterns/index.ts';
 import { isFromOldCluster, withLostActions } from '../../state/index.ts';
 import {
   type Decision,
@@ -58,6 +63,7 @@ export function planAbort(stored: Transaction, occasion: Occasion): Plan {
   const inCode = isDurable(stored)
     ? wanted.filter(({ op }) => op === 'rollback').map(({ branchId }) => branchId)
     : [];
+  const committed = committedSteps(stored);
   const summary = isFinal(after.state.status)
     ? `The ${type} fails at once, and none of its steps is called.`
     : `The ${type} is rolled back. What ran or may have run is undone in ${branchesText(compensated)}.`;
@@ -66,6 +72,9 @@ export function planAbort(stored: Transaction, occasion: Occasion): Plan {
     ...(left.length === 0
       ? []
       : [`What ran in ${branchesText(left)} is NOT undone, because there is no URL for that.`]),
+    ...(committed.length === 0
+      ? []
+      : [`What ran in ${branchesText(committed)} is NOT undone, because it was committed.`]),
     ...(inCode.length === 0
       ? []
       : [`Only its program can undo ${branchesText(inCode)}, so it must be up.`]),

@@ -5,6 +5,7 @@ import { describeTransaction, lastError } from '../../../engine/machine/index.ts
 import {
   callbackOf,
   calledInsteadOf,
+  committedSteps,
   isCompensating,
   isCompensation,
   isProgramsTurn,
@@ -32,11 +33,18 @@ import { textOf } from '../input-limits.ts';
 
 type View = Record<string, unknown>;
 
-function statusView({ definition, state }: Transaction, isNamed: boolean): View {
+function committedView(transaction: Transaction): readonly string[] | undefined {
+  const steps = committedSteps(transaction);
+  return steps.length === 0 ? undefined : steps;
+}
+
+function statusView(transaction: Transaction, isNamed: boolean): View {
+  const { definition, state } = transaction;
   const { status } = state;
   const view: View = { workflow: isNamed ? nameOfTransaction(definition) : undefined, status };
   if (status === 'succeed') view['result'] = Buffer.from(state.result, 'base64').toString();
   if (status === 'aborting' || status === 'failed') view['reason'] = state.rollbackReason;
+  if (status === 'failed') view['committed'] = committedView(transaction);
   if (state.forced !== undefined) view['forced'] = true;
   return view;
 }
@@ -45,6 +53,7 @@ function statusView({ definition, state }: Transaction, isNamed: boolean): View 
 export function progressView(transaction: Transaction): View {
   const view = statusView(transaction, true);
   const { status, updateTimeMs } = transaction.state;
+  view['committed'] ??= committedView(transaction);
   if (isFinal(status)) return view;
   view['waiting_for'] = describeTransaction(transaction, updateTimeMs).waitingFor;
   view['error'] = lastError(transaction)?.text;
@@ -75,7 +84,10 @@ function journalView({ definition, state }: Transaction, known: number): readonl
       name,
       status: progress?.status,
       data: data !== undefined && progress?.key ? splitStepPayload(data).fingerprint : data,
-      has_compensation: op === 'action' ? compensated.has(name) : undefined,
+      // So no client adds a compensation to a final step.
+      has_compensation:
+        op === 'action' && !progress?.isCommitted ? compensated.has(name) : undefined,
+      committed: progress?.isCommitted,
     };
   });
 }

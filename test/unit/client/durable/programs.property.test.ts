@@ -130,11 +130,13 @@ async function play(part: Part, outages: readonly Outage[]) {
         .catch((error: unknown) => expect(error).toBeInstanceOf(RefusedError));
     }
     if (cluster.records.newest('g')?.hasEnded !== true) await cluster.ended('g');
+    let committed: readonly string[] = [];
     const outcome = await cluster.run(handle.result()).catch((error: unknown) => {
       if (!(error instanceof WorkflowFailedError)) throw error;
+      committed = error.committed;
       return error.message;
     });
-    const effects = { applied: [...ledger.applied].sort(), undone: ledger.undone };
+    const effects = { applied: [...ledger.applied].sort(), undone: ledger.undone, committed };
     return { ...counted, end: { outcome, effects, errors: program.errors } };
   } finally {
     await cluster.close();
@@ -154,8 +156,9 @@ function outagesOf(downMsMax: number): fc.Arbitrary<readonly Outage[]> {
 async function check(part: Part, outages: readonly Outage[]): Promise<void> {
   const { requests, end } = await play(part, []);
   expect(end.errors).toEqual([]);
+  const { applied, undone, committed } = end.effects;
   if (typeof end.outcome === 'string')
-    expect(end.effects.undone).toEqual(expect.arrayContaining(end.effects.applied));
+    expect(applied.filter((step) => !undone.includes(step))).toEqual(committed.toSorted());
   const placed = outages.map((outage) => ({ ...outage, at: outage.at % requests }));
   expect((await play(part, placed)).end).toEqual(end);
 }

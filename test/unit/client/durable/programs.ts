@@ -17,6 +17,8 @@ interface Leaf {
   readonly kind: (typeof TIMED)[number] | (typeof FIXED)[number];
   readonly fails: boolean;
   readonly isPatched: boolean;
+  /** A commit point follows it. */
+  readonly commits: boolean;
   /** Orders the durations. */
   readonly rank: number;
 }
@@ -40,6 +42,7 @@ export function programs(kinds: 'any' | 'fixed times'): fc.Arbitrary<Part> {
     kind: fc.constantFrom(...(kinds === 'any' ? [...TIMED, ...FIXED] : FIXED)),
     fails: fc.nat(3).map((lot) => lot === 3),
     isPatched: fc.nat(3).map((lot) => lot === 3),
+    commits: fc.nat(3).map((lot) => lot === 3),
     rank: fc.noBias(fc.nat(99)),
   });
   const group = (part: fc.Arbitrary<Part>): fc.Arbitrary<Part> =>
@@ -108,7 +111,11 @@ export function compile(program: Part, effects: Effects) {
     }
 
     async function evaluate(part: Part): Promise<unknown> {
-      if (!('parts' in part)) return await act(part).finally(() => seen.push(nameOf(part)));
+      if (!('parts' in part)) {
+        const value = await act(part).finally(() => seen.push(nameOf(part)));
+        if (part.commits) await flow.commit();
+        return value;
+      }
       const { kind, parts } = part;
       switch (kind) {
         case 'sequence':

@@ -1,0 +1,192 @@
+// `flow.commit()`: what a rollback compensates afterwards (commit-points.ts CM1 and commit-points.ts CM2).
+
+import { describe, expect, it } from 'vitest';
+import { FailureError, type Flow } from '../../../../src/client/index.ts';
+import { begun, S, status, undoable, type World, workflowOf, world } from './world.ts';
+
+const undone = (at: World) => at.calls().filter((call) => !call.startsWith('action'));
+
+const billing =
+  (commits = true) =>
+  async (flow: Flow) => {
+    for (let month = 1; month <= 4; month += 1) {
+      await flow.call(`charge-${month}`, undoable('charge'));
+      await flow.call(`receipt-${month}`, undoable('receipt'));
+      if (commits) await flow.commit();
+      await flow.sleep(`month-${month}`, '1h');
+    }
+  };
+const TWO_MONTHS = ['charge-1', 'receipt-1', 'charge-2', 'receipt-2'];
+
+describe('a rollback after a commit', () => {
+  it('compensates only the later steps, and the error says what stands', async () => {
+    const at = await world();
+    const handle = await begun(at, billing());
+    await at.cluster.skip('90m');
+    expect(await at.cluster.run(handle.status())).toMatchObject({ committed: TWO_MONTHS });
+    at.answers.set('/receipt', status(409));
+    expect(await at.failure(handle)).toMatchObject({
+      kind: 'refused',
+      outcome: 'unknown',
+      committed: TWO_MONTHS,
+      message:
+        'workflow g was rolled back to its commit point after step receipt-2: step receipt-3 was refused',
+    });
+    expect(undone(at)).toEqual(['compensate receipt-3', 'compensate charge-3']);
+  });
+
+  it('needs no program, even if committed steps have no compensation or one in code', async () => {
+    const at = await world();
+    const workflow = workflowOf(async (flow) => {
+      await flow.call('mail', { url: `${S}/mail` });
+      await flow.step('book', () => 1, { compensate: () => undefined });
+      await flow.commit();
+      await flow.call('hold', undoable('hold'));
+      await flow.waitFor('go');
+    });
+    await at.cluster.run(at.deploy(workflow).start(workflow, undefined, { gid: 'g' }));
+    await at.cluster.skip('1m');
+    at.crash();
+    const handle = at.cluster.client.workflow(workflow, 'g');
+    await at.cluster.run(handle.cancel());
+    await at.cluster.skip('1m');
+    expect(await at.cluster.run(handle.status())).toMatchObject({ status: 'failed' });
+    expect(undone(at)).toEqual(['compensate hold']);
+  });
+
+  it('refunds no committed step with an idempotency key', async () => {
+    const at = await world();
+    const handle = await begun(at, async (flow) => {
+      await flow.call('first', { ...undoable('first'), idempotency: 'key' });
+      await flow.commit();
+      await flow.call('second', { ...undoable('second'), idempotency: 'key' });
+      throw new FailureError('no');
+    });
+    await at.failure(handle);
+    const paths = at.cluster.calls.map(({ url }) => new URL(url).pathname);
+    expect(paths).toEqual(['/first', '/second', '/undo-second']);
+  });
+
+  it('still closes the barrier of a step that was refused before it', async () => {
+    const at = await world();
+    at.answers.set('/card', status(409));
+    const handle = await begun(at, async (flow) => {
+      await flow.call('card', undoable('card')).catch(() => flow.call('cash', undoable('cash')));
+      await flow.commit();
+      throw new FailureError('no');
+    });
+    expect(await at.failure(handle)).toMatchObject({ committed: ['cash'] });
+    expect(undone(at)).toEqual(['compensate card']);
+  });
+
+  it('keeps the step if the function has a bug right behind the commit', async () => {
+    const at = await world();
+    const handle = await begun(at, async (flow) => {
+      await flow.call('charge', undoable('charge'));
+      await flow.commit();
+      throw new TypeError('bug');
+    });
+    await at.cluster.skip('1s');
+    at.crash();
+    await at.cluster.run(at.cluster.client.workflow(workflowOf(billing()), 'g').cancel());
+    expect(await at.failure(handle)).toMatchObject({ committed: ['charge'] });
+    expect(undone(at)).toEqual([]);
+  });
+});
+
+it('a cancellation that comes first wins', async () => {
+  const at = await world();
+  const canceller = at.cluster.client.workflow(workflowOf(billing()), 'g');
+  at.answers.set('/receipt', async () => {
+    await canceller.cancel();
+    return Response.json({});
+  });
+  const handle = await begun(at, billing());
+  expect(await at.failure(handle)).toMatchObject({ committed: [], outcome: 'none' });
+  expect(undone(at)).toEqual(['compensate receipt-1', 'compensate charge-1']);
+});
+
+describe('beside a parallel branch', () => {
+  const transfer = async (flow: Flow) => {
+    await flow.call('debit', undoable('debit'));
+    await flow.call('check', undoable('check'));
+    await flow.call('credit', undoable('credit'));
+  };
+  const beside = async (flow: Flow) => {
+    const other = transfer(flow);
+    await flow.call('fee', undoable('fee'));
+    await flow.commit();
+    await other;
+    throw new FailureError('no');
+  };
+
+  it('it waits for the calls of that branch', async () => {
+    const at = await world();
+    const { committed } = (await at.failure(await begun(at, beside))) as { committed: string[] };
+    expect(committed.toSorted()).toEqual(['check', 'credit', 'debit', 'fee']);
+    expect(undone(at)).toEqual([]);
+  });
+
+  it('it throws a refusal that nothing has awaited, and commits nothing', async () => {
+    const at = await world();
+    at.answers.set('/credit', status(409));
+    const error = await at.failure(await begun(at, beside));
+    expect(error).toMatchObject({ kind: 'refused', step: 'credit', committed: [] });
+    expect(undone(at)).toHaveLength(4);
+  });
+
+  it('it does not wait for a timer or a signal', async () => {
+    const at = await world();
+    const handle = await begun(at, (flow) => Promise.race([flow.waitFor('go'), billing()(flow)]));
+    await at.cluster.skip('90m');
+    expect(await at.cluster.run(handle.status())).toMatchObject({ committed: TWO_MONTHS });
+  });
+});
+
+describe('a commit without await stops the workflow', () => {
+  it.each<[string, (flow: Flow) => Promise<unknown>]>([
+    ['before a step', (flow) => flow.call('ship', undoable('ship'))],
+    ['before a failure', () => Promise.reject(new FailureError('no'))],
+  ])('%s', async (_, next) => {
+    const at = await world();
+    await begun(at, async (flow) => {
+      await flow.call('charge', undoable('charge'));
+      void flow.commit();
+      await next(flow);
+    });
+    await at.cluster.skip('1s');
+    expect(at.errors).toEqual(['UsageError: flow.commit() must be awaited at once']);
+    expect(at.calls()).toEqual(['action charge']);
+  });
+});
+
+describe('a deploy', () => {
+  async function deployed(before: boolean, run: (flow: Flow) => Promise<unknown>) {
+    const at = await world();
+    const handle = await begun(at, billing(before));
+    await at.cluster.skip('90m');
+    at.deploy({ ...workflowOf(run), strict: true });
+    at.answers.set('/receipt', status(409));
+    return { at, handle };
+  }
+
+  it.each([
+    ['adds a commit, which then covers the past months', false],
+    ['removes a commit, and the past months stay final', true],
+  ])('%s', async (_, before) => {
+    const { at, handle } = await deployed(before, billing(!before));
+    expect(await at.failure(handle)).toMatchObject({ committed: TWO_MONTHS });
+    expect(undone(at)).toEqual(['compensate receipt-3', 'compensate charge-3']);
+  });
+
+  it('commits nothing with code that does not fit the journal', async () => {
+    const { at, handle } = await deployed(false, async (flow) => {
+      await flow.call('charge-1', undoable('charge'));
+      await flow.commit();
+      await flow.call('other', undoable('other'));
+    });
+    await at.cluster.skip('1h');
+    expect(at.errors[0]).toContain('receipt-1');
+    expect(await at.cluster.run(handle.status())).not.toHaveProperty('committed');
+  });
+});
