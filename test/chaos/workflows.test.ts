@@ -69,7 +69,7 @@ it('ends every workflow once, with the signals that were accepted', async () => 
       onError: (error) => error instanceof UnavailableError || errors.push(error),
     });
   let worker = deploy();
-  const ends = { succeeded: 0, failed: 0, cancelled: 0, signals: 0 };
+  const ends = { succeeded: 0, failed: 0, cancelled: 0, signals: 0, partial: 0 };
 
   async function live(gid: string, own: Prng) {
     const plan = drawPlan(own, ACCOUNTS, 600);
@@ -87,11 +87,14 @@ it('ends every workflow once, with the signals that were accepted', async () => 
           kind === 'wait' && later(() => handle().signal('approval', true, { key: String(at) })),
       ),
     ]);
+    let committed = 0;
     const result = await client
       .workflow(workflow, gid)
       .result()
       .catch((error: unknown) => {
         if (!(error instanceof WorkflowFailedError)) throw error;
+        committed = error.committed.length;
+        if (committed > 0) ends.partial++;
       });
     if (result === undefined) ends[isCancelled ? 'cancelled' : 'failed']++;
     else {
@@ -101,7 +104,7 @@ it('ends every workflow once, with the signals that were accepted', async () => 
       ends.signals += result.length;
     }
     const moves = plan.filter(({ kind }) => kind !== 'sleep' && kind !== 'wait').length;
-    return { gid, effects: result === undefined ? undefined : 2 * moves };
+    return { gid, committed, effects: result === undefined ? undefined : 2 * moves };
   }
 
   const lived: Awaited<ReturnType<typeof live>>[] = [];
@@ -138,11 +141,11 @@ it('ends every workflow once, with the signals that were accepted', async () => 
   console.log(JSON.stringify(ends));
   expect(errors).toEqual([]);
   expect(bank.total).toBe(opening);
-  for (const { gid, effects } of lived) {
+  for (const { gid, committed, effects } of lived) {
     const ops = (ledger.get(gid) ?? []).map(({ op }) => op);
     const done = ops.filter((op) => op === 'action').length;
     expect([gid, done, ops.length - done]).toEqual(
-      effects === undefined ? [gid, done, done] : [gid, effects, 0],
+      effects === undefined ? [gid, done, done - committed] : [gid, effects, 0],
     );
   }
   for (const count of Object.values(ends)) expect(count).toBeGreaterThan(0);

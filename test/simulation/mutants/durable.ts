@@ -118,6 +118,7 @@ export const DURABLE_MUTANTS: readonly Mutant[] = [
   ]),
 ];
 
+const COMMITS_TEST = 'unit/client/durable/commit-points.test.ts';
 const DEPLOYS_TEST = 'unit/client/durable/deploys.test.ts';
 const MACHINE_TEST = 'unit/engine/machine/durable.test.ts';
 const OUTAGES_TEST = 'unit/client/durable/outages.test.ts';
@@ -234,5 +235,44 @@ export const DURABLE_GUARD_MUTANTS: readonly GuardMutant[] = [
     testFile: DEPLOYS_TEST,
     testName: 'another text in the function',
     edits: [{ file: 'client/durable/steps.ts', replace: "next === ',' ?", by: 'false ?' }],
+  },
+  {
+    name: 'commitHalfABranch',
+    what: 'a commit keeps one half of a parallel transfer',
+    testFile: COMMITS_TEST,
+    testName: 'waits for the calls of that branch',
+    edits: [
+      {
+        file: 'client/durable/execution.ts',
+        replace: 'if (step.work !== undefined && !isDelivered) return false;',
+        by: 'if (step.work === undefined && !isDelivered) return false;',
+      },
+    ],
+  },
+  {
+    name: 'commitDespiteRefusal',
+    what: 'a commit ignores a refusal in a parallel branch',
+    testFile: COMMITS_TEST,
+    testName: 'throws a refusal that nothing has awaited',
+    edits: [
+      {
+        file: 'client/durable/execution.ts',
+        replace: 'this.#commits.settle(this.#unhandled());',
+        by: 'this.#commits.settle([]);',
+      },
+    ],
+  },
+  {
+    name: 'refundCommittedPayment',
+    what: 'a committed step with a key is refunded',
+    testFile: COMMITS_TEST,
+    testName: 'refunds no committed step',
+    edits: [
+      {
+        file: 'engine/patterns/keyed-steps.ts',
+        replace: ' || action.isCommitted === true',
+        by: '',
+      },
+    ],
   },
 ];
