@@ -1,14 +1,19 @@
 // The commit points of one execution. A commit is no step and has no row: the journal only says
-// which steps are final. So a deploy can add, move or remove one. Pure.
+// which steps are final. So a deploy can add, move or remove one, but see CM3. Pure.
 //
 // Invariants
 //   CM1. A commit is passed only while no call or code is pending, and no refusal is unhandled. So
-//        it never keeps one half of what a parallel branch is doing.
+//        it never cuts into a parallel branch's run of calls.
 //   CM2. It is recorded before the steps and the failure that follow it.
+//   CM3. One that a deploy has added must not wait where the workflow went on without it. The
+//        results would reach the function in another order, and a race could end differently.
 
 import { WatchedPromise } from '../calls.ts';
 import { UsageError } from '../errors.ts';
-import type { WorkflowEvent } from './wire.ts';
+import { isWaived } from './changes.ts';
+import type { Workflow } from './definition.ts';
+import { isMarker } from './patches.ts';
+import type { JournalRow, WorkflowEvent } from './wire.ts';
 
 interface Waiting {
   readonly promise: WatchedPromise<void>;
@@ -63,4 +68,41 @@ export class CommitPoints {
   takeEvent(): WorkflowEvent {
     return { type: 'commit', steps: this.#unrecorded.splice(0) };
   }
+}
+
+interface Replay {
+  /** The steps, in the order of the journal. */
+  readonly recorded: ReadonlyMap<string, JournalRow>;
+  /** The recorded results that the function has not got, likewise. */
+  readonly undelivered: readonly { readonly name: string }[];
+  readonly takenAs: (name: string) => object | undefined;
+  readonly taken: Iterable<{
+    readonly step: { readonly name: string };
+    readonly isDelivered: boolean;
+  }>;
+}
+
+/** CM3. Why a commit must not wait for the step `running`, or undefined. */
+export function delayByCommit(
+  workflow: Workflow,
+  running: string,
+  { recorded, undelivered, takenAs, taken }: Replay,
+): string | undefined {
+  const isAhead = (row: JournalRow | undefined): boolean =>
+    row !== undefined &&
+    takenAs(row.name) === undefined &&
+    !isMarker(row) &&
+    !isWaived(workflow, row.name);
+  const next = undelivered.find(({ name }) => takenAs(name) ?? isAhead(recorded.get(name)));
+  if (next !== undefined && takenAs(next.name) !== undefined) return undefined;
+  const rows = [...recorded.values()];
+  const at = rows.findIndex(isAhead);
+  if (at < 0) return undefined;
+  // An inserted step may be what holds the function up. Strict mode has run only listed ones.
+  const isOld = (name: string, row: number): boolean =>
+    row < at || (workflow.strict === true && !isWaived(workflow, name));
+  const old = new Set(rows.flatMap(({ name }, row) => (isOld(name, row) ? [name] : [])));
+  for (const { step, isDelivered } of taken)
+    if (!isDelivered && !old.has(step.name)) return undefined;
+  return `a new flow.commit() waits for step ${running}, but the recorded step ${rows[at]?.name} did not. Put it behind flow.patched(), or deploy the earlier code`;
 }

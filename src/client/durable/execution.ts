@@ -27,7 +27,7 @@ import {
   replacementBy,
   skipOf,
 } from './changes.ts';
-import { CommitPoints } from './commit-points.ts';
+import { CommitPoints, delayByCommit } from './commit-points.ts';
 import { checkName, type Flow, type Workflow } from './definition.ts';
 import { type Refusal, reasonOf, StepRefusedError } from './errors.ts';
 import { type Lookahead, nextToSkip, skippedStep } from './lookahead.ts';
@@ -351,9 +351,23 @@ export class Execution {
       return false;
     }
     for (const { step, isDelivered } of this.#taken.values())
-      if (step.work !== undefined && !isDelivered) return false;
+      if (step.work !== undefined && !isDelivered) return this.#waitAtCommit(step);
     this.#commits.settle(this.#unhandled());
     return true;
+  }
+
+  /** commit-points.ts CM3. */
+  #waitAtCommit(running: Step): false {
+    if (this.#isRollingBack) return false;
+    const change = delayByCommit(this.#workflow, running.name, {
+      recorded: this.#recorded,
+      undelivered: this.#undelivered,
+      takenAs: (name) => this.#find(name),
+      taken: this.#taken.values(),
+    });
+    if (change !== undefined)
+      this.end({ kind: 'broken', error: new NondeterminismError(this.#gid, change) });
+    return false;
   }
 
   /** commit-points.ts CM2. It cannot be undone, so code that does not fit the journal records none. */

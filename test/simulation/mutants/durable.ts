@@ -25,7 +25,7 @@ export const DURABLE_MUTANTS: readonly Mutant[] = [
     'state.branches[step]?.isCommitted === true ? [] : [row]',
     '[row]',
   ]),
-  mutant('commitInRollback', 1, 'a commit point is recorded after a cancellation', [
+  mutant('commitInRollback', 5, 'a commit point is recorded after a cancellation', [
     CHECKPOINT,
     'isRunning ? commit(draft, event) : undefined',
     'commit(draft, event)',
@@ -50,7 +50,7 @@ export const DURABLE_MUTANTS: readonly Mutant[] = [
     'if (wakes && !isProgramFailing(stored)) draft.planCallback(at.timeMs);',
     '',
   ]),
-  mutant('suspendOverSignal', 7, 'a run is suspended although a signal came during its last step', [
+  mutant('suspendOverSignal', 1, 'a run is suspended although a signal came during its last step', [
     CHECKPOINT,
     "=== 'prepared') return !hasNews;",
     "=== 'prepared') return true;",
@@ -244,8 +244,8 @@ export const DURABLE_GUARD_MUTANTS: readonly GuardMutant[] = [
     edits: [
       {
         file: 'client/durable/execution.ts',
-        replace: 'if (step.work !== undefined && !isDelivered) return false;',
-        by: 'if (step.work === undefined && !isDelivered) return false;',
+        replace: 'if (step.work !== undefined && !isDelivered) return',
+        by: 'if (step.work === undefined && !isDelivered) return',
       },
     ],
   },

@@ -1,7 +1,8 @@
-// `flow.commit()`: what a rollback compensates afterwards (commit-points.ts CM1 and commit-points.ts CM2).
+// `flow.commit()`: what a rollback compensates afterwards (commit-points.ts CM1 to commit-points.ts CM3).
 
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { FailureError, type Flow } from '../../../../src/client/index.ts';
+import { Admin } from '../../../../src/engine/operations/index.ts';
 import { begun, S, status, undoable, type World, workflowOf, world } from './world.ts';
 
 const undone = (at: World) => at.calls().filter((call) => !call.startsWith('action'));
@@ -33,6 +34,8 @@ describe('a rollback after a commit', () => {
         'workflow g was rolled back to its commit point after step receipt-2: step receipt-3 was refused',
     });
     expect(undone(at)).toEqual(['compensate receipt-3', 'compensate charge-3']);
+    const { branches } = await at.cluster.ended('g');
+    expect(branches.flatMap((one) => (one.committed ? [one.branchId] : []))).toEqual(TWO_MONTHS);
   });
 
   it('needs no program, even if committed steps have no compensation or one in code', async () => {
@@ -188,5 +191,94 @@ describe('a deploy', () => {
     await at.cluster.skip('1h');
     expect(at.errors[0]).toContain('receipt-1');
     expect(await at.cluster.run(handle.status())).not.toHaveProperty('committed');
+  });
+});
+
+describe('a deploy adds a commit beside a running step', () => {
+  type Added = (flow: Flow) => Promise<void> | undefined;
+
+  async function raced(added: Added, strict: boolean) {
+    const at = await world();
+    const race = (commit?: Added) => async (flow: Flow) => {
+      const slow = flow.step('slow', () => at.cluster.sleep('2m')).then(() => 'slow');
+      await flow.call('charge', undoable('charge'));
+      await commit?.(flow);
+      const fast = flow.call('fast', undoable('fast')).then(() => 'fast');
+      const winner = await Promise.race([slow, fast]);
+      await flow.sleep('nap', '1h');
+      return winner;
+    };
+    const handle = await begun(at, race());
+    await at.cluster.skip('10m');
+    const workflow = { ...workflowOf(race(added)), strict };
+    at.deploy(workflow);
+    return { at, handle, workflow };
+  }
+
+  it.each([true, false])('it stops rather than turn a race round (strict: %s)', async (strict) => {
+    const { at, handle, workflow } = await raced((flow) => flow.commit(), strict);
+    const why = 'a new flow.commit() waits for step slow, but the recorded step fast did not';
+    const error = expect.stringContaining(why) as string;
+    const check = at.cluster.client.replayWorkflows([workflow], { gids: ['g'] });
+    expect((await at.cluster.run(check)).findings).toMatchObject([{ error }]);
+    await at.cluster.skip('1h');
+    expect(await at.cluster.run(handle.status())).toMatchObject({ status: 'running', error });
+    await at.cluster.run(handle.cancel());
+    expect(await at.failure(handle)).toMatchObject({ committed: [] });
+    expect(undone(at)).toEqual(['compensate fast', 'compensate charge']);
+  });
+
+  it('behind a patch, the race ends as it did', async () => {
+    const { at, handle } = await raced((f) => (f.patched('c') ? f.commit() : undefined), true);
+    expect(await at.cluster.run(handle.result())).toBe('fast');
+  });
+
+  it('an older commit still waits for a step that is inserted in another branch', async () => {
+    const at = await world();
+    const version = (inserts: boolean) => async (flow: Flow) => {
+      const other = async () => {
+        if (inserts) await flow.step('inserted', () => at.cluster.sleep('1m'));
+        await flow.call('hold', undoable('hold'));
+        await flow.waitFor('go');
+      };
+      await Promise.all([other(), billing()(flow)]);
+    };
+    const handle = await begun(at, version(false));
+    await at.cluster.skip('30m');
+    at.deploy(workflowOf(version(true)));
+    await at.cluster.skip('2h');
+    expect(at.errors).toEqual([]);
+    expect((await at.cluster.run(handle.status())).committed).toContain('receipt-3');
+  });
+});
+
+describe('below cluster version 12', () => {
+  async function stopped() {
+    const version = vi
+      .spyOn(Admin.prototype, 'isAtLeast')
+      .mockImplementation((wanted) => wanted <= 11);
+    onTestFinished(() => version.mockRestore());
+    const at = await world();
+    const handle = await begun(at, billing());
+    await at.cluster.skip('90m');
+    return { at, handle, finalize: () => version.mockRestore() };
+  }
+
+  it('the workflow stops at the commit, and goes on after the upgrade without a repeat', async () => {
+    const { at, handle, finalize } = await stopped();
+    const seen = await at.cluster.run(handle.status());
+    expect(seen.error).toMatch(/has a commit point.*assent upgrade finalize/);
+    expect(seen).not.toHaveProperty('committed');
+    finalize();
+    await at.cluster.skip('90m');
+    expect(await at.cluster.run(handle.status())).toMatchObject({ committed: TWO_MONTHS });
+    expect(at.calls()).toEqual(TWO_MONTHS.map((name) => `action ${name}`));
+  });
+
+  it('a cancellation compensates everything, and says so', async () => {
+    const { at, handle } = await stopped();
+    await at.cluster.run(handle.cancel());
+    expect(await at.failure(handle)).toMatchObject({ committed: [], outcome: 'none' });
+    expect(undone(at)).toEqual(['compensate receipt-1', 'compensate charge-1']);
   });
 });
