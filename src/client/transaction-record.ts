@@ -32,6 +32,8 @@ export interface BranchRecord {
   /** Undefined if it is empty, or too large for the response. */
   readonly payload?: Uint8Array;
   readonly status: 'prepared' | 'succeed' | 'failed';
+  /** A commit point has made this step of a typed workflow final. */
+  readonly committed?: true;
   /** How often it was called. */
   readonly attemptCount?: number;
   /** Why its last call did not succeed. */
@@ -80,6 +82,7 @@ function branchOf(shown: unknown): BranchRecord[] {
       op: textOf(shown['op']),
       url: textOf(shown['url']),
       status,
+      ...(shown['committed'] === true ? { committed: true as const } : {}),
       ...(typeof data === 'string' ? { payload: Buffer.from(data, 'base64') } : {}),
       ...(typeof attemptCount === 'number' ? { attemptCount } : {}),
       ...textField('lastError', shown['last_error']),

@@ -16,7 +16,7 @@ import {
   plannedActions,
   targetOfRow,
 } from '../machine/index.ts';
-import { isDurable, openTimers } from '../patterns/index.ts';
+import { committedSteps, isDurable, openTimers } from '../patterns/index.ts';
 import { limitWords, type TransactionWait } from '../targets/index.ts';
 import {
   awaitsOperator,
@@ -96,13 +96,16 @@ function quoted(name: string | undefined): string {
   return name === undefined ? '' : ` ${JSON.stringify(name)}`;
 }
 
-function endWords({ state }: Transaction, nowMs: number): string {
+function endWords(transaction: Transaction, nowMs: number): string {
+  const { state } = transaction;
   const ago = `${spanText(nowMs - (state.finishTimeMs ?? state.rollbackTimeMs ?? state.updateTimeMs))} ago`;
   if (state.status === 'succeed') return `succeeded ${ago}, and waits for nothing`;
   if (state.forced !== undefined)
     return `was stopped by force ${ago}, so nothing more is called or undone`;
   const why = rollbackWords(state.rollbackReason);
-  return `failed ${ago}${why === undefined ? '' : ` because ${why}`}, and waits for nothing`;
+  const last = committedSteps(transaction).at(-1);
+  const kept = last === undefined ? '' : `, keeps its committed steps up to ${last}`;
+  return `failed ${ago}${why === undefined ? '' : ` because ${why}`}${kept}, and waits for nothing`;
 }
 
 function waitOf(transaction: Transaction, circumstances: Circumstances): Wait {

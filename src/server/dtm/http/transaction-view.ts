@@ -176,6 +176,7 @@ export function branchView(
   putText(view, 'branch_id', definition.branchId);
   view['op'] = definition.op;
   view['status'] = progress.status;
+  if (progress.isCommitted === true) view['committed'] = true;
   putTime(view, 'finish_time', progress.finishTimeMs, time);
   const error = rowError(definition, progress);
   // One attempt that succeeded is nothing to speak of.

@@ -3,6 +3,7 @@
 import { expect, it } from 'vitest';
 import { CLUSTER_ACTOR, obstacleOf } from '../../../../src/engine/machine/index.ts';
 import { providerRequestOf } from '../../../../src/engine/patterns/index.ts';
+import { explain } from '../../../../src/engine/queries/index.ts';
 import { encodeOrigin, ORIGIN_KEY } from '../../../../src/engine/state/index.ts';
 import type { WorkflowEvent } from '../../../../src/engine/transaction/index.ts';
 import { bareInput, DAY_MS, DEFAULTS, Replica, result, START_MS } from './fixtures.ts';
@@ -20,6 +21,7 @@ const done = (name: string): WorkflowEvent => ({
   status: 'succeed',
   data: '',
 });
+const commit = (...steps: string[]): WorkflowEvent => ({ type: 'commit', steps });
 const WAIT: WorkflowEvent = { type: 'wait', name: 'approval', durationMs: DAY_MS };
 const SUSPEND: WorkflowEvent = { type: 'suspend', retries: [] };
 
@@ -47,6 +49,13 @@ it.each<[WorkflowEvent[], string]>([
   [[done('a'), done('a')], 'step a is not open'],
   [[WAIT, done('approval')], 'the signal approval has not arrived'],
   [[{ type: 'compensated', name: 'a' }], 'the rollback of step a was not due'],
+  [[commit('a')], 'step a has not succeeded, so it cannot be committed'],
+  [[done('a'), commit('a', 'z')], 'step z has not succeeded, so it cannot be committed'],
+  [
+    [{ type: 'result', name: 'a', status: 'failed', data: '' }, commit('a')],
+    'step a has not succeeded, so it cannot be committed',
+  ],
+  [[WAIT, commit('approval')], 'step approval has not succeeded, so it cannot be committed'],
 ])('a checkpoint with a wrong event records nothing: %j', (events, message) => {
   const { node, send } = started([step('a')]);
   const before = node.get('g');
@@ -94,6 +103,32 @@ it('a timeout compensates a step that was recorded after the leader proposed it'
   send('a', 2, done('a'), step('b'));
   node.advance('g', 'prepared', [], decision);
   expect(state().branches.flatMap(({ wanted }, row) => (wanted ? [row] : []))).toEqual([1, 4]);
+});
+
+it('a timeout spares a step that was committed, even twice, after the leader proposed it', () => {
+  const { node, send, state } = started([step('a')], { timeoutToFailS: 5 });
+  node.nowMs += 5_000;
+  expect(send('a', 2, done('a'), commit('a', 'a'), step('b'), commit('a')).kind).toBe('success');
+  node.advance('g', 'prepared', [], { to: 'aborting', reason: 'x', compensate: [1] });
+  expect(state().branches.flatMap(({ wanted }, row) => (wanted ? [row] : []))).toEqual([4]);
+});
+
+it('a compensation that is added to a committed step in a rollback is not due', () => {
+  const bare: WorkflowEvent = { type: 'step', name: 'a', url: 'http://s/do', fingerprint: 'f' };
+  const { node, send, state } = started([bare, done('a'), commit('a'), step('b')]);
+  node.operate({ kind: 'abort', gid: 'g', type: 'workflow', rollbackReason: '' });
+  const compensation = { url: 'http://s/undo', payload: '{}' };
+  expect(send('a', 2, { type: 'compensation', name: 'a', compensation }).kind).toBe('success');
+  expect(state().branches.flatMap(({ wanted }, row) => (wanted ? [row] : []))).toEqual([3]);
+});
+
+it('the explanation of a rollback says that the committed steps stand', () => {
+  const { node } = started([step('a'), done('a'), commit('a'), WAIT, SUSPEND]);
+  node.operate({ kind: 'abort', gid: 'g', type: 'workflow', rollbackReason: '' });
+  node.advance('g', 'aborting', [], { to: 'failed', reason: '' });
+  const calm = { isQuarantined: false, holdOf: () => undefined, isHeld: () => false };
+  const { sentence } = explain(node.get('g'), { nowMs: node.nowMs, ...calm });
+  expect(sentence).toContain('keeps its committed steps up to a,');
 });
 
 it('a hanging step does not keep the lease of a rollback alive', () => {
