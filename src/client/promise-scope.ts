@@ -143,3 +143,8 @@ export class PromiseScope {
     }
   }
 }
+
+/** A tick that is queued by a microtask runs when all microtasks have run. */
+export function untilBlocked(): Promise<void> {
+  return new Promise((resolve) => queueMicrotask(() => process.nextTick(resolve)));
+}

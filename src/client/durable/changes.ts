@@ -6,6 +6,7 @@
 // suggests that a recorded step is gone (see also lookahead.ts), and never in strict mode, which a
 // patch implies.
 
+import { messageOf } from '../errors.ts';
 import type { Workflow } from './definition.ts';
 import { isNamedIn, KEYED, type Step } from './steps.ts';
 import type { Compensation, JournalRow } from './wire.ts';
@@ -36,6 +37,21 @@ export function addedCompensationOf(
   return begin.type === 'step' && recorded.has_compensation === false
     ? begin.compensation
     : undefined;
+}
+
+/** `unreached`: the steps without a compensation on record that a rollback's replay has not taken. */
+export function unknownCompensationOf(
+  workflow: Workflow,
+  unreached: readonly JournalRow[],
+  broken: { readonly error: unknown } | undefined,
+): string | undefined {
+  // A step that has left the code has no compensation there either.
+  const unknown = unreached.find(
+    (row) => !isWaived(workflow, row.name) && (broken !== undefined || !hasLeftCode(workflow, row)),
+  );
+  if (unknown === undefined) return undefined;
+  const cause = broken === undefined ? '' : ` (${messageOf(broken.error)})`;
+  return `step ${unknown.name} has no compensation on record, and the function does not get there to show whether it has one now${cause}. Deploy the earlier code, or list the step in changedSteps`;
 }
 
 /**

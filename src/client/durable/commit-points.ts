@@ -8,21 +8,15 @@
 //   CM3. One that a deploy has added must not wait where the workflow went on without it. The
 //        results would reach the function in another order, and a race could end differently.
 
-import { WatchedPromise } from '../calls.ts';
 import { UsageError } from '../errors.ts';
 import { isWaived } from './changes.ts';
 import type { Workflow } from './definition.ts';
 import { isMarker } from './patches.ts';
+import { type Deferred, deferred, type Taken } from './taken.ts';
 import type { JournalRow, WorkflowEvent } from './wire.ts';
 
-interface Waiting {
-  readonly promise: WatchedPromise<void>;
-  readonly resolve: () => void;
-  readonly reject: (error: unknown) => void;
-}
-
 export class CommitPoints {
-  readonly #waiting: Waiting[] = [];
+  readonly #waiting: Deferred<void>[] = [];
   /** The steps whose success the function has seen since the last commit. */
   readonly #succeeded: string[] = [];
   readonly #unrecorded: string[] = [];
@@ -37,12 +31,9 @@ export class CommitPoints {
   }
 
   request(): Promise<void> {
-    let settle!: Omit<Waiting, 'promise'>;
-    const promise = new WatchedPromise<void>((resolve, reject) => {
-      settle = { resolve, reject };
-    });
-    this.#waiting.push({ promise, ...settle });
-    return promise;
+    const waiting: Deferred<void> = deferred();
+    this.#waiting.push(waiting);
+    return waiting.promise;
   }
 
   /** Without `await`, a commit would also cover the steps behind it. */
@@ -75,18 +66,15 @@ interface Replay {
   readonly recorded: ReadonlyMap<string, JournalRow>;
   /** The recorded results that the function has not got, likewise. */
   readonly undelivered: readonly { readonly name: string }[];
-  readonly takenAs: (name: string) => object | undefined;
-  readonly taken: Iterable<{
-    readonly step: { readonly name: string };
-    readonly isDelivered: boolean;
-  }>;
+  readonly taken: ReadonlyMap<string, Taken>;
 }
 
 /** CM3. Why a commit must not wait for the step `running`, or undefined. */
 export function delayByCommit(
   workflow: Workflow,
   running: string,
-  { recorded, undelivered, takenAs, taken }: Replay,
+  { recorded, undelivered, taken }: Replay,
+  takenAs: (name: string) => Taken | undefined,
 ): string | undefined {
   const isAhead = (row: JournalRow | undefined): boolean =>
     row !== undefined &&
@@ -102,7 +90,7 @@ export function delayByCommit(
   const isOld = (name: string, row: number): boolean =>
     row < at || (workflow.strict === true && !isWaived(workflow, name));
   const old = new Set(rows.flatMap(({ name }, row) => (isOld(name, row) ? [name] : [])));
-  for (const { step, isDelivered } of taken)
+  for (const { step, isDelivered } of taken.values())
     if (!isDelivered && !old.has(step.name)) return undefined;
   return `a new flow.commit() waits for step ${running}, but the recorded step ${rows[at]?.name} did not. Put it behind flow.patched(), or deploy the earlier code`;
 }

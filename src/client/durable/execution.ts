@@ -11,30 +11,31 @@
 //   EX4. A result is in the checkpoint that is being filled when the function gets it. When that is
 //        full, the function gets no more.
 
-import { WatchedPromise } from '../calls.ts';
-import { afterEffect, failureIn, messageOf, NondeterminismError, UsageError } from '../errors.ts';
+import { NondeterminismError, UsageError } from '../errors.ts';
 import { refused } from '../given.ts';
-import { PromiseScope } from '../promise-scope.ts';
-import { validate } from '../schema.ts';
+import { PromiseScope, untilBlocked } from '../promise-scope.ts';
 import type { Batch } from './batch.ts';
 import {
   addedCompensationOf,
   changeOf,
-  hasLeftCode,
   insertionOf,
   isWaived,
   missingOf,
   replacementBy,
   skipOf,
+  unknownCompensationOf,
 } from './changes.ts';
 import { CommitPoints, delayByCommit } from './commit-points.ts';
 import { checkName, type Flow, type Workflow } from './definition.ts';
-import { type Refusal, reasonOf, StepRefusedError } from './errors.ts';
+import { type Ending, endingBy, unhandledIn } from './ending.ts';
+import { type Refusal, StepRefusedError } from './errors.ts';
+import { type ExecutionHost, NO_HOST } from './host.ts';
 import { type Lookahead, nextToSkip, skippedStep } from './lookahead.ts';
 import { isAtEnd, isMarker, PATCH_ID } from './patches.ts';
-import { recordedValue, resultJson, whyUnrecorded } from './results.ts';
+import { recordedValue, resultJson, unrecordedError, whyUnrecorded } from './results.ts';
 import { callStep, codeStep, PATCH, patchStep, type Step, sleepStep, waitStep } from './steps.ts';
-import { validateTwice } from './validation.ts';
+import { deferred, type Taken } from './taken.ts';
+import { checkedBy, validateTwice } from './validation.ts';
 import {
   fromJson,
   type JournalRow,
@@ -46,35 +47,8 @@ import {
 
 type Result = Pick<JournalRow, 'name' | 'status' | 'data'>;
 
-interface Taken {
-  readonly step: Step;
-  readonly promise: WatchedPromise<unknown>;
-  readonly resolve: (value: unknown) => void;
-  readonly reject: (error: unknown) => void;
-  isBegun: boolean;
-  isDelivered: boolean;
-  refusal?: StepRefusedError;
-}
-
-export type Ending =
-  | { readonly kind: 'returned'; readonly result: string }
-  /** `isEarly`: the function has not ended, so it need not have reached all recorded steps. */
-  | { readonly kind: 'failed'; readonly reason: string; readonly isEarly?: true }
-  /** The workflow stays as it is, until the program is fixed. */
-  | { readonly kind: 'broken'; readonly error: unknown };
-
-interface ExecutionHost {
-  /** The function has taken a step or has ended. */
-  changed(): void;
-  isCodeRunning(): boolean;
-  /** Work that the function did not await has failed after the execution was closed. */
-  leftBehind(error: unknown): void;
-}
-
 /** Bounds an execution's searches behind inserted steps, which never yield to the event loop. */
 const SKIPPED_MAX = 1_000;
-/** For a replay without effects. */
-const NO_HOST: ExecutionHost = { changed: ignore, isCodeRunning: () => false, leftBehind: ignore };
 
 export class Execution {
   readonly #workflow: Workflow;
@@ -105,7 +79,7 @@ export class Execution {
   #isRollingBack = false;
   #isAdvancing = false;
 
-  constructor(workflow: Workflow, gid: string, host = NO_HOST) {
+  constructor(workflow: Workflow, gid: string, host: ExecutionHost = NO_HOST) {
     this.#workflow = workflow;
     this.#gid = gid;
     this.#host = host;
@@ -219,16 +193,8 @@ export class Execution {
     if (misuse !== undefined) return { kind: 'broken', error: misuse };
     if (ending.kind === 'failed') return ending;
     // A missing `await` must not let the workflow succeed without one of its steps.
-    const unhandled = this.#unhandled();
+    const unhandled = unhandledIn(this.#taken.values(), this.#promises);
     return unhandled.length === 0 ? ending : endingBy(unhandled[0]);
-  }
-
-  /** What steps and helper functions have thrown that nothing has awaited, the decisive one first. */
-  #unhandled(): readonly unknown[] {
-    for (const { refusal, promise } of this.#taken.values())
-      if (refusal !== undefined && !promise.isAwaited) return [refusal];
-    const errors = this.#promises.unhandled();
-    return [...errors.filter((error) => failureIn(error) === undefined), ...errors];
   }
 
   /** After `advance`: how it has ended, or the stop that lies ahead because it skips a step. */
@@ -272,16 +238,8 @@ export class Execution {
     if (this.#unrecordable !== undefined) return this.#unrecordable;
     const broken = this.#ending?.kind === 'broken' ? this.#ending : undefined;
     if (broken !== undefined && this.#added.length > 0) return broken.error;
-    // A step that has left the code has no compensation there either.
-    const unknown = this.#unreachedWithoutCompensation().find(
-      (row) =>
-        !isWaived(this.#workflow, row.name) &&
-        (broken !== undefined || !hasLeftCode(this.#workflow, row)),
-    );
-    if (unknown === undefined) return undefined;
-    const cause = broken === undefined ? '' : ` (${messageOf(broken.error)})`;
-    const difference = `step ${unknown.name} has no compensation on record, and the function does not get there to show whether it has one now${cause}. Deploy the earlier code, or list the step in changedSteps`;
-    return new NondeterminismError(this.#gid, difference);
+    const why = unknownCompensationOf(this.#workflow, this.#unreachedWithoutCompensation(), broken);
+    return why && new NondeterminismError(this.#gid, why);
   }
 
   #unreachedWithoutCompensation(): readonly JournalRow[] {
@@ -352,19 +310,15 @@ export class Execution {
     }
     for (const { step, isDelivered } of this.#taken.values())
       if (step.work !== undefined && !isDelivered) return this.#waitAtCommit(step);
-    this.#commits.settle(this.#unhandled());
+    this.#commits.settle(unhandledIn(this.#taken.values(), this.#promises));
     return true;
   }
 
   /** commit-points.ts CM3. */
   #waitAtCommit(running: Step): false {
     if (this.#isRollingBack) return false;
-    const change = delayByCommit(this.#workflow, running.name, {
-      recorded: this.#recorded,
-      undelivered: this.#undelivered,
-      takenAs: (name) => this.#find(name),
-      taken: this.#taken.values(),
-    });
+    const replay = { recorded: this.#recorded, undelivered: this.#undelivered, taken: this.#taken };
+    const change = delayByCommit(this.#workflow, running.name, replay, (name) => this.#find(name));
     if (change !== undefined)
       this.end({ kind: 'broken', error: new NondeterminismError(this.#gid, change) });
     return false;
@@ -410,10 +364,7 @@ export class Execution {
   }
 
   #take(name: string, make: () => Step): Promise<unknown> {
-    let settle: Pick<Taken, 'resolve' | 'reject'> = { resolve: ignore, reject: ignore };
-    const promise = new WatchedPromise<unknown>((resolve, reject) => {
-      settle = { resolve, reject };
-    });
+    const { promise, ...settle } = deferred<unknown>();
     this.#checkOutsideCode(name);
     // What lost a race, or was left behind, takes no further step.
     if (this.#ending !== undefined && !this.#isRollingBack) return promise;
@@ -519,7 +470,8 @@ export class Execution {
       this.#commits.noteSuccess(name);
     const why = whyUnrecorded(data);
     if (why !== undefined) {
-      this.#deliverUnrecorded(taken, why);
+      if (isWaived(this.#workflow, name)) taken.resolve(undefined);
+      else this.end({ kind: 'broken', error: unrecordedError(name, why) });
       return;
     }
     const value = recordedValue(begin.type === 'wait' ? this.#signals.get(name) : data);
@@ -530,15 +482,6 @@ export class Execution {
     }
     const message = `the recorded result of step ${name} does not fit its schema: ${checked.problem}`;
     this.end({ kind: 'broken', error: new UsageError(message) });
-  }
-
-  #deliverUnrecorded({ step: { name }, resolve }: Taken, why: string): void {
-    if (isWaived(this.#workflow, name)) {
-      resolve(undefined);
-      return;
-    }
-    const message = `step ${name} has succeeded and is not repeated, but its result could not be recorded: ${why}. List it in changedSteps to go on without the result, or cancel the workflow`;
-    this.end({ kind: 'broken', error: afterEffect(new UsageError(message)) });
   }
 
   /** Records the new steps, then gives one wait its signal. False: there is none to give. */
@@ -657,22 +600,6 @@ export class Execution {
   }
 }
 
-function endingBy(error: unknown): Ending {
-  const failure = failureIn(error);
-  return failure === undefined
-    ? { kind: 'broken', error }
-    : { kind: 'failed', reason: reasonOf(failure) };
-}
-
 function ignore(): void {
   // A promise that never settles, or whose rejection is handled elsewhere.
-}
-
-/** A tick that is queued by a microtask runs when all microtasks have run. */
-function untilBlocked(): Promise<void> {
-  return new Promise((resolve) => queueMicrotask(() => process.nextTick(resolve)));
-}
-
-function checkedBy(...given: Parameters<typeof validate>): ReturnType<typeof validate> {
-  return validate(...given).catch((error: unknown) => ({ problem: messageOf(error) }));
 }

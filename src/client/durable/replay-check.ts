@@ -6,8 +6,9 @@ import { checkFields, checkObject, type FieldsOf, refused } from '../given.ts';
 import { checkGid } from '../transaction.ts';
 import { Batch, EVENTS_MAX } from './batch.ts';
 import { type Workflow, workflowsByName } from './definition.ts';
+import type { Ending } from './ending.ts';
 import { WorkflowNotFoundError } from './errors.ts';
-import { type Ending, Execution } from './execution.ts';
+import { Execution } from './execution.ts';
 import { PATCH } from './steps.ts';
 import type { BeginEvent, History, WorkflowEvent, WorkflowWire } from './wire.ts';
 

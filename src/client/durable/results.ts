@@ -3,7 +3,7 @@
 // A step that has succeeded must never run again, even if its result cannot be recorded. So a mark
 // is recorded in its place, at which every replay stops. It is stored, so its form never changes.
 
-import { messageOf } from '../errors.ts';
+import { afterEffect, messageOf, UsageError } from '../errors.ts';
 import { jsonText } from '../payload.ts';
 import { fromJson, type ResultEvent, toJson } from './wire.ts';
 
@@ -65,4 +65,9 @@ function bounded(data: string): string {
 
 function unrecorded(why: string): string {
   return UNRECORDED + why.slice(0, SHORT_CHARS_MAX);
+}
+
+export function unrecordedError(name: string, why: string): UsageError {
+  const message = `step ${name} has succeeded and is not repeated, but its result could not be recorded: ${why}. List it in changedSteps to go on without the result, or cancel the workflow`;
+  return afterEffect(new UsageError(message));
 }

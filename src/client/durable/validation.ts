@@ -1,6 +1,7 @@
 // Every replay validates the recorded JSON again, so a schema that draws a random default would
 // give each run another value, such as another idempotency key. Two validations reveal that.
 
+import { messageOf } from '../errors.ts';
 import { type Schema, validate } from '../schema.ts';
 import { fromJson } from './wire.ts';
 
@@ -19,4 +20,9 @@ function textOf(value: unknown): string | undefined {
   } catch {
     return '';
   }
+}
+
+/** A schema that throws has found a problem. */
+export function checkedBy(...given: Parameters<typeof validate>): ReturnType<typeof validate> {
+  return validate(...given).catch((error: unknown) => ({ problem: messageOf(error) }));
 }

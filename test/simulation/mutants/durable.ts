@@ -57,7 +57,7 @@ export const DURABLE_MUTANTS: readonly Mutant[] = [
   ]),
   mutant(
     'timeoutBeatsSignal',
-    10,
+    5,
     'a wait times out although its signal was accepted',
     [
       JOURNAL,
@@ -75,11 +75,7 @@ export const DURABLE_MUTANTS: readonly Mutant[] = [
     'cancelSkipsRunningStep',
     1,
     'a rollback compensates only the steps whose success is recorded',
-    [
-      PATTERN,
-      'isCompensation(definition.branches[row]?.op) ?',
-      "isCompensation(definition.branches[row]?.op) && state.branches[row + 1]?.status === 'succeed' ?",
-    ],
+    [PATTERN, 'due.has(row) ?', "due.has(row) && state.branches[row + 1]?.status === 'succeed' ?"],
   ),
   mutant('stepAfterCancel', 1, 'a step is recorded after the rollback has begun', [
     CHECKPOINT,
@@ -257,9 +253,25 @@ export const DURABLE_GUARD_MUTANTS: readonly GuardMutant[] = [
     edits: [
       {
         file: 'client/durable/execution.ts',
-        replace: 'this.#commits.settle(this.#unhandled());',
+        replace: 'this.#commits.settle(unhandledIn(this.#taken.values(), this.#promises));',
         by: 'this.#commits.settle([]);',
       },
+    ],
+  },
+  {
+    name: 'newCommitTurnsRace',
+    what: 'a commit that a deploy has added changes the winner of a recorded race',
+    testFile: COMMITS_TEST,
+    testName: 'rather than turn a race round',
+    edits: [{ file: 'client/durable/commit-points.ts', replace: 'if (at < 0)', by: 'if (true)' }],
+  },
+  {
+    name: 'insertionBlamesCommit',
+    what: 'an old commit stops a workflow in which a step was inserted',
+    testFile: COMMITS_TEST,
+    testName: 'an older commit still waits',
+    edits: [
+      { file: 'client/durable/commit-points.ts', replace: '!old.has(step.name)', by: 'false' },
     ],
   },
   {

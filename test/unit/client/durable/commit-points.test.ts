@@ -218,7 +218,7 @@ describe('a deploy adds a commit beside a running step', () => {
   it.each([true, false])('it stops rather than turn a race round (strict: %s)', async (strict) => {
     const { at, handle, workflow } = await raced((flow) => flow.commit(), strict);
     const why = 'a new flow.commit() waits for step slow, but the recorded step fast did not';
-    const error = expect.stringContaining(why) as string;
+    const error = expect.stringContaining(why) as unknown;
     const check = at.cluster.client.replayWorkflows([workflow], { gids: ['g'] });
     expect((await at.cluster.run(check)).findings).toMatchObject([{ error }]);
     await at.cluster.skip('1h');

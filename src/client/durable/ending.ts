@@ -1,0 +1,28 @@
+// How a workflow's function has ended, and which error decides that. Pure.
+
+import { failureIn } from '../errors.ts';
+import type { PromiseScope } from '../promise-scope.ts';
+import { reasonOf } from './errors.ts';
+import type { Taken } from './taken.ts';
+
+export type Ending =
+  | { readonly kind: 'returned'; readonly result: string }
+  /** `isEarly`: the function has not ended, so it need not have reached all recorded steps. */
+  | { readonly kind: 'failed'; readonly reason: string; readonly isEarly?: true }
+  /** The workflow stays as it is, until the program is fixed. */
+  | { readonly kind: 'broken'; readonly error: unknown };
+
+export function endingBy(error: unknown): Ending {
+  const failure = failureIn(error);
+  return failure === undefined
+    ? { kind: 'broken', error }
+    : { kind: 'failed', reason: reasonOf(failure) };
+}
+
+/** What steps and helper functions have thrown that nothing has awaited, the decisive one first. */
+export function unhandledIn(taken: Iterable<Taken>, promises: PromiseScope): readonly unknown[] {
+  for (const { refusal, promise } of taken)
+    if (refusal !== undefined && !promise.isAwaited) return [refusal];
+  const errors = promises.unhandled();
+  return [...errors.filter((error) => failureIn(error) === undefined), ...errors];
+}

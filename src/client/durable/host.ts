@@ -1,0 +1,16 @@
+// What an execution needs of the run that drives it.
+
+export interface ExecutionHost {
+  /** The function has taken a step or has ended. */
+  changed(): void;
+  isCodeRunning(): boolean;
+  /** Work that the function did not await has failed after the execution was closed. */
+  leftBehind(error: unknown): void;
+}
+
+/** For a replay without effects. */
+export const NO_HOST: ExecutionHost = {
+  changed: () => undefined,
+  isCodeRunning: () => false,
+  leftBehind: () => undefined,
+};

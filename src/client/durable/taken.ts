@@ -1,0 +1,26 @@
+// A step that the function has taken, and the promise that it got for it.
+
+import { WatchedPromise } from '../calls.ts';
+import type { StepRefusedError } from './errors.ts';
+import type { Step } from './steps.ts';
+
+export interface Deferred<Value> {
+  readonly promise: WatchedPromise<Value>;
+  readonly resolve: (value: Value) => void;
+  readonly reject: (error: unknown) => void;
+}
+
+export interface Taken extends Deferred<unknown> {
+  readonly step: Step;
+  isBegun: boolean;
+  isDelivered: boolean;
+  refusal?: StepRefusedError;
+}
+
+export function deferred<Value>(): Deferred<Value> {
+  let settle!: Omit<Deferred<Value>, 'promise'>;
+  const promise = new WatchedPromise<Value>((resolve, reject) => {
+    settle = { resolve, reject };
+  });
+  return { promise, ...settle };
+}
