@@ -26,6 +26,7 @@ export type { CallOptions, Subscription } from './coordinator/coordinator.ts';
 export type { TargetCredentials } from './credentials/shared/entry.ts';
 export {
   type CallStep,
+  type CommitOptions,
   type CompensationCall,
   defineWorkflow,
   type Flow,

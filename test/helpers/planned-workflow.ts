@@ -138,11 +138,12 @@ export function plannedWorkflow(services: Services, timeout?: number) {
     ...(timeout === undefined ? {} : { timeout }),
     async run(flow, plan) {
       const signalled: number[] = [];
+      const allBranches = plan.some(({ kind }) => kind === 'parallel' || kind === 'race');
       for (const [at, part] of plan.entries()) {
         const approved = await run(flow, part, at);
         if (approved === false) throw new FailureError('not approved');
         if (approved === true) signalled.push(at);
-        if (commits(part)) await flow.commit();
+        if (commits(part)) await flow.commit({ allBranches });
       }
       return signalled;
     },

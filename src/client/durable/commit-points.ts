@@ -7,16 +7,27 @@
 //   CM2. It is recorded before the steps and the failure that follow it.
 //   CM3. One that a deploy has added must not wait where the workflow went on without it. The
 //        results would reach the function in another order, and a race could end differently.
+//   CM4. Without `allBranches` it covers only the steps that have led to it. Another branch may be
+//        half done, because it sleeps or has failed, and nothing tells that from a join.
 
 import { UsageError } from '../errors.ts';
+import { checkFields, checkObject, refused } from '../given.ts';
 import { isWaived } from './changes.ts';
-import type { Workflow } from './definition.ts';
+import type { CommitOptions, Workflow } from './definition.ts';
 import { isMarker } from './patches.ts';
 import { type Deferred, deferred, type Taken } from './taken.ts';
 import type { JournalRow, WorkflowEvent } from './wire.ts';
 
+interface Commit extends Deferred<void> {
+  readonly allBranches: boolean;
+  readonly cause: string | undefined;
+}
+
 export class CommitPoints {
-  readonly #waiting: Deferred<void>[] = [];
+  readonly #waiting: Commit[] = [];
+  /** For each step, the one whose result made the function take it (execution.ts EX1). */
+  readonly #causes = new Map<string, string | undefined>();
+  #lastDelivered: string | undefined;
   /** The steps whose success the function has seen since the last commit. */
   readonly #succeeded: string[] = [];
   readonly #unrecorded: string[] = [];
@@ -30,10 +41,40 @@ export class CommitPoints {
     this.#succeeded.push(name);
   }
 
-  request(): Promise<void> {
-    const waiting: Deferred<void> = deferred();
-    this.#waiting.push(waiting);
-    return waiting.promise;
+  noteTaken(name: string): void {
+    this.#causes.set(name, this.#lastDelivered);
+  }
+
+  noteDelivered(name: string): void {
+    this.#lastDelivered = name;
+  }
+
+  /** @throws UsageError */
+  request(options: CommitOptions = {}): Promise<void> {
+    const what = 'the options of flow.commit';
+    checkFields(checkObject(options, what), what, { allBranches: true });
+    const { allBranches = false } = options;
+    if (typeof allBranches !== 'boolean')
+      throw refused('allBranches', 'true or false', allBranches);
+    const commit: Commit = { ...deferred(), allBranches, cause: this.#lastDelivered };
+    this.#waiting.push(commit);
+    return commit.promise;
+  }
+
+  /** CM4. */
+  parallelStep(): UsageError | undefined {
+    for (const { allBranches, cause } of this.#waiting) {
+      const others = new Set(allBranches ? [] : this.#succeeded);
+      for (let name = cause; name !== undefined && others.size > 0; name = this.#causes.get(name))
+        others.delete(name);
+      const [name] = others;
+      if (name !== undefined) {
+        return new UsageError(
+          `flow.commit() would also make step ${name} final, which ran in a parallel branch. Wait until all branches are complete, then call flow.commit({ allBranches: true })`,
+        );
+      }
+    }
+    return undefined;
   }
 
   /** Without `await`, a commit would also cover the steps behind it. */

@@ -100,6 +100,11 @@ export interface SignalKey {
   readonly key?: string;
 }
 
+export interface CommitOptions {
+  /** Required if steps have run in parallel since the last commit. Join their branches first. */
+  readonly allBranches?: boolean;
+}
+
 /** Every name must be unique in its workflow. A refused step throws a `StepRefusedError`. */
 export interface Flow<Declared extends Signals = Signals> {
   readonly gid: string;
@@ -118,9 +123,9 @@ export interface Flow<Declared extends Signals = Signals> {
   sleep(name: string, duration: Duration): Promise<void>;
   /**
    * Makes the steps that have succeeded final, so that a rollback compensates only later ones. It
-   * first waits until no call or code is running, and holds for all parallel branches.
+   * first waits until no call or code is running.
    */
-  commit(): Promise<void>;
+  commit(options?: CommitOptions): Promise<void>;
   /**
    * False in a workflow that had passed this point before a deploy added the call, and otherwise
    * true. An id has one value for the whole workflow, so in a loop add the iteration to it. It makes

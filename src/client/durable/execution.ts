@@ -26,7 +26,7 @@ import {
   unknownCompensationOf,
 } from './changes.ts';
 import { CommitPoints, delayByCommit } from './commit-points.ts';
-import { checkName, type Flow, type Workflow } from './definition.ts';
+import { type CommitOptions, checkName, type Flow, type Workflow } from './definition.ts';
 import { type Ending, endingBy, unhandledIn } from './ending.ts';
 import { type Refusal, StepRefusedError } from './errors.ts';
 import { type ExecutionHost, NO_HOST } from './host.ts';
@@ -285,33 +285,39 @@ export class Execution {
         take(name, () => codeStep(workflow, name, execute, options as never)),
       sleep: (name, duration) => take(name, () => sleepStep(name, duration)),
       patched: (id) => this.#patched(id),
-      commit: () => this.#commit(),
+      commit: (options) => this.#commit(options),
       waitFor: (signal: string, options?: Parameters<typeof waitStep>[2]) =>
         take(signal, () => waitStep(workflow, signal, options)),
     };
   }
 
-  #commit(): Promise<void> {
+  #commit(options: CommitOptions | undefined): Promise<void> {
     this.#checkOutsideCode('commit');
     // What lost a race, or was left behind, commits nothing.
     if (this.#ending !== undefined && !this.#isRollingBack) return new Promise(ignore);
     this.#host.changed();
-    return this.#commits.request();
+    return this.#commits.request(options);
   }
 
   /** commit-points.ts CM1. False: no commit can be passed now. */
   #passCommits(): boolean {
     if (!this.#commits.isWaiting || (this.#ending !== undefined && !this.#isRollingBack))
       return false;
-    const error = this.#commits.missingAwait();
-    if (error !== undefined) {
-      this.end({ kind: 'broken', error });
-      return false;
-    }
+    const unawaited = this.#commits.missingAwait();
+    if (unawaited !== undefined) return this.#stopAtCommit(unawaited);
     for (const { step, isDelivered } of this.#taken.values())
       if (step.work !== undefined && !isDelivered) return this.#waitAtCommit(step);
-    this.#commits.settle(unhandledIn(this.#taken.values(), this.#promises));
+    const unhandled = unhandledIn(this.#taken.values(), this.#promises);
+    const isReal = unhandled.length === 0 && !this.#isRollingBack && this.#skippedCount === 0;
+    const parallel = isReal ? this.#commits.parallelStep() : undefined;
+    if (parallel !== undefined) return this.#stopAtCommit(parallel);
+    this.#commits.settle(unhandled);
     return true;
+  }
+
+  #stopAtCommit(error: Error): false {
+    this.end({ kind: 'broken', error });
+    return false;
   }
 
   /** commit-points.ts CM3. */
@@ -319,9 +325,7 @@ export class Execution {
     if (this.#isRollingBack) return false;
     const replay = { recorded: this.#recorded, undelivered: this.#undelivered, taken: this.#taken };
     const change = delayByCommit(this.#workflow, running.name, replay, (name) => this.#find(name));
-    if (change !== undefined)
-      this.end({ kind: 'broken', error: new NondeterminismError(this.#gid, change) });
-    return false;
+    return change !== undefined && this.#stopAtCommit(new NondeterminismError(this.#gid, change));
   }
 
   /** commit-points.ts CM2. It cannot be undone, so code that does not fit the journal records none. */
@@ -376,6 +380,7 @@ export class Execution {
         throw new UsageError('another step has this name. In a loop, add an index or an id');
       const recorded = this.#recorded.get(step.name);
       if (recorded !== undefined) this.#compare(step, recorded);
+      this.#commits.noteTaken(step.name);
       this.#taken.set(key, {
         step,
         promise,
@@ -453,6 +458,7 @@ export class Execution {
     if (taken === undefined) return;
     const { schema, begin } = taken.step;
     taken.isDelivered = true;
+    this.#commits.noteDelivered(name);
     if (status === 'failed' && begin.type === 'step') {
       taken.refusal = new StepRefusedError(name, fromJson(data) as Refusal);
       // Without marking it as awaited. A step may be taken where the scope does not reach.
@@ -501,6 +507,7 @@ export class Execution {
       }
       this.#record({ type: 'result', name, status: 'succeed' }, batch);
       taken.isDelivered = true;
+      this.#commits.noteDelivered(name);
       taken.resolve(checked.value);
       return true;
     }

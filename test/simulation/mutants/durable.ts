@@ -246,6 +246,19 @@ export const DURABLE_GUARD_MUTANTS: readonly GuardMutant[] = [
     ],
   },
   {
+    name: 'commitOtherBranch',
+    what: 'a commit keeps the first half of a branch that has failed',
+    testFile: COMMITS_TEST,
+    testName: 'stops before it keeps half',
+    edits: [
+      {
+        file: 'client/durable/commit-points.ts',
+        replace: 'allBranches ? [] : this.#succeeded',
+        by: '[]',
+      },
+    ],
+  },
+  {
     name: 'commitDespiteRefusal',
     what: 'a commit ignores a refusal in a parallel branch',
     testFile: COMMITS_TEST,
@@ -253,7 +266,7 @@ export const DURABLE_GUARD_MUTANTS: readonly GuardMutant[] = [
     edits: [
       {
         file: 'client/durable/execution.ts',
-        replace: 'this.#commits.settle(unhandledIn(this.#taken.values(), this.#promises));',
+        replace: 'this.#commits.settle(unhandled);',
         by: 'this.#commits.settle([]);',
       },
     ],

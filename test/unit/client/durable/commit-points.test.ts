@@ -1,4 +1,4 @@
-// `flow.commit()`: what a rollback compensates afterwards (commit-points.ts CM1 to commit-points.ts CM3).
+// `flow.commit()`: what a rollback compensates afterwards (commit-points.ts CM1 to commit-points.ts CM4).
 
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { FailureError, type Flow } from '../../../../src/client/index.ts';
@@ -8,12 +8,12 @@ import { begun, S, status, undoable, type World, workflowOf, world } from './wor
 const undone = (at: World) => at.calls().filter((call) => !call.startsWith('action'));
 
 const billing =
-  (commits = true) =>
+  (commits = true, allBranches = false) =>
   async (flow: Flow) => {
     for (let month = 1; month <= 4; month += 1) {
       await flow.call(`charge-${month}`, undoable('charge'));
       await flow.call(`receipt-${month}`, undoable('receipt'));
-      if (commits) await flow.commit();
+      if (commits) await flow.commit({ allBranches });
       await flow.sleep(`month-${month}`, '1h');
     }
   };
@@ -118,7 +118,7 @@ describe('beside a parallel branch', () => {
   const beside = async (flow: Flow) => {
     const other = transfer(flow);
     await flow.call('fee', undoable('fee'));
-    await flow.commit();
+    await flow.commit({ allBranches: true });
     await other;
     throw new FailureError('no');
   };
@@ -136,6 +136,50 @@ describe('beside a parallel branch', () => {
     const error = await at.failure(await begun(at, beside));
     expect(error).toMatchObject({ kind: 'refused', step: 'credit', committed: [] });
     expect(undone(at)).toHaveLength(4);
+  });
+
+  it.each<[string, (flow: Flow) => Promise<unknown>]>([
+    ['was refused', (flow) => flow.call('credit', undoable('refused'))],
+    ['has thrown', () => Promise.reject(new FailureError('no'))],
+    ['sleeps', (flow) => flow.sleep('clearing', '1d')],
+  ])('it stops before it keeps half of a branch that %s', async (_, secondHalf) => {
+    const at = await world();
+    at.answers.set('/refused', status(409));
+    const handle = await begun(at, (flow) =>
+      Promise.allSettled([
+        flow.call('debit', undoable('debit')).then(() => secondHalf(flow)),
+        flow
+          .sleep('later', '1m')
+          .then(() => flow.call('fee', undoable('fee')))
+          .then(() => flow.commit()),
+      ]),
+    );
+    await at.cluster.skip('2m');
+    expect(at.errors[0]).toContain('would also make step debit final, which ran in a parallel');
+    await at.cluster.run(handle.cancel());
+    expect(await at.failure(handle)).toMatchObject({ committed: [] });
+    expect(undone(at)).toContain('compensate debit');
+  });
+
+  it('it follows its own branch through signals, timers, patches and caught refusals', async () => {
+    const at = await world();
+    at.answers.set('/card', status(409));
+    const handle = await begun(at, async (flow) => {
+      await flow.call('hold', undoable('hold'));
+      await Promise.race([flow.waitFor('go'), flow.sleep('deadline', '1d')]);
+      if (flow.patched('card')) await flow.call('card', undoable('card')).catch(() => undefined);
+      await flow.call('cash', undoable('cash'));
+      await flow.commit();
+      throw new FailureError('no');
+    });
+    await at.cluster.skip('1m');
+    await at.cluster.run(handle.signal('go', 1));
+    expect(await at.failure(handle)).toMatchObject({ committed: ['hold', 'cash'] });
+  });
+
+  it.each([{ all: true }, { allBranches: 1 }, 'name'])('it rejects the options %j', async (bad) => {
+    const started = begun(await world(), (flow) => flow.commit(bad as never));
+    await expect(started).rejects.toMatchObject({ name: 'UsageError' });
   });
 
   it('it does not wait for a timer or a signal', async () => {
@@ -241,7 +285,7 @@ describe('a deploy adds a commit beside a running step', () => {
         await flow.call('hold', undoable('hold'));
         await flow.waitFor('go');
       };
-      await Promise.all([other(), billing()(flow)]);
+      await Promise.all([other(), billing(true, true)(flow)]);
     };
     const handle = await begun(at, version(false));
     await at.cluster.skip('30m');

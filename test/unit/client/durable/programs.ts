@@ -113,7 +113,7 @@ export function compile(program: Part, effects: Effects) {
     async function evaluate(part: Part): Promise<unknown> {
       if (!('parts' in part)) {
         const value = await act(part).finally(() => seen.push(nameOf(part)));
-        if (part.commits) await flow.commit();
+        if (part.commits) await flow.commit({ allBranches: true });
         return value;
       }
       const { kind, parts } = part;
