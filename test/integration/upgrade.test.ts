@@ -3,7 +3,11 @@
 
 import { describe, expect, it } from 'vitest';
 import { DtmClient } from '../../src/client/index.ts';
-import { amendedWorkflow, recordedWorkflow } from '../fixtures/recorded-workflow.ts';
+import {
+  amendedWorkflow,
+  committedWorkflow,
+  recordedWorkflow,
+} from '../fixtures/recorded-workflow.ts';
 import { listen } from '../helpers/frameworks.ts';
 import { v1At } from '../helpers/v1.ts';
 import type { BranchView, Client, QueryView, TransactionView } from './lib/client.ts';
@@ -125,6 +129,23 @@ it.each(VERSIONS.filter((version) => Number(version.split('.')[1]) >= 17))(
       reason: 'declined',
     });
     expect(summary).toContain(`with the key ${labels['key']}, counts as refused`);
+  },
+);
+
+it.each(VERSIONS.filter((version) => Number(version.split('.')[1]) >= 17))(
+  'the committed steps of version %s are replayed, and stand after a rollback',
+  async (version) => {
+    const { node } = await openRecorded(version);
+    const callback = 'http://127.0.0.1:9/';
+    const workflow = committedWorkflow('http://127.0.0.1:9');
+    const client = new DtmClient({ endpoints: [node.node(1).url] });
+    const worker = client.worker({ callback, workflows: [workflow], verifyCallback: false });
+    const handle = worker.handle(workflow, 'committed');
+    await handle.signal('approval', 'declined');
+    await expect(handle.result()).rejects.toMatchObject({
+      reason: 'declined',
+      committed: ['plain', 'keyed'],
+    });
   },
 );
 
