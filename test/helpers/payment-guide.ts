@@ -13,6 +13,7 @@ export function payments(api: string, headers: Record<string, string>) {
 
   const payment = defineWorkflow({
     name: 'payment',
+    strict: true,
     input: typed<{ cents: number; cards: string[] }>(),
     signals: { captured: typed<null>() },
     async run(flow, { cents, cards }) {
