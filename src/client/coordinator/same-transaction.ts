@@ -23,13 +23,13 @@ function saysNothing(value: unknown): boolean {
   return typeof value === 'object' && Object.keys(value).length === 0;
 }
 
-/** A step's name, headers and rules are not its work. The record shows its inputs as JSON text. */
-const NOT_WORK: ReadonlySet<string> = new Set(['name', 'headers', 'outcome', 'compensate_outcome']);
+/** A step's other options are not its work, as in the cluster. The record shows inputs as JSON text. */
+const WORK: ReadonlySet<string> = new Set(['action', 'compensate', 'inputs', 'compensate_inputs']);
 
 function workOf(step: unknown): unknown {
   if (!isJsonObject(step)) return step;
   const work = Object.entries(step)
-    .filter(([key]) => !NOT_WORK.has(key))
+    .filter(([key]) => WORK.has(key))
     .map(([key, value]) => {
       if (!key.endsWith('inputs')) return [key, value];
       const inputs: unknown = typeof value === 'string' ? JSON.parse(value) : value;
