@@ -10,11 +10,13 @@ import {
   type BranchDefinition,
   type BranchProgress,
   type IdempotencyKey,
+  type Lineage,
   OUTCOMES,
   type Parked,
   PROTOCOLS,
   REPAIR_ACTIONS,
   type Repair,
+  type RowDetails,
   TRANSACTION_STATUSES,
   TRANSACTION_TYPES,
   type Transaction,
@@ -196,12 +198,14 @@ export function stateFields(state: TransactionState, rows: readonly unknown[]): 
     rows,
   ];
   // Few states have these, and the others leave them out.
-  const { result, parked, repairs, lease } = state;
-  const hasMore = parked !== undefined || repairs !== undefined || lease !== undefined;
+  const { result, parked, repairs, lease, lineage } = state;
+  const isWorkflow = lease !== undefined || lineage !== undefined;
+  const hasMore = parked !== undefined || repairs !== undefined || isWorkflow;
   if (result !== '' || hasMore) fields.push(result);
   if (hasMore) fields.push(parked && packParked(parked, createTimeMs));
-  if (repairs !== undefined || lease !== undefined) fields.push(repairs?.map(packRepair));
-  if (lease !== undefined) fields.push(packLease(lease));
+  if (repairs !== undefined || isWorkflow) fields.push(repairs?.map(packRepair));
+  if (isWorkflow) fields.push(lease && packLease(lease));
+  if (lineage !== undefined) fields.push(JSON.stringify(lineage));
   return fields;
 }
 
@@ -270,7 +274,8 @@ export type StateFields = readonly [
   string?,
   (ParkedFields | null)?,
   (readonly RepairFields[] | null)?,
-  LeaseFields?,
+  (LeaseFields | null)?,
+  string?,
 ];
 
 /** A state names neither gid nor type: the definition beside it does. */
@@ -291,7 +296,8 @@ export function stateOf(
   const [status, createTimeMs, update, finish, rollback, rollbackReason, acceptedTerm] = fields;
   const [, , , , , , , retryCount, due, intervalMs, forced, , result, parked = null, repairs] =
     fields;
-  const lease = fields[15];
+  const lease = absent(fields[15] ?? null);
+  const lineage = fields[16];
   const at = (sinceMs: number | null): number | undefined =>
     sinceMs === null ? undefined : createTimeMs + sinceMs;
   return {
@@ -312,6 +318,7 @@ export function stateOf(
     parked: parked === null ? undefined : unpackParked(parked, createTimeMs),
     repairs: repairs?.map(unpackRepair),
     lease: lease && unpackLease(lease),
+    lineage: lineage === undefined ? undefined : (JSON.parse(lineage) as Lineage),
     branches,
   };
 }
@@ -330,6 +337,7 @@ export function packProgress(progress: BranchProgress, baseMs: number): unknown 
   const untouched =
     progress.status === 'prepared' &&
     progress.key === undefined &&
+    progress.details === undefined &&
     !progress.wanted &&
     progress.attemptCount === 0 &&
     progress.retryAtMs === undefined &&
@@ -357,7 +365,10 @@ export function packProgress(progress: BranchProgress, baseMs: number): unknown 
     progress.lastAttempts.map((attempt) => packAttempt(attempt, baseMs)),
   ];
   const keyText = key === undefined ? null : JSON.stringify(key);
-  if (progress.isCommitted === true) return [...fields, null, keyText, true];
+  const { isCommitted = null, details } = progress;
+  if (details !== undefined)
+    return [...fields, null, keyText, isCommitted, JSON.stringify(details)];
+  if (isCommitted === true) return [...fields, null, keyText, true];
   return keyText === null ? fields : [...fields, null, keyText];
 }
 
@@ -377,7 +388,8 @@ type ProgressFields = readonly [
   // Reserved: up to 0.5 this meant that an alert was delivered. Do not reuse the position.
   (true | null)?,
   (string | null)?,
-  true?,
+  (true | null)?,
+  string?,
 ];
 
 export function unpackProgress(row: number | readonly unknown[], baseMs: number): BranchProgress {
@@ -400,7 +412,11 @@ export function unpackProgress(row: number | readonly unknown[], baseMs: number)
   };
   const key = fields[13] ?? null;
   const keyed = key === null ? progress : { ...progress, key: JSON.parse(key) as IdempotencyKey };
-  return fields[14] === true ? { ...keyed, isCommitted: true } : keyed;
+  const committed: BranchProgress = fields[14] === true ? { ...keyed, isCommitted: true } : keyed;
+  const details = fields[15];
+  return details === undefined
+    ? committed
+    : { ...committed, details: JSON.parse(details) as RowDetails };
 }
 
 function progressFields(row: number | readonly unknown[]): ProgressFields {

@@ -8,6 +8,9 @@ export const ADDED_COMPENSATION_VERSION = 10;
 /** From this cluster version on, a workflow may have commit points. */
 export const COMMIT_POINT_VERSION = 12;
 
+/** From this cluster version on, a workflow may have a lineage, and its rows details (lineage.ts). */
+export const LONG_WORKFLOWS_VERSION = 13;
+
 /** Without a URL it is code. */
 export interface Compensation {
   readonly url: string;

@@ -3,6 +3,8 @@
 //
 // Sources: docs/architecture.md §Transactions; docs/protocol.md §1.3, §1.5, §5.
 
+import type { Continuation, Lineage, RowDetails } from './lineage.ts';
+
 export type TransactionType = 'saga' | 'tcc' | 'xa' | 'msg' | 'workflow';
 export type TransactionStatus = 'prepared' | 'submitted' | 'aborting' | 'succeed' | 'failed';
 export type BranchStatus = 'prepared' | 'succeed' | 'failed';
@@ -26,7 +28,10 @@ export type BranchOp =
   | 'sleep'
   | 'wait'
   | 'signal'
-  | 'result';
+  | 'result'
+  /** These two require cluster version 13. */
+  | 'child'
+  | 'join';
 
 /** The options of a transaction. All are set, so no node needs a default for them. */
 export interface TransactionOptions {
@@ -61,6 +66,7 @@ export interface Extensions {
   readonly steps?: readonly StepOptions[];
   /** Random. Idempotency keys are derived from it, so no other transaction or cluster has them. */
   readonly keySeed?: string;
+  readonly continuation?: Continuation;
 }
 
 export interface StepOptions {
@@ -308,6 +314,7 @@ export interface BranchProgress {
   readonly key?: IdempotencyKey | undefined;
   /** A commit point has made this step of a durable workflow final. */
   readonly isCommitted?: true;
+  readonly details?: RowDetails | undefined;
 }
 
 /** What is fixed when the transaction is created or submitted. */
@@ -359,6 +366,7 @@ export interface TransactionState {
   readonly repairs?: readonly Repair[] | undefined;
   /** Workflow: the run that may take steps. There is none below cluster version 5. */
   readonly lease?: WorkflowLease | undefined;
+  readonly lineage?: Lineage | undefined;
   readonly branches: readonly BranchProgress[];
 }
 

@@ -53,6 +53,8 @@ export const BRANCH_OPS = [
   'wait',
   'signal',
   'result',
+  'child',
+  'join',
 ] as const satisfies readonly BranchOp[];
 
 export const OUTCOMES = [
@@ -106,6 +108,7 @@ export function draftOf(state: TransactionState): StateDraft {
     parked: state.parked,
     repairs: state.repairs,
     lease: state.lease,
+    lineage: state.lineage,
     branches: state.branches,
   };
 }

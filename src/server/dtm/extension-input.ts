@@ -78,6 +78,7 @@ export function extensionsOf(
     outcome: outcome && outcomeRuleOf(outcome, 'outcome'),
     steps,
     keySeed: steps?.some(({ provider }) => provider !== undefined) ? newKeySeed() : undefined,
+    continuation: undefined,
   });
   if (Object.keys(extensions).length === 0) return undefined;
   const bytes = Buffer.byteLength(extensionsText(extensions));
