@@ -15,6 +15,7 @@
 //       before the error is kept.
 
 import {
+  isDurable,
   isSuperseded,
   type Pattern,
   type Patterns,
@@ -33,6 +34,7 @@ import {
   truncateText,
 } from '../transaction/index.ts';
 import { recordResult } from './branch-progress.ts';
+import { tellChildren } from './durable/children.ts';
 import { withAnnounced, withKeysInDoubt, withUnsent } from './keys.ts';
 import { isParked, PatternFault, unparked, withParked } from './parking.ts';
 import { withLateResults } from './repairs/late-results.ts';
@@ -89,7 +91,10 @@ export function advance(
       const retryCount = state.retryCount + command.retries;
       after = { definition, state: { ...state, retryCount } };
     }
-    if (after === stored) return undefined;
+    if (after === stored) {
+      if (isDurable(stored)) tellChildren(context, stored);
+      return undefined;
+    }
     const next = isParked(stored, timeMs) ? after : unparked(after);
     table.save(stored, withRetryLimit(stored, next, command.results));
     return undefined;

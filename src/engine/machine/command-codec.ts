@@ -380,7 +380,8 @@ function packResult(result: BranchResult): readonly unknown[] {
 
 /** The first is reserved: up to 0.5 it meant that an alert was delivered. Do not reuse it. */
 function rareResultFields(result: BranchResult): readonly unknown[] {
-  const { repairSeq } = result;
+  const { repairSeq, generation } = result;
+  if (generation !== undefined) return [null, repairSeq ?? 0, ...packResponse(result), generation];
   // An older leader would take nil for a number, and 0 means no repair to every version.
   if (hasResponseFields(result)) return [null, repairSeq ?? 0, ...packResponse(result)];
   return repairSeq === undefined ? [] : [null, repairSeq];
@@ -401,12 +402,16 @@ type ResultFields = readonly [
   number,
   (boolean | null)?,
   number?,
+  unknown?,
+  unknown?,
+  number?,
 ];
 
 function unpackResult(fields: readonly unknown[]): BranchResult {
   const [row, attempt, term, atMs, durationMs, outcome, detail, retryAtMs, intervalMs] =
     fields as ResultFields;
   const repairSeq = (fields as ResultFields)[10] ?? 0;
+  const generation = (fields as ResultFields)[13];
   const bare = {
     row,
     attempt,
@@ -418,6 +423,7 @@ function unpackResult(fields: readonly unknown[]): BranchResult {
     retryAtMs: absent(retryAtMs),
     intervalMs,
     ...(repairSeq === 0 ? {} : { repairSeq }),
+    ...(generation === undefined ? {} : { generation }),
   };
   return withResponse(bare, fields, RESULT_FIELDS);
 }

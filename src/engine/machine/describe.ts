@@ -4,6 +4,7 @@ import {
   createPatterns,
   isDurable,
   isOwnCall,
+  isStep,
   type NextActions,
   twoPhaseOf,
 } from '../patterns/index.ts';
@@ -85,14 +86,14 @@ export function notUndone({ definition, state }: Transaction): readonly string[]
   const undone = new Set<string>();
   for (const [row, { branchId, op }] of definition.branches.entries()) {
     // The client of a workflow undoes its steps itself, and reports it.
-    const undoes = op === 'compensate' || op === 'rollback';
+    const undoes = op === 'compensate' || op === 'rollback' || op === 'join';
     if (undoes && state.branches[row]?.status === 'succeed') undone.add(branchId);
   }
   // A step of a workflow has a row for its start and one for its result.
   const branchIds = new Set<string>();
   for (const [row, { branchId, op }] of definition.branches.entries()) {
     const wanted = state.branches[row - 1]?.wanted === true;
-    if ((op !== 'action' && op !== 'business') || undone.has(branchId)) continue;
+    if ((!isStep(op) && op !== 'business') || undone.has(branchId)) continue;
     if (state.branches[row]?.isCommitted === true) continue;
     if (ran(state.branches[row]) || wanted) branchIds.add(branchId);
   }

@@ -2,6 +2,7 @@
 
 import {
   hasKeys,
+  isStep,
   isTimer,
   timerEndMs,
   unsent,
@@ -13,6 +14,7 @@ import {
   type BranchProgress,
   isFinal,
   type KeyChanges,
+  type RestoredStart,
   SENDER,
   type Transaction,
 } from '../transaction/index.ts';
@@ -88,7 +90,7 @@ export function withRestoredKeys(
 ): Transaction {
   const origin = originOf(stored);
   const { definition, state } = transaction;
-  if (origin === undefined || state.createTimeMs > origin.timeMs) return transaction;
+  if (origin === undefined || !isInherited(transaction, origin)) return transaction;
   // No action starts after a committed decision to roll back. An operator's came after the restore.
   const wasRollingBack =
     state.status === 'aborting' &&
@@ -108,30 +110,63 @@ export function withRestoredKeys(
   });
 }
 
+function isInherited({ state }: Transaction, origin: Origin): boolean {
+  return state.createTimeMs <= origin.timeMs || state.lineage?.restored?.originMs === origin.timeMs;
+}
+
+/** For a child or a next run that begins at `row`, which the old cluster may have begun too. */
+export function restoredStartOf(
+  stored: Pick<MutableState, 'get'>,
+  transaction: Transaction,
+  row: number,
+): RestoredStart | undefined {
+  const origin = originOf(stored);
+  if (origin === undefined || !isInherited(transaction, origin)) return undefined;
+  const reachedMs = reachedByOldClusterMs(transaction, row, origin);
+  return { originMs: origin.timeMs, reachedMs, releasedMs: releasedMsOf(transaction, origin) };
+}
+
+function startOf({ state }: Transaction, origin: Origin): RestoredStart | undefined {
+  const start = state.lineage?.restored;
+  return start?.originMs === origin.timeMs ? start : undefined;
+}
+
+function releasedMsOf(transaction: Transaction, origin: Origin): number | undefined {
+  const later = (transaction.state.repairs ?? []).filter(({ atMs }) => atMs > origin.timeMs);
+  const own = (later.find(({ action }) => action === 'release') ?? later[0])?.atMs;
+  return startOf(transaction, origin)?.releasedMs ?? own;
+}
+
 /** When the old cluster can have got to the row at the earliest. Undefined: it never did. */
 function reachedByOldClusterMs(
   transaction: Transaction,
   row: number,
   origin: Origin,
 ): number | undefined {
-  const { branches, repairs = [] } = transaction.state;
+  const { branches } = transaction.state;
+  const { reachedMs: startMs } = startOf(transaction, origin) ?? { reachedMs: origin.timeMs };
+  if (startMs === undefined) return undefined;
   const isNew = ({ createTimeMs }: BranchProgress): boolean => createTimeMs > origin.timeMs;
   const progress = branches[row];
-  if (progress === undefined || !isNew(progress)) return origin.timeMs;
+  if (progress !== undefined && !isNew(progress)) return origin.timeMs;
   // An operator has found that the old cluster did not make an earlier call.
   const wasChecked = ({ key }: BranchProgress, at: number): boolean =>
     key?.checkedForMs === origin.timeMs && ranAlone(transaction, at);
   if (branches.slice(0, row).some(wasChecked)) return undefined;
-  const later = repairs.filter(({ atMs }) => atMs > origin.timeMs);
-  const releasedMs = (later.find(({ action }) => action === 'release') ?? later[0])?.atMs;
-  const reachedMs = sleptUntilMs(transaction, row, origin.timeMs);
+  const releasedMs = releasedMsOf(transaction, origin);
+  const reachedMs = sleptUntilMs(transaction, row, origin.timeMs, startMs);
   return releasedMs !== undefined && reachedMs > releasedMs ? undefined : reachedMs;
 }
 
 /** When the sleeps before the row would have ended in the old cluster. */
-function sleptUntilMs(transaction: Transaction, row: number, originMs: number): number {
+function sleptUntilMs(
+  transaction: Transaction,
+  row: number,
+  originMs: number,
+  startMs: number,
+): number {
   const { definition, state } = transaction;
-  let reachedMs = originMs;
+  let reachedMs = startMs;
   for (const [at, sleep] of state.branches.slice(0, row).entries()) {
     if (definition.branches[at]?.op !== 'sleep' || !ranAlone(transaction, at)) continue;
     const endMs = sleep.createTimeMs <= originMs ? timerEndMs(sleep) : reachedMs + sleep.intervalMs;
@@ -148,7 +183,7 @@ function ranAlone({ definition, state }: Transaction, row: number): boolean {
     const op = definition.branches[at]?.op;
     return (
       at !== row &&
-      (op === 'action' || isTimer(op)) &&
+      (isStep(op) || isTimer(op)) &&
       other.createTimeMs < finishTimeMs &&
       (other.finishTimeMs ?? Number.POSITIVE_INFINITY) > createTimeMs
     );

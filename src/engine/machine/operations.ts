@@ -43,8 +43,8 @@ import {
   validateInput,
 } from './creation.ts';
 import { changeDurable, startDurable } from './durable/operations.ts';
+import { forceStopped } from './force-stop.ts';
 import { authored, joinedPrincipals, subscribingPrincipal } from './principals.ts';
-import { forceStopped } from './repairs/giving-up.ts';
 import { differingSchedule, differingWork, mergeSubmit } from './resubmit.ts';
 import { runTopicOperation } from './topics.ts';
 import type { DtmOperation, OperationRequest } from './types.ts';

@@ -42,10 +42,17 @@ import {
   targetOf,
   watermarkOf,
 } from '../state/index.ts';
-import { draftOf, isFinal, lastAttempt, type Transaction } from '../transaction/index.ts';
+import {
+  draftOf,
+  isFinal,
+  lastAttempt,
+  type Transaction,
+  type TransactionDefinition,
+} from '../transaction/index.ts';
 import { LARGE_HISTORY_VERSION } from './admin/types.ts';
 import { isDeferred, markDeferredHistory } from './deferred-history.ts';
 import { holdsUp } from './describe.ts';
+import { changesOfRelatives } from './durable/child-reports.ts';
 import { withKeysSettled } from './keys.ts';
 import { settled } from './parking.ts';
 import type { ReadBudget } from './read-budget.ts';
@@ -258,7 +265,25 @@ export class TransactionTable {
     }
     // Listeners get the payloads that came with the command, even if these are stored apart.
     this.#report(before, saved, by.opId);
+    if (saved.state.type === 'workflow') {
+      const load = (gid: string): Transaction | undefined => this.load(gid);
+      for (const [old, changed] of changesOfRelatives(before, saved, load, this.#timeMs))
+        this.save(old, changed);
+    }
     return stored;
+  }
+
+  /** As `save`, for a version with other rows and all its payloads (durable/continuation.ts). */
+  replace(before: Transaction | undefined, after: Transaction, by: SavedBy): Transaction {
+    this.#basis.budget.spend(this.#parts.remove(after.definition.gid));
+    return this.save(before, after, by);
+  }
+
+  /** With the bytes of the payloads that are stored apart. */
+  withPayloads(definition: TransactionDefinition): TransactionDefinition {
+    const whole = this.#parts.withPayloads(definition);
+    if (whole === undefined) throw new IncompleteTransactionError(definition.gid, 'a payload');
+    return whole;
   }
 
   #store(before: Transaction | undefined, after: Transaction): Transaction {

@@ -15,6 +15,8 @@ import {
   ADDED_COMPENSATION_VERSION,
   COMMIT_POINT_VERSION,
   headerOptionsOf,
+  LONG_WORKFLOWS_VERSION,
+  SLOT_MARK,
   type Transaction,
   type WorkflowEvent,
 } from '../transaction/index.ts';
@@ -145,6 +147,7 @@ export class LocalCoordinator implements Coordinator {
   readonly #knowsAuthoring = (): boolean => this.#deps.isAtLeast(AUTHORING_VERSION);
   readonly #knowsKeys = (): boolean => this.#deps.isAtLeast(PROVIDERS_VERSION);
   readonly #knowsCommitPoints = (): boolean => this.#deps.isAtLeast(COMMIT_POINT_VERSION);
+  readonly #knowsLongWorkflows = (): boolean => this.#deps.isAtLeast(LONG_WORKFLOWS_VERSION);
   readonly #knowsAddedCompensations = (): boolean =>
     this.#deps.isAtLeast(ADDED_COMPENSATION_VERSION);
 
@@ -179,6 +182,10 @@ export class LocalCoordinator implements Coordinator {
     if (hasCommitPoint(request) && !this.#knowsCommitPoints()) {
       const message = `the workflow has a commit point, and ${notFinalized(COMMIT_POINT_VERSION)}`;
       return this.#executeIfUpgraded(request, timeoutMs, this.#knowsCommitPoints, message);
+    }
+    if (!this.#knowsLongWorkflows() && isOfLongWorkflow(request)) {
+      const message = `the workflow uses a child, continueAsNew, onRollback, an optional step, a date or a repeatable signal, and ${notFinalized(LONG_WORKFLOWS_VERSION)}`;
+      return this.#executeIfUpgraded(request, timeoutMs, this.#knowsLongWorkflows, message);
     }
     const sent =
       request.kind === 'submit' && this.#deps.commitsEachResult?.() === true
@@ -298,6 +305,20 @@ function addsCompensation(request: OperationRequest): boolean {
 
 function hasCommitPoint(request: OperationRequest): boolean {
   return eventsOf(request).some(({ type }) => type === 'commit');
+}
+
+const LONG_EVENTS: readonly string[] = ['child', 'cleanup', 'continue', 'exhausted', 'started'];
+
+function isOfLongWorkflow(request: OperationRequest): boolean {
+  if (request.kind === 'changeWorkflow' && 'signal' in request.change)
+    return request.change.signal.name.includes(SLOT_MARK);
+  return eventsOf(request).some(
+    (event) =>
+      LONG_EVENTS.includes(event.type) ||
+      'untilMs' in event ||
+      'nowMs' in event ||
+      (event.type === 'wait' && event.name.includes(SLOT_MARK)),
+  );
 }
 
 function usesKeys(request: OperationRequest): boolean {

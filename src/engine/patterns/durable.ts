@@ -14,6 +14,8 @@
 //   DW6. A deploy may have added a compensation to a step that has none on record. So a rollback
 //        with such a step ends only after a replay. That comes first, to keep the order of DW3,
 //        but the recorded compensations do not wait for a program that is down.
+//   DW7. An optional step that was given up is compensated at once, while the workflow goes on.
+//        That is the exception to DW1 and DW2: none of its attempts is running.
 
 import {
   type AbortRequest,
@@ -21,8 +23,10 @@ import {
   type BranchResult,
   type Decision,
   draftOf,
+  failure,
   isFinal,
   REASON_BYTES_MAX,
+  stepNameOf,
   success,
   type Transaction,
   timeoutReason,
@@ -31,14 +35,17 @@ import {
   withRows,
 } from '../transaction/index.ts';
 import { earliest, heldResults, OWN_CALL_ROW, recordedResults } from './attempts.ts';
+import { hasOpenJoins, joinsToTell } from './children.ts';
 import {
   awaitsReplay,
-  committedSteps,
+  compensatedRows,
   compensationRows,
+  compensationsAlone,
   isCompensating,
   isDurable,
   isProgramFailing,
   isProgramsTurn,
+  isRunning,
   needsProgram,
   nextCompensation,
   openTimers,
@@ -54,6 +61,8 @@ const NEVER_MS = UNTIL_RETRIED_MS - 1;
 /** Frameworks reject an empty JSON body. The program reads the input from the cluster instead. */
 const CALLBACK_BODY = new TextEncoder().encode('{}');
 const COMPENSATION = { outcomeRule: { success: ['2xx'], isOfTypedWorkflow: true } } as const;
+/** A barrier would skip a compensation that has had no action. */
+const CLEANUP = { op: 'action', ...COMPENSATION } as const;
 /** A callback that hangs, or that a pause or a breaker holds back, delays compensations this long. */
 const REPLAY_WAIT_MS = 5_000;
 const NOT_RESUMED = 'answered 200, but did not resume the workflow. Is this the callback URL?';
@@ -63,8 +72,10 @@ export const DURABLE = {
   checkDecision,
   dueMs,
   abort: cancel,
-  callOf: ({ definition }, row) =>
-    row === OWN_CALL_ROW ? { op: callbackOf(definition).op, payload: CALLBACK_BODY } : COMPENSATION,
+  callOf({ definition, state }, row) {
+    if (row === OWN_CALL_ROW) return { op: callbackOf(definition).op, payload: CALLBACK_BODY };
+    return state.branches[row]?.details?.isCleanup === true ? CLEANUP : COMPENSATION;
+  },
 } satisfies Partial<Pattern>;
 
 /** Turns a new workflow into a durable one. */
@@ -76,10 +87,25 @@ export function asDurable({ definition, state }: Transaction): Transaction {
 }
 
 function next(transaction: Transaction, nowMs: number, knowledge: Knowledge): NextActions {
+  const actions = nextInTurn(transaction, nowMs, knowledge);
+  const alone = compensationsAlone(transaction, 'compensate');
+  if (alone.length === 0 || actions.record !== undefined) return actions;
+  // DW7.
+  const idle = alone.filter((row) => !knowledge.inflight.has(row));
+  const atMs = (row: number): number => transaction.state.branches[row]?.retryAtMs ?? 0;
+  const later = idle.map(atMs).filter((timeMs) => timeMs > nowMs);
+  return {
+    ...actions,
+    call: [...actions.call, ...idle.filter((row) => atMs(row) <= nowMs)],
+    waitUntilMs: earliest([actions.waitUntilMs, ...later]),
+  };
+}
+
+function nextInTurn(transaction: Transaction, nowMs: number, knowledge: Knowledge): NextActions {
   const { status } = transaction.state;
   const results = recordedResults(heldResults(transaction, knowledge)).map(asRecorded);
   const decision = results.length === 0 ? decisionOf(transaction, nowMs) : undefined;
-  if (results.length > 0 || decision !== undefined) {
+  if (results.length > 0 || decision !== undefined || hasFamilyWork(transaction, nowMs)) {
     const record = { results, decision, retries: 0 };
     return {
       call: [],
@@ -101,15 +127,36 @@ function next(transaction: Transaction, nowMs: number, knowledge: Knowledge): Ne
   const response = (): string => `the response of its ${row ? 'compensation' : 'callback'}`;
   if (row !== undefined && knowledge.inflight.has(row)) return waiting(deadlineMs, response);
   const atMs = callAtMs(transaction);
-  if (row === undefined || atMs === undefined || nowMs < atMs)
-    return waiting(earliest([atMs, deadlineMs]), () => waitText(transaction, nowMs));
+  if (row === undefined || isJoin(transaction, row) || atMs === undefined || nowMs < atMs)
+    return waiting(earliest([isJoin(transaction, row) ? undefined : atMs, deadlineMs]), () =>
+      waitText(transaction, nowMs),
+    );
   const actions = { call: [row], record: undefined, waitUntilMs: deadlineMs, waitingFor: response };
   return resolvingFirst(transaction, knowledge, actions);
 }
 
+function isJoin({ definition }: Transaction, row: number | undefined): boolean {
+  return definition.branches[row ?? -1]?.op === 'join';
+}
+
+/** The joins whose children the next `advance` tells. */
+export function dueJoins(transaction: Transaction, nowMs: number): readonly number[] {
+  const { state } = transaction;
+  if (isFinal(state.status) || !hasOpenJoins(transaction)) return [];
+  return joinsToTell(transaction, isCompensating(state) ? nextRow(transaction, nowMs) : undefined);
+}
+
+/** An `advance` without results does it (machine/durable/children.ts). */
+function hasFamilyWork(transaction: Transaction, nowMs: number): boolean {
+  const { status, lineage } = transaction.state;
+  if (lineage?.isOrphan === true && status === 'prepared') return true;
+  return dueJoins(transaction, nowMs).length > 0;
+}
+
 function nextRow(transaction: Transaction, nowMs: number): number | undefined {
   const isWaitOver = nowMs >= (replayWaitEndMs(transaction) ?? Number.POSITIVE_INFINITY);
-  return needsProgram(transaction) && !isWaitOver ? OWN_CALL_ROW : nextCompensation(transaction);
+  if (needsProgram(transaction) && !isWaitOver) return OWN_CALL_ROW;
+  return isCompensating(transaction.state) ? nextCompensation(transaction) : undefined;
 }
 
 /** When a compensation that is a call stops waiting for the replay (DW6). Undefined: none waits. */
@@ -132,31 +179,41 @@ function waitText(transaction: Transaction, nowMs: number): string {
   if (nowMs < leasedUntilMs(transaction)) return 'its program, which is running it';
   if (awaitsReplay(transaction) && nextCompensation(transaction) === undefined)
     return 'a replay by its program, in case a deploy has added a compensation';
+  const { state } = transaction;
+  if (state.status === 'prepared' && !isRunning(state)) return 'the end of its parent';
+  const turn = nextCompensation(transaction);
+  if (isCompensating(state) && (turn === undefined || isJoin(transaction, turn)))
+    return 'the end of its children';
   const [timer] = openTimers(transaction);
-  if (timer === undefined || transaction.state.status !== 'prepared') return 'its next attempt';
-  return timer.op === 'wait' ? `the signal ${timer.name}` : `the end of the sleep ${timer.name}`;
+  if (timer === undefined || state.status !== 'prepared') return 'its next attempt';
+  if (timer.op === 'child') return `the child ${stepNameOf(timer.name)}`;
+  const name = timer.name.replace(/#\d+$/, '');
+  return timer.op === 'wait' ? `the signal ${name}` : `the end of the sleep ${name}`;
 }
 
-/** When its next call is due (DW1, DW2). Undefined: only a signal wakes it. */
+/** When its next call is due (DW1, DW2). Undefined: only a signal, a child or its parent wakes it. */
 function callAtMs(transaction: Transaction): number | undefined {
   const { branches } = transaction.state;
   const plannedMs = branches[OWN_CALL_ROW]?.retryAtMs;
   const leasedMs = leasedUntilMs(transaction);
   if (isCompensating(transaction.state)) {
-    const retryMs = branches[nextCompensation(transaction) ?? -1]?.retryAtMs ?? 0;
+    const turn = nextCompensation(transaction);
+    const awaitsChildren =
+      turn === undefined ? hasOpenJoins(transaction) : isJoin(transaction, turn);
+    if (awaitsChildren && !needsProgram(transaction)) return undefined;
+    const retryMs = branches[turn ?? -1]?.retryAtMs ?? 0;
     // Otherwise the plan is the retry of a step, which no longer runs.
     const isCalledBack = needsProgram(transaction) && replayWaitEndMs(transaction) === undefined;
     const backsOff = isCalledBack && isProgramFailing(transaction);
     return Math.max(retryMs, leasedMs, (backsOff && plannedMs) || 0);
   }
+  if (!isRunning(transaction.state)) return undefined;
   if (leasedMs > 0 || isProgramFailing(transaction)) return Math.max(leasedMs, plannedMs ?? 0);
   return earliest([plannedMs, openTimers(transaction)[0]?.endMs]);
 }
 
 function deadlineOf({ definition: { timeoutMs }, state }: Transaction): number | undefined {
-  return timeoutMs === undefined || state.status !== 'prepared'
-    ? undefined
-    : state.createTimeMs + timeoutMs;
+  return timeoutMs === undefined || !isRunning(state) ? undefined : state.createTimeMs + timeoutMs;
 }
 
 /** What follows from the state and the time alone. */
@@ -167,7 +224,7 @@ function decisionOf(transaction: Transaction, nowMs: number): Decision | undefin
     return { to: 'aborting', reason, compensate: compensationRows(transaction) };
   }
   if (!isCompensating(state) || nextCompensation(transaction) !== undefined) return undefined;
-  if (awaitsReplay(transaction)) return undefined;
+  if (awaitsReplay(transaction) || hasOpenJoins(transaction)) return undefined;
   if (nowMs < leasedUntilMs(transaction)) return undefined;
   return state.status === 'aborting' ? { to: 'failed', reason: '' } : { to: 'succeed' };
 }
@@ -184,7 +241,15 @@ function checkDecision(
 
 function dueMs(transaction: Transaction, nowMs: number): number | undefined {
   if (isFinal(transaction.state.status)) return undefined;
-  const atMs = earliest([callAtMs(transaction), deadlineOf(transaction)]);
+  if (hasFamilyWork(transaction, nowMs)) return nowMs;
+  const { branches } = transaction.state;
+  const alone = compensationsAlone(transaction, 'compensate').map(
+    (row) => branches[row]?.retryAtMs ?? 0,
+  );
+  const isChildsTurn =
+    isCompensating(transaction.state) && isJoin(transaction, nextRow(transaction, nowMs));
+  const callMs = isChildsTurn ? undefined : callAtMs(transaction);
+  const atMs = earliest([callMs, deadlineOf(transaction), ...alone]);
   return atMs === 0 ? nowMs : (atMs ?? NEVER_MS);
 }
 
@@ -192,8 +257,14 @@ function cancel(stored: Transaction, request: AbortRequest, timeMs: number): Ans
   const { status, forced } = stored.state;
   if (status === 'succeed' || status === 'submitted' || forced !== undefined) return undefined;
   if (status !== 'prepared') return { result: success(stored) };
+  if (!isRunning(stored.state)) return { result: failure(returnedText(stored)) };
   const after = rollingBack(stored, request.rollbackReason || 'cancelled', timeMs);
   return { result: success(after), after };
+}
+
+/** children.ts CH1. The parent may have acted on its result. */
+export function returnedText({ state }: Transaction): string {
+  return `this child workflow has returned its result, so only a rollback of its parent ${state.lineage?.parent?.gid} can undo it`;
 }
 
 /** DW3. */
@@ -206,6 +277,7 @@ export function rollingBack(
   draft.status = 'aborting';
   draft.updateTimeMs = timeMs;
   draft.rollbackReason = truncateText(reason, REASON_BYTES_MAX);
+  draft.result = '';
   const due = new Set(compensationRows({ definition, state }));
   draft.branches = state.branches.map((progress, row) =>
     due.has(row) ? { ...progress, wanted: true } : progress,
@@ -224,8 +296,11 @@ export function withReplayPlanned(
   const hasBegun = before.state.status === 'prepared' && state.status === 'aborting';
   if (!hasBegun || !isDurable(after) || own === undefined) return after;
   if ((at.clusterVersion ?? 0) < ADDED_COMPENSATION_VERSION) return after;
-  const steps = definition.branches.filter(({ op }) => op === 'action');
-  if (compensationRows(after).length + committedSteps(after).length === steps.length) return after;
+  const compensated = new Set(compensatedRows(definition).map(([, step]) => step));
+  const mayLackOne = definition.branches.some(
+    ({ op }, row) => op === 'action' && !compensated.has(row) && !state.branches[row]?.isCommitted,
+  );
+  if (!mayLackOne) return after;
   const draft = draftOf(state);
   draft.branches = state.branches.with(OWN_CALL_ROW, {
     ...freshProgress(own.createTimeMs, definition.baseIntervalMs),

@@ -16,17 +16,21 @@ export {
   retryNow,
   rowEnd,
 } from './attempts.ts';
-export { asDurable, rollingBack, withReplayPlanned } from './durable.ts';
+export { hasOpenJoins } from './children.ts';
+export { asDurable, dueJoins, returnedText, rollingBack, withReplayPlanned } from './durable.ts';
 export { type ImportedRecord, type ImportTerms, importedTransaction } from './imported.ts';
 export {
   awaitsReplay,
   committedSteps,
   compensatedRows,
+  compensationsAlone,
   isCompensating,
   isCompensation,
   isDurable,
   isProgramFailing,
   isProgramsTurn,
+  isRunning,
+  isStep,
   isSuperseded,
   isTimer,
   lateSignals,

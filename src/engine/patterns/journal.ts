@@ -1,4 +1,4 @@
-// Reads the rows of a durable workflow. They are only ever appended:
+// Reads the rows of a durable workflow. Until it continues as new, they are only ever appended:
 //
 //   resume             row 0: the callback. Its attempts are the program's errors since the last progress.
 //                      It is `wanted` while a rollback awaits a replay
@@ -6,8 +6,10 @@
 //   compensate         a call that the cluster makes in a rollback. Just before its action, unless a deploy added it
 //   rollback           likewise, but code that the program runs
 //   sleep, wait        a timer, which ends `intervalMs` after its creation; a wait also ends by a signal
+//   child              a step that is another workflow. Like a timer, it is ended by the cluster
+//   join               just before its child, and open until that has ended for good (children.ts)
 //   signal             as it arrived; failed if the program rejected it
-//   result             the end of an action, a sleep or a wait. A replay delivers them in this order
+//   result             the end of an action, a child or a timer. A replay delivers them in this order
 
 import {
   type BranchOp,
@@ -28,6 +30,11 @@ export function isCompensation(op: BranchOp | undefined): boolean {
   return op === 'compensate' || op === 'rollback';
 }
 
+/** It has an effect, which a commit point makes final. */
+export function isStep(op: BranchOp | undefined): boolean {
+  return op === 'action' || op === 'child';
+}
+
 export function isTimer(op: BranchOp | undefined): boolean {
   return op === 'sleep' || op === 'wait';
 }
@@ -44,19 +51,25 @@ interface Timer {
   readonly endMs: number | undefined;
 }
 
-/** The open sleeps and waits, the earliest end first. A wait whose signal has come has no end. */
+/**
+ * The open sleeps, waits and children, the earliest end first. A wait whose signal has come has no
+ * end, nor has a child that is running.
+ */
 export function openTimers({ definition, state }: Transaction): readonly Timer[] {
   const timers: Timer[] = [];
+  if (state.lineage?.hasReturned === true) return timers;
   const isSignalled = (name: string): boolean =>
     definition.branches.some(
       ({ op, branchId }, row) =>
         op === 'signal' && branchId === name && state.branches[row]?.status === 'succeed',
     );
-  for (const [row, { op, branchId }] of definition.branches.entries()) {
+  for (const [row, { op, branchId: name }] of definition.branches.entries()) {
     const progress = state.branches[row];
-    if (progress?.status !== 'prepared' || !isTimer(op)) continue;
-    const endMs = op === 'wait' && isSignalled(branchId) ? undefined : timerEndMs(progress);
-    timers.push({ row, op, name: branchId, endMs });
+    if (progress?.status !== 'prepared') continue;
+    if (op === 'child') timers.push({ row, op, name, endMs: progress.details?.report?.atMs });
+    if (!isTimer(op)) continue;
+    const endMs = op === 'wait' && isSignalled(name) ? undefined : timerEndMs(progress);
+    timers.push({ row, op, name, endMs });
   }
   if (timers.length < 2) return timers;
   const { MAX_SAFE_INTEGER: never } = Number;
@@ -66,6 +79,7 @@ export function openTimers({ definition, state }: Transaction): readonly Timer[]
 interface PendingSignal {
   readonly name: string;
   readonly atMs: number;
+  readonly row: number;
 }
 
 /** The signals that no wait has taken yet, the earliest first. */
@@ -74,7 +88,7 @@ export function pendingSignals({ definition, state }: Transaction): readonly Pen
   for (const [row, { op, branchId: name }] of definition.branches.entries()) {
     const progress = state.branches[row];
     if (op === 'signal' && progress?.status === 'succeed')
-      signals.set(name, { name, atMs: progress.createTimeMs });
+      signals.set(name, { name, atMs: progress.createTimeMs, row });
     else if (op === 'result') signals.delete(name);
   }
   return [...signals.values()];
@@ -97,7 +111,7 @@ export function compensationRows({ definition, state }: Transaction): readonly n
 /** The steps that a commit point has made final, in the order in which they began. */
 export function committedSteps({ definition, state }: Transaction): readonly string[] {
   return definition.branches
-    .filter((_, row) => state.branches[row]?.isCommitted === true)
+    .filter(({ op }, row) => isStep(op) && state.branches[row]?.isCommitted === true)
     .map(({ branchId }) => branchId);
 }
 
@@ -109,22 +123,56 @@ export function nextCompensation({ definition, state }: Transaction): number | u
   return compensatedRows(definition).findLast(([row]) => isDue(row))?.[0];
 }
 
-/** The row of each compensation and that of its step, in the order of the steps. */
-export function compensatedRows({
-  branches,
-}: TransactionDefinition): readonly (readonly [number, number])[] {
+/** Remembered, because every evaluation needs them several times. */
+const pairsOf = new WeakMap<
+  readonly unknown[],
+  { readonly rowCount: number; readonly pairs: readonly Pair[] }
+>();
+
+type Pair = readonly [compensation: number, step: number];
+
+/**
+ * The row of each compensation or join and that of its step, in the order of the steps. A cleanup
+ * and a row from an earlier run have no step: they are paired with themselves, and come first.
+ */
+export function compensatedRows({ branches }: TransactionDefinition): readonly Pair[] {
+  const known = pairsOf.get(branches);
+  if (known !== undefined && known.rowCount === branches.length) return known.pairs;
   const compensations = new Map<string, number>();
   for (const [row, { op, branchId }] of branches.entries())
-    if (isCompensation(op)) compensations.set(branchId, row);
-  const pairs: (readonly [number, number])[] = [];
+    if (isCompensation(op) || op === 'join') compensations.set(branchId, row);
+  const ofSteps: Pair[] = [];
   for (const [row, { op, branchId }] of branches.entries()) {
-    const compensation = op === 'action' ? compensations.get(branchId) : undefined;
-    if (compensation !== undefined) pairs.push([compensation, row]);
+    const compensation = isStep(op) ? compensations.get(branchId) : undefined;
+    if (compensation === undefined) continue;
+    compensations.delete(branchId);
+    ofSteps.push([compensation, row]);
   }
+  const alone = Array.from(compensations.values(), (row): Pair => [row, row]);
+  const pairs = alone.length === 0 ? ofSteps : [...alone, ...ofSteps];
+  // A draft appends to its rows.
+  pairsOf.set(branches, { rowCount: branches.length, pairs });
   return pairs;
 }
 
-/** In a rollback, or `submitted`: the function has returned, after some steps were refused. */
+/** The compensations that are due although the workflow goes on: of optional steps, or of an earlier run. */
+export function compensationsAlone(
+  { definition, state }: Transaction,
+  op: 'compensate' | 'rollback',
+): readonly number[] {
+  const rows: number[] = [];
+  if (state.status !== 'prepared') return rows;
+  for (const [row, { wanted, status }] of state.branches.entries())
+    if (wanted && status === 'prepared' && definition.branches[row]?.op === op) rows.push(row);
+  return rows;
+}
+
+/** Whether its function has not ended. */
+export function isRunning({ status, lineage }: TransactionState): boolean {
+  return status === 'prepared' && lineage?.hasReturned !== true;
+}
+
+/** In a rollback, or `submitted`: the function has returned, and refused steps or children are still open. */
 export function isCompensating({ status }: TransactionState): boolean {
   return status === 'aborting' || status === 'submitted';
 }
@@ -142,7 +190,7 @@ export function awaitsReplay({ state }: Transaction): boolean {
 /** Whether the program has steps to run, or the next compensation. */
 export function isProgramsTurn(transaction: Transaction): boolean {
   const { definition, state } = transaction;
-  if (!isCompensating(state)) return state.status === 'prepared';
+  if (!isCompensating(state)) return isRunning(state);
   return definition.branches[nextCompensation(transaction) ?? -1]?.op === 'rollback';
 }
 
@@ -161,12 +209,14 @@ export function isProgramFailing({ state }: Transaction): boolean {
  * A run that takes the lease counts as the callback's attempt, so the response to that callback is
  * not recorded, however late it comes. Otherwise its backoff would delay the next wake-up.
  *
- * Nor does an error count that came for a key which an operator has replaced since.
+ * Nor does an error count that came for a key which an operator has replaced since, nor any result
+ * for the row of an earlier run.
  */
 export function isSuperseded(
   transaction: Transaction,
-  { row, attempt, outcome, repairSeq = 0 }: BranchResult,
+  { row, attempt, outcome, repairSeq = 0, generation }: BranchResult,
 ): boolean {
+  if (generation !== transaction.state.lineage?.generation) return true;
   const replacedSeq = transaction.state.branches[row]?.key?.repairSeq;
   if (replacedSeq !== undefined) return repairSeq < replacedSeq && outcome !== 'success';
   if (row !== OWN_CALL_ROW || !isDurable(transaction)) return false;

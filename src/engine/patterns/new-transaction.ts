@@ -88,6 +88,7 @@ export function newTransaction(
       parked: undefined,
       repairs: undefined,
       lease: undefined,
+      lineage: undefined,
       branches: shape.branches.map(() => fresh),
     },
   };

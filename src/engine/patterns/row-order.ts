@@ -2,7 +2,7 @@
 
 import type { TransactionDefinition } from '../transaction/index.ts';
 import { OWN_CALL_ROW } from './attempts.ts';
-import { compensatedRows, isDurable, isTimer } from './journal.ts';
+import { compensatedRows, isDurable, isStep, isTimer } from './journal.ts';
 import { actionRow, compensateRow, graphOf, isActionRow, stepOfRow } from './saga-view.ts';
 import { rowsInOrder, TCC, type TwoPhase, XA } from './two-phase-rows.ts';
 
@@ -77,7 +77,7 @@ function journalOrder(definition: TransactionDefinition): OrderOfRow {
   let after: readonly number[] = [];
   for (const [row, { op, branchId }] of definition.branches.entries()) {
     if (op === 'result') ended.push(steps.get(branchId) ?? OWN_CALL_ROW);
-    else if (op === 'action' || isTimer(op)) {
+    else if (isStep(op) || isTimer(op)) {
       if (ended.length > 0) [after, ended] = [ended, []];
       steps.set(branchId, row);
       orders[row] = { after };
@@ -85,6 +85,9 @@ function journalOrder(definition: TransactionDefinition): OrderOfRow {
   }
   const compensated = compensatedRows(definition);
   for (const [at, [row, step]] of compensated.entries())
-    orders[row] = { after: compensated[at + 1]?.slice(0, 1) ?? [], compensates: step };
+    orders[row] = {
+      after: compensated[at + 1]?.slice(0, 1) ?? [],
+      compensates: step === row ? undefined : step,
+    };
   return (row) => orders[row] ?? { after: [] };
 }

@@ -16,7 +16,7 @@ import {
   plannedActions,
   targetOfRow,
 } from '../machine/index.ts';
-import { committedSteps, isDurable, openTimers } from '../patterns/index.ts';
+import { committedSteps, isDurable, isRunning, openTimers } from '../patterns/index.ts';
 import { limitWords, type TransactionWait } from '../targets/index.ts';
 import {
   awaitsOperator,
@@ -238,7 +238,7 @@ function withOtherWaysOut({ definition, state }: Transaction, wait: Wait): Wait 
   }
   const { timeoutMs } = definition;
   const isTimed = isDurable({ definition })
-    ? state.status === 'prepared'
+    ? isRunning(state)
     : state.type === 'saga' && state.status === 'submitted';
   if (!isTimed || timeoutMs === undefined) return wait;
   const untilMs = state.createTimeMs + timeoutMs;
@@ -273,7 +273,15 @@ function ordinaryWait(transaction: Transaction, { nowMs, isLimited }: Circumstan
 function durableWait(transaction: Transaction, nowMs: number): Wait {
   const { definition, state } = transaction;
   const [timer] = state.status === 'prepared' ? openTimers(transaction) : [];
-  if (nowMs < (state.lease?.untilMs ?? 0) || timer === undefined) {
+  const isLeased = nowMs < (state.lease?.untilMs ?? 0);
+  if (!isLeased && state.status === 'prepared' && state.lineage?.hasReturned === true)
+    return { cause: 'running', waitsFor: `the end of its parent ${state.lineage.parent?.gid}` };
+  const child = state.branches.findLast(
+    ({ status, details }, row) =>
+      status === 'prepared' && (timer === undefined ? details?.isTold === true : row === timer.row),
+  )?.details?.child;
+  if (!isLeased && child !== undefined) return { cause: 'running', waitsFor: `its child ${child}` };
+  if (isLeased || timer === undefined) {
     const step = definition.branches.find(
       ({ op }, row) => op === 'action' && state.branches[row]?.status === 'prepared',
     );

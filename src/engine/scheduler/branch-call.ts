@@ -130,6 +130,7 @@ export interface StartedCall {
   readonly attempt: number;
   readonly term: number;
   readonly repairSeq: number | undefined;
+  readonly generation?: number | undefined;
   /** Cluster time at which the request was written or, until then, requested. */
   atMs: number;
   /** The transport was allowed to write it. */
@@ -152,6 +153,11 @@ export function followsOverload(transaction: Transaction, row: number): boolean 
   return last !== undefined && isOverload(errorKindOf(last));
 }
 
+/** Whether continue-as-new has replaced the rows since the call started. */
+export function isOfEarlierRun({ state }: Transaction, call: StartedCall): boolean {
+  return call.generation !== state.lineage?.generation;
+}
+
 /** Whether the row was edited or resolved, or the retry limit reached, since the call started. */
 export function isWithdrawn({ state }: Transaction, call: StartedCall): boolean {
   return (
@@ -167,6 +173,7 @@ export function emptyUrlResult(
   at: { readonly term: number; readonly nowMs: number },
 ): BranchResult {
   const progress = progressOf(transaction, row);
+  const generation = transaction.state.lineage?.generation;
   return {
     row,
     attempt: progress.attemptCount + 1,
@@ -177,6 +184,7 @@ export function emptyUrlResult(
     detail: '',
     retryAtMs: undefined,
     intervalMs: progress.intervalMs,
+    ...(generation === undefined ? {} : { generation }),
   };
 }
 
@@ -216,10 +224,11 @@ export function resultOf(
         : Math.max(next.retryAtMs ?? 0, Math.ceil(backoff.nowMs + waitMs)),
     intervalMs: next.intervalMs,
   };
-  const { repairSeq } = call;
+  const { repairSeq, generation } = call;
   const { values } = end;
   const status = end.kind === 'failure' || waitMs > 0 ? end.status : undefined;
   const stated = status === undefined ? result : { status, ...result };
   const whole = values === undefined ? stated : { values, ...stated };
-  return repairSeq === undefined ? whole : { ...whole, repairSeq };
+  const ofRun = generation === undefined ? whole : { ...whole, generation };
+  return repairSeq === undefined ? ofRun : { ...ofRun, repairSeq };
 }

@@ -22,6 +22,7 @@ import {
   branchCall,
   type CallEnd,
   followsOverload,
+  isOfEarlierRun,
   isWithdrawn,
   progressOf,
   resultOf,
@@ -197,6 +198,7 @@ export class Calls {
       attempt: progressOf(run.transaction, row).attemptCount + 1,
       term: this.#term,
       repairSeq: run.transaction.state.repairs?.at(-1)?.seq,
+      generation: run.transaction.state.lineage?.generation,
       atMs: nowMs,
     };
     const leadershipId = this.#leadershipId;
@@ -257,6 +259,7 @@ export class Calls {
     const { rulesVersion } = this.#throttle;
     return () => {
       if (!this.#throttle.mayWrite(target, rulesVersion)) return false;
+      if (isOfEarlierRun(run.transaction, call)) return false;
       const wanted =
         leadershipId === this.#leadershipId && run.transaction.state.status === direction;
       const writtenMs = this.#ports.logTimeNowMs();
@@ -308,7 +311,17 @@ export class Calls {
     pattern: Pattern,
     { request, call }: { readonly request: BranchCall; readonly call: StartedCall },
     outcome: CallEnd,
-  ): BranchResult {
+  ): BranchResult | undefined {
+    if (isOfEarlierRun(run.transaction, call)) {
+      const { attempt } = call;
+      this.#ports.observer?.callEnded({
+        call: request,
+        end: outcome,
+        attempt,
+        retryInMs: undefined,
+      });
+      return undefined;
+    }
     const end = withValues(run.transaction, call.row, outcome);
     const nowMs = this.#ports.logTimeNowMs();
     const plain = resultOf(run.transaction, pattern, call, end, {

@@ -3,6 +3,7 @@
 import {
   hashPayload,
   type Payload,
+  samePayload,
   type Transaction,
   type TransactionStatus,
 } from '../transaction/index.ts';
@@ -52,9 +53,7 @@ export function* readingOf(gid: string, payloads: WithPayloads): Reading<Transac
     const hasParts = isInParts(state);
     const small =
       hasParts || isInParts(definition) ? undefined : decodeTransaction(definition, state);
-    const fit = hasParts
-      ? isInParts(definition)
-      : small !== undefined && small.definition.branches.length === small.state.branches.length;
+    const fit = hasParts ? isInParts(definition) : small !== undefined && belongTogether(small);
     if (!fit) {
       // An entry between the two reads has added a row, or has moved the transaction into parts.
       const pair = hashPayload(definition) + hashPayload(state);
@@ -67,12 +66,31 @@ export function* readingOf(gid: string, payloads: WithPayloads): Reading<Transac
     const joined = yield* joinParts(gid, definition, state);
     const isEnough = joined === undefined || payloads === 'withoutPayloads';
     const read = isEnough ? joined : yield* joinPayloads(joined);
-    if (read !== undefined) return read;
+    if (yield* hasContinued(gid, definition, state)) {
+      revisionBefore = undefined;
+      continue;
+    }
+    if (read !== undefined && belongTogether(read)) return read;
     // If an entry was applied between the reads, we read again. Otherwise a part is missing.
     const { revision } = decodeStateHead(state).extent;
     if (revision === revisionBefore) throw new IncompleteTransactionError(gid, 'one of its parts');
     revisionBefore = revision;
   }
+}
+
+function belongTogether({ definition, state }: Transaction): boolean {
+  return (
+    definition.branches.length === state.branches.length &&
+    definition.options.extensions?.continuation?.generation === state.lineage?.generation
+  );
+}
+
+/** Whether continue-as-new has replaced the parts since the heads were read. */
+function* hasContinued(gid: string, definition: Uint8Array, state: Uint8Array): Reading<boolean> {
+  // Only workflows have a lease.
+  if (stateAlone(state).lease === undefined) return false;
+  const [now] = yield [definitionKey(gid)];
+  return now !== undefined && !samePayload(now, definition);
 }
 
 function* readingOfHistory(gid: string, payloads: WithPayloads): Reading<Transaction | undefined> {
@@ -126,7 +144,7 @@ function* joinParts(
     if (read.revision > head.extent.revision) return undefined;
     progress.push(...read.branches);
   }
-  // Rows are never removed. Those that were added later are left out.
+  // Rows are never removed within a run. Those that were added later are left out.
   const branches = rows.flatMap((part) => part.branches).slice(0, head.extent.rows);
   const payloads = rows.flatMap((part) => part.payloads).slice(0, head.extent.payloads);
   const definition = { ...bare, branches, payloads };

@@ -1,6 +1,6 @@
 // Requests on a durable workflow (docs/protocol.md §14). They travel to the leader as JSON.
 
-import type { ProviderCall } from './types.ts';
+import type { ProviderCall, TransactionInput } from './types.ts';
 
 /** From this cluster version on, a compensation may be recorded after its step, and a rollback waits for that. */
 export const ADDED_COMPENSATION_VERSION = 10;
@@ -19,6 +19,9 @@ export interface Compensation {
   readonly provider?: ProviderCall | undefined;
 }
 
+/** Without a callback URL, it has its parent's. */
+export type ChildStart = Pick<TransactionInput, 'gid' | 'queryPrepared' | 'customData' | 'options'>;
+
 /** What a run reports in a checkpoint. `name` is a step's, and so its branch id. */
 export type WorkflowEvent =
   /** Recorded before the step runs. Without a URL the step, or its compensation, is code. */
@@ -35,15 +38,38 @@ export type WorkflowEvent =
     }
   /** A deploy has given a compensation to a step that was recorded without one. */
   | { readonly type: 'compensation'; readonly name: string; readonly compensation: Compensation }
-  /** For a wait, 0 means no timeout. */
-  | { readonly type: 'sleep' | 'wait'; readonly name: string; readonly durationMs: number }
+  /** A rollback runs it after all compensations. It has no step. */
+  | { readonly type: 'cleanup'; readonly name: string; readonly compensation: Compensation }
+  /** For a wait, 0 means no timeout. `untilMs` is a date, and replaces the duration. */
+  | {
+      readonly type: 'sleep' | 'wait';
+      readonly name: string;
+      readonly durationMs: number;
+      readonly untilMs?: number;
+    }
+  /** Starts another workflow, whose end is the result. */
+  | {
+      readonly type: 'child';
+      readonly name: string;
+      readonly fingerprint: string;
+      readonly start: ChildStart;
+      readonly concurrency?: number | undefined;
+    }
   /** Ends a step, or a wait whose signal the run has accepted. */
   | {
       readonly type: 'result';
       readonly name: string;
       readonly status: 'succeed' | 'failed';
       readonly data: string;
+      /** What `flow.now()` has returned after it. */
+      readonly nowMs?: number;
     }
+  /** What `flow.now()` has returned before the workflow was created. */
+  | { readonly type: 'started'; readonly nowMs: number }
+  /** An optional step has used up its attempts. `data` is its result, if the cluster gives it up. */
+  | { readonly type: 'exhausted'; readonly name: string; readonly data: string }
+  /** Commits all steps, and starts the next run with this input. */
+  | { readonly type: 'continue'; readonly input: string }
   /** An attempt of a step, or of its compensation in code, gave no result. */
   | {
       readonly type: 'attempt';
@@ -87,6 +113,8 @@ export interface Checkpoint {
   readonly workflow?: string | undefined;
   /** Likewise, the callback URLs of its program. Another program may use the same name. */
   readonly callbacks?: readonly string[] | undefined;
+  /** Its client gives the steps of a later run their own branch ids. No other may run those. */
+  readonly knowsGenerations?: true | undefined;
 }
 
 export interface Signal {
@@ -97,4 +125,7 @@ export interface Signal {
   readonly workflow?: string | undefined;
   /** A run that takes the lease if the signal wakes the workflow. This saves the callback. */
   readonly run?: string | undefined;
+  readonly knowsGenerations?: true | undefined;
+  /** Of a repeatable signal, whose name ends in `#`. A repeat of the request has the same. */
+  readonly id?: string | undefined;
 }

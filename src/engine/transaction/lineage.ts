@@ -6,8 +6,10 @@ export interface Lineage {
   readonly generation?: number | undefined;
   /** What `flow.now()` returns before the first result. Absent: the time of its creation. */
   readonly startMs?: number | undefined;
-  /** The workflow that started this one, and the branch id of that step. */
-  readonly parent?: { readonly gid: string; readonly branchId: string } | undefined;
+  /** The workflow that started this one, the branch id of that step, and the number of ancestors. */
+  readonly parent?:
+    | { readonly gid: string; readonly branchId: string; readonly depth: number }
+    | undefined;
   /** A child's function has returned. It stays `prepared`, because its parent can still roll back. */
   readonly hasReturned?: true | undefined;
   /** Its parent was stopped by force. */
@@ -78,3 +80,6 @@ export function stepNameOf(branchId: string): string {
   const at = branchId.indexOf(LINEAGE_MARK);
   return at < 0 ? branchId : branchId.slice(0, at);
 }
+
+/** The signals of a repeatable name are numbered, and so are its waits: `plan#1`, `plan#2`. */
+export const SLOT_MARK = '#';

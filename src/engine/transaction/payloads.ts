@@ -40,6 +40,9 @@ export function payloadBytes(payload: Payload): Uint8Array {
 export function withPayloadsOf(transaction: Transaction, earlier: Transaction): Transaction {
   const { definition, state } = transaction;
   if (isWhole(definition)) return transaction;
+  // Continue-as-new replaces them. A read may be ahead of the changes that were reported.
+  const ahead = (earlier.state.lineage?.generation ?? 1) - (state.lineage?.generation ?? 1);
+  if (ahead !== 0) return ahead > 0 ? earlier : transaction;
   const payloads = definition.payloads.map((payload, at) => {
     const known = earlier.definition.payloads[at];
     return payload instanceof Uint8Array ? payload : (known ?? payload);

@@ -471,6 +471,8 @@ export interface BranchResult extends Attempt {
   readonly row: number;
   /** The last repair of the transaction when the call began. Absent: there was none. */
   readonly repairSeq?: number;
+  /** Of a workflow that has continued as new: the run whose row it was. */
+  readonly generation?: number;
   /** No byte was written. Only the leader that called knows that: it is not encoded. */
   readonly isUnsent?: true;
   /** The new interval of the row. The scheduler chooses it, with a random part. */

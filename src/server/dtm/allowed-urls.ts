@@ -22,7 +22,7 @@ export function checkAllowed(egress: Egress, url: string, field: string): void {
 /** Says which of its URLs is forbidden and why, or undefined. */
 export function forbiddenUrlOf(
   egress: Pick<Egress, 'refusalOfText' | 'refusalOfHost'>,
-  input: TransactionInput,
+  input: Pick<TransactionInput, 'type' | 'queryPrepared' | 'options'> & Partial<TransactionInput>,
 ): string | undefined {
   const { type, protocol = 'http', steps = [], queryPrepared = '' } = input;
   const refusalOf = (url: string) => egress.refusalOfText(unambiguousUrl(protocol, url));

@@ -1,17 +1,19 @@
 // Validates the requests on durable workflows (docs/protocol.md §14).
 
 import { canonicalJson } from '../../engine/machine/index.ts';
-import { shadowedInput } from '../../engine/patterns/index.ts';
+import { SHORT_RESULT_BYTES_MAX, shadowedInput } from '../../engine/patterns/index.ts';
 import type {
   Checkpoint,
   Compensation,
   Signal,
+  TransactionInput,
   WorkflowEvent,
 } from '../../engine/transaction/index.ts';
 import {
   DETAIL_BYTES_MAX,
   isHttpUrl,
   placeholdersIn,
+  SLOT_MARK,
   truncateText,
 } from '../../engine/transaction/index.ts';
 import { InvalidRequestError } from '../listener/errors.ts';
@@ -24,7 +26,13 @@ import { checkBranchUrl, checkRun } from './validation.ts';
 /** The first letter keeps it apart from the callback's branch id, 00. */
 const NAME = /^[A-Za-z][\w.:-]{0,99}$/;
 const NAME_RULE = 'a letter, then at most 99 letters, digits and _ . : -';
+/** The nth wait for a repeatable signal. */
+const SLOT = /#[1-9]\d{0,5}$/;
 const EVENTS_MAX = 1_000;
+/** The command that records them also creates them. */
+const CHILDREN_MAX = 200;
+/** The year 9999. */
+const DATE_MS_MAX = 253_402_300_799_999;
 const DURATION_MS_MAX = 3_650 * 86_400_000;
 const FINGERPRINT_BYTES_MAX = 128;
 const CALLBACKS_MAX = 16;
@@ -99,12 +107,21 @@ function checkName(name: unknown, field: string): string {
   throw wrongType(field, NAME_RULE, name);
 }
 
+export interface WorkflowReader {
+  readonly limits: InputLimits;
+  readTransaction(text: string): TransactionInput;
+}
+
 /** @throws InvalidRequestError */
-export function checkpointOf(body: Members, limits: InputLimits): Checkpoint {
+export function checkpointOf(body: Members, reader: WorkflowReader): Checkpoint {
   const events = body
     .list('events')
-    .map((event, at) => eventOf(new Members(event, `events[${at}]`), limits));
-  const early = events.findIndex(({ type }) => ['complete', 'error', 'suspend'].includes(type));
+    .map((event, at) => eventOf(new Members(event, `events[${at}]`), reader));
+  if (events.filter(({ type }) => type === 'child').length > CHILDREN_MAX)
+    throw new InvalidRequestError(`a checkpoint starts at most ${CHILDREN_MAX} children`);
+  const early = events.findIndex(({ type }) =>
+    ['complete', 'continue', 'error', 'suspend'].includes(type),
+  );
   if (early >= 0 && early < events.length - 1)
     throw new InvalidRequestError(`events[${early}] must be the last event, as it ends the run`);
   return {
@@ -114,6 +131,7 @@ export function checkpointOf(body: Members, limits: InputLimits): Checkpoint {
     events,
     workflow: body.has('workflow') ? body.text('workflow', 1_024) : undefined,
     callbacks: body.has('callbacks') ? callbacksOf(body.list('callbacks')) : undefined,
+    knowsGenerations: body.isTrue('knows_generations') || undefined,
   };
 }
 
@@ -125,16 +143,23 @@ function callbacksOf(list: readonly unknown[]): readonly string[] {
   throw wrongType('callbacks', rule, list);
 }
 
-function eventOf(event: Members, limits: InputLimits): WorkflowEvent {
-  const type = event.word(
-    'type',
-    ...(['step', 'sleep', 'wait', 'result', 'attempt', 'compensated', 'reject'] as const),
-    'compensation',
-    'keyed_step',
-    'commit',
-    ...(['complete', 'fail', 'error', 'suspend'] as const),
-  );
+/** Variants of an event have types of their own, because an older node would ignore a field. */
+const EVENT_TYPES = [
+  ...(['step', 'sleep', 'wait', 'result', 'attempt', 'compensated', 'reject'] as const),
+  ...(['compensation', 'keyed_step', 'commit', 'complete', 'fail', 'error', 'suspend'] as const),
+  ...(['sleep_until', 'wait_until', 'timed_result', 'started', 'exhausted'] as const),
+  ...(['child', 'cleanup', 'continue'] as const),
+] as const;
+
+function eventOf(event: Members, reader: WorkflowReader): WorkflowEvent {
+  const { limits } = reader;
+  const type = event.word('type', ...EVENT_TYPES);
   const name = (): string => checkName(event.text('name'), event.placeOf('name'));
+  const nameOrSlot = (): string => {
+    checkName(event.text('name').replace(SLOT, ''), event.placeOf('name'));
+    return event.text('name');
+  };
+  const date = (key: string): number => event.count(key, DATE_MS_MAX);
   const data = (key: string): string => event.text(key, limits.transactionBytesMax);
   const detail = (): string => truncateText(event.text('detail'), DETAIL_BYTES_MAX);
   switch (type) {
@@ -144,18 +169,33 @@ function eventOf(event: Members, limits: InputLimits): WorkflowEvent {
       return keyedStepOf(event, name(), limits);
     case 'compensation':
       return { type, name: name(), compensation: compensationOf(event, limits) };
+    case 'cleanup':
+      return { type, name: name(), compensation: cleanupOf(event, limits) };
+    case 'child':
+      return childOf(event, name(), reader);
     case 'sleep':
-    case 'wait': {
-      const durationMs = event.count('duration_ms', DURATION_MS_MAX, type === 'sleep' ? 1 : 0);
-      return { type, name: name(), durationMs };
-    }
+      return { type, name: name(), durationMs: event.count('duration_ms', DURATION_MS_MAX, 1) };
+    case 'wait':
+      return { type, name: nameOrSlot(), durationMs: event.count('duration_ms', DURATION_MS_MAX) };
+    case 'sleep_until':
+      return { type: 'sleep', name: name(), durationMs: 0, untilMs: date('until_ms') };
+    case 'wait_until':
+      return { type: 'wait', name: nameOrSlot(), durationMs: 0, untilMs: date('until_ms') };
     case 'result':
+    case 'timed_result':
       return {
-        type,
-        name: name(),
+        type: 'result',
+        name: nameOrSlot(),
         status: event.word('status', 'succeed', 'failed'),
         data: data('data'),
+        ...(type === 'timed_result' && { nowMs: date('now_ms') }),
       };
+    case 'started':
+      return { type, nowMs: date('now_ms') };
+    case 'exhausted':
+      return { type, name: name(), data: event.text('data', SHORT_RESULT_BYTES_MAX) };
+    case 'continue':
+      return { type, input: data('input') };
     case 'attempt':
       return {
         type,
@@ -170,7 +210,7 @@ function eventOf(event: Members, limits: InputLimits): WorkflowEvent {
     case 'compensated':
       return { type, name: name() };
     case 'reject':
-      return { type, name: name(), detail: detail() };
+      return { type, name: nameOrSlot(), detail: detail() };
     case 'commit':
       return {
         type,
@@ -214,7 +254,6 @@ function stepOf(event: Members, name: string, limits: InputLimits): StepEvent {
   };
 }
 
-/** It has a type of its own, because older nodes would ignore a field. */
 function keyedStepOf(event: Members, name: string, limits: InputLimits): StepEvent {
   // The action comes first, because a client copies its options to the compensation.
   const provider = event.read((given, place) => workflowActionOf(given, place, urlOf(event)));
@@ -224,6 +263,33 @@ function keyedStepOf(event: Members, name: string, limits: InputLimits): StepEve
   if (step.fingerprint.includes('\n'))
     throw wrongType(event.placeOf('fingerprint'), 'one line', step.fingerprint);
   return { ...step, provider, body };
+}
+
+function cleanupOf(event: Members, limits: InputLimits): Compensation {
+  const call = event.nested('compensation');
+  return { url: urlOf(call), payload: call.text('payload', limits.transactionBytesMax) };
+}
+
+/** Its `start` has the fields of `startWorkflow`. */
+function childOf(event: Members, name: string, reader: WorkflowReader): WorkflowEvent {
+  const fingerprint = event.text('fingerprint', FINGERPRINT_BYTES_MAX);
+  const concurrency = event.has('concurrency')
+    ? event.count('concurrency', CHILDREN_MAX, 1)
+    : undefined;
+  const text = event.nested('start').read((given) => JSON.stringify(given));
+  try {
+    const { gid, queryPrepared, customData, options } = reader.readTransaction(text);
+    return {
+      type: 'child',
+      name,
+      fingerprint,
+      start: { gid, queryPrepared, customData, options },
+      concurrency,
+    };
+  } catch (error) {
+    if (!(error instanceof InvalidRequestError)) throw error;
+    throw new InvalidRequestError(`${event.placeOf('start')}: ${error.message}`);
+  }
 }
 
 function compensationOf(event: Members, limits: InputLimits): Compensation {
@@ -246,7 +312,9 @@ function compensationOf(event: Members, limits: InputLimits): Compensation {
 export function signalOf(name: string, data: string, limits: InputLimits): Signal {
   checkBytes('data', Buffer.byteLength(data), SIGNAL_BYTES_MAX);
   return {
-    name: checkName(name, 'name'),
+    name: name.endsWith(SLOT_MARK)
+      ? checkName(name.slice(0, -1), 'name') + SLOT_MARK
+      : checkName(name, 'name'),
     data: canonicalJson(parseJson(data || 'null', limits, 'data')),
   };
 }

@@ -122,6 +122,10 @@ export class WorkflowRequests {
   /** The program calls the steps itself, so the egress policy concerns only what a rollback calls. */
   #forbiddenUrlOf({ events }: Checkpoint): string | undefined {
     for (const event of events) {
+      if (event.type === 'child') {
+        const refusal = forbiddenUrlOf(this.#egress, { ...event.start, type: 'workflow' });
+        if (refusal !== undefined) return `the child of step ${event.name}: ${refusal}`;
+      }
       if (!('compensation' in event) || event.compensation === undefined) continue;
       const refusal = this.#egress.refusalOfText(event.compensation.url);
       if (refusal !== undefined) return `the compensation of step ${event.name} ${refusal}`;

@@ -6,6 +6,7 @@ import { withoutFailure } from '../../transaction/index.ts';
 import { type AdminContext, carryOut, load } from '../creation.ts';
 import { NOT_DURABLE } from '../durable/operations.ts';
 import { recordSignal } from '../durable/signal.ts';
+import { repeatableNameOf } from '../durable/signal-slots.ts';
 import { isUncertain } from '../uncertain.ts';
 import { adminCommand } from './command.ts';
 import { type AdminOutcome, AUTHORING_VERSION, refuse } from './types.ts';
@@ -35,7 +36,9 @@ export const signalWorkflow = adminCommand({
     const result = carryOut(context, stored, recorded);
     if (result.kind !== 'success') return refuse('NOT_POSSIBLE', withoutFailure(result.message));
     const changed = recorded.after !== undefined;
-    const awaited = openTimers(stored).some((timer) => timer.op === 'wait' && timer.name === name);
+    const awaited = openTimers(stored).some(
+      (timer) => timer.op === 'wait' && (repeatableNameOf(timer.name) ?? timer.name) === name,
+    );
     const answer = { changed, awaited };
     if (!changed) return { kind: 'done', answer };
     // The data is a payload, which stays out of the audit log.

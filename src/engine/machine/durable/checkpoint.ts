@@ -12,10 +12,12 @@ import {
   type Answer,
   acquireLease,
   awaitsReplay,
-  compensatedRows,
+  compensationsAlone,
   firstOnlyRefusalsOf,
   inDoubt,
   isProgramsTurn,
+  isRunning,
+  isStep,
   leasedUntilMs,
   leaseHolder,
   leaseMsOf,
@@ -26,7 +28,6 @@ import {
   unsent,
 } from '../../patterns/index.ts';
 import {
-  type BranchProgress,
   type Checkpoint,
   type Compensation,
   error,
@@ -34,15 +35,19 @@ import {
   nameOfTransaction,
   type ProviderCall,
   SENDER,
+  stepNameOf,
   success,
   type Transaction,
   type WorkflowEvent,
 } from '../../transaction/index.ts';
-import { type Moment, WorkflowDraft } from './draft.ts';
+import { type Moment, needsClosing, WorkflowDraft } from './draft.ts';
 import { planForLoss, recordLostRun } from './lost-runs.ts';
+import { prepareWait } from './signal-slots.ts';
 import { fireTimers } from './timers.ts';
 
 const ERROR_BACKOFF_MS_MAX = 5 * 60_000;
+const OLD_CLIENT = 'this workflow has continued as new, which needs a client of 0.18 or later';
+const TIMER_MS_MAX = 3_650 * 86_400_000;
 
 type Event<Type extends WorkflowEvent['type']> = WorkflowEvent & { readonly type: Type };
 
@@ -57,7 +62,10 @@ export function recordCheckpoint(
   if (mismatch !== undefined) return { result: error(mismatch) };
   const result = success(stored);
   if (isFinal(stored.state.status)) return { result };
-  if (seq === 0) return { result, after: withRun(stored, run, at) };
+  if (seq === 0) {
+    if (!mayRun(stored, checkpoint)) return { result: error(OLD_CLIENT) };
+    return { result, after: withRun(stored, run, at) };
+  }
   if (leaseHolder(stored) !== run || seq <= (stored.state.lease?.seq ?? 0)) return { result };
   const draft = new WorkflowDraft(stored, at);
   for (const event of events) {
@@ -66,13 +74,22 @@ export function recordCheckpoint(
   }
   const excess = draft.excess(rowsMax);
   if (excess !== undefined) return { result: error(excess) };
+  const hasGivenUp = giveUp(draft, events);
   const isBehind = stored.definition.branches.length > checkpoint.known;
   // A run that ends in an error may not have got to its signals.
-  const hasFired = fireTimers(draft, !isBehind && events.at(-1)?.type !== 'error');
-  const hasNews = hasFired || isBehind;
+  const isCaughtUp = !isBehind && !hasGivenUp && events.at(-1)?.type !== 'error';
+  const hasNews = fireTimers(draft, isCaughtUp) || isBehind || hasGivenUp;
   draft.alignCompensations();
   settleLease(draft, checkpoint, hasNews);
   return { result: success(draft.transaction), after: draft.transaction };
+}
+
+/** An older client would run a later run's steps under the branch ids of the first. */
+export function mayRun(
+  { state }: Transaction,
+  client: Pick<Checkpoint, 'knowsGenerations'>,
+): boolean {
+  return state.lineage?.generation === undefined || client.knowsGenerations === true;
 }
 
 /** Anyone can send a program a callback with any gid. It must not run another program's workflow. */
@@ -117,12 +134,7 @@ export function withRun(stored: Transaction, run: string, at: Moment): Transacti
 
 /** Returns what is wrong with the event. */
 function record(draft: WorkflowDraft, event: WorkflowEvent): string | undefined {
-  const isRunning = draft.state.status === 'prepared';
   switch (event.type) {
-    case 'step':
-    case 'sleep':
-    case 'wait':
-      return isRunning ? begin(draft, event) : undefined;
     case 'compensation':
       return addCompensation(draft, event);
     case 'result':
@@ -132,27 +144,58 @@ function record(draft: WorkflowDraft, event: WorkflowEvent): string | undefined 
       return recordAttempt(draft, event);
     case 'reject':
       return rejectSignal(draft, event);
-    case 'commit':
-      return isRunning ? commit(draft, event) : undefined;
-    case 'complete':
-      if (isRunning) complete(draft, event.result);
-      return undefined;
-    case 'fail':
-      if (isRunning) draft.rollBack(event.reason);
-      return undefined;
+    case 'exhausted':
     case 'error':
     case 'suspend':
       return undefined;
+    default:
+      return isRunning(draft.state) ? recordProgress(draft, event) : undefined;
   }
 }
 
-function begin(draft: WorkflowDraft, event: Event<'step' | 'sleep' | 'wait'>): string | undefined {
+type Beginning = 'step' | 'sleep' | 'wait' | 'child';
+
+/** CP2. */
+function recordProgress(
+  draft: WorkflowDraft,
+  event: Event<Beginning | 'cleanup' | 'commit' | 'started' | 'complete' | 'continue' | 'fail'>,
+): string | undefined {
+  const { state } = draft;
+  switch (event.type) {
+    case 'cleanup':
+      return addCleanup(draft, event);
+    case 'commit':
+      return commit(draft, event);
+    case 'started':
+      state.lineage = { startMs: event.nowMs, ...state.lineage };
+      return undefined;
+    case 'complete':
+      state.result = event.result;
+      // patterns/children.ts CH1.
+      if (state.lineage?.parent === undefined) draft.succeed();
+      else state.lineage = { ...state.lineage, hasReturned: true };
+      return undefined;
+    case 'continue':
+      return prepareToContinue(draft);
+    case 'fail':
+      draft.rollBack(event.reason);
+      return undefined;
+    default:
+      return begin(draft, event);
+  }
+}
+
+function begin(draft: WorkflowDraft, event: Event<Beginning>): string | undefined {
   const { name } = event;
-  if (draft.find(name, 'action', 'sleep', 'wait') >= 0) return `step ${name} is recorded already`;
-  if (event.type !== 'step') {
-    draft.add({ op: event.type, name, intervalMs: event.durationMs });
+  if (draft.find(name, 'action', 'sleep', 'wait', 'child', 'compensate', 'rollback') >= 0)
+    return `step ${name} is recorded already`;
+  if (event.type === 'child') {
+    const { fingerprint: data, start, concurrency } = event;
+    draft.add({ op: 'join', name, details: { child: start.gid, concurrency } });
+    draft.add({ op: 'child', name, data, details: { child: start.gid } });
     return undefined;
   }
+  if (event.type !== 'step') return beginTimer(draft, event);
   const { compensation, provider, fingerprint, body = '' } = event;
   const problem = compensation && keyMismatchOf(name, provider, compensation);
   if (problem !== undefined) return problem;
@@ -160,6 +203,63 @@ function begin(draft: WorkflowDraft, event: Event<'step' | 'sleep' | 'wait'>): s
   const data = provider === undefined ? fingerprint : `${fingerprint}\n${body}`;
   draft.add({ op: 'action', name, url: event.url || programOf(draft), data, provider });
   return undefined;
+}
+
+function beginTimer(draft: WorkflowDraft, event: Event<'sleep' | 'wait'>): string | undefined {
+  const { type: op, name, durationMs, untilMs } = event;
+  const { timeMs, aheadMs = 0 } = draft.at;
+  const intervalMs = untilMs === undefined ? durationMs : Math.max(1, untilMs + aheadMs - timeMs);
+  if (intervalMs > TIMER_MS_MAX) return `step ${name}: its date is more than ten years ahead`;
+  draft.add({ op, name, intervalMs });
+  return op === 'wait' ? prepareWait(draft, name) : undefined;
+}
+
+/** One that an earlier run has registered is replaced. */
+function addCleanup(draft: WorkflowDraft, event: Event<'cleanup'>): string | undefined {
+  const { name, compensation } = event;
+  const row = draft.find(name, 'action', 'sleep', 'wait', 'child', 'compensate', 'rollback');
+  const details = { isCleanup: true } as const;
+  const isCode = compensation.url === '';
+  const call = {
+    op: isCode ? 'rollback' : 'compensate',
+    url: compensation.url || programOf(draft),
+  } as const;
+  if (row < 0) draft.add({ ...call, name, data: compensation.payload, details });
+  else if (draft.progressOf(row)?.details?.isCleanup !== true)
+    return `step ${name} is recorded already`;
+  else if (draft.progressOf(row)?.details?.isInherited === true) {
+    draft.redefine(row, call, compensation.payload);
+    draft.change(row, { details });
+  }
+  return undefined;
+}
+
+/** continuation.ts starts the next run, unless a compensation in code must run first. */
+function prepareToContinue(draft: WorkflowDraft): string | undefined {
+  const open = draft.rows.find(({ op }, row) => isStep(op) && draft.isOpen(row));
+  if (open !== undefined)
+    return `step ${stepNameOf(open.branchId)} has no result, so the workflow cannot continue as new`;
+  draft.closeRefusedSteps();
+  return undefined;
+}
+
+/**
+ * Ends the optional steps whose attempts are used up, after the run's own results (CP3). One whose
+ * key may have reached a provider is repeated instead, because no compensation can be sure to undo it.
+ */
+function giveUp(draft: WorkflowDraft, events: readonly WorkflowEvent[]): boolean {
+  let hasGivenUp = false;
+  for (const event of events) {
+    const row = event.type === 'exhausted' ? draft.find(event.name, 'action') : -1;
+    if (event.type !== 'exhausted' || !isRunning(draft.state) || !draft.isOpen(row)) continue;
+    draft.addDetails(row, { isExhausted: true });
+    if (draft.progressOf(row)?.key?.sinceMs !== undefined) continue;
+    draft.end(row, 'failed', event.data);
+    hasGivenUp = true;
+    const compensation = draft.find(event.name, 'compensate', 'rollback');
+    if (needsClosing(draft.progressOf(row))) draft.change(compensation, { wanted: true });
+  }
+  return hasGivenUp;
 }
 
 /** Whoever makes the compensation must be able to resolve the action first. */
@@ -201,20 +301,21 @@ function addCompensation(draft: WorkflowDraft, event: Event<'compensation'>): st
   appendCompensation(draft, name, compensation);
   const { status } = draft.state;
   const isUndone = status === 'aborting' && step.isCommitted !== true;
-  if (isUndone || (status === 'submitted' && needsClosing(step)))
+  const isGivenUp = status === 'submitted' || step.details?.isExhausted === true;
+  if (isUndone || (isGivenUp && needsClosing(step)))
     draft.change(draft.rows.length - 1, { wanted: true });
   return undefined;
 }
 
 /** Also in a rollback, where a compensation in code may need it. */
 function recordStepResult(draft: WorkflowDraft, event: Event<'result'>): string | undefined {
-  const { name, status, data } = event;
+  const { name, status, data, nowMs } = event;
   const row = draft.find(name, 'action', 'wait');
   if (!draft.isOpen(row))
     return draft.state.status === 'prepared' ? `step ${name} is not open` : undefined;
   if (draft.rows[row]?.op === 'wait' && !draft.hasSignal(name))
     return `the signal ${name} has not arrived`;
-  if (status === 'succeed' || !mayBeOvertaken(draft, row)) draft.end(row, status, data);
+  if (status === 'succeed' || !mayBeOvertaken(draft, row)) draft.end(row, status, data, nowMs);
   return undefined;
 }
 
@@ -262,29 +363,13 @@ function rejectSignal(draft: WorkflowDraft, { name, detail }: Event<'reject'>): 
 function commit(draft: WorkflowDraft, { steps }: Event<'commit'>): string | undefined {
   const left = new Set(steps);
   for (const [row, { op, branchId }] of draft.rows.entries()) {
-    if (op === 'action' && draft.progressOf(row)?.status === 'succeed' && left.delete(branchId))
-      draft.change(row, { isCommitted: true });
+    const hasSucceeded = isStep(op) && draft.progressOf(row)?.status === 'succeed';
+    if (hasSucceeded && left.delete(stepNameOf(branchId))) draft.change(row, { isCommitted: true });
   }
   const [name] = left;
   return name === undefined
     ? undefined
     : `step ${name} has not succeeded, so it cannot be committed`;
-}
-
-/** A provider has no barrier to close. */
-function needsClosing(step: BranchProgress | undefined): boolean {
-  return step?.status === 'failed' && step.key === undefined;
-}
-
-/** It is `submitted` until its refused steps are compensated (patterns/durable.ts DW4). */
-function complete(draft: WorkflowDraft, result: string): void {
-  draft.state.result = result;
-  for (const [row, step] of compensatedRows(draft.transaction.definition)) {
-    if (needsClosing(draft.progressOf(step))) draft.change(row, { wanted: true });
-  }
-  const isOver = nextCompensation(draft.transaction) === undefined;
-  draft.state.status = isOver ? 'succeed' : 'submitted';
-  if (isOver) draft.state.finishTimeMs = draft.at.timeMs;
 }
 
 function settleLease(draft: WorkflowDraft, checkpoint: Checkpoint, hasNews: boolean): void {
@@ -307,6 +392,7 @@ function settleLease(draft: WorkflowDraft, checkpoint: Checkpoint, hasNews: bool
   if (last?.type === 'suspend' && last.unchecked !== true && awaitsReplay(transaction))
     draft.change(OWN_CALL_ROW, { wanted: false });
   if (isFinal(state.status)) state.lease = undefined;
+  else if (state.status === 'prepared' && !isRunning(state)) lease(0);
   else if (last?.type === 'suspend' && maySuspend(draft, hasNews, last.force)) {
     if (state.status === 'prepared') draft.planCallback(retryTimeOf(draft, last.retries));
     lease(0);
@@ -327,10 +413,11 @@ function maySuspend(draft: WorkflowDraft, hasNews: boolean, isForced = false): b
 /** With nothing to wait for, as when its worker shuts down, it is due at once. */
 function retryTimeOf(draft: WorkflowDraft, retries: readonly string[]): number | undefined {
   const { timeMs } = draft.at;
-  if (retries.length === 0) return openTimers(draft.transaction).length > 0 ? undefined : timeMs;
-  const timeOf = (name: string): number =>
-    draft.progressOf(draft.find(name, 'action'))?.retryAtMs ?? timeMs;
-  return Math.min(...retries.map(timeOf));
+  const { transaction } = draft;
+  const rows = retries.map((name) => draft.find(name, 'action'));
+  rows.push(...compensationsAlone(transaction, 'rollback').slice(0, 1));
+  if (rows.length === 0) return openTimers(transaction).length > 0 ? undefined : timeMs;
+  return Math.min(...rows.map((row) => draft.progressOf(row)?.retryAtMs ?? timeMs));
 }
 
 function recordError(draft: WorkflowDraft, detail: string): void {

@@ -2,8 +2,12 @@
 // patterns/journal.ts.
 
 import {
+  compensatedRows,
   freshProgress,
+  hasOpenJoins,
+  isCompensation,
   newKey,
+  nextCompensation,
   OWN_CALL_ROW,
   REGISTERED_BYTES_MAX,
   rollingBack,
@@ -16,10 +20,13 @@ import {
   type BranchProgress,
   type BranchResult,
   type BranchStatus,
+  branchIdOf,
   draftOf,
+  LINEAGE_MARK,
   lastAttempt,
   type Payload,
   type ProviderCall,
+  type RowDetails,
   type StateDraft,
   type Transaction,
   type TransactionDefinition,
@@ -30,19 +37,25 @@ import { recordResult } from '../branch-progress.ts';
 export interface Moment {
   readonly timeMs: number;
   readonly term: number;
+  /** How far `timeMs` is ahead of the wall clocks, whose dates the function uses. */
+  readonly aheadMs?: number;
 }
 
 interface NewRow {
   readonly op: BranchOp;
   readonly name: string;
   readonly url?: string;
-  readonly data?: string;
+  /** A number: the position of a payload that it has already. */
+  readonly data?: string | number | undefined;
   readonly status?: BranchStatus;
   readonly intervalMs?: number;
   readonly provider?: ProviderCall | undefined;
+  readonly details?: RowDetails | undefined;
 }
 
 type FailedAttempt = Pick<BranchResult, 'outcome' | 'detail' | 'durationMs' | 'intervalMs'>;
+
+const OPS_OF_CLUSTER: readonly BranchOp[] = ['sleep', 'wait', 'signal', 'result'];
 
 const encoder = new TextEncoder();
 
@@ -53,6 +66,7 @@ export class WorkflowDraft {
   readonly #progress: BranchProgress[];
   readonly #payloads: Payload[];
   readonly #definition: TransactionDefinition;
+  #isRedefined = false;
 
   constructor({ definition, state }: Transaction, at: Moment) {
     this.at = at;
@@ -67,16 +81,29 @@ export class WorkflowDraft {
 
   /** A view that follows later changes of the state. */
   get transaction(): Transaction {
-    const isSame = this.rows.length === this.#definition.branches.length;
-    const definition = isSame
-      ? this.#definition
-      : withRows(this.#definition, this.rows, this.#payloads);
+    const definition = this.#isRedefined
+      ? withRows(this.#definition, this.rows, this.#payloads)
+      : this.#definition;
     return { definition, state: this.state };
   }
 
   /** The last row with this name and one of the ops, or -1. */
   find(name: string, ...ops: readonly BranchOp[]): number {
-    return this.rows.findLastIndex(({ branchId, op }) => branchId === name && ops.includes(op));
+    const id = this.#branchIdOf(name);
+    return this.rows.findLastIndex(
+      ({ branchId, op }) =>
+        branchId.startsWith(name) &&
+        ops.includes(op) &&
+        branchId === (OPS_OF_CLUSTER.includes(op) ? name : id),
+    );
+  }
+
+  /** Only what reaches a service needs a branch id of its own in each run. */
+  #branchIdOf(name: string): string {
+    const generation = this.state.lineage?.generation;
+    return generation === undefined || name.includes(LINEAGE_MARK)
+      ? name
+      : branchIdOf(name, generation);
   }
 
   progressOf(row: number): BranchProgress | undefined {
@@ -92,13 +119,43 @@ export class WorkflowDraft {
     return this.#progress[this.find(name, 'signal')]?.status === 'succeed';
   }
 
-  add({ op, name, url = '', data = '', status = 'prepared', intervalMs, provider }: NewRow): void {
+  add({
+    op,
+    name,
+    url = '',
+    data,
+    status = 'prepared',
+    intervalMs,
+    provider,
+    details,
+  }: NewRow): void {
     const { timeMs } = this.at;
-    const payload = data === '' ? undefined : this.#payloads.push(encoder.encode(data)) - 1;
-    this.rows.push({ branchId: name, op, url, payload });
+    const branchId = OPS_OF_CLUSTER.includes(op) ? name : this.#branchIdOf(name);
+    const payload = typeof data === 'string' ? this.addPayload(data) : data;
+    const row = this.rows.push({ branchId, op, url, payload }) - 1;
+    this.#isRedefined = true;
     const fresh = freshProgress(timeMs, intervalMs ?? this.#definition.baseIntervalMs);
     this.#progress.push(status === 'prepared' ? fresh : { ...fresh, status, finishTimeMs: timeMs });
-    if (provider !== undefined) this.change(this.rows.length - 1, { key: newKey(provider) });
+    if (provider !== undefined) this.change(row, { key: newKey(provider) });
+    if (details !== undefined) this.change(row, { details });
+  }
+
+  /** Returns its position, or undefined if it is empty. */
+  addPayload(data: string | Uint8Array): number | undefined {
+    if (data.length === 0) return undefined;
+    this.#isRedefined = true;
+    return this.#payloads.push(typeof data === 'string' ? encoder.encode(data) : data) - 1;
+  }
+
+  /** Gives a row another call. */
+  redefine(row: number, call: Pick<BranchDefinition, 'op' | 'url'>, data: string): void {
+    const branchId = this.rows[row]?.branchId ?? '';
+    this.rows[row] = { branchId, ...call, payload: this.addPayload(data) };
+    this.#isRedefined = true;
+  }
+
+  addDetails(row: number, details: RowDetails): void {
+    this.change(row, { details: { ...this.#progress[row]?.details, ...details } });
   }
 
   change(row: number, changes: Partial<BranchProgress>): void {
@@ -111,10 +168,30 @@ export class WorkflowDraft {
     this.change(row, { status, updateTimeMs: timeMs, finishTimeMs: timeMs, retryAtMs: undefined });
   }
 
-  /** Closes a step or a timer, and appends its result. */
-  end(row: number, status: 'succeed' | 'failed', data = ''): void {
+  /** Closes a step or a timer, and appends its result. `nowMs`: what the function saw as its time. */
+  end(row: number, status: 'succeed' | 'failed', data?: string | number, nowMs?: number): void {
+    const { timeMs, aheadMs = 0 } = this.at;
+    const wallMs = nowMs ?? (aheadMs === 0 ? undefined : timeMs - aheadMs);
+    const details = wallMs === undefined ? undefined : { nowMs: wallMs };
     this.close(row, status);
-    this.add({ op: 'result', name: this.rows[row]?.branchId ?? '', status, data });
+    this.add({ op: 'result', name: this.rows[row]?.branchId ?? '', status, data, details });
+  }
+
+  /** The function has succeeded. It is `submitted` until its refused steps and its children are closed. */
+  succeed(): void {
+    this.closeRefusedSteps();
+    const { transaction } = this;
+    const isOver = nextCompensation(transaction) === undefined && !hasOpenJoins(transaction);
+    this.state.status = isOver ? 'succeed' : 'submitted';
+    if (isOver) this.state.finishTimeMs = this.at.timeMs;
+  }
+
+  /** patterns/durable.ts DW4. */
+  closeRefusedSteps(): void {
+    for (const [row, step] of compensatedRows(this.transaction.definition)) {
+      const isOpenUndo = isCompensation(this.rows[row]?.op) && this.isOpen(row);
+      if (isOpenUndo && needsClosing(this.#progress[step])) this.change(row, { wanted: true });
+    }
   }
 
   rollBack(reason: string): void {
@@ -170,16 +247,22 @@ export class WorkflowDraft {
     if (this.rows.slice(this.#definition.branches.length).every((row) => this.#isShortResult(row)))
       return undefined;
     if (this.rows.length > rowsMax) {
-      return `a workflow has at most ${rowsMax} rows (transactions.rowsMax): two or three for each step, and one for each signal`;
+      return `a workflow has at most ${rowsMax} rows (transactions.rowsMax): two or three for each step, and one for each signal. Use continueAsNew in a long loop`;
     }
+    const { bytes } = this;
+    return bytes > REGISTERED_BYTES_MAX
+      ? `the results, signals and compensations of a workflow have at most ${REGISTERED_BYTES_MAX} bytes; these would be ${bytes}`
+      : undefined;
+  }
+
+  /** What counts against `REGISTERED_BYTES_MAX`. */
+  get bytes(): number {
     let bytes = 0;
     for (const { length } of this.#payloads) bytes += length;
     for (const { branchId, url } of this.rows) bytes += branchId.length + url.length;
     for (const { key } of this.#progress)
       bytes += key === undefined ? 0 : JSON.stringify(key.call).length;
-    return bytes > REGISTERED_BYTES_MAX
-      ? `the results, signals and compensations of a workflow have at most ${REGISTERED_BYTES_MAX} bytes; these would be ${bytes}`
-      : undefined;
+    return bytes;
   }
 
   /** Rejecting it would repeat a step that has ended. Each has a step that was within the bounds. */
@@ -188,4 +271,9 @@ export class WorkflowDraft {
       op === 'result' && (this.#payloads[payload ?? -1]?.length ?? 0) <= SHORT_RESULT_BYTES_MAX
     );
   }
+}
+
+/** A provider has no barrier to close. */
+export function needsClosing(step: BranchProgress | undefined): boolean {
+  return step?.status === 'failed' && step.key === undefined;
 }

@@ -3,8 +3,10 @@
 import {
   type Answer,
   asDurable,
+  compensationsAlone,
   hasKeys,
   isDurable,
+  isRunning,
   leaseHolder,
   leaseMsOf,
   REGISTERED_ROWS_MAX,
@@ -14,9 +16,12 @@ import {
   draftOf,
   failure,
   isFinal,
+  LONG_WORKFLOWS_VERSION,
   type OperationResult,
   success,
+  type Transaction,
   unknownGid,
+  type WorkflowEvent,
 } from '../../transaction/index.ts';
 import { admitted, carryOut, load, type OperationContext } from '../creation.ts';
 import { authored } from '../principals.ts';
@@ -24,6 +29,9 @@ import { differingWork } from '../resubmit.ts';
 import type { ChangeWorkflow, StartWorkflow } from '../types.ts';
 import { HELD_BACK, isHeld } from '../uncertain.ts';
 import { recordCheckpoint } from './checkpoint.ts';
+import { newChildren } from './children.ts';
+import { continueAsNew } from './continuation.ts';
+import type { Moment } from './draft.ts';
 import { withKeysHandedOut } from './keyed.ts';
 import { withPausesApplied } from './pauses.ts';
 import { recordSignal } from './signal.ts';
@@ -50,8 +58,8 @@ export function startDurable(context: OperationContext, request: StartWorkflow):
   const draft = draftOf(state);
   draft.lease = { run, untilMs: timeMs + leaseMsOf(definition), term, seq: 0 };
   const first = { run, seq: 1, known: 1, events };
-  const answer = recordCheckpoint({ definition, state: draft }, first, { timeMs, term, rowsMax });
-  return carryOut(context, undefined, cleared(context, answer));
+  const answer = recordCheckpoint({ definition, state: draft }, first, momentOf(context, rowsMax));
+  return carryOutWith(context, undefined, cleared(context, answer), events);
 }
 
 export function changeDurable(context: OperationContext, request: ChangeWorkflow): OperationResult {
@@ -60,11 +68,12 @@ export function changeDurable(context: OperationContext, request: ChangeWorkflow
   if (stored === undefined) return unknownGid(gid);
   if (!isDurable(stored)) return failure(NOT_DURABLE);
   if (isHeld(stored)) return HELD_BACK;
-  const at = { timeMs: context.timeMs, term: context.term, rowsMax };
+  const at = momentOf(context, rowsMax);
   let answer =
     'checkpoint' in change
       ? authored(context, stored, recordCheckpoint(stored, change.checkpoint, at))
       : recordSignal(stored, change.signal, at);
+  const isFresh = answer.after !== undefined && 'checkpoint' in change && change.checkpoint.seq > 0;
   // A run that starts the rollback is its replay, unless it says otherwise.
   const last = 'checkpoint' in change ? change.checkpoint.events.at(-1) : undefined;
   if (last?.type === 'suspend' && last.unchecked === true && answer.after !== undefined)
@@ -75,7 +84,38 @@ export function changeDurable(context: OperationContext, request: ChangeWorkflow
     run !== undefined && run === leaseHolder(stored) && !isFinal(stored.state.status);
   if (answer.after === undefined && answer.result.kind === 'success' && isHolder && hasKeys(stored))
     answer = { ...answer, after: stored };
-  return carryOut(context, stored, cleared(context, answer));
+  const events = 'checkpoint' in change && isFresh ? change.checkpoint.events : [];
+  return carryOutWith(context, stored, cleared(context, answer), events);
+}
+
+function momentOf(
+  context: OperationContext,
+  rowsMax: number,
+): Moment & { readonly rowsMax: number } {
+  const { timeMs, term, aheadMs = 0, clusterVersion = 0 } = context;
+  return { timeMs, term, rowsMax, aheadMs: clusterVersion >= LONG_WORKFLOWS_VERSION ? aheadMs : 0 };
+}
+
+/** Also starts the children and the next run that the recorded `events` ask for. */
+function carryOutWith(
+  context: OperationContext,
+  stored: Transaction | undefined,
+  answer: Answer,
+  events: readonly WorkflowEvent[],
+): OperationResult {
+  const { after } = answer;
+  if (after === undefined) return answer.result;
+  const last = events.at(-1);
+  // Only this run's code can make such a compensation, so it asks again after that.
+  const mayContinue = (): boolean =>
+    isRunning(after.state) && compensationsAlone(after, 'rollback').length === 0;
+  if (last?.type === 'continue' && mayContinue())
+    return success(continueAsNew(context, stored, after, last.input));
+  const children = newChildren(context, after, stored?.state.branches.length ?? 0, events);
+  if ('kind' in children) return children;
+  const result = carryOut(context, stored, answer);
+  for (const child of children) context.table.save(undefined, child);
+  return result;
 }
 
 /** What the holder of the lease may run now depends on pauses and on idempotency keys. */

@@ -56,6 +56,7 @@ function sizeOfEvents(events: readonly WorkflowEvent[]): number {
     const undo = 'compensation' in event ? event.compensation : undefined;
     if (undo !== undefined) size += undo.url.length + undo.payload.length;
     if (event.type === 'commit') size += event.steps.join().length;
+    if (event.type === 'child') size += JSON.stringify(event.start).length;
     if ('provider' in event) size += JSON.stringify([event.provider, undo?.provider]).length;
   }
   return size;

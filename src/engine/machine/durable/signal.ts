@@ -1,11 +1,18 @@
 // Records a signal for a durable workflow.
 //
 // Invariants
-//   SG1. A name takes one signal. A repeat with the same data is a success, also after the end.
+//   SG1. A name takes one signal, and so does the id of a repeatable one. A repeat with the same data
+//        is a success, also after the end.
 //   SG2. A signal that can no longer be delivered is refused, so its sender never takes a timeout
 //        for an approval.
 
-import { type Answer, isProgramFailing, leaseHolder, timerEndMs } from '../../patterns/index.ts';
+import {
+  type Answer,
+  isProgramFailing,
+  isRunning,
+  leaseHolder,
+  timerEndMs,
+} from '../../patterns/index.ts';
 import {
   error,
   failure,
@@ -16,8 +23,16 @@ import {
   success,
   type Transaction,
 } from '../../transaction/index.ts';
-import { withRun } from './checkpoint.ts';
+import { mayRun, withRun } from './checkpoint.ts';
 import { type Moment, WorkflowDraft } from './draft.ts';
+import {
+  freeSlot,
+  hashOf,
+  hasSlots,
+  identityOf,
+  repeatableNameOf,
+  takenDataOf,
+} from './signal-slots.ts';
 
 const encoder = new TextEncoder();
 
@@ -31,30 +46,56 @@ export function recordSignal(
     ...at
   }: Moment & { readonly rowsMax: number; readonly isRescue?: boolean },
 ): Answer {
-  const { name, data, run, workflow } = signal;
+  const { data, run, workflow } = signal;
   const ownName = nameOfTransaction(stored.definition) ?? '';
   if (workflow !== undefined && workflow !== ownName)
     return { result: failure(`this workflow is ${ownName}, and not ${workflow}`) };
   const draft = new WorkflowDraft(stored, at);
+  const { name, identity, isRepeatable } = placeOf(draft, signal);
+  const bytes = encoder.encode(data);
   const earlier = draft.find(name, 'signal');
   const payload = stored.definition.payloads[draft.rows[earlier]?.payload ?? -1];
-  const isRepeat = payload !== undefined && samePayload(payload, encoder.encode(data));
-  if (draft.hasSignal(name)) {
-    const other = `the signal ${name} was sent before with other data, which stands`;
+  const taken = identity === undefined ? undefined : takenDataOf(stored, identity);
+  const isRepeat = payload === undefined ? taken === hashOf(bytes) : samePayload(payload, bytes);
+  if (draft.hasSignal(name) || taken !== undefined) {
+    const other = `the signal ${repeatableNameOf(name) ?? name} was sent before with ${isRepeatable ? 'this id and ' : ''}other data, which stands`;
     return { result: isRepeat ? success(stored) : failure(other) };
   }
   const wait = draft.find(name, 'wait');
   const refusal = isRepeat ? rejectionOf(draft, earlier) : latenessOf(draft, wait, name, isRescue);
   if (refusal !== undefined) return { result: failure(refusal) };
-  draft.add({ op: 'signal', name, data, status: 'succeed' });
+  const details = isRepeatable ? { signalId: identity } : undefined;
+  draft.add({ op: 'signal', name, data, status: 'succeed', details });
   const excess = draft.excess(rowsMax);
   if (excess !== undefined) return { result: error(excess) };
   // A live run finds the signal at its next checkpoint, and a failing program keeps its backoff.
   const wakes = draft.isOpen(wait) && leaseHolder(stored) === undefined;
   if (wakes && !isProgramFailing(stored)) draft.planCallback(at.timeMs);
   const after =
-    wakes && run !== undefined ? withRun(draft.transaction, run, at) : draft.transaction;
+    wakes && run !== undefined && mayRun(stored, signal)
+      ? withRun(draft.transaction, run, at)
+      : draft.transaction;
   return { result: success(after), after };
+}
+
+/** The name of its row. A repeat gets that of the first request, unless that was rejected. */
+function placeOf(
+  draft: WorkflowDraft,
+  { name: given, id }: Signal,
+): {
+  readonly name: string;
+  readonly identity?: string | undefined;
+  readonly isRepeatable: boolean;
+} {
+  const name = repeatableNameOf(given) ?? given;
+  if (name === given && !hasSlots(draft, name))
+    return { name, identity: identityOf(name), isRepeatable: false };
+  const identity = id === undefined ? undefined : identityOf(name, id);
+  const first = draft.rows.find((_, row) => {
+    const { status, details } = draft.progressOf(row) ?? {};
+    return identity !== undefined && status === 'succeed' && details?.signalId === identity;
+  });
+  return { name: first?.branchId ?? freeSlot(draft, name), identity, isRepeatable: true };
 }
 
 function rejectionOf(draft: WorkflowDraft, row: number): string {
@@ -71,7 +112,7 @@ function latenessOf(
 ): string | undefined {
   const { status, createTimeMs } = draft.state;
   if (status === 'aborting') return 'the workflow is being rolled back';
-  if (status !== 'prepared')
+  if (!isRunning(draft.state))
     return `the workflow has ended as ${status === 'failed' ? 'failed' : 'a success'}`;
   if (isRescue && draft.progressOf(wait)?.status !== 'failed') return undefined;
   const { timeMs } = draft.at;

@@ -1,4 +1,4 @@
-// Ends the timers of a durable workflow, in turn with its signals.
+// Ends the timers of a durable workflow and the steps of its children, in turn with its signals.
 //
 // Invariants
 //   TM1. A wait times out only if no signal has arrived, so an accepted signal is never lost to it.
@@ -24,7 +24,8 @@ export function fireTimers(draft: WorkflowDraft, isCaughtUp: boolean): boolean {
     signalMs ??= pendingSignals(transaction)[0]?.atMs ?? Number.POSITIVE_INFINITY;
     // After any news, the function may begin to wait for a signal that it has ignored so far.
     if (signalMs < endMs && (hasFired || !isCaughtUp)) break;
-    draft.end(row, op === 'sleep' ? 'succeed' : 'failed');
+    const report = draft.progressOf(row)?.details?.report;
+    draft.end(row, report?.status ?? (op === 'sleep' ? 'succeed' : 'failed'), report?.payload);
     hasFired = true;
   }
   return hasFired;

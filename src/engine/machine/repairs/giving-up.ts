@@ -14,17 +14,13 @@ import {
   compensationsOfAnyLeader,
   createPatterns,
   isDurable,
+  returnedText,
 } from '../../patterns/index.ts';
 import { isFromOldCluster, withLostActions } from '../../state/index.ts';
-import {
-  type Decision,
-  isFinal,
-  REASON_BYTES_MAX,
-  type Transaction,
-  truncateText,
-} from '../../transaction/index.ts';
+import { type Decision, isFinal, type Transaction } from '../../transaction/index.ts';
 import { decide } from '../advance.ts';
 import { notUndone } from '../describe.ts';
+import { forceStopped } from '../force-stop.ts';
 import {
   branchesText,
   hasEnded,
@@ -45,6 +41,8 @@ export function planAbort(stored: Transaction, occasion: Occasion): Plan {
   if (isFinal(status)) return hasEnded(stored);
   if (type === 'workflow' && !isDurable(stored))
     return impossible('only the client of a workflow can undo its steps');
+  if (status === 'prepared' && stored.state.lineage?.hasReturned === true)
+    return impossible(returnedText(stored));
   const after = aborted(stored, occasion);
   if (after === undefined) {
     return impossible(
@@ -56,7 +54,9 @@ export function planAbort(stored: Transaction, occasion: Occasion): Plan {
     return impossible(`${doubt}; find that out, and abort it on its own`);
   }
   const wanted = wantedRows(after);
-  const compensated = wanted.filter(({ url }) => url !== '').map(({ branchId }) => branchId);
+  const compensated = wanted
+    .filter(({ op, url }) => url !== '' || op === 'join')
+    .map(({ branchId }) => branchId);
   const left = isDurable(stored)
     ? notUndone(stored).filter((name) => !compensated.includes(name))
     : wanted.filter(({ url }) => url === '').map(({ branchId }) => branchId);
@@ -143,29 +143,4 @@ function leftBehind(stored: Transaction, occasion: Occasion): readonly string[] 
   }
   const isUndecidedSaga = type === 'saga' && status !== 'aborting';
   return notUndone(isUndecidedSaga ? (aborted(stored, occasion) ?? stored) : stored);
-}
-
-/** The one exception of P3. Who did it, and why, is recorded. */
-export function forceStopped(
-  { definition, state }: Transaction,
-  { by, reason }: Pick<Occasion, 'by' | 'reason'>,
-  timeMs: number,
-): Transaction {
-  const forced = {
-    by: truncateText(by, REASON_BYTES_MAX),
-    reason: truncateText(reason, REASON_BYTES_MAX),
-  };
-  // An earlier rollback reason says more than the forced stop (docs/protocol.md §12.15).
-  const stopped = truncateText(signed('force stopped', forced), REASON_BYTES_MAX);
-  return {
-    definition,
-    state: {
-      ...state,
-      status: 'failed',
-      updateTimeMs: timeMs,
-      rollbackTimeMs: timeMs,
-      rollbackReason: state.rollbackReason === '' ? stopped : state.rollbackReason,
-      forced,
-    },
-  };
 }

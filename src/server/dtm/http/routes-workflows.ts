@@ -21,7 +21,7 @@ export function workflowRoutes(
 
   async function start(request: ApiRequest): Promise<Answer> {
     const transaction = reader.readTransaction(request.text());
-    const first = checkpointOf(bodyOf(request), limits);
+    const first = checkpointOf(bodyOf(request), reader);
     const reply = await requests.start(request.coordinator, transaction, first);
     // The run has the input, and knows the callback's row.
     return answerOf(request, reply, (workflow) => runView(workflow, first.run, 1));
@@ -29,7 +29,7 @@ export function workflowRoutes(
 
   async function checkpoint(request: ApiRequest): Promise<Answer> {
     const body = bodyOf(request);
-    const given = checkpointOf(body, limits);
+    const given = checkpointOf(body, reader);
     const reply = await requests.checkpoint(request.coordinator, checkGid(body.text('gid')), given);
     return answerOf(request, reply, (workflow) => runView(workflow, given.run, given.known));
   }
@@ -40,7 +40,10 @@ export function workflowRoutes(
     const run = body.has('run') ? checkRun(body.text('run'), 'run') : undefined;
     const workflow = body.has('workflow') ? body.text('workflow', 1_024) : undefined;
     const gid = checkGid(body.text('gid'));
-    const reply = await requests.signal(request.coordinator, gid, { name, data, workflow, run });
+    const id = body.has('id') ? body.text('id', 1_024) : undefined;
+    const knowsGenerations = body.isTrue('knows_generations') || undefined;
+    const given = { name, data, workflow, run, id, knowsGenerations };
+    const reply = await requests.signal(request.coordinator, gid, given);
     return answerOf(request, reply, (signalled) => runView(signalled, run, 0));
   }
 

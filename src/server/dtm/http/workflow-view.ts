@@ -6,6 +6,7 @@ import {
   callbackOf,
   calledInsteadOf,
   committedSteps,
+  compensationsAlone,
   isCompensating,
   isCompensation,
   isProgramsTurn,
@@ -13,6 +14,7 @@ import {
   leaseHolder,
   leaseMsOf,
   nextCompensation,
+  OWN_CALL_ROW,
   openTimers,
   providerRequestOf,
   refusalsOf,
@@ -27,6 +29,7 @@ import {
   payloadBytes,
   SENDER,
   splitStepPayload,
+  stepNameOf,
   type Transaction,
 } from '../../../engine/transaction/index.ts';
 import { textOf } from '../input-limits.ts';
@@ -35,7 +38,31 @@ type View = Record<string, unknown>;
 
 function committedView(transaction: Transaction): readonly string[] | undefined {
   const steps = committedSteps(transaction);
-  return steps.length === 0 ? undefined : steps;
+  return steps.length === 0 ? undefined : steps.map(stepNameOf);
+}
+
+/** A later run has its input as the payload of its callback. */
+function inputOf({ definition, state }: Transaction): string {
+  if (state.lineage?.generation === undefined) return textOf(callbackOf(definition).payload);
+  const payload = definition.payloads[definition.branches[OWN_CALL_ROW]?.payload ?? -1];
+  return payload === undefined ? '' : textOf(payloadBytes(payload));
+}
+
+function startMsOf({ state }: Transaction): number {
+  return state.lineage?.startMs ?? state.createTimeMs;
+}
+
+/** Those of an earlier run are left out, so that this one registers them again. */
+function cleanupsOf(
+  { definition, state }: Transaction,
+  known: number,
+): readonly string[] | undefined {
+  if (known > 0) return undefined;
+  const names = definition.branches.flatMap(({ branchId }, row) => {
+    const { isCleanup, isInherited } = state.branches[row]?.details ?? {};
+    return isCleanup === true && isInherited !== true ? [stepNameOf(branchId)] : [];
+  });
+  return names.length === 0 ? undefined : names;
 }
 
 function statusView(transaction: Transaction, isNamed: boolean): View {
@@ -46,6 +73,7 @@ function statusView(transaction: Transaction, isNamed: boolean): View {
   if (status === 'aborting' || status === 'failed') view['reason'] = state.rollbackReason;
   if (status === 'failed') view['committed'] = committedView(transaction);
   if (state.forced !== undefined) view['forced'] = true;
+  if (state.lineage?.generation !== undefined) view['generation'] = state.lineage.generation;
   return view;
 }
 
@@ -64,8 +92,11 @@ export function progressView(transaction: Transaction): View {
 export function historyView(transaction: Transaction): View {
   const view = statusView(transaction, true);
   if (transaction.state.status !== 'prepared') return view;
-  const input = textOf(callbackOf(transaction.definition).payload);
-  return { ...view, history: { input, journal: journalView(transaction, 0) } };
+  const journal = journalView(transaction, 0);
+  return {
+    ...view,
+    history: { input: inputOf(transaction), start_ms: startMsOf(transaction), journal },
+  };
 }
 
 function journalView({ definition, state }: Transaction, known: number): readonly View[] {
@@ -75,19 +106,20 @@ function journalView({ definition, state }: Transaction, known: number): readonl
     rows.flatMap(({ op, branchId }) => (isCompensation(op) ? [branchId] : [])),
   );
   return rows.flatMap(({ op, branchId: name, payload: at }, offset) => {
-    if (op === 'resume' || isCompensation(op)) return [];
+    if (op === 'resume' || op === 'join' || isCompensation(op)) return [];
     const payload = definition.payloads[at ?? -1];
     const progress = state.branches[known + offset];
     const data = payload && textOf(payloadBytes(payload));
     return {
       op,
-      name,
+      name: stepNameOf(name),
       status: progress?.status,
       data: data !== undefined && progress?.key ? splitStepPayload(data).fingerprint : data,
       // So no client adds a compensation to a final step.
       has_compensation:
         op === 'action' && !progress?.isCommitted ? compensated.has(name) : undefined,
       committed: progress?.isCommitted,
+      now_ms: op === 'result' ? (progress?.details?.nowMs ?? progress?.createTimeMs) : undefined,
     };
   });
 }
@@ -118,16 +150,17 @@ export function runView(transaction: Transaction, run: string | undefined, known
   const inMs = (atMs: number | undefined): number | undefined =>
     atMs === undefined ? undefined : Math.max(0, atMs - state.updateTimeMs);
   const openView = (row: number): View => {
-    const { attemptCount, retryAtMs, key } = state.branches[row] ?? {};
+    const { attemptCount, retryAtMs, key, details } = state.branches[row] ?? {};
     const waitMs = inMs(retryAtMs) ?? 0;
     const isItsTurn = waitMs === 0 && (state.status === 'prepared' || key?.call.isCode === true);
     const idempotency = key && isItsTurn ? keyView(transaction, row) : undefined;
     return {
-      name: definition.branches[row]?.branchId,
+      name: stepNameOf(definition.branches[row]?.branchId ?? ''),
       attempts: attemptCount,
       // Its key comes with the next checkpoint.
       retry_in_ms: key && isItsTurn && idempotency === undefined ? 1 : waitMs,
       idempotency,
+      exhausted: details?.isExhausted,
     };
   };
   const compensationView = (row: number): View => {
@@ -139,15 +172,20 @@ export function runView(transaction: Transaction, run: string | undefined, known
   );
   const late = lateSignals(transaction);
   const isUndoing = isCompensating(state) && isProgramsTurn(transaction);
+  const [undone] = isUndoing
+    ? [nextCompensation(transaction)]
+    : compensationsAlone(transaction, 'rollback');
   view['run'] = {
     lease_ms: leaseMsOf(definition),
-    input: known === 0 ? textOf(callbackOf(definition).payload) : undefined,
+    input: known === 0 ? inputOf(transaction) : undefined,
+    start_ms: known <= 1 ? startMsOf(transaction) : undefined,
+    cleanups: cleanupsOf(transaction, known),
     rows: definition.branches.length,
     journal: journalView(transaction, known),
     open,
     timer_in_ms: state.status === 'prepared' ? inMs(openTimers(transaction)[0]?.endMs) : undefined,
     late_signals: late.length === 0 ? undefined : late,
-    compensation: isUndoing ? compensationView(nextCompensation(transaction) ?? -1) : undefined,
+    compensation: undone === undefined ? undefined : compensationView(undone),
   };
   return view;
 }

@@ -1,0 +1,147 @@
+// Continue-as-new: replaces the rows of a durable workflow by those of its next run. The gid stays.
+//
+// Invariants
+//   CN1. It is a commit point for all steps of the run that ends.
+//   CN2. Nothing open is lost. The next run inherits the signals that no wait has taken, in their
+//        order, and the cleanups, the compensations that are due and the joins of children.
+//   CN3. The steps of each run have their own branch ids, and so their own idempotency keys.
+
+import {
+  freshProgress,
+  isCompensation,
+  isStep,
+  OWN_CALL_ROW,
+  pendingSignals,
+} from '../../patterns/index.ts';
+import { gidProblem, NEAR_BYTES_MAX } from '../../state/index.ts';
+import {
+  type BranchDefinition,
+  type BranchProgress,
+  branchIdOf,
+  gidOfRun,
+  type Payload,
+  SLOT_MARK,
+  stepNameOf,
+  type Transaction,
+  withRows,
+} from '../../transaction/index.ts';
+import type { OperationContext } from '../creation.ts';
+import { restoredStartOf } from '../keys.ts';
+import { repeatableNameOf, takenSignalsOf } from './signal-slots.ts';
+
+/** A small command must not become a large entry, so the record of a run drops payloads beyond this. */
+const RECORD_BYTES_MAX = 128 * 1024;
+
+type Row = readonly [BranchDefinition, BranchProgress];
+
+/** `ended`: the workflow with the last checkpoint of its run, which is not saved. */
+export function continueAsNew(
+  context: OperationContext,
+  stored: Transaction | undefined,
+  ended: Transaction,
+  input: string,
+): Transaction {
+  const { table, opId } = context;
+  const whole = { definition: table.withPayloads(ended.definition), state: ended.state };
+  const record = recordOfRun(whole, context.timeMs);
+  const { gid } = record.definition;
+  if (gidProblem(gid) === undefined && table.load(gid) === undefined)
+    table.save(undefined, record, { isHistorical: true });
+  return table.replace(stored, nextRun(context, whole, input), { opId });
+}
+
+function nextRun(context: OperationContext, ended: Transaction, input: string): Transaction {
+  const { timeMs, aheadMs = 0 } = context;
+  const { definition, state } = ended;
+  const generation = (state.lineage?.generation ?? 1) + 1;
+  const payloads: Payload[] = input === '' ? [] : [new TextEncoder().encode(input)];
+  const callback: BranchDefinition[] = definition.branches
+    .slice(OWN_CALL_ROW, OWN_CALL_ROW + 1)
+    .map((row) => ({ ...row, payload: input === '' ? undefined : 0 }));
+  const inherited = [...openWork(ended, generation), ...openSignals(ended)];
+  const rows = inherited.map(([row]): BranchDefinition => {
+    const payload = definition.payloads[row.payload ?? -1];
+    return { ...row, payload: payload && payloads.push(payload) - 1 };
+  });
+  const own = { ...freshProgress(timeMs, definition.baseIntervalMs), retryAtMs: timeMs };
+  const continuation = { generation, takenSignals: takenSignalsOf(ended) };
+  const extensions = { ...definition.options.extensions, continuation };
+  return {
+    definition: {
+      ...withRows(definition, [...callback, ...rows], payloads),
+      options: { ...definition.options, extensions },
+    },
+    state: {
+      ...state,
+      // They name rows. The record of the run keeps them.
+      repairs: undefined,
+      lease: state.lease && { ...state.lease, untilMs: 0 },
+      lineage: {
+        parent: state.lineage?.parent,
+        isOrphan: state.lineage?.isOrphan,
+        generation,
+        startMs: timeMs - aheadMs,
+        restored: restoredStartOf(context.state, ended, state.branches.length),
+      },
+      branches: [own, ...inherited.map(([, progress]) => progress)],
+    },
+  };
+}
+
+/** CN2. */
+function openWork({ definition, state }: Transaction, generation: number): readonly Row[] {
+  return definition.branches.flatMap((row, at): readonly Row[] => {
+    const progress = state.branches[at];
+    if (progress?.status !== 'prepared') return [];
+    const inherited = { ...progress, details: { ...progress.details, isInherited: true as const } };
+    if (row.op === 'join') return [[row, { ...inherited, isCommitted: true }]];
+    if (progress.details?.isCleanup === true)
+      return [[{ ...row, branchId: branchIdOf(stepNameOf(row.branchId), generation) }, inherited]];
+    return isCompensation(row.op) && progress.wanted ? [[row, inherited]] : [];
+  });
+}
+
+/** CN2. The next run counts its slots from 1. */
+function openSignals(ended: Transaction): readonly Row[] {
+  const counts = new Map<string, number>();
+  return pendingSignals(ended).flatMap(({ name: slot, row: at }): readonly Row[] => {
+    const [row, progress] = [ended.definition.branches[at], ended.state.branches[at]];
+    if (row === undefined || progress === undefined) return [];
+    const name = repeatableNameOf(slot);
+    if (name === undefined) return [[row, progress]];
+    const count = (counts.get(name) ?? 0) + 1;
+    counts.set(name, count);
+    return [[{ ...row, branchId: `${name}${SLOT_MARK}${count}` }, progress]];
+  });
+}
+
+/** A finished transaction, for operators. Nothing depends on it. */
+function recordOfRun({ definition, state }: Transaction, timeMs: number): Transaction {
+  const { generation, startMs } = state.lineage ?? {};
+  const gid = gidOfRun(definition.gid, generation ?? 1);
+  let bytes = 0;
+  const payloads = definition.payloads.map((payload) => {
+    if (payload.length <= NEAR_BYTES_MAX) return payload;
+    bytes += payload.length;
+    return bytes <= RECORD_BYTES_MAX ? payload : new Uint8Array();
+  });
+  const branches = state.branches.map((progress, row) =>
+    isStep(definition.branches[row]?.op) && progress.status === 'succeed'
+      ? { ...progress, isCommitted: true as const }
+      : progress,
+  );
+  return {
+    definition: { ...withRows(definition, definition.branches, payloads), gid },
+    state: {
+      ...state,
+      gid,
+      status: 'succeed',
+      createTimeMs: state.branches[OWN_CALL_ROW]?.createTimeMs ?? state.createTimeMs,
+      finishTimeMs: timeMs,
+      parked: undefined,
+      lease: undefined,
+      lineage: { generation, startMs, runOf: definition.gid },
+      branches,
+    },
+  };
+}

@@ -1,0 +1,95 @@
+// Repeatable signals, and the signals of earlier runs. The nth wait for a repeatable name takes
+// slot n, such as `plan#3`. A signal goes to the first slot that is still free, and is then an
+// ordinary one (signal.ts).
+//
+// Invariants
+//   SS1. Slots are filled in the order of arrival, and none is filled whose wait has timed out.
+//   SS2. The repeat of a request fills no second slot, also after continue-as-new. That holds for
+//        the last `TAKEN_MAX` signals that earlier runs have taken.
+
+import { pendingSignals, timerEndMs } from '../../patterns/index.ts';
+import {
+  type Continuation,
+  hashPayload,
+  type Payload,
+  SLOT_MARK,
+  type Transaction,
+} from '../../transaction/index.ts';
+import type { WorkflowDraft } from './draft.ts';
+
+const TAKEN_MAX = 200;
+const HASH_CHARS = 16;
+
+const encoder = new TextEncoder();
+
+/** Undefined: it is no slot. */
+export function repeatableNameOf(slot: string): string | undefined {
+  const at = slot.indexOf(SLOT_MARK);
+  return at < 0 ? undefined : slot.slice(0, at);
+}
+
+/** Whether the journal shows that the program has declared it as repeatable. */
+export function hasSlots(draft: WorkflowDraft, name: string): boolean {
+  return draft.rows.some(({ branchId }) => branchId.startsWith(name + SLOT_MARK));
+}
+
+/** SS1. */
+export function freeSlot(draft: WorkflowDraft, name: string): string {
+  const prefix = name + SLOT_MARK;
+  let last = 0;
+  for (const [row, { op, branchId }] of draft.rows.entries()) {
+    const progress = draft.progressOf(row);
+    if (progress === undefined || !branchId.startsWith(prefix)) continue;
+    const isOpenWait =
+      op === 'wait' && (timerEndMs(progress) ?? Number.POSITIVE_INFINITY) > draft.at.timeMs;
+    if (!isOpenWait) last = Math.max(last, Number(branchId.slice(prefix.length)));
+  }
+  return `${prefix}${last + 1}`;
+}
+
+/** Returns why the wait that was just added could never get a signal. */
+export function prepareWait(draft: WorkflowDraft, wait: string): string | undefined {
+  const name = repeatableNameOf(wait);
+  if (name === undefined) {
+    return takenDataOf(draft.transaction, identityOf(wait)) === undefined
+      ? undefined
+      : `the signal ${wait} arrives only once, and an earlier run has taken it. Declare it as repeatable, or give it a key`;
+  }
+  // An operator has sent it before anything showed that it is repeatable.
+  const early = draft.find(name, 'signal');
+  if (!draft.hasSignal(name) || draft.find(name, 'wait') >= 0) return undefined;
+  draft.close(early, 'failed');
+  const data = draft.rows[early]?.payload;
+  draft.add({ op: 'signal', name: freeSlot(draft, name), data, status: 'succeed' });
+  return undefined;
+}
+
+/** What tells a signal from all others: its name, and its id if it is repeatable. */
+export function identityOf(name: string, id = ''): string {
+  return hashOf(encoder.encode(`${name} ${id}`));
+}
+
+export function hashOf(payload: Payload = new Uint8Array()): string {
+  return (payload instanceof Uint8Array ? hashPayload(payload) : payload.hash).slice(0, HASH_CHARS);
+}
+
+/** The hash of the data with which an earlier run has taken this signal. */
+export function takenDataOf({ definition }: Transaction, identity: string): string | undefined {
+  const taken = definition.options.extensions?.continuation?.takenSignals;
+  return taken?.find(([one]) => one === identity)?.[1];
+}
+
+/** SS2, for the next run. */
+export function takenSignalsOf(transaction: Transaction): Continuation['takenSignals'] {
+  const { definition, state } = transaction;
+  const pending = new Set(pendingSignals(transaction).map(({ row }) => row));
+  const taken = [...(definition.options.extensions?.continuation?.takenSignals ?? [])];
+  for (const [row, { op, branchId, payload }] of definition.branches.entries()) {
+    const progress = state.branches[row];
+    if (op !== 'signal' || progress?.status !== 'succeed' || pending.has(row)) continue;
+    const isRepeatable = repeatableNameOf(branchId) !== undefined;
+    const identity = isRepeatable ? progress.details?.signalId : identityOf(branchId);
+    if (identity !== undefined) taken.push([identity, hashOf(definition.payloads[payload ?? -1])]);
+  }
+  return taken.slice(-TAKEN_MAX);
+}
