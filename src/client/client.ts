@@ -172,8 +172,8 @@ export class DtmClient {
     workflow: Workflow<unknown, Result, Declared>,
     gid: string,
   ): WorkflowHandle<Result, Declared> {
-    const { coordinator, clock } = this.#context;
-    return new WorkflowHandle(gid, { wire: new WorkflowWire(coordinator), clock, workflow });
+    const { coordinator, clock, newRunId: newId } = this.#context;
+    return new WorkflowHandle(gid, { wire: new WorkflowWire(coordinator), clock, newId, workflow });
   }
 
   /** As `worker.start`, for a process that does not run the workflow. The cluster calls a worker. */

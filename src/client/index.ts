@@ -26,17 +26,23 @@ export type { CallOptions, Subscription } from './coordinator/coordinator.ts';
 export type { TargetCredentials } from './credentials/shared/entry.ts';
 export {
   type CallStep,
+  type ChildOptions,
+  type Cleanup,
   type CommitOptions,
   type CompensationCall,
   defineWorkflow,
+  type FanOutOptions,
   type Flow,
   type RetryPolicy,
+  repeatable,
+  type SignalOptions,
   type StepContext,
   type StepOptions,
   type Workflow,
   type WorkflowDefinition,
 } from './durable/definition.ts';
 export {
+  StepExhaustedError,
   StepRefusedError,
   WorkflowFailedError,
   type WorkflowFailure,

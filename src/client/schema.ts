@@ -51,7 +51,19 @@ export async function validate<S extends Schema>(
 ): Promise<{ readonly value: OutputOf<S> } | { readonly problem: string }> {
   const validated = await schema['~standard'].validate(value);
   if (validated.issues === undefined) return { value: validated.value };
-  return { problem: validated.issues.slice(0, ISSUES_SHOWN_MAX).map(issueText).join('; ') };
+  return { problem: problemOf(validated.issues) };
+}
+
+/** For code that cannot wait. Undefined also if the schema is asynchronous. */
+export function problemAtOnce(schema: Schema, value: unknown): string | undefined {
+  const validated = schema['~standard'].validate(value);
+  if (!(validated instanceof Promise)) return validated.issues && problemOf(validated.issues);
+  validated.catch(() => undefined);
+  return undefined;
+}
+
+function problemOf(issues: readonly Issue[]): string {
+  return issues.slice(0, ISSUES_SHOWN_MAX).map(issueText).join('; ');
 }
 
 function issueText({ message, path = [] }: Issue): string {

@@ -21,7 +21,11 @@ export type AttemptEnd =
 export interface Task {
   readonly gid: string;
   readonly name: string;
+  /** The name, and from the workflow's second run on also the number of the run. */
+  readonly branchId: string;
   readonly op: 'action' | 'rollback';
+  /** Its `op` is rollback, but for a barrier it is an action. */
+  readonly isCleanup?: boolean;
   /** Counts from 1. */
   readonly number: number;
   readonly action: HttpCall | Code;
@@ -119,9 +123,14 @@ async function runCode(
   task: Task,
   signal: AbortSignal,
 ): Promise<Outcome> {
-  const { gid, name: branchId, op, number } = task;
+  const { gid, branchId, op, number, isCleanup } = task;
   try {
-    const branch = new Branch({ gid, transactionType: 'workflow', branchId, op });
+    const branch = new Branch({
+      gid,
+      transactionType: 'workflow',
+      branchId,
+      op: isCleanup ? 'action' : op,
+    });
     const given = { attempt: number, signal, ...(task.key && { idempotencyKey: task.key.key }) };
     const execute = async (): Promise<unknown> => await code(branch, given);
     const value = await clock.working(() => branch.calls.within(execute), branch);
@@ -188,7 +197,7 @@ async function call(
   signal: AbortSignal,
 ): Promise<Outcome> {
   const { url, method, body, headers } = http;
-  const { gid, name: branchId, op } = task;
+  const { gid, branchId, op } = task;
   let responses = 0;
   const send: typeof caller.send = async (request) => {
     const response = await caller.send(request);

@@ -3,28 +3,35 @@
 
 import type { WorkflowEvent } from './wire.ts';
 
-/** The protocol's limit. */
+/** The protocol's limits. */
 export const EVENTS_MAX = 1_000;
+const CHILDREN_MAX = 200;
 /** Well below the 1 MiB that proxies commonly allow. The last event may go beyond it. */
 const CHARS_MAX = 256 * 1024;
-/** `fail` and `suspend` go together. */
-const LAST_EVENTS_MAX = 2;
+/** `fail` and `suspend` go together, and so do the result of a wait and its `reject`. */
+const LAST_EVENTS_MAX = 3;
 
 export class Batch {
   readonly events: WorkflowEvent[] = [];
   readonly #eventsMax: number;
   #chars = 0;
+  #childCount = 0;
 
   constructor(eventsMax: number) {
     this.#eventsMax = Math.min(eventsMax, EVENTS_MAX - LAST_EVENTS_MAX);
   }
 
   get isFull(): boolean {
-    return this.events.length >= this.#eventsMax || this.#chars >= CHARS_MAX;
+    return (
+      this.events.length >= this.#eventsMax ||
+      this.#chars >= CHARS_MAX ||
+      this.#childCount >= CHILDREN_MAX
+    );
   }
 
   add(event: WorkflowEvent): void {
     this.events.push(event);
+    if (event.type === 'child') this.#childCount += 1;
     this.#chars += JSON.stringify(event).length;
   }
 }

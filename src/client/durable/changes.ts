@@ -9,7 +9,7 @@
 import { messageOf } from '../errors.ts';
 import type { Workflow } from './definition.ts';
 import { isNamedIn, KEYED, type Step } from './steps.ts';
-import type { Compensation, JournalRow } from './wire.ts';
+import type { Compensation, JournalRow, OpenStep } from './wire.ts';
 
 const WAY_OUT = 'Deploy the earlier code, or list the step in changedSteps';
 const WAY_OUT_OF_COMPENSATION =
@@ -68,6 +68,12 @@ export function changeOf(
   const was = recorded.op === 'action' ? 'step' : recorded.op;
   if (was !== begin.type)
     return `${name} is on record as a ${was}, but is now a ${begin.type}. Give the new one another name`;
+  if (begin.type === 'child') {
+    const isSame = partsOf(recorded.data).hash === partsOf(begin.fingerprint).hash;
+    return isSame || isRollingBack || isWaived(workflow, name)
+      ? undefined
+      : `step ${name} is on record with another workflow or input. If a random value or the time is used outside a step, that is the cause. ${WAY_OUT}`;
+  }
   if (begin.type !== 'step') return undefined;
   const isStrict = addedCompensationOf(step, recorded) !== undefined;
   const isToRun = recorded.status === 'prepared' && !isRollingBack;
@@ -93,11 +99,11 @@ export function replacementBy(
   unreached: readonly JournalRow[],
 ): string | undefined {
   for (const row of unreached) {
-    if (row.op !== 'action' || isWaived(workflow, row.name)) continue;
+    if ((row.op !== 'action' && row.op !== 'child') || isWaived(workflow, row.name)) continue;
     const before = partsOf(row.data);
     if (hasLeftCode(workflow, row))
       return `step ${row.name} is on record, but is missing from the code. ${WAY_OUT}`;
-    if (begin.type === 'step' && before.hash === partsOf(begin.fingerprint).hash)
+    if ('fingerprint' in begin && before.hash === partsOf(begin.fingerprint).hash)
       return `the new step ${name} does the same as the recorded step ${row.name}, and would repeat it. Keep the name, or list the old one in changedSteps`;
   }
   return undefined;
@@ -128,4 +134,17 @@ export function missingOf(
   return (
     missing && `step ${missing.name} is on record, but the function ended without it. ${WAY_OUT}`
   );
+}
+
+/** Why today's code cannot compensate the step, or undefined. */
+export function whyNotCompensable(
+  { name, idempotency }: OpenStep,
+  step: Step | undefined,
+): string | undefined {
+  if (step?.work?.compensate === undefined)
+    return `the function does not reach the compensation of step ${name}`;
+  // Without its key, a repeat would do the work twice.
+  return idempotency !== undefined && step.begin.type === 'step' && !step.begin.keyed
+    ? `step ${name} has begun with an idempotency key, and has none now`
+    : undefined;
 }

@@ -17,7 +17,7 @@ import { type InputOf, isSchema, type OutputOf, type Schema, type Serialized } f
 
 /** For attempts without a result. A refusal is never retried. */
 export interface RetryPolicy {
-  /** When they are used up, the workflow is rolled back. Default: unlimited. */
+  /** When they are used up, the workflow is rolled back, unless the step is `optional`. Default: unlimited. */
   readonly maxAttempts?: number;
   /** Default: 1 s. */
   readonly initialInterval?: Duration;
@@ -59,6 +59,8 @@ export interface CallStep extends ProviderRequestOptions {
   /** Sent by the cluster in a rollback. */
   readonly compensate?: CompensationCall;
   readonly retry?: RetryPolicy;
+  /** When `retry.maxAttempts` are used up, it throws a `StepExhaustedError`, and is compensated alone. */
+  readonly optional?: boolean;
   /** Of one attempt. Default: the client's `branchTimeoutMs`. */
   readonly timeout?: Duration;
 }
@@ -86,11 +88,22 @@ export interface StepOptions<Result> {
    */
   readonly idempotency?: 'key' | KeyOptions;
   readonly retry?: RetryPolicy;
+  /** When `retry.maxAttempts` are used up, it throws a `StepExhaustedError`, and is compensated alone. */
+  readonly optional?: boolean;
   /** Of one attempt. Default: 5 min. */
   readonly timeout?: Duration;
 }
 
 export type Signals = Readonly<Record<string, Schema>>;
+
+/** Declares a signal that can arrive many times. Each `waitFor` takes the next one, in their order. */
+export function repeatable<Data extends Schema>(
+  schema: Data,
+): Schema<InputOf<Data>, OutputOf<Data>> {
+  checkSchema(schema, 'the schema of a repeatable signal');
+  const declared = { '~standard': schema['~standard'], isRepeatable: true };
+  return declared;
+}
 
 /** It has no string keys, so no name compiles. */
 type NoSignals = Readonly<Record<symbol, never>>;
@@ -100,13 +113,35 @@ export interface SignalKey {
   readonly key?: string;
 }
 
+export interface SignalOptions extends SignalKey {
+  /** For a repeatable signal: one with the same id arrives only once, such as a webhook's event. */
+  readonly id?: string;
+}
+
+export interface ChildOptions {
+  /** Default: made of the parent's gid and the step's name. */
+  readonly gid?: string;
+  readonly labels?: Readonly<Record<string, string>>;
+  /** That of the workers that run the child. Default: the parent's. */
+  readonly callback?: string;
+}
+
+export interface FanOutOptions {
+  /** How many children run at once, from 1 to 200. Default: 10. */
+  readonly concurrency?: number;
+}
+
+export type Cleanup =
+  | { readonly url: string; readonly payload?: Payload }
+  | ((branch: Branch, context: StepContext) => unknown);
+
 export interface CommitOptions {
   /** Required if steps have run in parallel since the last commit. Join their branches first. */
   readonly allBranches?: boolean;
 }
 
 /** Every name must be unique in its workflow. A refused step throws a `StepRefusedError`. */
-export interface Flow<Declared extends Signals = Signals> {
+export interface Flow<Declared extends Signals = Signals, Input = unknown> {
   readonly gid: string;
   /** Calls an HTTP service. Any 2xx but an HTML page is a success. Its body is recorded only with `result`. */
   call<Result extends Schema>(
@@ -121,6 +156,33 @@ export interface Flow<Declared extends Signals = Signals> {
     options?: StepOptions<Serialized<Result>>,
   ): Promise<Serialized<Result>>;
   sleep(name: string, duration: Duration): Promise<void>;
+  /** Ends at once if the date has passed. */
+  sleepUntil(name: string, date: Date): Promise<void>;
+  /** The time of the last result, or of the start. A replay gets the same. */
+  now(): Date;
+  /** From 0 to below 1, and the same in a replay. It follows from the gid, so it is no secret. */
+  random(): number;
+  /**
+   * Runs another workflow, and returns its result or throws its `WorkflowFailedError`. A rollback of
+   * this workflow rolls the child back too, also if it has returned.
+   */
+  executeChild<ChildInput, Result>(
+    name: string,
+    workflow: Workflow<ChildInput, Result>,
+    input: NoInfer<ChildInput>,
+    options?: ChildOptions,
+  ): Promise<Result>;
+  /** Runs a child for each item, and returns their results. If one fails, this workflow is rolled back. */
+  fanOut<Item, Result>(
+    name: string,
+    workflow: Workflow<Item, Result>,
+    items: readonly NoInfer<Item>[],
+    options?: FanOutOptions,
+  ): Promise<Result[]>;
+  /** Commits all steps, and starts the function again with an empty journal. The gid and the signals stay. */
+  continueAsNew(input: Input): Promise<never>;
+  /** Registers a step that runs at the end of a rollback, also past commit points and in later runs. */
+  onRollback(name: string, cleanup: Cleanup): void;
   /**
    * Makes the steps that have succeeded final, so that a rollback compensates only later ones. It
    * first waits until no call or code is running.
@@ -132,10 +194,10 @@ export interface Flow<Declared extends Signals = Signals> {
    * the workflow `strict`.
    */
   patched(id: string): boolean;
-  /** Resolves with the signal's data, or with undefined after the timeout. */
+  /** Resolves with the signal's data, or with undefined after the timeout, which may be a date. */
   waitFor<Name extends keyof Declared & string>(
     signal: Name,
-    options: SignalKey & { readonly timeout: Duration },
+    options: SignalKey & { readonly timeout: Duration | Date },
   ): Promise<OutputOf<Declared[Name]> | undefined>;
   waitFor<Name extends keyof Declared & string>(
     signal: Name,
@@ -162,7 +224,7 @@ export interface WorkflowDefinition<Input extends Schema, Declared extends Signa
   readonly input?: Input;
   readonly signals?: Declared;
   /** Is replayed, so it must be deterministic, and await nothing but its steps. */
-  readonly run: (flow: Flow<Declared>, input: OutputOf<Input>) => Promise<Result>;
+  readonly run: (flow: Flow<Declared, InputOf<Input>>, input: OutputOf<Input>) => Promise<Result>;
 }
 
 export interface Workflow<Input = unknown, Result = unknown, Declared extends Signals = Signals>
@@ -244,7 +306,7 @@ export function signalOf(
   { signals = {} }: Workflow,
   signal: string,
   key: string | undefined,
-): { readonly name: string; readonly schema: Schema } {
+): { readonly name: string; readonly schema: Schema; readonly isRepeatable: boolean } {
   const schema = Object.hasOwn(signals, signal) ? signals[signal] : undefined;
   if (schema === undefined) {
     throw refused(
@@ -256,5 +318,6 @@ export function signalOf(
   return {
     name: checkName(key === undefined ? signal : `${signal}:${key}`, 'a signal with its key'),
     schema,
+    isRepeatable: 'isRepeatable' in schema,
   };
 }

@@ -32,6 +32,29 @@ export class StepRefusedError extends FailureError {
   }
 }
 
+/** An optional step has used up its attempts. It may have taken effect, so its compensation is due. */
+export class StepExhaustedError extends FailureError {
+  readonly step: string;
+  readonly attempts: number;
+
+  constructor(step: string, { attempts, detail }: Exhaustion) {
+    super(exhaustedText(step, { attempts, detail }));
+    this.step = step;
+    this.attempts = attempts;
+  }
+}
+
+/** What is recorded of an optional step that was given up. */
+export interface Exhaustion {
+  readonly attempts: number;
+  /** Of the last attempt. */
+  readonly detail?: string | undefined;
+}
+
+export function exhaustedText(step: string, { attempts, detail }: Exhaustion): string {
+  return `step ${step} gave no result in ${attempts} attempts${detail === undefined ? '' : `: ${detail}`}`;
+}
+
 /** It was never started, or its retention is over. */
 export class WorkflowNotFoundError extends InvalidRequestError {
   constructor(gid: string, cause: InvalidRequestError) {
@@ -56,7 +79,7 @@ const REASON_CHARS_MAX = 8_192;
 const STATED = /^(failed|refused|exhausted|cancelled)(?:: |$)/;
 const STEP = /^step ([\w.:-]+) /;
 
-/** The workflow has ended as `failed`. If steps stand, after a commit point or a force stop, the outcome is `unknown`. */
+/** The workflow has ended as `failed`. If steps stand, after a commit point, an earlier run or a force stop, the outcome is `unknown`. */
 export class WorkflowFailedError extends FailureError {
   readonly gid: string;
   readonly kind: WorkflowFailure;
@@ -66,11 +89,18 @@ export class WorkflowFailedError extends FailureError {
   /** The steps before its last commit point. They were not compensated. */
   readonly committed: readonly string[];
 
-  constructor(gid: string, stored: string, isForced: boolean, committed: readonly string[] = []) {
+  constructor(
+    gid: string,
+    stored: string,
+    isForced: boolean,
+    committed: readonly string[] = [],
+    generation = 1,
+  ) {
     const [prefix = '', stated] = STATED.exec(stored) ?? [];
     const reason = stored.slice(prefix.length);
     const last = committed.at(-1);
-    const extent = last === undefined ? '' : ` to its commit point after step ${last}`;
+    const start = generation === 1 ? '' : ` to the start of its run ${generation}`;
+    const extent = last === undefined ? start : ` to its commit point after step ${last}`;
     const end = isForced ? 'stopped by force' : `rolled back${extent}`;
     super(`workflow ${gid} was ${end}: ${reason || stored}`);
     this.committed = committed;
@@ -79,7 +109,7 @@ export class WorkflowFailedError extends FailureError {
     const unstated = stored.startsWith('Timeout after') ? 'timeout' : 'cancelled';
     this.kind = isForced ? 'stopped' : ((stated as WorkflowFailure | undefined) ?? unstated);
     this.step = stated === 'refused' || stated === 'exhausted' ? STEP.exec(reason)?.[1] : undefined;
-    if (isForced || last !== undefined) afterEffect(this);
+    if (isForced || extent !== '') afterEffect(this);
   }
 }
 
@@ -88,11 +118,16 @@ recognise(
   (value) => value instanceof FailureError && 'step' in value && 'body' in value,
 );
 recognise(
+  StepExhaustedError,
+  (value) => value instanceof FailureError && 'step' in value && 'attempts' in value,
+);
+recognise(
   WorkflowFailedError,
   (value) => value instanceof FailureError && 'gid' in value && 'kind' in value,
 );
 
 /** The rollback reason that a WorkflowFailedError is later made of. */
 export function reasonOf(error: FailureError): string {
-  return `${error instanceof StepRefusedError ? 'refused' : 'failed'}: ${error.message.slice(0, REASON_CHARS_MAX)}`;
+  const unrefused = error instanceof StepExhaustedError ? 'exhausted' : 'failed';
+  return `${error instanceof StepRefusedError ? 'refused' : unrefused}: ${error.message.slice(0, REASON_CHARS_MAX)}`;
 }

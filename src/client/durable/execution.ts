@@ -18,34 +18,26 @@ import type { Batch } from './batch.ts';
 import {
   addedCompensationOf,
   changeOf,
-  insertionOf,
   isWaived,
   missingOf,
-  replacementBy,
-  skipOf,
   unknownCompensationOf,
 } from './changes.ts';
 import { CommitPoints, delayByCommit } from './commit-points.ts';
 import { type CommitOptions, checkName, type Flow, type Workflow } from './definition.ts';
+import { DeployCheck } from './deploy-check.ts';
 import { type Ending, endingBy, unhandledIn } from './ending.ts';
-import { type Refusal, StepRefusedError } from './errors.ts';
+import { flowOf } from './flow.ts';
 import { type ExecutionHost, NO_HOST } from './host.ts';
-import { type Lookahead, nextToSkip, skippedStep } from './lookahead.ts';
+import { Journal, type JournalView, type Result } from './journal.ts';
+import { type Lookahead, nextToSkip } from './lookahead.ts';
 import { isAtEnd, isMarker, PATCH_ID } from './patches.ts';
-import { recordedValue, resultJson, unrecordedError, whyUnrecorded } from './results.ts';
-import { callStep, codeStep, PATCH, patchStep, type Step, sleepStep, waitStep } from './steps.ts';
+import { ReplayClock } from './replay-clock.ts';
+import { recordedValue, resultJson, whyUnrecorded } from './results.ts';
+import { REJECTED, REJECTED_DATA, settlementOf } from './settlement.ts';
+import { hasEffect, PATCH, patchStep, type Step } from './steps.ts';
 import { deferred, type Taken } from './taken.ts';
 import { checkedBy, validateTwice } from './validation.ts';
-import {
-  fromJson,
-  type JournalRow,
-  type ResultEvent,
-  type RunView,
-  type WorkflowEvent,
-  type WorkflowView,
-} from './wire.ts';
-
-type Result = Pick<JournalRow, 'name' | 'status' | 'data'>;
+import { fromJson, type JournalRow, type ResultEvent, type WorkflowEvent } from './wire.ts';
 
 /** Bounds an execution's searches behind inserted steps, which never yield to the event loop. */
 const SKIPPED_MAX = 1_000;
@@ -56,33 +48,42 @@ export class Execution {
   readonly #host: ExecutionHost;
   /** By name in lower case: a barrier's table may not tell upper case from lower. */
   readonly #taken = new Map<string, Taken>();
-  readonly #recorded = new Map<string, JournalRow>();
-  readonly #results = new Map<string, Result>();
-  readonly #signals = new Map<string, string>();
-  /** Recorded results that the function has not got yet. */
-  readonly #undelivered: Result[] = [];
+  readonly #journal: Journal;
+  readonly #clock: ReplayClock;
+  readonly #deploys: DeployCheck;
   readonly #fresh: ResultEvent[] = [];
   /** Compensations that a deploy has added to recorded steps. */
   readonly #added: WorkflowEvent[] = [];
+  readonly #newCleanups: WorkflowEvent[] = [];
   readonly #promises = new PromiseScope((error) => this.#host.leftBehind(error));
   readonly #patches = new Map<string, boolean>();
-  /** New steps behind which a lookahead got to all recorded ones. It spares each its own. */
-  readonly #inserted = new Set<string>();
   readonly #commits = new CommitPoints();
   #inputJson = '';
-  #lateSignals: ReadonlySet<string> = new Set();
   /** Once a step is passed over, the function computes with values that it never had. */
   #skippedCount = 0;
   /** Why a compensation that a deploy has added cannot be recorded. */
   #unrecordable: NondeterminismError | undefined;
   #ending: Ending | undefined;
-  #isRollingBack = false;
   #isAdvancing = false;
 
-  constructor(workflow: Workflow, gid: string, host: ExecutionHost = NO_HOST) {
+  constructor(
+    workflow: Workflow,
+    gid: string,
+    host: ExecutionHost = NO_HOST,
+    journal = new Journal(),
+  ) {
     this.#workflow = workflow;
     this.#gid = gid;
     this.#host = host;
+    this.#journal = journal;
+    this.#clock = new ReplayClock(journal, () => host.wallMs());
+    this.#deploys = new DeployCheck(workflow, journal, (placeholder, endsAtInsertion) =>
+      new Execution(workflow, gid, NO_HOST, journal.copy()).#lookAhead(
+        this.#inputJson,
+        placeholder,
+        endsAtInsertion,
+      ),
+    );
   }
 
   get ending(): Ending | undefined {
@@ -90,23 +91,8 @@ export class Execution {
   }
 
   /** Adds what the cluster has recorded since the last call. */
-  merge({
-    status,
-    run,
-  }: Pick<WorkflowView, 'status'> & {
-    readonly run?: Pick<RunView, 'journal' | 'late_signals'>;
-  }): void {
-    this.#isRollingBack = status !== 'prepared';
-    this.#lateSignals = new Set(run?.late_signals);
-    for (const row of run?.journal ?? []) {
-      if (row.op === 'signal') {
-        if (row.status === 'succeed') this.#signals.set(row.name, row.data ?? 'null');
-      } else if (row.op !== 'result') this.#recorded.set(row.name, row);
-      else if (!this.#results.has(row.name)) {
-        this.#results.set(row.name, row);
-        this.#undelivered.push(row);
-      }
-    }
+  merge(view: JournalView): void {
+    this.#journal.merge(view);
   }
 
   /** @throws UsageError if the input does not fit its schema. */
@@ -154,13 +140,13 @@ export class Execution {
   acceptSignal(name: string, data: string): boolean {
     const [only, other] = this.openSteps().filter(({ work }) => work === undefined);
     if (only?.name !== name || other !== undefined) return false;
-    this.#signals.set(name, data);
+    this.#journal.signals.set(name, data);
     return true;
   }
 
   /** Whether a signal has arrived that no wait has taken. */
   hasPendingSignal(): boolean {
-    return [...this.#signals.keys()].some((name) => !this.#results.has(name));
+    return [...this.#journal.signals.keys()].some((name) => !this.#journal.results.has(name));
   }
 
   /** Lets the function run as far as the known results take it, and adds the events to record. */
@@ -173,13 +159,16 @@ export class Execution {
       (await this.#deliverSignal(batch))
     );
     this.#isAdvancing = false;
+    const started = this.#clock.seal();
+    if (started !== undefined) batch.add(started);
   }
 
   /** The recorded steps that have no result yet. */
   openSteps(): readonly Step[] {
     const open: Step[] = [];
     for (const { step, isBegun } of this.#taken.values())
-      if (isBegun && !this.#results.has(step.name)) open.push(step);
+      if (isBegun && !this.#journal.results.has(step.name) && step.begin.type !== 'cleanup')
+        open.push(step);
     return open;
   }
 
@@ -207,15 +196,15 @@ export class Execution {
   }
 
   /**
-   * The step with its result, for its compensation. Steps that were inserted before it never ran,
-   * so they resolve with undefined to let the function get there.
+   * The step with its result, for its compensation. In a rollback, steps that were inserted before
+   * it never ran, so they resolve with undefined to let the function get there.
    */
   async reach(
     name: string,
   ): Promise<{ readonly step: Step; readonly result: unknown } | undefined> {
-    await this.#skipTo(name, ({ isBegun }) => !isBegun);
+    if (this.#journal.isRollingBack) await this.#skipTo(name, ({ isBegun }) => !isBegun);
     const step = this.#find(name)?.step;
-    const result = this.#results.get(name);
+    const result = this.#journal.results.get(name);
     const hasValue = result?.status === 'succeed' && whyUnrecorded(result.data) === undefined;
     return step && { step, result: hasValue ? recordedValue(result.data) : undefined };
   }
@@ -274,41 +263,47 @@ export class Execution {
   }
 
   #flow(): Flow {
-    const workflow = this.#workflow;
-    const take = (name: string, make: () => Step): Promise<never> =>
-      this.#take(name, make) as Promise<never>;
-    return {
+    return flowOf({
+      workflow: this.#workflow,
       gid: this.#gid,
-      call: (name: string, step: Parameters<typeof callStep>[2]) =>
-        take(name, () => callStep(workflow, name, step)),
-      step: (name, execute, options) =>
-        take(name, () => codeStep(workflow, name, execute, options as never)),
-      sleep: (name, duration) => take(name, () => sleepStep(name, duration)),
-      patched: (id) => this.#patched(id),
+      generation: this.#journal.generation,
+      clock: this.#clock,
+      take: (name, make) => this.#take(name, make),
+      guarded: (name, compute) => {
+        this.#checkOutsideCode(name);
+        try {
+          return compute();
+        } catch (error) {
+          return this.#stop(ofStep(name, error));
+        }
+      },
       commit: (options) => this.#commit(options),
-      waitFor: (signal: string, options?: Parameters<typeof waitStep>[2]) =>
-        take(signal, () => waitStep(workflow, signal, options)),
-    };
+      patched: (id) => this.#patched(id),
+      end: (ending) => this.end(ending),
+      isRecorded: (name) => this.#journal.recorded.has(name),
+      isPending: (name) => this.#find(name)?.isDelivered === false,
+    });
   }
 
   #commit(options: CommitOptions | undefined): Promise<void> {
     this.#checkOutsideCode('commit');
     // What lost a race, or was left behind, commits nothing.
-    if (this.#ending !== undefined && !this.#isRollingBack) return new Promise(ignore);
+    if (this.#ending !== undefined && !this.#journal.isRollingBack) return new Promise(ignore);
     this.#host.changed();
     return this.#commits.request(options);
   }
 
   /** commit-points.ts CM1. False: no commit can be passed now. */
   #passCommits(): boolean {
-    if (!this.#commits.isWaiting || (this.#ending !== undefined && !this.#isRollingBack))
+    if (!this.#commits.isWaiting || (this.#ending !== undefined && !this.#journal.isRollingBack))
       return false;
     const unawaited = this.#commits.missingAwait();
     if (unawaited !== undefined) return this.#stopAtCommit(unawaited);
     for (const { step, isDelivered } of this.#taken.values())
-      if (step.work !== undefined && !isDelivered) return this.#waitAtCommit(step);
+      if (hasEffect(step) && !isDelivered) return this.#waitAtCommit(step);
     const unhandled = unhandledIn(this.#taken.values(), this.#promises);
-    const isReal = unhandled.length === 0 && !this.#isRollingBack && this.#skippedCount === 0;
+    const isReal =
+      unhandled.length === 0 && !this.#journal.isRollingBack && this.#skippedCount === 0;
     const parallel = isReal ? this.#commits.parallelStep() : undefined;
     if (parallel !== undefined) return this.#stopAtCommit(parallel);
     this.#commits.settle(unhandled);
@@ -322,15 +317,19 @@ export class Execution {
 
   /** commit-points.ts CM3. */
   #waitAtCommit(running: Step): false {
-    if (this.#isRollingBack) return false;
-    const replay = { recorded: this.#recorded, undelivered: this.#undelivered, taken: this.#taken };
+    if (this.#journal.isRollingBack) return false;
+    const replay = {
+      recorded: this.#journal.recorded,
+      undelivered: this.#journal.undelivered,
+      taken: this.#taken,
+    };
     const change = delayByCommit(this.#workflow, running.name, replay, (name) => this.#find(name));
     return change !== undefined && this.#stopAtCommit(new NondeterminismError(this.#gid, change));
   }
 
   /** commit-points.ts CM2. It cannot be undone, so code that does not fit the journal records none. */
   #recordCommit(batch: Batch): void {
-    if (!this.#commits.hasEvent || this.#isRollingBack || batch.isFull) return;
+    if (!this.#commits.hasEvent || this.#journal.isRollingBack || batch.isFull) return;
     if (this.#unreached().every(({ name }) => isWaived(this.#workflow, name)))
       batch.add(this.#commits.takeEvent());
   }
@@ -343,9 +342,9 @@ export class Execution {
     const step = patchStep(id);
     this.#checkOutsideCode(step.name);
     const isPatched =
-      this.#recorded.get(step.name)?.data === PATCH ||
-      (!this.#isRollingBack &&
-        isAtEnd(this.#workflow, [...this.#recorded.values()], (name) => this.#find(name)));
+      this.#journal.recorded.get(step.name)?.data === PATCH ||
+      (!this.#journal.isRollingBack &&
+        isAtEnd(this.#workflow, [...this.#journal.recorded.values()], (name) => this.#find(name)));
     this.#patches.set(id, isPatched);
     if (!isPatched) return false;
     void this.#take(step.name, () => step);
@@ -371,30 +370,24 @@ export class Execution {
     const { promise, ...settle } = deferred<unknown>();
     this.#checkOutsideCode(name);
     // What lost a race, or was left behind, takes no further step.
-    if (this.#ending !== undefined && !this.#isRollingBack) return promise;
+    if (this.#ending !== undefined && !this.#journal.isRollingBack) return promise;
     try {
       checkName(name, 'its name');
       const step = make();
       const key = step.name.toLowerCase();
       if (this.#taken.has(key))
         throw new UsageError('another step has this name. In a loop, add an index or an id');
-      const recorded = this.#recorded.get(step.name);
+      const recorded = this.#journal.recorded.get(step.name);
       if (recorded !== undefined) this.#compare(step, recorded);
       this.#commits.noteTaken(step.name);
-      this.#taken.set(key, {
-        step,
-        promise,
-        isBegun: recorded !== undefined,
-        isDelivered: false,
-        ...settle,
-      });
+      // It has no result, and no place among the steps.
+      const isCleanup = step.begin.type === 'cleanup';
+      if (isCleanup && !this.#journal.cleanups.has(name)) this.#newCleanups.push(step.begin);
+      const isBegun = isCleanup || recorded !== undefined;
+      this.#taken.set(key, { step, promise, isBegun, isDelivered: isCleanup, ...settle });
       this.#host.changed();
     } catch (error) {
-      const named =
-        error instanceof UsageError
-          ? new UsageError(`step ${name}: ${error.message}`, error)
-          : error;
-      this.end({ kind: 'broken', error: named });
+      this.end({ kind: 'broken', error: ofStep(name, error) });
     }
     return promise;
   }
@@ -403,7 +396,7 @@ export class Execution {
   #compare(step: Step, recorded: JournalRow): void {
     const { name } = step;
     const compensation = addedCompensationOf(step, recorded);
-    const change = changeOf(this.#workflow, step, recorded, this.#isRollingBack);
+    const change = changeOf(this.#workflow, step, recorded, this.#journal.isRollingBack);
     if (compensation === undefined) {
       if (change !== undefined) throw new NondeterminismError(this.#gid, change);
       return;
@@ -425,7 +418,7 @@ export class Execution {
 
   /** Without the markers of patches, so that a deploy can remove `flow.patched`. */
   #unreached(): readonly JournalRow[] {
-    return [...this.#recorded.values()].filter(
+    return [...this.#journal.recorded.values()].filter(
       (row) => !isMarker(row) && this.#find(row.name) === undefined,
     );
   }
@@ -433,8 +426,8 @@ export class Execution {
   /** EX1. False: there is no commit to pass, and no recorded result to deliver. */
   async #replayNext(): Promise<boolean> {
     if (this.#passCommits()) return true;
-    const at = this.#undelivered.findIndex(({ name }) => this.#find(name) !== undefined);
-    const [result] = at < 0 ? [] : this.#undelivered.splice(at, 1);
+    const at = this.#journal.undelivered.findIndex(({ name }) => this.#find(name) !== undefined);
+    const [result] = at < 0 ? [] : this.#journal.undelivered.splice(at, 1);
     if (result !== undefined) await this.#deliver(result);
     return result !== undefined;
   }
@@ -444,72 +437,73 @@ export class Execution {
     const result = batch.isFull ? undefined : this.#fresh.shift();
     if (result === undefined) return false;
     this.#record(result, batch);
-    await this.#deliver(result);
+    await this.#deliver(result, result);
     return true;
   }
 
   #record(result: ResultEvent, batch: Batch): void {
-    this.#results.set(result.name, result);
+    this.#journal.results.set(result.name, result);
     batch.add(result);
   }
 
-  async #deliver({ name, status, data }: Result): Promise<void> {
+  /** `own`: the result, if it is in the batch that is being filled. */
+  async #deliver(result: Result, own?: ResultEvent): Promise<void> {
+    const { name } = result;
     const taken = this.#find(name);
     if (taken === undefined) return;
-    const { schema, begin } = taken.step;
-    taken.isDelivered = true;
-    this.#commits.noteDelivered(name);
-    if (status === 'failed' && begin.type === 'step') {
-      taken.refusal = new StepRefusedError(name, fromJson(data) as Refusal);
+    this.#noteDelivered(taken, own);
+    const row = this.#journal.recorded.get(name);
+    const isOpen = row !== undefined && row.committed !== true && !isMarker(row);
+    if (result.status === 'succeed' && hasEffect(taken.step) && isOpen)
+      this.#commits.noteSuccess(name);
+    const settling = settlementOf(
+      this.#workflow,
+      taken.step,
+      result,
+      this.#journal.signals.get(name),
+    );
+    const settlement = settling instanceof Promise ? await settling : settling;
+    if ('value' in settlement) taken.resolve(settlement.value);
+    else if ('error' in settlement) this.end({ kind: 'broken', error: settlement.error });
+    else {
+      taken.refusal = settlement.failure;
       // Without marking it as awaited. A step may be taken where the scope does not reach.
       void Promise.prototype.then.call(taken.promise, undefined, ignore);
       taken.reject(taken.refusal);
-      return;
     }
-    // A wait has timed out.
-    if (status === 'failed') {
-      taken.resolve(undefined);
-      return;
-    }
-    const row = this.#recorded.get(name);
-    if (begin.type === 'step' && row !== undefined && row.committed !== true && !isMarker(row))
-      this.#commits.noteSuccess(name);
-    const why = whyUnrecorded(data);
-    if (why !== undefined) {
-      if (isWaived(this.#workflow, name)) taken.resolve(undefined);
-      else this.end({ kind: 'broken', error: unrecordedError(name, why) });
-      return;
-    }
-    const value = recordedValue(begin.type === 'wait' ? this.#signals.get(name) : data);
-    const checked = schema === undefined ? { value } : await checkedBy(schema, value);
-    if ('value' in checked) {
-      taken.resolve(checked.value);
-      return;
-    }
-    const message = `the recorded result of step ${name} does not fit its schema: ${checked.problem}`;
-    this.end({ kind: 'broken', error: new UsageError(message) });
+  }
+
+  #noteDelivered(taken: Taken, own: ResultEvent | undefined): void {
+    taken.isDelivered = true;
+    this.#commits.noteDelivered(taken.step.name);
+    this.#clock.noteDelivered(taken.step.name, own);
   }
 
   /** Records the new steps, then gives one wait its signal. False: there is none to give. */
   async #deliverSignal(batch: Batch): Promise<boolean> {
     if (!(await this.#beginNewSteps(batch)) || this.#ending !== undefined) return false;
     // In the order of their arrival, which decides a race.
-    for (const [name, data] of this.#signals) {
-      if (batch.isFull || this.#lateSignals.has(name)) return false;
+    for (const [name, data] of this.#journal.signals) {
+      if (batch.isFull || this.#journal.lateSignals.has(name)) return false;
       const taken = this.#find(name);
       const schema = taken?.step.begin.type === 'wait' ? taken.step.schema : undefined;
-      if (taken === undefined || schema === undefined || this.#results.has(name)) continue;
+      if (taken === undefined || schema === undefined || this.#journal.results.has(name)) continue;
       const checked = await checkedBy(schema, fromJson(data));
-      if ('problem' in checked) {
-        this.#signals.delete(name);
-        batch.add({ type: 'reject', name, detail: checked.problem });
-        continue;
+      const isValid = 'value' in checked;
+      // The wait for a repeatable signal ends with its slot, so that the next signal is not held up.
+      if (isValid || name.includes('#')) {
+        const end = isValid
+          ? ({ status: 'succeed' } as const)
+          : ({ status: 'failed', data: REJECTED_DATA } as const);
+        const result: ResultEvent = { type: 'result', name, ...end };
+        this.#record(result, batch);
+        this.#noteDelivered(taken, result);
+        taken.resolve(isValid ? checked.value : REJECTED);
       }
-      this.#record({ type: 'result', name, status: 'succeed' }, batch);
-      taken.isDelivered = true;
-      this.#commits.noteDelivered(name);
-      taken.resolve(checked.value);
-      return true;
+      if (isValid) return true;
+      this.#journal.signals.delete(name);
+      batch.add({ type: 'reject', name, detail: checked.problem });
+      if (taken.isDelivered) return true;
     }
     return false;
   }
@@ -518,11 +512,14 @@ export class Execution {
   async #beginNewSteps(batch: Batch): Promise<boolean> {
     this.#recordCommit(batch);
     while (!batch.isFull && this.#ending?.kind !== 'broken') {
-      const compensation = this.#added.shift();
-      if (compensation === undefined) break;
-      batch.add(compensation);
+      const event = this.#added.shift() ?? this.#nextCleanup();
+      if (event === undefined) break;
+      batch.add(event);
     }
-    if (this.#isRollingBack || (this.#ending !== undefined && this.#ending.kind !== 'returned'))
+    if (
+      this.#journal.isRollingBack ||
+      (this.#ending !== undefined && this.#ending.kind !== 'returned')
+    )
       return false;
     const added = [...this.#taken.values()].filter(({ isBegun }) => !isBegun);
     if (added.length === 0) return true;
@@ -539,52 +536,22 @@ export class Execution {
     return true;
   }
 
-  /** Why these new steps must not run ahead of the recorded ones, or undefined. */
-  async #changeBy(added: readonly Step[]): Promise<string | undefined> {
-    const workflow = this.#workflow;
-    const unreached = this.#unreached().filter(({ name }) => !isWaived(workflow, name));
-    if (unreached.length === 0) return undefined;
-    // Workers with and without a patch would take each other's path for an insertion.
-    const hasPatch = this.#patches.size > 0 || [...this.#recorded.values()].some(isMarker);
-    const isStrict = workflow.strict === true || hasPatch;
-    for (const step of added) {
-      const change =
-        replacementBy(workflow, step, unreached) ??
-        (isStrict ? insertionOf(workflow, step, unreached[0]) : undefined);
-      if (change !== undefined) return change;
-    }
-    if (added.length > 0 && added.every(({ name }) => this.#inserted.has(name))) return undefined;
-    const results = unreached.map(({ name }) => this.#results.get(name));
-    const skipped = await skippedStep({
-      workflow,
-      unreached,
-      newNames: added.map(({ name }) => name),
-      likelyResult: results.find((result) => result?.status === 'succeed')?.data,
-      replayWith: async (placeholder) => {
-        const copy = this.#copy();
-        const ahead = await copy.#lookAhead(placeholder, isStrict && added.length === 0);
-        if (unreached.every(({ name }) => !ahead.unreached.has(name)))
-          for (const { step } of copy.#taken.values()) this.#inserted.add(step.name);
-        return ahead;
-      },
-    });
-    return skipped && skipOf(skipped, added[0]?.name);
+  #nextCleanup(): WorkflowEvent | undefined {
+    return this.#journal.isRollingBack ? undefined : this.#newCleanups.shift();
   }
 
-  /** With the same journal, not yet started. */
-  #copy(): Execution {
-    const copy = new Execution(this.#workflow, this.#gid);
-    copy.#inputJson = this.#inputJson;
-    for (const [name, row] of this.#recorded) copy.#recorded.set(name, row);
-    for (const [name, data] of this.#signals) copy.#signals.set(name, data);
-    for (const result of this.#results.values()) copy.#undelivered.push(result);
-    return copy;
+  #changeBy(added: readonly Step[]): Promise<string | undefined> {
+    return this.#deploys.changeBy(added, this.#unreached(), this.#patches.size > 0);
   }
 
   /** Replays, and resolves every step without a result, until no recorded step is left. */
-  async #lookAhead(placeholder: unknown, endsAtInsertion: boolean): Promise<Lookahead> {
+  async #lookAhead(
+    input: string,
+    placeholder: unknown,
+    endsAtInsertion: boolean,
+  ): Promise<Lookahead> {
     let isGuessed = false;
-    await this.start(this.#inputJson).catch((error: unknown) => this.end(endingBy(error)));
+    await this.start(input).catch((error: unknown) => this.end(endingBy(error)));
     await this.#replayAll();
     // The last one is the most likely to be still missing.
     const wanted = this.#unreached().toReversed();
@@ -592,8 +559,9 @@ export class Execution {
       const next = nextToSkip([...this.#taken.values()]);
       if (next === undefined || wanted.every(({ name }) => this.#find(name) !== undefined)) break;
       if (endsAtInsertion && !next.isBegun && !isWaived(this.#workflow, next.step.name)) break;
-      const { schema, work } = next.step;
-      const hasValue = schema !== undefined || typeof work?.action === 'function';
+      const { schema, work, begin } = next.step;
+      const hasValue =
+        schema !== undefined || typeof work?.action === 'function' || begin.type === 'child';
       isGuessed ||= hasValue;
       await this.#skip(next, hasValue ? placeholder : undefined);
     }
@@ -601,10 +569,17 @@ export class Execution {
     const isEndless = this.#skippedCount === SKIPPED_MAX && !isGuessed;
     return {
       unreached: new Set(this.#unreached().map(({ name }) => name)),
+      taken: Array.from(this.#taken.values(), ({ step }) => step.name),
       isComplete: isEndless || this.#ending?.kind === 'returned',
       isGuessed,
     };
   }
+}
+
+function ofStep(name: string, error: unknown): unknown {
+  return error instanceof UsageError
+    ? new UsageError(`step ${name}: ${error.message}`, error)
+    : error;
 }
 
 function ignore(): void {

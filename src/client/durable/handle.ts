@@ -6,7 +6,7 @@ import { afterEffect, CancelledError, GidTakenError, UsageError } from '../error
 import { checkText } from '../given.ts';
 import type { InputOf } from '../schema.ts';
 import { checkGid } from '../transaction.ts';
-import { type SignalKey, type Signals, signalOf, type Workflow } from './definition.ts';
+import { type SignalOptions, type Signals, signalOf, type Workflow } from './definition.ts';
 import { WorkflowFailedError, WorkflowNotFoundError } from './errors.ts';
 import type { Run } from './run.ts';
 import { validateTwice } from './validation.ts';
@@ -22,6 +22,8 @@ export interface WorkflowStatus {
   readonly rollbackReason: string | undefined;
   /** The steps that `flow.commit()` has made final. Absent if there are none. */
   readonly committed?: readonly string[];
+  /** Counts its runs, if it has continued as new. The steps of the earlier ones are final. */
+  readonly generation?: number;
 }
 
 /** Resolves with the last response that a run in this process got. */
@@ -42,6 +44,7 @@ export interface Host {
 interface Parts {
   readonly wire: WorkflowWire;
   readonly clock: Clock;
+  readonly newId: () => string;
   readonly workflow: Workflow;
   readonly host?: Host;
   readonly run?: LocalRun;
@@ -67,29 +70,36 @@ export class WorkflowHandle<Result = unknown, Declared extends Signals = Signals
 
   /**
    * Resolves when the signal is durable. It may come before the workflow waits for it, and may be
-   * repeated. Throws a RefusedError if it comes too late, or after one with other data.
+   * repeated, a repeatable one with its `id`. Throws a RefusedError if it comes too late, or after
+   * one with other data.
    */
   async signal<Name extends keyof Declared & string>(
     signal: Name,
     data: InputOf<Declared[Name]>,
-    options: SignalKey & CallOptions = {},
+    options: SignalOptions & CallOptions = {},
   ): Promise<void> {
-    const { wire, workflow, host } = this.#parts;
-    const { name, schema } = signalOf(workflow, signal, options.key);
+    const { wire, workflow, host, newId } = this.#parts;
+    const { name, schema, isRepeatable } = signalOf(workflow, signal, options.key);
+    if (options.id !== undefined) checkText(options.id, 'id');
+    if (options.id !== undefined && !isRepeatable)
+      throw new UsageError(`the signal ${name} arrives only once, so it takes no id`);
+    // The client's own retries must not send it twice.
+    const named = isRepeatable ? { name: `${name}#`, id: options.id ?? newId() } : { name };
     const json = canonical(toJson(data ?? null));
     const checked = await validateTwice(schema, json);
     if ('problem' in checked)
       throw new UsageError(`the signal ${name} is invalid: ${checked.problem}`);
     const send = (run: string | undefined): Promise<WorkflowView> =>
       wire.signal(
-        { gid: this.gid, workflow: workflow.name, name, data: json, run },
+        { gid: this.gid, workflow: workflow.name, ...named, data: json, run },
         { signal: options.signal },
       );
     if (host === undefined) await send(undefined);
     else {
       const resumed = await host.resumeBy(this.gid, send);
-      if (resumed === undefined) host.liveRun(this.gid)?.signalled(name, json);
-      else this.#run = resumed.ended;
+      if (resumed !== undefined) this.#run = resumed.ended;
+      else if (isRepeatable) host.liveRun(this.gid)?.refresh();
+      else host.liveRun(this.gid)?.signalled(name, json);
     }
   }
 
@@ -105,13 +115,14 @@ export class WorkflowHandle<Result = unknown, Declared extends Signals = Signals
 
   async status(options: CallOptions = {}): Promise<WorkflowStatus> {
     const view = await this.#query(false, options);
-    const { status, waiting_for: waitingFor, error, reason, committed } = view;
+    const { status, waiting_for: waitingFor, error, reason, committed, generation } = view;
     return {
       status: status === 'prepared' || status === 'submitted' ? 'running' : status,
       waitingFor,
       error,
       rollbackReason: reason,
       ...(committed && { committed }),
+      ...(generation === undefined ? {} : { generation }),
     };
   }
 
@@ -127,6 +138,7 @@ export class WorkflowHandle<Result = unknown, Declared extends Signals = Signals
           view.reason ?? '',
           view.forced === true,
           view.committed,
+          view.generation,
         );
       const ageMs = clock.nowMs() - startedMs;
       const pauseMs =

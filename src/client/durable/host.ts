@@ -4,6 +4,7 @@ export interface ExecutionHost {
   /** The function has taken a step or has ended. */
   changed(): void;
   isCodeRunning(): boolean;
+  wallMs(): number;
   /** Work that the function did not await has failed after the execution was closed. */
   leftBehind(error: unknown): void;
 }
@@ -12,5 +13,6 @@ export interface ExecutionHost {
 export const NO_HOST: ExecutionHost = {
   changed: () => undefined,
   isCodeRunning: () => false,
+  wallMs: () => 0,
   leftBehind: () => undefined,
 };

@@ -11,6 +11,7 @@ import type { JournalRow } from './wire.ts';
 /** How far one replay with placeholders has got. */
 export interface Lookahead {
   readonly unreached: ReadonlySet<string>;
+  readonly taken: readonly string[];
   /** The function has returned, or goes on without end whatever the placeholders are. */
   readonly isComplete: boolean;
   /** A placeholder stood for a value, so the function may take another path with the real one. */

@@ -61,7 +61,7 @@ export async function replayWorkflows(
     const workflow = byName.get(view?.workflow ?? '');
     if (view?.history === undefined || workflow === undefined) return undefined;
     counts.replayedCount += 1;
-    return findingOf(workflow, gid, view.history);
+    return findingOf(workflow, gid, view.history, view.generation);
   }
 
   for await (const page of gids === undefined ? wire.running({ signal }) : [gids.map(checkGid)]) {
@@ -79,7 +79,8 @@ export async function replayWorkflows(
 async function findingOf(
   workflow: Workflow,
   gid: string,
-  { input, journal }: History,
+  { input, journal, ...start }: History,
+  generation = 1,
 ): Promise<ReplayFinding | undefined> {
   const execution = new Execution(workflow, gid);
   const batch = new Batch(EVENTS_MAX);
@@ -87,7 +88,7 @@ async function findingOf(
   const taken = new Set(journal.flatMap(({ op, name }) => (op === 'result' ? [name] : [])));
   const rows = journal.filter(({ op, name }) => op !== 'signal' || taken.has(name));
   try {
-    execution.merge({ status: 'prepared', run: { journal: rows } });
+    execution.merge({ status: 'prepared', generation, run: { ...start, journal: rows } });
     await execution.start(input).catch((error: unknown) => {
       execution.end({ kind: 'broken', error });
     });
@@ -112,5 +113,5 @@ function errorOf(ending: Ending | undefined): string | undefined {
 
 function isNewStep(event: WorkflowEvent): event is BeginEvent {
   if (event.type === 'step') return event.fingerprint !== PATCH;
-  return event.type === 'sleep' || event.type === 'wait';
+  return event.type === 'sleep' || event.type === 'wait' || event.type === 'child';
 }

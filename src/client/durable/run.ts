@@ -14,14 +14,14 @@ import { InvalidRequestError, NondeterminismError, UsageError } from '../errors.
 import type { TransactionRequest } from '../transaction.ts';
 import { type AttemptEnd, attempt, type Task, thrownText } from './attempt.ts';
 import { Batch, EVENTS_MAX } from './batch.ts';
-import { isWaived } from './changes.ts';
+import { isWaived, whyNotCompensable } from './changes.ts';
 import type { Workflow } from './definition.ts';
 import type { Ending } from './ending.ts';
-import { WorkflowNotFoundError } from './errors.ts';
+import { exhaustedText, WorkflowNotFoundError } from './errors.ts';
 import { Execution } from './execution.ts';
 import { shortened } from './results.ts';
-import type { Step, Work } from './steps.ts';
-import type { OpenStep, WorkflowEvent, WorkflowView, WorkflowWire } from './wire.ts';
+import { hasEffect, type Step, type Work } from './steps.ts';
+import { type OpenStep, type WorkflowEvent, type WorkflowView, type WorkflowWire } from './wire.ts';
 
 export interface RunParts {
   readonly context: Context;
@@ -39,8 +39,12 @@ const HEARTBEATS_PER_LEASE = 6;
 const ATTEMPTS_PER_LEASE = 4;
 /** Bounds a function that waits for something else than a step. */
 const BLOCKED_MS_MAX = 60_000;
+/** A long journal is expensive to replay. So after starting a child, the run polls for its end. */
+const CHILD_POLL = { rowsMin: 100, msMin: 20, forMs: 2_000 };
 /** The cluster needs only the earliest. */
 const RETRIES_NAMED_MAX = 5;
+/** The cluster takes a result of this length beyond the workflow's limits. */
+const DETAIL_CHARS_MAX = 100;
 /** The longest backoff that the protocol allows. */
 const UNTIL_RETRIED_MS = 3_650 * 86_400_000;
 
@@ -63,6 +67,7 @@ export class Run {
   #sentWallMs = 0;
   #answeredMs = 0;
   #blockedSinceMs: number | undefined;
+  #childStartedMs = Number.NEGATIVE_INFINITY;
   #isClosing = false;
   #hasNews = false;
   #mustCheckpoint = false;
@@ -147,6 +152,7 @@ export class Run {
       leftBehind: (error) => context.onHiddenError(error, `work that workflow ${gid} left behind`),
       changed: () => this.#notify(),
       isCodeRunning: () => [...this.#running.values()].some(({ isCode }) => isCode),
+      wallMs: () => context.clock.wallMs(),
     });
   }
 
@@ -168,7 +174,12 @@ export class Run {
     await this.#startAttempts();
     const heartbeatMs = this.#leaseMs / HEARTBEATS_PER_LEASE;
     const retryMs = [...this.#open.values()].map((open) => open.retry_in_ms).filter((ms) => ms > 0);
-    const dueMs = Math.min(heartbeatMs, timerMs ?? heartbeatMs, ...retryMs);
+    const dueMs = Math.min(
+      this.#childPollMs() ?? heartbeatMs,
+      timerMs ?? heartbeatMs,
+      heartbeatMs,
+      ...retryMs,
+    );
     await this.#sleep(this.#answeredMs + dueMs - this.#now());
   }
 
@@ -188,6 +199,8 @@ export class Run {
       if (end.type === 'attempt') this.#noteFailure(end);
     }
     await this.#execution.advance(batch);
+    this.#giveUpOptionalSteps(batch);
+    if (batch.events.some(({ type }) => type === 'child')) this.#childStartedMs = this.#now();
     this.#hasNews = this.#ended.length > 0;
     const isCutShort = batch.isFull || this.#execution.ending?.kind === 'broken';
     const isIdle = this.#running.size === 0 && !batch.isFull;
@@ -197,18 +210,44 @@ export class Run {
   }
 
   #noteFailure({ name, op, detail, retry_in_ms }: AttemptEnd & { readonly type: 'attempt' }): void {
-    const attempts = (this.#open.get(name)?.attempts ?? 0) + 1;
-    this.#open.set(name, { name, attempts, retry_in_ms });
+    if (op !== 'action') return;
+    const open = this.#open.get(name);
+    const exhausted = open?.exhausted && { exhausted: open.exhausted };
+    this.#open.set(name, { name, attempts: (open?.attempts ?? 0) + 1, retry_in_ms, ...exhausted });
     const step = this.#execution.openSteps().find((one) => one.name === name);
-    if (op === 'action' && step !== undefined) this.#failIfExhausted(step, `: ${detail}`);
+    if (step !== undefined) this.#failIfExhausted(step, detail);
+  }
+
+  #isExhausted({ name, work }: Step): boolean {
+    const { attempts = 0, exhausted } = this.#open.get(name) ?? {};
+    return work !== undefined && attempts >= work.retries.maxAttempts && exhausted === undefined;
   }
 
   /** It cannot be caught: the step may have taken effect, which only a rollback undoes. */
-  #failIfExhausted({ name, work }: Step, detail = ''): void {
-    const attempts = this.#open.get(name)?.attempts ?? 0;
-    if (work === undefined || attempts < work.retries.maxAttempts) return;
-    const reason = `exhausted: step ${name} gave no result in ${attempts} attempts${detail}`;
+  #failIfExhausted(step: Step, detail?: string): void {
+    if (step.work?.isOptional === true || !this.#isExhausted(step)) return;
+    const attempts = this.#open.get(step.name)?.attempts ?? 0;
+    const reason = `exhausted: ${exhaustedText(step.name, { attempts, detail })}`;
     this.#execution.end({ kind: 'failed', reason, isEarly: true });
+  }
+
+  /** The cluster decides, as only it knows whether a key was sent. Its result comes with the response. */
+  #giveUpOptionalSteps(batch: Batch): void {
+    if (this.#view?.status !== 'prepared' || this.#execution.ending?.kind === 'broken') return;
+    for (const step of this.#open.size === 0 ? [] : this.#execution.openSteps()) {
+      const { name, work } = step;
+      if (
+        work?.isOptional !== true ||
+        this.#running.has(name) ||
+        batch.isFull ||
+        !this.#isExhausted(step)
+      )
+        continue;
+      const last = batch.events.find((event) => event.type === 'attempt' && event.name === name);
+      const detail = last?.type === 'attempt' ? last.detail.slice(0, DETAIL_CHARS_MAX) : undefined;
+      const attempts = this.#open.get(name)?.attempts;
+      batch.add({ type: 'exhausted', name, data: JSON.stringify({ attempts, detail }) });
+    }
   }
 
   /** What ends this run, if nothing is left to start (RU3). */
@@ -219,16 +258,37 @@ export class Run {
     const steps = open.filter(({ work }) => work !== undefined);
     for (const step of steps) this.#failIfExhausted(step);
     const { ending } = this.#execution;
-    if (ending !== undefined && (ending.kind !== 'returned' || steps.length === 0))
+    if (ending !== undefined && ending.kind !== 'returned')
       return this.#eventsOf(this.#execution.conclusion(ending));
     if (!this.#isClosing && steps.some(({ name }) => this.#isDue(name))) return [];
-    if (open.length > 0 || this.#isClosing) return [this.#suspension(this.#earliestRetries(steps))];
+    const undo = this.#view?.run?.compensation;
+    if (!this.#isClosing && undo?.retry_in_ms === 0) return await this.#stopUnlessCompensable(undo);
+    // The next run does not have the code of a compensation.
+    const mustWait =
+      open.some(hasEffect) || (undo !== undefined && ending?.nextInput !== undefined);
+    if (ending !== undefined && !mustWait)
+      return this.#eventsOf(this.#execution.conclusion(ending));
+    if (
+      !this.#isClosing &&
+      this.#childPollMs() !== undefined &&
+      open.some(({ begin }) => begin.type === 'child')
+    )
+      return [];
+    if (open.length > 0 || mustWait || this.#isClosing)
+      return [this.#suspension(this.#earliestRetries(steps))];
     this.#blockedSinceMs ??= this.#now();
     if (this.#now() - this.#blockedSinceMs < BLOCKED_MS_MAX) return [];
     const error = new UsageError(
       'the function awaits something that is not a step. Put it into flow.step()',
     );
     return this.#eventsOf({ kind: 'broken', error });
+  }
+
+  /** Undefined: the run does not poll. */
+  #childPollMs(): number | undefined {
+    const ageMs = this.#now() - this.#childStartedMs;
+    const polls = ageMs < CHILD_POLL.forMs && (this.#view?.run?.rows ?? 0) >= CHILD_POLL.rowsMin;
+    return polls ? Math.max(CHILD_POLL.msMin, ageMs / 4) : undefined;
   }
 
   /** The cluster declines the suspension while a compensation in code is due. */
@@ -244,6 +304,10 @@ export class Run {
         ? [{ type: 'suspend', retries: [], ...force }]
         : this.#eventsOf({ kind: 'broken', error });
     }
+    return await this.#stopUnlessCompensable(due);
+  }
+
+  async #stopUnlessCompensable(due: OpenStep): Promise<readonly WorkflowEvent[]> {
     const what = whyNotCompensable(due, (await this.#execution.reach(due.name))?.step);
     if (what === undefined) return [];
     const { ending } = this.#execution;
@@ -263,7 +327,10 @@ export class Run {
   }
 
   #eventsOf(ending: Ending): readonly WorkflowEvent[] {
-    if (ending.kind === 'returned') return [{ type: 'complete', result: ending.result }];
+    if (ending.kind === 'returned') {
+      const { result, nextInput: input } = ending;
+      return [input === undefined ? { type: 'complete', result } : { type: 'continue', input }];
+    }
     if (ending.kind === 'failed')
       return [{ type: 'fail', reason: ending.reason }, this.#suspension()];
     const { error } = ending;
@@ -298,16 +365,20 @@ export class Run {
   async #startAttempts(): Promise<void> {
     if (this.#isClosing) return;
     const { compensation } = this.#view?.run ?? {};
-    if (compensation !== undefined && this.#running.size === 0)
-      return this.#compensate(compensation);
+    if (this.#view?.status !== 'prepared') {
+      if (compensation !== undefined && this.#running.size === 0)
+        await this.#compensate(compensation);
+      return;
+    }
     const kind = this.#execution.ending?.kind;
-    if (this.#view?.status !== 'prepared' || kind === 'failed' || kind === 'broken') return;
+    if (kind === 'failed' || kind === 'broken') return;
+    if (compensation !== undefined && !this.#running.has(compensation.name))
+      await this.#compensate(compensation);
     for (const step of this.#execution.openSteps()) {
       const { name, work } = step;
       const open = this.#open.get(name);
       if (work === undefined || open?.retry_in_ms !== 0 || this.#running.has(name)) continue;
-      if (open.attempts >= work.retries.maxAttempts) continue;
-      this.#startAction(step, work, open);
+      if (!this.#isExhausted(step)) this.#startAction(step, work, open);
     }
   }
 
@@ -340,6 +411,7 @@ export class Run {
     this.#start({
       name,
       op: 'rollback',
+      isCleanup: step?.begin.type === 'cleanup',
       number: attempts + 1,
       action,
       work,
@@ -348,7 +420,7 @@ export class Run {
     });
   }
 
-  #start(task: Omit<Task, 'gid' | 'waitedMs'>): void {
+  #start(task: Omit<Task, 'gid' | 'branchId' | 'waitedMs'>): void {
     const { context, gid } = this.#parts;
     const abort = new AbortController();
     const isCode = task.op === 'action' && typeof task.action === 'function';
@@ -358,7 +430,9 @@ export class Run {
       this.#now() - this.#sentMs,
       context.clock.wallMs() - this.#sentWallMs,
     );
-    void attempt(context, { gid, waitedMs, ...task }, abort).then((end) => {
+    const generation = this.#view?.generation;
+    const branchId = generation === undefined ? task.name : `${task.name}~${generation}`;
+    void attempt(context, { gid, branchId, waitedMs, ...task }, abort).then((end) => {
       this.#ended.push(end);
       this.#notify();
     });
@@ -464,19 +538,6 @@ export class Run {
   #now(): number {
     return this.#parts.context.clock.nowMs();
   }
-}
-
-/** Why today's code cannot compensate the step, or undefined. */
-function whyNotCompensable(
-  { name, idempotency }: OpenStep,
-  step: Step | undefined,
-): string | undefined {
-  if (step?.work?.compensate === undefined)
-    return `the function does not reach the compensation of step ${name}`;
-  // Without its key, a repeat would do the work twice.
-  return idempotency !== undefined && step.begin.type === 'step' && !step.begin.keyed
-    ? `step ${name} has begun with an idempotency key, and has none now`
-    : undefined;
 }
 
 /** What is recorded of an attempt whose end the cluster has rejected. */

@@ -56,19 +56,19 @@ export async function startRemotely<Result, Declared extends Signals>(
   await wire.start(startRequest(workflow, json, { ...options, gid }), first, {
     signal: options.signal,
   });
-  return new WorkflowHandle(gid, { wire, clock, workflow });
+  return new WorkflowHandle(gid, { wire, clock, newId: newRunId, workflow });
 }
 
 export function startRequest(
-  workflow: Workflow,
+  workflow: Omit<Workflow, 'run'>,
   input: string,
-  options: RemoteStartOptions & { readonly gid: string },
+  options: Partial<RemoteStartOptions> & { readonly gid: string },
 ): TransactionRequest {
   return {
     gid: options.gid,
     transactionType: 'workflow',
     options: transactionOptionsOf(workflow, options),
-    queryPrepared: options.callback,
+    ...(options.callback === undefined ? {} : { queryPrepared: options.callback }),
     customData: JSON.stringify({
       data: Buffer.from(input).toString('base64'),
       name: workflow.name,
@@ -77,7 +77,7 @@ export function startRequest(
 }
 
 function transactionOptionsOf(
-  workflow: Workflow,
+  workflow: Omit<Workflow, 'run'>,
   { labels }: WorkflowStartOptions,
 ): TransactionOptions {
   const { timeout, retryInterval, headers } = workflow;

@@ -18,7 +18,7 @@ const OPTIONS: readonly (readonly [RegExp, string])[] = [
   [/^$/, 'its call'],
 ];
 
-const BEGINNINGS: readonly string[] = ['step', 'compensation', 'sleep', 'wait'];
+const BEGINNINGS: readonly string[] = ['step', 'compensation', 'sleep', 'wait', 'child', 'cleanup'];
 
 /** Any other error is returned as it is. `events`: those of the request. */
 export function inTermsOfStep(

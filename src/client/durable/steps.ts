@@ -1,4 +1,4 @@
-// Turns the arguments of `flow.call`, `step`, `sleep` and `waitFor` into steps. Pure.
+// Turns the arguments of `flow.call`, `step`, `sleep`, `waitFor` and `onRollback` into steps. Pure.
 
 import { createHash } from 'node:crypto';
 import type { Branch } from '../branch.ts';
@@ -9,6 +9,7 @@ import { idempotencyOnWire } from '../idempotency.ts';
 import type { Schema } from '../schema.ts';
 import {
   type CallStep,
+  type Cleanup,
   checkSchema,
   type RetryPolicy,
   type SignalKey,
@@ -43,6 +44,7 @@ export interface Work {
     | Extract<StepOptions<unknown>['compensate'], (...given: never) => unknown>
     | undefined;
   readonly retries: Retries;
+  readonly isOptional?: boolean;
   /** Undefined: the client's timeout for calls. */
   readonly timeoutMs: number | undefined;
 }
@@ -52,7 +54,7 @@ export interface Step {
   readonly begin: BeginEvent;
   /** Of a call's result, or of a signal. */
   readonly schema?: Schema | undefined;
-  /** Undefined for a timer. */
+  /** Undefined for a timer and a child. */
   readonly work?: Work;
 }
 
@@ -71,12 +73,14 @@ const CALL_FIELDS: FieldsOf<CallStep & { result: unknown }> = {
   result: true,
   compensate: true,
   retry: true,
+  optional: true,
   timeout: true,
 };
 const STEP_FIELDS: FieldsOf<StepOptions<unknown>> = {
   compensate: true,
   idempotency: true,
   retry: true,
+  optional: true,
   timeout: true,
 };
 const UNDO_FIELDS: FieldsOf<Undo> = {
@@ -133,9 +137,22 @@ export function callStep(
       },
       compensate: undefined,
       retries: given.retry === undefined ? DEFAULT_RETRIES : retriesOf(given.retry),
+      isOptional: isOptional(given),
       timeoutMs: timeout === undefined ? undefined : timeoutMsOf(timeout),
     },
   };
+}
+
+function isOptional({ optional = false, retry }: Pick<CallStep, 'optional' | 'retry'>): boolean {
+  if (typeof optional !== 'boolean') throw refused('optional', 'true or false', optional);
+  if (optional && retry?.maxAttempts === undefined)
+    throw new UsageError('an optional step needs retry.maxAttempts');
+  return optional;
+}
+
+/** Whether a commit point and the workflow's end wait for it. */
+export function hasEffect({ begin }: Step): boolean {
+  return begin.type === 'step' || begin.type === 'child';
 }
 
 /** The cluster checks the entries of a keyed call. */
@@ -195,6 +212,7 @@ export function codeStep(
       action: execute,
       compensate: isCode ? compensate : undefined,
       retries: retry === undefined ? DEFAULT_RETRIES : retriesOf(retry),
+      isOptional: isOptional(options),
       timeoutMs: timeoutMsOf(timeout),
     },
   };
@@ -203,6 +221,38 @@ export function codeStep(
 export function sleepStep(name: string, duration: Duration): Step {
   const ms = Math.max(1, durationMs(duration, 'its duration'));
   return { name, begin: { type: 'sleep', name, duration_ms: ms } };
+}
+
+export function sleepUntilStep(name: string, date: Date): Step {
+  return {
+    name,
+    begin: { type: 'sleep', name, duration_ms: 0, until_ms: dateMs(date, 'its date') },
+  };
+}
+
+function dateMs(date: Date, what: string): number {
+  if (date instanceof Date && !Number.isNaN(date.getTime())) return Math.max(0, date.getTime());
+  throw refused(what, 'a valid Date', date);
+}
+
+export function cleanupStep(name: string, cleanup: Cleanup): Step {
+  if (typeof cleanup !== 'function') {
+    checkFields(checkObject(cleanup, 'its cleanup'), 'its cleanup', { url: true, payload: true });
+    return {
+      name,
+      begin: { type: 'cleanup', name, compensation: undoOf(cleanup, '{}', undefined) },
+    };
+  }
+  return {
+    name,
+    begin: { type: 'cleanup', name, compensation: { url: '' } },
+    work: {
+      action: cleanup,
+      compensate: (branch, _result, context) => cleanup(branch, context),
+      retries: DEFAULT_RETRIES,
+      timeoutMs: CODE_TIMEOUT_MS,
+    },
+  };
 }
 
 /** The marker of `flow.patched`: a step that does nothing. */
@@ -220,14 +270,25 @@ export function patchStep(id: string): Step {
   };
 }
 
+export type WaitOptions = SignalKey & { readonly timeout?: Duration | Date | undefined };
+
+/** `slot`: how many waits for this repeatable signal there are with this one. */
 export function waitStep(
   workflow: Workflow,
   signal: string,
-  options: SignalKey & { readonly timeout?: Duration | undefined } = {},
+  options: WaitOptions,
+  slot?: number,
 ): Step {
   checkFields(checkObject(options, 'its options'), 'its options', { key: true, timeout: true });
-  const { name, schema } = signalOf(workflow, signal, options.key);
+  const { name: bare, schema } = signalOf(workflow, signal, options.key);
+  const name = slot === undefined ? bare : `${bare}#${slot}`;
   const { timeout } = options;
+  if (timeout instanceof Date)
+    return {
+      name,
+      begin: { type: 'wait', name, duration_ms: 0, until_ms: dateMs(timeout, 'timeout') },
+      schema,
+    };
   const ms = timeout === undefined ? 0 : Math.max(1, durationMs(timeout, 'timeout'));
   return { name, begin: { type: 'wait', name, duration_ms: ms }, schema };
 }
@@ -299,7 +360,12 @@ export const KEYED = '+key';
 /** Of a patch's marker. A client before 0.17 takes it for a step that has left the code, and stops. */
 export const PATCH = 'patch::named';
 
-function fingerprintOf(workflow: Workflow, name: string, kind: string, content: string): string {
+export function fingerprintOf(
+  workflow: Workflow,
+  name: string,
+  kind: string,
+  content: string,
+): string {
   const hash = createHash('sha256').update(content).digest('base64url').slice(0, 10);
   return `${kind}:${hash}${isNamedIn(workflow, name) ? ':named' : ''}`;
 }

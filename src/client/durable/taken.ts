@@ -1,7 +1,7 @@
 // A step that the function has taken, and the promise that it got for it.
 
 import { WatchedPromise } from '../calls.ts';
-import type { StepRefusedError } from './errors.ts';
+import type { FailureError } from '../errors.ts';
 import type { Step } from './steps.ts';
 
 export interface Deferred<Value> {
@@ -14,7 +14,7 @@ export interface Taken extends Deferred<unknown> {
   readonly step: Step;
   isBegun: boolean;
   isDelivered: boolean;
-  refusal?: StepRefusedError;
+  refusal?: FailureError;
 }
 
 export function deferred<Value>(): Deferred<Value> {

@@ -1,8 +1,9 @@
 // Every replay validates the recorded JSON again, so a schema that draws a random default would
 // give each run another value, such as another idempotency key. Two validations reveal that.
 
-import { messageOf } from '../errors.ts';
-import { type Schema, validate } from '../schema.ts';
+import { messageOf, UsageError } from '../errors.ts';
+import { problemAtOnce, type Schema, validate } from '../schema.ts';
+import type { Workflow } from './definition.ts';
 import { fromJson } from './wire.ts';
 
 export async function validateTwice(schema: Schema, json: string): ReturnType<typeof validate> {
@@ -25,4 +26,15 @@ function textOf(value: unknown): string | undefined {
 /** A schema that throws has found a problem. */
 export function checkedBy(...given: Parameters<typeof validate>): ReturnType<typeof validate> {
   return validate(...given).catch((error: unknown) => ({ problem: messageOf(error) }));
+}
+
+/** For an input that the function makes. The workflow that gets it checks it again. @throws UsageError */
+export function checkInputAtOnce(
+  { name, input }: Workflow,
+  json: string,
+  what = 'the input',
+): void {
+  const problem = input && problemAtOnce(input, fromJson(json));
+  if (problem !== undefined)
+    throw new UsageError(`${what} of workflow ${name} is invalid: ${problem}`);
 }

@@ -46,13 +46,30 @@ export type BeginEvent =
       /** The event is then sent with the type `keyed_step`. */
       readonly keyed?: KeyedFields & { readonly refused_by?: readonly ProviderRefusal[] };
     }
-  | { readonly type: 'sleep' | 'wait'; readonly name: string; readonly duration_ms: number };
+  | {
+      readonly type: 'sleep' | 'wait';
+      readonly name: string;
+      readonly duration_ms: number;
+      /** The event is then sent with the type `sleep_until` or `wait_until`. */
+      readonly until_ms?: number;
+    }
+  | {
+      readonly type: 'child';
+      readonly name: string;
+      readonly fingerprint: string;
+      /** The body of a `startWorkflow`. */
+      readonly start: object;
+      readonly concurrency: number | undefined;
+    }
+  | { readonly type: 'cleanup'; readonly name: string; readonly compensation: Compensation };
 
 export interface ResultEvent {
   readonly type: 'result';
   readonly name: string;
   readonly status: 'succeed' | 'failed';
   readonly data?: string | undefined;
+  /** Set by `flow.now()`. The event is then sent with the type `timed_result`. */
+  now_ms?: number;
 }
 
 export interface AttemptEvent {
@@ -74,7 +91,10 @@ export type WorkflowEvent =
   | { readonly type: 'compensated'; readonly name: string }
   | { readonly type: 'reject'; readonly name: string; readonly detail: string }
   | { readonly type: 'commit'; readonly steps: readonly string[] }
+  | { readonly type: 'started'; readonly now_ms: number }
+  | { readonly type: 'exhausted'; readonly name: string; readonly data: string }
   | { readonly type: 'complete'; readonly result: string }
+  | { readonly type: 'continue'; readonly input: string }
   | { readonly type: 'fail'; readonly reason: string }
   | { readonly type: 'error'; readonly detail: string }
   | {
@@ -85,7 +105,7 @@ export type WorkflowEvent =
     };
 
 export interface JournalRow {
-  readonly op: 'action' | 'sleep' | 'wait' | 'signal' | 'result';
+  readonly op: 'action' | 'child' | 'sleep' | 'wait' | 'signal' | 'result';
   readonly name: string;
   readonly status: 'prepared' | 'succeed' | 'failed';
   readonly data?: string | undefined;
@@ -93,6 +113,8 @@ export interface JournalRow {
   readonly has_compensation?: boolean;
   /** Of an action that a commit point has made final. It then lacks `has_compensation`. */
   readonly committed?: true;
+  /** Of a result. Nodes before 0.18 do not say. */
+  readonly now_ms?: number;
 }
 
 export interface OpenStep {
@@ -103,6 +125,8 @@ export interface OpenStep {
   readonly idempotency?: HandedKey;
   /** The compensation must wait until the outcome of its action is known. */
   readonly resolve?: true;
+  /** An optional step is past its attempts, and is repeated because its key may have been sent. */
+  readonly exhausted?: true;
 }
 
 export interface HandedKey {
@@ -125,13 +149,16 @@ export interface HandedKey {
 export interface RunView {
   readonly lease_ms: number;
   readonly input?: string;
+  readonly start_ms?: number;
+  /** The names of those on record. */
+  readonly cleanups?: readonly string[];
   readonly rows: number;
   readonly journal: readonly JournalRow[];
   readonly open: readonly OpenStep[];
   readonly timer_in_ms?: number;
   /** They came after the end of a timer whose result is not in the journal yet. */
   readonly late_signals?: readonly string[];
-  /** In a rollback: the compensation in code whose turn it is. */
+  /** The compensation in code whose turn it is: in a rollback, or of an optional step. */
   readonly compensation?: OpenStep;
 }
 
@@ -142,6 +169,8 @@ export interface WorkflowView {
   readonly result?: string;
   readonly reason?: string;
   readonly forced?: true;
+  /** Counts its runs. Absent in the first. */
+  readonly generation?: number;
   /** The steps that are final. A run is told only when the workflow has failed. */
   readonly committed?: readonly string[];
   readonly waiting_for?: string;
@@ -153,6 +182,7 @@ export interface WorkflowView {
 
 export interface History {
   readonly input: string;
+  readonly start_ms?: number;
   readonly journal: readonly JournalRow[];
 }
 
@@ -193,6 +223,9 @@ export function canonical(json: string): string {
 
 /** An older node rejects the type, whereas it would ignore a field. */
 function eventOnWire(event: WorkflowEvent): object {
+  if (event.type === 'result')
+    return event.now_ms === undefined ? event : { ...event, type: 'timed_result' };
+  if ('until_ms' in event) return { ...event, type: `${event.type}_until` };
   if (event.type !== 'step' || event.keyed === undefined) return event;
   const { keyed, ...step } = event;
   return { ...step, ...keyed, type: 'keyed_step' };
@@ -227,7 +260,8 @@ export class WorkflowWire {
 
   checkpoint(gid: string, checkpoint: Checkpoint, options: AttemptOptions): Promise<WorkflowView> {
     const { events } = checkpoint;
-    const body = { gid, ...checkpoint, events: events.map(eventOnWire) };
+    const knows = checkpoint.seq === 0 ? { knows_generations: true } : undefined;
+    const body = { gid, ...checkpoint, ...knows, events: events.map(eventOnWire) };
     return this.#send('checkpointWorkflow', body, options).catch((error: unknown) => {
       throw inTermsOfStep(error, events);
     });
@@ -236,10 +270,11 @@ export class WorkflowWire {
   signal(
     signal: Readonly<Record<'gid' | 'workflow' | 'name' | 'data', string>> & {
       readonly run: string | undefined;
+      readonly id?: string | undefined;
     },
     options: AttemptOptions,
   ): Promise<WorkflowView> {
-    return this.#send('signalWorkflow', signal, options);
+    return this.#send('signalWorkflow', { ...signal, knows_generations: true }, options);
   }
 
   query(gid: string, waits: boolean, options: AttemptOptions): Promise<WorkflowView> {

@@ -9,6 +9,7 @@ import { OngoingError, UsageError } from '../errors.ts';
 import { newGid } from '../gid.ts';
 import { checkFields, checkObject, type FieldsOf, refused } from '../given.ts';
 import { checkGid } from '../transaction.ts';
+import { fanOutWorkflow } from './children.ts';
 import { type Signals, type Workflow, workflowsByName } from './definition.ts';
 import { type Host, type LocalRun, WorkflowHandle } from './handle.ts';
 import { Run } from './run.ts';
@@ -69,7 +70,7 @@ export class Worker {
     this.#context = context;
     this.#options = options;
     this.#wire = new WorkflowWire(context.coordinator);
-    this.#workflows = workflowsByName([PROBE, ...options.workflows]);
+    this.#workflows = workflowsByName([PROBE, fanOutWorkflow(workflows), ...workflows]);
   }
 
   /**
@@ -98,6 +99,7 @@ export class Worker {
     return new WorkflowHandle(gid, {
       wire: this.#wire,
       clock: this.#context.clock,
+      newId: this.#context.newRunId,
       workflow,
       host: this.#host,
     });
@@ -174,10 +176,11 @@ export class Worker {
     const created = run.create(request, input, signal);
     const ended = this.#drive(gid, run, created);
     await created;
-    const { clock } = this.#context;
+    const { clock, newRunId } = this.#context;
     return new WorkflowHandle(gid, {
       wire: this.#wire,
       clock,
+      newId: newRunId,
       workflow,
       host: this.#host,
       run: ended,

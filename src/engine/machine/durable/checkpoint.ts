@@ -75,7 +75,10 @@ export function recordCheckpoint(
   const excess = draft.excess(rowsMax);
   if (excess !== undefined) return { result: error(excess) };
   const hasGivenUp = giveUp(draft, events);
-  const isBehind = stored.definition.branches.length > checkpoint.known;
+  const { length } = stored.definition.branches;
+  // A wait may have moved a signal into its slot.
+  const isBehind =
+    length > checkpoint.known || draft.rows.slice(length).some(({ op }) => op === 'signal');
   // A run that ends in an error may not have got to its signals.
   const isCaughtUp = !isBehind && !hasGivenUp && events.at(-1)?.type !== 'error';
   const hasNews = fireTimers(draft, isCaughtUp) || isBehind || hasGivenUp;

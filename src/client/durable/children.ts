@@ -1,0 +1,149 @@
+// Child workflows, and the fan-out that is made of them. Pure.
+//
+// A journal is too small for 100,000 children. So a fan-out cuts its items into slices, and runs a
+// built-in workflow for one slice after the other, whose children are the items. Names, gids and
+// the cuts are stored, so the way to make them never changes.
+
+import { createHash } from 'node:crypto';
+import { transactionBody } from '../coordinator/http-body.ts';
+import { UsageError } from '../errors.ts';
+import { checkFields, checkObject, type FieldsOf, refused } from '../given.ts';
+import { checkGid } from '../transaction.ts';
+import {
+  type ChildOptions,
+  checkWorkflow,
+  type FanOutOptions,
+  type Flow,
+  type Workflow,
+} from './definition.ts';
+import { checkCallback, startRequest } from './start.ts';
+import { fingerprintOf, type Step } from './steps.ts';
+import { canonical, toJson } from './wire.ts';
+
+export const FAN_OUT = 'assent.fanOut';
+
+const OPTIONS: FieldsOf<ChildOptions> = { gid: true, labels: true, callback: true };
+/** What the barrier's table holds. */
+const GID_CHARS_MAX = 128;
+const HASH_CHARS = 32;
+const CONCURRENCY = 10;
+const CONCURRENCY_MAX = 200;
+/** A child takes three rows of 2,000. Small slices are cheaper to replay, and so are few. */
+const SLICE_ITEMS = { min: CONCURRENCY_MAX, max: 500 };
+const SLICES_WANTED_MAX = 200;
+const SLICE_CHARS_MAX = 128 * 1024;
+/** An option that only a slice gives. */
+const AT_ONCE = Symbol('concurrency');
+
+export interface Parent {
+  readonly workflow: Workflow;
+  readonly gid: string;
+  readonly generation: number;
+}
+
+export interface Slice {
+  readonly workflow: string;
+  /** The position of its first item. */
+  readonly from: number;
+  readonly items: readonly unknown[];
+  readonly concurrency: number;
+}
+
+export function childStep(
+  parent: Parent,
+  name: string,
+  child: Workflow,
+  input: string,
+  options: ChildOptions & { readonly [AT_ONCE]?: number },
+): Step {
+  checkWorkflow(child);
+  checkFields(checkObject(options, 'its options'), 'its options', OPTIONS);
+  if (options.callback !== undefined) checkCallback(options.callback);
+  const gid = checkGid(options.gid ?? gidOfChild(parent, name));
+  const fingerprint = fingerprintOf(parent.workflow, name, 'child', `${child.name} ${input}`);
+  const start = transactionBody(startRequest(child, input, { ...options, gid }));
+  return {
+    name,
+    begin: { type: 'child', name, fingerprint, start, concurrency: options[AT_ONCE] },
+  };
+}
+
+/** No name has a `~`, and the record of an earlier run ends in `~2`. */
+function gidOfChild({ gid, generation }: Parent, name: string): string {
+  const whole = `${gid}~${generation === 1 ? '' : `${generation}.`}${name}`;
+  if (whole.length <= GID_CHARS_MAX) return whole;
+  const hash = createHash('sha256').update(whole).digest('hex').slice(0, HASH_CHARS);
+  // A token may be limited to a prefix.
+  const head = whole.slice(0, GID_CHARS_MAX - HASH_CHARS - 1).replace(/[\ud800-\udbff]$/, '');
+  return `${head}~${hash}`;
+}
+
+/** The items as canonical JSON. @throws UsageError */
+export function itemsOf(child: Workflow, items: readonly unknown[]): readonly string[] {
+  checkWorkflow(child);
+  if (!Array.isArray(items)) throw refused('items', 'a list', items);
+  return Array.from(items, (item) => canonical(toJson(item ?? null)));
+}
+
+export function slicesOf(
+  child: Workflow,
+  items: readonly string[],
+  options: FanOutOptions,
+): readonly Slice[] {
+  checkFields(checkObject(options, 'its options'), 'its options', { concurrency: true });
+  const { concurrency = CONCURRENCY } = options;
+  if (!Number.isInteger(concurrency) || concurrency < 1 || concurrency > CONCURRENCY_MAX)
+    throw refused('concurrency', `a whole number from 1 to ${CONCURRENCY_MAX}`, concurrency);
+  const wanted = Math.ceil(items.length / SLICES_WANTED_MAX);
+  const countMax = Math.min(SLICE_ITEMS.max, Math.max(SLICE_ITEMS.min, wanted));
+  const slices: (Slice & { readonly items: string[] })[] = [];
+  let chars = 0;
+  for (const [from, item] of items.entries()) {
+    const last = slices.at(-1);
+    chars += item.length;
+    if (last !== undefined && last.items.length < countMax && chars <= SLICE_CHARS_MAX)
+      last.items.push(item);
+    else {
+      slices.push({ workflow: child.name, from, items: [item], concurrency });
+      chars = item.length;
+    }
+  }
+  return slices;
+}
+
+/** `slice.items` are JSON texts. A deploy may change the concurrency, so the fingerprint lacks it. */
+export function sliceStep(parent: Parent, name: string, slice: Slice): Step {
+  const { items, ...rest } = slice;
+  const list = `[${items.join()}]`;
+  const input = `${JSON.stringify(rest).slice(0, -1)},"items":${list}}`;
+  const { headers, retryInterval } = parent.workflow;
+  const workflow = {
+    name: FAN_OUT,
+    ...(headers && { headers }),
+    ...(retryInterval === undefined ? {} : { retryInterval }),
+  };
+  const start = transactionBody(startRequest(workflow, input, { gid: gidOfChild(parent, name) }));
+  const fingerprint = fingerprintOf(parent.workflow, name, 'child', `${slice.workflow} ${list}`);
+  return { name, begin: { type: 'child', name, fingerprint, start, concurrency: undefined } };
+}
+
+/** The workflow of a slice, for a worker with these workflows. */
+export function fanOutWorkflow(workflows: readonly Workflow[]): Workflow {
+  async function run(
+    flow: Flow,
+    { workflow: name, from, items, concurrency }: Slice,
+  ): Promise<unknown[]> {
+    const child = workflows.find((one) => one.name === name);
+    if (child === undefined) throw new UsageError(`this worker has no workflow named ${name}`);
+    const options: ChildOptions = { [AT_ONCE]: concurrency } as ChildOptions;
+    const results: unknown[] = [];
+    const queue = items.entries();
+    const work = async (): Promise<void> => {
+      for (const [at, item] of queue)
+        results[at] = await flow.executeChild(`item-${from + at}`, child, item, options);
+    };
+    await Promise.all(Array.from({ length: Math.min(concurrency, CONCURRENCY_MAX) }, work));
+    return results;
+  }
+  return { name: FAN_OUT, strict: true, run };
+}

@@ -1,0 +1,61 @@
+// Decides whether new steps may run while the function has not taken all recorded ones. Pure.
+
+import { insertionOf, isWaived, replacementBy, skipOf } from './changes.ts';
+import type { Workflow } from './definition.ts';
+import type { Journal } from './journal.ts';
+import { type Lookahead, skippedStep } from './lookahead.ts';
+import { isMarker } from './patches.ts';
+import type { Step } from './steps.ts';
+import type { JournalRow } from './wire.ts';
+
+/** Replays a copy of the execution without effects. */
+type LookAhead = (placeholder: unknown, endsAtInsertion: boolean) => Promise<Lookahead>;
+
+export class DeployCheck {
+  readonly #workflow: Workflow;
+  readonly #journal: Journal;
+  readonly #lookAhead: LookAhead;
+  /** New steps behind which a lookahead got to all recorded ones. It spares each its own. */
+  readonly #inserted = new Set<string>();
+
+  constructor(workflow: Workflow, journal: Journal, lookAhead: LookAhead) {
+    this.#workflow = workflow;
+    this.#journal = journal;
+    this.#lookAhead = lookAhead;
+  }
+
+  /** Why the `added` steps must not run ahead of the recorded ones, or undefined. */
+  async changeBy(
+    added: readonly Step[],
+    notTaken: readonly JournalRow[],
+    hasMetPatch: boolean,
+  ): Promise<string | undefined> {
+    const workflow = this.#workflow;
+    const unreached = notTaken.filter(({ name }) => !isWaived(workflow, name));
+    if (unreached.length === 0) return undefined;
+    // Workers with and without a patch would take each other's path for an insertion.
+    const hasPatch = hasMetPatch || [...this.#journal.recorded.values()].some(isMarker);
+    const isStrict = workflow.strict === true || hasPatch;
+    for (const step of added) {
+      const change =
+        replacementBy(workflow, step, unreached) ??
+        (isStrict ? insertionOf(workflow, step, unreached[0]) : undefined);
+      if (change !== undefined) return change;
+    }
+    if (added.length > 0 && added.every(({ name }) => this.#inserted.has(name))) return undefined;
+    const results = unreached.map(({ name }) => this.#journal.results.get(name));
+    const skipped = await skippedStep({
+      workflow,
+      unreached,
+      newNames: added.map(({ name }) => name),
+      likelyResult: results.find((result) => result?.status === 'succeed')?.data,
+      replayWith: async (placeholder) => {
+        const ahead = await this.#lookAhead(placeholder, isStrict && added.length === 0);
+        if (unreached.every(({ name }) => !ahead.unreached.has(name)))
+          for (const name of ahead.taken) this.#inserted.add(name);
+        return ahead;
+      },
+    });
+    return skipped && skipOf(skipped, added[0]?.name);
+  }
+}

@@ -1,0 +1,144 @@
+// The `flow` that a workflow's function gets. It turns each call into a step for the execution.
+
+import { failureIn, UsageError } from '../errors.ts';
+import { childStep, itemsOf, type Parent, type Slice, sliceStep, slicesOf } from './children.ts';
+import {
+  type CommitOptions,
+  checkName,
+  type FanOutOptions,
+  type Flow,
+  signalOf,
+  type Workflow,
+} from './definition.ts';
+import type { Ending } from './ending.ts';
+import { reasonOf } from './errors.ts';
+import type { ReplayClock } from './replay-clock.ts';
+import { REJECTED } from './settlement.ts';
+import {
+  callStep,
+  cleanupStep,
+  codeStep,
+  type Step,
+  sleepStep,
+  sleepUntilStep,
+  type WaitOptions,
+  waitStep,
+} from './steps.ts';
+import { checkInputAtOnce } from './validation.ts';
+import { canonical, toJson } from './wire.ts';
+
+/** What the flow needs of its execution. */
+export interface FlowHost extends Parent {
+  readonly clock: ReplayClock;
+  /** What `make` throws stops the execution, and the promise never settles. */
+  take(name: string, make: () => Step): Promise<unknown>;
+  /** Likewise, for a call that is no step. It throws the error too. */
+  guarded<Value>(name: string, compute: () => Value): Value;
+  commit(options: CommitOptions | undefined): Promise<void>;
+  patched(id: string): boolean;
+  end(ending: Ending): void;
+  isRecorded(name: string): boolean;
+  /** Whether the function has taken the step, and has not got its result. */
+  isPending(name: string): boolean;
+}
+
+export function flowOf(host: FlowHost): Flow {
+  const { workflow, gid, clock } = host;
+  const take = (name: string, make: () => Step): Promise<never> =>
+    host.take(name, make) as Promise<never>;
+  const slots = new Map<string, number>();
+  return {
+    gid,
+    call: (name: string, step: Parameters<typeof callStep>[2]) =>
+      take(name, () => callStep(workflow, name, step)),
+    step: (name, execute, options) =>
+      take(name, () => codeStep(workflow, name, execute, options as never)),
+    sleep: (name, duration) => take(name, () => sleepStep(name, duration)),
+    sleepUntil: (name, date) => take(name, () => sleepUntilStep(name, date)),
+    waitFor: (signal: string, options: WaitOptions = {}) =>
+      waitFor(host, slots, signal, options) as Promise<never>,
+    now: () => new Date(host.guarded('now', () => clock.nowMs())),
+    random: () => host.guarded('random', () => clock.random(`${gid} ${host.generation}`)),
+    patched: (id) => host.patched(id),
+    commit: (options) => host.commit(options),
+    onRollback: (name, cleanup) => void take(name, () => cleanupStep(name, cleanup)),
+    executeChild: (name, child, input, options = {}) =>
+      take(name, () => {
+        const json = canonical(toJson(input));
+        const step = childStep(host, name, child, json, options);
+        if (!host.isRecorded(name)) checkInputAtOnce(child, json);
+        return step;
+      }),
+    fanOut: (name, child, items, options = {}) =>
+      fanOut(host, name, child, items, options) as Promise<never>,
+    continueAsNew(input) {
+      const json = host.guarded('continueAsNew', () => {
+        const text = canonical(toJson(input));
+        checkInputAtOnce(workflow, text);
+        return text;
+      });
+      host.end({ kind: 'returned', result: '', nextInput: json });
+      return never();
+    },
+  };
+}
+
+/** `slots`: the number of waits so far, for each repeatable signal. */
+function waitFor(
+  host: FlowHost,
+  slots: Map<string, number>,
+  signal: string,
+  options: WaitOptions,
+): Promise<unknown> {
+  const { workflow } = host;
+  const declared = workflow.signals?.[signal];
+  if (declared === undefined || !('isRepeatable' in declared))
+    return host.take(signal, () => waitStep(workflow, signal, options));
+  const taken = host.take(signal, () => {
+    const { name } = signalOf(workflow, signal, options.key);
+    const count = slots.get(name) ?? 0;
+    if (host.isPending(`${name}#${count}`)) {
+      throw new UsageError(
+        'an earlier wait for this signal is still open, and would take the next one. Use the timeout of waitFor instead of a race, or await that wait again',
+      );
+    }
+    slots.set(name, count + 1);
+    return waitStep(workflow, signal, options, count + 1);
+  });
+  return taken.then((data) => (data === REJECTED ? waitFor(host, slots, signal, options) : data));
+}
+
+async function fanOut(
+  host: FlowHost,
+  name: string,
+  child: Workflow,
+  given: readonly unknown[],
+  options: FanOutOptions,
+): Promise<unknown[]> {
+  const slices = host.guarded(name, (): readonly Slice[] => {
+    checkName(name, 'its name');
+    const items = itemsOf(child, given);
+    // Before the first one is paid.
+    if (!host.isRecorded(`${name}:0`))
+      for (const [at, item] of items.entries()) checkInputAtOnce(child, item, `item ${at}`);
+    return slicesOf(child, items, options);
+  });
+  const results: unknown[][] = [];
+  try {
+    for (const [at, slice] of slices.entries()) {
+      const step = `${name}:${at}`;
+      results.push((await host.take(step, () => sliceStep(host, step, slice))) as unknown[]);
+    }
+  } catch (error) {
+    // If the function could catch it, the earlier slices would stand and this one would not.
+    const failure = failureIn(error);
+    if (failure === undefined) throw error;
+    host.end({ kind: 'failed', reason: reasonOf(failure), isEarly: true });
+    return await never();
+  }
+  return results.flat();
+}
+
+function never(): Promise<never> {
+  return new Promise(() => undefined);
+}

@@ -1,0 +1,66 @@
+// What an execution knows of its workflow: the cluster's rows, and the results of its own run. Pure.
+
+import type { JournalRow, RunView, WorkflowView } from './wire.ts';
+
+export type Result = Pick<JournalRow, 'name' | 'status' | 'data'>;
+
+export type JournalView = Pick<WorkflowView, 'status' | 'generation'> & {
+  readonly run?: Pick<RunView, 'journal' | 'late_signals' | 'start_ms' | 'cleanups'>;
+};
+
+export class Journal {
+  /** Steps, children and timers, in the order of their rows. */
+  readonly recorded = new Map<string, JournalRow>();
+  readonly results = new Map<string, Result>();
+  readonly signals = new Map<string, string>();
+  /** Recorded results that the function has not got yet. */
+  readonly undelivered: Result[] = [];
+  /** Of the recorded results. */
+  readonly times = new Map<string, number>();
+  readonly cleanups = new Set<string>();
+  lateSignals: ReadonlySet<string> = new Set();
+  /** Whether the cluster has responded. */
+  isCreated = false;
+  isRollingBack = false;
+  generation = 1;
+  startMs: number | undefined;
+  latestMs = 0;
+
+  /** Adds what the cluster has recorded since the last call. */
+  merge({ status, generation = 1, run }: JournalView): void {
+    this.isCreated = true;
+    this.isRollingBack = status !== 'prepared';
+    this.generation = generation;
+    this.startMs ??= run?.start_ms;
+    this.lateSignals = new Set(run?.late_signals);
+    for (const name of run?.cleanups ?? []) this.cleanups.add(name);
+    for (const row of run?.journal ?? []) {
+      if (row.op === 'result') this.#addResult(row);
+      else if (row.op !== 'signal') this.recorded.set(row.name, row);
+      else if (row.status === 'succeed') this.signals.set(row.name, row.data ?? 'null');
+    }
+  }
+
+  #addResult(row: JournalRow): void {
+    if (row.now_ms !== undefined) this.times.set(row.name, row.now_ms);
+    this.latestMs = Math.max(this.latestMs, row.now_ms ?? 0);
+    if (this.results.has(row.name)) return;
+    this.results.set(row.name, row);
+    this.undelivered.push(row);
+  }
+
+  /** For another replay from the start. A result of this run may have no time yet. */
+  copy(): Journal {
+    const journal = [...this.recorded.values()];
+    for (const [name, data] of this.signals)
+      journal.push({ op: 'signal', name, status: 'succeed', data });
+    for (const result of this.results.values()) {
+      const nowMs = this.times.get(result.name) ?? (result as JournalRow).now_ms ?? this.latestMs;
+      journal.push({ ...result, op: 'result', now_ms: nowMs });
+    }
+    const copy = new Journal();
+    copy.merge({ status: 'prepared', generation: this.generation, run: { journal } });
+    copy.startMs = this.startMs;
+    return copy;
+  }
+}

@@ -1,0 +1,70 @@
+// `flow.now()` and `flow.random()`. Both follow from the result that the function got last, which is
+// the same in every replay (execution.ts EX1). So they take no row, and a deploy can add them.
+
+import { createHash } from 'node:crypto';
+import { UsageError } from '../errors.ts';
+import type { Journal } from './journal.ts';
+import type { ResultEvent, WorkflowEvent } from './wire.ts';
+
+const RANDOM_BYTES = 6;
+const NO_TIME =
+  'the time is not on record. flow.now() needs Assent 0.18 or later, and a function that awaits nothing but its steps';
+
+export class ReplayClock {
+  readonly #journal: Journal;
+  readonly #wallMs: () => number;
+  #lastName: string | undefined;
+  /** The last result, if this run has made it. It takes a time until its checkpoint is sent. */
+  #own: { readonly event: ResultEvent; isSent: boolean } | undefined;
+  #started: (WorkflowEvent & { readonly type: 'started' }) | undefined;
+  #isStartRecorded = false;
+  #latestMs = 0;
+  #drawCount = 0;
+
+  constructor(journal: Journal, wallMs: () => number) {
+    this.#journal = journal;
+    this.#wallMs = wallMs;
+  }
+
+  noteDelivered(name: string, own?: ResultEvent): void {
+    this.#lastName = name;
+    this.#own = own && { event: own, isSent: false };
+    this.#drawCount = 0;
+  }
+
+  /** The batch is complete. Returns the event that it must have for the start, if any. */
+  seal(): WorkflowEvent | undefined {
+    if (this.#own !== undefined) this.#own.isSent = true;
+    const event = this.#isStartRecorded ? undefined : this.#started;
+    this.#isStartRecorded = true;
+    return event;
+  }
+
+  /** @throws UsageError */
+  nowMs(): number {
+    const timeMs = this.#lastName === undefined ? this.#startMs() : this.#resultMs(this.#lastName);
+    if (timeMs === undefined) throw new UsageError(NO_TIME);
+    this.#latestMs = Math.max(this.#latestMs, timeMs);
+    return timeMs;
+  }
+
+  random(seed: string): number {
+    this.#drawCount += 1;
+    const hash = createHash('sha256').update(`${seed} ${this.#lastName ?? ''} ${this.#drawCount}`);
+    return hash.digest().readUIntBE(0, RANDOM_BYTES) / 2 ** (8 * RANDOM_BYTES);
+  }
+
+  #startMs(): number | undefined {
+    if (!this.#journal.isCreated && !this.#isStartRecorded)
+      this.#started ??= { type: 'started', now_ms: Math.floor(this.#wallMs()) };
+    return this.#started?.now_ms ?? this.#journal.startMs;
+  }
+
+  #resultMs(name: string): number | undefined {
+    const { event, isSent } = this.#own ?? {};
+    // This worker's clock may be behind the cluster's, which has ended a sleep before.
+    if (event !== undefined && isSent === false)
+      event.now_ms ??= Math.max(this.#latestMs, this.#journal.latestMs, Math.floor(this.#wallMs()));
+    return event?.now_ms ?? this.#journal.times.get(name);
+  }
+}

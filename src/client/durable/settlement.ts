@@ -1,0 +1,73 @@
+// What a recorded result means for the promise of its step. Pure.
+
+import { type FailureError, UsageError } from '../errors.ts';
+import { isWaived } from './changes.ts';
+import type { Workflow } from './definition.ts';
+import {
+  type Exhaustion,
+  type Refusal,
+  StepExhaustedError,
+  StepRefusedError,
+  WorkflowFailedError,
+} from './errors.ts';
+import type { Result } from './journal.ts';
+import { recordedValue, unrecordedError, whyUnrecorded } from './results.ts';
+import type { Step } from './steps.ts';
+import { checkedBy } from './validation.ts';
+import { fromJson, type WorkflowView } from './wire.ts';
+
+/** The data of a wait's result if the repeatable signal in its slot was invalid. It is stored. */
+export const REJECTED_DATA = '"rejected"';
+/** What such a wait resolves with. The flow then waits for the next slot. */
+export const REJECTED = Symbol('rejected');
+
+export type Settlement =
+  | { readonly value: unknown }
+  | { readonly failure: FailureError }
+  /** The execution stops. */
+  | { readonly error: unknown };
+
+/** `signal`: the data for a wait. It is synchronous unless there is a schema. */
+export function settlementOf(
+  workflow: Workflow,
+  { name, begin, schema }: Step,
+  { status, data }: Result,
+  signal: string | undefined,
+): Settlement | Promise<Settlement> {
+  if (status === 'failed') {
+    if (begin.type === 'wait') return { value: data === REJECTED_DATA ? REJECTED : undefined };
+    return { failure: begin.type === 'child' ? failureOfChild(data) : failureOfStep(name, data) };
+  }
+  const why = whyUnrecorded(data);
+  if (why !== undefined)
+    return isWaived(workflow, name) ? { value: undefined } : { error: unrecordedError(name, why) };
+  const value = recordedValue(begin.type === 'wait' ? signal : data);
+  if (schema === undefined) return { value };
+  return checkedBy(schema, value).then((checked) =>
+    'value' in checked
+      ? checked
+      : {
+          error: new UsageError(
+            `the recorded result of step ${name} does not fit its schema: ${checked.problem}`,
+          ),
+        },
+  );
+}
+
+function failureOfStep(name: string, data: string | undefined): FailureError {
+  const recorded = (fromJson(data) ?? { body: '' }) as Refusal | Exhaustion;
+  return 'attempts' in recorded
+    ? new StepExhaustedError(name, recorded)
+    : new StepRefusedError(name, recorded);
+}
+
+function failureOfChild(data: string | undefined): FailureError {
+  const {
+    gid,
+    reason = '',
+    forced,
+    committed,
+    generation,
+  } = fromJson(data) as WorkflowView & { readonly gid: string };
+  return new WorkflowFailedError(gid, reason, forced === true, committed, generation);
+}
