@@ -140,7 +140,7 @@ export class Injector {
 
   #isWithinBounds({ key, place }: Waiting): boolean {
     if (!this.#seen.has(key)) this.#attempts.clear();
-    if (hasEvent(place, 'suspend')) this.#forgetCallbacks(place.gid);
+    if (hasEvent(place, 'suspend', 'continue')) this.#forgetCallbacks(place.gid);
     const attempts = (this.#attempts.get(key) ?? 0) + 1;
     this.#attempts.set(key, attempts);
     this.#pointCount += 1;

@@ -82,13 +82,15 @@ export function isBookkeeping({ kind, op }: Place): boolean {
 /** Whether it is a request of a typed workflow with an event of one of these types. */
 export function hasEvent({ kind, body }: Place, ...types: WorkflowEvent['type'][]): boolean {
   const events = kind === 'request' ? jsonOf(body)?.['events'] : undefined;
-  return Array.isArray(events) && events.some(({ type }: WorkflowEvent) => types.includes(type));
+  const typeOf = ({ type }: { readonly type: string }): string => type.replace(/^timed_/, '');
+  return Array.isArray(events) && events.map(typeOf).some((type) => types.some((one) => one === type));
 }
 
 /** The program has acted on what this request is to record, so its loss repeats that code. */
 function recordsWhatHasRun(place: Place): boolean {
   const { kind, op } = place;
-  if (op === 'checkpointWorkflow') return hasEvent(place, 'result', 'complete', 'fail');
+  if (op === 'checkpointWorkflow')
+    return hasEvent(place, 'result', 'complete', 'continue', 'fail');
   return kind === 'request' && (op === 'submit' || op === 'abort');
 }
 

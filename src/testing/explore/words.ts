@@ -33,9 +33,9 @@ export function shown(text: string): string {
 function purposeOf(place: Place): string {
   const { op, body } = place;
   const { events, name } = jsonOf(body) ?? {};
-  if (op === 'signalWorkflow') return `pass on the signal ${String(name)}`;
+  if (op === 'signalWorkflow') return `pass on the signal ${String(name).replace(/#$/, '')}`;
   const results = (Array.isArray(events) ? (events as Record<string, string>[]) : [])
-    .filter(({ type }) => type === 'result')
+    .filter(({ type }) => type === 'result' || type === 'timed_result')
     .map((event) => event['name']);
   if (results.length > 0) return `record the result of ${results.join(' and ')}`;
   if (op === 'checkpointWorkflow' && hasEvent(place, 'complete', 'fail'))
