@@ -6,7 +6,6 @@ export const paySeller = defineWorkflow({
   name: 'pay-seller',
   strict: true,
   input: typed<{ api: string; seller: number }>(),
-  retryInterval: '1s',
   async run(flow, { api, seller }) {
     await flow.call('transfer', {
       url: `${api}/transfers`,
@@ -21,7 +20,6 @@ export const payout = defineWorkflow({
   name: 'payout',
   strict: true,
   input: typed<{ api: string; sellers: number; concurrency: number }>(),
-  retryInterval: '1s',
   async run(flow, { api, sellers, concurrency }) {
     const items = Array.from({ length: sellers }, (_, seller) => ({ api, seller }));
     return (await flow.fanOut('pay', paySeller, items, { concurrency })).length;

@@ -18,7 +18,7 @@ import {
 } from './definition.ts';
 import { checkCallback, startRequest } from './start.ts';
 import { fingerprintOf, type Step } from './steps.ts';
-import { canonical, toJson } from './wire.ts';
+import { toJson } from './wire.ts';
 
 export const FAN_OUT = 'assent.fanOut';
 
@@ -28,9 +28,9 @@ const GID_CHARS_MAX = 128;
 const HASH_CHARS = 32;
 const CONCURRENCY = 10;
 const CONCURRENCY_MAX = 200;
-/** A child takes three rows of 2,000. Small slices are cheaper to replay, and so are few. */
+/** A child takes three rows of 2,000, and each change of one costs time in proportion to them. */
 const SLICE_ITEMS = { min: CONCURRENCY_MAX, max: 500 };
-const SLICES_WANTED_MAX = 200;
+const SLICES_WANTED_MAX = 500;
 const SLICE_CHARS_MAX = 128 * 1024;
 /** An option that only a slice gives. */
 const AT_ONCE = Symbol('concurrency');
@@ -78,11 +78,11 @@ function gidOfChild({ gid, generation }: Parent, name: string): string {
   return `${head}~${hash}`;
 }
 
-/** The items as canonical JSON. @throws UsageError */
+/** The items as JSON. @throws UsageError */
 export function itemsOf(child: Workflow, items: readonly unknown[]): readonly string[] {
   checkWorkflow(child);
   if (!Array.isArray(items)) throw refused('items', 'a list', items);
-  return Array.from(items, (item) => canonical(toJson(item ?? null)));
+  return Array.from(items, (item) => toJson(item ?? null));
 }
 
 export function slicesOf(

@@ -40,7 +40,7 @@ const ATTEMPTS_PER_LEASE = 4;
 /** Bounds a function that waits for something else than a step. */
 const BLOCKED_MS_MAX = 60_000;
 /** A long journal is expensive to replay. So after starting a child, the run polls for its end. */
-const CHILD_POLL = { rowsMin: 100, msMin: 20, forMs: 2_000 };
+const CHILD_POLL = { rowsMin: 100, msMin: 20, forMsPerRow: 10 };
 /** The cluster needs only the earliest. */
 const RETRIES_NAMED_MAX = 5;
 /** The cluster takes a result of this length beyond the workflow's limits. */
@@ -287,8 +287,9 @@ export class Run {
   /** Undefined: the run does not poll. */
   #childPollMs(): number | undefined {
     const ageMs = this.#now() - this.#childStartedMs;
-    const polls = ageMs < CHILD_POLL.forMs && (this.#view?.run?.rows ?? 0) >= CHILD_POLL.rowsMin;
-    return polls ? Math.max(CHILD_POLL.msMin, ageMs / 4) : undefined;
+    const rows = this.#view?.run?.rows ?? 0;
+    const polls = rows >= CHILD_POLL.rowsMin && ageMs < rows * CHILD_POLL.forMsPerRow;
+    return polls ? Math.max(CHILD_POLL.msMin, ageMs / 8) : undefined;
   }
 
   /** The cluster declines the suspension while a compensation in code is due. */
