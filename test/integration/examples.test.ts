@@ -52,6 +52,12 @@ async function runExample(
   return await run(process.execPath, ['--import', 'tsx', `examples/${name}`, ...args], options);
 }
 
+it('the subscription passes its own tests', { timeout: 300_000 }, async () => {
+  const { code, output } = await runExample('subscription/subscription.test.ts', []);
+  expect(output).toMatch(/ pass 2\n/);
+  expect(code).toBe(0);
+});
+
 function shownOutput(name: string): string {
   const block = blocks.find(({ comment }) => comment === `output: examples/${name}`);
   if (block === undefined) throw new Error(`no page shows the output of ${name}`);

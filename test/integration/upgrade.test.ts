@@ -6,6 +6,7 @@ import { DtmClient } from '../../src/client/index.ts';
 import {
   amendedWorkflow,
   committedWorkflow,
+  continuedWorkflows,
   recordedWorkflow,
 } from '../fixtures/recorded-workflow.ts';
 import { listen } from '../helpers/frameworks.ts';
@@ -148,6 +149,32 @@ it.each(VERSIONS.filter((version) => Number(version.split('.')[1]) >= 17))(
     });
   },
 );
+
+it.each(VERSIONS.filter((version) => Number(version.split('.')[1]) >= 18))(
+  'the second run of version %s is replayed, knows its signals, and ends with its children',
+  async (version) => {
+    const { node } = await openRecorded(version);
+    const { parent, workflows } = continuedWorkflows('http://127.0.0.1:9');
+    const client = new DtmClient({ endpoints: [node.node(1).url] });
+    const options = { callback: 'http://127.0.0.1:9/', workflows, verifyCallback: false };
+    const handle = client.worker(options).handle(parent, 'continued');
+    for (const id of ['first', 'second', 'last']) await handle.signal('note', id, { id });
+    expect(await handle.result()).toEqual(['first', 'second', true, [2, [4, 6]], 'last']);
+    for (const gid of ['continued~1', 'continued~2.one', 'continued~2.all:0~item-1'])
+      expect(await client.query(gid)).toMatchObject({ status: 'succeed' });
+  },
+);
+
+it('a child or a repeatable signal is refused until the upgrade is finalized', async () => {
+  const { node } = await openRecorded('0.17.0');
+  const { parent, workflows } = continuedWorkflows('http://127.0.0.1:9');
+  const options = { callback: 'http://127.0.0.1:9/', workflows, verifyCallback: false };
+  const worker = new DtmClient({ endpoints: [node.node(1).url] }).worker(options);
+  await expect(worker.start(parent, [])).rejects.toThrow('needs cluster version 13');
+  await expect(worker.handle(parent, 'committed').signal('note', 'a')).rejects.toThrow(
+    'needs cluster version 13',
+  );
+});
 
 it('a step with an idempotency key is refused until the upgrade is finalized', async () => {
   const { client } = await openRecorded('0.16.0');

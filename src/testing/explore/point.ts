@@ -83,14 +83,15 @@ export function isBookkeeping({ kind, op }: Place): boolean {
 export function hasEvent({ kind, body }: Place, ...types: WorkflowEvent['type'][]): boolean {
   const events = kind === 'request' ? jsonOf(body)?.['events'] : undefined;
   const typeOf = ({ type }: { readonly type: string }): string => type.replace(/^timed_/, '');
-  return Array.isArray(events) && events.map(typeOf).some((type) => types.some((one) => one === type));
+  return (
+    Array.isArray(events) && events.map(typeOf).some((type) => types.some((one) => one === type))
+  );
 }
 
 /** The program has acted on what this request is to record, so its loss repeats that code. */
 function recordsWhatHasRun(place: Place): boolean {
   const { kind, op } = place;
-  if (op === 'checkpointWorkflow')
-    return hasEvent(place, 'result', 'complete', 'continue', 'fail');
+  if (op === 'checkpointWorkflow') return hasEvent(place, 'result', 'complete', 'continue', 'fail');
   return kind === 'request' && (op === 'submit' || op === 'abort');
 }
 
