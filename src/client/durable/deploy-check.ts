@@ -2,7 +2,7 @@
 
 import { insertionOf, isWaived, replacementBy, skipOf } from './changes.ts';
 import type { Workflow } from './definition.ts';
-import type { Journal } from './journal.ts';
+import type { Journal, Result } from './journal.ts';
 import { type Lookahead, skippedStep } from './lookahead.ts';
 import { isMarker } from './patches.ts';
 import type { Step } from './steps.ts';
@@ -48,7 +48,11 @@ export class DeployCheck {
       workflow,
       unreached,
       newNames: added.map(({ name }) => name),
-      likelyResult: results.find((result) => result?.status === 'succeed')?.data,
+      // A renamed step returns the like of the recorded one, and an inserted one that of its last iteration.
+      likelyResults: [
+        results.find(hasValue)?.data,
+        [...this.#journal.results.values()].findLast(hasValue)?.data,
+      ],
       replayWith: async (placeholder) => {
         const ahead = await this.#lookAhead(placeholder, isStrict && added.length === 0);
         if (unreached.every(({ name }) => !ahead.unreached.has(name)))
@@ -58,4 +62,8 @@ export class DeployCheck {
     });
     return skipped && skipOf(skipped, added[0]?.name);
   }
+}
+
+function hasValue(result: Result | undefined): boolean {
+  return result?.status === 'succeed' && Boolean(result.data);
 }

@@ -51,7 +51,11 @@ export class Journal {
 
   /** For another replay from the start. A result of this run may have no time yet. */
   copy(): Journal {
-    const journal = [...this.recorded.values()];
+    // Whether a compensation can be added is no question of the order of steps.
+    const journal = Array.from(
+      this.recorded.values(),
+      (row): JournalRow => ({ ...row, has_compensation: true }),
+    );
     for (const [name, data] of this.signals)
       journal.push({ op: 'signal', name, status: 'succeed', data });
     for (const result of this.results.values()) {

@@ -1,10 +1,10 @@
 // Tells a renamed step from an inserted one, before the new step runs. Pure.
 //
 // The function is replayed without effects, with a placeholder for each result that is not recorded.
-// After an insertion it still gets to every recorded step. After a rename it passes one by.
+// After an insertion, some placeholder gets it to every recorded step. After a rename none does.
 
 import type { Workflow } from './definition.ts';
-import { recordedValue } from './results.ts';
+import { placeholdersOf } from './placeholders.ts';
 import { isNamedIn, namePrefixesIn, type Step } from './steps.ts';
 import type { JournalRow } from './wire.ts';
 
@@ -24,30 +24,34 @@ export interface LookaheadParts {
   readonly unreached: readonly JournalRow[];
   /** Empty: no step is about to run. Nothing is stopped then, so any doubt counts. */
   readonly newNames: readonly string[];
-  /** Of the first unreached step that has succeeded. A renamed step would return the like. */
-  readonly likelyResult: string | undefined;
+  readonly likelyResults: readonly (string | undefined)[];
   readonly replayWith: (placeholder: unknown) => Promise<Lookahead>;
 }
 
-/** The first recorded step that the function skips. An exception in a replay is no evidence. */
+/**
+ * The first recorded step that the function skips. If it ends before all of them at every
+ * placeholder, also at that step's own result, the new step is a check, provided that the old name
+ * is still in the code.
+ */
 export async function skippedStep(parts: LookaheadParts): Promise<JournalRow | undefined> {
-  const { unreached, likelyResult, replayWith } = parts;
+  const { workflow, unreached, likelyResults, replayWith } = parts;
   let suspects = unreached;
-  const isForecast = parts.newNames.length === 0;
-  const isStillInCode = codeSearchOf(parts);
-  const passed = new Set(isForecast ? unreached : []);
-  for (const placeholder of [undefined, {}, recordedValue(likelyResult)]) {
+  const passed = new Set(parts.newNames.length === 0 ? unreached : []);
+  for (const placeholder of placeholdersOf(workflow, likelyResults)) {
     const ahead = await replayWith(placeholder);
     const lastReached = unreached.findLastIndex(({ name }) => !ahead.unreached.has(name));
-    for (const row of ahead.isComplete ? unreached : unreached.slice(0, lastReached + 1))
+    const isEarlyExit = ahead.isGuessed && lastReached < 0 && unreached.length > 1;
+    for (const row of ahead.isComplete && !isEarlyExit
+      ? unreached
+      : unreached.slice(0, lastReached + 1))
       passed.add(row);
-    const mayBeAhead = ahead.isGuessed && !isForecast;
-    suspects = suspects.filter(
-      ({ name }) => ahead.unreached.has(name) && !(mayBeAhead && isStillInCode(name)),
-    );
+    suspects = suspects.filter(({ name }) => ahead.unreached.has(name));
     if (suspects.length === 0 || !ahead.isGuessed) break;
   }
-  return suspects.find((row) => passed.has(row));
+  // Later ones are judged when the function has got nearer to them.
+  const isGone = (row: JournalRow): boolean =>
+    row === unreached[0] && !isStillInCode(parts, row.name);
+  return suspects.find((row) => passed.has(row) || isGone(row));
 }
 
 interface Pending {
@@ -66,10 +70,9 @@ export function nextToSkip<One extends Pending>(taken: readonly One[]): One | un
   return added.find(({ step }) => step.work !== undefined) ?? added.at(-1) ?? pending.at(-1);
 }
 
-/** A prefix that a new step shares may be all that is left of the old name. */
-function codeSearchOf({ workflow, newNames }: LookaheadParts): (name: string) => boolean {
-  const prefixes = namePrefixesIn(workflow).filter(
-    (prefix) => !newNames.some((name) => name.startsWith(prefix)),
-  );
-  return (name) => isNamedIn(workflow, name) || prefixes.some((prefix) => name.startsWith(prefix));
+/** A prefix that a new step has too may be all that is left of the old name. */
+function isStillInCode({ workflow, newNames }: LookaheadParts, name: string): boolean {
+  const isOwnPrefix = (prefix: string): boolean =>
+    name.startsWith(prefix) && !newNames.some((other) => other.startsWith(prefix));
+  return isNamedIn(workflow, name) || namePrefixesIn(workflow).some(isOwnPrefix);
 }

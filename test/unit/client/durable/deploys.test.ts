@@ -75,6 +75,14 @@ describe('a rename in a loop', () => {
         return receipt;
       },
     ],
+    [
+      'that gains a result, at which the function throws unless it is the real one',
+      charge,
+      async (flow, month) => {
+        const step = { ...undoable('charge', { month, v: 2 }), result: typed<unknown>() };
+        return RECEIPT.parse(await flow.call(`invoice-${month}`, step));
+      },
+    ],
     ['to code', charge, (flow, month) => flow.step(`pay-${month}`, () => fetch(`${S}/charge`))],
     ['beside an inserted step', charge, both(fee, invoice)],
   ])('%s stops before any effect, and goes on with the earlier code', async (_name, old, next) => {

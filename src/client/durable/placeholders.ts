@@ -1,0 +1,63 @@
+// The values that stand for the results of new steps in a lookahead (lookahead.ts). Each is a guess
+// at what lets the function go on, the likeliest first. Pure.
+
+import type { Workflow } from './definition.ts';
+import { recordedValue } from './results.ts';
+
+/** Each costs up to three replays. */
+const LITERALS_MAX = 12;
+/** What a result is compared with, as in `=== 'low'` or `case 3`. */
+const COMPARED = /(?:[!=]==?|\bcase)\s*(?:(['"`])(.{0,100}?)\1|(-?\d+(?:\.\d+)?))/g;
+const LARGE = 1e9;
+
+/** `likelyResults`: recorded ones, which a new step may well return too. */
+export function* placeholdersOf(
+  { run }: Workflow,
+  likelyResults: readonly (string | undefined)[],
+): Generator {
+  yield undefined;
+  yield {};
+  for (const data of new Set(likelyResults)) if (data) yield recordedValue(data);
+  yield anything();
+  const compared = Array.from(
+    String(run).matchAll(COMPARED),
+    ([, , text, number]) => text ?? Number(number),
+  );
+  for (const value of [
+    true,
+    false,
+    0,
+    1,
+    LARGE,
+    ...[...new Set(compared)].slice(0, LITERALS_MAX),
+  ]) {
+    yield value;
+    yield withEveryField(value);
+    yield withEveryField(withEveryField(value));
+  }
+}
+
+/** It must not look like a promise, and may end up in a payload. */
+function withEveryField(value: unknown): object {
+  return new Proxy(
+    {},
+    {
+      get(_, key) {
+        if (key === 'toJSON' || key === Symbol.toPrimitive) return () => 1;
+        return key === 'then' || typeof key === 'symbol' ? undefined : value;
+      },
+    },
+  );
+}
+
+/** Has every field and method, and is an empty list. */
+function anything(): unknown {
+  const self: unknown = new Proxy(() => self, {
+    get(_, key) {
+      if (key === 'toJSON' || key === Symbol.toPrimitive) return () => 1;
+      if (key === Symbol.iterator) return () => [].values();
+      return key === 'then' || typeof key === 'symbol' ? undefined : self;
+    },
+  });
+  return self;
+}

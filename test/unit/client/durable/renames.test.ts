@@ -1,0 +1,68 @@
+// Renames and insertions in workflows that are not strict, where the new step's result matters.
+
+import { expect, it } from 'vitest';
+import { z } from 'zod';
+import { type Flow, typed } from '../../../../src/client/index.ts';
+import { begun, undoable, workflowOf, world } from './world.ts';
+
+const MONTHS = [1, 2, 3, 4, 5];
+const SLEEP = '1h';
+
+async function deployed(run: (flow: Flow) => Promise<unknown>) {
+  const at = await world();
+  await begun(at, async (flow) => {
+    for (const month of MONTHS) {
+      await flow.call(`charge-${month}`, undoable('charge'));
+      await flow.sleep(`month-${month}`, SLEEP);
+    }
+  });
+  await at.cluster.skip('150m');
+  at.deploy(workflowOf(run));
+  await at.cluster.skip('31m');
+  return { calls: at.calls().slice(3), error: at.errors[0] };
+}
+
+it('stops at a rename although the old name is still in the code', async () => {
+  const { calls, error } = await deployed(async (flow) => {
+    for (const month of MONTHS) {
+      const step = { ...undoable('invoice'), result: typed<unknown>() };
+      await (flow.gid === 'legacy'
+        ? flow.call(`charge-${month}`, undoable('charge'))
+        : flow.call(`invoice-${month}`, step));
+      await flow.sleep(`month-${month}`, SLEEP);
+    }
+  });
+  expect(calls).toEqual([]);
+  expect(error).toContain('step charge-1 is on record, but the function skips it');
+});
+
+it('runs an inserted step whose result must have a certain value', async () => {
+  const { calls, error } = await deployed(async (flow) => {
+    for (const month of MONTHS) {
+      const { risk } = await flow.step(`check-${month}`, () => ({ risk: { level: 'low' } }));
+      if (risk.level === 'low') await flow.call(`charge-${month}`, undoable('charge'));
+      await flow.sleep(`month-${month}`, SLEEP);
+    }
+  });
+  expect([calls, error]).toEqual([['action charge-4'], undefined]);
+});
+
+it('looks ahead for only two iterations of an inserted step whose result the function validates', async () => {
+  const Verdict = z.object({ id: z.uuid() });
+  const starts: number[] = [];
+  let checks = 0;
+  const { calls } = await deployed(async (flow) => {
+    starts.push(checks);
+    for (const month of MONTHS) {
+      const verdict = await flow.step(`check-${month}`, () => {
+        checks += 1;
+        return { id: crypto.randomUUID() };
+      });
+      Verdict.parse(verdict);
+      await flow.call(`charge-${month}`, undoable('charge'));
+      await flow.sleep(`month-${month}`, SLEEP);
+    }
+  });
+  expect(calls).toEqual(['action charge-4']);
+  expect(new Set(starts)).toEqual(new Set([0, 1]));
+});
