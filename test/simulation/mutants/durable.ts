@@ -8,6 +8,8 @@ const TIMERS = 'engine/machine/durable/timers.ts';
 const SIGNAL = 'engine/machine/durable/signal.ts';
 const PATTERN = 'engine/patterns/durable.ts';
 const JOURNAL = 'engine/patterns/journal.ts';
+const DEPLOY_CHECK = 'client/durable/deploy-check.ts';
+const IF_RUNNING = 'return isRunning(draft.state) ? recordProgress';
 
 function mutant(
   name: string,
@@ -27,8 +29,8 @@ export const DURABLE_MUTANTS: readonly Mutant[] = [
   ]),
   mutant('commitInRollback', 5, 'a commit point is recorded after a cancellation', [
     CHECKPOINT,
-    'isRunning ? commit(draft, event) : undefined',
-    'commit(draft, event)',
+    IF_RUNNING,
+    `return event.type === 'commit' || isRunning(draft.state) ? recordProgress`,
   ]),
   mutant('forgetCommit', 1, 'a commit point is not stored', [
     'engine/state/record-codec.ts',
@@ -42,7 +44,7 @@ export const DURABLE_MUTANTS: readonly Mutant[] = [
   ]),
   mutant('pollWhileAsleep', 1, 'a sleeping workflow is called back again and again', [
     CHECKPOINT,
-    'openTimers(draft.transaction).length > 0 ? undefined : timeMs',
+    'openTimers(transaction).length > 0 ? undefined : timeMs',
     'timeMs + 100',
   ]),
   mutant('signalWakesNobody', 1, 'a signal does not make its workflow due', [
@@ -61,7 +63,7 @@ export const DURABLE_MUTANTS: readonly Mutant[] = [
     'a wait times out although its signal was accepted',
     [
       JOURNAL,
-      "op === 'wait' && isSignalled(branchId) ? undefined : timerEndMs(progress)",
+      "op === 'wait' && isSignalled(name) ? undefined : timerEndMs(progress)",
       'timerEndMs(progress)',
     ],
     [TIMERS, 'if (signalMs < endMs && (hasFired || !isCaughtUp))', 'if (false)'],
@@ -79,8 +81,8 @@ export const DURABLE_MUTANTS: readonly Mutant[] = [
   ),
   mutant('stepAfterCancel', 1, 'a step is recorded after the rollback has begun', [
     CHECKPOINT,
-    'isRunning ? begin(draft, event) : undefined',
-    'begin(draft, event)',
+    IF_RUNNING,
+    `return event.type === 'step' || isRunning(draft.state) ? recordProgress`,
   ]),
   mutant('compensateForwards', 1, 'the first step is compensated first', [
     JOURNAL,
@@ -109,8 +111,8 @@ export const DURABLE_MUTANTS: readonly Mutant[] = [
   ]),
   mutant('replayBackwards', 1, 'a replay delivers the recorded results in another order', [
     'client/durable/execution.ts',
-    'this.#undelivered.findIndex(',
-    'this.#undelivered.findLastIndex(',
+    'this.#journal.undelivered.findIndex(',
+    'this.#journal.undelivered.findLastIndex(',
   ]),
 ];
 
@@ -126,14 +128,20 @@ export const DURABLE_GUARD_MUTANTS: readonly GuardMutant[] = [
     what: 'a run is suspended by the checkpoint that ends its timer',
     testFile: MACHINE_TEST,
     testName: 'not suspended by the checkpoint',
-    edits: [{ file: CHECKPOINT, replace: 'hasFired || isBehind', by: 'isBehind' }],
+    edits: [
+      {
+        file: CHECKPOINT,
+        replace: 'isCaughtUp) || isBehind',
+        by: 'isCaughtUp) && false || isBehind',
+      },
+    ],
   },
   {
     name: 'wakeAtLatestRetry',
     what: 'a suspended workflow is due at the latest of its retries',
     testFile: MACHINE_TEST,
     testName: 'earliest of its retries',
-    edits: [{ file: CHECKPOINT, replace: 'Math.min(...retries', by: 'Math.max(...retries' }],
+    edits: [{ file: CHECKPOINT, replace: 'Math.min(...rows', by: 'Math.max(...rows' }],
   },
   {
     name: 'endRollbackUnderLease',
@@ -154,7 +162,11 @@ export const DURABLE_GUARD_MUTANTS: readonly GuardMutant[] = [
     testFile: OUTAGES_TEST,
     testName: 'the last of all is late',
     edits: [
-      { file: 'client/durable/execution.ts', replace: ' || this.#lateSignals.has(name)', by: '' },
+      {
+        file: 'client/durable/execution.ts',
+        replace: ' || this.#journal.lateSignals.has(name)',
+        by: '',
+      },
     ],
   },
   {
@@ -164,7 +176,7 @@ export const DURABLE_GUARD_MUTANTS: readonly GuardMutant[] = [
     testName: 'with another payload stops',
     edits: [
       {
-        file: 'client/durable/execution.ts',
+        file: DEPLOY_CHECK,
         replace: 'return skipped && skipOf(skipped, added[0]?.name);',
         by: 'return undefined;',
       },
@@ -175,9 +187,7 @@ export const DURABLE_GUARD_MUTANTS: readonly GuardMutant[] = [
     what: 'a strict workflow runs an inserted step for past iterations',
     testFile: DEPLOYS_TEST,
     testName: 'stops a strict workflow',
-    edits: [
-      { file: 'client/durable/execution.ts', replace: 'workflow.strict === true ||', by: '' },
-    ],
+    edits: [{ file: DEPLOY_CHECK, replace: 'workflow.strict === true ||', by: '' }],
   },
   {
     name: 'patchChangesValue',
@@ -197,7 +207,7 @@ export const DURABLE_GUARD_MUTANTS: readonly GuardMutant[] = [
     what: 'a worker with a patch repeats the work of one without it',
     testFile: DEPLOYS_TEST,
     testName: 'stops a worker that still has it',
-    edits: [{ file: 'client/durable/execution.ts', replace: 'this.#patches.size > 0 ||', by: '' }],
+    edits: [{ file: DEPLOY_CHECK, replace: 'hasMetPatch ||', by: '' }],
   },
   {
     name: 'markerIsNotStrict',
@@ -206,8 +216,8 @@ export const DURABLE_GUARD_MUTANTS: readonly GuardMutant[] = [
     testName: 'instead of running a step that it drops',
     edits: [
       {
-        file: 'client/durable/execution.ts',
-        replace: ' || [...this.#recorded.values()].some(isMarker)',
+        file: DEPLOY_CHECK,
+        replace: ' || [...this.#journal.recorded.values()].some(isMarker)',
         by: '',
       },
     ],
@@ -219,7 +229,7 @@ export const DURABLE_GUARD_MUTANTS: readonly GuardMutant[] = [
     testName: 'only the real result of an inserted step',
     edits: [
       {
-        file: 'client/durable/execution.ts',
+        file: DEPLOY_CHECK,
         replace: 'added.every(({ name }) => this.#inserted.has(name))',
         by: 'this.#inserted.size > 0',
       },
@@ -240,8 +250,8 @@ export const DURABLE_GUARD_MUTANTS: readonly GuardMutant[] = [
     edits: [
       {
         file: 'client/durable/execution.ts',
-        replace: 'if (step.work !== undefined && !isDelivered) return',
-        by: 'if (step.work === undefined && !isDelivered) return',
+        replace: 'if (hasEffect(step) && !isDelivered) return',
+        by: 'if (!hasEffect(step) && !isDelivered) return',
       },
     ],
   },

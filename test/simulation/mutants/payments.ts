@@ -127,7 +127,7 @@ export const PAYMENT_MUTANTS: readonly Mutant[] = [
     'a workflow that succeeds refunds the card that was declined',
     1,
     {
-      file: 'engine/machine/durable/checkpoint.ts',
+      file: 'engine/machine/durable/draft.ts',
       replace: "step?.status === 'failed' && step.key === undefined",
       by: "step?.status === 'failed'",
     },
