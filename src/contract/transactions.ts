@@ -13,7 +13,10 @@ export const hold = z
   .describe('Why calls to the target are being held.');
 
 const texts = z.record(z.string(), z.string());
-const stepName = z.string().nullable().describe('The name of its step, in a saga or a message.');
+const stepName = z
+  .string()
+  .nullable()
+  .describe('The name of its step, in a saga, a message or a typed workflow.');
 const naming = {
   name: z.string().nullable().describe('The name that its client gave it, or that of a workflow.'),
   labels: texts,
@@ -38,11 +41,26 @@ const obstacle = z
   .nullable()
   .describe('The first row on which it is stuck. Null means that it is not stuck.');
 
+const activity = {
+  activity: z
+    .enum(['running', 'sleeping', 'waiting'])
+    .optional()
+    .describe('What a typed workflow is doing. Absent in a rollback, and after its end.'),
+  waitingOn: z
+    .enum(['signal', 'child', 'parent'])
+    .optional()
+    .describe('Present while it is waiting. A child that has returned waits for its parent.'),
+};
+
 const summary = z.object({
   gid: z.string(),
   ...naming,
   type: transactionType,
   status: transactionStatus,
+  ...activity,
+  parentGid: z.string().optional().describe('The workflow that started this one as a child.'),
+  run: z.int().optional().describe('Counts the runs of a workflow that has continued as new.'),
+  runOf: z.string().optional().describe('This is an earlier run of the workflow with that gid.'),
   protocol: z.enum(['http', 'grpc', 'json-rpc']),
   createdMs: time,
   updatedMs: time,
@@ -95,9 +113,13 @@ const row = z.object({
   status: z.enum(['prepared', 'succeed', 'failed']),
   awaited: z
     .boolean()
-    .describe('Whether the transaction waits for this call, sleep or signal now.'),
+    .describe('Whether the transaction waits for this call, sleep, signal or child now.'),
   wanted: z.boolean().describe('Whether this compensation has been decided.'),
   committed: z.literal(true).optional().describe('A commit point has made this step final.'),
+  exhausted: z.literal(true).optional().describe('This optional step has used up its attempts.'),
+  cleanup: z.literal(true).optional().describe('This compensation has no step (flow.onRollback).'),
+  inherited: z.literal(true).optional().describe('An earlier run left this row unfinished.'),
+  childGid: z.string().optional().describe('Of a `child` or `join` row.'),
   after: z.array(rowNumber).describe('The rows that come before it, if they are called at all.'),
   compensates: rowNumber.nullable().describe('The row that it undoes, or in whose place it runs.'),
   createdMs: time,
@@ -161,7 +183,9 @@ export const TRANSACTION_ENDPOINTS = {
       explanation,
       concurrent: z.boolean(),
       timeoutMs: z.number().nullable().describe('Measured from creation.'),
-      requestTimeoutMs: z.number(),
+      requestTimeoutMs: z
+        .number()
+        .describe("Of the cluster's calls. The steps of a typed workflow have their own."),
       retryIntervalMs: z.number(),
       retryLimit: z.int().nullable(),
       traceId: z.string().optional().describe('Trace id, if the transaction is sampled.'),
@@ -177,6 +201,16 @@ export const TRANSACTION_ENDPOINTS = {
           result: z.string(),
         })
         .nullable(),
+      earlierRuns: z
+        .array(z.object({ run: z.int(), gid: z.string() }))
+        .optional()
+        .describe('The last ten, newest first. Each is deleted when its retention ends.'),
+      awaitedChildren: z
+        .array(
+          z.object({ gid: z.string(), status: transactionStatus, ...activity, stuck: z.boolean() }),
+        )
+        .optional()
+        .describe('The first 50 children in these rows that the workflow waits for.'),
       rows: z.array(row),
       nextRow: rowNumber
         .nullable()
@@ -194,6 +228,7 @@ export const TRANSACTION_ENDPOINTS = {
       ...naming,
       type: transactionType,
       status: transactionStatus,
+      ...activity,
       obstacle,
       url: z.string().nullable().describe('URL of the stuck call, without credentials and query.'),
       nowMs: time,

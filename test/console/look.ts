@@ -2,9 +2,11 @@
 //
 //   node --import tsx test/console/look.ts FOLDER / /stuck,360,dark '/transaction?gid=order-1,zh,viewer' '/stuck,click=Retry'
 //
-// TARGET in an address stands for the service that fails. The typed workflow flow-1 waits for a signal, and flow-2 is stuck.
+// TARGET in an address stands for the service that fails. The typed workflow flow-1 waits for a signal, flow-2 is stuck,
+// and payout-1 runs the last of 1,000 steps.
 
 import { join } from 'node:path';
+import { startPayouts } from './lib/payout.ts';
 import { startProgram } from './lib/program.ts';
 import { seedShop } from './lib/shop.ts';
 import { startStage } from './lib/stage.ts';
@@ -14,7 +16,9 @@ const DRAWN_AFTER_MS = 2_000;
 const [folder = '.', ...wishes] = process.argv.slice(2);
 const stage = await startStage();
 const program = await startProgram(stage);
+const payouts = await startPayouts(stage);
 try {
+  const payout = await payouts.start('payout-1', { sellers: 1_000, declined: 988, slow: 997 });
   program.payments.fail({ status: 503, body: 'the ledger is locked' });
   await program.start('flow-1', 'lamp', { customer: '4711' });
   await stage.v1('POST /v1/transactions/{gid}/signal', {
@@ -49,7 +53,8 @@ try {
     console.log(path, wish, ...problems);
     await page.context().close();
   }
+  await payout.cancel();
 } finally {
-  await program.close();
+  await Promise.all([program.close(), payouts.close()]);
   await stage.close();
 }

@@ -7,8 +7,11 @@ import {
   CircleX,
   Clock,
   Crown,
+  Hourglass,
   Info,
   type LucideIcon,
+  Moon,
+  Repeat,
   TriangleAlert,
   Undo2,
 } from 'lucide-react';
@@ -34,6 +37,9 @@ const BADGES: readonly (readonly [Tone, LucideIcon, readonly string[]])[] = [
     ['succeed', 'success', 'healthy', 'well', 'done', 'ended', 'delivered', 'passed'],
   ],
   ['info', CircleDot, ['submitted', 'running', 'releasing', 'ongoing', 'begun']],
+  ['good', Repeat, ['continued']],
+  ['info', Moon, ['sleeping']],
+  ['info', Hourglass, ['waiting']],
   ['info', Crown, ['leader']],
   ['warn', Undo2, ['aborting']],
   [
@@ -90,6 +96,15 @@ export function Status({ value }: { value: string }) {
       {terms.status(value)}
     </Badge>
   );
+}
+
+/** A typed workflow is `prepared` all its life, so it says what it is doing instead. */
+export function TransactionStatus({
+  of: { status, activity, runOf },
+}: {
+  of: { status: string; activity?: string; runOf?: string };
+}) {
+  return <Status value={runOf === undefined ? (activity ?? status) : 'continued'} />;
 }
 
 export function ErrorKind({ kind }: { kind: string }) {

@@ -15,6 +15,7 @@ import {
 } from '../text.ts';
 import { columnIfUsed, type Lines, type View } from '../view.ts';
 import { FILTER_OPTIONS, filterOf, GID } from './filter.ts';
+import { activityText, lineageFacts, relatives, rowNote, rowStatus } from './workflow-text.ts';
 
 type Summary = AnswerOf<'GET /v1/transactions'>['transactions'][number];
 type Detail = AnswerOf<'GET /v1/transactions/{gid}'>;
@@ -100,7 +101,7 @@ const list = command({
         gid: ({ gid }) => gid,
         ...columnIfUsed(transactions, 'name', ({ name }) => name),
         type: ({ type }) => type,
-        status: ({ status }) => view.state(status),
+        status: ({ status, activity }) => view.state(activity ?? status),
         age: ({ createdMs }) => durationText(nowMs - createdMs),
         tries: ({ attemptCount }) => attemptCount,
         'stuck on': ({ obstacle }) =>
@@ -158,7 +159,12 @@ function remedies(stuck: Stuck, url: string | null | undefined) {
   };
 }
 
-function showRows({ rows, nowMs }: Detail, view: View): Lines {
+function showRows(detail: Detail, view: View): Lines {
+  const { nowMs } = detail;
+  // The steps of a typed workflow have their names as branch ids, which is what repairs take.
+  const rows = detail.rows.map((row) =>
+    row.stepName !== null && detail.rows[0]?.op === 'resume' ? { ...row, stepName: null } : row,
+  );
   const attempts = rows
     .flatMap(({ branchId, stepName, op, attempts: made }) =>
       made.map((one) => ({ ...one, step: [branchId, stepName, op].filter(Boolean).join(' ') })),
@@ -172,10 +178,10 @@ function showRows({ rows, nowMs }: Detail, view: View): Lines {
           branch: ({ branchId }) => branchId,
           ...columnIfUsed(rows, 'name', ({ stepName }) => stepName),
           op: ({ op }) => op,
-          status: ({ status, awaited, committed }) =>
-            awaited ? view.colors.yellow('awaited') : view.state(committed ? 'committed' : status),
+          status: (row) => rowStatus(row, detail, view),
           tries: ({ attemptCount }) => attemptCount,
           'next retry': ({ nextTryMs }) => view.when(nextTryMs, nowMs),
+          ...columnIfUsed(rows, 'note', (row) => rowNote(row, nowMs, view)),
           url: ({ url }) => url,
         },
       ),
@@ -204,6 +210,12 @@ function showRows({ rows, nowMs }: Detail, view: View): Lines {
   ];
 }
 
+function withPage(detail: Detail, { rows, nextRow, awaitedChildren: more }: Detail): Detail {
+  const { awaitedChildren: before } = detail;
+  const awaitedChildren = more === undefined ? before : [...(before ?? []), ...more];
+  return { ...detail, rows: [...detail.rows, ...rows], nextRow, awaitedChildren };
+}
+
 const show = command({
   name: 'txn show',
   summary: 'Show a transaction with its steps, attempts and repairs.',
@@ -215,13 +227,16 @@ const show = command({
   },
   prints: ['transaction'],
   async run(input, { cluster }) {
-    const detail = await cluster.call('GET /v1/transactions/{gid}', input);
-    const rows = [...detail.rows];
-    for (let page = detail; page.nextRow !== null; rows.push(...page.rows)) {
-      page = await cluster.call('GET /v1/transactions/{gid}', { ...input, fromRow: page.nextRow });
+    const read = (fromRow?: number) =>
+      cluster.call('GET /v1/transactions/{gid}', { ...input, fromRow });
+    let detail = await read();
+    while (detail.nextRow !== null) {
+      const page = await read(detail.nextRow);
+      // A continue-as-new has replaced the rows.
+      detail = page.run === detail.run ? withPage(detail, page) : await read();
     }
     const repairs = await cluster.call('GET /v1/transactions/{gid}/repairs', { gid: input.gid });
-    return { ...detail, ...repairs, rows, nextRow: null };
+    return { ...detail, ...repairs };
   },
   show(detail, view) {
     const { gid, type, status, protocol, createdMs, finishedMs, timeoutMs, forced, data } = detail;
@@ -231,7 +246,8 @@ const show = command({
         name: detail.name,
         labels: pairsText(detail.labels, '=', ', '),
         type: `${detail.concurrent ? 'concurrent ' : ''}${type} over ${protocol}`,
-        status: view.state(status),
+        status: activityText(detail) ?? view.state(status),
+        ...lineageFacts(detail),
         created: `${timeText(createdMs)}, ${durationText(detail.nowMs - createdMs)} ago`,
         finished: finishedMs && timeText(finishedMs),
         timeout: timeoutMs && durationText(timeoutMs),
@@ -259,7 +275,10 @@ const show = command({
         '',
         'Responses and reasons are hidden, because you lack the permission payload:read.',
       ],
-      view.next(remedies(detail, detail.rows[detail.obstacle?.row ?? -1]?.url)),
+      view.next({
+        ...remedies(detail, detail.rows[detail.obstacle?.row ?? -1]?.url),
+        ...relatives(detail),
+      }),
     ];
   },
 });

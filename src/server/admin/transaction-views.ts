@@ -35,9 +35,12 @@ import {
   nameOfTransaction,
   payloadBytes,
   shownUrl,
+  stepNameOf,
   stepOptionsOf,
   type Transaction,
 } from '../../engine/transaction/index.ts';
+import { earlierRunsView, lineageView, rowDetailsView } from './lineage-views.ts';
+import { activityOf } from './workflow-activity.ts';
 
 type Summary = AnswerOf<'GET /v1/transactions'>['transactions'][number];
 type Detail = AnswerOf<'GET /v1/transactions/{gid}'>;
@@ -77,12 +80,25 @@ export function summaryView(transaction: Transaction, circumstances: Circumstanc
     rowCounts: { all: branches.length, succeeded: countOf('succeed'), failed: countOf('failed') },
     attemptCount: branches.reduce((most, row) => Math.max(most, row.attemptCount), 0),
     obstacle: obstacleView(transaction, circumstances),
+    ...activityOf(transaction, circumstances.nowMs),
+    ...lineageView(transaction),
   };
+}
+
+export function childView(
+  child: Transaction,
+  { nowMs, isHeld }: Circumstances,
+): NonNullable<Detail['awaitedChildren']>[number] {
+  const { gid, status } = child.state;
+  const stuck = obstacleOf(child, nowMs, isHeld) !== undefined;
+  return { gid, status, stuck, ...activityOf(child, nowMs) };
 }
 
 function isStep(transaction: Transaction, row: number): boolean {
   const op = transaction.definition.branches[row]?.op;
-  return op === 'resume' ? isFailing(transaction, row) : op !== 'result' && op !== 'signal';
+  return op === 'resume'
+    ? isFailing(transaction, row)
+    : op !== 'result' && op !== 'signal' && op !== 'join';
 }
 
 function obstacleView(
@@ -98,7 +114,7 @@ function obstacleView(
   return {
     row,
     branchId,
-    stepName: stepNameOf(transaction, row ?? -1) ?? null,
+    stepName: nameOfStep(transaction, row ?? -1) ?? null,
     op,
     target: target || null,
     errorKind,
@@ -111,10 +127,11 @@ function obstacleView(
 }
 
 /** The steps of a durable workflow have their names as branch ids. */
-function stepNameOf(transaction: Transaction, row: number): string | undefined {
+function nameOfStep(transaction: Transaction, row: number): string | undefined {
   const { definition } = transaction;
+  const branch = definition.branches[row];
   return isDurable(transaction) && row > 0
-    ? definition.branches[row]?.branchId
+    ? branch && stepNameOf(branch.branchId)
     : stepOptionsOf(definition, row)?.name;
 }
 
@@ -135,7 +152,7 @@ export function exampleView(
   if (transaction === undefined || row === undefined || progress === undefined)
     return { step: null, answer: null };
   const answer = showsTexts ? lastAttempt(progress)?.detail : undefined;
-  return { step: stepNameOf(transaction, row) ?? null, answer: answer || null };
+  return { step: nameOfStep(transaction, row) ?? null, answer: answer || null };
 }
 
 export function explanationView(
@@ -183,6 +200,7 @@ export function detailView(
           },
     redacted: !shown.texts,
     data: shown.payloads ? { headers: options.branchHeaders, customData, result } : null,
+    earlierRuns: earlierRunsView(transaction),
     ...rowsView(transaction, nowMs, shown),
     nowMs,
   };
@@ -218,6 +236,7 @@ function rowsView(
       after,
       compensates,
       ...progressView(progress, awaited.has(row), shown),
+      ...rowDetailsView(progress),
       ...(awaitsOperator(state) ? { nextTryMs: null } : {}),
       untilMs: isTimer(branch.op) ? timerEndMs(progress) : undefined,
       payloadBytes: payload?.length ?? 0,
@@ -228,12 +247,14 @@ function rowsView(
   }
 }
 
-/** The steps and timers of a durable workflow that have begun, and have no result yet. */
+/** The steps, children and timers of a durable workflow that have begun, and have no result yet. */
 function openSteps(transaction: Transaction): readonly number[] {
   const { definition, state } = transaction;
   if (!isDurable(transaction) || state.status !== 'prepared') return [];
   return definition.branches.flatMap(({ op }, row) =>
-    (op === 'action' || isTimer(op)) && state.branches[row]?.status === 'prepared' ? [row] : [],
+    (op === 'action' || op === 'child' || isTimer(op)) && state.branches[row]?.status === 'prepared'
+      ? [row]
+      : [],
   );
 }
 
@@ -242,14 +263,14 @@ function stepView(
   row: number,
   shown: Shown,
 ): Pick<Row, 'stepName' | 'headers' | 'inputs' | 'idempotencyKey' | 'needsResponse' | 'values'> {
-  const { name = null, headers, inputs, compensateInputs } = stepOptionsOf(definition, row) ?? {};
+  const { headers, inputs, compensateInputs } = stepOptionsOf(definition, row) ?? {};
   const more = definition.branches[row]?.op === 'compensate' ? compensateInputs : undefined;
   const progress = state.branches[row];
   const isKeyed = progress?.key !== undefined;
   const isResult =
     isKeyed && definition.type === 'workflow' && definition.branches[row]?.op === 'action';
   return {
-    stepName: name,
+    stepName: nameOfStep({ definition, state }, row) ?? null,
     idempotencyKey: isKeyed ? keyTextOf({ definition, state }, row) : undefined,
     inputs: more === undefined ? inputs : { ...inputs, ...more },
     needsResponse: isResult || valuesIn(definition, row, '') !== undefined ? true : undefined,

@@ -11,8 +11,9 @@ import { shownUrl, type Transaction } from '../../engine/transaction/index.ts';
 import { shownValue } from '../dtm/index.ts';
 import { FewAtATime, requestSlice } from '../http/pacing.ts';
 import { ApiError, type Call, type Handlers } from './call.ts';
+import { awaitedChildren } from './lineage-views.ts';
 import { withTargetName } from './targets.ts';
-import { detailView, explanationView, summaryView } from './transaction-views.ts';
+import { childView, detailView, explanationView, summaryView } from './transaction-views.ts';
 
 export function transactionHandlers() {
   const lists = new FewAtATime({ atOnceMax: 2, waitingMax: 64 });
@@ -74,10 +75,9 @@ export function transactionHandlers() {
         const transaction = await load(call, gid, payloads);
         if (payloads) await call.auditReveal(gid, reason);
         const now = await circumstancesOf(transaction, call);
-        return {
-          ...detailView(transaction, now, { texts, payloads, fromRow }),
-          index,
-        };
+        const detail = detailView(transaction, now, { texts, payloads, fromRow });
+        const children = await childViews(call, awaitedChildren(transaction, detail.rows), now);
+        return { ...detail, awaitedChildren: children, index };
       });
     },
 
@@ -89,7 +89,10 @@ export function transactionHandlers() {
 async function explained(call: Call, gid: string) {
   const transaction = await load(call, gid, false);
   const now = await circumstancesOf(transaction, call);
-  const { name, labels, type, status, obstacle } = summaryView(transaction, now);
+  const { name, labels, type, status, activity, waitingOn, obstacle } = summaryView(
+    transaction,
+    now,
+  );
   const branch = transaction.definition.branches[obstacle?.row ?? -1];
   const url = branch === undefined ? null : shownUrl(branch.url);
   return {
@@ -98,11 +101,25 @@ async function explained(call: Call, gid: string) {
     labels,
     type,
     status,
+    activity,
+    waitingOn,
     ...explanationView(transaction, now),
     obstacle,
     url,
     nowMs: now.nowMs,
   };
+}
+
+async function childViews({ replica }: Call, gids: readonly string[], now: Circumstances) {
+  if (gids.length === 0) return undefined;
+  const timeSlice = requestSlice();
+  const views = [];
+  for (const gid of gids) {
+    await timeSlice.yieldIfOver();
+    const child = await readTransaction(replica.store.reader, gid, 'withoutPayloads');
+    if (child !== undefined) views.push(childView(child, now));
+  }
+  return views;
 }
 
 async function circumstancesOf(transaction: Transaction, call: Call): Promise<Circumstances> {

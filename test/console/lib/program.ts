@@ -34,6 +34,23 @@ export async function startProgram(stage: Stage, name = 'order', idempotency?: '
       await flow.sleep('cool-off', '2h');
     },
   });
+  const { url, worker, close } = await startWorker(stage, [order]);
+  return {
+    url,
+    stock,
+    payments,
+    /** With a message, the function throws it. */
+    bug,
+    start: (gid: string, item = 'lamp', labels: Record<string, string> = {}) =>
+      worker.start(order, { item }, { gid, labels }),
+    close,
+  };
+}
+
+export async function startWorker(
+  stage: Stage,
+  workflows: Parameters<DtmClient['worker']>[0]['workflows'],
+) {
   const server = createServer((request, response) => {
     void worker
       .serveCallback(request.url!)
@@ -44,22 +61,14 @@ export async function startProgram(stage: Stage, name = 'order', idempotency?: '
   const client = new DtmClient({ endpoints: stage.cluster.nodes.map((node) => node.url) });
   const worker = client.worker({
     callback: `${url}/assent`,
-    workflows: [order],
+    workflows,
     verifyCallback: false,
     onError: () => undefined,
   });
-  return {
-    url,
-    stock,
-    payments,
-    /** With a message, the function throws it. */
-    bug,
-    start: (gid: string, item = 'lamp', labels: Record<string, string> = {}) =>
-      worker.start(order, { item }, { gid, labels }),
-    async close(): Promise<void> {
-      await worker.close();
-      client.close();
-      server.close().closeAllConnections();
-    },
+  const close = async (): Promise<void> => {
+    await worker.close();
+    client.close();
+    server.close().closeAllConnections();
   };
+  return { url, worker, close };
 }

@@ -19,12 +19,13 @@ import {
 } from '../../ui/index.ts';
 import { useFormat } from '../../words/index.ts';
 import { RepairButton, type RepairProps } from './actions.tsx';
+import { BADGES } from './badges.ts';
 import { curlOf, isPlainHttp } from './curl.ts';
-import { BADGES } from './graph.tsx';
 import {
   type Detail,
   foldAttempts,
   inputOfWorkflow,
+  isOfProgram,
   isSpecificError,
   isTimer,
   isTypedWorkflow,
@@ -50,17 +51,18 @@ export function Call({
 }) {
   const words = useWords();
   const state = stateOf(row, detail);
-  const before = row.after
+  const isTyped = isTypedWorkflow(detail);
+  // The list of a typed workflow shows the order.
+  const before = (isTyped ? [] : row.after)
     .slice(0, NAMED_MAX)
     .flatMap((one) => detail.rows[one] ?? [])
     .map(nameOfStep);
   const edits = repairProps.repairs?.repairs.filter(({ action }) => action === 'edit-branch');
-  // Of a typed workflow, the cluster makes only the callback and the compensations.
-  const isOfProgram = isTypedWorkflow(detail) && (row.op === 'action' || isTimer(row));
-  const dataRow = isOfProgram ? resultOf(row, detail) : row;
+  const isProgram = isOfProgram(row, detail);
+  const dataRow = isProgram ? resultOf(row, detail) : row;
   const notKept = row.op === 'resume' ? 0 : row.attemptCount - row.attempts.length;
   const actions = (['edit-branch', 'resolve-branch'] as const).filter(
-    (action) => !isOfProgram || (action === 'resolve-branch' && row.idempotencyKey !== undefined),
+    (action) => !isProgram || (action === 'resolve-branch' && row.idempotencyKey !== undefined),
   );
   return (
     <Card
@@ -75,7 +77,7 @@ export function Call({
       <div className="stack">
         <div className="row">
           <Badge {...BADGES[state]}>{words.states[state]}</Badge>
-          <Place row={row} />
+          <Place row={row} detail={detail} />
           {before.length > 0 && (
             <span className="muted">
               <UntrustedText
@@ -89,6 +91,8 @@ export function Call({
             </span>
           )}
         </div>
+        {isProgram && <Timing row={row} />}
+        {row.exhausted && <p>{words.exhaustedHint}</p>}
         {row.attempts.length > 0 && <Attempts row={row} />}
         {notKept > 0 && <p className="small muted">{words.notKept(notKept)}</p>}
         <Text label={words.idempotencyKey} text={row.idempotencyKey ?? ''} />
@@ -105,7 +109,7 @@ export function Call({
 function titleOf(row: Row, detail: Detail, words: ReturnType<typeof useWords>): string {
   const { branchId, stepName, op } = row;
   if (op === 'resume') return words.callback;
-  if (isTypedWorkflow(detail)) return words.step(visible(branchId), op);
+  if (isTypedWorkflow(detail)) return words.step(visible(nameOfStep(row)), op);
   return words.call(visible(stepName === null ? branchId : `${branchId} (${stepName})`), op);
 }
 
@@ -116,8 +120,10 @@ function linesOf(pairs: Readonly<Record<string, string>> | undefined, between: s
 }
 
 /** Where a call goes, or when a timer ends. */
-function Place({ row }: { row: Row }) {
+function Place({ row, detail }: { row: Row; detail: Detail }) {
   const words = useWords();
+  if (row.op !== 'resume' && isTypedWorkflow(detail) && row.url === detail.rows[0]?.url)
+    return <span>{words.code}</span>;
   if (!isTimer(row)) return row.url === '' ? words.noUrl : <UntrustedText mono text={row.url} />;
   const endMs = row.finishedMs ?? row.untilMs;
   if (endMs === undefined) return words.noTimeout;
@@ -126,6 +132,21 @@ function Place({ row }: { row: Row }) {
     <span>
       {row.finishedMs === null ? planned : words.ended} <Time ms={endMs} absolute />
     </span>
+  );
+}
+
+export function Timing({ row: { createdMs, finishedMs } }: { row: Row }) {
+  const words = useWords();
+  return (
+    <p className="small muted">
+      {words.started} <Time ms={createdMs} absolute />
+      {finishedMs !== null && (
+        <>
+          {' · '}
+          {words.took} <Duration ms={finishedMs - createdMs} />
+        </>
+      )}
+    </p>
   );
 }
 
@@ -175,6 +196,8 @@ export function Payload({ gid, row }: { gid: string; row: Row }) {
     gcTime: 0,
   });
   const kind = (['result', 'signal', 'resume'] as const).find((op) => op === row.op) ?? 'call';
+  // After a continue-as-new, another row has this position.
+  const fetched = data?.rows[0]?.branchId === row.branchId ? data.rows[0] : undefined;
   const isShown = data !== undefined || isPending;
   return (
     <>
@@ -192,7 +215,7 @@ export function Payload({ gid, row }: { gid: string; row: Row }) {
         </span>
       </div>
       {error !== null && <ErrorNotice error={error} />}
-      {data?.rows[0] !== undefined && <Revealed detail={data} row={data.rows[0]} />}
+      {data && fetched && <Revealed detail={data} row={fetched} />}
     </>
   );
 }
@@ -273,7 +296,7 @@ export function WorkflowData({ detail }: { detail: Detail }) {
     callback && (
       <Card title={words.workflowData}>
         <div className="stack">
-          <Payload gid={detail.gid} row={callback} />
+          <Payload key={detail.run} gid={detail.gid} row={callback} />
         </div>
       </Card>
     )

@@ -9,10 +9,12 @@ import {
   Status,
   TargetLink,
   Time,
+  TransactionStatus,
   UntrustedText,
 } from '../../ui/index.ts';
 import { useFormat, useLanguage, useTerms } from '../../words/index.ts';
-import { awaitedSignals, type Detail } from './model.ts';
+import { Committed, Lineage } from './lineage.tsx';
+import { awaitedSignals, type Detail, isTypedWorkflow } from './model.ts';
 import { useWords } from './words.ts';
 
 const CAUSES: Readonly<Record<Detail['explanation']['cause'], string>> = {
@@ -35,7 +37,7 @@ function Chinese({ detail }: { detail: Detail }) {
   const terms = useTerms();
   const format = useFormat();
   const sentences = [
-    `该 ${type} 事务（${terms.status(status)}）${forced === null ? CAUSES[cause] : '已被强制终止，不会再调用或补偿任何分支。'}`,
+    `该 ${type} 事务（${terms.status(detail.activity ?? status)}）${forced === null ? CAUSES[cause] : '已被强制终止，不会再调用或补偿任何分支。'}`,
   ];
   if (obstacle !== null && obstacle.row !== null) {
     const { branchId, stepName, op, target, attemptCount, errorKind } = obstacle;
@@ -74,7 +76,10 @@ export function Explanation({ detail }: { detail: Detail }) {
       aria-label={words.explanation}
     >
       <div className="row">
-        <Status value={detail.status} />
+        {(obstacle === null || detail.activity !== 'running') && <TransactionStatus of={detail} />}
+        {detail.waitingOn !== undefined && (
+          <span className="muted">{words.waitingOn[detail.waitingOn]}</span>
+        )}
         {obstacle !== null && (
           <>
             <Status value={obstacle.hold ?? 'stuck'} />
@@ -124,6 +129,8 @@ export function Explanation({ detail }: { detail: Detail }) {
           <UntrustedText mono text={forced.notUndone.join(', ')} />
         </p>
       )}
+      <Committed detail={detail} />
+      <Lineage detail={detail} />
       <Figures detail={detail} />
     </section>
   );
@@ -140,9 +147,12 @@ function Figures({ detail }: { detail: Detail }) {
     ),
     [words.duration]: <Duration ms={(finishedMs ?? detail.nowMs) - createdMs} />,
     [words.timeout]: <Duration ms={detail.timeoutMs} />,
-    [words.requestTimeout]: <Duration ms={detail.requestTimeoutMs} />,
-    [words.retryInterval]: <Duration ms={detail.retryIntervalMs} />,
-    [words.retryLimit]: detail.retryLimit ?? '–',
+    // Each step of a typed workflow has its own, which only the program knows.
+    ...(!isTypedWorkflow(detail) && {
+      [words.requestTimeout]: <Duration ms={detail.requestTimeoutMs} />,
+      [words.retryInterval]: <Duration ms={detail.retryIntervalMs} />,
+      [words.retryLimit]: detail.retryLimit ?? '–',
+    }),
   };
   return (
     <dl className="one-figures">

@@ -1,22 +1,11 @@
 // The steps from left to right in the order in which they run, each with its compensation below it.
 
-import {
-  Check,
-  CircleDashed,
-  CircleHelp,
-  Clock,
-  Hourglass,
-  Moon,
-  Play,
-  RotateCw,
-  X,
-} from 'lucide-react';
 import { useEffect, useRef } from 'react';
 import { ToggleButton } from 'react-aria-components';
-import { Time, UntrustedText, visible } from '../../ui/index.ts';
+import { UntrustedText, visible } from '../../ui/index.ts';
+import { BADGES } from './badges.ts';
 import {
   type Detail,
-  isTimer,
   nameOfStep,
   type Place,
   placesOf,
@@ -25,24 +14,6 @@ import {
   stateOf,
 } from './model.ts';
 import { useWords } from './words.ts';
-
-export const BADGES = {
-  succeed: { tone: 'good', icon: Check },
-  committed: { tone: 'good', icon: Check },
-  failed: { tone: 'bad', icon: X },
-  retrying: { tone: 'warn', icon: RotateCw },
-  unknown: { tone: 'warn', icon: CircleHelp },
-  due: { tone: 'info', icon: Play },
-  waiting: { tone: 'neutral', icon: Clock },
-  idle: { tone: 'neutral', icon: CircleDashed },
-  running: { tone: 'info', icon: Play },
-  sleeping: { tone: 'info', icon: Moon },
-  listening: { tone: 'info', icon: Hourglass },
-  elapsed: { tone: 'good', icon: Check },
-  signalled: { tone: 'good', icon: Check },
-  timedOut: { tone: 'warn', icon: Clock },
-  abandoned: { tone: 'neutral', icon: CircleDashed },
-} as const;
 
 export interface Drawing {
   readonly detail: Detail;
@@ -95,7 +66,7 @@ export function Graph(drawing: Drawing) {
         <ol aria-label={words.steps}>
           {places.map((place) => (
             <li key={place.step[0].row} style={{ ...at(place), width: WIDTH }}>
-              <Title row={place.step[0]} detail={drawing.detail} />
+              <Title row={place.step[0]} />
               {place.step.map((row) => (
                 <Node key={row.row} row={row} {...drawing} />
               ))}
@@ -107,22 +78,15 @@ export function Graph(drawing: Drawing) {
   );
 }
 
-function Title({ row, detail }: { row: Row; detail: Detail }) {
-  const words = useWords();
-  const { url, target, op, awaited, untilMs } = row;
-  const isCode = op === 'action' && detail.rows[0]?.op === 'resume' && url === detail.rows[0].url;
-  const path = isCode ? words.code : (/[^/:](\/[^?#]+)/.exec(url)?.[1] ?? target ?? '');
+function Title({ row }: { row: Row }) {
+  const path = /[^/:](\/[^?#]+)/.exec(row.url)?.[1] ?? row.target ?? '';
   return (
     <div className="one-step-name">
       <strong>
-        <UntrustedText mono truncate text={op === 'resume' ? words.program : nameOfStep(row)} />
+        <UntrustedText mono truncate text={nameOfStep(row)} />
       </strong>
       <span className="muted">
-        {isTimer(row) ? (
-          awaited && <Time ms={untilMs ?? null} />
-        ) : (
-          <UntrustedText truncate text={path} />
-        )}
+        <UntrustedText truncate text={path} />
       </span>
     </div>
   );
@@ -145,7 +109,7 @@ function Node({ row, detail, selected, onSelect }: Drawing & { row: Row }) {
       <span className="one-node-state">
         {words.states[state]}
         {/* The number of the attempt, as in their list. "Succeeded ×7" would read as seven payments. */}
-        {row.attemptCount > 1 && row.op !== 'resume' && ` #${row.attemptCount}`}
+        {row.attemptCount > 1 && ` #${row.attemptCount}`}
       </span>
     </ToggleButton>
   );

@@ -13,6 +13,11 @@ export function isTypedWorkflow({ rows }: Detail): boolean {
   return rows[0]?.op === 'resume';
 }
 
+/** Of a typed workflow: the program runs it, and the cluster calls nothing. */
+export function isOfProgram(row: Row, detail: Detail): boolean {
+  return isTypedWorkflow(detail) && (row.op === 'action' || isTimer(row));
+}
+
 export function isTimer({ op }: Row): boolean {
   return op === 'sleep' || op === 'wait';
 }
@@ -21,28 +26,22 @@ export function nameOfStep({ stepName, branchId }: Row): string {
   return stepName ?? branchId;
 }
 
-/** Results belong to their steps, and signals have a list. A program's callback matters only while it fails. */
-export function drawnRows({ rows, obstacle }: Detail): Row[] {
-  return rows.filter(({ row, op, awaited, attempts }) =>
-    op === 'resume'
-      ? obstacle?.row === row || (awaited && attempts.length > 0)
-      : op !== 'result' && op !== 'signal',
-  );
-}
-
 /** The row that has what a step of a typed workflow returned, or the signal that ended a wait. */
 export function resultOf({ branchId, op, status }: Row, { rows }: Detail): Row | undefined {
-  const wanted = op === 'action' ? 'result' : op === 'wait' && status === 'succeed' && 'signal';
+  const wanted =
+    op === 'action' || op === 'child'
+      ? 'result'
+      : op === 'wait' && status === 'succeed' && 'signal';
   return rows.findLast((one) => one.op === wanted && one.branchId === branchId);
 }
 
-/** The names of the open waits for which no signal has come. */
+/** The names of the open waits for which no signal has come, without the count of a repeatable one. */
 export function awaitedSignals({ rows }: Detail): string[] {
   const arrived = rows.filter(({ op, status }) => op === 'signal' && status === 'succeed');
   return rows
     .filter(({ op, awaited }) => op === 'wait' && awaited)
-    .map(({ branchId }) => branchId)
-    .filter((name) => !arrived.some(({ branchId }) => branchId === name));
+    .filter((wait) => !arrived.some(({ branchId }) => branchId === wait.branchId))
+    .map((wait) => nameOfStep(wait).replace(/#\d+$/, ''));
 }
 
 export function stepsOf(rows: readonly Row[]): Step[] {
@@ -63,13 +62,15 @@ export function stateOf(row: Row, detail: Detail) {
   const { status } = detail;
   if (isTimer(row)) return timerState(row);
   if (row.committed) return 'committed';
+  if (row.exhausted && row.status !== 'succeed') return 'exhausted';
   if (row.status !== 'prepared') return row.status;
   // A program records its step before it runs it.
   if (row.op === 'action' && row.attemptCount === 0 && isTypedWorkflow(detail))
     return row.awaited ? 'running' : 'unknown';
   if (row.awaited) return row.attemptCount > 0 ? 'retrying' : 'due';
   if (row.attemptCount > 0) return 'unknown';
-  const mayBeCalled = row.compensates === null ? status !== 'aborting' : row.wanted;
+  const isCompensation = row.compensates !== null || row.cleanup === true || row.inherited === true;
+  const mayBeCalled = isCompensation ? row.wanted : status !== 'aborting';
   return isUnfinished(status) && mayBeCalled ? 'waiting' : 'idle';
 }
 

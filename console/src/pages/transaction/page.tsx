@@ -24,24 +24,19 @@ import { WorkflowData } from './call.tsx';
 import { Explanation } from './explanation.tsx';
 import { AuditRecords, RepairList } from './history.tsx';
 import { type Detail, isTypedWorkflow } from './model.ts';
+import { withAllRows } from './row-pages.ts';
 import { SignalButton, Signals } from './signals.tsx';
 import { Steps } from './steps.tsx';
 import { useWords } from './words.ts';
+import { WorkflowSteps } from './workflow-steps.tsx';
 import './transaction.css';
 
 /** Null: there is no such transaction. */
 async function readAllRows(gid: string, signal: AbortSignal): Promise<Detail | null> {
   try {
-    let whole = await call('GET /v1/transactions/{gid}', { gid }, signal);
-    while (whole.nextRow !== null) {
-      const { rows, nextRow } = await call(
-        'GET /v1/transactions/{gid}',
-        { gid, fromRow: whole.nextRow },
-        signal,
-      );
-      whole = { ...whole, rows: [...whole.rows, ...rows], nextRow };
-    }
-    return whole;
+    return await withAllRows((fromRow) =>
+      call('GET /v1/transactions/{gid}', { gid, fromRow }, signal),
+    );
   } catch (error) {
     if (error instanceof ApiError && error.code === 'NO_SUCH_THING') return null;
     throw error;
@@ -96,7 +91,11 @@ function Transaction({ gid }: { gid: string }) {
           ) : (
             <>
               <Explanation detail={detail} />
-              <Steps detail={detail} repairProps={repairProps} />
+              {isTyped ? (
+                <WorkflowSteps detail={detail} repairProps={repairProps} />
+              ) : (
+                <Steps detail={detail} repairProps={repairProps} />
+              )}
               {isTyped && (
                 <div className="grid">
                   <Signals detail={detail} />
@@ -133,6 +132,18 @@ function Naming({ detail: { name, labels } }: { detail: Detail }) {
 
 function Missing({ gid }: { gid: string }) {
   const words = useWords();
+  const [, runOf, run] = /^(.+)~(\d+)$/s.exec(gid) ?? [];
+  if (runOf !== undefined)
+    return (
+      <Card>
+        <Empty icon={SearchX} title={words.missingRun(Number(run))}>
+          <span className="stack">
+            {words.missingRunHint}
+            <ButtonLink href={href('/transaction', { gid: runOf })}>{words.latestRun}</ButtonLink>
+          </span>
+        </Empty>
+      </Card>
+    );
   return (
     <Card>
       <Empty icon={SearchX} title={words.missing}>

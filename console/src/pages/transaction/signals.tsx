@@ -14,24 +14,39 @@ import {
   UntrustedText,
   visible,
 } from '../../ui/index.ts';
+import { BADGES } from './badges.ts';
 import { Payload } from './call.tsx';
-import { BADGES } from './graph.tsx';
 import { useJsonField } from './json-field.ts';
-import { awaitedSignals, type Detail } from './model.ts';
+import { awaitedSignals, type Detail, nameOfStep } from './model.ts';
+import { useStepWords } from './step-words.ts';
 import { useWords } from './words.ts';
+
+const LATEST_COUNT = 5;
 
 export function Signals({ detail }: { detail: Detail }) {
   const words = useWords();
   const signals = detail.rows.filter(({ op }) => op === 'signal');
+  const { allSignals } = useStepWords();
+  const [showsAll, setShowsAll] = useState(false);
   if (signals.length === 0) return null;
+  const shown = showsAll ? signals : signals.slice(-LATEST_COUNT);
   return (
-    <Card title={words.signals}>
+    <Card
+      title={words.signals}
+      actions={
+        shown.length < signals.length && (
+          <Button small onPress={() => setShowsAll(true)}>
+            {allSignals(signals.length)}
+          </Button>
+        )
+      }
+    >
       <ol className="one-records" aria-label={words.signals}>
-        {signals.map((row) => (
-          <li key={row.row} className="stack">
+        {shown.map((row) => (
+          <li key={`${detail.run} ${row.row}`} className="stack">
             <div className="row">
               <strong>
-                <UntrustedText mono text={row.branchId} />
+                <UntrustedText mono text={nameOfStep(row)} />
               </strong>
               <Badge {...BADGES[row.status === 'failed' ? 'failed' : 'succeed']}>
                 {row.status === 'failed' ? words.rejected : words.received}

@@ -6,7 +6,7 @@ import { Button, Card, Empty, NumberField } from '../../ui/index.ts';
 import type { RepairProps } from './actions.tsx';
 import { Call } from './call.tsx';
 import { Graph } from './graph.tsx';
-import { type Detail, drawnRows, needsAttention, type Row, stepsOf } from './model.ts';
+import { type Detail, needsAttention, type Row, stepsOf } from './model.ts';
 import { Timeline } from './timeline.tsx';
 import { useWords } from './words.ts';
 
@@ -17,14 +17,14 @@ const rowAt = (rows: readonly Row[], position: number | undefined) =>
 
 export function Steps({ detail, repairProps }: { detail: Detail; repairProps: RepairProps }) {
   const words = useWords();
-  const drawn = useMemo(() => drawnRows(detail), [detail]);
-  const all = useMemo(() => stepsOf(drawn), [drawn]);
-  const notable = drawn.filter(needsAttention);
+  const { rows } = detail;
+  const all = useMemo(() => stepsOf(rows), [rows]);
+  const notable = rows.filter(needsAttention);
   const current =
     detail.obstacle?.row ?? (notable.find(({ awaited }) => awaited) ?? notable[0])?.row;
   const [chosen, onSelect] = useState(current);
   const [typed, setTyped] = useState<number | null>(null);
-  const row = rowAt(drawn, chosen) ?? rowAt(drawn, current) ?? all[0]?.[0];
+  const row = rowAt(rows, chosen) ?? rowAt(rows, current) ?? all[0]?.[0];
   if (row === undefined)
     return (
       <Card>

@@ -4,7 +4,7 @@ import { ToggleButton } from 'react-aria-components';
 import { Empty, UntrustedText } from '../../ui/index.ts';
 import { useFormat, useTerms } from '../../words/index.ts';
 import type { Drawing } from './graph.tsx';
-import { isSpecificError, isTimer, nameOfStep, type Row } from './model.ts';
+import { isSpecificError, nameOfStep, type Row } from './model.ts';
 import { useWords } from './words.ts';
 
 const OUTCOMES = {
@@ -14,15 +14,14 @@ const OUTCOMES = {
   unknown: { tone: 'warn', sign: '!' },
 };
 
-const startOf = (row: Row) =>
-  isTimer(row) ? row.createdMs : (row.attempts[0]?.atMs ?? row.finishedMs ?? Number.MAX_VALUE);
+const startOf = (row: Row) => row.attempts[0]?.atMs ?? row.finishedMs ?? Number.MAX_VALUE;
 
 export function Timeline({ detail, steps, selected, onSelect }: Drawing) {
   const words = useWords();
   const format = useFormat();
   const rows = steps
     .flat()
-    .filter((row) => row.attemptCount > 0 || row.awaited || isTimer(row) || row.finishedMs !== null)
+    .filter((row) => row.attemptCount > 0 || row.awaited || row.finishedMs !== null)
     .sort((one, other) => startOf(one) - startOf(other));
   if (rows.length === 0) return <Empty title={words.noCalls} />;
   const ends = rows.flatMap(({ attempts }) => attempts.map((one) => one.atMs + one.durationMs));
@@ -47,10 +46,7 @@ export function Timeline({ detail, steps, selected, onSelect }: Drawing) {
               isSelected={row.row === selected}
               onChange={() => onSelect(row.row)}
             >
-              <UntrustedText
-                truncate
-                text={`${row.op === 'resume' ? words.program : nameOfStep(row)} ${row.op}`}
-              />
+              <UntrustedText truncate text={`${nameOfStep(row)} ${row.op}`} />
               <Track row={row} share={share} />
             </ToggleButton>
           </li>
@@ -101,9 +97,7 @@ function Track({ row, share }: { row: Row; share: (ms: number) => number }) {
           style={{ left: `${to}%` }}
         />
       )}
-      {row.awaited && !isTimer(row) && (
-        <span role="img" aria-label={words.nextTry} className="one-mark one-next" />
-      )}
+      {row.awaited && <span role="img" aria-label={words.nextTry} className="one-mark one-next" />}
     </span>
   );
 }

@@ -1,15 +1,17 @@
 // The columns of the list.
 
 import { memo } from 'react';
+import { href } from '../../data/index.ts';
 import {
   Badge,
   Checkbox,
   GidLink,
   LabelLinks,
+  Link,
   NameLink,
   Status,
-  TargetLink,
   Time,
+  TransactionStatus,
   UntrustedText,
   visible,
 } from '../../ui/index.ts';
@@ -63,7 +65,6 @@ interface LineProps {
 export const Line = memo(({ row, filter, isDeleted, position, selection }: LineProps) => {
   const isSelected = selection.gids.has(row.gid);
   const words = useWords();
-  const terms = useTerms();
   const labels = Object.entries(row.labels);
   const obstacle = isDeleted ? null : row.obstacle;
   return (
@@ -83,8 +84,10 @@ export const Line = memo(({ row, filter, isDeleted, position, selection }: LineP
       <td>
         {isDeleted ? (
           <Badge tone="neutral">{words.deleted}</Badge>
+        ) : obstacle === null ? (
+          <TransactionStatus of={row} />
         ) : (
-          <Status value={obstacle === null ? row.status : 'stuck'} />
+          <Status value="stuck" />
         )}
       </td>
       <td>
@@ -107,20 +110,7 @@ export const Line = memo(({ row, filter, isDeleted, position, selection }: LineP
         </span>
       </td>
       <td className="hide-sm">
-        {obstacle !== null && (
-          <span className="txn-cause">
-            {obstacle.hold === 'paused' ? (
-              <Status value="paused" />
-            ) : (
-              terms.errorKind(obstacle.errorKind)
-            )}
-            {row.status === 'aborting' && <Status value="aborting" />}
-            {obstacle.stepName !== null && <UntrustedText truncate text={obstacle.stepName} />}
-            <span className="hide-md">
-              <TargetLink target={obstacle.target} />
-            </span>
-          </span>
-        )}
+        {obstacle !== null && <Cause obstacle={obstacle} isAborting={row.status === 'aborting'} />}
       </td>
       <td className="txn-wide muted">{row.attemptCount}</td>
       <td className="txn-wide muted">{obstacle !== null && <Time ms={obstacle.nextTryMs} />}</td>
@@ -130,3 +120,24 @@ export const Line = memo(({ row, filter, isDeleted, position, selection }: LineP
     </tr>
   );
 });
+
+/** The target has a line of its own, because its end, the port, often tells services apart. */
+function Cause(props: { obstacle: NonNullable<Summary['obstacle']>; isAborting: boolean }) {
+  const { hold, errorKind, stepName, target } = props.obstacle;
+  const terms = useTerms();
+  const parts = [
+    hold === 'paused' ? terms.status('paused') : terms.errorKind(errorKind),
+    props.isAborting && terms.status('aborting'),
+    stepName,
+  ];
+  return (
+    <span className="txn-stuck-on">
+      <UntrustedText truncate text={parts.filter(Boolean).join(' · ')} />
+      {target !== null && (
+        <Link href={href('/target', { name: target })}>
+          <UntrustedText mono truncate text={target} />
+        </Link>
+      )}
+    </span>
+  );
+}

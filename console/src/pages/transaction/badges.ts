@@ -1,0 +1,42 @@
+// The colour and the icon of each state of a step.
+
+import {
+  Ban,
+  Check,
+  CircleDashed,
+  CircleHelp,
+  Clock,
+  Hourglass,
+  Lock,
+  Moon,
+  Play,
+  RotateCw,
+  Undo2,
+  X,
+} from 'lucide-react';
+
+export const BADGES = {
+  succeed: { tone: 'good', icon: Check },
+  committed: { tone: 'good', icon: Lock },
+  failed: { tone: 'bad', icon: X },
+  retrying: { tone: 'warn', icon: RotateCw },
+  unknown: { tone: 'warn', icon: CircleHelp },
+  due: { tone: 'info', icon: Play },
+  waiting: { tone: 'neutral', icon: Clock },
+  idle: { tone: 'neutral', icon: CircleDashed },
+  running: { tone: 'info', icon: Play },
+  sleeping: { tone: 'info', icon: Moon },
+  listening: { tone: 'info', icon: Hourglass },
+  elapsed: { tone: 'good', icon: Check },
+  signalled: { tone: 'good', icon: Check },
+  timedOut: { tone: 'warn', icon: Clock },
+  abandoned: { tone: 'neutral', icon: CircleDashed },
+  exhausted: { tone: 'bad', icon: X },
+  compensationDue: { tone: 'neutral', icon: Undo2 },
+  compensating: { tone: 'info', icon: Undo2 },
+  compensationStuck: { tone: 'warn', icon: RotateCw },
+  compensated: { tone: 'neutral', icon: Undo2 },
+  cancelling: { tone: 'info', icon: Undo2 },
+  cancelled: { tone: 'neutral', icon: Undo2 },
+  notCompensated: { tone: 'forced', icon: Ban },
+} as const;

@@ -1,0 +1,49 @@
+// What stands of a typed workflow, and the links to its parent and its other runs.
+
+import { href } from '../../data/index.ts';
+import { GidLink, Link, UntrustedText } from '../../ui/index.ts';
+import { type Detail, nameOfStep } from './model.ts';
+import { useWords } from './words.ts';
+
+export function Committed({ detail }: { detail: Detail }) {
+  const words = useWords();
+  const committed = detail.rows.filter((row) => row.committed);
+  const last = committed.at(-1);
+  return (
+    last && (
+      <p>
+        <span className="muted">{words.committed}</span>{' '}
+        <UntrustedText text={words.stands(committed.length, nameOfStep(last))} />
+      </p>
+    )
+  );
+}
+
+export function Lineage({ detail }: { detail: Detail }) {
+  const { parentGid, run, runOf, earlierRuns = [] } = detail;
+  const words = useWords();
+  const olderCount = (earlierRuns.at(-1)?.run ?? 1) - 1;
+  return (
+    <>
+      {parentGid !== undefined && (
+        <p>
+          <span className="muted">{words.parent}</span> <GidLink gid={parentGid} />
+        </p>
+      )}
+      {run !== undefined && (
+        <nav className="one-runs small" aria-label={words.runs}>
+          {runOf !== undefined && (
+            <Link href={href('/transaction', { gid: runOf })}>{words.latestRun}</Link>
+          )}
+          <span aria-current="page">{words.run(run)}</span>
+          {earlierRuns.map(({ run: earlier, gid }) => (
+            <Link key={gid} href={href('/transaction', { gid })}>
+              {words.run(earlier)}
+            </Link>
+          ))}
+          {olderCount > 0 && <span className="muted">{words.olderRuns(olderCount)}</span>}
+        </nav>
+      )}
+    </>
+  );
+}

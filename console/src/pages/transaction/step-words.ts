@@ -1,0 +1,51 @@
+import { defineWords } from '../../words/index.ts';
+
+export const useStepWords = defineWords(
+  {
+    step: 'Step',
+    state: 'State',
+    duration: 'Duration',
+    none: 'No step is recorded yet',
+    noMatch: 'No step matches',
+    find: 'Find a step',
+    show: 'Show steps',
+    filters: { all: 'All', open: 'Open', problems: 'Problems', children: 'Children' },
+    found: (count: number, all: number) =>
+      `${count.toLocaleString('en')} of ${all.toLocaleString('en')} steps`,
+    kinds: { child: 'child', sleep: 'sleep', wait: 'signal' },
+    ends: 'ends',
+    timesOut: 'times out',
+    commitPoint: 'commit point',
+    cleanup: 'cleanup',
+    inherited: 'earlier run',
+    failedAttempts: (count: number) =>
+      `${count.toLocaleString('en')} failed attempt${count === 1 ? '' : 's'}`,
+    allSignals: (count: number) => `Show all ${count.toLocaleString('en')} signals`,
+    child: (name: string) => `Child ${name}`,
+    childDeleted: 'The child has finished, and was deleted when its retention ended.',
+    slice: 'This is one slice of a fan-out. Its children are the items.',
+  },
+  {
+    step: '步骤',
+    state: '状态',
+    duration: '耗时',
+    none: '尚未记录任何步骤',
+    noMatch: '没有匹配的步骤',
+    find: '查找步骤',
+    show: '显示步骤',
+    filters: { all: '全部', open: '进行中', problems: '有问题', children: '子工作流' },
+    found: (count, all) =>
+      `${all.toLocaleString('en')} 个步骤中的 ${count.toLocaleString('en')} 个`,
+    kinds: { child: '子工作流', sleep: '休眠', wait: '信号' },
+    ends: '结束：',
+    timesOut: '超时：',
+    commitPoint: '提交点',
+    cleanup: '清理',
+    inherited: '较早的轮次',
+    failedAttempts: (count) => `${count.toLocaleString('en')} 次尝试未成功`,
+    allSignals: (count) => `显示全部 ${count.toLocaleString('en')} 个信号`,
+    child: (name) => `子工作流 ${name}`,
+    childDeleted: '该子工作流已结束，并已在保留期满后删除。',
+    slice: '这是扇出的一个分片，各个条目是它的子工作流。',
+  },
+);

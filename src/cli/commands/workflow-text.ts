@@ -1,0 +1,70 @@
+// What `assent txn show` says about a typed workflow, beyond what other transactions have.
+
+import type { AnswerOf } from '../../contract/index.ts';
+import { numberText, operand } from '../text.ts';
+import type { View } from '../view.ts';
+
+type Detail = AnswerOf<'GET /v1/transactions/{gid}'>;
+type Row = Detail['rows'][number];
+
+const AWAITED = { signal: 'a signal', child: 'a child', parent: 'its parent' };
+const OPEN_STATES: Readonly<Record<string, string>> = {
+  action: 'running',
+  child: 'running',
+  sleep: 'sleeping',
+  wait: 'waiting',
+};
+
+export function activityText({ activity, waitingOn }: Detail): string | undefined {
+  return waitingOn === undefined ? activity : `waiting for ${AWAITED[waitingOn]}`;
+}
+
+export function lineageFacts({ parentGid, run, runOf, rows }: Detail) {
+  const committed = rows.filter((row) => row.committed);
+  const last = committed.at(-1);
+  const name = last?.stepName ?? last?.branchId;
+  const steps =
+    committed.length === 1
+      ? `step ${name} stands`
+      : `${numberText(committed.length)} steps stand, up to ${name}`;
+  return {
+    parent: parentGid,
+    run: runOf === undefined ? run : `${run} of ${runOf}, which has continued as new`,
+    committed: last && steps,
+  };
+}
+
+export function rowStatus(row: Row, { rows, awaitedChildren }: Detail, view: View): string {
+  const { op, status, awaited, committed, exhausted, attemptCount, childGid } = row;
+  const { yellow } = view.colors;
+  if (committed) return 'committed';
+  if (exhausted && status !== 'succeed') return yellow('exhausted');
+  const child = awaitedChildren?.find(({ gid }) => gid === childGid);
+  if (status === 'prepared' && child?.stuck) return yellow('stuck');
+  if (!awaited) return view.state(status);
+  const state = rows[0]?.op === 'resume' && attemptCount === 0 ? OPEN_STATES[op] : undefined;
+  return state === undefined ? yellow('awaited') : (child?.activity ?? state);
+}
+
+export function rowNote(row: Row, nowMs: number, view: View): string {
+  const { op, awaited, untilMs, childGid, cleanup, inherited } = row;
+  const end = awaited ? view.when(untilMs, nowMs) : null;
+  return [
+    end && `${op === 'sleep' ? 'ends' : 'times out'} ${end}`,
+    childGid,
+    cleanup && 'cleanup',
+    inherited && 'from an earlier run',
+  ]
+    .filter(Boolean)
+    .join(', ');
+}
+
+/** Commands that show the workflows around it. */
+export function relatives({ awaitedChildren, earlierRuns, runOf }: Detail) {
+  const show = (gid: string | undefined) => gid && `txn show ${operand(gid)}`;
+  return {
+    'See the stuck child': show(awaitedChildren?.find(({ stuck }) => stuck)?.gid),
+    'See the previous run': show(earlierRuns?.[0]?.gid),
+    'See the latest run': show(runOf),
+  };
+}

@@ -1,0 +1,52 @@
+// What a durable workflow is doing. Its status is `prepared` from its start to its end. Pure.
+
+import type { AnswerOf } from '../../contract/index.ts';
+import {
+  isDurable,
+  isProgramFailing,
+  openTimers,
+  pendingSignals,
+} from '../../engine/patterns/index.ts';
+import type { Transaction } from '../../engine/transaction/index.ts';
+
+type Activity = Pick<
+  AnswerOf<'GET /v1/transactions'>['transactions'][number],
+  'activity' | 'waitingOn'
+>;
+
+const RUNNING: Activity = { activity: 'running' };
+
+/** Empty for other transactions, in a rollback, and after the end. */
+export function activityOf(transaction: Transaction, nowMs: number): Activity {
+  const { status, lineage, lease } = transaction.state;
+  if (!isDurable(transaction) || (status !== 'prepared' && status !== 'submitted')) return {};
+  if (status === 'submitted') return RUNNING;
+  if (lineage?.hasReturned) return { activity: 'waiting', waitingOn: 'parent' };
+  if (nowMs < (lease?.untilMs ?? 0) || isProgramFailing(transaction)) return RUNNING;
+  return suspendedActivity(transaction, nowMs);
+}
+
+/** One that is due to be woken counts as running. */
+function suspendedActivity(transaction: Transaction, nowMs: number): Activity {
+  const { definition, state } = transaction;
+  let hasChild = false;
+  for (const [row, { op }] of definition.branches.entries()) {
+    const { status, details } = state.branches[row] ?? {};
+    if (status !== 'prepared') continue;
+    if (op === 'action' && !details?.isExhausted) return RUNNING;
+    if (op === 'child' && details?.report !== undefined) return RUNNING;
+    hasChild ||= op === 'child';
+  }
+  const timers = openTimers(transaction);
+  const arrived = new Set(pendingSignals(transaction).map(({ name }) => name));
+  const isOver = ({ op, name, endMs }: (typeof timers)[number]): boolean =>
+    (endMs !== undefined && endMs <= nowMs) || (op === 'wait' && arrived.has(name));
+  if (timers.some(isOver)) return RUNNING;
+  if (hasChild) return { activity: 'waiting', waitingOn: 'child' };
+  // The timer that ends first, as in the explanation.
+  const [first] = timers;
+  if (first === undefined) return RUNNING;
+  return first.op === 'sleep'
+    ? { activity: 'sleeping' }
+    : { activity: 'waiting', waitingOn: 'signal' };
+}
