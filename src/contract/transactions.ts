@@ -115,7 +115,12 @@ const row = z.object({
     .boolean()
     .describe('Whether the transaction waits for this call, sleep, signal or child now.'),
   wanted: z.boolean().describe('Whether this compensation has been decided.'),
-  committed: z.literal(true).optional().describe('A commit point has made this step final.'),
+  committed: z
+    .literal(true)
+    .optional()
+    .describe(
+      'A commit point has made this step final. Of a child that was rolled back, some steps stand.',
+    ),
   exhausted: z.literal(true).optional().describe('This optional step has used up its attempts.'),
   cleanup: z.literal(true).optional().describe('This compensation has no step (flow.onRollback).'),
   inherited: z.literal(true).optional().describe('An earlier run left this row unfinished.'),

@@ -1,10 +1,11 @@
-// Makes the pictures of docs/console.md from the incident that this page describes: `npm run pictures`.
+// Makes the pictures of docs/console.md from the incident and the payout that this page describes: `npm run pictures`.
 
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Page } from 'playwright-core';
 import { settled } from './lib/inspection.ts';
 import { STUCK_ORDERS } from './lib/operator.ts';
+import { startPayouts } from './lib/payout.ts';
 import { CAUSE } from './lib/shop.ts';
 import { startStage, type Visit } from './lib/stage.ts';
 
@@ -80,6 +81,14 @@ try {
   await stuck.getByRole('button', { name: 'Retry all' }).first().click();
   await stuck.getByRole('list', { name: 'Samples' }).first().waitFor();
   await take('retry', stuck);
+  const payouts = await startPayouts(stage);
+  const gid = 'payout-march';
+  const payout = await payouts.start(gid, { sellers: 1_000, declined: 988, slow: 997 });
+  while ((await stage.v1('GET /v1/transactions/{gid}', { gid })).rowCounts.succeeded < 998)
+    await sleep(20);
+  await take('workflow', await visit(`/transaction?gid=${gid}`, { width: 1_440, height: 1_000 }));
+  await payout.cancel();
+  await payouts.close();
 } finally {
   await stage.close();
 }

@@ -2,14 +2,18 @@
 
 import type { Page } from 'playwright-core';
 import { expect, it, onTestFinished } from 'vitest';
+import { assent } from '../helpers/command.ts';
 import { button, MARKUP, shows } from './lib/changes.ts';
 import { open, stage } from './lib/harness.ts';
 import { barriers, overflows } from './lib/inspection.ts';
+import { startPayouts } from './lib/payout.ts';
 import { startProgram } from './lib/program.ts';
 
 const { seed, v1 } = stage;
 const statusOf = async (gid: string) => (await v1('GET /v1/transactions/{gid}', { gid })).status;
 const boxesOn = (page: Page) => page.locator('.one-step-name strong').allTextContents();
+const stepsOn = (page: Page) => page.locator('.flow-name > bdi').allTextContents();
+const line = (page: Page, name: RegExp) => page.getByRole('option', { name });
 const region = (page: Page, name: string) => page.getByRole('region', { name, exact: true });
 
 async function program(idempotency?: 'key') {
@@ -33,12 +37,13 @@ it('a workflow is approved after a rejected signal, blames its service, sleeps, 
   await start('flow-1', MARKUP, { customer: MARKUP });
   const page = await open('/transaction?gid=flow-1');
   const dialog = page.getByRole('dialog');
-  await expect.poll(() => boxesOn(page)).toEqual(['reserve', 'quote', 'approval']);
+  await expect.poll(() => stepsOn(page)).toEqual(['reserve', 'quote', 'approval']);
+  await shows(region(page, 'Explanation'), /^Waiting\s+for a signal/);
+  expect(await region(page, 'Explanation').innerText()).not.toMatch(/Prepared|Request timeout/);
   await shows(page.locator('.page-head'), /order\s+customer=<img/);
-  await button(page, 'approval wait Waiting').click();
+  await line(page, /^approval times out in (2 d 23 h|3 d) Waiting/).click();
   await shows(region(page, 'Step approval: wait'), /times out at \d{4}-/);
-  await shows(page.locator('.one-graph'), /approval\s+in (2 d 23 h|3 d)/);
-  await page.getByRole('button', { name: 'quote action Succeeded' }).click();
+  await line(page, /^quote Succeeded/).click();
   await button(page, 'Show the result').click();
   await shows(page.getByRole('figure', { name: 'Result' }), `{"cents":4900,"item":"${MARKUP}"}`);
   await button(page, 'Show input and result').click();
@@ -67,8 +72,11 @@ it('a workflow is approved after a rejected signal, blames its service, sleeps, 
     region(page, 'Explanation'),
     new RegExp(`charge at ${payments.url}.*locked <img`, 's'),
   );
-  expect(await boxesOn(page)).toEqual(['reserve', 'quote', 'approval', 'charge']);
+  expect(await stepsOn(page)).toEqual(['reserve', 'quote', 'approval', 'charge']);
   await expectUsable(page);
+  const stuckList = await open('/transactions?gidPrefix=flow-1');
+  const target = stuckList.getByRole('link', { name: payments.url }).locator('bdi');
+  expect(await target.evaluate((text) => text.scrollWidth - text.clientWidth)).toBe(0);
   const stuck = await open('/stuck');
   await shows(
     stuck.getByRole('article').filter({ hasText: payments.url }),
@@ -77,14 +85,18 @@ it('a workflow is approved after a rejected signal, blames its service, sleeps, 
 
   payments.heal();
   await v1('POST /v1/transactions/{gid}/retry', { gid: 'flow-1' });
-  await button(page, 'cool-off sleep Sleeping').click();
+  await line(page, /^cool-off ends in .* Sleeping/).click();
+  const list = await open('/transactions?gidPrefix=flow-1');
+  await shows(list.locator('[data-gid="flow-1"]'), /^\s*Select flow-1\s+Sleeping/);
   await shows(region(page, 'Step cool-off: sleep'), /until \d{4}-/);
   await button(page, 'Cancel the workflow').click();
   await dialog.getByLabel('Reason').fill('fraud');
   await button(dialog, 'Cancel the workflow').click();
   await expect.poll(() => statusOf('flow-1')).toBe('failed');
   expect([payments, stock].map(({ calls }) => calls.at(-1)?.path)).toEqual(['/refund', '/release']);
-  await button(page, 'cool-off sleep Abandoned').waitFor();
+  await line(page, /^cool-off sleep Abandoned/).waitFor();
+  await line(page, /^reserve Compensated/).click();
+  await shows(region(page, 'Step reserve: compensate'), 'Succeeded');
   expect(await button(page, 'Send signal').isDisabled()).toBe(true);
 });
 
@@ -94,11 +106,11 @@ it('shows the program only while it fails, and lets a viewer send nothing, in Ch
   const handle = await start('flow-2');
   const page = await open('/transaction?gid=flow-2', { as: 'viewer', locale: 'zh-CN' });
   await shows(page.getByRole('main'), /等待程序的回调.*程序抛出异常/);
-  expect(await boxesOn(page)).toEqual(['程序', 'reserve']);
+  expect(await stepsOn(page)).toEqual(['程序', 'reserve']);
   delete bug.message;
   await v1('POST /v1/transactions/{gid}/retry', { gid: 'flow-2' });
   await shows(page.getByRole('main'), '它在等待信号 approval。');
-  expect(await boxesOn(page)).toEqual(['reserve', 'quote', 'approval']);
+  expect(await stepsOn(page)).toEqual(['reserve', 'quote', 'approval']);
   for (const name of ['发送信号', '取消工作流', '显示输入和结果'])
     expect(await button(page, name).isDisabled(), name).toBe(true);
   await handle.cancel();
@@ -146,7 +158,7 @@ it("an operator records that a workflow's keyed step was refused", async () => {
   await handle.signal('approval', { approved: true });
   const page = await open('/transaction?gid=flow-keyed', { as: 'operator' });
   const dialog = page.getByRole('dialog');
-  await button(page, 'charge action Stuck').click();
+  await line(page, /^charge .*Stuck/).click();
   await button(page, 'Record the outcome').click();
   await dialog.getByLabel('Reason').fill('declined');
   const choose = async (name: string) => {
@@ -161,4 +173,57 @@ it("an operator records that a workflow's keyed step was refused", async () => {
   await button(dialog, 'Record the outcome').click();
   await expect.poll(() => statusOf('flow-keyed')).toBe('failed');
   expect(payments.calls.map(({ path }) => path)).toEqual(['/charge']);
+});
+
+it('a workflow with 1,000 steps opens at the running one, and is searched and walked by keyboard', async () => {
+  const payouts = await startPayouts(stage);
+  onTestFinished(payouts.close);
+  const gid = 'payout-1';
+  const handle = await payouts.start(gid, { sellers: 1_000, declined: 412, slow: 997 });
+  await expect
+    .poll(async () => (await stage.v1('GET /v1/transactions/{gid}', { gid })).rowCounts)
+    .toEqual({ all: 1_000, succeeded: 998, failed: 1 });
+  const page = await open(`/transaction?gid=${gid}`);
+  const selected = page.getByRole('option', { selected: true });
+  const expectInView = async (text: RegExp) => {
+    await shows(selected, text);
+    const [box, list] = [
+      await selected.boundingBox(),
+      await page.getByRole('listbox').boundingBox(),
+    ];
+    expect(box!.y).toBeGreaterThanOrEqual(list!.y);
+    expect(box!.y + box!.height).toBeLessThanOrEqual(list!.y + list!.height);
+  };
+  await expectInView(/pay-s997\s+Running/);
+  const widthOf = async (css: string) => (await selected.locator(css).boundingBox())!.width;
+  expect(await widthOf('.flow-bar')).toBeGreaterThan(3);
+  await shows(region(page, 'Explanation'), /^Running.*989 steps stand, up to pay-s990\./s);
+  await line(page, /^pay-s990 commit point Committed/).waitFor();
+  expect(await page.getByRole('option').count()).toBeLessThan(50);
+  await expectUsable(page);
+
+  for (const [key, step] of [
+    ['Home', 1],
+    ['PageDown', 17],
+    ['ArrowUp', 16],
+    ['End', 1_000],
+  ] as const) {
+    await page.getByRole('listbox').press(key);
+    await expectInView(new RegExp(`pay-s${step}\\s`));
+    await region(page, `Step pay-s${step}: action`).waitFor();
+  }
+  await page.getByRole('radio', { name: 'Problems 1' }).click();
+  await expectInView(/pay-s412\s+Failed/);
+  await page.getByRole('radio', { name: 'All 1,000' }).click();
+  await expectInView(/pay-s412\s/);
+  await page.getByLabel('Find a step').fill('S77');
+  await expect.poll(async () => (await stepsOn(page)).length).toBe(11);
+  await page.getByLabel('Find a step').fill('refund');
+  await shows(region(page, 'Steps'), 'No step matches');
+
+  const { stdout } = await assent(`txn show ${gid}`, { ASSENT_ENDPOINTS: stage.url });
+  expect(stdout).toMatch(/status +running\ncommitted +989 steps up to pay-s990\n/);
+  expect(stdout).toMatch(/pay-s997 +action +running/);
+  await handle.cancel();
+  await expect.poll(() => statusOf(gid)).toBe('failed');
 });

@@ -19,25 +19,44 @@ export function activityText({ activity, waitingOn }: Detail): string | undefine
   return waitingOn === undefined ? activity : `waiting for ${AWAITED[waitingOn]}`;
 }
 
-export function lineageFacts({ parentGid, run, runOf, rows }: Detail) {
-  const committed = rows.filter((row) => row.committed);
-  const last = committed.at(-1);
-  const name = last?.stepName ?? last?.branchId;
-  const steps =
-    committed.length === 1
-      ? `step ${name} stands`
-      : `${numberText(committed.length)} steps stand, up to ${name}`;
+export function lineageFacts(detail: Detail) {
+  const { parentGid, run, runOf } = detail;
   return {
     parent: parentGid,
     run: runOf === undefined ? run : `${run} of ${runOf}, which has continued as new`,
-    committed: last && steps,
+    committed: standingText(detail),
   };
 }
 
-export function rowStatus(row: Row, { rows, awaitedChildren }: Detail, view: View): string {
+/** A child that was rolled back is marked as committed if it has a commit point of its own. */
+function standsInPart({ op, committed, status, branchId }: Row, { rows }: Detail): boolean {
+  if (op !== 'child' || !committed) return false;
+  const isCancel = (one: Row) => one.op === 'join' && one.wanted && one.branchId === branchId;
+  return status !== 'succeed' || rows.some(isCancel);
+}
+
+/** What no rollback compensates. */
+function standingText(detail: Detail): string {
+  const marked = detail.rows.filter(({ op, committed }) => committed && op !== 'join');
+  const partCount = marked.filter((row) => standsInPart(row, detail)).length;
+  const last = marked.findLast((row) => !standsInPart(row, detail));
+  const [count, name] = [marked.length - partCount, last?.stepName ?? last?.branchId];
+  return [
+    (detail.run ?? 1) > 1 && 'the earlier runs',
+    count === 1 && `step ${name}`,
+    count > 1 && `${numberText(count)} steps up to ${name}`,
+    partCount > 0 && `part of ${numberText(partCount)} ${partCount === 1 ? 'child' : 'children'}`,
+  ]
+    .filter(Boolean)
+    .join(', ');
+}
+
+export function rowStatus(row: Row, detail: Detail, view: View): string {
+  const { rows, awaitedChildren } = detail;
   const { op, status, awaited, committed, exhausted, attemptCount, childGid } = row;
   const { yellow } = view.colors;
-  if (committed) return 'committed';
+  if (committed && op !== 'join')
+    return standsInPart(row, detail) ? yellow('partly committed') : 'committed';
   if (exhausted && status !== 'succeed') return yellow('exhausted');
   const child = awaitedChildren?.find(({ gid }) => gid === childGid);
   if (status === 'prepared' && child?.stuck) return yellow('stuck');

@@ -39,4 +39,5 @@ export const BADGES = {
   cancelling: { tone: 'info', icon: Undo2 },
   cancelled: { tone: 'neutral', icon: Undo2 },
   notCompensated: { tone: 'forced', icon: Ban },
+  partlyStands: { tone: 'warn', icon: Lock },
 } as const;

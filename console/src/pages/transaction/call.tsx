@@ -61,9 +61,7 @@ export function Call({
   const isProgram = isOfProgram(row, detail);
   const dataRow = isProgram ? resultOf(row, detail) : row;
   const notKept = row.op === 'resume' ? 0 : row.attemptCount - row.attempts.length;
-  const actions = (['edit-branch', 'resolve-branch'] as const).filter(
-    (action) => !isProgram || (action === 'resolve-branch' && row.idempotencyKey !== undefined),
-  );
+  const actions = repairsOf(row, detail);
   return (
     <Card
       title={titleOf(row, detail, words)}
@@ -104,6 +102,13 @@ export function Call({
       </div>
     </Card>
   );
+}
+
+function repairsOf(row: Row, detail: Detail): readonly ('edit-branch' | 'resolve-branch')[] {
+  if (isOfProgram(row, detail)) return row.idempotencyKey === undefined ? [] : ['resolve-branch'];
+  // It stands below its step, whose button would have the same name.
+  const isIdleUndo = isTypedWorkflow(detail) && row.compensates !== null && !row.wanted;
+  return isIdleUndo ? ['edit-branch'] : ['edit-branch', 'resolve-branch'];
 }
 
 function titleOf(row: Row, detail: Detail, words: ReturnType<typeof useWords>): string {

@@ -3,17 +3,23 @@
 import { href } from '../../data/index.ts';
 import { GidLink, Link, UntrustedText } from '../../ui/index.ts';
 import { type Detail, nameOfStep } from './model.ts';
+import { standingOf } from './step-lines.ts';
 import { useWords } from './words.ts';
 
 export function Committed({ detail }: { detail: Detail }) {
   const words = useWords();
-  const committed = detail.rows.filter((row) => row.committed);
-  const last = committed.at(-1);
+  const { earlierRuns, steps, children } = standingOf(detail);
+  const [last, child] = [steps.at(-1), children.at(-1)];
+  const sentences = [
+    earlierRuns && words.runsStand,
+    last && words.stands(steps.length, nameOfStep(last)),
+    child && words.childrenStand(children.length, nameOfStep(child)),
+  ].filter(Boolean);
   return (
-    last && (
+    sentences.length > 0 && (
       <p>
         <span className="muted">{words.committed}</span>{' '}
-        <UntrustedText text={words.stands(committed.length, nameOfStep(last))} />
+        <UntrustedText text={[...sentences, words.staysDone].join(' ')} />
       </p>
     )
   );

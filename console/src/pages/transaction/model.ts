@@ -22,6 +22,11 @@ export function isTimer({ op }: Row): boolean {
   return op === 'sleep' || op === 'wait';
 }
 
+/** A child that has failed is marked too, if some of its own steps stand. */
+export function isCommittedStep({ committed, op, status }: Row): boolean {
+  return committed === true && op !== 'join' && status === 'succeed';
+}
+
 export function nameOfStep({ stepName, branchId }: Row): string {
   return stepName ?? branchId;
 }
@@ -61,7 +66,7 @@ function timerState({ op, status, awaited }: Row) {
 export function stateOf(row: Row, detail: Detail) {
   const { status } = detail;
   if (isTimer(row)) return timerState(row);
-  if (row.committed) return 'committed';
+  if (isCommittedStep(row)) return 'committed';
   if (row.exhausted && row.status !== 'succeed') return 'exhausted';
   if (row.status !== 'prepared') return row.status;
   // A program records its step before it runs it.

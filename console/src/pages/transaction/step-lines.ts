@@ -2,7 +2,7 @@
 
 import { isUnfinished } from '../transactions/filter.ts';
 import type { BADGES } from './badges.ts';
-import { type Detail, isTimer, nameOfStep, type Row, stateOf } from './model.ts';
+import { type Detail, isCommittedStep, isTimer, nameOfStep, type Row, stateOf } from './model.ts';
 
 type State = keyof typeof BADGES;
 type Child = NonNullable<Detail['awaitedChildren']>[number];
@@ -43,6 +43,7 @@ const TROUBLED = new Set<State>([
   'unknown',
   'compensationStuck',
   'notCompensated',
+  'partlyStands',
 ]);
 
 export const LINE_FILTERS = {
@@ -81,8 +82,8 @@ export function stepLinesOf(detail: Detail): StepLine[] {
 }
 
 function loneLine(row: Row, bar: Bar | undefined, detail: Detail, child?: Child): StepLine {
-  const unwanted = row.op === 'join' && row.status !== 'prepared' ? 'succeed' : 'idle';
-  const state = undoState(row, detail, child) ?? unwanted;
+  const joined = row.status === 'prepared' ? childState(child) : 'succeed';
+  const state = undoState(row, detail, child) ?? (row.op === 'join' ? joined : 'idle');
   return { row, undo: undefined, state, bars: bar === undefined ? [] : [bar] };
 }
 
@@ -98,6 +99,8 @@ function stepLine(row: Row, undo: Row | undefined, detail: Detail, child?: Child
 
 function combined(row: Row, own: State, undone: State | undefined): State {
   if (undone === undefined) return own;
+  // The mark of a child whose rollback has stopped at a commit point of its own.
+  if (row.committed) return 'partlyStands';
   if (row.op === 'child' && row.status === 'prepared') {
     if (undone === 'compensated') return 'cancelled';
     return undone === 'compensationStuck' || undone === 'notCompensated' ? undone : 'cancelling';
@@ -110,7 +113,12 @@ function combined(row: Row, own: State, undone: State | undefined): State {
 
 function ownState(row: Row, detail: Detail, child?: Child): State {
   if (row.op !== 'child' || row.status !== 'prepared') return stateOf(row, detail);
-  if (!row.awaited) return 'abandoned';
+  return row.awaited ? childState(child) : 'abandoned';
+}
+
+/** Of the children beyond those that a node reads, it is known only that they have not ended. */
+function childState(child: Child | undefined): State {
+  if (child?.status === 'failed') return 'failed';
   if (child?.stuck) return 'retrying';
   if (child?.activity === 'sleeping') return 'sleeping';
   return child?.activity === 'waiting' ? 'listening' : 'running';
@@ -144,6 +152,19 @@ function undoBar(undo: Row, detail: Detail, child?: Child): Bar | undefined {
   const fromMs = undo.attempts[0]?.atMs ?? undo.finishedMs;
   if (state === undefined || fromMs === null) return undefined;
   return { state, fromMs, toMs: undo.finishedMs ?? detail.finishedMs ?? undefined };
+}
+
+/** What no rollback compensates. Of `children`, only the steps before their own commit points. */
+export function standingOf({ rows, run = 1 }: Detail) {
+  const cancelled = new Set(
+    rows.filter(({ op, wanted }) => op === 'join' && wanted).map(({ branchId }) => branchId),
+  );
+  const isWhole = (row: Row) => isCommittedStep(row) && !cancelled.has(row.branchId);
+  return {
+    earlierRuns: run > 1,
+    steps: rows.filter(isWhole),
+    children: rows.filter((row) => row.op === 'child' && row.committed && !isWhole(row)),
+  };
 }
 
 export function matching(lines: readonly StepLine[], filter: LineFilter, text: string): StepLine[] {

@@ -1,12 +1,12 @@
 // One line and one bar for each step. Only the lines in view are drawn, and the time axis fits them.
 
-import { type KeyboardEvent, useId, useLayoutEffect, useRef, useState } from 'react';
+import { type KeyboardEvent, useId, useLayoutEffect, useMemo, useRef, useState } from 'react';
 import { useNow } from '../../data/index.ts';
 import { Duration, Time, UntrustedText } from '../../ui/index.ts';
 import { useFormat } from '../../words/index.ts';
 import { BADGES } from './badges.ts';
 import { type Detail, isTimer, nameOfStep } from './model.ts';
-import { type Axis, axisOf, placeOf, type StepLine } from './step-lines.ts';
+import { type Axis, axisOf, placeOf, type StepLine, standingOf } from './step-lines.ts';
 import { useStepWords } from './step-words.ts';
 import { useWords } from './words.ts';
 
@@ -56,7 +56,7 @@ export function StepList({ detail, lines, selected, onSelect }: Props) {
   }, [position]);
   const first = Math.max(0, Math.min(scrolled, lines.length - LINES_IN_VIEW));
   const axis = axisOf(lines.slice(first, first + LINES_IN_VIEW), nowMs);
-  const lastCommitted = detail.rows.findLast((row) => row.committed);
+  const lastCommitted = useMemo(() => standingOf(detail).steps.at(-1), [detail]);
   const onKeyDown = (event: KeyboardEvent) => {
     const next = lines[movedBy(event.key, position, lines.length) ?? -1];
     if (next === undefined) return;
@@ -192,8 +192,8 @@ function Note({ line: { row } }: { line: StepLine }) {
         {op === 'sleep' ? words.ends : words.timesOut} <Time ms={untilMs} />
       </>
     );
-  if (row.inherited) return words.inherited;
   if (row.cleanup) return words.cleanup;
+  if (row.inherited) return words.inherited;
   if (op === 'child' || op === 'sleep' || op === 'wait') return words.kinds[op];
   // The attempt that ends a step is not recorded as one.
   return op === 'action' && attemptCount > 0 ? words.failedAttempts(attemptCount) : null;

@@ -57,6 +57,7 @@ export const useWords = defineWords(
       cancelling: 'Cancelling',
       cancelled: 'Cancelled',
       notCompensated: 'Not undone',
+      partlyStands: 'Partly undone',
     },
     timeline: 'Timeline',
     noCalls: 'No call is recorded for these steps',
@@ -152,10 +153,16 @@ export const useWords = defineWords(
       'This optional step has used up its attempts, and the workflow went on without it.',
     waitingOn: { signal: 'for a signal', child: 'for a child', parent: 'for its parent' },
     committed: 'Committed:',
+    runsStand: 'The steps of earlier runs stand.',
     stands: (count: number, last: string) =>
       count === 1
-        ? `the step ${last} stands. No rollback compensates it.`
-        : `${count.toLocaleString('en')} steps stand, up to ${last}. No rollback compensates them.`,
+        ? `The step ${last} stands.`
+        : `${count.toLocaleString('en')} steps stand, up to ${last}.`,
+    childrenStand: (count: number, last: string) =>
+      count === 1
+        ? `Some steps of the child ${last} stand.`
+        : `Some steps of ${count.toLocaleString('en')} children stand, the last being ${last}.`,
+    staysDone: 'No rollback compensates what stands.',
     parent: 'Parent:',
     runs: 'Runs',
     run: (run: number) => `Run ${run}`,
@@ -254,6 +261,7 @@ export const useWords = defineWords(
       cancelling: '取消中',
       cancelled: '已取消',
       notCompensated: '未补偿',
+      partlyStands: '部分补偿',
     },
     timeline: '时间线',
     noCalls: '这些步骤没有调用记录',
@@ -344,8 +352,11 @@ export const useWords = defineWords(
     exhaustedHint: '此可选步骤的尝试次数已用尽，工作流已跳过它继续执行。',
     waitingOn: { signal: '等待信号', child: '等待子工作流', parent: '等待父工作流' },
     committed: '已提交：',
-    stands: (count, last) =>
-      `截至 ${last} 的 ${count.toLocaleString('en')} 个步骤保持有效，回滚不会补偿它们。`,
+    runsStand: '较早轮次的步骤保持有效。',
+    stands: (count, last) => `截至 ${last} 的 ${count.toLocaleString('en')} 个步骤保持有效。`,
+    childrenStand: (count, last) =>
+      `${count.toLocaleString('en')} 个子工作流（最后一个是 ${last}）的部分步骤保持有效。`,
+    staysDone: '回滚不会补偿这些步骤。',
     parent: '父工作流：',
     runs: '运行轮次',
     run: (run) => `第 ${run} 轮`,
