@@ -39,7 +39,7 @@ it('a workflow is approved after a rejected signal, blames its service, sleeps, 
   const dialog = page.getByRole('dialog');
   await expect.poll(() => stepsOn(page)).toEqual(['reserve', 'quote', 'approval']);
   await shows(region(page, 'Explanation'), /^Waiting\s+for a signal/);
-  expect(await region(page, 'Explanation').innerText()).not.toMatch(/Prepared|Request timeout/);
+  expect(await region(page, 'Explanation').textContent()).not.toMatch(/Prepared|Request timeout/);
   await shows(page.locator('.page-head'), /order\s+customer=<img/);
   await line(page, /^approval times out in (2 d 23 h|3 d) Waiting/).click();
   await shows(region(page, 'Step approval: wait'), /times out at \d{4}-/);
