@@ -32,6 +32,12 @@ const group = z.object({
     .nullable()
     .optional()
     .describe("Only in /v1/stuck, and with payload:read: the oldest one's last response or error."),
+  thrownAt: z
+    .string()
+    .optional()
+    .describe(
+      "Only in /v1/stuck, and with payload:read: the first frame of the application's code in the stack trace.",
+    ),
   sampleGids: z.array(z.string()).describe('The five oldest.'),
 });
 

@@ -82,6 +82,12 @@ const attempt = z.object({
     .string()
     .nullable()
     .describe('The first KiB of the response, or the error. Needs payload:read.'),
+  stack: z
+    .string()
+    .optional()
+    .describe(
+      "The stack trace of a row's last exception in a typed workflow, one frame per line. Needs payload:read.",
+    ),
   nextTryMs: time.nullable(),
 });
 
