@@ -122,6 +122,11 @@ const ADVICE: readonly (readonly [english: string, chinese: string, kinds: RegEx
     /^not_called$/,
   ],
   [
+    'The workflow’s code throws. Deploy a fix and retry, or record the result of the step.',
+    '工作流的代码抛出异常。请部署修复后重试，或记录该步骤的结果。',
+    /^exception$/,
+  ],
+  [
     'No more attempts are made until an operator retries.',
     '在运维人员重试之前，不会再自动尝试。',
     /^parked$/,

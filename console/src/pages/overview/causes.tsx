@@ -17,7 +17,7 @@ import {
 import { useStableOrder } from '../../ui/table.tsx';
 import { useFormat, useTerms } from '../../words/index.ts';
 import { StartJob } from '../jobs/start-job.tsx';
-import { filterOf } from '../stuck/group.tsx';
+import { filterOf, keyOf } from '../stuck/group.tsx';
 import { useWords as useStuckWords } from '../stuck/words.ts';
 import { PauseDialog, ResumeDialog } from '../targets/actions.tsx';
 import { useWords } from './words.ts';
@@ -26,10 +26,6 @@ type Group = AnswerOf<'GET /v1/stuck'>['groups'][number];
 type Show = (dialog: ReactNode) => void;
 
 const SHOWN_MAX = 5;
-
-function keyOf({ target, route = '', errorKind }: Group): string {
-  return `${errorKind} ${target ?? ''} ${route}`;
-}
 
 function Cause({ group, groups, show }: { group: Group; groups: readonly Group[]; show: Show }) {
   const [words, format, terms] = [useWords(), useFormat(), useTerms()];

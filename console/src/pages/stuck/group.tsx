@@ -35,6 +35,21 @@ interface Props {
   readonly onIntent: (intent: Intent) => void;
 }
 
+/** Exceptions are grouped by their place, which not everybody may see. The oldest gid then stands for it. */
+export function keyOf({ target, route = '', errorKind, thrownAt, sampleGids }: Group): string {
+  const place = thrownAt ?? (errorKind === 'exception' ? sampleGids[0] : '');
+  return `${errorKind} ${target ?? ''} ${route} ${place ?? ''}`;
+}
+
+/** No filter tells exceptions apart by their place. */
+function sharesFilter(group: Group, groups: readonly Group[]): boolean {
+  const { target, route, errorKind } = group;
+  return groups.some(
+    (one) =>
+      one !== group && one.target === target && one.route === route && one.errorKind === errorKind,
+  );
+}
+
 /** The other routes on which its target has the same error. */
 function otherRoutesOf({ target, route, errorKind }: Group, groups: readonly Group[]): string[] {
   return groups
@@ -117,7 +132,8 @@ export function GroupCard(props: Props) {
 }
 
 /** Its names, and the step and the response on which the oldest is stuck. */
-function Example({ group: { target, errorKind, names, step, answer } }: { group: Group }) {
+function Example({ group }: { group: Group }) {
+  const { target, errorKind, names, step, answer, thrownAt } = group;
   const words = useWords();
   const within = { stuck: true, target, errorKind };
   return (
@@ -140,6 +156,12 @@ function Example({ group: { target, errorKind, names, step, answer } }: { group:
           <UntrustedText mono text={answer} />
         </div>
       )}
+      {thrownAt !== undefined && (
+        <div className="stuck-quote small">
+          <span className="muted nowrap">{words.thrownAt}</span>
+          <UntrustedText mono text={thrownAt} />
+        </div>
+      )}
     </>
   );
 }
@@ -150,6 +172,11 @@ function Actions({ group, groups, onIntent }: Props) {
   const jobWords = useJobWords();
   // No filter means "without a target", and the error alone would take in other groups.
   if (target === null) return <p className="stuck-actions small muted">{words.noTargetHint}</p>;
+  const tooWide = sharesFilter(group, groups)
+    ? words.sharesFilter
+    : coversOthers(group, groups)
+      ? words.coversOthers
+      : undefined;
   const toggle = hold === 'paused' ? 'resume' : 'pause';
   return (
     <div className="row stuck-actions">
@@ -165,9 +192,7 @@ function Actions({ group, groups, onIntent }: Props) {
           key={action}
           icon={ICONS[action]}
           variant={VARIANTS[action]}
-          disabledReason={
-            action === 'abort' && coversOthers(group, groups) ? words.coversOthers : undefined
-          }
+          disabledReason={action === 'abort' ? tooWide : undefined}
           permission="txn:operate"
           onPress={() => onIntent({ action, filter: filterOf(group, groups) })}
         >

@@ -7,7 +7,7 @@ import { Card, Duration, Empty, Notice, Page, QueryState, Stat } from '../../ui/
 import { useFormat } from '../../words/index.ts';
 import { StartJob } from '../jobs/start-job.tsx';
 import { PauseDialog, ResumeDialog } from '../targets/actions.tsx';
-import { type Group, GroupCard, type Intent } from './group.tsx';
+import { type Group, GroupCard, type Intent, keyOf } from './group.tsx';
 import { useWords } from './words.ts';
 import './stuck.css';
 
@@ -29,8 +29,6 @@ export default function Stuck() {
     </Page>
   );
 }
-
-const keyOf = ({ target, route = '', errorKind }: Group) => `${errorKind} ${target ?? ''} ${route}`;
 
 function Groups({
   stuck,

@@ -27,6 +27,9 @@ export const useWords = defineWords(
     resume: 'Resume',
     step: 'at the step',
     answer: 'Last attempt:',
+    thrownAt: 'Thrown at:',
+    sharesFilter:
+      'This would also abort those that throw at other places. Open their list, and select them by name.',
   },
   {
     title: '受阻事务',
@@ -51,5 +54,7 @@ export const useWords = defineWords(
     resume: '恢复',
     step: '受阻步骤',
     answer: '最近一次尝试：',
+    thrownAt: '抛出位置：',
+    sharesFilter: '这会同时中止在其他位置抛出异常的事务。请打开事务列表，按名称选择。',
   },
 );

@@ -27,7 +27,12 @@ type Repaired = AnswerOf<'POST /v1/transactions/{gid}/retry'>;
 export type Intent =
   | { readonly action: JobRequest['action']; readonly isCancel?: boolean }
   | { readonly action: 'edit-headers' }
-  | { readonly action: 'edit-branch' | 'resolve-branch'; readonly row: Row };
+  | {
+      readonly action: 'edit-branch' | 'resolve-branch';
+      readonly row: Row;
+      /** The program of a typed workflow runs it, and gets its result. */
+      readonly isStep?: boolean;
+    };
 
 export interface RepairProps {
   readonly repairs: Repairs | undefined;
@@ -48,6 +53,7 @@ function useLabel(intent: Intent): string {
   const words = useWords();
   if (intent.action === 'resolve-branch' && intent.row.idempotencyKey !== undefined)
     return words.recordOutcome;
+  if (intent.action === 'resolve-branch' && intent.isStep) return words.recordResult;
   return 'isCancel' in intent && intent.isCancel ? words.cancel : words.actions[intent.action];
 }
 
@@ -144,24 +150,26 @@ export function RepairDialog({ gid, intent, onClose }: Props & { intent: Intent 
     );
   }
   if (intent.action === 'edit-branch') return <Edit gid={gid} row={intent.row} onClose={onClose} />;
-  return <Resolve gid={gid} row={intent.row} onClose={onClose} />;
+  return <Resolve gid={gid} row={intent.row} isStep={intent.isStep === true} onClose={onClose} />;
 }
 
 const OUTCOMES = ['succeeded', 'refused', 'not-done'] as const;
 const UNCHOSEN = 'unchosen';
 
-function Resolve({ gid, row, onClose }: Props & { row: Row }) {
+function Resolve({ gid, row, isStep, onClose }: Props & { row: Row; isStep: boolean }) {
   const words = useWords();
-  const common = useCommon({ action: 'resolve-branch', row }, onClose);
+  const common = useCommon({ action: 'resolve-branch', row, isStep }, onClose);
   const { json, field } = useJsonField();
   // No outcome is a safe default.
   const [chosen, setChosen] = useState<(typeof OUTCOMES)[number] | typeof UNCHOSEN>(UNCHOSEN);
   const { branchId, op, idempotencyKey } = row;
   const isKeyed = idempotencyKey !== undefined;
+  const hasOutcomes = isKeyed || isStep;
   const outcome = chosen === UNCHOSEN ? undefined : chosen;
-  const needsResponse = row.needsResponse === true && (!isKeyed || outcome === 'succeeded');
+  const needsResponse = row.needsResponse === true && (!hasOutcomes || outcome === 'succeeded');
   const response = needsResponse ? json : undefined;
-  const isComplete = needsResponse ? response !== undefined : !isKeyed || outcome !== undefined;
+  const isComplete = needsResponse ? response !== undefined : !hasOutcomes || outcome !== undefined;
+  const effect = isStep ? words.resultEffect : words.effects['resolve-branch'];
   return (
     <ActionDialog
       {...common}
@@ -172,19 +180,18 @@ function Resolve({ gid, row, onClose }: Props & { row: Row }) {
       }
     >
       <UntrustedText mono text={`${gid} ${branchId} ${op}`} />
-      <p>{isKeyed ? words.askProvider : words.effects['resolve-branch']}</p>
-      {isKeyed && (
-        <>
-          <UntrustedText mono text={idempotencyKey} />
-          <Select
-            label={words.keyedOutcome}
-            value={chosen}
-            options={([UNCHOSEN, ...OUTCOMES] as const)
-              .filter((value) => value !== 'refused' || op === 'action')
-              .map((value) => ({ value, label: words.keyedOutcomes[value] }))}
-            onChange={setChosen}
-          />
-        </>
+      <p>{isKeyed ? words.askProvider : effect}</p>
+      {isKeyed && <UntrustedText mono text={idempotencyKey} />}
+      {hasOutcomes && (
+        <Select
+          label={words.keyedOutcome}
+          value={chosen}
+          options={([UNCHOSEN, ...OUTCOMES] as const)
+            .filter((value) => value !== 'refused' || op === 'action')
+            .filter((value) => value !== 'not-done' || isKeyed)
+            .map((value) => ({ value, label: words.keyedOutcomes[value] }))}
+          onChange={setChosen}
+        />
       )}
       {needsResponse && (
         <TextField
@@ -192,7 +199,7 @@ function Resolve({ gid, row, onClose }: Props & { row: Row }) {
           multiline
           autoFocus
           label={words.response}
-          description={words.responseHint}
+          description={isStep ? words.resultHint : words.responseHint}
           {...field}
         />
       )}

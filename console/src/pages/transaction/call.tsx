@@ -51,12 +51,6 @@ export function Call({
 }) {
   const words = useWords();
   const state = stateOf(row, detail);
-  const isTyped = isTypedWorkflow(detail);
-  // The list of a typed workflow shows the order.
-  const before = (isTyped ? [] : row.after)
-    .slice(0, NAMED_MAX)
-    .flatMap((one) => detail.rows[one] ?? [])
-    .map(nameOfStep);
   const edits = repairProps.repairs?.repairs.filter(({ action }) => action === 'edit-branch');
   const isProgram = isOfProgram(row, detail);
   const dataRow = isProgram ? resultOf(row, detail) : row;
@@ -68,7 +62,7 @@ export function Call({
       actions={
         actions.length > 0 &&
         actions.map((action) => (
-          <RepairButton key={action} intent={{ action, row }} {...repairProps} />
+          <RepairButton key={action} intent={{ action, row, isStep: isProgram }} {...repairProps} />
         ))
       }
     >
@@ -76,13 +70,7 @@ export function Call({
         <div className="row">
           <Badge {...BADGES[state]}>{words.states[state]}</Badge>
           <Place row={row} detail={detail} />
-          {before.length > 0 && (
-            <span className="muted">
-              <UntrustedText
-                text={words.after(before.join(', ') + (row.after.length > NAMED_MAX ? ' …' : ''))}
-              />
-            </span>
-          )}
+          <After row={row} detail={detail} />
           {row.nextTryMs !== null && detail.obstacle?.hold === null && (
             <span className="one-others">
               <span className="muted">{words.nextTry}</span> <Time ms={row.nextTryMs} />
@@ -93,6 +81,7 @@ export function Call({
         {row.exhausted && <p>{words.exhaustedHint}</p>}
         {row.attempts.length > 0 && <Attempts row={row} />}
         {notKept > 0 && <p className="small muted">{words.notKept(notKept)}</p>}
+        <StackTrace row={row} />
         <Text label={words.idempotencyKey} text={row.idempotencyKey ?? ''} />
         <Text label={words.inputs} text={linesOf(row.inputs, ' ← ')} />
         {detail.redacted && <p className="small muted">{words.redacted}</p>}
@@ -104,8 +93,26 @@ export function Call({
   );
 }
 
+function After({ row, detail }: { row: Row; detail: Detail }) {
+  const words = useWords();
+  // The list of a typed workflow shows the order.
+  if (isTypedWorkflow(detail) || row.after.length === 0) return null;
+  const before = row.after
+    .slice(0, NAMED_MAX)
+    .flatMap((one) => detail.rows[one] ?? [])
+    .map(nameOfStep);
+  return (
+    <span className="muted">
+      <UntrustedText
+        text={words.after(before.join(', ') + (row.after.length > NAMED_MAX ? ' …' : ''))}
+      />
+    </span>
+  );
+}
+
 function repairsOf(row: Row, detail: Detail): readonly ('edit-branch' | 'resolve-branch')[] {
-  if (isOfProgram(row, detail)) return row.idempotencyKey === undefined ? [] : ['resolve-branch'];
+  if (isOfProgram(row, detail))
+    return row.op === 'action' && row.status === 'prepared' ? ['resolve-branch'] : [];
   // It stands below its step, whose button would have the same name.
   const isIdleUndo = isTypedWorkflow(detail) && row.compensates !== null && !row.wanted;
   return isIdleUndo ? ['edit-branch'] : ['edit-branch', 'resolve-branch'];
@@ -189,6 +196,18 @@ function Attempts({ row }: { row: Row }) {
         </li>
       ))}
     </ol>
+  );
+}
+
+/** Only the last exception of a row has one. */
+function StackTrace({ row }: { row: Row }) {
+  const words = useWords();
+  const { stack, attempt } = row.attempts.findLast((one) => one.stack !== undefined) ?? {};
+  if (stack === undefined || attempt === undefined) return null;
+  return (
+    <div className="one-trace">
+      <Text label={words.stackTrace(attempt)} text={stack} />
+    </div>
   );
 }
 

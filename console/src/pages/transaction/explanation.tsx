@@ -75,29 +75,7 @@ export function Explanation({ detail }: { detail: Detail }) {
       data-tone={toneOf(detail)}
       aria-label={words.explanation}
     >
-      <div className="row">
-        {(obstacle === null || detail.activity !== 'running') && <TransactionStatus of={detail} />}
-        {detail.waitingOn !== undefined && (
-          <span className="muted">{words.waitingOn[detail.waitingOn]}</span>
-        )}
-        {obstacle !== null && (
-          <>
-            <Status value={obstacle.hold ?? 'stuck'} />
-            <ErrorKind kind={obstacle.errorKind} />
-            <TargetLink target={obstacle.target} />
-            <span className="one-others">
-              <Link
-                href={href('/transactions', {
-                  target: obstacle.target ?? undefined,
-                  errorKind: obstacle.errorKind,
-                })}
-              >
-                {words.others}
-              </Link>
-            </span>
-          </>
-        )}
-      </div>
+      <Badges detail={detail} />
       <p className="one-sentence">
         {isEnglish ? <ServerText text={explanation.sentence} /> : <Chinese detail={detail} />}
       </p>
@@ -133,6 +111,36 @@ export function Explanation({ detail }: { detail: Detail }) {
       <Lineage detail={detail} />
       <Figures detail={detail} />
     </section>
+  );
+}
+
+function Badges({ detail }: { detail: Detail }) {
+  const { obstacle } = detail;
+  const words = useWords();
+  return (
+    <div className="row">
+      {(obstacle === null || detail.activity !== 'running') && <TransactionStatus of={detail} />}
+      {detail.waitingOn !== undefined && (
+        <span className="muted">{words.waitingOn[detail.waitingOn]}</span>
+      )}
+      {obstacle !== null && (
+        <>
+          <Status value={obstacle.hold ?? 'stuck'} />
+          <ErrorKind kind={obstacle.errorKind} />
+          <TargetLink target={obstacle.target} />
+          <span className="one-others">
+            <Link
+              href={href('/transactions', {
+                target: obstacle.target ?? undefined,
+                errorKind: obstacle.errorKind,
+              })}
+            >
+              {words.others}
+            </Link>
+          </span>
+        </>
+      )}
+    </div>
   );
 }
 

@@ -19,7 +19,7 @@ import {
 } from '../../ui/index.ts';
 import { ACTIONS } from '../jobs/start-job.tsx';
 import { LIVE } from '../transactions/reading.ts';
-import { type Intent, RepairButton, RepairDialog } from './actions.tsx';
+import { type Intent, RepairButton, RepairDialog, type RepairProps } from './actions.tsx';
 import { WorkflowData } from './call.tsx';
 import { Explanation } from './explanation.tsx';
 import { AuditRecords, RepairList } from './history.tsx';
@@ -92,15 +92,9 @@ function Transaction({ gid }: { gid: string }) {
             <>
               <Explanation detail={detail} />
               {isTyped ? (
-                <WorkflowSteps detail={detail} repairProps={repairProps} />
+                <Workflow detail={detail} repairProps={repairProps} />
               ) : (
                 <Steps detail={detail} repairProps={repairProps} />
-              )}
-              {isTyped && (
-                <div className="grid">
-                  <Signals detail={detail} />
-                  <WorkflowData detail={detail} />
-                </div>
               )}
               <div className="grid">
                 <Card title={words.repairs}>
@@ -118,6 +112,18 @@ function Transaction({ gid }: { gid: string }) {
         <RepairDialog gid={gid} intent={intent} onClose={() => onIntent(undefined)} />
       )}
     </Page>
+  );
+}
+
+function Workflow({ detail, repairProps }: { detail: Detail; repairProps: RepairProps }) {
+  return (
+    <>
+      <WorkflowSteps detail={detail} repairProps={repairProps} />
+      <div className="grid">
+        <Signals detail={detail} />
+        <WorkflowData detail={detail} />
+      </div>
+    </>
   );
 }
 

@@ -119,6 +119,11 @@ export const useWords = defineWords(
     notThisCall: 'This is not possible for this call now.',
     idempotencyKey: 'Idempotency key',
     recordOutcome: 'Record the outcome',
+    recordResult: 'Record result',
+    resultEffect:
+      'The step is not run again, and the workflow goes on with what you record. Find out first what became of it.',
+    resultHint: 'The function gets it as the result of the step. If the step has none, enter null.',
+    stackTrace: (attempt: number) => `Stack trace of attempt ${attempt}`,
     askProvider: 'Ask the provider what became of the call with this idempotency key:',
     keyedOutcome: 'Outcome',
     keyedOutcomes: {
@@ -320,6 +325,10 @@ export const useWords = defineWords(
     notThisCall: '当前无法对此调用执行该操作。',
     idempotencyKey: '幂等键',
     recordOutcome: '记录结果',
+    recordResult: '记录步骤结果',
+    resultEffect: '此步骤不会再次执行，工作流将按你记录的结果继续。请先查明它的实际结果。',
+    resultHint: '函数会将其作为此步骤的结果。如果步骤没有结果，请填写 null。',
+    stackTrace: (attempt) => `第 ${attempt} 次尝试的堆栈`,
     askProvider: '请先向服务商查询使用以下幂等键的调用的结果：',
     keyedOutcome: '调用结果',
     keyedOutcomes: {
