@@ -218,7 +218,15 @@ export const TRANSACTION_ENDPOINTS = {
         .describe('The last ten, newest first. Each is deleted when its retention ends.'),
       awaitedChildren: z
         .array(
-          z.object({ gid: z.string(), status: transactionStatus, ...activity, stuck: z.boolean() }),
+          z.object({
+            gid: z.string(),
+            status: transactionStatus,
+            ...activity,
+            stuckGid: z
+              .string()
+              .optional()
+              .describe('The child, or a workflow below it, that is stuck. 50 of those are read.'),
+          }),
         )
         .optional()
         .describe('The first 50 children in these rows that the workflow waits for.'),

@@ -3,13 +3,14 @@
 //   node --import tsx test/console/look.ts FOLDER / /stuck,360,dark '/transaction?gid=order-1,zh,viewer' '/stuck,click=Retry'
 //
 // TARGET in an address stands for the service that fails. The typed workflow flow-1 waits for a signal, flow-2 is stuck,
-// and payout-1 runs the last of 1,000 steps.
+// payout-1 runs the last of 1,000 steps, and sub-1 is in its third run, with a stuck child.
 
 import { join } from 'node:path';
 import { startPayouts } from './lib/payout.ts';
 import { startProgram } from './lib/program.ts';
 import { seedShop } from './lib/shop.ts';
 import { startStage } from './lib/stage.ts';
+import { startSubscriptions } from './lib/subscription.ts';
 
 const DRAWN_AFTER_MS = 2_000;
 
@@ -17,7 +18,9 @@ const [folder = '.', ...wishes] = process.argv.slice(2);
 const stage = await startStage();
 const program = await startProgram(stage);
 const payouts = await startPayouts(stage);
+const subscriptions = await startSubscriptions(stage);
 try {
+  await subscriptions.start('sub-1');
   const payout = await payouts.start('payout-1', { sellers: 1_000, declined: 988, slow: 997 });
   program.payments.fail({ status: 503, body: 'the ledger is locked' });
   await program.start('flow-1', 'lamp', { customer: '4711' });
@@ -55,6 +58,6 @@ try {
   }
   await payout.cancel();
 } finally {
-  await Promise.all([program.close(), payouts.close()]);
+  await Promise.all([program.close(), payouts.close(), subscriptions.close()]);
   await stage.close();
 }

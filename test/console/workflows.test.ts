@@ -8,6 +8,7 @@ import { open, stage } from './lib/harness.ts';
 import { barriers, overflows } from './lib/inspection.ts';
 import { startPayouts } from './lib/payout.ts';
 import { startProgram } from './lib/program.ts';
+import { startSubscriptions } from './lib/subscription.ts';
 
 const { seed, v1 } = stage;
 const statusOf = async (gid: string) => (await v1('GET /v1/transactions/{gid}', { gid })).status;
@@ -225,5 +226,56 @@ it('a workflow with 1,000 steps opens at the running one, and is searched and wa
   expect(stdout).toMatch(/status +running\ncommitted +989 steps up to pay-s990\n/);
   expect(stdout).toMatch(/pay-s997 +action +running/);
   await handle.cancel();
+  await expect.poll(() => statusOf(gid)).toBe('failed');
+});
+
+it('leads from a workflow to its stuck grandchild, its children and its earlier runs', async () => {
+  const subscriptions = await startSubscriptions(stage);
+  onTestFinished(subscriptions.close);
+  const gid = 'sub-1';
+  const item = 'sub-1~3.seats:0~item-1';
+  await subscriptions.start(gid);
+  const page = await open(`/transaction?gid=${gid}`);
+  const summary = region(page, 'Explanation');
+  await shows(
+    summary,
+    /^Waiting\s+for a child.*A child is stuck: sub-1~3\.seats.*earlier runs stand/s,
+  );
+  for (const name of [
+    /^close-account cleanup No attempt/,
+    /^invoice child Succeeded/,
+    /^receipt .*Exhausted/,
+    /^seats.* child Stuck/,
+  ])
+    await line(page, name).waitFor();
+  await expectUsable(page);
+  const { stdout } = await assent(`txn show ${gid}`, { ASSENT_ENDPOINTS: stage.url });
+  expect(stdout).toMatch(/status +waiting for a child\nrun +3\ncommitted +the earlier runs\n/);
+  expect(stdout.replace(/\s+/g, ' ')).toContain(`it continues when ${item} is no longer stuck.`);
+  expect(stdout).toContain(`txn show '${item}'`);
+
+  await line(page, /^invoice child/).click();
+  await shows(region(page, 'Child invoice'), /Waiting\s+for its parent/);
+  await region(page, 'Child invoice').getByRole('link', { name: 'sub-1~3.invoice' }).click();
+  await line(page, /^charge Succeeded/).waitFor();
+  await summary.getByRole('link', { name: gid, exact: true }).click();
+  await summary.getByRole('link', { name: 'Run 2' }).click();
+  await shows(summary, /^Continued.*This is run 2 of sub-1, which has continued as new/s);
+  await line(page, /^receipt .*Exhausted/).waitFor();
+  await line(page, /^invoice .*Committed/).waitFor();
+  await summary.getByRole('link', { name: 'Latest run' }).click();
+  await summary.getByRole('link', { name: item }).click();
+  await shows(summary, /^Stuck/);
+
+  await page.goto(`/transaction?gid=${gid}~9`);
+  await shows(page.getByRole('main'), /no record of run 9.*retention/s);
+  await page.getByRole('link', { name: 'Latest run' }).click();
+  await stage.v1('POST /v1/transactions/{gid}/abort', { gid, reason: 'test' });
+  for (const name of [
+    /^invoice child Compensated/,
+    /^seats.* Cancelled/,
+    /^close-account cleanup Succeeded/,
+  ])
+    await line(page, name).waitFor();
   await expect.poll(() => statusOf(gid)).toBe('failed');
 });

@@ -101,7 +101,8 @@ const list = command({
         gid: ({ gid }) => gid,
         ...columnIfUsed(transactions, 'name', ({ name }) => name),
         type: ({ type }) => type,
-        status: ({ status, activity }) => view.state(activity ?? status),
+        status: ({ status, activity, runOf }) =>
+          view.state(runOf === undefined ? (activity ?? status) : 'continued'),
         age: ({ createdMs }) => durationText(nowMs - createdMs),
         tries: ({ attemptCount }) => attemptCount,
         'stuck on': ({ obstacle }) =>

@@ -15,7 +15,8 @@ const OPEN_STATES: Readonly<Record<string, string>> = {
   wait: 'waiting',
 };
 
-export function activityText({ activity, waitingOn }: Detail): string | undefined {
+export function activityText({ activity, waitingOn, runOf }: Detail): string | undefined {
+  if (runOf !== undefined) return 'continued';
   return waitingOn === undefined ? activity : `waiting for ${AWAITED[waitingOn]}`;
 }
 
@@ -23,7 +24,7 @@ export function lineageFacts(detail: Detail) {
   const { parentGid, run, runOf } = detail;
   return {
     parent: parentGid,
-    run: runOf === undefined ? run : `${run} of ${runOf}, which has continued as new`,
+    run: runOf === undefined ? run : `${run} of ${runOf}`,
     committed: standingText(detail),
   };
 }
@@ -59,7 +60,7 @@ export function rowStatus(row: Row, detail: Detail, view: View): string {
     return standsInPart(row, detail) ? yellow('partly committed') : 'committed';
   if (exhausted && status !== 'succeed') return yellow('exhausted');
   const child = awaitedChildren?.find(({ gid }) => gid === childGid);
-  if (status === 'prepared' && child?.stuck) return yellow('stuck');
+  if (status === 'prepared' && child?.stuckGid) return yellow('stuck');
   if (!awaited) return view.state(status);
   const state = rows[0]?.op === 'resume' && attemptCount === 0 ? OPEN_STATES[op] : undefined;
   return state === undefined ? yellow('awaited') : (child?.activity ?? state);
@@ -82,7 +83,7 @@ export function rowNote(row: Row, nowMs: number, view: View): string {
 export function relatives({ awaitedChildren, earlierRuns, runOf }: Detail) {
   const show = (gid: string | undefined) => gid && `txn show ${operand(gid)}`;
   return {
-    'See the stuck child': show(awaitedChildren?.find(({ stuck }) => stuck)?.gid),
+    'See the stuck child': show(awaitedChildren?.find(({ stuckGid }) => stuckGid)?.stuckGid),
     'See the previous run': show(earlierRuns?.[0]?.gid),
     'See the latest run': show(runOf),
   };

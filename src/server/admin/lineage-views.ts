@@ -7,8 +7,6 @@ type Detail = AnswerOf<'GET /v1/transactions/{gid}'>;
 type Row = Detail['rows'][number];
 
 const EARLIER_RUNS_MAX = 10;
-/** Each is one more read for a response. */
-const CHILDREN_READ_MAX = 50;
 
 export function lineageView({
   state: { lineage },
@@ -42,13 +40,20 @@ export function rowDetailsView({
   return { childGid: child, cleanup: isCleanup, inherited: isInherited, exhausted: isExhausted };
 }
 
-/** The children that hold the workflow up: those that run, and those that it has told to end. */
-export function awaitedChildren({ state }: Transaction, rows: readonly Row[]): readonly string[] {
-  const gids = new Set<string>();
-  for (const { row, op, status, awaited, childGid } of rows) {
-    if (childGid === undefined || status !== 'prepared') continue;
-    if (op === 'child' ? awaited : state.branches[row]?.details?.isTold) gids.add(childGid);
-    if (gids.size === CHILDREN_READ_MAX) break;
+/** The engine explains a transaction by itself, so it cannot know of a stuck child. */
+export function amongRelatives(
+  explanation: Detail['explanation'],
+  { state: { lineage } }: Transaction,
+  children: Detail['awaitedChildren'],
+): Detail['explanation'] {
+  if (lineage?.runOf !== undefined) {
+    const sentence = `This is run ${lineage.generation ?? 1} of ${lineage.runOf}, which has continued as new.`;
+    return { ...explanation, sentence };
   }
-  return [...gids];
+  const stuckGid = children?.find((child) => child.stuckGid !== undefined)?.stuckGid;
+  if (stuckGid === undefined || explanation.unblock !== null) return explanation;
+  const unblock = `${stuckGid} is no longer stuck`;
+  // The last clause says what needs to be done.
+  const before = explanation.sentence.slice(0, explanation.sentence.lastIndexOf('; '));
+  return { ...explanation, sentence: `${before}; it continues when ${unblock}.`, unblock };
 }

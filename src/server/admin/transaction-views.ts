@@ -85,15 +85,6 @@ export function summaryView(transaction: Transaction, circumstances: Circumstanc
   };
 }
 
-export function childView(
-  child: Transaction,
-  { nowMs, isHeld }: Circumstances,
-): NonNullable<Detail['awaitedChildren']>[number] {
-  const { gid, status } = child.state;
-  const stuck = obstacleOf(child, nowMs, isHeld) !== undefined;
-  return { gid, status, stuck, ...activityOf(child, nowMs) };
-}
-
 function isStep(transaction: Transaction, row: number): boolean {
   const op = transaction.definition.branches[row]?.op;
   return op === 'resume'

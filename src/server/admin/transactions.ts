@@ -11,9 +11,10 @@ import { shownUrl, type Transaction } from '../../engine/transaction/index.ts';
 import { shownValue } from '../dtm/index.ts';
 import { FewAtATime, requestSlice } from '../http/pacing.ts';
 import { ApiError, type Call, type Handlers } from './call.ts';
-import { awaitedChildren } from './lineage-views.ts';
+import { childViews } from './child-views.ts';
+import { amongRelatives } from './lineage-views.ts';
 import { withTargetName } from './targets.ts';
-import { childView, detailView, explanationView, summaryView } from './transaction-views.ts';
+import { detailView, explanationView, summaryView } from './transaction-views.ts';
 
 export function transactionHandlers() {
   const lists = new FewAtATime({ atOnceMax: 2, waitingMax: 64 });
@@ -76,8 +77,10 @@ export function transactionHandlers() {
         if (payloads) await call.auditReveal(gid, reason);
         const now = await circumstancesOf(transaction, call);
         const detail = detailView(transaction, now, { texts, payloads, fromRow });
-        const children = await childViews(call, awaitedChildren(transaction, detail.rows), now);
-        return { ...detail, awaitedChildren: children, index };
+        const rows = detail.rows.map(({ row }) => row);
+        const awaitedChildren = await childrenOf(call, transaction, rows, now);
+        const explanation = amongRelatives(detail.explanation, transaction, awaitedChildren);
+        return { ...detail, explanation, awaitedChildren, index };
       });
     },
 
@@ -94,6 +97,7 @@ async function explained(call: Call, gid: string) {
     now,
   );
   const branch = transaction.definition.branches[obstacle?.row ?? -1];
+  const children = await childrenOf(call, transaction, [...transaction.state.branches.keys()], now);
   const url = branch === undefined ? null : shownUrl(branch.url);
   return {
     gid,
@@ -103,23 +107,24 @@ async function explained(call: Call, gid: string) {
     status,
     activity,
     waitingOn,
-    ...explanationView(transaction, now),
+    ...amongRelatives(explanationView(transaction, now), transaction, children),
     obstacle,
     url,
     nowMs: now.nowMs,
   };
 }
 
-async function childViews({ replica }: Call, gids: readonly string[], now: Circumstances) {
-  if (gids.length === 0) return undefined;
+function childrenOf(
+  { replica }: Call,
+  parent: Transaction,
+  rows: readonly number[],
+  now: Circumstances,
+) {
   const timeSlice = requestSlice();
-  const views = [];
-  for (const gid of gids) {
+  return childViews(parent, rows, now, async (gid) => {
     await timeSlice.yieldIfOver();
-    const child = await readTransaction(replica.store.reader, gid, 'withoutPayloads');
-    if (child !== undefined) views.push(childView(child, now));
-  }
-  return views;
+    return readTransaction(replica.store.reader, gid, 'withoutPayloads');
+  });
 }
 
 async function circumstancesOf(transaction: Transaction, call: Call): Promise<Circumstances> {

@@ -10,6 +10,7 @@ import {
   Lock,
   Moon,
   Play,
+  Repeat,
   RotateCw,
   Undo2,
   X,
@@ -40,4 +41,5 @@ export const BADGES = {
   cancelled: { tone: 'neutral', icon: Undo2 },
   notCompensated: { tone: 'forced', icon: Ban },
   partlyStands: { tone: 'warn', icon: Lock },
+  handedOn: { tone: 'neutral', icon: Repeat },
 } as const;

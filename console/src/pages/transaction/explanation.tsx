@@ -13,8 +13,8 @@ import {
   UntrustedText,
 } from '../../ui/index.ts';
 import { useFormat, useLanguage, useTerms } from '../../words/index.ts';
-import { Committed, Lineage } from './lineage.tsx';
-import { awaitedSignals, type Detail, isTypedWorkflow } from './model.ts';
+import { Committed, Lineage, StuckChildren } from './lineage.tsx';
+import { awaitedSignals, type Detail, isTypedWorkflow, stuckChildren } from './model.ts';
 import { useWords } from './words.ts';
 
 const CAUSES: Readonly<Record<Detail['explanation']['cause'], string>> = {
@@ -36,8 +36,9 @@ function Chinese({ detail }: { detail: Detail }) {
   const { cause, untilMs } = explanation;
   const terms = useTerms();
   const format = useFormat();
+  const situation = stuckChildren(detail).length > 0 ? '正在等待受阻的子工作流。' : CAUSES[cause];
   const sentences = [
-    `该 ${type} 事务（${terms.status(detail.activity ?? status)}）${forced === null ? CAUSES[cause] : '已被强制终止，不会再调用或补偿任何分支。'}`,
+    `该 ${type} 事务（${terms.status(detail.runOf === undefined ? (detail.activity ?? status) : 'continued')}）${forced === null ? situation : '已被强制终止，不会再调用或补偿任何分支。'}`,
   ];
   if (obstacle !== null && obstacle.row !== null) {
     const { branchId, stepName, op, target, attemptCount, errorKind } = obstacle;
@@ -57,9 +58,10 @@ function Chinese({ detail }: { detail: Detail }) {
   return <UntrustedText text={sentences.join('')} />;
 }
 
-function toneOf({ status, obstacle, forced }: Detail) {
+function toneOf(detail: Detail) {
+  const { status, obstacle, forced } = detail;
   if (forced !== null) return 'forced';
-  if (obstacle !== null) return 'warn';
+  if (obstacle !== null || stuckChildren(detail).length > 0) return 'warn';
   if (status === 'failed') return 'bad';
   return status === 'succeed' ? 'good' : 'info';
 }
@@ -107,6 +109,7 @@ export function Explanation({ detail }: { detail: Detail }) {
           <UntrustedText mono text={forced.notUndone.join(', ')} />
         </p>
       )}
+      <StuckChildren detail={detail} />
       <Committed detail={detail} />
       <Lineage detail={detail} />
       <Figures detail={detail} />

@@ -2,7 +2,7 @@
 
 import { href } from '../../data/index.ts';
 import { GidLink, Link, UntrustedText } from '../../ui/index.ts';
-import { type Detail, nameOfStep } from './model.ts';
+import { type Detail, nameOfStep, stuckChildren } from './model.ts';
 import { standingOf } from './step-lines.ts';
 import { useWords } from './words.ts';
 
@@ -22,6 +22,19 @@ export function Committed({ detail }: { detail: Detail }) {
         <UntrustedText text={[...sentences, words.staysDone].join(' ')} />
       </p>
     )
+  );
+}
+
+/** The workflow itself is then not stuck, but only waits. */
+export function StuckChildren({ detail }: { detail: Detail }) {
+  const words = useWords();
+  const gids = stuckChildren(detail);
+  if (gids[0] === undefined) return null;
+  return (
+    <p>
+      <strong>{words.stuckChild}</strong> <GidLink gid={gids[0]} />
+      {gids.length > 1 && ` ${words.andMore(gids.length - 1)}`}
+    </p>
   );
 }
 

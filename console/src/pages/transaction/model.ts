@@ -49,6 +49,10 @@ export function awaitedSignals({ rows }: Detail): string[] {
     .map((wait) => nameOfStep(wait).replace(/#\d+$/, ''));
 }
 
+export function stuckChildren({ awaitedChildren = [] }: Detail): string[] {
+  return awaitedChildren.flatMap(({ stuckGid }) => stuckGid ?? []);
+}
+
 export function stepsOf(rows: readonly Row[]): Step[] {
   const steps = new Map<number, [Row, ...Row[]]>();
   for (const row of rows) if (row.compensates === null) steps.set(row.row, [row]);
@@ -69,6 +73,7 @@ export function stateOf(row: Row, detail: Detail) {
   if (isCommittedStep(row)) return 'committed';
   if (row.exhausted && row.status !== 'succeed') return 'exhausted';
   if (row.status !== 'prepared') return row.status;
+  if (row.wanted && detail.runOf !== undefined) return 'handedOn';
   // A program records its step before it runs it.
   if (row.op === 'action' && row.attemptCount === 0 && isTypedWorkflow(detail))
     return row.awaited ? 'running' : 'unknown';

@@ -73,6 +73,8 @@ export function stepLinesOf(detail: Detail): StepLine[] {
   );
   return rows.flatMap((row): StepLine[] => {
     const child = children.get(row.childGid ?? '');
+    // The child of an earlier run matters only until it has ended.
+    if (row.op === 'join' && !row.wanted && row.status !== 'prepared') return [];
     if (UNDOING.has(row.op))
       return standsAlone(row) ? [loneLine(row, undoBar(row, detail, child), detail, child)] : [];
     if (!isStep(row, detail)) return [];
@@ -82,8 +84,10 @@ export function stepLinesOf(detail: Detail): StepLine[] {
 }
 
 function loneLine(row: Row, bar: Bar | undefined, detail: Detail, child?: Child): StepLine {
-  const joined = row.status === 'prepared' ? childState(child) : 'succeed';
-  const state = undoState(row, detail, child) ?? (row.op === 'join' ? joined : 'idle');
+  const joined = detail.runOf === undefined ? childState(child) : 'handedOn';
+  const undone = undoState(row, detail, child) ?? (row.op === 'join' ? joined : 'idle');
+  // A cleanup undoes no step.
+  const state = row.cleanup && undone === 'compensated' ? 'succeed' : undone;
   return { row, undo: undefined, state, bars: bar === undefined ? [] : [bar] };
 }
 
@@ -108,7 +112,8 @@ function combined(row: Row, own: State, undone: State | undefined): State {
   // A rollback repeats a step with an idempotency key before it compensates it.
   if (own === 'retrying') return own;
   // Why the step did not succeed says more than that its barrier is closed.
-  return undone === 'compensated' && (own === 'failed' || own === 'exhausted') ? own : undone;
+  const isSettled = undone === 'compensated' || undone === 'handedOn';
+  return isSettled && (own === 'failed' || own === 'exhausted') ? own : undone;
 }
 
 function ownState(row: Row, detail: Detail, child?: Child): State {
@@ -119,17 +124,17 @@ function ownState(row: Row, detail: Detail, child?: Child): State {
 /** Of the children beyond those that a node reads, it is known only that they have not ended. */
 function childState(child: Child | undefined): State {
   if (child?.status === 'failed') return 'failed';
-  if (child?.stuck) return 'retrying';
+  if (child?.stuckGid) return 'retrying';
   if (child?.activity === 'sleeping') return 'sleeping';
   return child?.activity === 'waiting' ? 'listening' : 'running';
 }
 
 /** Undefined: nothing is to be undone. */
-function undoState(undo: Row, { status }: Detail, child?: Child): State | undefined {
+function undoState(undo: Row, { status, runOf }: Detail, child?: Child): State | undefined {
   if (!undo.wanted) return undefined;
   if (undo.status !== 'prepared') return 'compensated';
-  if (!isUnfinished(status)) return 'notCompensated';
-  if (child?.stuck || undo.attempts.length > 0) return 'compensationStuck';
+  if (!isUnfinished(status)) return runOf === undefined ? 'notCompensated' : 'handedOn';
+  if (child?.stuckGid || undo.attempts.length > 0) return 'compensationStuck';
   return undo.awaited || child !== undefined ? 'compensating' : 'compensationDue';
 }
 

@@ -58,6 +58,7 @@ export const useWords = defineWords(
       cancelled: 'Cancelled',
       notCompensated: 'Not undone',
       partlyStands: 'Partly undone',
+      handedOn: 'Left to next run',
     },
     timeline: 'Timeline',
     noCalls: 'No call is recorded for these steps',
@@ -168,6 +169,8 @@ export const useWords = defineWords(
         ? `Some steps of the child ${last} stand.`
         : `Some steps of ${count.toLocaleString('en')} children stand, the last being ${last}.`,
     staysDone: 'No rollback compensates what stands.',
+    stuckChild: 'A child is stuck:',
+    andMore: (count: number) => `and ${count} more`,
     parent: 'Parent:',
     runs: 'Runs',
     run: (run: number) => `Run ${run}`,
@@ -267,6 +270,7 @@ export const useWords = defineWords(
       cancelled: '已取消',
       notCompensated: '未补偿',
       partlyStands: '部分补偿',
+      handedOn: '移交下一轮',
     },
     timeline: '时间线',
     noCalls: '这些步骤没有调用记录',
@@ -366,6 +370,8 @@ export const useWords = defineWords(
     childrenStand: (count, last) =>
       `${count.toLocaleString('en')} 个子工作流（最后一个是 ${last}）的部分步骤保持有效。`,
     staysDone: '回滚不会补偿这些步骤。',
+    stuckChild: '子工作流受阻：',
+    andMore: (count) => `另有 ${count} 个`,
     parent: '父工作流：',
     runs: '运行轮次',
     run: (run) => `第 ${run} 轮`,

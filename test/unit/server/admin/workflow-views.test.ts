@@ -18,7 +18,7 @@ import type {
   Transaction,
   TransactionState,
 } from '../../../../src/engine/transaction/index.ts';
-import { awaitedChildren } from '../../../../src/server/admin/lineage-views.ts';
+import { childViews } from '../../../../src/server/admin/child-views.ts';
 import { detailView } from '../../../../src/server/admin/transaction-views.ts';
 import { bareInput, DAY_MS, DEFAULTS, Replica, START_MS } from '../../engine/machine/fixtures.ts';
 
@@ -133,13 +133,20 @@ describe('the relatives of a workflow', () => {
     });
   });
 
-  it('are read only as far as they hold it up, and at most 50', () => {
-    const rows = Array.from({ length: 60 }, (_, at): Given[] => [
-      ['join', `c${at}`, { details: { child: `c${at}` } }],
-      ['child', `c${at}`, { details: { child: `c${at}` }, ...(at < 5 && DONE) }],
-    ]).flat();
-    const gids = awaitedChildren(workflow(rows), detailOf(rows).rows);
-    expect([gids.length, gids[0]]).toEqual([50, 'c5']);
+  it('are read only as far as they hold it up, and never more than 100', async () => {
+    const wide = workflow(
+      Array.from({ length: 60 }, (_, at): Given[] => [
+        ['join', `c${at}`, { details: { child: `c${at}` } }],
+        ['child', `c${at}`, { details: { child: `c${at}` }, ...(at < 5 && DONE) }],
+      ]).flat(),
+    );
+    let reads = 0;
+    const now = { nowMs: NOW_MS, isHeld: () => false };
+    const views = await childViews(wide, [...wide.state.branches.keys()], now, async () => {
+      reads += 1;
+      return wide;
+    });
+    expect([views?.length, views?.[0]?.gid, reads]).toEqual([50, 'c5', 100]);
   });
 });
 
@@ -175,6 +182,8 @@ describe('the lines of the console', () => {
     ];
     expect(statesOf(step({}))).toEqual(['pay succeed']);
     expect(statesOf(step(wanted), { status: 'failed' })).toEqual(['pay notCompensated']);
+    const record = { status: 'succeed', lineage: { runOf: 'g' } } as const;
+    expect(statesOf(step(wanted), record)).toEqual(['pay handedOn']);
     expect(statesOf(step({ ...wanted, ...DONE }), aborting)).toEqual(['pay compensated']);
   });
 
@@ -213,7 +222,7 @@ describe('the lines of the console', () => {
         ['action', 'a'],
         ['child', 'c', CHILD],
       ]),
-      awaitedChildren: [{ gid: 'c', status: 'prepared' as const, stuck: true }],
+      awaitedChildren: [{ gid: 'c', status: 'prepared' as const, stuckGid: 'c' }],
     };
     const lines = stepLinesOf(detail);
     expect([currentLine(lines, detail)]).toEqual(matching(lines, 'problems', ''));

@@ -1,0 +1,55 @@
+// The children that hold a durable workflow up, and whether anything below them is stuck.
+
+import type { AnswerOf } from '../../contract/index.ts';
+import { obstacleOf } from '../../engine/machine/index.ts';
+import type { Circumstances } from '../../engine/queries/index.ts';
+import type { Transaction } from '../../engine/transaction/index.ts';
+import { activityOf } from './workflow-activity.ts';
+
+type Detail = AnswerOf<'GET /v1/transactions/{gid}'>;
+type Read = (gid: string) => Promise<Transaction | undefined>;
+
+const CHILDREN_MAX = 50;
+/** Of all children together. The items of a fan-out are one level below its slices. */
+const DESCENDANTS_MAX = 50;
+
+/** Those that run, and those that it has told to end. */
+function awaitedChildren({ definition, state }: Transaction, rows: Iterable<number>): string[] {
+  const gids: string[] = [];
+  for (const row of rows) {
+    const { status, details } = state.branches[row] ?? {};
+    if (status !== 'prepared' || details?.child === undefined) continue;
+    const isChild = definition.branches[row]?.op === 'child';
+    if (isChild ? state.status === 'prepared' : details.isTold) gids.push(details.child);
+  }
+  return gids;
+}
+
+/** `rows`: the positions of those in the response. */
+export async function childViews(
+  parent: Transaction,
+  rows: readonly number[],
+  { nowMs, isHeld }: Pick<Circumstances, 'nowMs' | 'isHeld'>,
+  read: Read,
+): Promise<Detail['awaitedChildren']> {
+  let readsLeft = DESCENDANTS_MAX;
+  const stuckIn = async (workflow: Transaction): Promise<string | undefined> => {
+    if (obstacleOf(workflow, nowMs, isHeld) !== undefined) return workflow.state.gid;
+    for (const gid of awaitedChildren(workflow, workflow.state.branches.keys())) {
+      if (readsLeft === 0) break;
+      readsLeft -= 1;
+      const child = await read(gid);
+      const stuck = child && (await stuckIn(child));
+      if (stuck !== undefined) return stuck;
+    }
+    return undefined;
+  };
+  const views = [];
+  for (const gid of awaitedChildren(parent, rows).slice(0, CHILDREN_MAX)) {
+    const child = await read(gid);
+    if (child === undefined) continue;
+    const stuckGid = await stuckIn(child);
+    views.push({ gid, status: child.state.status, stuckGid, ...activityOf(child, nowMs) });
+  }
+  return views.length === 0 ? undefined : views;
+}
