@@ -190,7 +190,7 @@ export const REPAIR_ENDPOINTS = {
         .enum(['succeeded', 'refused', 'not-done'])
         .optional()
         .describe(
-          'For a call with an idempotency key. After `not-done` it gets a new key. Default: `succeeded`.',
+          'A step of a typed workflow can also be `refused`. So can a call with an idempotency key, which gets a new key after `not-done`. Default: `succeeded`.',
         ),
       reason: givenReason,
       planHash,

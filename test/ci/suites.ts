@@ -129,9 +129,14 @@ export const SUITES: readonly Suite[] = [
     110,
     'saga patterns resubmit outcomes replies grpc grpc-parity extensions queries listing statements-survival dtm-chart',
   ),
-  integration('client', 110, 'client durable handlers late-attempts workflow-runs examples', {
-    needs: ['build', 'debian'],
-  }),
+  integration(
+    'client',
+    110,
+    'client durable handlers late-attempts workflow-runs workflow-limits examples',
+    {
+      needs: ['build', 'debian'],
+    },
+  ),
   {
     name: 'console',
     lane: 'cluster',

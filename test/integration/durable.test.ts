@@ -201,6 +201,36 @@ it('holds a step while its target is paused, without an attempt', async () => {
   expect(calls.get(gid)).toEqual(['action charge {}']);
 });
 
+it('shows where a step has thrown, and lets an operator record its result', async () => {
+  function decline(): string {
+    throw new Error('declined\nby the bank');
+  }
+  const service = 'https://provider.example/v1';
+  const pay = defineWorkflow({
+    name: 'pay',
+    run: (flow) => flow.step('charge', decline, { service, retry: { initialInterval: '1h' } }),
+  });
+  serving = deploy().client.worker({ callback: `${origin}/assent`, workflows: [pay] });
+  const handle = await serving.start(pay, undefined);
+  const { gid } = handle;
+  await expect
+    .poll(() => cli('stuck --wide'))
+    .toMatch(
+      /provider.example:443 .*exception +1 .*charge +decline \(durable.test.ts:\d+:\d+\) +threw/,
+    );
+  expect(await cli(`txn show ${gid}`)).toMatch(
+    /Stack trace of charge action, try 1:\n {2}at decline \(.*durable.test.ts:\d+:\d+\)\n {2}at /,
+  );
+  const resolve = `txn resolve ${gid} charge action --response {"id":"ch_1"} --reason booked`;
+  expect(await cli(`${resolve} --dry-run`)).toMatch(/counts as a success/);
+  expect((await handle.status()).status).toBe('prepared');
+  await cli(`${resolve} --yes`);
+  expect(await handle.result()).toEqual({ id: 'ch_1' });
+  const audit = await cli(`audit list --subject ${gid} --json`);
+  expect(audit).toContain('txn.resolve-branch');
+  expect(audit).not.toContain('ch_1');
+});
+
 it('lets an operator abort it, and mark a failing compensation as done', async () => {
   const { handle, gid } = await waiting();
   failing.add(`${gid} reserve`);

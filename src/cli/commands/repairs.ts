@@ -299,11 +299,11 @@ const resolve = command({
       ),
     ),
     outcome: optional(
-      choice('outcome', 'For a step with an idempotency key. Default: succeeded.', [
-        'succeeded',
-        'refused',
-        'not-done',
-      ]),
+      choice(
+        'outcome',
+        'For a step of a typed workflow, or with an idempotency key. Default: succeeded.',
+        ['succeeded', 'refused', 'not-done'],
+      ),
     ),
     ...CHANGE_OPTIONS,
     reason: REASON,

@@ -13,6 +13,11 @@ function namesOf({ names = [] }: { readonly names?: readonly string[] }): string
 
 const ANSWER_CHARS_MAX = 60;
 
+/** `charge (file:///app/src/pay.js:3:9)` becomes `charge (pay.js:3:9)`. */
+function withoutFolders(frame: string): string {
+  return frame.replace(/[^(]*[\\/]/, '');
+}
+
 export function stuckTable(
   groups: AnswerOf<'GET /v1/stuck'>['groups'],
   nowMs: number,
@@ -31,6 +36,7 @@ export function stuckTable(
         : view.colors.yellow(hold.replace('_', ' ')),
     ...columnIfUsed(groups, 'names', namesOf),
     ...columnIfUsed(groups, 'step', ({ step }) => step),
+    ...columnIfUsed(groups, 'thrown at', ({ thrownAt }) => thrownAt && withoutFolders(thrownAt)),
     ...columnIfUsed(groups, 'last answer', ({ answer }) =>
       answer?.replace(/\s+/g, ' ').slice(0, ANSWER_CHARS_MAX),
     ),

@@ -131,8 +131,15 @@ function corrections({ gid, type, obstacle }: Stuck, url: string | null | undefi
     (words.some((word) => word.startsWith('-')) ? '-- ' : '') + words.map(shellWord).join(' ');
   if (obstacle.errorKind === 'outcome_unknown')
     return { 'Record the outcome': `txn resolve --outcome OUTCOME --reason WHY ${step}` };
-  if (!WRONG_CALL.test(obstacle.errorKind)) return {};
+  const result = {
+    'Record its result':
+      type === 'workflow' &&
+      obstacle.op === 'action' &&
+      `txn resolve --response JSON --reason WHY ${step}`,
+  };
+  if (!WRONG_CALL.test(obstacle.errorKind)) return result;
   return {
+    ...result,
     'Check the policy':
       obstacle.errorKind === 'egress_denied' && `check egress ${operand(url ?? 'URL')}`,
     'Fix the call':
@@ -156,6 +163,23 @@ function remedies(stuck: Stuck, url: string | null | undefined) {
     'Retry now': obstacle?.hold === null && `txn retry ${operand(gid)}`,
     ...corrections(stuck, url),
   };
+}
+
+/** Each distinct one once, because a fan-out throws the same many times. */
+function showTraces(
+  attempts: readonly { step: string; attempt: number; stack?: string | undefined }[],
+  view: View,
+): Lines {
+  const lastByStack = new Map(attempts.map((one) => [one.stack, one]));
+  return [...lastByStack.values()].map(
+    ({ step, attempt, stack }) =>
+      stack !== undefined &&
+      view.section([
+        `Stack trace of ${step}, try ${attempt}:`,
+        // Its line breaks are escaped by now, like all text from the cluster.
+        ...stack.split('\\n').map((frame) => `  ${frame}`),
+      ]),
+  );
 }
 
 function showRows({ rows, nowMs }: Detail, view: View): Lines {
@@ -191,6 +215,7 @@ function showRows({ rows, nowMs }: Detail, view: View): Lines {
         answer: ({ answer }) => answer,
       }),
     ),
+    showTraces(attempts, view),
     view.section(
       rows.flatMap(({ branchId, op, payload, headers, inputs, values }) =>
         [

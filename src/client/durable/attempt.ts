@@ -10,6 +10,7 @@ import type { Refusal } from './errors.ts';
 import { exchange } from './exchange.ts';
 import { retryAfterMsOf, type ServiceResponse, verdictOf } from './response.ts';
 import { recordOfBody, recordOfValue } from './results.ts';
+import { type TraceFields, traceOf } from './stack-trace.ts';
 import type { Code, HttpCall, Retries, Work } from './steps.ts';
 import { type AttemptEvent, type HandedKey, type ResultEvent, toJson } from './wire.ts';
 
@@ -42,6 +43,7 @@ type Outcome =
       readonly detail: string;
       readonly retryAfter?: string | undefined;
       readonly isUnsent?: boolean;
+      readonly trace?: TraceFields;
     };
 
 const REFUSAL_CHARS_MAX = 4_096;
@@ -110,6 +112,7 @@ export async function attempt(
       retryAfterMsOf(outcome.retryAfter, clock.wallMs()),
     ),
     ...(task.key !== undefined && outcome.isUnsent === true && { not_sent: true }),
+    ...outcome.trace,
   };
 }
 
@@ -133,7 +136,7 @@ async function runCode(
     if (failure !== undefined && op === 'action')
       return { kind: 'refused', refusal: { body: message.slice(0, REFUSAL_CHARS_MAX) } };
     if (error instanceof OngoingError) return { kind: 'ongoing', detail: message };
-    return { kind: 'unknown', detail: thrownText(error) };
+    return { kind: 'unknown', detail: thrownText(error), trace: traceOf(error) };
   }
 }
 

@@ -85,6 +85,11 @@ export interface StepOptions<Result> {
    * result, and compensates only a success. The compensation must be code too.
    */
   readonly idempotency?: 'key' | KeyOptions;
+  /**
+   * The URL that the code calls, such as `https://api.stripe.com`. That target is blamed for its
+   * errors, and its pauses and limits hold the step and its compensation in code.
+   */
+  readonly service?: string;
   readonly retry?: RetryPolicy;
   /** Of one attempt. Default: 5 min. */
   readonly timeout?: Duration;

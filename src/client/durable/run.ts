@@ -20,6 +20,7 @@ import type { Ending } from './ending.ts';
 import { WorkflowNotFoundError } from './errors.ts';
 import { Execution } from './execution.ts';
 import { shortened } from './results.ts';
+import { traceOf } from './stack-trace.ts';
 import type { Step, Work } from './steps.ts';
 import type { OpenStep, WorkflowEvent, WorkflowView, WorkflowWire } from './wire.ts';
 
@@ -41,6 +42,7 @@ const ATTEMPTS_PER_LEASE = 4;
 const BLOCKED_MS_MAX = 60_000;
 /** The cluster needs only the earliest. */
 const RETRIES_NAMED_MAX = 5;
+const QUEUED_MS_MAX = 500;
 /** The longest backoff that the protocol allows. */
 const UNTIL_RETRIED_MS = 3_650 * 86_400_000;
 
@@ -167,7 +169,8 @@ export class Run {
       return this.#checkpoint(events, holdsTimers);
     await this.#startAttempts();
     const heartbeatMs = this.#leaseMs / HEARTBEATS_PER_LEASE;
-    const retryMs = [...this.#open.values()].map((open) => open.retry_in_ms).filter((ms) => ms > 0);
+    const waits = [...this.#open.values(), this.#view?.run?.compensation];
+    const retryMs = waits.map((open) => open?.retry_in_ms ?? 0).filter((ms) => ms > 0);
     const dueMs = Math.min(heartbeatMs, timerMs ?? heartbeatMs, ...retryMs);
     await this.#sleep(this.#answeredMs + dueMs - this.#now());
   }
@@ -236,7 +239,7 @@ export class Run {
     const due = this.#view?.run?.compensation;
     if (this.#isClosing) return [{ ...this.#suspension(), force: true }];
     if (due === undefined && this.#mayStillReachSteps()) return [];
-    if (hasEnded || due === undefined || due.retry_in_ms > 0) {
+    if (hasEnded || due === undefined || !isImminent(due)) {
       // The check may run the function past where it was, which no compensation in code must see.
       const force = this.#execution.mayLackCompensation() ? { force: true as const } : {};
       const error = await this.#execution.checkCompensations();
@@ -273,6 +276,7 @@ export class Run {
       {
         type: 'error',
         detail: error instanceof NondeterminismError ? error.message : thrownText(error),
+        ...(error instanceof NondeterminismError ? {} : traceOf(error)),
       },
     ];
   }
@@ -291,7 +295,7 @@ export class Run {
 
   /** As of the last response. A heartbeat is sent when a retry's time has come. */
   #isDue(name: string): boolean {
-    return (this.#open.get(name)?.retry_in_ms ?? 0) === 0;
+    return isImminent(this.#open.get(name));
   }
 
   /** RU1. */
@@ -464,6 +468,11 @@ export class Run {
   #now(): number {
     return this.#parts.context.clock.nowMs();
   }
+}
+
+/** A turn at a limited target that comes this soon is not worth a suspension and a callback. */
+function isImminent(open: OpenStep | undefined): boolean {
+  return (open?.retry_in_ms ?? 0) <= (open?.queued === true ? QUEUED_MS_MAX : 0);
 }
 
 /** Why today's code cannot compensate the step, or undefined. */

@@ -18,6 +18,7 @@ import {
   type Workflow,
 } from './definition.ts';
 import type { ResponseRule } from './response.ts';
+import { checkService } from './service.ts';
 import { type BeginEvent, type Compensation, canonical, toJson } from './wire.ts';
 
 export interface Retries {
@@ -77,6 +78,7 @@ const STEP_FIELDS: FieldsOf<StepOptions<unknown>> = {
   compensate: true,
   idempotency: true,
   retry: true,
+  service: true,
   timeout: true,
 };
 const UNDO_FIELDS: FieldsOf<Undo> = {
@@ -188,9 +190,18 @@ export function codeStep(
   const kind = keyed ? `code${KEYED}` : 'code';
   const fingerprint = fingerprintOf(workflow, name, kind, String(execute));
   const compensation = isCode ? { url: '', ...keyed } : call;
+  const service = checkService(options.service);
   return {
     name,
-    begin: { type: 'step', name, url: '', fingerprint, compensation, ...(keyed && { keyed }) },
+    begin: {
+      type: 'step',
+      name,
+      url: '',
+      fingerprint,
+      compensation,
+      service,
+      ...(keyed && { keyed }),
+    },
     work: {
       action: execute,
       compensate: isCode ? compensate : undefined,

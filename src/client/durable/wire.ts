@@ -14,6 +14,7 @@ import type { IdempotencyOnWire, ProviderOutcome, ProviderRefusal } from '../ide
 import { payloadBytes, payloadText } from '../payload.ts';
 import type { TransactionRequest } from '../transaction.ts';
 import { WorkflowNotFoundError } from './errors.ts';
+import type { TraceFields } from './stack-trace.ts';
 import { inTermsOfStep } from './step-errors.ts';
 
 const UNKNOWN_GID = /^no TransGlobal with gid: (.*) found$/s;
@@ -43,6 +44,7 @@ export type BeginEvent =
       readonly url: string;
       readonly fingerprint: string;
       readonly compensation: Compensation | undefined;
+      readonly service?: string | undefined;
       /** The event is then sent with the type `keyed_step`. */
       readonly keyed?: KeyedFields & { readonly refused_by?: readonly ProviderRefusal[] };
     }
@@ -55,7 +57,7 @@ export interface ResultEvent {
   readonly data?: string | undefined;
 }
 
-export interface AttemptEvent {
+export interface AttemptEvent extends TraceFields {
   readonly type: 'attempt';
   readonly name: string;
   readonly op: 'action' | 'rollback';
@@ -76,7 +78,7 @@ export type WorkflowEvent =
   | { readonly type: 'commit'; readonly steps: readonly string[] }
   | { readonly type: 'complete'; readonly result: string }
   | { readonly type: 'fail'; readonly reason: string }
-  | { readonly type: 'error'; readonly detail: string }
+  | ({ readonly type: 'error'; readonly detail: string } & TraceFields)
   | {
       readonly type: 'suspend';
       readonly retries: readonly string[];
@@ -103,6 +105,8 @@ export interface OpenStep {
   readonly idempotency?: HandedKey;
   /** The compensation must wait until the outcome of its action is known. */
   readonly resolve?: true;
+  /** It waits for a limit of its target. */
+  readonly queued?: true;
 }
 
 export interface HandedKey {

@@ -82,7 +82,9 @@ export function recordResult(
     firstAttempts: early ? [...firstAttempts, attempt] : firstAttempts,
     lastAttempts: early ? lastAttempts : [...earlier, attempt].slice(-trace.lastMax),
   };
-  return progress.key === undefined ? recorded : inDoubt({ ...recorded, key: progress.key });
+  const { key, details } = progress;
+  const detailed = details === undefined ? recorded : { ...recorded, details };
+  return key === undefined ? detailed : inDoubt({ ...detailed, key });
 }
 
 function withResponseOf(bare: Attempt, { status, values }: Attempt, dropsValues: boolean): Attempt {

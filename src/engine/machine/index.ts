@@ -117,6 +117,8 @@ export {
 export { gidsOf } from './operations.ts';
 export { decodeOutcomes, encodeOutcomes, type Outcomes } from './outcome-codec.ts';
 export { isParked, parkedUntilMs, unparked } from './parking.ts';
+export { inviteWorkflows } from './permits/invitations.ts';
+export { PERMIT_ACCOUNTS, PERMIT_QUEUES, PermitLedger } from './permits/ledger.ts';
 export {
   branchesText,
   type Correction,

@@ -4,6 +4,7 @@
 import { isDurable, needsProgram } from '../patterns/index.ts';
 import {
   awaitsOperator,
+  awaitsPermit,
   calledPathOf,
   calledTargetOf,
   headerOptionsOf,
@@ -24,6 +25,8 @@ export interface Obstacle {
   readonly attemptCount: number;
   /** Undefined: no time is planned. */
   readonly nextTryMs: number | undefined;
+  /** Of an exception: the first frame of the application's code. */
+  readonly thrownAt?: string | undefined;
 }
 
 /** Whether calls to a path of a target are known to be held back. */
@@ -42,13 +45,16 @@ export function awaitedRows(transaction: Transaction, nowMs: number): readonly n
   return [...rows].filter((row) => definition.branches[row]?.url !== '');
 }
 
-/** Only a pause plans a step that has had no attempt (durable/pauses.ts). */
+/** Only a pause or a limit plans a step that has had no attempt (durable/target-rules.ts). */
 function pausedSteps(transaction: Transaction): readonly number[] {
   const { status, branches } = transaction.state;
-  if (status !== 'prepared' || !isDurable(transaction)) return [];
-  return branches.flatMap(({ retryAtMs, attemptCount }, row) =>
-    retryAtMs !== undefined && attemptCount === 0 && isRunByProgram(transaction, row) ? [row] : [],
-  );
+  if (!isDurable(transaction)) return [];
+  return branches.flatMap(({ retryAtMs, attemptCount, wanted }, row) => {
+    const isPlanned = retryAtMs !== undefined && attemptCount === 0;
+    return isPlanned && (status === 'prepared' || wanted) && isRunByProgram(transaction, row)
+      ? [row]
+      : [];
+  });
 }
 
 /** Whether the row has been called, and is still needed. */
@@ -105,7 +111,10 @@ export function obstaclesOf(
     const last = isFailing(transaction, row) ? lastAttempt(progress) : undefined;
     if (last !== undefined) {
       const errorKind = errorKindOf(last) ?? 'ongoing';
-      obstacles.push({ row, target, path, errorKind, attemptCount, nextTryMs: retryAtMs });
+      const { attempt, thrownAt: frame } = progress.details?.exception ?? {};
+      const thrownAt = attempt === last.attempt ? frame : undefined;
+      const nextTryMs = awaitsPermit(progress) ? undefined : retryAtMs;
+      obstacles.push({ row, target, path, errorKind, attemptCount, nextTryMs, thrownAt });
       continue;
     }
     overdue ??= overdueRows(transaction, nowMs);

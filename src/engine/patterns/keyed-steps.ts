@@ -13,6 +13,7 @@
 
 import {
   actionRowOf,
+  awaitsPermit,
   type BranchProgress,
   type IdempotencyKey,
   isFinal,
@@ -189,7 +190,7 @@ function closed(action: BranchProgress, closedMs: number): BranchProgress {
 
 /** Patterns plan by the compensation's row, so that has the retry time of an open action. */
 function following(undo: BranchProgress, action: BranchProgress): BranchProgress {
-  const own = undo.attemptCount === 0 ? undefined : undo.retryAtMs;
+  const own = undo.attemptCount === 0 && !awaitsPermit(undo) ? undefined : undo.retryAtMs;
   const retryAtMs = action.status === 'prepared' ? action.retryAtMs : own;
   return undo.wanted && undo.retryAtMs === retryAtMs ? undo : { ...undo, wanted: true, retryAtMs };
 }

@@ -20,6 +20,7 @@ import { committedSteps, isDurable, openTimers } from '../patterns/index.ts';
 import { limitWords, type TransactionWait } from '../targets/index.ts';
 import {
   awaitsOperator,
+  awaitsPermit,
   callTimeoutMs,
   isFinal,
   nameOfTransaction,
@@ -140,8 +141,10 @@ function waitOf(transaction: Transaction, circumstances: Circumstances): Wait {
   return withOtherWaysOut(transaction, wait);
 }
 
-/** Undefined: the leader holds none of its calls. */
+/** Undefined: none of its calls is queued. */
 function queuedWait(transaction: Transaction, { nowMs, waits }: Circumstances): Wait | undefined {
+  const ofProgram = permitWait(transaction, nowMs);
+  if (ofProgram !== undefined) return withOtherWaysOut(transaction, ofProgram);
   const [wait] = waits ?? [];
   const rows = wait === undefined ? [] : awaitedRows(transaction, nowMs);
   const row = rows.find((one) => targetOfRow(transaction, one) === wait?.target);
@@ -153,6 +156,22 @@ function queuedWait(transaction: Transaction, { nowMs, waits }: Circumstances): 
     waitsFor: `${callName(transaction, row, rows.length - 1)}, which has been queued for ${spanText(waitedMs)} because of ${limitWords(limit)}${size}`,
     unblock: 'its turn comes ("assent target show")',
   });
+}
+
+/** A step that its program runs is queued in the replicated state (machine/permits). */
+function permitWait(transaction: Transaction, nowMs: number): Wait | undefined {
+  const { branches } = transaction.state;
+  const rows = awaitedRows(transaction, nowMs);
+  const isQueued = (row: number): boolean =>
+    branches[row] !== undefined && awaitsPermit(branches[row]) && isRunByProgram(transaction, row);
+  const [row] = rows;
+  if (row === undefined || !rows.every(isQueued)) return undefined;
+  const waitedMs = nowMs - (branches[row]?.details?.throttle?.sinceMs ?? nowMs);
+  return {
+    cause: 'running',
+    waitsFor: `${callName(transaction, row, rows.length - 1)}, which has been queued for ${spanText(waitedMs)} because of an operator's limit`,
+    unblock: 'its turn comes ("assent target show")',
+  };
 }
 
 /** Only a pause holds a call that the program makes. */

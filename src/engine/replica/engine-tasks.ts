@@ -2,7 +2,7 @@
 
 import type { AlertManager } from '../alerts/index.ts';
 import type { Scheduler } from '../scheduler/index.ts';
-import type { Targets } from '../targets/index.ts';
+import { PermitTask, type Targets } from '../targets/index.ts';
 import type { LeaderTask } from './leader-tasks.ts';
 
 interface EngineParts {
@@ -20,7 +20,14 @@ export function engineTasks({
   targets,
   alerts,
 }: EngineParts): readonly LeaderTask[] {
-  return [taskOf(scheduler), ...retention, taskOf(targets), ...(alerts ? [taskOf(alerts)] : [])];
+  const permits: LeaderTask = { start: (leader) => new PermitTask(leader) };
+  return [
+    taskOf(scheduler),
+    ...retention,
+    taskOf(targets),
+    permits,
+    ...(alerts ? [taskOf(alerts)] : []),
+  ];
 }
 
 /** For a part that outlives terms, because it also answers on followers. */

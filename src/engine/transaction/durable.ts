@@ -1,5 +1,6 @@
 // Requests on a durable workflow (docs/protocol.md §14). They travel to the leader as JSON.
 
+import type { StackTrace } from './lineage.ts';
 import type { ProviderCall } from './types.ts';
 
 /** From this cluster version on, a compensation may be recorded after its step, and a rollback waits for that. */
@@ -32,6 +33,8 @@ export type WorkflowEvent =
       /** The step has an idempotency key. With its `body`, the cluster can repeat the call. */
       readonly provider?: ProviderCall | undefined;
       readonly body?: string | undefined;
+      /** The URL that its code calls, and so does its compensation in code. */
+      readonly service?: string | undefined;
     }
   /** A deploy has given a compensation to a step that was recorded without one. */
   | { readonly type: 'compensation'; readonly name: string; readonly compensation: Compensation }
@@ -55,6 +58,7 @@ export type WorkflowEvent =
       readonly retryInMs: number;
       /** No connection was made. It matters to a step with an idempotency key. */
       readonly isUnsent?: true;
+      readonly trace?: StackTrace | undefined;
     }
   | { readonly type: 'compensated'; readonly name: string }
   /** The signal's data is invalid. The wait goes on, and another signal may be sent. */
@@ -65,7 +69,7 @@ export type WorkflowEvent =
   | { readonly type: 'complete'; readonly result: string }
   | { readonly type: 'fail'; readonly reason: string }
   /** The program cannot go on. It is called back with exponential backoff. */
-  | { readonly type: 'error'; readonly detail: string }
+  | { readonly type: 'error'; readonly detail: string; readonly trace?: StackTrace | undefined }
   /** Gives up the lease until a timer, a signal, or the retry of one of these steps is due. */
   | {
       readonly type: 'suspend';

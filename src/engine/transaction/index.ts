@@ -13,5 +13,6 @@ export * from './routes.ts';
 export * from './service-url.ts';
 export * from './target-name.ts';
 export * from './texts.ts';
+export * from './throttle.ts';
 export type * from './types.ts';
 export * from './words.ts';

@@ -52,6 +52,44 @@ export interface RowDetails {
   readonly nowMs?: number | undefined;
   /** Of a repeatable signal: a hash of its id. */
   readonly signalId?: string | undefined;
+  /** The last exception of a step, a compensation or the function, and its attempt's number. */
+  readonly exception?: (StackTrace & { readonly attempt: number }) | undefined;
+  /** Of a row that the program runs at a target with limits. */
+  readonly throttle?: Throttle | undefined;
+  /** Of a step: an operator's outcome, which a checkpoint turns into a result. */
+  readonly resolution?: StepResolution | undefined;
+}
+
+export interface StepResolution {
+  readonly status: 'succeed' | 'failed';
+  readonly data: string;
+  /** Who recorded it, and why. */
+  readonly detail: string;
+  /** No attempt was running then. */
+  readonly isIdle?: boolean | undefined;
+}
+
+/** With only its count, the row is in its backoff and will need a permit afterwards. */
+export interface Throttle {
+  /** The row's count when this was written. A further attempt ends its permit, or its wait. */
+  readonly attemptCount?: number | undefined;
+  /** This run has a permit for the row's next attempt. */
+  readonly run?: string | undefined;
+  /** It has been due since then, and its retry time only says when its run looks again. */
+  readonly sinceMs?: number | undefined;
+  /** The id of the queue in which it waits. */
+  readonly queue?: string | undefined;
+  /** Only in one of the rows that wait there: the workflow's place, and when it got that. */
+  readonly ticket?: { readonly seq: number; readonly atMs: number } | undefined;
+  /** Likewise: the workflow's turn has come, for so many rows. */
+  readonly invited?: number | undefined;
+}
+
+export interface StackTrace {
+  /** One frame per line. */
+  readonly stack?: string | undefined;
+  /** The first frame of the application's code. */
+  readonly thrownAt?: string | undefined;
 }
 
 export interface ChildReport {

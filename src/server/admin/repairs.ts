@@ -193,6 +193,7 @@ export function occasionOf({ replica, actor }: Call): Occasion {
     timeMs: replica.raft.logTimeNowMs(),
     by: actor.name,
     reason: '',
+    clusterVersion: replica.admin.clusterVersion,
   };
 }
 

@@ -2,8 +2,8 @@
 //
 // Invariants
 //   V1. What clients and participants wrote appears only in a detail, and only as far as `Shown`
-//       allows. That is payloads, headers, custom data, answers, reasons, and the query and the
-//       user of a URL.
+//       allows. That is payloads, headers, custom data, answers, stack traces, reasons, and
+//       the query and the user of a URL.
 
 import { isUtf8 } from 'node:buffer';
 import type { AnswerOf } from '../../contract/index.ts';
@@ -28,6 +28,7 @@ import {
 import { type Circumstances, explain, holdOn, rollbackWords } from '../../engine/queries/index.ts';
 import {
   awaitsOperator,
+  awaitsPermit,
   hasPrefix,
   keyTextOf,
   labelsOf,
@@ -41,6 +42,7 @@ import {
 
 type Summary = AnswerOf<'GET /v1/transactions'>['transactions'][number];
 type Detail = AnswerOf<'GET /v1/transactions/{gid}'>;
+type StuckGroup = AnswerOf<'GET /v1/stuck'>['groups'][number];
 type Row = Detail['rows'][number];
 type Progress = Transaction['state']['branches'][number];
 
@@ -121,21 +123,26 @@ function stepNameOf(transaction: Transaction, row: number): string | undefined {
 /** The step and the response on which a member of a stuck group is stuck. */
 export function exampleView(
   transaction: Transaction | undefined,
-  group: Pick<AnswerOf<'GET /v1/stuck'>['groups'][number], 'target' | 'route' | 'errorKind'>,
+  group: Pick<StuckGroup, 'target' | 'route' | 'errorKind'>,
   { nowMs, isHeld }: Circumstances,
   showsTexts: boolean,
-): { readonly step: string | null; readonly answer: string | null } {
-  const row = (transaction && obstaclesOf(transaction, nowMs, isHeld))?.find(
-    ({ target, path, errorKind }) =>
-      target === (group.target ?? '') &&
-      hasPrefix(path, group.route ?? '/') &&
-      errorKind === group.errorKind,
-  )?.row;
+): Pick<StuckGroup, 'step' | 'answer' | 'thrownAt'> {
+  const { row, thrownAt } =
+    (transaction && obstaclesOf(transaction, nowMs, isHeld))?.find(
+      ({ target, path, errorKind }) =>
+        target === (group.target ?? '') &&
+        hasPrefix(path, group.route ?? '/') &&
+        errorKind === group.errorKind,
+    ) ?? {};
   const progress = transaction?.state.branches[row ?? -1];
   if (transaction === undefined || row === undefined || progress === undefined)
     return { step: null, answer: null };
   const answer = showsTexts ? lastAttempt(progress)?.detail : undefined;
-  return { step: stepNameOf(transaction, row) ?? null, answer: answer || null };
+  return {
+    step: stepNameOf(transaction, row) ?? null,
+    answer: answer || null,
+    thrownAt: showsTexts ? thrownAt : undefined,
+  };
 }
 
 export function explanationView(
@@ -246,8 +253,7 @@ function stepView(
   const more = definition.branches[row]?.op === 'compensate' ? compensateInputs : undefined;
   const progress = state.branches[row];
   const isKeyed = progress?.key !== undefined;
-  const isResult =
-    isKeyed && definition.type === 'workflow' && definition.branches[row]?.op === 'action';
+  const isResult = isDurable({ definition }) && definition.branches[row]?.op === 'action';
   return {
     stepName: name,
     idempotencyKey: isKeyed ? keyTextOf({ definition, state }, row) : undefined,
@@ -265,7 +271,7 @@ function progressView(progress: Progress, awaited: boolean, shown: Shown) {
     committed: progress.isCommitted,
     createdMs: progress.createTimeMs,
     finishedMs: progress.finishTimeMs ?? null,
-    nextTryMs: awaited ? (progress.retryAtMs ?? null) : null,
+    nextTryMs: awaited && !awaitsPermit(progress) ? (progress.retryAtMs ?? null) : null,
     attemptCount: progress.attemptCount,
     attempts: [...progress.firstAttempts, ...progress.lastAttempts].map((one) => ({
       attempt: one.attempt,
@@ -277,9 +283,17 @@ function progressView(progress: Progress, awaited: boolean, shown: Shown) {
       // text.
       errorKind: one.outcome === 'unknown' && one.detail === '' ? null : (errorKindOf(one) ?? null),
       answer: shown.texts ? one.detail : null,
+      stack: shown.texts ? stackOf(progress, one.attempt) : undefined,
       nextTryMs: one.retryAtMs ?? null,
     })),
   };
+}
+
+/** In a wide workflow, a row may keep only one frame. */
+function stackOf({ details }: Progress, attempt: number): string | undefined {
+  if (details?.exception?.attempt !== attempt) return undefined;
+  const { stack, thrownAt } = details.exception;
+  return stack ?? (thrownAt && `at ${thrownAt}`);
 }
 
 function payloadView(bytes: Uint8Array): Row['payload'] {

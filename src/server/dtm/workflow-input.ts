@@ -19,6 +19,7 @@ import { wellFormed } from '../listener/text.ts';
 import { checkBytes, type InputLimits } from './input-limits.ts';
 import { parseJson, wrongType } from './json-body.ts';
 import { checkObjectPayload, workflowActionOf, workflowCompensationOf } from './provider-input.ts';
+import { traceOf } from './stack-input.ts';
 import { checkBranchUrl, checkRun } from './validation.ts';
 
 /** The first letter keeps it apart from the callback's branch id, 00. */
@@ -137,6 +138,7 @@ function eventOf(event: Members, limits: InputLimits): WorkflowEvent {
   const name = (): string => checkName(event.text('name'), event.placeOf('name'));
   const data = (key: string): string => event.text(key, limits.transactionBytesMax);
   const detail = (): string => truncateText(event.text('detail'), DETAIL_BYTES_MAX);
+  const trace = () => traceOf(event.text('stack'), event.text('thrown_at'));
   switch (type) {
     case 'step':
       return stepOf(event, name(), limits);
@@ -166,6 +168,7 @@ function eventOf(event: Members, limits: InputLimits): WorkflowEvent {
         durationMs: event.count('duration_ms', DURATION_MS_MAX),
         retryInMs: event.count('retry_in_ms', DURATION_MS_MAX, 1),
         ...(event.isTrue('not_sent') ? { isUnsent: true } : {}),
+        ...trace(),
       };
     case 'compensated':
       return { type, name: name() };
@@ -183,7 +186,7 @@ function eventOf(event: Members, limits: InputLimits): WorkflowEvent {
     case 'fail':
       return { type, reason: data('reason') };
     case 'error':
-      return { type, detail: detail() };
+      return { type, detail: detail(), ...trace() };
     case 'suspend':
       return {
         type,
@@ -211,7 +214,17 @@ function stepOf(event: Members, name: string, limits: InputLimits): StepEvent {
     url,
     fingerprint: event.text('fingerprint', FINGERPRINT_BYTES_MAX),
     compensation: event.has('compensation') ? compensationOf(event, limits) : undefined,
+    ...serviceOf(event),
   };
+}
+
+/** The cluster never calls it. */
+function serviceOf(event: Members): { readonly service?: string } {
+  if (!event.has('service')) return {};
+  const service = event.text('service');
+  checkBranchUrl(service, 'http', event.placeOf('service'));
+  if (!isHttpUrl(service)) throw wrongType(event.placeOf('service'), 'an HTTP URL', service);
+  return { service };
 }
 
 /** It has a type of its own, because older nodes would ignore a field. */

@@ -1,5 +1,6 @@
 // The engine's own admin commands. Features bring theirs (machine.ts).
 
+import { inviteWorkflows } from '../permits/invitations.ts';
 import { recordAlerts } from './alerts.ts';
 import { recordNote } from './audit.ts';
 import type { AdminCommand, AdminCommands } from './command.ts';
@@ -37,6 +38,7 @@ const OWN: readonly AdminCommand[] = [
   recordLeaderMove,
   holdLeader,
   signalWorkflow,
+  inviteWorkflows,
 ];
 
 /** @throws if two commands have the same name. */

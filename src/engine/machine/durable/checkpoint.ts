@@ -3,8 +3,8 @@
 // Invariants
 //   CP1. Only the run that holds the lease records anything, and each of its checkpoints once.
 //   CP2. No step or commit point is recorded after a rollback has begun, so none escapes its compensation.
-//   CP3. Results are appended only by checkpoints: first the run's own, then the timers that have
-//        ended. So their order is the one in which the function saw them.
+//   CP3. Results are appended only by checkpoints: first the run's own, then an operator's, then the
+//        timers that have ended. So their order is the one in which the function saw them.
 //   CP4. A run is not suspended while the journal has something that it has not seen.
 
 import { backoffMs } from '../../../base/backoff.ts';
@@ -40,6 +40,8 @@ import {
 } from '../../transaction/index.ts';
 import { type Moment, WorkflowDraft } from './draft.ts';
 import { planForLoss, recordLostRun } from './lost-runs.ts';
+import { applyResolutions } from './resolutions.ts';
+import { recordTrace } from './stack-traces.ts';
 import { fireTimers } from './timers.ts';
 
 const ERROR_BACKOFF_MS_MAX = 5 * 60_000;
@@ -66,7 +68,8 @@ export function recordCheckpoint(
   }
   const excess = draft.excess(rowsMax);
   if (excess !== undefined) return { result: error(excess) };
-  const isBehind = stored.definition.branches.length > checkpoint.known;
+  const isResolved = applyResolutions(draft, events);
+  const isBehind = isResolved || stored.definition.branches.length > checkpoint.known;
   // A run that ends in an error may not have got to its signals.
   const hasFired = fireTimers(draft, !isBehind && events.at(-1)?.type !== 'error');
   const hasNews = hasFired || isBehind;
@@ -111,6 +114,7 @@ export function withRun(stored: Transaction, run: string, at: Moment): Transacti
     draft.change(OWN_CALL_ROW, { attemptCount, retryAtMs: undefined });
   } else recordLostRun(draft, leasedUntilMs(stored));
   planForLoss(draft);
+  applyResolutions(draft);
   fireTimers(draft, false);
   return draft.transaction;
 }
@@ -156,9 +160,10 @@ function begin(draft: WorkflowDraft, event: Event<'step' | 'sleep' | 'wait'>): s
   const { compensation, provider, fingerprint, body = '' } = event;
   const problem = compensation && keyMismatchOf(name, provider, compensation);
   if (problem !== undefined) return problem;
-  if (compensation !== undefined) appendCompensation(draft, name, compensation);
+  const service = event.service ?? programOf(draft);
+  if (compensation !== undefined) appendCompensation(draft, name, compensation, service);
   const data = provider === undefined ? fingerprint : `${fingerprint}\n${body}`;
-  draft.add({ op: 'action', name, url: event.url || programOf(draft), data, provider });
+  draft.add({ op: 'action', name, url: event.url || service, data, provider });
   return undefined;
 }
 
@@ -175,7 +180,7 @@ function keyMismatchOf(
     : `step ${name} has an idempotency key, so it and its compensation must both be calls, or both be code`;
 }
 
-/** Code runs in the program, so that is the service to blame for it. */
+/** Code runs in the program, so that is the service to blame for it, unless it names one. */
 function programOf(draft: WorkflowDraft): string {
   return draft.rows[OWN_CALL_ROW]?.url ?? '';
 }
@@ -184,8 +189,9 @@ function appendCompensation(
   draft: WorkflowDraft,
   name: string,
   { url, payload, provider }: Compensation,
+  service: string,
 ): void {
-  if (url === '') draft.add({ op: 'rollback', name, url: programOf(draft), provider });
+  if (url === '') draft.add({ op: 'rollback', name, url: service, provider });
   else draft.add({ op: 'compensate', name, url, data: payload, provider });
 }
 
@@ -198,7 +204,7 @@ function addCompensation(draft: WorkflowDraft, event: Event<'compensation'>): st
     return `step ${name} has a compensation already`;
   const problem = keyMismatchOf(name, step.key?.call, compensation);
   if (problem !== undefined) return problem;
-  appendCompensation(draft, name, compensation);
+  appendCompensation(draft, name, compensation, draft.rows[draft.find(name, 'action')]?.url ?? '');
   const { status } = draft.state;
   const isUndone = status === 'aborting' && step.isCommitted !== true;
   if (isUndone || (status === 'submitted' && needsClosing(step)))
@@ -246,6 +252,7 @@ function recordAttempt(
     if (event.isUnsent && key?.sender === SENDER.worker && draft.state.status === 'prepared')
       draft.change(row, { key: unsent(key) });
     draft.recordAttempt(row, { outcome, detail, durationMs, intervalMs });
+    recordTrace(draft, row, event.trace);
   }
   return undefined;
 }
@@ -297,7 +304,7 @@ function settleLease(draft: WorkflowDraft, checkpoint: Checkpoint, hasNews: bool
   };
   if (last?.type === 'error') {
     if (events.length > 1) draft.planCallback(undefined);
-    if (needsProgram(transaction)) recordError(draft, last.detail);
+    if (needsProgram(transaction)) recordError(draft, last);
     lease(0);
     return;
   }
@@ -333,7 +340,7 @@ function retryTimeOf(draft: WorkflowDraft, retries: readonly string[]): number |
   return Math.min(...retries.map(timeOf));
 }
 
-function recordError(draft: WorkflowDraft, detail: string): void {
+function recordError(draft: WorkflowDraft, { detail, trace }: Event<'error'>): void {
   const { baseIntervalMs } = draft.transaction.definition;
   const errors = draft.progressOf(OWN_CALL_ROW)?.unknownCount ?? 0;
   const intervalMs = backoffMs(
@@ -342,4 +349,5 @@ function recordError(draft: WorkflowDraft, detail: string): void {
     Math.max(baseIntervalMs, ERROR_BACKOFF_MS_MAX),
   );
   draft.recordAttempt(OWN_CALL_ROW, { outcome: 'unknown', detail, durationMs: 0, intervalMs });
+  recordTrace(draft, OWN_CALL_ROW, trace);
 }

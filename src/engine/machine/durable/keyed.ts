@@ -52,7 +52,8 @@ export function withKeysHandedOut(
   return draft.transaction;
 }
 
-function rowsOfWorker(transaction: Transaction): readonly number[] {
+/** The rows that the holder of the lease may run. */
+export function rowsOfWorker(transaction: Transaction): readonly number[] {
   const { definition, state } = transaction;
   if (state.status === 'prepared') {
     return definition.branches.flatMap(({ op }, row) =>

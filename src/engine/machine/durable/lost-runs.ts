@@ -14,7 +14,7 @@ import {
   nextCompensation,
   OWN_CALL_ROW,
 } from '../../patterns/index.ts';
-import { lastAttempt } from '../../transaction/index.ts';
+import { lacksPermit, lastAttempt } from '../../transaction/index.ts';
 import type { WorkflowDraft } from './draft.ts';
 
 /** error-kind.ts matches its beginning. */
@@ -34,6 +34,8 @@ export function recordLostRun(draft: WorkflowDraft, untilMs: number): void {
   for (const [row, { op }] of draft.rows.entries()) {
     const isItsWork = state.status === 'prepared' ? op === 'action' : row === compensation;
     const wasDue = (draft.progressOf(row)?.retryAtMs ?? 0) <= lastCheckpointMs;
+    const progress = draft.progressOf(row);
+    if (progress !== undefined && lacksPermit(progress)) continue;
     if (isItsWork && wasDue && draft.isOpen(row)) draft.recordAttempt(row, lost);
   }
   const { baseIntervalMs } = definition;

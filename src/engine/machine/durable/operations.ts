@@ -25,8 +25,9 @@ import type { ChangeWorkflow, StartWorkflow } from '../types.ts';
 import { HELD_BACK, isHeld } from '../uncertain.ts';
 import { recordCheckpoint } from './checkpoint.ts';
 import { withKeysHandedOut } from './keyed.ts';
-import { withPausesApplied } from './pauses.ts';
 import { recordSignal } from './signal.ts';
+import { withTargetRulesApplied } from './target-rules.ts';
+import { checkpointAsOf } from './versions.ts';
 
 export const NOT_DURABLE = 'this transaction is not a durable workflow';
 
@@ -49,9 +50,9 @@ export function startDurable(context: OperationContext, request: StartWorkflow):
   const { definition, state } = asDurable(created);
   const draft = draftOf(state);
   draft.lease = { run, untilMs: timeMs + leaseMsOf(definition), term, seq: 0 };
-  const first = { run, seq: 1, known: 1, events };
+  const first = checkpointAsOf({ run, seq: 1, known: 1, events }, context.clusterVersion);
   const answer = recordCheckpoint({ definition, state: draft }, first, { timeMs, term, rowsMax });
-  return carryOut(context, undefined, cleared(context, answer));
+  return carryOut(context, undefined, cleared(context, answer, run));
 }
 
 export function changeDurable(context: OperationContext, request: ChangeWorkflow): OperationResult {
@@ -63,7 +64,11 @@ export function changeDurable(context: OperationContext, request: ChangeWorkflow
   const at = { timeMs: context.timeMs, term: context.term, rowsMax };
   let answer =
     'checkpoint' in change
-      ? authored(context, stored, recordCheckpoint(stored, change.checkpoint, at))
+      ? authored(
+          context,
+          stored,
+          recordCheckpoint(stored, checkpointAsOf(change.checkpoint, context.clusterVersion), at),
+        )
       : recordSignal(stored, change.signal, at);
   // A run that starts the rollback is its replay, unless it says otherwise.
   const last = 'checkpoint' in change ? change.checkpoint.events.at(-1) : undefined;
@@ -75,14 +80,14 @@ export function changeDurable(context: OperationContext, request: ChangeWorkflow
     run !== undefined && run === leaseHolder(stored) && !isFinal(stored.state.status);
   if (answer.after === undefined && answer.result.kind === 'success' && isHolder && hasKeys(stored))
     answer = { ...answer, after: stored };
-  return carryOut(context, stored, cleared(context, answer));
+  return carryOut(context, stored, cleared(context, answer, run));
 }
 
-/** What the holder of the lease may run now depends on pauses and on idempotency keys. */
-function cleared(context: OperationContext, answer: Answer): Answer {
+/** What the holder of the lease may run now depends on pauses, limits and idempotency keys. */
+function cleared(context: OperationContext, answer: Answer, run: string | undefined): Answer {
   const { state, timeMs, term, behindMs = 0 } = context;
   if (answer.after === undefined) return answer;
-  const paused = withPausesApplied(state, answer.after, timeMs);
+  const paused = withTargetRulesApplied(context, answer.after, run);
   const after = withKeysHandedOut(state, paused, { timeMs, term }, behindMs);
   return after === answer.after ? answer : { result: success(after), after };
 }

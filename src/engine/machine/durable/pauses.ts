@@ -1,11 +1,12 @@
 // An operator's pause of a target also holds the steps that programs run. Such a step gets a retry
 // time without an attempt, so its run suspends, and the check is repeated when it resumes.
 
-import { leaseHolder } from '../../patterns/index.ts';
-import type { ReadableState } from '../../state/index.ts';
 import type { Transaction } from '../../transaction/index.ts';
-import { pauseOf, TARGETS, targetAsOf } from '../admin/targets.ts';
-import { pathOfRow, targetOfRow } from '../obstacles.ts';
+import { pauseOf } from '../admin/targets.ts';
+import { pathOfRow } from '../obstacles.ts';
+import type { RuledRow } from '../permits/admission.ts';
+import { setThrottle, throttleOf } from '../permits/rows.ts';
+import { type Moment, WorkflowDraft } from './draft.ts';
 
 /** A share of the wait so far, so that a long pause costs few callbacks. */
 const RECHECK_SHARE = 0.25;
@@ -15,24 +16,27 @@ const RECHECK_MS_MAX = 5 * 60_000;
 const DUE_SOON_MS = 1_000;
 
 export function withPausesApplied(
-  state: ReadableState,
   transaction: Transaction,
-  timeMs: number,
+  rows: readonly RuledRow[],
+  at: Moment,
 ): Transaction {
-  const { definition, state: own } = transaction;
-  if (own.status !== 'prepared' || leaseHolder(transaction) === undefined) return transaction;
-  let { branches } = own;
-  for (const [row, progress] of own.branches.entries()) {
-    const isDue =
-      progress.status === 'prepared' && (progress.retryAtMs ?? 0) <= timeMs + DUE_SOON_MS;
-    if (!isDue || definition.branches[row]?.op !== 'action') continue;
-    const record = TARGETS.get(state, targetOfRow(transaction, row));
-    const pause = record && pauseOf(targetAsOf(record, timeMs), pathOfRow(transaction, row));
+  const { definition, state } = transaction;
+  const { timeMs } = at;
+  let draft: WorkflowDraft | undefined;
+  for (const { row, record } of rows) {
+    const progress = state.branches[row];
+    if (progress === undefined || (progress.retryAtMs ?? 0) > timeMs + DUE_SOON_MS) continue;
+    const pause = pauseOf(record, pathOfRow(transaction, row));
     if (pause === undefined) continue;
     const heldMs = timeMs - Math.max(pause.sinceMs, progress.createTimeMs);
     const waitMs = Math.min(RECHECK_MS_MAX, Math.max(RECHECK_MS_MIN, heldMs * RECHECK_SHARE));
     const retryAtMs = Math.min(timeMs + Math.round(waitMs), pause.untilMs ?? Number.MAX_VALUE);
-    branches = branches.with(row, { ...progress, retryAtMs });
+    draft ??= new WorkflowDraft(transaction, at);
+    // A keyed compensation keeps a retry time before its first attempt only as one that waits.
+    const isKeyedUndo = progress.key !== undefined && definition.branches[row]?.op === 'rollback';
+    if (isKeyedUndo && progress.attemptCount === 0 && throttleOf(draft, row)?.run === undefined)
+      setThrottle(draft, row, { sinceMs: timeMs }, retryAtMs);
+    else draft.change(row, { retryAtMs });
   }
-  return branches === own.branches ? transaction : { definition, state: { ...own, branches } };
+  return draft?.transaction ?? transaction;
 }

@@ -55,6 +55,7 @@ function sizeOfEvents(events: readonly WorkflowEvent[]): number {
     for (const value of Object.values(event)) if (typeof value === 'string') size += value.length;
     const undo = 'compensation' in event ? event.compensation : undefined;
     if (undo !== undefined) size += undo.url.length + undo.payload.length;
+    if ('trace' in event) size += JSON.stringify(event.trace ?? '').length;
     if (event.type === 'commit') size += event.steps.join().length;
     if ('provider' in event) size += JSON.stringify([event.provider, undo?.provider]).length;
   }

@@ -4,6 +4,7 @@ import {
   isDurable,
   isResolving,
   leasedUntilMs,
+  leaseHolder,
   replaced,
   retryNow,
   valuesNeededOf,
@@ -32,7 +33,10 @@ import {
   type Resolution,
   signed,
 } from './plan.ts';
+import { hasStepOutcomes, openStepRows } from './steps.ts';
 
+/** No run can have this id. */
+const NO_RUN = '(revoked)';
 const ASK_FIRST = 'Ask the provider first. A wrong outcome loses money, or moves it twice.';
 
 /** The open keyed rows that a provider may have heard of. */
@@ -99,7 +103,8 @@ function outcomeRefusal(
   { outcome = 'succeeded', response }: Resolution,
   occasion: Occasion,
 ): Refused | undefined {
-  if (!rowsInDoubt(stored).includes(row))
+  const isDecided = outcome !== 'not-done' && hasStepOutcomes(occasion);
+  if (!rowsInDoubt(stored).includes(row) && !(isDecided && openStepRows(stored).includes(row)))
     return impossible(`the ${name} has ended, or was never sent`);
   if (occasion.timeMs < leasedUntilMs(stored))
     return impossible('its program is running it, and may get the outcome; try again shortly');
@@ -189,7 +194,12 @@ function ended(
   } as const;
   const how = { timeMs, rowCount: draft.rows.length, ended: status };
   draft.change(row, recordResult(progress, result, how) ?? {});
-  if (isDurable(stored) && draft.rows[row]?.op === 'action') draft.end(row, status, data);
+  if (!isDurable(stored) || draft.rows[row]?.op !== 'action') return draft.transaction;
+  draft.end(row, status, data);
+  // An expired lease is still its run's, whose function may have seen later results (checkpoint.ts CP3).
+  const { lease } = stored.state;
+  if (lease !== undefined && leaseHolder(stored) !== undefined)
+    draft.state.lease = { ...lease, run: NO_RUN };
   return draft.transaction;
 }
 

@@ -20,7 +20,7 @@ export interface Correction extends NamedRow {
 export interface Resolution extends NamedRow {
   /** The JSON that the service would have answered, if other calls take values from it. */
   readonly response?: string | undefined;
-  /** Only a call with an idempotency key can have another one than `succeeded`. */
+  /** Only a call with an idempotency key, or a step of a durable workflow, can have another one than `succeeded`. */
   readonly outcome?: 'succeeded' | 'refused' | 'not-done' | undefined;
   /** The node that was asked adds credentials or a signature to calls. */
   readonly hasCallSecrets?: boolean | undefined;
@@ -58,6 +58,7 @@ export interface Occasion {
   readonly by: string;
   readonly reason: string;
   readonly jobId?: string;
+  readonly clusterVersion?: number | undefined;
 }
 
 export interface Planned {
@@ -73,6 +74,8 @@ export interface Planned {
   readonly row?: number;
   /** Later calls are made of the response that it records. */
   readonly shapesCalls?: boolean;
+  /** What else of the request a dry run binds. */
+  readonly agreed?: readonly unknown[];
 }
 
 export interface Refused {

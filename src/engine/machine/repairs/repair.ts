@@ -30,6 +30,7 @@ import {
 } from './plan.ts';
 import { planAddBranch, planRelease, planReverse } from './restored.ts';
 import { editableRows, planEdit, planResolve, resolvableRows } from './rows.ts';
+import { hasStepOutcomes, openStepRows } from './steps.ts';
 
 /** Every change rewrites the repairs, so they are few and short. The audit log has all. */
 const REPAIRS_KEPT = 8;
@@ -162,6 +163,7 @@ function hashOf({ state }: Transaction, request: RepairRequest, plan: Planned): 
     ...(key === undefined ? [] : [[outcome, key.generation, attemptCount]]),
     // Only here, so that older nodes compute the same hash for other repairs.
     ...(request.action === 'edit-headers' ? [request.headers] : []),
+    ...(plan.agreed ?? []),
   ];
   return hashPayload(encoder.encode(JSON.stringify(agreed)));
 }
@@ -234,7 +236,10 @@ export function possibleRepairs(stored: Transaction, occasion: Occasion) {
     ofRows('edit-branch', editableRows(stored), 'no call is to be made in its present status'),
     ofRows(
       'resolve-branch',
-      resolvableRows(stored, occasion.timeMs),
+      [
+        ...resolvableRows(stored, occasion.timeMs),
+        ...(hasStepOutcomes(occasion) ? openStepRows(stored) : []),
+      ],
       'it does not wait for the success of a call',
     ),
   ];

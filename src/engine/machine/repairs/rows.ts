@@ -12,6 +12,7 @@
 
 import {
   canTakeInputs,
+  isDurable,
   isOwnCall,
   nextCompensation,
   replaced,
@@ -52,6 +53,7 @@ import {
   signed,
   unchanged,
 } from './plan.ts';
+import { planStepOutcome } from './steps.ts';
 
 /** Every correction stays in the transaction, with its payload (P8). */
 const CORRECTIONS_MAX = 32;
@@ -106,7 +108,7 @@ export function resolvableRows(transaction: Transaction, nowMs: number): readonl
 function rowsInTurn(transaction: Transaction, nowMs: number): readonly number[] {
   const { type, createTimeMs } = transaction.state;
   if (type === 'workflow') {
-    // A step would need its result. Only the next compensation can be marked as done.
+    // steps.ts has the steps. Only the next compensation can be marked as done.
     const row = nextCompensation(transaction);
     return row === undefined || isFinal(transaction.state.status) ? [] : [row];
   }
@@ -310,6 +312,8 @@ export function planResolve(stored: Transaction, named: Resolution, occasion: Oc
   if (isFinal(state.status)) return hasEnded(stored);
   if (progress?.key !== undefined)
     return planKeyedOutcome(stored, { row, name, key: progress.key }, named, occasion);
+  if (isDurable(stored) && found.branch.op === 'action')
+    return planStepOutcome(stored, found, named, occasion);
   if ((named.outcome ?? 'succeeded') !== 'succeeded')
     return impossible(`the ${name} has no idempotency key, so it can only be marked as succeeded`);
   return planDone(stored, found, named, occasion);

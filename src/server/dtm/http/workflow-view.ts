@@ -30,6 +30,7 @@ import {
   type Transaction,
 } from '../../../engine/transaction/index.ts';
 import { textOf } from '../input-limits.ts';
+import { turnView } from './turn-view.ts';
 
 type View = Record<string, unknown>;
 
@@ -119,7 +120,7 @@ export function runView(transaction: Transaction, run: string | undefined, known
     atMs === undefined ? undefined : Math.max(0, atMs - state.updateTimeMs);
   const openView = (row: number): View => {
     const { attemptCount, retryAtMs, key } = state.branches[row] ?? {};
-    const waitMs = inMs(retryAtMs) ?? 0;
+    const { waitMs, queued } = turnView(state.branches[row], inMs(retryAtMs) ?? 0);
     const isItsTurn = waitMs === 0 && (state.status === 'prepared' || key?.call.isCode === true);
     const idempotency = key && isItsTurn ? keyView(transaction, row) : undefined;
     return {
@@ -128,6 +129,7 @@ export function runView(transaction: Transaction, run: string | undefined, known
       // Its key comes with the next checkpoint.
       retry_in_ms: key && isItsTurn && idempotency === undefined ? 1 : waitMs,
       idempotency,
+      queued,
     };
   };
   const compensationView = (row: number): View => {

@@ -1,0 +1,15 @@
+// The `service` option of `flow.step`. Pure.
+
+import { UsageError } from '../errors.ts';
+
+const ORIGIN_AND_PATH = /^https?:\/\/[^/?#@\s]+(?:\/[^?#\s]*)?$/;
+
+/** It is stored and shown, so it has no place for a secret. Nor does the error repeat one. */
+export function checkService(service: unknown): string | undefined {
+  if (service === undefined) return undefined;
+  if (typeof service === 'string' && ORIGIN_AND_PATH.test(service) && URL.canParse(service))
+    return service;
+  throw new UsageError(
+    'service must be an HTTP URL without credentials, query or fragment, such as https://api.stripe.com',
+  );
+}

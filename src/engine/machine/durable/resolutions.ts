@@ -1,0 +1,63 @@
+// Turns an operator's outcome of a step into the step's result.
+//
+// Invariants
+//   RS1. While a run holds the lease, only its checkpoint appends the result, behind the run's own.
+//        So the journal keeps the order in which the function saw them (checkpoint.ts CP3).
+//   RS2. It waits for an attempt that may be in flight, and no further one starts. If that attempt
+//        brings a result, the function has seen it, so it stands and the operator's is dropped.
+
+import type { StepResolution, WorkflowEvent } from '../../transaction/index.ts';
+import { recordResult } from '../branch-progress.ts';
+import type { WorkflowDraft } from './draft.ts';
+
+/** Closes the step, with an attempt that says who did. */
+export function resolveStep(
+  draft: WorkflowDraft,
+  row: number,
+  { status, data, detail }: StepResolution,
+): void {
+  const progress = draft.progressOf(row);
+  if (progress === undefined) return;
+  const { timeMs } = draft.at;
+  const result = {
+    row,
+    attempt: progress.attemptCount + 1,
+    // No leader has this term, so the result of no real call is taken for this one.
+    term: 0,
+    atMs: timeMs,
+    durationMs: 0,
+    outcome: status === 'succeed' ? 'success' : 'failure',
+    detail,
+    retryAtMs: undefined,
+    intervalMs: progress.intervalMs,
+  } as const;
+  const how = { timeMs, rowCount: draft.rows.length, ended: status };
+  draft.change(row, recordResult(progress, result, how) ?? {});
+  draft.end(row, status, data);
+}
+
+/**
+ * Returns whether it has appended any result. `events`: those of the checkpoint, or undefined for a
+ * run that has just got the lease.
+ */
+export function applyResolutions(draft: WorkflowDraft, events?: readonly WorkflowEvent[]): boolean {
+  let hasApplied = false;
+  draft.state.branches.forEach(({ details }, row) => {
+    if (details?.resolution === undefined) return;
+    const { resolution, ...others } = details;
+    const isOpen = draft.isOpen(row);
+    const name = draft.rows[row]?.branchId;
+    const mayBeRunning = !resolution.isIdle && events?.every((one) => !endsAttempt(one, name));
+    if (isOpen && mayBeRunning === true) return;
+    draft.change(row, { details: others });
+    if (isOpen) resolveStep(draft, row, resolution);
+    hasApplied ||= isOpen;
+  });
+  return hasApplied;
+}
+
+/** A run ends only when none of its attempts is running (client/durable/run.ts RU3). */
+function endsAttempt(event: WorkflowEvent, name: string | undefined): boolean {
+  if (event.type === 'attempt') return event.name === name;
+  return event.type === 'suspend' || event.type === 'error';
+}

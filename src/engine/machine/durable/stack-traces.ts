@@ -1,0 +1,39 @@
+// Keeps the stack trace of each row's last exception.
+//
+// Invariants
+//   ST1. A workflow keeps whole traces for few rows, those that have thrown first and are still open.
+//        The others keep only where they were thrown, so a wide fan-out that fails stays small (P8).
+
+import type { StackTrace } from '../../transaction/index.ts';
+import type { WorkflowDraft } from './draft.ts';
+
+const WHOLE_TRACES_MAX = 16;
+
+/** For the attempt that was just recorded on the row. */
+export function recordTrace(
+  draft: WorkflowDraft,
+  row: number,
+  trace: StackTrace | undefined,
+): void {
+  const progress = draft.progressOf(row);
+  if (trace === undefined || progress === undefined) return;
+  const { details, attemptCount: attempt } = progress;
+  const stack = hasRoom(draft, row) ? trace.stack : undefined;
+  draft.change(row, {
+    details: { ...details, exception: { attempt, stack, thrownAt: trace.thrownAt } },
+  });
+}
+
+/** ST1. The trace of a row that has ended makes way. */
+function hasRoom(draft: WorkflowDraft, row: number): boolean {
+  const others = draft.state.branches.flatMap(({ details }, at) =>
+    at !== row && details?.exception?.stack !== undefined ? [at] : [],
+  );
+  if (others.length < WHOLE_TRACES_MAX) return true;
+  const ended = others.find((at) => !draft.isOpen(at)) ?? -1;
+  const { details } = draft.progressOf(ended) ?? {};
+  if (details?.exception === undefined) return false;
+  const exception = { ...details.exception, stack: undefined };
+  draft.change(ended, { details: { ...details, exception } });
+  return true;
+}

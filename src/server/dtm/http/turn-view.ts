@@ -1,0 +1,21 @@
+// When a run may start an open row (docs/protocol.md §14). The response is read after the request
+// was executed, and by then another command may have made the row's retry time pass.
+
+import {
+  awaitsPermit,
+  type BranchProgress,
+  lacksPermit,
+} from '../../../engine/transaction/index.ts';
+
+/** The run's next checkpoint ends the step. */
+const RESOLVED_MS = 1_000;
+
+/** permits/admission.ts PA1, and durable/resolutions.ts RS2. */
+export function turnView(
+  progress: BranchProgress | undefined,
+  retryInMs: number,
+): { readonly waitMs: number; readonly queued?: true | undefined } {
+  if (progress?.details?.resolution !== undefined) return { waitMs: RESOLVED_MS };
+  if (progress === undefined || !lacksPermit(progress)) return { waitMs: retryInMs };
+  return { waitMs: Math.max(1, retryInMs), queued: awaitsPermit(progress) || undefined };
+}

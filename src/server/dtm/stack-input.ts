@@ -1,0 +1,15 @@
+// Bounds the stack trace that a run sends with an exception (docs/protocol.md §14). One that is too
+// long is cut, because a rejection would cost the attempt's record.
+
+import { type StackTrace, truncateText } from '../../engine/transaction/index.ts';
+
+const STACK_BYTES_MAX = 4_096;
+const FRAME_BYTES_MAX = 256;
+
+export function traceOf(stack: string, thrownAt: string): { readonly trace?: StackTrace } {
+  if (stack === '') return {};
+  const cut = truncateText(stack, STACK_BYTES_MAX);
+  const whole = cut === stack ? cut : cut.replace(/\n[^\n]*$/, '');
+  const frame = truncateText(thrownAt.split('\n', 1)[0] ?? '', FRAME_BYTES_MAX);
+  return { trace: { stack: whole, thrownAt: frame || undefined } };
+}

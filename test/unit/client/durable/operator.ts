@@ -1,0 +1,53 @@
+// What an operator does and sees in a world (world.ts), whose cluster has no admin API.
+
+import {
+  CLUSTER_ACTOR,
+  type Obstacle,
+  obstacleOf,
+  type TargetChange,
+} from '../../../../src/engine/machine/index.ts';
+import type { Coordinator, LocalCoordinator } from '../../../../src/engine/operations/index.ts';
+import type { Transaction } from '../../../../src/engine/transaction/index.ts';
+import type { MemoryCluster } from '../../../../src/testing/cluster.ts';
+import { S, type World } from './world.ts';
+
+export function operatorOf({ cluster }: World) {
+  const { node } = cluster as MemoryCluster;
+  const ask = <T>(request: (coordinator: Coordinator) => Promise<T>): Promise<T> =>
+    cluster.run(node.serve(request));
+  /** Resolves with the command's summary, if it has one. Rejects if it is refused. */
+  const command = async (name: string, input: object): Promise<string | undefined> => {
+    const request = { name, input: JSON.stringify(input), actor: CLUSTER_ACTOR, reason: 'asked' };
+    const outcome = await ask((coordinator) =>
+      (coordinator as LocalCoordinator).repair({ kind: 'directive', ...request }, 10_000),
+    );
+    const result = outcome.kind === 'applied' ? outcome.result : outcome;
+    if (result.kind !== 'success') throw new Error(result.message);
+    return (JSON.parse(result.answer ?? '') as { answer: { summary?: string } }).answer.summary;
+  };
+  const change = (how: TargetChange, path?: string) =>
+    command('changeTargetPath', { target: `${S}:80`, change: how, path });
+  const read = async (gid = 'g'): Promise<Transaction> => {
+    const found = await ask((coordinator) => coordinator.query(gid));
+    if (found.kind === 'refused' || found.value === undefined) throw new Error(`no ${gid}`);
+    return found.value;
+  };
+  return {
+    read,
+    obstacle: async (gid = 'g'): Promise<Obstacle | undefined> =>
+      obstacleOf(await read(gid), cluster.now().getTime()),
+    limit: (limits: Extract<TargetChange, { kind: 'limits' }>['limits'], path?: string) =>
+      change({ kind: 'limits', limits }, path),
+    pause: () => change({ kind: 'pause', forMs: null }),
+    resume: () => change({ kind: 'resume' }),
+    retry: (gid = 'g') => command('repairTransaction', { gid, action: 'retry' }),
+    resolve: (branchId: string, how: object) =>
+      command('repairTransaction', {
+        gid: 'g',
+        action: 'resolve-branch',
+        branchId,
+        op: 'action',
+        ...how,
+      }),
+  };
+}

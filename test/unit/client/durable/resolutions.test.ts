@@ -1,0 +1,145 @@
+// An operator records the outcome of a step (engine/machine/durable/resolutions.ts).
+
+import { describe, expect, it } from 'vitest';
+import { type Flow, StepRefusedError, typed } from '../../../../src/client/index.ts';
+import { operatorOf } from './operator.ts';
+import { begun, S, status, undoable, type World, workflowOf, world } from './world.ts';
+
+const HOURLY = { initialInterval: '1h' } as const;
+const charge = (flow: Flow) =>
+  flow.call('charge', { ...undoable('charge'), result: typed<string>(), retry: HOURLY });
+
+async function stuck<Result>(run: (flow: Flow, at: World) => Promise<Result>) {
+  const at = await world();
+  at.answers.set('/charge', status(503));
+  const handle = await begun(at, (flow) => run(flow, at));
+  await at.cluster.skip('1s');
+  return { ...at, ...operatorOf(at), handle, world: at };
+}
+
+describe('of a suspended workflow', () => {
+  it('a success is the result of the step, which is not called again', async () => {
+    const at = await stuck(charge);
+    await at.resolve('charge', { response: '"ch_1"' });
+    expect(await at.cluster.run(at.handle.result(), { within: '1s' })).toBe('ch_1');
+    expect(at.calls()).toEqual(['action charge']);
+  });
+
+  it('a refusal can be caught, and the step is compensated, as an attempt may still arrive', async () => {
+    const at = await stuck((flow) =>
+      charge(flow).catch((error: unknown) => error instanceof StepRefusedError && error.body),
+    );
+    await at.resolve('charge', { outcome: 'refused' });
+    expect(await at.cluster.run(at.handle.result())).toMatch(/^marked as refused by .*: asked$/);
+    expect(at.calls()).toEqual(['action charge', 'compensate charge']);
+  });
+
+  it.each([
+    [{}, 'needs its result, as JSON'],
+    [{ response: '{' }, 'needs its result, as JSON'],
+    [{ outcome: 'refused', response: '1' }, 'takes a response only if it has succeeded'],
+    [{ outcome: 'not-done' }, 'has no idempotency key to replace'],
+    [{ response: '1', planHash: 'other' }, 'make a new dry run'],
+  ])('%j changes nothing', async (how, message) => {
+    const at = await stuck(charge);
+    const before = await at.read();
+    await expect(at.resolve('charge', how)).rejects.toThrow(message);
+    expect(await at.read()).toEqual(before);
+  });
+
+  it('a compensation in code gets a result that is recorded in the rollback', async () => {
+    const undone: unknown[] = [];
+    const at = await stuck((flow) =>
+      flow.step('charge', (): string => JSON.parse('{') as string, {
+        retry: HOURLY,
+        compensate: (_, id) => undone.push(id?.toUpperCase() ?? JSON.parse('{')),
+      }),
+    );
+    await at.cluster.run(at.handle.cancel());
+    await at.cluster.skip('1m');
+    await at.resolve('charge', { response: '"ch_1"' });
+    expect(await at.failure(at.handle)).toMatchObject({ kind: 'cancelled' });
+    expect(undone).toEqual(['CH_1']);
+  });
+
+  it('a step with a key that a pause has kept from being sent can be recorded too', async () => {
+    const at = await world();
+    const { pause, resolve } = operatorOf(at);
+    await pause();
+    const keyed = { url: `${S}/charge`, idempotency: 'key', result: typed<string>() } as const;
+    const handle = await begun(at, (flow) => flow.call('charge', keyed));
+    await at.cluster.skip('1s');
+    await resolve('charge', { response: '"ch_1"' });
+    expect(await at.cluster.run(handle.result())).toBe('ch_1');
+    expect(at.calls()).toEqual([]);
+  });
+});
+
+describe('while a run holds the lease', () => {
+  it('the function and its replay agree on the winner of a race (RS1)', async () => {
+    const winners: string[] = [];
+    const at = await stuck(async (flow, { cluster }) => {
+      const slow = flow.step('slow', () => cluster.sleep(1_100).then(() => 'slow'));
+      winners.push(await Promise.race([charge(flow), slow]));
+      await flow.sleep('replayed', '1d');
+    });
+    expect(await at.resolve('charge', { response: '"ch_1"' })).toContain('at its next checkpoint');
+    await at.cluster.run(at.handle.result());
+    expect(winners).toEqual(['slow', 'slow']);
+    expect(at.calls()).toEqual(['action charge']);
+  });
+
+  it('a step in its backoff does not wait for a slow one', async () => {
+    const at = await stuck((flow, { cluster }) =>
+      Promise.all([
+        flow.step('slow', () => cluster.sleep('4m')),
+        charge(flow).then((id) => flow.call('ship', undoable('ship', id))),
+      ]),
+    );
+    await at.resolve('charge', { response: '"ch_1"' });
+    await at.cluster.skip('5s');
+    expect(at.calls()).toEqual(['action charge', 'action ship']);
+  });
+
+  it.each([
+    ['brings a result', 'real', 'real'],
+    ['fails', undefined, 'recorded'],
+  ])('an attempt in flight that %s is awaited (RS2)', async (_, own, result) => {
+    let attempts = 0;
+    const at = await stuck((flow, { cluster }) =>
+      flow.step(
+        'charge',
+        async () => {
+          attempts += 1;
+          await cluster.sleep('1m');
+          if (own === undefined) throw new Error('lost');
+          return own;
+        },
+        { retry: { initialInterval: 1 } },
+      ),
+    );
+    await at.resolve('charge', { response: '"recorded"' });
+    await at.cluster.skip('50s');
+    expect((await at.read()).definition.branches).toHaveLength(2);
+    expect(await at.cluster.run(at.handle.result())).toBe(result);
+    expect({ attempts, errors: at.errors }).toEqual({ attempts: 1, errors: [] });
+  });
+
+  it('the next run gets it if that one is lost, and repeats nothing', async () => {
+    let attempts = 0;
+    const run = (flow: Flow, { cluster }: World) =>
+      flow.step('charge', async () => {
+        attempts += 1;
+        await cluster.sleep('4m');
+        return 'real';
+      });
+    const at = await stuck(run);
+    await at.resolve('charge', { response: '"recorded"' });
+    const workflow = workflowOf((flow) => run(flow, at.world));
+    at.deploy(workflow);
+    expect(await at.cluster.run(at.cluster.client.workflow(workflow, 'g').result())).toBe(
+      'recorded',
+    );
+    expect(attempts).toBe(1);
+  });
+});
