@@ -83,8 +83,8 @@ export function recordResult(
     lastAttempts: early ? lastAttempts : [...earlier, attempt].slice(-trace.lastMax),
   };
   const { key, details } = progress;
-  const detailed = details === undefined ? recorded : { ...recorded, details };
-  return key === undefined ? detailed : inDoubt({ ...detailed, key });
+  const whole = details === undefined ? recorded : { ...recorded, details };
+  return key === undefined ? whole : inDoubt({ ...whole, key });
 }
 
 function withResponseOf(bare: Attempt, { status, values }: Attempt, dropsValues: boolean): Attempt {

@@ -3,6 +3,7 @@
 
 import {
   calledInsteadOf,
+  compensationsAlone,
   hasKeys,
   isProgramsTurn,
   leaseHolder,
@@ -56,9 +57,10 @@ export function withKeysHandedOut(
 export function rowsOfWorker(transaction: Transaction): readonly number[] {
   const { definition, state } = transaction;
   if (state.status === 'prepared') {
-    return definition.branches.flatMap(({ op }, row) =>
+    const steps = definition.branches.flatMap(({ op }, row) =>
       op === 'action' && state.branches[row]?.status === 'prepared' ? [row] : [],
     );
+    return steps.concat(compensationsAlone(transaction, 'rollback').slice(0, 1));
   }
   const row = isProgramsTurn(transaction) ? nextCompensation(transaction) : undefined;
   return row === undefined ? [] : [calledInsteadOf(transaction, row)];

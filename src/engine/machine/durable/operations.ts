@@ -3,8 +3,10 @@
 import {
   type Answer,
   asDurable,
+  compensationsAlone,
   hasKeys,
   isDurable,
+  isRunning,
   leaseHolder,
   leaseMsOf,
   REGISTERED_ROWS_MAX,
@@ -14,9 +16,12 @@ import {
   draftOf,
   failure,
   isFinal,
+  LONG_WORKFLOWS_VERSION,
   type OperationResult,
   success,
+  type Transaction,
   unknownGid,
+  type WorkflowEvent,
 } from '../../transaction/index.ts';
 import { admitted, carryOut, load, type OperationContext } from '../creation.ts';
 import { authored } from '../principals.ts';
@@ -24,6 +29,9 @@ import { differingWork } from '../resubmit.ts';
 import type { ChangeWorkflow, StartWorkflow } from '../types.ts';
 import { HELD_BACK, isHeld } from '../uncertain.ts';
 import { recordCheckpoint } from './checkpoint.ts';
+import { newChildren } from './children.ts';
+import { continueAsNew } from './continuation.ts';
+import type { Moment } from './draft.ts';
 import { withKeysHandedOut } from './keyed.ts';
 import { recordSignal } from './signal.ts';
 import { withTargetRulesApplied } from './target-rules.ts';
@@ -51,8 +59,8 @@ export function startDurable(context: OperationContext, request: StartWorkflow):
   const draft = draftOf(state);
   draft.lease = { run, untilMs: timeMs + leaseMsOf(definition), term, seq: 0 };
   const first = checkpointAsOf({ run, seq: 1, known: 1, events }, context.clusterVersion);
-  const answer = recordCheckpoint({ definition, state: draft }, first, { timeMs, term, rowsMax });
-  return carryOut(context, undefined, cleared(context, answer, run));
+  const answer = recordCheckpoint({ definition, state: draft }, first, momentOf(context, rowsMax));
+  return carryOutWith(context, undefined, answer, { run, events });
 }
 
 export function changeDurable(context: OperationContext, request: ChangeWorkflow): OperationResult {
@@ -61,7 +69,7 @@ export function changeDurable(context: OperationContext, request: ChangeWorkflow
   if (stored === undefined) return unknownGid(gid);
   if (!isDurable(stored)) return failure(NOT_DURABLE);
   if (isHeld(stored)) return HELD_BACK;
-  const at = { timeMs: context.timeMs, term: context.term, rowsMax };
+  const at = momentOf(context, rowsMax);
   let answer =
     'checkpoint' in change
       ? authored(
@@ -70,6 +78,7 @@ export function changeDurable(context: OperationContext, request: ChangeWorkflow
           recordCheckpoint(stored, checkpointAsOf(change.checkpoint, context.clusterVersion), at),
         )
       : recordSignal(stored, change.signal, at);
+  const isFresh = answer.after !== undefined && 'checkpoint' in change && change.checkpoint.seq > 0;
   // A run that starts the rollback is its replay, unless it says otherwise.
   const last = 'checkpoint' in change ? change.checkpoint.events.at(-1) : undefined;
   if (last?.type === 'suspend' && last.unchecked === true && answer.after !== undefined)
@@ -80,7 +89,40 @@ export function changeDurable(context: OperationContext, request: ChangeWorkflow
     run !== undefined && run === leaseHolder(stored) && !isFinal(stored.state.status);
   if (answer.after === undefined && answer.result.kind === 'success' && isHolder && hasKeys(stored))
     answer = { ...answer, after: stored };
-  return carryOut(context, stored, cleared(context, answer, run));
+  const events = 'checkpoint' in change && isFresh ? change.checkpoint.events : [];
+  return carryOutWith(context, stored, answer, { run, events });
+}
+
+function momentOf(
+  context: OperationContext,
+  rowsMax: number,
+): Moment & { readonly rowsMax: number } {
+  const { timeMs, term, aheadMs = 0, clusterVersion = 0 } = context;
+  return { timeMs, term, rowsMax, aheadMs: clusterVersion >= LONG_WORKFLOWS_VERSION ? aheadMs : 0 };
+}
+
+/** Also starts the children and the next run that the recorded `events` ask for. */
+function carryOutWith(
+  context: OperationContext,
+  stored: Transaction | undefined,
+  recorded: Answer,
+  { run, events }: { readonly run: string | undefined; readonly events: readonly WorkflowEvent[] },
+): OperationResult {
+  if (recorded.after === undefined) return recorded.result;
+  // Before `cleared`, which writes permits.
+  const children = newChildren(context, recorded.after, stored?.state.branches.length ?? 0, events);
+  if ('kind' in children) return children;
+  const answer = cleared(context, recorded, run);
+  const { after = recorded.after } = answer;
+  const last = events.at(-1);
+  // Only this run's code can make such a compensation, so it asks again after that.
+  const mayContinue = (): boolean =>
+    isRunning(after.state) && compensationsAlone(after, 'rollback').length === 0;
+  if (last?.type === 'continue' && mayContinue())
+    return success(continueAsNew(context, stored, after, last.input));
+  const result = carryOut(context, stored, answer);
+  for (const child of children) context.table.save(undefined, child);
+  return result;
 }
 
 /** What the holder of the lease may run now depends on pauses, limits and idempotency keys. */

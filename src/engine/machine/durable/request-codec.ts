@@ -57,6 +57,7 @@ function sizeOfEvents(events: readonly WorkflowEvent[]): number {
     if (undo !== undefined) size += undo.url.length + undo.payload.length;
     if ('trace' in event) size += JSON.stringify(event.trace ?? '').length;
     if (event.type === 'commit') size += event.steps.join().length;
+    if (event.type === 'child') size += JSON.stringify(event.start).length;
     if ('provider' in event) size += JSON.stringify([event.provider, undo?.provider]).length;
   }
   return size;

@@ -6,7 +6,7 @@
 //   RS2. It waits for an attempt that may be in flight, and no further one starts. If that attempt
 //        brings a result, the function has seen it, so it stands and the operator's is dropped.
 
-import type { StepResolution, WorkflowEvent } from '../../transaction/index.ts';
+import { type StepResolution, stepNameOf, type WorkflowEvent } from '../../transaction/index.ts';
 import { recordResult } from '../branch-progress.ts';
 import type { WorkflowDraft } from './draft.ts';
 
@@ -46,7 +46,7 @@ export function applyResolutions(draft: WorkflowDraft, events?: readonly Workflo
     if (details?.resolution === undefined) return;
     const { resolution, ...others } = details;
     const isOpen = draft.isOpen(row);
-    const name = draft.rows[row]?.branchId;
+    const name = stepNameOf(draft.rows[row]?.branchId ?? '');
     const mayBeRunning = !resolution.isIdle && events?.every((one) => !endsAttempt(one, name));
     if (isOpen && mayBeRunning === true) return;
     draft.change(row, { details: others });
@@ -57,7 +57,7 @@ export function applyResolutions(draft: WorkflowDraft, events?: readonly Workflo
 }
 
 /** A run ends only when none of its attempts is running (client/durable/run.ts RU3). */
-function endsAttempt(event: WorkflowEvent, name: string | undefined): boolean {
+function endsAttempt(event: WorkflowEvent, name: string): boolean {
   if (event.type === 'attempt') return event.name === name;
   return event.type === 'suspend' || event.type === 'error';
 }

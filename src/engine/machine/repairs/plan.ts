@@ -58,6 +58,7 @@ export interface Occasion {
   readonly by: string;
   readonly reason: string;
   readonly jobId?: string;
+  readonly aheadMs?: number | undefined;
   readonly clusterVersion?: number | undefined;
 }
 

@@ -54,7 +54,7 @@ export function planStepOutcome(
   given: Resolution,
   occasion: Occasion,
 ): Plan {
-  const { timeMs } = occasion;
+  const { timeMs, aheadMs = 0 } = occasion;
   if (!hasStepOutcomes(occasion))
     return impossible(
       `the outcome of a step without an idempotency key needs cluster version ${LONG_WORKFLOWS_VERSION}; finalize the upgrade first`,
@@ -64,7 +64,7 @@ export function planStepOutcome(
     return impossible(`the ${name} has ended, or has been compensated`);
   const resolution = resolutionOf(given, occasion);
   if (typeof resolution === 'string') return impossible(`the ${name} ${resolution}`);
-  const draft = new WorkflowDraft(stored, { timeMs, term: 0 });
+  const draft = new WorkflowDraft(stored, { timeMs, aheadMs, term: 0 });
   resolveStep(draft, row, resolution);
   // The row of a result is allowed beyond the limit, as that of a timer is.
   const excess = draft.excess(draft.rows.length);

@@ -2,7 +2,7 @@
 // test/integration/workflow-limits.test.ts has real processes and failovers.
 
 import { describe, expect, it } from 'vitest';
-import { defineWorkflow, FailureError, type Flow } from '../../../../src/client/index.ts';
+import { defineWorkflow, FailureError, type Flow, typed } from '../../../../src/client/index.ts';
 import { operatorOf } from './operator.ts';
 import { begun, S, status, workflowOf, world } from './world.ts';
 
@@ -155,6 +155,27 @@ describe('a concurrency limit', () => {
     at.deploy(workflowOf(pay, ['old', 'pay']));
     expect(await at.cluster.ended('g', { within: '1m' })).toMatchObject({ status: 'succeed' });
   });
+});
+
+it('a limit holds for the compensation of an optional step, and across runs', async () => {
+  const at = await measured();
+  await at.limit({ concurrency: 2 });
+  const fail = (): Promise<never> => at.work().then(() => Promise.reject(new Error('no')));
+  const workflow = defineWorkflow({
+    name: 'loop',
+    input: typed<number>(),
+    async run(flow, left): Promise<void> {
+      const options = { service: S, retry: ONCE, optional: true, compensate: () => at.work() };
+      await flow.step('pay', fail, options).catch(() => undefined);
+      if (left > 0) await flow.continueAsNew(left - 1);
+      await flow.sleep('rest', '1m');
+    },
+  });
+  const worker = at.deploy(workflow);
+  for (const one of times(10)) await at.cluster.run(worker.start(workflow, 1, { gid: `g${one}` }));
+  expect(await at.ends(10)).toEqual(['succeed']);
+  expect(at.load).toMatchObject({ peak: 2, startsMs: { length: 40 } });
+  expect(at.spanMs()).toBeLessThan(1.5 * 20 * 100);
 });
 
 describe('a rate limit', () => {

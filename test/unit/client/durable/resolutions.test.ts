@@ -1,7 +1,12 @@
 // An operator records the outcome of a step (engine/machine/durable/resolutions.ts).
 
 import { describe, expect, it } from 'vitest';
-import { type Flow, StepRefusedError, typed } from '../../../../src/client/index.ts';
+import {
+  defineWorkflow,
+  type Flow,
+  StepRefusedError,
+  typed,
+} from '../../../../src/client/index.ts';
 import { operatorOf } from './operator.ts';
 import { begun, S, status, undoable, type World, workflowOf, world } from './world.ts';
 
@@ -123,6 +128,23 @@ describe('while a run holds the lease', () => {
     expect((await at.read()).definition.branches).toHaveLength(2);
     expect(await at.cluster.run(at.handle.result())).toBe(result);
     expect({ attempts, errors: at.errors }).toEqual({ attempts: 1, errors: [] });
+  });
+
+  it('it beats the exhaustion of an optional step, also after continueAsNew', async () => {
+    const at = await world();
+    const fail = (): Promise<string> => at.cluster.sleep('1m').then(() => JSON.parse('{') as never);
+    const workflow = defineWorkflow({
+      name: 'w',
+      input: typed<boolean>(),
+      async run(flow, isFirst): Promise<string> {
+        if (isFirst) await flow.continueAsNew(false);
+        return await flow.step('charge', fail, { retry: { maxAttempts: 1 }, optional: true });
+      },
+    });
+    const handle = await at.cluster.run(at.deploy(workflow).start(workflow, true, { gid: 'g' }));
+    await at.cluster.skip('1s');
+    await operatorOf(at).resolve('charge~2', { response: '"recorded"' });
+    expect(await at.cluster.run(handle.result())).toBe('recorded');
   });
 
   it('the next run gets it if that one is lost, and repeats nothing', async () => {
