@@ -20,6 +20,7 @@ import type { Ending } from './ending.ts';
 import { exhaustedText, WorkflowNotFoundError } from './errors.ts';
 import { Execution } from './execution.ts';
 import { shortened } from './results.ts';
+import { traceOf } from './stack-trace.ts';
 import { hasEffect, type Step, type Work } from './steps.ts';
 import { type OpenStep, type WorkflowEvent, type WorkflowView, type WorkflowWire } from './wire.ts';
 
@@ -43,6 +44,7 @@ const BLOCKED_MS_MAX = 60_000;
 const CHILD_POLL = { rowsMin: 100, msMin: 20, forMs: 2_000 };
 /** The cluster needs only the earliest. */
 const RETRIES_NAMED_MAX = 5;
+const QUEUED_MS_MAX = 500;
 /** The cluster takes a result of this length beyond the workflow's limits. */
 const DETAIL_CHARS_MAX = 100;
 /** The longest backoff that the protocol allows. */
@@ -173,7 +175,8 @@ export class Run {
       return this.#checkpoint(events, holdsTimers);
     await this.#startAttempts();
     const heartbeatMs = this.#leaseMs / HEARTBEATS_PER_LEASE;
-    const retryMs = [...this.#open.values()].map((open) => open.retry_in_ms).filter((ms) => ms > 0);
+    const waits = [...this.#open.values(), this.#view?.run?.compensation];
+    const retryMs = waits.map((open) => open?.retry_in_ms ?? 0).filter((ms) => ms > 0);
     const dueMs = Math.min(
       this.#childPollMs() ?? heartbeatMs,
       timerMs ?? heartbeatMs,
@@ -262,7 +265,8 @@ export class Run {
       return this.#eventsOf(this.#execution.conclusion(ending));
     if (!this.#isClosing && steps.some(({ name }) => this.#isDue(name))) return [];
     const undo = this.#view?.run?.compensation;
-    if (!this.#isClosing && undo?.retry_in_ms === 0) return await this.#stopUnlessCompensable(undo);
+    if (!this.#isClosing && undo !== undefined && isImminent(undo))
+      return await this.#stopUnlessCompensable(undo);
     // The next run does not have the code of a compensation.
     const mustWait =
       open.some(hasEffect) || (undo !== undefined && ending?.nextInput !== undefined);
@@ -296,7 +300,7 @@ export class Run {
     const due = this.#view?.run?.compensation;
     if (this.#isClosing) return [{ ...this.#suspension(), force: true }];
     if (due === undefined && this.#mayStillReachSteps()) return [];
-    if (hasEnded || due === undefined || due.retry_in_ms > 0) {
+    if (hasEnded || due === undefined || !isImminent(due)) {
       // The check may run the function past where it was, which no compensation in code must see.
       const force = this.#execution.mayLackCompensation() ? { force: true as const } : {};
       const error = await this.#execution.checkCompensations();
@@ -340,6 +344,7 @@ export class Run {
       {
         type: 'error',
         detail: error instanceof NondeterminismError ? error.message : thrownText(error),
+        ...(error instanceof NondeterminismError ? {} : traceOf(error)),
       },
     ];
   }
@@ -358,7 +363,7 @@ export class Run {
 
   /** As of the last response. A heartbeat is sent when a retry's time has come. */
   #isDue(name: string): boolean {
-    return (this.#open.get(name)?.retry_in_ms ?? 0) === 0;
+    return isImminent(this.#open.get(name));
   }
 
   /** RU1. */
@@ -538,6 +543,11 @@ export class Run {
   #now(): number {
     return this.#parts.context.clock.nowMs();
   }
+}
+
+/** A turn at a limited target that comes this soon is not worth a suspension and a callback. */
+function isImminent(open: OpenStep | undefined): boolean {
+  return (open?.retry_in_ms ?? 0) <= (open?.queued === true ? QUEUED_MS_MAX : 0);
 }
 
 /** What is recorded of an attempt whose end the cluster has rejected. */

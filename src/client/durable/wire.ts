@@ -14,6 +14,7 @@ import type { IdempotencyOnWire, ProviderOutcome, ProviderRefusal } from '../ide
 import { payloadBytes, payloadText } from '../payload.ts';
 import type { TransactionRequest } from '../transaction.ts';
 import { WorkflowNotFoundError } from './errors.ts';
+import type { TraceFields } from './stack-trace.ts';
 import { inTermsOfStep } from './step-errors.ts';
 
 const UNKNOWN_GID = /^no TransGlobal with gid: (.*) found$/s;
@@ -43,6 +44,7 @@ export type BeginEvent =
       readonly url: string;
       readonly fingerprint: string;
       readonly compensation: Compensation | undefined;
+      readonly service?: string | undefined;
       /** The event is then sent with the type `keyed_step`. */
       readonly keyed?: KeyedFields & { readonly refused_by?: readonly ProviderRefusal[] };
     }
@@ -72,7 +74,7 @@ export interface ResultEvent {
   now_ms?: number;
 }
 
-export interface AttemptEvent {
+export interface AttemptEvent extends TraceFields {
   readonly type: 'attempt';
   readonly name: string;
   readonly op: 'action' | 'rollback';
@@ -96,7 +98,7 @@ export type WorkflowEvent =
   | { readonly type: 'complete'; readonly result: string }
   | { readonly type: 'continue'; readonly input: string }
   | { readonly type: 'fail'; readonly reason: string }
-  | { readonly type: 'error'; readonly detail: string }
+  | ({ readonly type: 'error'; readonly detail: string } & TraceFields)
   | {
       readonly type: 'suspend';
       readonly retries: readonly string[];
@@ -125,6 +127,8 @@ export interface OpenStep {
   readonly idempotency?: HandedKey;
   /** The compensation must wait until the outcome of its action is known. */
   readonly resolve?: true;
+  /** It waits for a limit of its target. */
+  readonly queued?: true;
   /** An optional step is past its attempts, and is repeated because its key may have been sent. */
   readonly exhausted?: true;
 }

@@ -3,6 +3,7 @@
 
 import {
   calledInsteadOf,
+  compensationsAlone,
   hasKeys,
   isProgramsTurn,
   leaseHolder,
@@ -52,12 +53,14 @@ export function withKeysHandedOut(
   return draft.transaction;
 }
 
-function rowsOfWorker(transaction: Transaction): readonly number[] {
+/** The rows that the holder of the lease may run. */
+export function rowsOfWorker(transaction: Transaction): readonly number[] {
   const { definition, state } = transaction;
   if (state.status === 'prepared') {
-    return definition.branches.flatMap(({ op }, row) =>
+    const steps = definition.branches.flatMap(({ op }, row) =>
       op === 'action' && state.branches[row]?.status === 'prepared' ? [row] : [],
     );
+    return steps.concat(compensationsAlone(transaction, 'rollback').slice(0, 1));
   }
   const row = isProgramsTurn(transaction) ? nextCompensation(transaction) : undefined;
   return row === undefined ? [] : [calledInsteadOf(transaction, row)];

@@ -33,6 +33,7 @@ import {
   type Transaction,
 } from '../../../engine/transaction/index.ts';
 import { textOf } from '../input-limits.ts';
+import { turnView } from './turn-view.ts';
 
 type View = Record<string, unknown>;
 
@@ -151,7 +152,7 @@ export function runView(transaction: Transaction, run: string | undefined, known
     atMs === undefined ? undefined : Math.max(0, atMs - state.updateTimeMs);
   const openView = (row: number): View => {
     const { attemptCount, retryAtMs, key, details } = state.branches[row] ?? {};
-    const waitMs = inMs(retryAtMs) ?? 0;
+    const { waitMs, queued } = turnView(state.branches[row], inMs(retryAtMs) ?? 0);
     const isItsTurn = waitMs === 0 && (state.status === 'prepared' || key?.call.isCode === true);
     const idempotency = key && isItsTurn ? keyView(transaction, row) : undefined;
     return {
@@ -160,6 +161,7 @@ export function runView(transaction: Transaction, run: string | undefined, known
       // Its key comes with the next checkpoint.
       retry_in_ms: key && isItsTurn && idempotency === undefined ? 1 : waitMs,
       idempotency,
+      queued,
       exhausted: details?.isExhausted,
     };
   };
