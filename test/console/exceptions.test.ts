@@ -23,13 +23,16 @@ const workflowOf = (name: string, compute: () => number) =>
       flow.step('compute', compute, { retry: { initialInterval: '30m', maxInterval: '30m' } }),
   });
 
-it('two bugs are two groups with their places, and an operator records the result of a step', async () => {
-  const [tax, fee] = [workflowOf('tax', computeTax), workflowOf('fee', computeFee)];
-  const { url, worker, close } = await startWorker(stage, [tax, fee]);
+it('two bugs are two groups, also for a viewer, who does not see their places', async () => {
+  const workflows = [workflowOf('tax', computeTax), workflowOf('fee', computeFee)];
+  const { url, worker, close } = await startWorker(stage, workflows);
   onTestFinished(close);
-  const taxed = await worker.start(tax, undefined, { gid: 'tax-1' });
-  const other = await worker.start(fee, undefined, { gid: 'fee-1' });
-
+  for (const workflow of workflows) {
+    const handle = await worker.start(workflow, undefined, { gid: `${workflow.name}-1` });
+    onTestFinished(async () => {
+      await handle.cancel();
+    });
+  }
   for (const as of ['admin', 'viewer'] as const) {
     const groups = (await open('/stuck', { as })).getByRole('article').filter({ hasText: url });
     await expect.poll(() => groups.count()).toBe(2);
@@ -38,8 +41,14 @@ it('two bugs are two groups with their places, and an operator records the resul
       expect(place.test(text), as).toBe(as === 'admin');
     expect(await groups.first().getByRole('button', { name: 'Abort all' }).isDisabled()).toBe(true);
   }
+});
 
-  const page = await open('/transaction?gid=tax-1');
+it('an operator reads the stack trace of a step, and records its result', async () => {
+  const tax = workflowOf('tax', computeTax);
+  const { worker, close } = await startWorker(stage, [tax]);
+  onTestFinished(close);
+  const taxed = await worker.start(tax, undefined, { gid: 'tax-2' });
+  const page = await open('/transaction?gid=tax-2');
   await shows(
     page.getByRole('figure', { name: 'Stack trace of attempt 1' }),
     /at computeTax .*exceptions\.test\.ts/,
@@ -62,5 +71,4 @@ it('two bugs are two groups with their places, and an operator records the resul
   expect(await taxed.result()).toBe(190);
   await page.getByRole('option', { name: /^compute .*Succeeded/ }).waitFor();
   expect(await button(page, 'Record result').count()).toBe(0);
-  await other.cancel();
 });
