@@ -91,7 +91,7 @@ function Cause({ group, groups, show }: { group: Group; groups: readonly Group[]
 /** It keeps its space while empty, to avoid a layout shift on every failed call. */
 export function Causes({ groups, show }: { groups: readonly Group[]; show: Show }) {
   const words = useWords();
-  const { ordered, pointerProps } = useStableOrder(groups, keyOf);
+  const { ordered, pointerProps } = useStableOrder(groups, (group) => keyOf(group, groups));
   return (
     <Card
       flush
@@ -105,7 +105,7 @@ export function Causes({ groups, show }: { groups: readonly Group[]; show: Show 
       <ul className="overview-list" {...pointerProps}>
         {groups.length === 0 && <li className="overview-cause muted">{words.noCause}</li>}
         {ordered.slice(0, SHOWN_MAX).map((group) => (
-          <Cause key={keyOf(group)} group={group} groups={groups} show={show} />
+          <Cause key={keyOf(group, groups)} group={group} groups={groups} show={show} />
         ))}
       </ul>
     </Card>

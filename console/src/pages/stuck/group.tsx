@@ -35,19 +35,18 @@ interface Props {
   readonly onIntent: (intent: Intent) => void;
 }
 
-/** Exceptions are grouped by their place, which not everybody may see. The oldest gid then stands for it. */
-export function keyOf({ target, route = '', errorKind, thrownAt, sampleGids }: Group): string {
-  const place = thrownAt ?? (errorKind === 'exception' ? sampleGids[0] : '');
-  return `${errorKind} ${target ?? ''} ${route} ${place ?? ''}`;
+/** Exceptions are also grouped by their place, but no filter selects by it. */
+function withSameFilter({ target, route, errorKind }: Group, groups: readonly Group[]): Group[] {
+  return groups.filter(
+    (one) => one.target === target && one.route === route && one.errorKind === errorKind,
+  );
 }
 
-/** No filter tells exceptions apart by their place. */
-function sharesFilter(group: Group, groups: readonly Group[]): boolean {
-  const { target, route, errorKind } = group;
-  return groups.some(
-    (one) =>
-      one !== group && one.target === target && one.route === route && one.errorKind === errorKind,
-  );
+/** Not everybody may see the place, and the overview lacks it. The position then stands for it. */
+export function keyOf(group: Group, groups: readonly Group[]): string {
+  const { target, route = '', errorKind, thrownAt } = group;
+  const place = thrownAt ?? withSameFilter(group, groups).indexOf(group);
+  return `${errorKind} ${target ?? ''} ${route} ${place}`;
 }
 
 /** The other routes on which its target has the same error. */
@@ -172,7 +171,7 @@ function Actions({ group, groups, onIntent }: Props) {
   const jobWords = useJobWords();
   // No filter means "without a target", and the error alone would take in other groups.
   if (target === null) return <p className="stuck-actions small muted">{words.noTargetHint}</p>;
-  const tooWide = sharesFilter(group, groups)
+  const tooWide = withSameFilter(group, groups).some((one) => one !== group)
     ? words.sharesFilter
     : coversOthers(group, groups)
       ? words.coversOthers

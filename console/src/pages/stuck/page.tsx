@@ -42,7 +42,9 @@ function Groups({
   const format = useFormat();
   // Under the pointer every group keeps its place, or a click meant for one target could hit another.
   const [frozen, setFrozen] = useState<readonly Group[]>([]);
-  const places = new Map([...frozen, ...groups].map((group) => [keyOf(group), group]));
+  const places = new Map(
+    [frozen, groups].flatMap((all) => all.map((group) => [keyOf(group, all), group] as const)),
+  );
   if (count === 0 && complete) {
     if (frozen.length > 0) setFrozen([]);
     return (

@@ -201,7 +201,7 @@ export const useWords = defineWords(
     sendSignal: 'Send signal',
     takesNoSignal: 'The workflow has ended or is rolling back.',
     signalEffect:
-      'A name takes one signal, which cannot be taken back. If the workflow rejects the data, you can send another.',
+      'A signal cannot be taken back, and a name takes only one unless it is repeatable. If the workflow rejects the data, you can send another.',
     signalName: 'Signal name',
     waitsFor: (names: string) => `The workflow waits for: ${names}`,
     notAwaited:
@@ -399,7 +399,8 @@ export const useWords = defineWords(
     rejected: '已拒绝',
     sendSignal: '发送信号',
     takesNoSignal: '工作流已结束或正在回滚。',
-    signalEffect: '每个名称只接受一个信号，且无法撤回。如果工作流拒绝了该数据，可以重新发送。',
+    signalEffect:
+      '信号无法撤回；除可重复的信号外，每个名称只接受一个。如果工作流拒绝了该数据，可以重新发送。',
     signalName: '信号名称',
     waitsFor: (names) => `工作流正在等待：${names}`,
     notAwaited: '工作流目前并未等待此信号。信号会被保留，直到工作流等待它。',
