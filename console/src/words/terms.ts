@@ -34,6 +34,9 @@ const STATUSES: Pairs = {
   voter: ['Voter', '投票节点'],
   learner: ['Learner', '学习节点'],
   running: ['Running', '运行中'],
+  sleeping: ['Sleeping', '休眠中'],
+  waiting: ['Waiting', '等待中'],
+  continued: ['Continued', '已续跑'],
   done: ['Done', '已完成'],
   stopped: ['Stopped', '已停止'],
   open: ['Open', '告警中'],
@@ -117,6 +120,11 @@ const ADVICE: readonly (readonly [english: string, chinese: string, kinds: RegEx
     'The calls are paused, throttled or queued. Check the target.',
     '调用被暂缓或正在排队。请查看目标服务。',
     /^not_called$/,
+  ],
+  [
+    'The workflow’s code throws. Deploy a fix and retry, or record the result of the step.',
+    '工作流的代码抛出异常。请部署修复后重试，或记录该步骤的结果。',
+    /^exception$/,
   ],
   [
     'No more attempts are made until an operator retries.',

@@ -19,6 +19,7 @@ import {
   type Workflow,
 } from './definition.ts';
 import type { ResponseRule } from './response.ts';
+import { checkService } from './service.ts';
 import { type BeginEvent, type Compensation, canonical, toJson } from './wire.ts';
 
 export interface Retries {
@@ -81,6 +82,7 @@ const STEP_FIELDS: FieldsOf<StepOptions<unknown>> = {
   idempotency: true,
   retry: true,
   optional: true,
+  service: true,
   timeout: true,
 };
 const UNDO_FIELDS: FieldsOf<Undo> = {
@@ -205,9 +207,18 @@ export function codeStep(
   const kind = keyed ? `code${KEYED}` : 'code';
   const fingerprint = fingerprintOf(workflow, name, kind, String(execute));
   const compensation = isCode ? { url: '', ...keyed } : call;
+  const service = checkService(options.service);
   return {
     name,
-    begin: { type: 'step', name, url: '', fingerprint, compensation, ...(keyed && { keyed }) },
+    begin: {
+      type: 'step',
+      name,
+      url: '',
+      fingerprint,
+      compensation,
+      service,
+      ...(keyed && { keyed }),
+    },
     work: {
       action: execute,
       compensate: isCode ? compensate : undefined,

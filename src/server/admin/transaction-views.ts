@@ -2,8 +2,8 @@
 //
 // Invariants
 //   V1. What clients and participants wrote appears only in a detail, and only as far as `Shown`
-//       allows. That is payloads, headers, custom data, answers, reasons, and the query and the
-//       user of a URL.
+//       allows. That is payloads, headers, custom data, answers, stack traces, reasons, and
+//       the query and the user of a URL.
 
 import { isUtf8 } from 'node:buffer';
 import type { AnswerOf } from '../../contract/index.ts';
@@ -28,6 +28,7 @@ import {
 import { type Circumstances, explain, holdOn, rollbackWords } from '../../engine/queries/index.ts';
 import {
   awaitsOperator,
+  awaitsPermit,
   hasPrefix,
   keyTextOf,
   labelsOf,
@@ -35,12 +36,16 @@ import {
   nameOfTransaction,
   payloadBytes,
   shownUrl,
+  stepNameOf,
   stepOptionsOf,
   type Transaction,
 } from '../../engine/transaction/index.ts';
+import { earlierRunsView, lineageView, rowDetailsView } from './lineage-views.ts';
+import { activityOf } from './workflow-activity.ts';
 
 type Summary = AnswerOf<'GET /v1/transactions'>['transactions'][number];
 type Detail = AnswerOf<'GET /v1/transactions/{gid}'>;
+type StuckGroup = AnswerOf<'GET /v1/stuck'>['groups'][number];
 type Row = Detail['rows'][number];
 type Progress = Transaction['state']['branches'][number];
 
@@ -77,12 +82,16 @@ export function summaryView(transaction: Transaction, circumstances: Circumstanc
     rowCounts: { all: branches.length, succeeded: countOf('succeed'), failed: countOf('failed') },
     attemptCount: branches.reduce((most, row) => Math.max(most, row.attemptCount), 0),
     obstacle: obstacleView(transaction, circumstances),
+    ...activityOf(transaction, circumstances.nowMs),
+    ...lineageView(transaction),
   };
 }
 
 function isStep(transaction: Transaction, row: number): boolean {
   const op = transaction.definition.branches[row]?.op;
-  return op === 'resume' ? isFailing(transaction, row) : op !== 'result' && op !== 'signal';
+  return op === 'resume'
+    ? isFailing(transaction, row)
+    : op !== 'result' && op !== 'signal' && op !== 'join';
 }
 
 function obstacleView(
@@ -98,7 +107,7 @@ function obstacleView(
   return {
     row,
     branchId,
-    stepName: stepNameOf(transaction, row ?? -1) ?? null,
+    stepName: nameOfStep(transaction, row ?? -1) ?? null,
     op,
     target: target || null,
     errorKind,
@@ -111,31 +120,37 @@ function obstacleView(
 }
 
 /** The steps of a durable workflow have their names as branch ids. */
-function stepNameOf(transaction: Transaction, row: number): string | undefined {
+function nameOfStep(transaction: Transaction, row: number): string | undefined {
   const { definition } = transaction;
+  const branch = definition.branches[row];
   return isDurable(transaction) && row > 0
-    ? definition.branches[row]?.branchId
+    ? branch && stepNameOf(branch.branchId)
     : stepOptionsOf(definition, row)?.name;
 }
 
 /** The step and the response on which a member of a stuck group is stuck. */
 export function exampleView(
   transaction: Transaction | undefined,
-  group: Pick<AnswerOf<'GET /v1/stuck'>['groups'][number], 'target' | 'route' | 'errorKind'>,
+  group: Pick<StuckGroup, 'target' | 'route' | 'errorKind'>,
   { nowMs, isHeld }: Circumstances,
   showsTexts: boolean,
-): { readonly step: string | null; readonly answer: string | null } {
-  const row = (transaction && obstaclesOf(transaction, nowMs, isHeld))?.find(
-    ({ target, path, errorKind }) =>
-      target === (group.target ?? '') &&
-      hasPrefix(path, group.route ?? '/') &&
-      errorKind === group.errorKind,
-  )?.row;
+): Pick<StuckGroup, 'step' | 'answer' | 'thrownAt'> {
+  const { row, thrownAt } =
+    (transaction && obstaclesOf(transaction, nowMs, isHeld))?.find(
+      ({ target, path, errorKind }) =>
+        target === (group.target ?? '') &&
+        hasPrefix(path, group.route ?? '/') &&
+        errorKind === group.errorKind,
+    ) ?? {};
   const progress = transaction?.state.branches[row ?? -1];
   if (transaction === undefined || row === undefined || progress === undefined)
     return { step: null, answer: null };
   const answer = showsTexts ? lastAttempt(progress)?.detail : undefined;
-  return { step: stepNameOf(transaction, row) ?? null, answer: answer || null };
+  return {
+    step: nameOfStep(transaction, row) ?? null,
+    answer: answer || null,
+    thrownAt: showsTexts ? thrownAt : undefined,
+  };
 }
 
 export function explanationView(
@@ -183,6 +198,7 @@ export function detailView(
           },
     redacted: !shown.texts,
     data: shown.payloads ? { headers: options.branchHeaders, customData, result } : null,
+    earlierRuns: earlierRunsView(transaction),
     ...rowsView(transaction, nowMs, shown),
     nowMs,
   };
@@ -218,6 +234,7 @@ function rowsView(
       after,
       compensates,
       ...progressView(progress, awaited.has(row), shown),
+      ...rowDetailsView(progress),
       ...(awaitsOperator(state) ? { nextTryMs: null } : {}),
       untilMs: isTimer(branch.op) ? timerEndMs(progress) : undefined,
       payloadBytes: payload?.length ?? 0,
@@ -228,12 +245,14 @@ function rowsView(
   }
 }
 
-/** The steps and timers of a durable workflow that have begun, and have no result yet. */
+/** The steps, children and timers of a durable workflow that have begun, and have no result yet. */
 function openSteps(transaction: Transaction): readonly number[] {
   const { definition, state } = transaction;
   if (!isDurable(transaction) || state.status !== 'prepared') return [];
   return definition.branches.flatMap(({ op }, row) =>
-    (op === 'action' || isTimer(op)) && state.branches[row]?.status === 'prepared' ? [row] : [],
+    (op === 'action' || op === 'child' || isTimer(op)) && state.branches[row]?.status === 'prepared'
+      ? [row]
+      : [],
   );
 }
 
@@ -242,14 +261,13 @@ function stepView(
   row: number,
   shown: Shown,
 ): Pick<Row, 'stepName' | 'headers' | 'inputs' | 'idempotencyKey' | 'needsResponse' | 'values'> {
-  const { name = null, headers, inputs, compensateInputs } = stepOptionsOf(definition, row) ?? {};
+  const { headers, inputs, compensateInputs } = stepOptionsOf(definition, row) ?? {};
   const more = definition.branches[row]?.op === 'compensate' ? compensateInputs : undefined;
   const progress = state.branches[row];
   const isKeyed = progress?.key !== undefined;
-  const isResult =
-    isKeyed && definition.type === 'workflow' && definition.branches[row]?.op === 'action';
+  const isResult = isDurable({ definition }) && definition.branches[row]?.op === 'action';
   return {
-    stepName: name,
+    stepName: nameOfStep({ definition, state }, row) ?? null,
     idempotencyKey: isKeyed ? keyTextOf({ definition, state }, row) : undefined,
     inputs: more === undefined ? inputs : { ...inputs, ...more },
     needsResponse: isResult || valuesIn(definition, row, '') !== undefined ? true : undefined,
@@ -265,7 +283,7 @@ function progressView(progress: Progress, awaited: boolean, shown: Shown) {
     committed: progress.isCommitted,
     createdMs: progress.createTimeMs,
     finishedMs: progress.finishTimeMs ?? null,
-    nextTryMs: awaited ? (progress.retryAtMs ?? null) : null,
+    nextTryMs: awaited && !awaitsPermit(progress) ? (progress.retryAtMs ?? null) : null,
     attemptCount: progress.attemptCount,
     attempts: [...progress.firstAttempts, ...progress.lastAttempts].map((one) => ({
       attempt: one.attempt,
@@ -277,9 +295,17 @@ function progressView(progress: Progress, awaited: boolean, shown: Shown) {
       // text.
       errorKind: one.outcome === 'unknown' && one.detail === '' ? null : (errorKindOf(one) ?? null),
       answer: shown.texts ? one.detail : null,
+      stack: shown.texts ? stackOf(progress, one.attempt) : undefined,
       nextTryMs: one.retryAtMs ?? null,
     })),
   };
+}
+
+/** In a wide workflow, a row may keep only one frame. */
+function stackOf({ details }: Progress, attempt: number): string | undefined {
+  if (details?.exception?.attempt !== attempt) return undefined;
+  const { stack, thrownAt } = details.exception;
+  return stack ?? (thrownAt && `at ${thrownAt}`);
 }
 
 function payloadView(bytes: Uint8Array): Row['payload'] {

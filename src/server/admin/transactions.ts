@@ -11,6 +11,8 @@ import { shownUrl, type Transaction } from '../../engine/transaction/index.ts';
 import { shownValue } from '../dtm/index.ts';
 import { FewAtATime, requestSlice } from '../http/pacing.ts';
 import { ApiError, type Call, type Handlers } from './call.ts';
+import { childViews } from './child-views.ts';
+import { amongRelatives } from './lineage-views.ts';
 import { withTargetName } from './targets.ts';
 import { detailView, explanationView, summaryView } from './transaction-views.ts';
 
@@ -74,10 +76,11 @@ export function transactionHandlers() {
         const transaction = await load(call, gid, payloads);
         if (payloads) await call.auditReveal(gid, reason);
         const now = await circumstancesOf(transaction, call);
-        return {
-          ...detailView(transaction, now, { texts, payloads, fromRow }),
-          index,
-        };
+        const detail = detailView(transaction, now, { texts, payloads, fromRow });
+        const rows = detail.rows.map(({ row }) => row);
+        const awaitedChildren = await childrenOf(call, transaction, rows, now);
+        const explanation = amongRelatives(detail.explanation, transaction, awaitedChildren);
+        return { ...detail, explanation, awaitedChildren, index };
       });
     },
 
@@ -89,8 +92,12 @@ export function transactionHandlers() {
 async function explained(call: Call, gid: string) {
   const transaction = await load(call, gid, false);
   const now = await circumstancesOf(transaction, call);
-  const { name, labels, type, status, obstacle } = summaryView(transaction, now);
+  const { name, labels, type, status, activity, waitingOn, obstacle } = summaryView(
+    transaction,
+    now,
+  );
   const branch = transaction.definition.branches[obstacle?.row ?? -1];
+  const children = await childrenOf(call, transaction, [...transaction.state.branches.keys()], now);
   const url = branch === undefined ? null : shownUrl(branch.url);
   return {
     gid,
@@ -98,11 +105,26 @@ async function explained(call: Call, gid: string) {
     labels,
     type,
     status,
-    ...explanationView(transaction, now),
+    activity,
+    waitingOn,
+    ...amongRelatives(explanationView(transaction, now), transaction, children),
     obstacle,
     url,
     nowMs: now.nowMs,
   };
+}
+
+function childrenOf(
+  { replica }: Call,
+  parent: Transaction,
+  rows: readonly number[],
+  now: Circumstances,
+) {
+  const timeSlice = requestSlice();
+  return childViews(parent, rows, now, async (gid) => {
+    await timeSlice.yieldIfOver();
+    return readTransaction(replica.store.reader, gid, 'withoutPayloads');
+  });
 }
 
 async function circumstancesOf(transaction: Transaction, call: Call): Promise<Circumstances> {

@@ -35,6 +35,20 @@ interface Props {
   readonly onIntent: (intent: Intent) => void;
 }
 
+/** Exceptions are also grouped by their place, but no filter selects by it. */
+function withSameFilter({ target, route, errorKind }: Group, groups: readonly Group[]): Group[] {
+  return groups.filter(
+    (one) => one.target === target && one.route === route && one.errorKind === errorKind,
+  );
+}
+
+/** Not everybody may see the place, and the overview lacks it. The position then stands for it. */
+export function keyOf(group: Group, groups: readonly Group[]): string {
+  const { target, route = '', errorKind, thrownAt } = group;
+  const place = thrownAt ?? withSameFilter(group, groups).indexOf(group);
+  return `${errorKind} ${target ?? ''} ${route} ${place}`;
+}
+
 /** The other routes on which its target has the same error. */
 function otherRoutesOf({ target, route, errorKind }: Group, groups: readonly Group[]): string[] {
   return groups
@@ -117,7 +131,8 @@ export function GroupCard(props: Props) {
 }
 
 /** Its names, and the step and the response on which the oldest is stuck. */
-function Example({ group: { target, errorKind, names, step, answer } }: { group: Group }) {
+function Example({ group }: { group: Group }) {
+  const { target, errorKind, names, step, answer, thrownAt } = group;
   const words = useWords();
   const within = { stuck: true, target, errorKind };
   return (
@@ -140,6 +155,12 @@ function Example({ group: { target, errorKind, names, step, answer } }: { group:
           <UntrustedText mono text={answer} />
         </div>
       )}
+      {thrownAt !== undefined && (
+        <div className="stuck-quote small">
+          <span className="muted nowrap">{words.thrownAt}</span>
+          <UntrustedText mono text={thrownAt} />
+        </div>
+      )}
     </>
   );
 }
@@ -150,6 +171,11 @@ function Actions({ group, groups, onIntent }: Props) {
   const jobWords = useJobWords();
   // No filter means "without a target", and the error alone would take in other groups.
   if (target === null) return <p className="stuck-actions small muted">{words.noTargetHint}</p>;
+  const tooWide = withSameFilter(group, groups).some((one) => one !== group)
+    ? words.sharesFilter
+    : coversOthers(group, groups)
+      ? words.coversOthers
+      : undefined;
   const toggle = hold === 'paused' ? 'resume' : 'pause';
   return (
     <div className="row stuck-actions">
@@ -165,9 +191,7 @@ function Actions({ group, groups, onIntent }: Props) {
           key={action}
           icon={ICONS[action]}
           variant={VARIANTS[action]}
-          disabledReason={
-            action === 'abort' && coversOthers(group, groups) ? words.coversOthers : undefined
-          }
+          disabledReason={action === 'abort' ? tooWide : undefined}
           permission="txn:operate"
           onPress={() => onIntent({ action, filter: filterOf(group, groups) })}
         >

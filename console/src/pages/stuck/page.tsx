@@ -7,7 +7,7 @@ import { Card, Duration, Empty, Notice, Page, QueryState, Stat } from '../../ui/
 import { useFormat } from '../../words/index.ts';
 import { StartJob } from '../jobs/start-job.tsx';
 import { PauseDialog, ResumeDialog } from '../targets/actions.tsx';
-import { type Group, GroupCard, type Intent } from './group.tsx';
+import { type Group, GroupCard, type Intent, keyOf } from './group.tsx';
 import { useWords } from './words.ts';
 import './stuck.css';
 
@@ -30,8 +30,6 @@ export default function Stuck() {
   );
 }
 
-const keyOf = ({ target, route = '', errorKind }: Group) => `${errorKind} ${target ?? ''} ${route}`;
-
 function Groups({
   stuck,
   onIntent,
@@ -44,7 +42,9 @@ function Groups({
   const format = useFormat();
   // Under the pointer every group keeps its place, or a click meant for one target could hit another.
   const [frozen, setFrozen] = useState<readonly Group[]>([]);
-  const places = new Map([...frozen, ...groups].map((group) => [keyOf(group), group]));
+  const places = new Map(
+    [frozen, groups].flatMap((all) => all.map((group) => [keyOf(group, all), group] as const)),
+  );
   if (count === 0 && complete) {
     if (frozen.length > 0) setFrozen([]);
     return (

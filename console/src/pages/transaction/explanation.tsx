@@ -9,10 +9,12 @@ import {
   Status,
   TargetLink,
   Time,
+  TransactionStatus,
   UntrustedText,
 } from '../../ui/index.ts';
 import { useFormat, useLanguage, useTerms } from '../../words/index.ts';
-import { awaitedSignals, type Detail } from './model.ts';
+import { Committed, Lineage, StuckChildren } from './lineage.tsx';
+import { awaitedSignals, type Detail, isTypedWorkflow, stuckChildren } from './model.ts';
 import { useWords } from './words.ts';
 
 const CAUSES: Readonly<Record<Detail['explanation']['cause'], string>> = {
@@ -34,8 +36,9 @@ function Chinese({ detail }: { detail: Detail }) {
   const { cause, untilMs } = explanation;
   const terms = useTerms();
   const format = useFormat();
+  const situation = stuckChildren(detail).length > 0 ? '正在等待受阻的子工作流。' : CAUSES[cause];
   const sentences = [
-    `该 ${type} 事务（${terms.status(status)}）${forced === null ? CAUSES[cause] : '已被强制终止，不会再调用或补偿任何分支。'}`,
+    `该 ${type} 事务（${terms.status(detail.runOf === undefined ? (detail.activity ?? status) : 'continued')}）${forced === null ? situation : '已被强制终止，不会再调用或补偿任何分支。'}`,
   ];
   if (obstacle !== null && obstacle.row !== null) {
     const { branchId, stepName, op, target, attemptCount, errorKind } = obstacle;
@@ -55,9 +58,10 @@ function Chinese({ detail }: { detail: Detail }) {
   return <UntrustedText text={sentences.join('')} />;
 }
 
-function toneOf({ status, obstacle, forced }: Detail) {
+function toneOf(detail: Detail) {
+  const { status, obstacle, forced } = detail;
   if (forced !== null) return 'forced';
-  if (obstacle !== null) return 'warn';
+  if (obstacle !== null || stuckChildren(detail).length > 0) return 'warn';
   if (status === 'failed') return 'bad';
   return status === 'succeed' ? 'good' : 'info';
 }
@@ -73,26 +77,7 @@ export function Explanation({ detail }: { detail: Detail }) {
       data-tone={toneOf(detail)}
       aria-label={words.explanation}
     >
-      <div className="row">
-        <Status value={detail.status} />
-        {obstacle !== null && (
-          <>
-            <Status value={obstacle.hold ?? 'stuck'} />
-            <ErrorKind kind={obstacle.errorKind} />
-            <TargetLink target={obstacle.target} />
-            <span className="one-others">
-              <Link
-                href={href('/transactions', {
-                  target: obstacle.target ?? undefined,
-                  errorKind: obstacle.errorKind,
-                })}
-              >
-                {words.others}
-              </Link>
-            </span>
-          </>
-        )}
-      </div>
+      <Badges detail={detail} />
       <p className="one-sentence">
         {isEnglish ? <ServerText text={explanation.sentence} /> : <Chinese detail={detail} />}
       </p>
@@ -124,8 +109,41 @@ export function Explanation({ detail }: { detail: Detail }) {
           <UntrustedText mono text={forced.notUndone.join(', ')} />
         </p>
       )}
+      <StuckChildren detail={detail} />
+      <Committed detail={detail} />
+      <Lineage detail={detail} />
       <Figures detail={detail} />
     </section>
+  );
+}
+
+function Badges({ detail }: { detail: Detail }) {
+  const { obstacle } = detail;
+  const words = useWords();
+  return (
+    <div className="row">
+      {(obstacle === null || detail.activity !== 'running') && <TransactionStatus of={detail} />}
+      {detail.waitingOn !== undefined && (
+        <span className="muted">{words.waitingOn[detail.waitingOn]}</span>
+      )}
+      {obstacle !== null && (
+        <>
+          <Status value={obstacle.hold ?? 'stuck'} />
+          <ErrorKind kind={obstacle.errorKind} />
+          <TargetLink target={obstacle.target} />
+          <span className="one-others">
+            <Link
+              href={href('/transactions', {
+                target: obstacle.target ?? undefined,
+                errorKind: obstacle.errorKind,
+              })}
+            >
+              {words.others}
+            </Link>
+          </span>
+        </>
+      )}
+    </div>
   );
 }
 
@@ -140,9 +158,12 @@ function Figures({ detail }: { detail: Detail }) {
     ),
     [words.duration]: <Duration ms={(finishedMs ?? detail.nowMs) - createdMs} />,
     [words.timeout]: <Duration ms={detail.timeoutMs} />,
-    [words.requestTimeout]: <Duration ms={detail.requestTimeoutMs} />,
-    [words.retryInterval]: <Duration ms={detail.retryIntervalMs} />,
-    [words.retryLimit]: detail.retryLimit ?? '–',
+    // Each step of a typed workflow has its own, which only the program knows.
+    ...(!isTypedWorkflow(detail) && {
+      [words.requestTimeout]: <Duration ms={detail.requestTimeoutMs} />,
+      [words.retryInterval]: <Duration ms={detail.retryIntervalMs} />,
+      [words.retryLimit]: detail.retryLimit ?? '–',
+    }),
   };
   return (
     <dl className="one-figures">

@@ -19,29 +19,24 @@ import {
 } from '../../ui/index.ts';
 import { ACTIONS } from '../jobs/start-job.tsx';
 import { LIVE } from '../transactions/reading.ts';
-import { type Intent, RepairButton, RepairDialog } from './actions.tsx';
+import { type Intent, RepairButton, RepairDialog, type RepairProps } from './actions.tsx';
 import { WorkflowData } from './call.tsx';
 import { Explanation } from './explanation.tsx';
 import { AuditRecords, RepairList } from './history.tsx';
 import { type Detail, isTypedWorkflow } from './model.ts';
+import { withAllRows } from './row-pages.ts';
 import { SignalButton, Signals } from './signals.tsx';
 import { Steps } from './steps.tsx';
 import { useWords } from './words.ts';
+import { WorkflowSteps } from './workflow-steps.tsx';
 import './transaction.css';
 
 /** Null: there is no such transaction. */
 async function readAllRows(gid: string, signal: AbortSignal): Promise<Detail | null> {
   try {
-    let whole = await call('GET /v1/transactions/{gid}', { gid }, signal);
-    while (whole.nextRow !== null) {
-      const { rows, nextRow } = await call(
-        'GET /v1/transactions/{gid}',
-        { gid, fromRow: whole.nextRow },
-        signal,
-      );
-      whole = { ...whole, rows: [...whole.rows, ...rows], nextRow };
-    }
-    return whole;
+    return await withAllRows((fromRow) =>
+      call('GET /v1/transactions/{gid}', { gid, fromRow }, signal),
+    );
   } catch (error) {
     if (error instanceof ApiError && error.code === 'NO_SUCH_THING') return null;
     throw error;
@@ -96,12 +91,10 @@ function Transaction({ gid }: { gid: string }) {
           ) : (
             <>
               <Explanation detail={detail} />
-              <Steps detail={detail} repairProps={repairProps} />
-              {isTyped && (
-                <div className="grid">
-                  <Signals detail={detail} />
-                  <WorkflowData detail={detail} />
-                </div>
+              {isTyped ? (
+                <Workflow detail={detail} repairProps={repairProps} />
+              ) : (
+                <Steps detail={detail} repairProps={repairProps} />
               )}
               <div className="grid">
                 <Card title={words.repairs}>
@@ -122,6 +115,18 @@ function Transaction({ gid }: { gid: string }) {
   );
 }
 
+function Workflow({ detail, repairProps }: { detail: Detail; repairProps: RepairProps }) {
+  return (
+    <>
+      <WorkflowSteps detail={detail} repairProps={repairProps} />
+      <div className="grid">
+        <Signals detail={detail} />
+        <WorkflowData detail={detail} />
+      </div>
+    </>
+  );
+}
+
 function Naming({ detail: { name, labels } }: { detail: Detail }) {
   return (
     <div className="row">
@@ -133,6 +138,18 @@ function Naming({ detail: { name, labels } }: { detail: Detail }) {
 
 function Missing({ gid }: { gid: string }) {
   const words = useWords();
+  const [, runOf, run] = /^(.+)~(\d+)$/s.exec(gid) ?? [];
+  if (runOf !== undefined)
+    return (
+      <Card>
+        <Empty icon={SearchX} title={words.missingRun(Number(run))}>
+          <span className="stack">
+            {words.missingRunHint}
+            <ButtonLink href={href('/transaction', { gid: runOf })}>{words.latestRun}</ButtonLink>
+          </span>
+        </Empty>
+      </Card>
+    );
   return (
     <Card>
       <Empty icon={SearchX} title={words.missing}>

@@ -3,8 +3,8 @@
 // Invariants
 //   CP1. Only the run that holds the lease records anything, and each of its checkpoints once.
 //   CP2. No step or commit point is recorded after a rollback has begun, so none escapes its compensation.
-//   CP3. Results are appended only by checkpoints: first the run's own, then the timers that have
-//        ended. So their order is the one in which the function saw them.
+//   CP3. Results are appended only by checkpoints: first the run's own, then an operator's, then the
+//        timers that have ended. So their order is the one in which the function saw them.
 //   CP4. A run is not suspended while the journal has something that it has not seen.
 
 import { backoffMs } from '../../../base/backoff.ts';
@@ -42,7 +42,9 @@ import {
 } from '../../transaction/index.ts';
 import { type Moment, needsClosing, WorkflowDraft } from './draft.ts';
 import { planForLoss, recordLostRun } from './lost-runs.ts';
+import { applyResolutions } from './resolutions.ts';
 import { prepareWait } from './signal-slots.ts';
+import { recordTrace } from './stack-traces.ts';
 import { fireTimers } from './timers.ts';
 
 const ERROR_BACKOFF_MS_MAX = 5 * 60_000;
@@ -74,11 +76,14 @@ export function recordCheckpoint(
   }
   const excess = draft.excess(rowsMax);
   if (excess !== undefined) return { result: error(excess) };
+  const isResolved = applyResolutions(draft, events);
   const hasGivenUp = giveUp(draft, events);
   const { length } = stored.definition.branches;
   // A wait may have moved a signal into its slot.
   const isBehind =
-    length > checkpoint.known || draft.rows.slice(length).some(({ op }) => op === 'signal');
+    isResolved ||
+    length > checkpoint.known ||
+    draft.rows.slice(length).some(({ op }) => op === 'signal');
   // A run that ends in an error may not have got to its signals.
   const isCaughtUp = !isBehind && !hasGivenUp && events.at(-1)?.type !== 'error';
   const hasNews = fireTimers(draft, isCaughtUp) || isBehind || hasGivenUp;
@@ -131,6 +136,7 @@ export function withRun(stored: Transaction, run: string, at: Moment): Transacti
     draft.change(OWN_CALL_ROW, { attemptCount, retryAtMs: undefined });
   } else recordLostRun(draft, leasedUntilMs(stored));
   planForLoss(draft);
+  applyResolutions(draft);
   fireTimers(draft, false);
   return draft.transaction;
 }
@@ -202,9 +208,10 @@ function begin(draft: WorkflowDraft, event: Event<Beginning>): string | undefine
   const { compensation, provider, fingerprint, body = '' } = event;
   const problem = compensation && keyMismatchOf(name, provider, compensation);
   if (problem !== undefined) return problem;
-  if (compensation !== undefined) appendCompensation(draft, name, compensation);
+  const service = event.service ?? programOf(draft);
+  if (compensation !== undefined) appendCompensation(draft, name, compensation, service);
   const data = provider === undefined ? fingerprint : `${fingerprint}\n${body}`;
-  draft.add({ op: 'action', name, url: event.url || programOf(draft), data, provider });
+  draft.add({ op: 'action', name, url: event.url || service, data, provider });
   return undefined;
 }
 
@@ -278,7 +285,7 @@ function keyMismatchOf(
     : `step ${name} has an idempotency key, so it and its compensation must both be calls, or both be code`;
 }
 
-/** Code runs in the program, so that is the service to blame for it. */
+/** Code runs in the program, so that is the service to blame for it, unless it names one. */
 function programOf(draft: WorkflowDraft): string {
   return draft.rows[OWN_CALL_ROW]?.url ?? '';
 }
@@ -287,8 +294,9 @@ function appendCompensation(
   draft: WorkflowDraft,
   name: string,
   { url, payload, provider }: Compensation,
+  service: string,
 ): void {
-  if (url === '') draft.add({ op: 'rollback', name, url: programOf(draft), provider });
+  if (url === '') draft.add({ op: 'rollback', name, url: service, provider });
   else draft.add({ op: 'compensate', name, url, data: payload, provider });
 }
 
@@ -301,7 +309,7 @@ function addCompensation(draft: WorkflowDraft, event: Event<'compensation'>): st
     return `step ${name} has a compensation already`;
   const problem = keyMismatchOf(name, step.key?.call, compensation);
   if (problem !== undefined) return problem;
-  appendCompensation(draft, name, compensation);
+  appendCompensation(draft, name, compensation, draft.rows[draft.find(name, 'action')]?.url ?? '');
   const { status } = draft.state;
   const isUndone = status === 'aborting' && step.isCommitted !== true;
   const isGivenUp = status === 'submitted' || step.details?.isExhausted === true;
@@ -350,6 +358,7 @@ function recordAttempt(
     if (event.isUnsent && key?.sender === SENDER.worker && draft.state.status === 'prepared')
       draft.change(row, { key: unsent(key) });
     draft.recordAttempt(row, { outcome, detail, durationMs, intervalMs });
+    recordTrace(draft, row, event.trace);
   }
   return undefined;
 }
@@ -385,7 +394,7 @@ function settleLease(draft: WorkflowDraft, checkpoint: Checkpoint, hasNews: bool
   };
   if (last?.type === 'error') {
     if (events.length > 1) draft.planCallback(undefined);
-    if (needsProgram(transaction)) recordError(draft, last.detail);
+    if (needsProgram(transaction)) recordError(draft, last);
     lease(0);
     return;
   }
@@ -423,7 +432,7 @@ function retryTimeOf(draft: WorkflowDraft, retries: readonly string[]): number |
   return Math.min(...rows.map((row) => draft.progressOf(row)?.retryAtMs ?? timeMs));
 }
 
-function recordError(draft: WorkflowDraft, detail: string): void {
+function recordError(draft: WorkflowDraft, { detail, trace }: Event<'error'>): void {
   const { baseIntervalMs } = draft.transaction.definition;
   const errors = draft.progressOf(OWN_CALL_ROW)?.unknownCount ?? 0;
   const intervalMs = backoffMs(
@@ -432,4 +441,5 @@ function recordError(draft: WorkflowDraft, detail: string): void {
     Math.max(baseIntervalMs, ERROR_BACKOFF_MS_MAX),
   );
   draft.recordAttempt(OWN_CALL_ROW, { outcome: 'unknown', detail, durationMs: 0, intervalMs });
+  recordTrace(draft, OWN_CALL_ROW, trace);
 }

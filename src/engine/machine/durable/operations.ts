@@ -33,8 +33,9 @@ import { newChildren } from './children.ts';
 import { continueAsNew } from './continuation.ts';
 import type { Moment } from './draft.ts';
 import { withKeysHandedOut } from './keyed.ts';
-import { withPausesApplied } from './pauses.ts';
 import { recordSignal } from './signal.ts';
+import { withTargetRulesApplied } from './target-rules.ts';
+import { checkpointAsOf } from './versions.ts';
 
 export const NOT_DURABLE = 'this transaction is not a durable workflow';
 
@@ -57,9 +58,9 @@ export function startDurable(context: OperationContext, request: StartWorkflow):
   const { definition, state } = asDurable(created);
   const draft = draftOf(state);
   draft.lease = { run, untilMs: timeMs + leaseMsOf(definition), term, seq: 0 };
-  const first = { run, seq: 1, known: 1, events };
+  const first = checkpointAsOf({ run, seq: 1, known: 1, events }, context.clusterVersion);
   const answer = recordCheckpoint({ definition, state: draft }, first, momentOf(context, rowsMax));
-  return carryOutWith(context, undefined, cleared(context, answer), events);
+  return carryOutWith(context, undefined, answer, { run, events });
 }
 
 export function changeDurable(context: OperationContext, request: ChangeWorkflow): OperationResult {
@@ -71,7 +72,11 @@ export function changeDurable(context: OperationContext, request: ChangeWorkflow
   const at = momentOf(context, rowsMax);
   let answer =
     'checkpoint' in change
-      ? authored(context, stored, recordCheckpoint(stored, change.checkpoint, at))
+      ? authored(
+          context,
+          stored,
+          recordCheckpoint(stored, checkpointAsOf(change.checkpoint, context.clusterVersion), at),
+        )
       : recordSignal(stored, change.signal, at);
   const isFresh = answer.after !== undefined && 'checkpoint' in change && change.checkpoint.seq > 0;
   // A run that starts the rollback is its replay, unless it says otherwise.
@@ -85,7 +90,7 @@ export function changeDurable(context: OperationContext, request: ChangeWorkflow
   if (answer.after === undefined && answer.result.kind === 'success' && isHolder && hasKeys(stored))
     answer = { ...answer, after: stored };
   const events = 'checkpoint' in change && isFresh ? change.checkpoint.events : [];
-  return carryOutWith(context, stored, cleared(context, answer), events);
+  return carryOutWith(context, stored, answer, { run, events });
 }
 
 function momentOf(
@@ -100,29 +105,31 @@ function momentOf(
 function carryOutWith(
   context: OperationContext,
   stored: Transaction | undefined,
-  answer: Answer,
-  events: readonly WorkflowEvent[],
+  recorded: Answer,
+  { run, events }: { readonly run: string | undefined; readonly events: readonly WorkflowEvent[] },
 ): OperationResult {
-  const { after } = answer;
-  if (after === undefined) return answer.result;
+  if (recorded.after === undefined) return recorded.result;
+  // Before `cleared`, which writes permits.
+  const children = newChildren(context, recorded.after, stored?.state.branches.length ?? 0, events);
+  if ('kind' in children) return children;
+  const answer = cleared(context, recorded, run);
+  const { after = recorded.after } = answer;
   const last = events.at(-1);
   // Only this run's code can make such a compensation, so it asks again after that.
   const mayContinue = (): boolean =>
     isRunning(after.state) && compensationsAlone(after, 'rollback').length === 0;
   if (last?.type === 'continue' && mayContinue())
     return success(continueAsNew(context, stored, after, last.input));
-  const children = newChildren(context, after, stored?.state.branches.length ?? 0, events);
-  if ('kind' in children) return children;
   const result = carryOut(context, stored, answer);
   for (const child of children) context.table.save(undefined, child);
   return result;
 }
 
-/** What the holder of the lease may run now depends on pauses and on idempotency keys. */
-function cleared(context: OperationContext, answer: Answer): Answer {
+/** What the holder of the lease may run now depends on pauses, limits and idempotency keys. */
+function cleared(context: OperationContext, answer: Answer, run: string | undefined): Answer {
   const { state, timeMs, term, behindMs = 0 } = context;
   if (answer.after === undefined) return answer;
-  const paused = withPausesApplied(state, answer.after, timeMs);
+  const paused = withTargetRulesApplied(context, answer.after, run);
   const after = withKeysHandedOut(state, paused, { timeMs, term }, behindMs);
   return after === answer.after ? answer : { result: success(after), after };
 }

@@ -1,0 +1,90 @@
+// What `assent txn show` says about a typed workflow, beyond what other transactions have.
+
+import type { AnswerOf } from '../../contract/index.ts';
+import { numberText, operand } from '../text.ts';
+import type { View } from '../view.ts';
+
+type Detail = AnswerOf<'GET /v1/transactions/{gid}'>;
+type Row = Detail['rows'][number];
+
+const AWAITED = { signal: 'a signal', child: 'a child', parent: 'its parent' };
+const OPEN_STATES: Readonly<Record<string, string>> = {
+  action: 'running',
+  child: 'running',
+  sleep: 'sleeping',
+  wait: 'waiting',
+};
+
+export function activityText({ activity, waitingOn, runOf }: Detail): string | undefined {
+  if (runOf !== undefined) return 'continued';
+  return waitingOn === undefined ? activity : `waiting for ${AWAITED[waitingOn]}`;
+}
+
+export function lineageFacts(detail: Detail) {
+  const { parentGid, run, runOf } = detail;
+  return {
+    parent: parentGid,
+    run: runOf === undefined ? run : `${run} of ${runOf}`,
+    committed: standingText(detail),
+  };
+}
+
+/** A child that was rolled back is marked as committed if it has a commit point of its own. */
+function standsInPart({ op, committed, status, branchId }: Row, { rows }: Detail): boolean {
+  if (op !== 'child' || !committed) return false;
+  const isCancel = (one: Row) => one.op === 'join' && one.wanted && one.branchId === branchId;
+  return status !== 'succeed' || rows.some(isCancel);
+}
+
+/** What no rollback compensates. */
+function standingText(detail: Detail): string {
+  const marked = detail.rows.filter(({ op, committed }) => committed && op !== 'join');
+  const partCount = marked.filter((row) => standsInPart(row, detail)).length;
+  const last = marked.findLast((row) => !standsInPart(row, detail));
+  const [count, name] = [marked.length - partCount, last?.stepName ?? last?.branchId];
+  return [
+    (detail.run ?? 1) > 1 && 'the earlier runs',
+    count === 1 && `step ${name}`,
+    count > 1 && `${numberText(count)} steps up to ${name}`,
+    partCount > 0 && `part of ${numberText(partCount)} ${partCount === 1 ? 'child' : 'children'}`,
+  ]
+    .filter(Boolean)
+    .join(', ');
+}
+
+export function rowStatus(row: Row, detail: Detail, view: View): string {
+  const { rows, awaitedChildren } = detail;
+  const { op, status, awaited, committed, exhausted, attemptCount, childGid } = row;
+  const { yellow } = view.colors;
+  if (committed && op !== 'join')
+    return standsInPart(row, detail) ? yellow('partly committed') : 'committed';
+  if (exhausted && status !== 'succeed') return yellow('exhausted');
+  const child = awaitedChildren?.find(({ gid }) => gid === childGid);
+  if (status === 'prepared' && child?.stuckGid) return yellow('stuck');
+  if (!awaited) return view.state(status);
+  const state = rows[0]?.op === 'resume' && attemptCount === 0 ? OPEN_STATES[op] : undefined;
+  return state === undefined ? yellow('awaited') : (child?.activity ?? state);
+}
+
+export function rowNote(row: Row, nowMs: number, view: View): string {
+  const { op, awaited, untilMs, childGid, cleanup, inherited } = row;
+  const end = awaited ? view.when(untilMs, nowMs) : null;
+  return [
+    end && `${op === 'sleep' ? 'ends' : 'times out'} ${end}`,
+    childGid,
+    cleanup && 'cleanup',
+    inherited && 'from an earlier run',
+  ]
+    .filter(Boolean)
+    .join(', ');
+}
+
+/** Commands that show the workflows around it. */
+export function relatives({ awaitedChildren, earlierRuns, runOf }: Detail) {
+  const show = (gid: string | undefined) => gid && `txn show ${operand(gid)}`;
+  return {
+    'See the stuck child': show(awaitedChildren?.find(({ stuckGid }) => stuckGid)?.stuckGid),
+    'See the previous run': show(earlierRuns?.[0]?.gid),
+    'See the latest run': show(runOf),
+  };
+}

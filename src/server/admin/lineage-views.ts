@@ -1,0 +1,59 @@
+// The parent, the children and the earlier runs of a durable workflow, as /v1 shows them. Pure.
+
+import type { AnswerOf } from '../../contract/index.ts';
+import { gidOfRun, type Transaction } from '../../engine/transaction/index.ts';
+
+type Detail = AnswerOf<'GET /v1/transactions/{gid}'>;
+type Row = Detail['rows'][number];
+
+const EARLIER_RUNS_MAX = 10;
+
+export function lineageView({
+  state: { lineage },
+}: Transaction): Pick<Detail, 'run' | 'runOf' | 'parentGid'> {
+  if (lineage === undefined) return {};
+  const { generation, runOf, parent } = lineage;
+  return {
+    run: generation ?? (runOf === undefined ? undefined : 1),
+    runOf,
+    parentGid: parent?.gid,
+  };
+}
+
+export function earlierRunsView({ state: { gid, lineage } }: Transaction): Detail['earlierRuns'] {
+  const { generation = 1, runOf = gid } = lineage ?? {};
+  if (generation === 1) return undefined;
+  return Array.from({ length: Math.min(EARLIER_RUNS_MAX, generation - 1) }, (_, back) => {
+    const run = generation - 1 - back;
+    return { run, gid: gidOfRun(runOf, run) };
+  });
+}
+
+export function rowDetailsView({
+  details,
+}: Transaction['state']['branches'][number]): Pick<
+  Row,
+  'childGid' | 'cleanup' | 'inherited' | 'exhausted'
+> {
+  if (details === undefined) return {};
+  const { child, isCleanup, isInherited, isExhausted } = details;
+  return { childGid: child, cleanup: isCleanup, inherited: isInherited, exhausted: isExhausted };
+}
+
+/** The engine explains a transaction by itself, so it cannot know of a stuck child. */
+export function amongRelatives(
+  explanation: Detail['explanation'],
+  { state: { lineage } }: Transaction,
+  children: Detail['awaitedChildren'],
+): Detail['explanation'] {
+  if (lineage?.runOf !== undefined) {
+    const sentence = `This is run ${lineage.generation ?? 1} of ${lineage.runOf}, which has continued as new.`;
+    return { ...explanation, sentence };
+  }
+  const stuckGid = children?.find((child) => child.stuckGid !== undefined)?.stuckGid;
+  if (stuckGid === undefined || explanation.unblock !== null) return explanation;
+  const unblock = `${stuckGid} is no longer stuck`;
+  // The last clause says what needs to be done.
+  const before = explanation.sentence.slice(0, explanation.sentence.lastIndexOf('; '));
+  return { ...explanation, sentence: `${before}; it continues when ${unblock}.`, unblock };
+}
