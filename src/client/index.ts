@@ -50,7 +50,7 @@ export {
 } from './durable/errors.ts';
 export type { WorkflowHandle, WorkflowStatus } from './durable/handle.ts';
 export type { ReplayFinding, ReplayOptions, ReplayReport } from './durable/replay-check.ts';
-export type { RemoteStartOptions, WorkflowStartOptions } from './durable/start.ts';
+export type { RemoteStartOptions, WorkflowStartOptions } from './durable/start-request.ts';
 export { stepName } from './durable/step-name.ts';
 export type { Worker, WorkerOptions } from './durable/worker.ts';
 export type { Duration } from './duration.ts';

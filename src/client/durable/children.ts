@@ -16,7 +16,7 @@ import {
   type Flow,
   type Workflow,
 } from './definition.ts';
-import { checkCallback, startRequest } from './start.ts';
+import { checkCallback, startRequest } from './start-request.ts';
 import { fingerprintOf, type Step } from './steps.ts';
 import { toJson } from './wire.ts';
 

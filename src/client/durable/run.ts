@@ -22,7 +22,7 @@ import { Execution } from './execution.ts';
 import { shortened } from './results.ts';
 import { traceOf } from './stack-trace.ts';
 import { hasEffect, type Step, type Work } from './steps.ts';
-import { type OpenStep, type WorkflowEvent, type WorkflowView, type WorkflowWire } from './wire.ts';
+import type { OpenStep, WorkflowEvent, WorkflowView, WorkflowWire } from './wire.ts';
 
 export interface RunParts {
   readonly context: Context;

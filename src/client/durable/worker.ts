@@ -13,7 +13,12 @@ import { fanOutWorkflow } from './children.ts';
 import { type Signals, type Workflow, workflowsByName } from './definition.ts';
 import { type Host, type LocalRun, WorkflowHandle } from './handle.ts';
 import { Run } from './run.ts';
-import { checkCallback, START_OPTIONS, startRequest, type WorkflowStartOptions } from './start.ts';
+import {
+  checkCallback,
+  START_OPTIONS,
+  startRequest,
+  type WorkflowStartOptions,
+} from './start-request.ts';
 import { PROBE, verifyCallback } from './verify.ts';
 import { canonical, toJson, type WorkflowView, WorkflowWire } from './wire.ts';
 

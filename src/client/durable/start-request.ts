@@ -1,0 +1,61 @@
+// The request that starts a typed workflow. Pure.
+
+import type { CallOptions } from '../coordinator/coordinator.ts';
+import { durationMs } from '../duration.ts';
+import { checkUrl, type FieldsOf, refused } from '../given.ts';
+import type { TransactionOptions, TransactionRequest } from '../transaction.ts';
+import type { Workflow } from './definition.ts';
+
+export interface WorkflowStartOptions extends CallOptions {
+  /** The idempotency key. Default: a locally generated one. */
+  readonly gid?: string;
+  readonly labels?: Readonly<Record<string, string>>;
+}
+
+export interface RemoteStartOptions extends WorkflowStartOptions {
+  /** That of the workers that run the workflow. */
+  readonly callback: string;
+}
+
+export const START_OPTIONS: FieldsOf<WorkflowStartOptions> = {
+  gid: true,
+  labels: true,
+  signal: true,
+};
+
+export function checkCallback(callback: string): void {
+  checkUrl(callback, 'callback', 'the URL at which the cluster reaches this program');
+  if (!callback.includes('://')) throw refused('callback', 'a URL', callback);
+}
+
+export function startRequest(
+  workflow: Omit<Workflow, 'run'>,
+  input: string,
+  options: Partial<RemoteStartOptions> & { readonly gid: string },
+): TransactionRequest {
+  return {
+    gid: options.gid,
+    transactionType: 'workflow',
+    options: transactionOptionsOf(workflow, options),
+    ...(options.callback === undefined ? {} : { queryPrepared: options.callback }),
+    customData: JSON.stringify({
+      data: Buffer.from(input).toString('base64'),
+      name: workflow.name,
+    }),
+  };
+}
+
+function transactionOptionsOf(
+  workflow: Omit<Workflow, 'run'>,
+  { labels }: WorkflowStartOptions,
+): TransactionOptions {
+  const { timeout, retryInterval, headers } = workflow;
+  const seconds = (duration: NonNullable<typeof timeout>): number =>
+    Math.ceil(durationMs(duration, 'a duration') / 1_000);
+  return {
+    ...(timeout === undefined ? {} : { timeoutToFailSeconds: seconds(timeout) }),
+    ...(retryInterval === undefined ? {} : { retryIntervalSeconds: seconds(retryInterval) }),
+    ...(headers === undefined ? {} : { branchHeaders: headers }),
+    ...(labels === undefined ? {} : { labels }),
+  };
+}
