@@ -162,6 +162,13 @@ export const TARGET_ENDPOINTS = {
           'As of its last call. Absent if the leader has not called it, or does not report them.',
         ),
       lookupError: z.string().nullable().optional().describe('Why the last address lookup failed.'),
+      steps: z
+        .object({
+          running: z.int().describe('Steps in flight under a concurrency limit.'),
+          waiting: z.int().describe('Queued workflows. A cancelled one counts until its turn.'),
+        })
+        .optional()
+        .describe('What its limits count of the steps that programs run.'),
       alerts: z.array(alert),
       history: z
         .array(

@@ -105,6 +105,9 @@ it('keeps a concurrency over all workers, through the deaths of one and of the l
   const reached = (count: number) =>
     until(`${count} calls`, 90_000, () => Promise.resolve(load.paid.size >= count || undefined));
   await reached(50);
+  expect(await cli(`target show ${origins.service}`)).toMatch(
+    /steps +\d in flight, \d+ workflows queued/,
+  );
   for (const child of [...workers.keys()].slice(0, 1)) kill(child);
   await reached(150);
   on.cluster.signal((await on.cluster.leader()).id, 'SIGKILL');

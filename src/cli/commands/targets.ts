@@ -120,7 +120,7 @@ const show = command({
   prints: ['GET /v1/targets/{target}'],
   run: (input, { cluster }) => cluster.call('GET /v1/targets/{target}', input),
   show(shown, view) {
-    const { target, health, summary, live, alerts, history } = shown;
+    const { target, health, summary, live, steps, alerts, history } = shown;
     const latencies = Object.entries(live?.latencyMs ?? {}).map(
       ([name, ms]) => `${name} ${numberText(Math.round(ms))} ms`,
     );
@@ -133,6 +133,10 @@ const show = command({
         circuit: live?.circuit,
         calls:
           live && `${numberText(live.inflight)} in flight, ${numberText(live.waiting)} held back`,
+        'workflow steps':
+          steps !== undefined &&
+          steps.running + steps.waiting > 0 &&
+          `${numberText(steps.running)} in flight, ${counted(steps.waiting, 'workflow')} queued`,
         'last minute':
           live &&
           [

@@ -7,6 +7,7 @@ import {
   changedTarget,
   changeTarget,
   changeTargetPath,
+  PermitLedger,
   plainTarget,
   type TargetChange,
   type TargetRecord,
@@ -54,6 +55,7 @@ export const targetHandlers = {
     return {
       ...viewOfTarget(recordOf(call, name), own ?? stats, alerts),
       ...found,
+      steps: new PermitLedger(admin.state, name, { timeMs: raft.logTimeNowMs(), term: 0 }).counts,
       alerts: alerts.filter((alert) => alert.target === name).map(shownAlert),
       history: targetHistory(admin.state, name, raft.logTimeNowMs()),
     };

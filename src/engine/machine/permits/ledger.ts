@@ -106,6 +106,14 @@ export class PermitLedger {
       this.#paces.set(prefix, Math.min(atMs, timeMs + BURST_MS + this.#distanceMs(prefix)));
   }
 
+  /** Steps under a concurrency limit that are in flight, and entries of the queues. */
+  get counts(): { readonly running: number; readonly waiting: number } {
+    return {
+      running: this.#permits.reduce((sum, { count }) => sum + count, 0),
+      waiting: this.#queues.reduce((sum, queue) => sum + lengthOf(queue), 0),
+    };
+  }
+
   /** How many more calls these limits allow now. */
   room(prefixes: readonly string[], asker: Asker): number {
     const aheadMs = BURST_MS + (asker === 'inviter' ? LEAD_MS : 0);
