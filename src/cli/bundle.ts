@@ -86,9 +86,12 @@ async function addCluster({ files, missing }: Contents, cluster: Cluster): Promi
   }
 }
 
-/** An admin gets what each service has responded, which may be anything. */
+/** An admin gets what each service has responded, which may be anything, and places in the application's code. */
 function withoutResponses(stuck: AnswerOf<'GET /v1/stuck'>): AnswerOf<'GET /v1/stuck'> {
-  return { ...stuck, groups: stuck.groups.map((group) => ({ ...group, answer: null })) };
+  return {
+    ...stuck,
+    groups: stuck.groups.map((group) => ({ ...group, answer: null, thrownAt: undefined })),
+  };
 }
 
 /** Some receivers have a secret in the path, and bundles get shared. */

@@ -1,26 +1,29 @@
 // What an operator does and sees in a world (world.ts), whose cluster has no admin API.
 
+import assert from 'node:assert/strict';
 import {
   CLUSTER_ACTOR,
   type Obstacle,
   obstacleOf,
   type TargetChange,
 } from '../../../../src/engine/machine/index.ts';
-import type { Coordinator, LocalCoordinator } from '../../../../src/engine/operations/index.ts';
+import { type Coordinator, LocalCoordinator } from '../../../../src/engine/operations/index.ts';
 import type { Transaction } from '../../../../src/engine/transaction/index.ts';
-import type { MemoryCluster } from '../../../../src/testing/cluster.ts';
+import { MemoryCluster } from '../../../../src/testing/cluster.ts';
 import { S, type World } from './world.ts';
 
 export function operatorOf({ cluster }: World) {
-  const { node } = cluster as MemoryCluster;
+  assert(cluster instanceof MemoryCluster);
+  const { node } = cluster;
   const ask = <T>(request: (coordinator: Coordinator) => Promise<T>): Promise<T> =>
     cluster.run(node.serve(request));
   /** Resolves with the command's summary, if it has one. Rejects if it is refused. */
   const command = async (name: string, input: object): Promise<string | undefined> => {
     const request = { name, input: JSON.stringify(input), actor: CLUSTER_ACTOR, reason: 'asked' };
-    const outcome = await ask((coordinator) =>
-      (coordinator as LocalCoordinator).repair({ kind: 'directive', ...request }, 10_000),
-    );
+    const outcome = await ask((coordinator) => {
+      assert(coordinator instanceof LocalCoordinator);
+      return coordinator.repair({ kind: 'directive', ...request }, 10_000);
+    });
     const result = outcome.kind === 'applied' ? outcome.result : outcome;
     if (result.kind !== 'success') throw new Error(result.message);
     return (JSON.parse(result.answer ?? '') as { answer: { summary?: string } }).answer.summary;
@@ -29,7 +32,7 @@ export function operatorOf({ cluster }: World) {
     command('changeTargetPath', { target: `${S}:80`, change: how, path });
   const read = async (gid = 'g'): Promise<Transaction> => {
     const found = await ask((coordinator) => coordinator.query(gid));
-    if (found.kind === 'refused' || found.value === undefined) throw new Error(`no ${gid}`);
+    if (found.kind !== 'value' || found.value === undefined) throw new Error(`no ${gid}`);
     return found.value;
   };
   return {
