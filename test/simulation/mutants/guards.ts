@@ -4,8 +4,8 @@
 import { BORROWING_GUARD_MUTANTS } from './borrowing.ts';
 import { DURABLE_GUARD_MUTANTS } from './durable.ts';
 import { KEYED_GUARD_MUTANTS } from './keyed.ts';
-import { OPERATING_GUARD_MUTANTS } from './operating.ts';
 import type { Variation } from './types.ts';
+import { WORKFLOW_OPERATING_MUTANTS } from './workflow-operating.ts';
 
 export interface GuardMutant extends Variation {
   /** What is wrong then. */
@@ -24,7 +24,7 @@ const SHARES = 'unit/server/listener/fair-shares.test.ts';
 export const GUARD_MUTANTS: readonly GuardMutant[] = [
   ...DURABLE_GUARD_MUTANTS,
   ...KEYED_GUARD_MUTANTS,
-  ...OPERATING_GUARD_MUTANTS,
+  ...WORKFLOW_OPERATING_MUTANTS,
   ...BORROWING_GUARD_MUTANTS,
   {
     name: 'releaseHoldsNothing',

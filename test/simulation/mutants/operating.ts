@@ -1,67 +1,71 @@
-// Mutants of what operators do to typed workflows: limits of targets, and outcomes of steps.
+// Mutants that show only when whole nodes are added, removed or upgraded, or when a day has passed.
 
-import type { GuardMutant } from './guards.ts';
+import type { Mutant } from './types.ts';
 
-const ADMISSION = 'engine/machine/permits/admission.ts';
-const LEDGER = 'engine/machine/permits/ledger.ts';
-const MACHINE_TEST = 'unit/engine/machine/workflow-operating.test.ts';
-const LIMITS_TEST = 'unit/client/durable/limits.test.ts';
-const RESOLUTIONS_TEST = 'unit/client/durable/resolutions.test.ts';
-
-function mutant(
-  name: string,
-  what: string,
-  [testFile, testName]: [string, string],
-  [file, replace, by]: [string, string, string],
-): GuardMutant {
-  return { name, what, testFile, testName, edits: [{ file, replace, by }] };
-}
-
-export const OPERATING_GUARD_MUTANTS: readonly GuardMutant[] = [
-  mutant(
-    'dueWithoutPermit',
-    "an operator's retry starts a step that has no permit",
-    [MACHINE_TEST, 'a retry between a checkpoint and its response'],
-    ['server/dtm/http/turn-view.ts', 'Math.max(1, retryInMs)', 'retryInMs'],
-  ),
-  mutant(
-    'failoverEndsPermits',
-    'permits expire while there is no leader to renew them',
-    [MACHINE_TEST, 'a permit outlives a failover'],
-    [LEDGER, 'permits.map(extended)', 'permits.filter(isLive)'],
-  ),
-  mutant(
-    'invitationIsPermit',
-    'a workflow that comes late starts its step, although the target is full by then',
-    [MACHINE_TEST, 'misses its invitation'],
-    [ADMISSION, ", ledger.room(prefixes, 'invited'))", ')'],
-  ),
-  mutant(
-    'queuedStepIsLost',
-    'a lost run counts as an attempt of a step that was only queued',
-    [LIMITS_TEST, 'counts no attempt for a queued step'],
-    [
-      'engine/machine/durable/lost-runs.ts',
-      'progress !== undefined && lacksPermit(progress)',
-      'false',
+export const OPERATING_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'doneWhileJoint',
+    level: 'cluster',
+    what: 'a change of members is called done while its configuration is still joint',
+    knownSeed: 6,
+    edits: [
+      {
+        file: 'engine/members/leader-steps.ts',
+        replace: 'if (isJoint(configuration) || !stillCounts()) return COMMIT;',
+        by: '',
+      },
     ],
-  ),
-  mutant(
-    'outcomeUnderLease',
-    "an operator's result is appended ahead of those that a live run has seen",
-    [RESOLUTIONS_TEST, 'agree on the winner of a race'],
-    ['engine/machine/repairs/steps.ts', 'leaseHolder(stored) === undefined', 'true'],
-  ),
-  mutant(
-    'outcomeOvertakesAttempt',
-    "an operator's result ends a step whose attempt is in flight",
-    [RESOLUTIONS_TEST, 'an attempt in flight that brings a result'],
-    ['engine/machine/durable/resolutions.ts', 'isOpen && mayBeRunning === true', 'false'],
-  ),
-  mutant(
-    'expiredRunFollowsOutcome',
-    "a run with an expired lease records results behind an operator's",
-    [MACHINE_TEST, 'expired lease records nothing'],
-    ['engine/machine/repairs/keyed.ts', '{ ...lease, run: NO_RUN }', 'lease'],
-  ),
+  },
+  {
+    name: 'stateWithoutMembers',
+    level: 'cluster',
+    what: 'the state, and so its copies for other nodes, keep the members with which the cluster began',
+    knownSeed: 1,
+    edits: [
+      {
+        file: 'engine/replica/replicated-machine.ts',
+        replace: '{ configuration: entry.configuration }',
+        by: '{}',
+      },
+    ],
+  },
+  {
+    name: 'finalizeWithOldNode',
+    level: 'cluster',
+    what: 'an upgrade is finalized although a node still has the old program',
+    knownSeed: 58,
+    edits: [
+      {
+        file: 'engine/members/leader-steps.ts',
+        replace: 'clusterVersionMax < version',
+        by: 'false',
+      },
+    ],
+  },
+  {
+    name: 'askOldNode',
+    level: 'cluster',
+    what: 'a node with the old program is sent a question that it cannot read',
+    knownSeed: 7,
+    edits: [
+      {
+        file: 'engine/operations/questions.ts',
+        replace: '(forward.clusterVersionMaxOf(id) ?? 0) < QUESTIONS_VERSION',
+        by: 'false',
+      },
+    ],
+  },
+  {
+    name: 'retainFromCreation',
+    level: 'cluster',
+    what: 'retention counts from the beginning of a transaction, not from its end',
+    knownSeed: 8,
+    edits: [
+      {
+        file: 'engine/machine/transaction-table.ts',
+        replace: 'endedMs(state) + definition.retentionMs',
+        by: 'state.createTimeMs + definition.retentionMs',
+      },
+    ],
+  },
 ];

@@ -57,10 +57,12 @@ export function withKeysHandedOut(
 export function rowsOfWorker(transaction: Transaction): readonly number[] {
   const { definition, state } = transaction;
   if (state.status === 'prepared') {
-    const steps = definition.branches.flatMap(({ op }, row) =>
-      op === 'action' && state.branches[row]?.status === 'prepared' ? [row] : [],
-    );
-    return steps.concat(compensationsAlone(transaction, 'rollback').slice(0, 1));
+    const rows: number[] = [];
+    state.branches.forEach(({ status }, row) => {
+      if (status === 'prepared' && definition.branches[row]?.op === 'action') rows.push(row);
+    });
+    const hasUndo = state.branches.some(({ wanted }) => wanted);
+    return hasUndo ? rows.concat(compensationsAlone(transaction, 'rollback').slice(0, 1)) : rows;
   }
   const row = isProgramsTurn(transaction) ? nextCompensation(transaction) : undefined;
   return row === undefined ? [] : [calledInsteadOf(transaction, row)];

@@ -25,6 +25,8 @@ export function withTargetRulesApplied(
     (row) => transaction.state.branches[row]?.details?.resolution === undefined,
   );
   const ruled = ruledRows(context, transaction, runnable);
+  if (ruled.length === 0 && transaction.state.branches.every(({ details }) => !details?.throttle))
+    return transaction;
   const limited =
     hasLimits && (holder === undefined || holder === run)
       ? withLimitsApplied(state, transaction, { runnable, ruled }, context)
@@ -32,21 +34,22 @@ export function withTargetRulesApplied(
   return withPausesApplied(limited, ruled, context);
 }
 
-/** Each target's record is read once. */
+/** The rows of a fan-out share a target, whose record is read once. */
 function ruledRows(
   { state, timeMs }: OperationContext,
   transaction: Transaction,
   rows: readonly number[],
 ): readonly RuledRow[] {
-  const records = new Map<string, TargetRecord | undefined>();
   const ruled: RuledRow[] = [];
+  let lastTarget: string | undefined;
+  let record: TargetRecord | undefined;
   for (const row of rows) {
     const target = targetOfRow(transaction, row);
-    if (!records.has(target)) {
+    if (target !== lastTarget) {
       const stored = TARGETS.get(state, target);
-      records.set(target, stored && targetAsOf(stored, timeMs));
+      record = stored && targetAsOf(stored, timeMs);
+      lastTarget = target;
     }
-    const record = records.get(target);
     if (record !== undefined) ruled.push({ row, record });
   }
   return ruled;

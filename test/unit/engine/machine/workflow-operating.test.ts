@@ -120,6 +120,17 @@ describe('at a limited target', () => {
     expect(isDue('two')).toBe(true);
   });
 
+  it('a run that is lost in a failover has made no attempt of its queued step', () => {
+    const { node, send } = full();
+    node.term += 1;
+    for (const _ of ['extends the lease', 'takes it over']) {
+      node.nowMs += 15_000;
+      for (const gid of ['one', 'two']) send(gid, 'next', 0);
+    }
+    const attemptsOf = (gid: string) => node.get(gid).state.branches[1]?.attemptCount;
+    expect([attemptsOf('one'), attemptsOf('two')]).toEqual([1, 0]);
+  });
+
   it('a workflow that misses its invitation waits, at the front (PL2)', () => {
     const { node, start, send, invite, isDue } = full();
     send('two', 'r', 2, SUSPEND);
