@@ -43,7 +43,7 @@ async function measured(durationMs = 100) {
 const pay = (flow: Flow, name = 'pay') => flow.call(name, { url: `${S}/pay`, retry: ONCE });
 
 describe('a concurrency limit', () => {
-  it('holds over all workflows, in their order, with one callback for each (PA1, PA3)', async () => {
+  it('holds over all workflows, in their order, with one callback for each (admission.ts PA3)', async () => {
     const at = await measured();
     await at.limit({ concurrency: 3 });
     await at.startAll(150, pay);
@@ -85,7 +85,7 @@ describe('a concurrency limit', () => {
     expect(at.spanMs()).toBeLessThan(1.5 * 20 * 100);
   });
 
-  it('keeps the permit of a slow step through a failover (PL1)', async () => {
+  it('keeps the permit of a slow step through a failover (ledger.ts PL1)', async () => {
     const at = await measured(60_000);
     await at.limit({ concurrency: 1 });
     await at.startAll(3, (flow) => flow.step('slow', () => at.work(), { service: S }));
@@ -121,7 +121,7 @@ describe('a concurrency limit', () => {
     expect(at.load.peak).toBe(100);
   });
 
-  it('skips cancelled workflows, and those of a program that is down (PL3)', async () => {
+  it('skips cancelled workflows, and those of a program that is down (ledger.ts PL3)', async () => {
     const at = await measured(5_000);
     await at.limit({ concurrency: 1 });
     await at.startAll(100, pay);
@@ -146,7 +146,7 @@ describe('a concurrency limit', () => {
     expect(at.load.peak).toBe(1);
   });
 
-  it('is not blocked by an open step that a deploy has removed (PA4)', async () => {
+  it('is not blocked by an open step that a deploy has removed (admission.ts PA4)', async () => {
     const at = await measured();
     at.answers.set('/old', status(503));
     await begun(at.world, (flow) => flow.call('old', { url: `${S}/old` }));

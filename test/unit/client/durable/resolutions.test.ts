@@ -81,7 +81,7 @@ describe('of a suspended workflow', () => {
 });
 
 describe('while a run holds the lease', () => {
-  it('the function and its replay agree on the winner of a race (RS1)', async () => {
+  it('the function and its replay agree on the winner of a race (resolutions.ts RS1)', async () => {
     const winners: string[] = [];
     const at = await stuck(async (flow, { cluster }) => {
       const slow = flow.step('slow', () => cluster.sleep(1_100).then(() => 'slow'));
@@ -109,7 +109,7 @@ describe('while a run holds the lease', () => {
   it.each([
     ['brings a result', 'real', 'real'],
     ['fails', undefined, 'recorded'],
-  ])('an attempt in flight that %s is awaited (RS2)', async (_, own, result) => {
+  ])('an attempt in flight that %s is awaited (resolutions.ts RS2)', async (_, own, result) => {
     let attempts = 0;
     const at = await stuck((flow, { cluster }) =>
       flow.step(

@@ -103,13 +103,13 @@ describe('at a limited target', () => {
     return at;
   }
 
-  it('a retry between a checkpoint and its response starts nothing (PA1)', () => {
+  it('a retry between a checkpoint and its response starts nothing (admission.ts PA1)', () => {
     const { admin, isDue } = full();
     admin('repairTransaction', { gid: 'two', action: 'retry' });
     expect([isDue('one'), isDue('two')]).toEqual([true, false]);
   });
 
-  it('a permit outlives a failover by one lease (PL1)', () => {
+  it('a permit outlives a failover by one lease (ledger.ts PL1)', () => {
     const { node, send, isDue } = full();
     node.term += 1;
     node.nowMs += 60_000;
@@ -131,7 +131,7 @@ describe('at a limited target', () => {
     expect([attemptsOf('one'), attemptsOf('two')]).toEqual([1, 0]);
   });
 
-  it('a workflow that misses its invitation waits, at the front (PL2)', () => {
+  it('a workflow that misses its invitation waits, at the front (ledger.ts PL2)', () => {
     const { node, start, send, invite, isDue } = full();
     send('two', 'r', 2, SUSPEND);
     send('one', 'r', 2, THREW, SUSPEND);
