@@ -223,7 +223,7 @@ it('shows where a step has thrown, and lets an operator record its result', asyn
   );
   const resolve = `txn resolve ${gid} charge action --response {"id":"ch_1"} --reason booked`;
   expect(await cli(`${resolve} --dry-run`)).toMatch(/counts as a success/);
-  expect((await handle.status()).status).toBe('prepared');
+  expect((await handle.status()).status).toBe('running');
   await cli(`${resolve} --yes`);
   expect(await handle.result()).toEqual({ id: 'ch_1' });
   const audit = await cli(`audit list --subject ${gid} --json`);

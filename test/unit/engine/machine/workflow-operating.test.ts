@@ -123,7 +123,8 @@ describe('at a limited target', () => {
   it('a run that is lost in a failover has made no attempt of its queued step', () => {
     const { node, send } = full();
     node.term += 1;
-    for (const _ of ['extends the lease', 'takes it over']) {
+    // The first request extends the lease, and the second takes it over.
+    for (let asked = 0; asked < 2; asked += 1) {
       node.nowMs += 15_000;
       for (const gid of ['one', 'two']) send(gid, 'next', 0);
     }
