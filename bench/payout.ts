@@ -121,7 +121,9 @@ async function run(gid: string, isCancelled: boolean): Promise<void> {
   const lastEffect = reach(isCancelled ? 0 : SELLERS).then(seconds);
   const status = await until('its end', WITHIN_MS, async () => {
     const { status: now } = await handle.status();
-    return now === 'succeed' || now === 'failed' ? now : await pause(500);
+    if (now === 'succeed' || now === 'failed') return now;
+    await pause(500);
+    return undefined;
   });
   noteMemory();
   const { paid, reversed, repeats } = ledger;

@@ -68,12 +68,8 @@ export function changeOf(
   const was = recorded.op === 'action' ? 'step' : recorded.op;
   if (was !== begin.type)
     return `${name} is on record as a ${was}, but is now a ${begin.type}. Give the new one another name`;
-  if (begin.type === 'child') {
-    const isSame = partsOf(recorded.data).hash === partsOf(begin.fingerprint).hash;
-    return isSame || isRollingBack || isWaived(workflow, name)
-      ? undefined
-      : `step ${name} is on record with another workflow or input. If a random value or the time is used outside a step, that is the cause. ${WAY_OUT}`;
-  }
+  if (begin.type === 'child' && !isRollingBack)
+    return changeOfChild(workflow, recorded, begin.fingerprint);
   if (begin.type !== 'step') return undefined;
   const isStrict = addedCompensationOf(step, recorded) !== undefined;
   const isToRun = recorded.status === 'prepared' && !isRollingBack;
@@ -90,6 +86,16 @@ export function changeOf(
   return now.kind === 'call' && before.hash !== now.hash
     ? `step ${name} is on record with another method, path, payload or result option. If a random value or the time is used outside a step, that is the cause. ${wayOut}`
     : undefined;
+}
+
+function changeOfChild(
+  workflow: Workflow,
+  { name, data }: JournalRow,
+  fingerprint: string,
+): string | undefined {
+  return partsOf(data).hash === partsOf(fingerprint).hash || isWaived(workflow, name)
+    ? undefined
+    : `step ${name} is on record with another workflow or input. If a random value or the time is used outside a step, that is the cause. ${WAY_OUT}`;
 }
 
 /** `unreached`: the recorded steps that the function has not taken so far. */

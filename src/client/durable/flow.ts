@@ -55,8 +55,7 @@ export function flowOf(host: FlowHost): Flow {
       take(name, () => codeStep(workflow, name, execute, options as never)),
     sleep: (name, duration) => take(name, () => sleepStep(name, duration)),
     sleepUntil: (name, date) => take(name, () => sleepUntilStep(name, date)),
-    waitFor: (signal: string, options: WaitOptions = {}) =>
-      waitFor(host, slots, signal, options) as Promise<never>,
+    waitFor: (signal: string, options: WaitOptions = {}) => waitFor(host, slots, signal, options),
     now: () => new Date(host.guarded('now', () => clock.nowMs())),
     random: () => host.guarded('random', () => clock.random(`${gid} ${host.generation}`)),
     patched: (id) => host.patched(id),

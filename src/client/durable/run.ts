@@ -257,29 +257,36 @@ export class Run {
   async #lastEvents(hasEnded: boolean): Promise<readonly WorkflowEvent[]> {
     if ((this.#view?.status ?? 'prepared') !== 'prepared')
       return this.#lastEventsOfCompensation(hasEnded);
+    return await this.#lastEventsOfSteps();
+  }
+
+  async #lastEventsOfSteps(): Promise<readonly WorkflowEvent[]> {
     const open = this.#execution.openSteps();
     const steps = open.filter(({ work }) => work !== undefined);
     for (const step of steps) this.#failIfExhausted(step);
     const { ending } = this.#execution;
     if (ending !== undefined && ending.kind !== 'returned')
       return this.#eventsOf(this.#execution.conclusion(ending));
-    if (!this.#isClosing && steps.some(({ name }) => this.#isDue(name))) return [];
     const undo = this.#view?.run?.compensation;
-    if (!this.#isClosing && undo !== undefined && isImminent(undo))
-      return await this.#stopUnlessCompensable(undo);
+    if (!this.#isClosing) {
+      if (steps.some(({ name }) => this.#isDue(name)) || this.#pollsFor(open)) return [];
+      if (undo !== undefined && isImminent(undo)) return await this.#stopUnlessCompensable(undo);
+    }
     // The next run does not have the code of a compensation.
     const mustWait =
       open.some(hasEffect) || (undo !== undefined && ending?.nextInput !== undefined);
     if (ending !== undefined && !mustWait)
       return this.#eventsOf(this.#execution.conclusion(ending));
-    if (
-      !this.#isClosing &&
-      this.#childPollMs() !== undefined &&
-      open.some(({ begin }) => begin.type === 'child')
-    )
-      return [];
-    if (open.length > 0 || mustWait || this.#isClosing)
-      return [this.#suspension(this.#earliestRetries(steps))];
+    return open.length > 0 || mustWait || this.#isClosing
+      ? [this.#suspension(this.#earliestRetries(steps))]
+      : this.#stopIfBlocked();
+  }
+
+  #pollsFor(open: readonly Step[]): boolean {
+    return this.#childPollMs() !== undefined && open.some(({ begin }) => begin.type === 'child');
+  }
+
+  #stopIfBlocked(): readonly WorkflowEvent[] {
     this.#blockedSinceMs ??= this.#now();
     if (this.#now() - this.#blockedSinceMs < BLOCKED_MS_MAX) return [];
     const error = new UsageError(

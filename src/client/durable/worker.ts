@@ -75,7 +75,11 @@ export class Worker {
     this.#context = context;
     this.#options = options;
     this.#wire = new WorkflowWire(context.coordinator);
-    this.#workflows = workflowsByName([PROBE, fanOutWorkflow(workflows), ...workflows]);
+    this.#workflows = workflowsByName([
+      PROBE,
+      fanOutWorkflow(options.workflows),
+      ...options.workflows,
+    ]);
   }
 
   /**

@@ -6,7 +6,7 @@
 //   CH2. A rollback cancels the running children at once, and the others in their steps' turn.
 //   CH3. A parent ends only when all its children have. The exception is a force stop.
 
-import type { Transaction } from '../transaction/index.ts';
+import type { BranchProgress, Transaction, TransactionState } from '../transaction/index.ts';
 import { compensatedRows } from './journal.ts';
 
 /** CH3. */
@@ -30,12 +30,21 @@ export function joinsToTell(transaction: Transaction, turn: number | undefined):
     if (row === turn) places = join.details?.concurrency ?? 1;
     else if (join.wanted && join.details?.concurrency === undefined) places = 0;
     if (definition.branches[row]?.op !== 'join') continue;
-    const hasReturned = step === join || step.details?.report !== undefined;
-    const isDue = join.wanted
-      ? !hasReturned || places > 0
-      : hasReturned && (step.isCommitted === true || state.status === 'submitted');
+    const isDue = isDueAs(state, join, step, places > 0);
     if (join.wanted) places -= 1;
     if (isDue && join.details?.isTold !== true) rows.push(row);
   }
   return rows;
+}
+
+/** A join from an earlier run is its own `step`. */
+function isDueAs(
+  { status }: TransactionState,
+  join: BranchProgress,
+  step: BranchProgress,
+  isItsTurn: boolean,
+): boolean {
+  const hasReturned = step === join || step.details?.report !== undefined;
+  if (join.wanted) return !hasReturned || isItsTurn;
+  return hasReturned && (step.isCommitted === true || status === 'submitted');
 }

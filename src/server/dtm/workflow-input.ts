@@ -145,63 +145,118 @@ function callbacksOf(list: readonly unknown[]): readonly string[] {
 }
 
 /** Variants of an event have types of their own, because an older node would ignore a field. */
-const EVENT_TYPES = [
-  ...(['step', 'sleep', 'wait', 'result', 'attempt', 'compensated', 'reject'] as const),
-  ...(['compensation', 'keyed_step', 'commit', 'complete', 'fail', 'error', 'suspend'] as const),
-  ...(['sleep_until', 'wait_until', 'timed_result', 'started', 'exhausted'] as const),
-  ...(['child', 'cleanup', 'continue'] as const),
+const BEGINNINGS = [
+  'step',
+  'keyed_step',
+  'compensation',
+  'cleanup',
+  'child',
+  'sleep',
+  'wait',
+  'sleep_until',
+  'wait_until',
+] as const;
+const REPORTS = [
+  ...([
+    'result',
+    'timed_result',
+    'attempt',
+    'compensated',
+    'exhausted',
+    'reject',
+    'commit',
+  ] as const),
+  ...(['started', 'complete', 'continue', 'fail', 'error', 'suspend'] as const),
 ] as const;
 
+function nameOf(event: Members): string {
+  return checkName(event.text('name'), event.placeOf('name'));
+}
+
+function nameOrSlotOf(event: Members): string {
+  checkName(event.text('name').replace(SLOT, ''), event.placeOf('name'));
+  return event.text('name');
+}
+
 function eventOf(event: Members, reader: WorkflowReader): WorkflowEvent {
+  const type = event.word('type', ...BEGINNINGS, ...REPORTS);
+  const beginning = BEGINNINGS.find((one) => one === type);
+  return beginning === undefined
+    ? reportOf(event, reader.limits)
+    : beginningOf(beginning, event, reader);
+}
+
+function beginningOf(
+  type: (typeof BEGINNINGS)[number],
+  event: Members,
+  reader: WorkflowReader,
+): WorkflowEvent {
   const { limits } = reader;
-  const type = event.word('type', ...EVENT_TYPES);
-  const name = (): string => checkName(event.text('name'), event.placeOf('name'));
-  const nameOrSlot = (): string => {
-    checkName(event.text('name').replace(SLOT, ''), event.placeOf('name'));
-    return event.text('name');
-  };
-  const date = (key: string): number => event.count(key, DATE_MS_MAX);
+  switch (type) {
+    case 'step':
+      return stepOf(event, nameOf(event), limits);
+    case 'keyed_step':
+      return keyedStepOf(event, nameOf(event), limits);
+    case 'compensation':
+      return { type, name: nameOf(event), compensation: compensationOf(event, limits) };
+    case 'cleanup':
+      return { type, name: nameOf(event), compensation: cleanupOf(event, limits) };
+    case 'child':
+      return childOf(event, nameOf(event), reader);
+    case 'sleep':
+      return {
+        type,
+        name: nameOf(event),
+        durationMs: event.count('duration_ms', DURATION_MS_MAX, 1),
+      };
+    case 'wait':
+      return {
+        type,
+        name: nameOrSlotOf(event),
+        durationMs: event.count('duration_ms', DURATION_MS_MAX),
+      };
+    case 'sleep_until':
+      return {
+        type: 'sleep',
+        name: nameOf(event),
+        durationMs: 0,
+        untilMs: event.count('until_ms', DATE_MS_MAX),
+      };
+    case 'wait_until':
+      return {
+        type: 'wait',
+        name: nameOrSlotOf(event),
+        durationMs: 0,
+        untilMs: event.count('until_ms', DATE_MS_MAX),
+      };
+  }
+}
+
+function reportOf(event: Members, limits: InputLimits): WorkflowEvent {
+  const type = event.word('type', ...REPORTS);
   const data = (key: string): string => event.text(key, limits.transactionBytesMax);
   const detail = (): string => truncateText(event.text('detail'), DETAIL_BYTES_MAX);
   const trace = () => traceOf(event.text('stack'), event.text('thrown_at'));
   switch (type) {
-    case 'step':
-      return stepOf(event, name(), limits);
-    case 'keyed_step':
-      return keyedStepOf(event, name(), limits);
-    case 'compensation':
-      return { type, name: name(), compensation: compensationOf(event, limits) };
-    case 'cleanup':
-      return { type, name: name(), compensation: cleanupOf(event, limits) };
-    case 'child':
-      return childOf(event, name(), reader);
-    case 'sleep':
-      return { type, name: name(), durationMs: event.count('duration_ms', DURATION_MS_MAX, 1) };
-    case 'wait':
-      return { type, name: nameOrSlot(), durationMs: event.count('duration_ms', DURATION_MS_MAX) };
-    case 'sleep_until':
-      return { type: 'sleep', name: name(), durationMs: 0, untilMs: date('until_ms') };
-    case 'wait_until':
-      return { type: 'wait', name: nameOrSlot(), durationMs: 0, untilMs: date('until_ms') };
     case 'result':
     case 'timed_result':
       return {
         type: 'result',
-        name: nameOrSlot(),
+        name: nameOrSlotOf(event),
         status: event.word('status', 'succeed', 'failed'),
         data: data('data'),
-        ...(type === 'timed_result' && { nowMs: date('now_ms') }),
+        ...(type === 'timed_result' && { nowMs: event.count('now_ms', DATE_MS_MAX) }),
       };
     case 'started':
-      return { type, nowMs: date('now_ms') };
+      return { type, nowMs: event.count('now_ms', DATE_MS_MAX) };
     case 'exhausted':
-      return { type, name: name(), data: event.text('data', SHORT_RESULT_BYTES_MAX) };
+      return { type, name: nameOf(event), data: event.text('data', SHORT_RESULT_BYTES_MAX) };
     case 'continue':
       return { type, input: data('input') };
     case 'attempt':
       return {
         type,
-        name: name(),
+        name: nameOf(event),
         op: event.word('op', 'action', 'rollback'),
         outcome: event.word('outcome', 'unknown', 'ongoing'),
         detail: detail(),
@@ -211,9 +266,9 @@ function eventOf(event: Members, reader: WorkflowReader): WorkflowEvent {
         ...trace(),
       };
     case 'compensated':
-      return { type, name: name() };
+      return { type, name: nameOf(event) };
     case 'reject':
-      return { type, name: nameOrSlot(), detail: detail() };
+      return { type, name: nameOrSlotOf(event), detail: detail() };
     case 'commit':
       return {
         type,

@@ -157,7 +157,16 @@ function record(draft: WorkflowDraft, event: WorkflowEvent): string | undefined 
     case 'error':
     case 'suspend':
       return undefined;
-    default:
+    case 'step':
+    case 'sleep':
+    case 'wait':
+    case 'child':
+    case 'cleanup':
+    case 'commit':
+    case 'started':
+    case 'complete':
+    case 'continue':
+    case 'fail':
       return isRunning(draft.state) ? recordProgress(draft, event) : undefined;
   }
 }
@@ -189,7 +198,10 @@ function recordProgress(
     case 'fail':
       draft.rollBack(event.reason);
       return undefined;
-    default:
+    case 'step':
+    case 'sleep':
+    case 'wait':
+    case 'child':
       return begin(draft, event);
   }
 }

@@ -33,7 +33,10 @@ export function* changesOfRelatives(
     if (parent !== undefined && !isFinal(parent.state.status))
       yield [parent, withReport(parent, after, timeMs)];
   }
-  if (!hasEnded || forced === undefined) return;
+  if (hasEnded && forced !== undefined) yield* orphansOf(after, load);
+}
+
+function* orphansOf(after: Transaction, load: Load): Generator<Change> {
   for (const [row, { op }] of after.definition.branches.entries()) {
     const join = op === 'join' ? after.state.branches[row] : undefined;
     const child = join?.status === 'prepared' ? load(join.details?.child ?? '') : undefined;

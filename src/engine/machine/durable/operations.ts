@@ -78,7 +78,7 @@ export function changeDurable(context: OperationContext, request: ChangeWorkflow
           recordCheckpoint(stored, checkpointAsOf(change.checkpoint, context.clusterVersion), at),
         )
       : recordSignal(stored, change.signal, at);
-  const isFresh = answer.after !== undefined && 'checkpoint' in change && change.checkpoint.seq > 0;
+  const events = recordedEvents(change, answer);
   // A run that starts the rollback is its replay, unless it says otherwise.
   const last = 'checkpoint' in change ? change.checkpoint.events.at(-1) : undefined;
   if (last?.type === 'suspend' && last.unchecked === true && answer.after !== undefined)
@@ -89,8 +89,17 @@ export function changeDurable(context: OperationContext, request: ChangeWorkflow
     run !== undefined && run === leaseHolder(stored) && !isFinal(stored.state.status);
   if (answer.after === undefined && answer.result.kind === 'success' && isHolder && hasKeys(stored))
     answer = { ...answer, after: stored };
-  const events = 'checkpoint' in change && isFresh ? change.checkpoint.events : [];
   return carryOutWith(context, stored, answer, { run, events });
+}
+
+/** None for a repeat, or for the request of a lease. */
+function recordedEvents(
+  change: ChangeWorkflow['change'],
+  { after }: Answer,
+): readonly WorkflowEvent[] {
+  return after !== undefined && 'checkpoint' in change && change.checkpoint.seq > 0
+    ? change.checkpoint.events
+    : [];
 }
 
 function momentOf(

@@ -46,7 +46,7 @@ export function recordSignal(
     ...at
   }: Moment & { readonly rowsMax: number; readonly isRescue?: boolean },
 ): Answer {
-  const { data, run, workflow } = signal;
+  const { data, workflow } = signal;
   const ownName = nameOfTransaction(stored.definition) ?? '';
   if (workflow !== undefined && workflow !== ownName)
     return { result: failure(`this workflow is ${ownName}, and not ${workflow}`) };
@@ -68,14 +68,17 @@ export function recordSignal(
   draft.add({ op: 'signal', name, data, status: 'succeed', details });
   const excess = draft.excess(rowsMax);
   if (excess !== undefined) return { result: error(excess) };
-  // A live run finds the signal at its next checkpoint, and a failing program keeps its backoff.
-  const wakes = draft.isOpen(wait) && leaseHolder(stored) === undefined;
-  if (wakes && !isProgramFailing(stored)) draft.planCallback(at.timeMs);
-  const after =
-    wakes && run !== undefined && mayRun(stored, signal)
-      ? withRun(draft.transaction, run, at)
-      : draft.transaction;
+  const after = draft.isOpen(wait) ? woken(draft, stored, signal) : draft.transaction;
   return { result: success(after), after };
+}
+
+/** A live run finds the signal at its next checkpoint, and a failing program keeps its backoff. */
+function woken(draft: WorkflowDraft, stored: Transaction, signal: Signal): Transaction {
+  const { at } = draft;
+  const wakes = leaseHolder(stored) === undefined;
+  if (wakes && !isProgramFailing(stored)) draft.planCallback(at.timeMs);
+  const run = wakes && mayRun(stored, signal) ? signal.run : undefined;
+  return run === undefined ? draft.transaction : withRun(draft.transaction, run, at);
 }
 
 /** The name of its row. A repeat gets that of the first request, unless that was rejected. */

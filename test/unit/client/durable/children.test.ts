@@ -1,6 +1,6 @@
 // Child workflows and fan-outs (patterns/children.ts CH1 to patterns/children.ts CH3).
 
-import { describe, expect, it } from 'vitest';
+import { assert, describe, expect, it } from 'vitest';
 import { z } from 'zod';
 import {
   defineWorkflow,
@@ -10,7 +10,7 @@ import {
   type Workflow,
   WorkflowFailedError,
 } from '../../../../src/client/index.ts';
-import type { MemoryCluster } from '../../../../src/testing/cluster.ts';
+import { MemoryCluster } from '../../../../src/testing/cluster.ts';
 import { S, status, undoable, type World, workflowOf, world } from './world.ts';
 
 const calls = (at: World) =>
@@ -234,9 +234,8 @@ describe('a child', () => {
     });
     await at.cluster.skip('1h');
     const stop = { kind: 'forceStop', gid: 'g', by: 'ann', reason: '' } as const;
-    await at.cluster.run(
-      (at.cluster as MemoryCluster).node.serve((node) => node.execute(stop, 1_000)),
-    );
+    assert(at.cluster instanceof MemoryCluster);
+    await at.cluster.run(at.cluster.node.serve((node) => node.execute(stop, 1_000)));
     await at.cluster.skip('1m');
     expect([await statusOf(at, 'g~first'), await statusOf(at, 'g~second')]).toEqual([
       'succeed',
