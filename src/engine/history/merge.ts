@@ -1,5 +1,6 @@
 // Merges small history files into large ones, so that a lookup checks few filters. Files follow
-// each other in time, so most blocks are copied as they are. Only the gids are really merged.
+// each other in time, so most blocks are copied as they are. Only the gids and the terms are
+// really merged.
 
 import { HISTORY_INDEXES, isKeyByGid } from '../state/index.ts';
 import type { HistoryConfig } from './config.ts';

@@ -8,6 +8,9 @@ import {
   type HistoryOrder,
   type Key,
   type KeyRange,
+  TERMS_IN_HISTORY,
+  termCountOf,
+  termKeysIn,
 } from '../state/index.ts';
 import type { HistoryConfig } from './config.ts';
 import type { FileWriter } from './file-writer.ts';
@@ -20,8 +23,13 @@ export type Pair = readonly [Key, Uint8Array];
 export function indexPairsOf(records: Iterable<Pair>, { gte, lt }: KeyRange): readonly Pair[] {
   const firstGroup = gte.slice(0, groupBytesOf(gte));
   const pairs: Pair[] = [];
+  const termKeysOf = lt > TERMS_IN_HISTORY.gte ? termKeysIn({ gte, lt }) : undefined;
+  const orders = gte < TERMS_IN_HISTORY.gte ? HISTORY_ORDERS : [];
   for (const [recordKey, record] of records) {
-    for (const { groupOf, keyOf, hasRecords } of HISTORY_ORDERS) {
+    if (termKeysOf !== undefined)
+      for (const key of termKeysOf(recordKey, record))
+        pairs.push([key, record.subarray(0, EXPIRY_BYTES)]);
+    for (const { groupOf, keyOf, hasRecords } of orders) {
       const group = groupOf(record);
       if (group < firstGroup || group >= lt) continue;
       const key = keyOf(recordKey.slice(1), record);
@@ -37,7 +45,7 @@ export function byKey(a: Pair, b: Pair): number {
 }
 
 /** Sorting more in one piece would hold up the event loop for over 10 ms. */
-const FLUSHED_TRANSACTIONS_MAX = 16_384;
+const SORTED_KEYS_MAX = 16_384;
 
 /** One list for each file. Several, if the expiries lie in several buckets. */
 export function divideByExpiry(
@@ -47,20 +55,25 @@ export function divideByExpiry(
 ): readonly (readonly Pair[])[] {
   const sorted = Array.from(records, (pair) => ({ pair, expiryMs: expiryOfValue(pair[1]) }));
   sorted.sort((a, b) => a.expiryMs - b.expiryMs);
-  const countMax = Math.min(FLUSHED_TRANSACTIONS_MAX, config.fileTransactionsMax);
+  const countMax = Math.min(SORTED_KEYS_MAX, config.fileTransactionsMax);
   const lists: Pair[][] = [];
   let list: Pair[] = [];
   let bytes = 0;
+  let termCount = 0;
   let endMs = Number.NEGATIVE_INFINITY;
   for (const { pair, expiryMs } of sorted) {
-    if (expiryMs >= endMs || list.length >= countMax || bytes >= config.fileBytesMax) {
+    const isFull =
+      list.length >= countMax || bytes >= config.fileBytesMax || termCount >= SORTED_KEYS_MAX;
+    if (expiryMs >= endMs || isFull) {
       list = [];
+      termCount = 0;
       bytes = 0;
       endMs = bucketEndMs(expiryMs, nowMs, config);
       lists.push(list);
     }
     list.push(pair);
     bytes += pair[1].length;
+    termCount += termCountOf(pair[1]);
   }
   return lists;
 }
@@ -71,14 +84,20 @@ export async function writeRecords(
   records: readonly Pair[],
   pause: () => Promise<void>,
 ): Promise<void> {
-  for (const order of HISTORY_ORDERS) {
-    for (const [key, record] of sortedBy(order, records)) {
+  for (const pairs of sortedIndexesOf(records)) {
+    for (const [key, record] of pairs) {
       writer.add(key, record);
       if (!writer.isFull) continue;
       await writer.drain();
       await pause();
     }
   }
+}
+
+/** One at a time, so that the event loop is not held up by all of them. */
+function* sortedIndexesOf(records: readonly Pair[]): Generator<readonly Pair[], void> {
+  for (const order of HISTORY_ORDERS) yield sortedBy(order, records);
+  yield indexPairsOf(records, TERMS_IN_HISTORY).toSorted(byKey);
 }
 
 function sortedBy({ keyOf }: HistoryOrder, records: readonly Pair[]): readonly Pair[] {

@@ -35,11 +35,16 @@ import {
   type Key,
   listingIndex,
   type MutableState,
+  NO_TERMS,
+  SEARCH_START_KEY,
   SHARED_BLOCK_BYTES,
+  searchStartMs,
   sharedBlockNumber,
   stateKey,
   stuckIndex,
   targetOf,
+  termIndex,
+  termsOf,
   watermarkOf,
 } from '../state/index.ts';
 import { draftOf, isFinal, lastAttempt, type Transaction } from '../transaction/index.ts';
@@ -146,6 +151,7 @@ export class TransactionTable {
   #lastKeys: RecordKeys | undefined;
   /** Only true is remembered: a command of this entry may start the history. */
   #hasHistory = false;
+  #searchStartMs: number | undefined;
 
   /** Adds to `changes`. */
   constructor(
@@ -265,7 +271,7 @@ export class TransactionTable {
     const { gid } = after.definition;
     const wasOver = before !== undefined && isFinal(before.state.status);
     if (wasOver && this.#state.get(this.#keysOf(gid).state) === undefined) {
-      this.#state.reindex(gidBytes(gid), historyIndexesOf(before), indexesOf(after));
+      this.#state.reindex(gidBytes(gid), historyIndexesOf(before), this.#indexesOf(after));
       return this.#write(undefined, after);
     }
     const leaves = !wasOver && this.#mayEnterHistory(after);
@@ -311,14 +317,15 @@ export class TransactionTable {
       this.#state.delete(keys.definition);
       this.#state.delete(keys.state);
     }
-    const record = encodeHistoryRecord(after, {
+    const content = {
       endedMs: endedMs(after.state),
       expiresMs: expiresMs(after) ?? 0,
       definition: records.definition,
       state: records.state,
-    });
+    };
+    const record = encodeHistoryRecord(after, content, this.#termsOf(after));
     this.#state.put(historyKey(keys.gid), record, true);
-    const present = before === undefined ? [] : indexesOf(before);
+    const present = before === undefined ? [] : this.#indexesOf(before);
     this.#state.reindex(gidBytes(keys.gid), present, historyIndexesOf(after));
     this.#basis.running.delete(keys.gid);
   }
@@ -372,12 +379,29 @@ export class TransactionTable {
   }
 
   #writeIndexes(before: Transaction | undefined, after: Transaction | undefined): void {
-    const wanted = after === undefined ? [] : indexesOf(after);
-    const present = before === undefined ? [] : indexesOf(before);
+    const wanted = after === undefined ? [] : this.#indexesOf(after);
+    const present = before === undefined ? [] : this.#indexesOf(before);
     const isSame =
       wanted.length === present.length && wanted.every((prefix, at) => prefix === present[at]);
     const gid = after?.definition.gid ?? before?.definition.gid ?? '';
     if (!isSame) this.#state.reindex(gidBytes(gid), present, wanted);
+  }
+
+  #indexesOf(transaction: Transaction): readonly string[] {
+    const prefixes = indexesOf(transaction);
+    const terms = this.#termsOf(transaction);
+    if (terms.length === 0) return prefixes;
+    const { status, createTimeMs } = transaction.state;
+    return prefixes.concat(terms.map((term) => termIndex(term, status, createTimeMs)));
+  }
+
+  /** state/terms.ts TI1. */
+  #termsOf({ definition, state }: Transaction): readonly string[] {
+    const terms = termsOf(definition);
+    if (terms.length === 0) return terms;
+    // A start that a later command of this entry writes is after the entry's time.
+    this.#searchStartMs ??= searchStartMs(this.#state.get(SEARCH_START_KEY));
+    return state.createTimeMs >= this.#searchStartMs ? terms : NO_TERMS;
   }
 
   #report(
@@ -406,7 +430,7 @@ function historyIndexesOf({ definition, state }: Transaction): readonly string[]
   return [historyListingIndex(listingIndex(state.status, definition.type, state.createTimeMs))];
 }
 
-/** The distinct prefixes of a transaction's index keys (T1). Each key ends with the gid. */
+/** The distinct prefixes of a transaction's index keys (T1), but for its terms. Each key ends with the gid. */
 function indexesOf(transaction: Transaction): readonly string[] {
   const { definition, state } = transaction;
   const listing = listingIndex(state.status, definition.type, state.createTimeMs);

@@ -9,17 +9,10 @@
 
 import type { TimeSlice } from '../../base/time-slice.ts';
 import { type IsHeld, matches, type TransactionFilter } from '../machine/index.ts';
-import {
-  gidPlaces,
-  gidPrefixRanges,
-  type Key,
-  listingPlaces,
-  listRanges,
-  type Place,
-  type StateReader,
-} from '../state/index.ts';
+import type { Key, Place, StateReader } from '../state/index.ts';
 import { readListed } from '../store/index.ts';
-import { isFinal, TRANSACTION_STATUSES, type Transaction } from '../transaction/index.ts';
+import { isFinal, type Transaction } from '../transaction/index.ts';
+import { placesAfter } from './places.ts';
 
 export interface Search {
   readonly filter: TransactionFilter;
@@ -64,8 +57,9 @@ export async function searchTransactions(
   };
   for (let keyCount = 0; keyCount < KEYS_MAX; ) {
     const length = keyCount === 0 ? Math.min(limit + 1, PLACES_AT_ONCE) : PLACES_AT_ONCE;
-    const places = await placesAfter(reader(), filter, cursor, length);
-    if (places === undefined) return undefined;
+    const page = await placesAfter(reader, filter, cursor, length);
+    if (page === undefined) return undefined;
+    const { places, isLast, indexCount } = page;
     const last = places.at(-1);
     if (last === undefined) return { transactions, cursor: undefined, scanned };
     const wanted = places.filter(({ gid }) => gid.startsWith(filter.gidPrefix ?? ''));
@@ -80,7 +74,8 @@ export async function searchTransactions(
       scanned += slice.length;
       cursor = slice.at(-1)?.position ?? cursor;
     }
-    keyCount += length;
+    if (isLast) return { transactions, cursor: undefined, scanned };
+    keyCount += length * indexCount;
     cursor = last.position;
   }
   return { transactions, cursor, scanned };
@@ -103,7 +98,7 @@ export async function countTransactions(
     await search.timeSlice?.yieldIfOver();
     if (needsNoReads) {
       const places: readonly Place[] =
-        (await placesAfter(reader(), search.filter, cursor, PLACES_AT_ONCE)) ?? [];
+        (await placesAfter(reader, search.filter, cursor, PLACES_AT_ONCE))?.places ?? [];
       count += places.filter(({ gid }) => gid.startsWith(search.filter.gidPrefix ?? '')).length;
       cursor = places.at(-1)?.position;
     } else {
@@ -121,56 +116,5 @@ function isDecidedByKeys(filter: TransactionFilter): boolean {
   const known = isByGid ? [] : ['statuses', 'type', 'createdFromMs', 'createdToMs'];
   return Object.entries(filter).every(
     ([field, value]) => value === undefined || field === 'gidPrefix' || known.includes(field),
-  );
-}
-
-/** At most `limit`, and none only at the end. */
-async function placesAfter(
-  reader: StateReader,
-  filter: TransactionFilter,
-  position: string,
-  limit: number,
-): Promise<readonly Place[] | undefined> {
-  const { type, gidPrefix = '', createdFromMs, createdToMs } = filter;
-  const mustBeStuck = filter.stuck === true || filter.errorKind !== undefined;
-  const statuses = TRANSACTION_STATUSES.filter(
-    (status) => filter.statuses?.includes(status) !== false && !(mustBeStuck && isFinal(status)),
-  );
-  if (gidPrefix !== '' && statuses.some(isFinal))
-    return placesByGid(reader, gidPrefix, position, limit);
-  const ranges = statuses.flatMap((status) =>
-    listRanges({ status, type, createdFromMs, createdToMs, position }),
-  );
-  if (!ranges.every((range) => range !== undefined)) return undefined;
-  // All reads start in one turn, so a transaction that changes status is in exactly one.
-  const pages = await Promise.all(ranges.map((range) => reader.range({ ...range, limit })));
-  return listingPlaces(
-    pages.flat().map(([key]) => key),
-    limit,
-  );
-}
-
-async function placesByGid(
-  reader: StateReader,
-  prefix: string,
-  position: string,
-  limit: number,
-): Promise<readonly Place[] | undefined> {
-  const ranges = gidPrefixRanges(prefix, position);
-  if (ranges === undefined) return undefined;
-  const bytesMax = BYTES_MAX / 8;
-  const pages = await Promise.all(
-    ranges.map((range) => reader.range({ ...range, limit, bytesMax })),
-  );
-  // Behind the end of a page that was cut short, its range may have gids that were not read.
-  const ends = pages
-    .filter(
-      (page) => page.reduce((sum, [key, { length }]) => sum + key.length + length, 0) >= bytesMax,
-    )
-    .map((page) => page.at(-1)?.[0].slice(1) ?? '');
-  const keys = pages.flat().map(([key]) => key);
-  return gidPlaces(
-    keys.filter((key) => ends.every((end) => key.slice(1) <= end)),
-    limit,
   );
 }

@@ -1,5 +1,5 @@
-// The leader's work on the history: it starts it once the cluster version allows, migrates what has
-// ended before or was deferred, and raises the watermark.
+// The leader's work on the history: it starts it and the search index once the cluster version
+// allows, migrates what has ended before or was deferred, and raises the watermark.
 
 import { asError } from '../../base/errors.ts';
 import type { Cancel } from '../../base/ports.ts';
@@ -16,8 +16,9 @@ import {
   restartHistoryMigration,
 } from '../machine/index.ts';
 import type { Admin } from '../operations/index.ts';
-import { expiryRange, gidOfExpiryKey, watermarkOf } from '../state/index.ts';
+import { expiryRange, gidOfExpiryKey, hasSearchIndex, watermarkOf } from '../state/index.ts';
 import type { Store } from '../store/index.ts';
+import { LONG_WORKFLOWS_VERSION } from '../transaction/index.ts';
 import { firstExpiredMs, historyHorizonMs } from './history-horizon.ts';
 import type { Leader, LeaderTask, RunningTask } from './leader-tasks.ts';
 
@@ -80,12 +81,17 @@ class HistoryTask implements RunningTask {
   async #begin(): Promise<number | undefined> {
     const { store, admin, config } = this.#deps;
     if (!admin.isAtLeast(HISTORY_VERSION)) return START_INTERVAL_MS;
-    if (watermarkOf(store.apply) === undefined && !(await this.#expireUntil(0)))
-      return BUSY_INTERVAL_MS;
+    const mustStart = watermarkOf(store.apply) === undefined || this.#lacksSearchIndex;
+    if (mustStart && !(await this.#expireUntil(0))) return BUSY_INTERVAL_MS;
     // Only now: from here on nothing ends that the migration would have to find.
     this.#repeat(0, () => this.#migrate());
     this.#repeat(config.purgeIntervalMs, () => this.#expire());
     return undefined;
+  }
+
+  get #lacksSearchIndex(): boolean {
+    const { store, admin } = this.#deps;
+    return admin.isAtLeast(LONG_WORKFLOWS_VERSION) && !hasSearchIndex(store.apply);
   }
 
   async #migrate(): Promise<number | undefined> {
@@ -142,6 +148,7 @@ class HistoryTask implements RunningTask {
   async #expire(): Promise<number> {
     const { store, aheadMs, config } = this.#deps;
     this.#migrateDeferred();
+    if (this.#lacksSearchIndex) await this.#expireUntil(0);
     if (hasArchive(store.apply)) return config.purgeIntervalMs;
     const nowMs = this.#leader.nowMs();
     const firstMs = await firstExpiredMs(store, { timeMs: nowMs, aheadMs: aheadMs() });

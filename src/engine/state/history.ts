@@ -10,13 +10,15 @@
 //
 //   0x11                                  the watermark. Absent: the cluster keeps no history yet
 //   0xfa gid                              a record; for `put` and `get`
-// The store derives three indexes from each record. They are read only as ranges:
+// The store derives four indexes from each record. They are read only as ranges:
 //   0xfb expiry gid                       the record
 //   0xfc gid                              its expiry
 //   0xfd status type ~createTime gid      its expiry; in the order of the live listing
+//   0xfd 0x80 term status ~createTime gid its expiry; one for each term of the record (terms.ts)
 //
 //   record = expiry u48 · version u8 · status u8 · type u8 · createTime u48 · endTime u48 ·
-//            length of the definition u32 · definition · state
+//            length of the definition u32 · terms · definition · state
+//   terms  = nothing in version 1; in version 2, their count u8 and each term
 
 import {
   TRANSACTION_STATUSES,
@@ -31,7 +33,9 @@ import {
   gidOfBytes,
   gidOfStateKey,
   type KeyRange,
+  listingOrder,
   newestFirst,
+  TERM_BYTES,
   u48,
 } from './keyspace.ts';
 import type { Key, MutableState } from './types.ts';
@@ -41,13 +45,16 @@ const RECORD = '\xfa';
 const BY_EXPIRY = '\xfb';
 const BY_GID = '\xfc';
 const BY_LISTING = '\xfd';
+/** Behind the listing of every status. The next first byte is taken (history/pieces.ts). */
+const BY_TERM = '\xfd\x80';
 
-/** All keys of the three indexes. Those of the live state are below them. */
+/** All keys of these indexes. Those of the live state are below them. */
 export const HISTORY_INDEXES: KeyRange = { gte: BY_EXPIRY, lt: '\xfe' };
 export const GIDS_IN_HISTORY: KeyRange = { gte: BY_GID, lt: BY_LISTING };
 
 const TIME_BYTES = 6;
 const VERSION = 1;
+const VERSION_WITH_TERMS = 2;
 const VERSION_AT = 6;
 const STATUS_AT = 7;
 const TYPE_AT = 8;
@@ -55,6 +62,7 @@ const CREATED_AT = 9;
 const ENDED_AT = 15;
 const LENGTH_AT = 21;
 const HEAD_BYTES = 25;
+const NONE: readonly string[] = [];
 
 export interface HistoryRecord {
   readonly status: TransactionStatus;
@@ -93,32 +101,51 @@ export function gidOfChangedKey(key: Key): string | undefined {
 export function encodeHistoryRecord(
   { state: { status, type, createTimeMs } }: Transaction,
   { endedMs, expiresMs, definition, state }: Omit<HistoryRecord, 'status'>,
+  terms: readonly string[] = NONE,
 ): Uint8Array {
-  const bytes = allocateBytes(HEAD_BYTES + definition.length + state.length);
+  const definitionAt = terms.length === 0 ? HEAD_BYTES : termAt(terms.length);
+  const bytes = allocateBytes(definitionAt + definition.length + state.length);
   writeNumber(bytes, 0, TIME_BYTES, expiresMs);
-  bytes[VERSION_AT] = VERSION;
+  bytes[VERSION_AT] = terms.length === 0 ? VERSION : VERSION_WITH_TERMS;
   bytes[STATUS_AT] = codeOf(TRANSACTION_STATUSES, status);
   bytes[TYPE_AT] = codeOf(TRANSACTION_TYPES, type);
   writeNumber(bytes, CREATED_AT, TIME_BYTES, createTimeMs);
   writeNumber(bytes, ENDED_AT, TIME_BYTES, endedMs);
   writeNumber(bytes, LENGTH_AT, 4, definition.length);
-  bytes.set(definition, HEAD_BYTES);
-  bytes.set(state, HEAD_BYTES + definition.length);
+  if (terms.length > 0) writeTerms(bytes, terms);
+  bytes.set(definition, definitionAt);
+  bytes.set(state, definitionAt + definition.length);
   return bytes;
+}
+
+function writeTerms(record: Uint8Array, terms: readonly string[]): void {
+  record[HEAD_BYTES] = terms.length;
+  const text = terms.join('');
+  for (let at = 0; at < text.length; at += 1) record[termAt(0) + at] = text.charCodeAt(at);
+}
+
+function termAt(number: number): number {
+  return HEAD_BYTES + 1 + TERM_BYTES * number;
+}
+
+export function termCountOf(record: Uint8Array): number {
+  return record[VERSION_AT] === VERSION_WITH_TERMS ? (record[HEAD_BYTES] ?? 0) : 0;
 }
 
 /** @throws {FormatError} */
 export function decodeHistoryRecord(bytes: Uint8Array): HistoryRecord {
-  if (bytes[VERSION_AT] !== VERSION) {
+  const hasTerms = bytes[VERSION_AT] === VERSION_WITH_TERMS;
+  if (bytes[VERSION_AT] !== VERSION && !hasTerms) {
     const message = `history record of unknown format version ${bytes[VERSION_AT]}`;
     throw new FormatError('UNKNOWN_FORMAT', message);
   }
-  const stateAt = HEAD_BYTES + readNumber(bytes, LENGTH_AT, 4);
+  const definitionAt = hasTerms ? termAt(termCountOf(bytes)) : HEAD_BYTES;
+  const stateAt = definitionAt + readNumber(bytes, LENGTH_AT, 4);
   return {
     status: wordOf(TRANSACTION_STATUSES, bytes[STATUS_AT]),
     endedMs: readNumber(bytes, ENDED_AT, TIME_BYTES),
     expiresMs: expiryOfValue(bytes),
-    definition: bytes.subarray(HEAD_BYTES, stateAt),
+    definition: bytes.subarray(definitionAt, stateAt),
     state: bytes.subarray(stateAt),
   };
 }
@@ -155,7 +182,7 @@ export function encodeWatermark(untilMs: number): Uint8Array {
 
 // ------------------------------------------------------------------------------------- indexes
 
-/** The three indexes in the order of their keys. `name`: the bytes of the gid. */
+/** The indexes with one key for each record, in the order of their keys. `name`: the bytes of the gid. */
 export const HISTORY_ORDERS: readonly HistoryOrder[] = [
   {
     groupOf: () => BY_EXPIRY,
@@ -181,6 +208,36 @@ export interface HistoryOrder {
 
 function listingGroup(record: Uint8Array): string {
   return String.fromCharCode(0xfd, record[STATUS_AT] ?? 0, record[TYPE_AT] ?? 0);
+}
+
+/** The keys of the search index. They follow those of `HISTORY_ORDERS`. */
+export const TERMS_IN_HISTORY: KeyRange = { gte: BY_TERM, lt: HISTORY_INDEXES.lt };
+
+/** Makes the keys that a record has in `range` of the search index, and spares itself the others. */
+export function termKeysIn({
+  gte,
+  lt,
+}: KeyRange): (key: Key, record: Uint8Array) => readonly Key[] {
+  const termIn = (key: Key): number => numberOfText(key.slice(BY_TERM.length), TERM_BYTES);
+  const first = gte.startsWith(BY_TERM) ? termIn(gte) : 0;
+  const last = lt.startsWith(BY_TERM) ? termIn(lt) : Number.POSITIVE_INFINITY;
+  return (recordKey, record) => {
+    let keys = NONE;
+    for (let number = termCountOf(record) - 1; number >= 0; number -= 1) {
+      const term = readNumber(record, termAt(number), TERM_BYTES);
+      if (term < first || term > last) continue;
+      const status = String.fromCharCode(record[STATUS_AT] ?? 0);
+      const created = newestFirst(readNumber(record, CREATED_AT, TIME_BYTES));
+      const key = BY_TERM + u48(term) + status + created + recordKey.slice(1);
+      if (key >= gte && key < lt) keys = [...keys, key];
+    }
+    return keys;
+  };
+}
+
+/** The creation time and the gid in a key of a listing or of a term, live or in the history. */
+export function orderOfKey(key: Key): string {
+  return key.startsWith(BY_TERM) ? key.slice(BY_TERM.length + TERM_BYTES + 1) : listingOrder(key);
 }
 
 export const EXPIRY_BYTES = TIME_BYTES;
@@ -215,11 +272,12 @@ export function isKeyByGid(key: Key): boolean {
 
 /** Undefined: it is another kind of key. */
 export function createTimeOfHistoryKey(key: Key): number | undefined {
-  return key.startsWith(BY_LISTING) ? createTimeInListing(key) : undefined;
+  return key >= BY_LISTING && key < BY_TERM ? createTimeInListing(key) : undefined;
 }
 
 /** How many leading bytes the keys have in common that one range read can ask for. */
 export function groupBytesOf(key: Key): number {
+  if (key.startsWith(BY_TERM)) return BY_TERM.length;
   return key.startsWith(BY_LISTING) ? 3 : 1;
 }
 
@@ -228,9 +286,11 @@ export function historyExpiryRange(untilMs: number): KeyRange {
   return { gte: BY_EXPIRY, lt: BY_EXPIRY + u48(untilMs + 1) };
 }
 
-/** The history's counterpart of a range of live state keys or listing keys. */
-export function inHistory({ gte, lt }: KeyRange, index: 'gid' | 'listing'): KeyRange {
-  const prefix = index === 'gid' ? BY_GID : BY_LISTING;
+const COUNTERPARTS = { gid: BY_GID, listing: BY_LISTING, term: BY_TERM };
+
+/** The history's counterpart of a range of live keys of states, of the listing or of a term. */
+export function inHistory({ gte, lt }: KeyRange, index: keyof typeof COUNTERPARTS): KeyRange {
+  const prefix = COUNTERPARTS[index];
   return { gte: prefix + gte.slice(1), lt: prefix + lt.slice(1) };
 }
 
@@ -244,10 +304,15 @@ export function historyListingIndex(listingIndex: string): string {
 
 /** Those of the prefixes of a `reindex` that make keys. */
 export function liveIndexes(prefixes: readonly string[]): readonly string[] {
-  return prefixes[0]?.charCodeAt(0) === 0xfd ? NO_PREFIXES : prefixes;
+  return prefixes[0]?.charCodeAt(0) === 0xfd ? NONE : prefixes;
 }
 
-const NO_PREFIXES: readonly string[] = [];
+/** Missing bytes count as zero. */
+function numberOfText(bytes: string, length: number): number {
+  let value = 0;
+  for (let at = 0; at < length; at += 1) value = value * 256 + (bytes.charCodeAt(at) || 0);
+  return value;
+}
 
 function writeNumber(bytes: Uint8Array, at: number, length: number, value: number): void {
   let rest = Math.min(Math.max(0, Math.floor(value)), 2 ** (8 * length) - 1);

@@ -42,6 +42,10 @@ export {
   keyByExpiry,
   keyByGid,
   liveIndexes,
+  orderOfKey,
+  TERMS_IN_HISTORY,
+  termCountOf,
+  termKeysIn,
   WATERMARK_KEY,
   watermarkOf,
 } from './history.ts';
@@ -86,6 +90,7 @@ export {
   remainsRanges,
   restOfKind,
   rowsKey,
+  SEARCH_START_KEY,
   sessionKey,
   sessionRange,
   sessionResultsKey,
@@ -95,6 +100,7 @@ export {
   stuckOfKey,
   stuckRange,
   targetOf,
+  termIndex,
   timeOfExpiryKey,
   topicKey,
   topicProblem,
@@ -103,13 +109,15 @@ export {
 export {
   gidPlaces,
   gidPrefixRanges,
-  listingPlaces,
+  type ListQuery,
   listRanges,
   mergeListing,
   type Place,
+  placeOf,
   positionAfter,
   positionAfterTopic,
   type TopicPage,
+  termRanges,
   topicPage,
   topicPageRange,
 } from './listing.ts';
@@ -160,5 +168,13 @@ export {
 export { decodeTransaction, encodeDefinition, encodeState } from './record-codec.ts';
 export { recordedTraceOf } from './recorded-trace.ts';
 export { hasResponseFields, packResponse, withResponse } from './response-codec.ts';
+export {
+  hasSearchIndex,
+  NO_TERMS,
+  searchStartMs,
+  startSearchIndex,
+  termsFor,
+  termsOf,
+} from './terms.ts';
 export { decodeTopic, encodeTopic, type Topic } from './topic-codec.ts';
 export type * from './types.ts';

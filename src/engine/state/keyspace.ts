@@ -26,6 +26,8 @@
 //   0x0f journal [00 seq]                 the bounds of a journal, and its records (collections.ts)
 //   0x10 hook 00 (part | queue number)    the outbox of a webhook: its statistics, and its events (outbox.ts)
 //   0x11, and 0xfa to 0xfd                the history (history.ts)
+//   0x12                                  the time from which the search index is complete (terms.ts)
+//   0x13 term status ~createTime gid      the search index: by name or label, newest first
 //
 // A transaction leaves these keys when it ends, unless it changes afterwards.
 
@@ -56,6 +58,8 @@ export const ORIGIN_KEY: Key = '\x0d';
 const CATALOG = '\x0e';
 const JOURNAL = '\x0f';
 const OUTBOX = '\x10';
+export const SEARCH_START_KEY: Key = '\x12';
+const TERM = '\x13';
 /** The keys of the history begin here. */
 export const LIVE_END: Key = '\xfa';
 
@@ -64,6 +68,8 @@ const U48_MAX = 2 ** 48 - 1;
 const TIME_BYTES = 6;
 const PART_BYTES = 3;
 const LISTING_TIME_AT = 3;
+export const TERM_BYTES = 6;
+const TERM_TIME_AT = 2 + TERM_BYTES;
 
 /** Half-open: `gte ≤ key < lt`. */
 export interface KeyRange {
@@ -163,7 +169,7 @@ export function isDefinitionKey(key: Key): boolean {
 
 /** These have no value, and are read only as ranges. */
 export function isIndexKey(key: Key): boolean {
-  return key >= LISTING && key < SESSION;
+  return (key >= LISTING && key < SESSION) || key.startsWith(TERM);
 }
 
 /** The definition and state keys for a record, part or listing key. */
@@ -177,13 +183,14 @@ export function recordKeysOf(key: Key): readonly [Key, Key] | undefined {
 
 /** All index keys, and all parts of large transactions. */
 export function remainsRanges(): readonly KeyRange[] {
-  return [LISTING, DUE, EXPIRY, STUCK, ROWS, PROGRESS, PAYLOAD].map(prefixRange);
+  return [LISTING, DUE, EXPIRY, STUCK, ROWS, PROGRESS, PAYLOAD, TERM].map(prefixRange);
 }
 
 /** The bytes of the gid in a key of `remainsRanges`. */
 export function nameInKey(key: Key): string {
   if (key.startsWith(STUCK)) return key.slice(key.indexOf('\x00\x01') + 3);
   if (key.startsWith(LISTING)) return nameInListing(key);
+  if (key.startsWith(TERM)) return key.slice(TERM_TIME_AT + TIME_BYTES);
   return key.slice(1 + (key >= ROWS ? PART_BYTES : TIME_BYTES));
 }
 
@@ -217,9 +224,17 @@ export function listingPrefix(status: TransactionStatus, type: TransactionType):
   );
 }
 
-/** The sort key for merging listings: creation time, then gid. */
+export function termIndex(term: string, status: TransactionStatus, createTimeMs: number): string {
+  return termPrefix(term, status) + newestFirst(createTimeMs);
+}
+
+export function termPrefix(term: string, status: TransactionStatus): string {
+  return TERM + term + String.fromCharCode(TRANSACTION_STATUSES.indexOf(status));
+}
+
+/** The sort key for merging listings: creation time, then gid. Also for a live key of a term. */
 export function listingOrder(key: Key): string {
-  return key.slice(LISTING_TIME_AT);
+  return key.slice(key.startsWith(TERM) ? TERM_TIME_AT : LISTING_TIME_AT);
 }
 
 /** Undefined: it is another kind of key. */

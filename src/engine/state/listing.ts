@@ -20,6 +20,7 @@ import {
   listingPrefix,
   newestFirst,
   stateKey,
+  termPrefix,
   topicRange,
 } from './keyspace.ts';
 import { decodeTopic, type Topic } from './topic-codec.ts';
@@ -37,6 +38,23 @@ export interface ListQuery {
 
 /** The ranges to read in one turn, `limit` + 1 keys of each. Undefined: invalid cursor. */
 export function listRanges(query: ListQuery): readonly KeyRange[] | undefined {
+  const types = query.type === undefined ? TRANSACTION_TYPES : [query.type];
+  return rangesOf(query, 'listing', (status) => types.map((type) => listingPrefix(status, type)));
+}
+
+/** Likewise, in the search index, which knows no types. */
+export function termRanges(
+  term: string,
+  query: Omit<ListQuery, 'type'>,
+): readonly KeyRange[] | undefined {
+  return rangesOf(query, 'term', (status) => [termPrefix(term, status)]);
+}
+
+function rangesOf(
+  query: Omit<ListQuery, 'type'>,
+  index: 'listing' | 'term',
+  prefixesOf: (status: TransactionStatus) => readonly string[],
+): readonly KeyRange[] | undefined {
   const after = query.position === '' ? '' : decodePosition(query.position);
   if (after === undefined) return undefined;
   let start = query.createdToMs === undefined ? '' : newestFirst(query.createdToMs);
@@ -45,13 +63,12 @@ export function listRanges(query: ListQuery): readonly KeyRange[] | undefined {
   const end = query.createdFromMs === undefined ? undefined : endOf(query.createdFromMs);
   const ranges: KeyRange[] = [];
   for (const status of query.status === undefined ? TRANSACTION_STATUSES : [query.status]) {
-    for (const type of query.type === undefined ? TRANSACTION_TYPES : [query.type]) {
-      const prefix = listingPrefix(status, type);
+    for (const prefix of prefixesOf(status)) {
       const lt = end === undefined ? `${prefix}\xff\xff\xff\xff\xff\xff\xff` : prefix + end;
       const range = { gte: prefix + start, lt };
       if (range.gte >= lt) continue;
       ranges.push(range);
-      if (isFinal(status)) ranges.push(inHistory(range, 'listing'));
+      if (isFinal(status)) ranges.push(inHistory(range, index));
     }
   }
   return ranges;
@@ -77,9 +94,13 @@ export interface Place {
 }
 
 /** The first `limit` of keys from several ranges. A live copy has the place of its record. */
-export function listingPlaces(keys: readonly Key[], limit: number): readonly Place[] {
-  const orders = [...new Set(keys.map(listingOrder))].sort().slice(0, limit);
-  return orders.map((order) => ({ gid: gidOfListingOrder(order), position: toOpaque(order) }));
+function listingPlaces(keys: readonly Key[], limit: number): readonly Place[] {
+  return [...new Set(keys.map(listingOrder))].sort().slice(0, limit).map(placeOf);
+}
+
+/** `order`: a creation time and a gid, as in a key. */
+export function placeOf(order: string): Place {
+  return { gid: gidOfListingOrder(order), position: toOpaque(order) };
 }
 
 /** The gids with this prefix after the cursor, live and in the history. Undefined: invalid cursor. */

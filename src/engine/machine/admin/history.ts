@@ -6,9 +6,11 @@ import {
   expiryIndex,
   IncompleteTransactionError,
   type ReadableState,
+  startSearchIndex,
   WATERMARK_KEY,
   watermarkOf,
 } from '../../state/index.ts';
+import { LONG_WORKFLOWS_VERSION } from '../../transaction/index.ts';
 import type { AdminContext } from '../creation.ts';
 import { clearDeferredHistory, deferredExpiryMs } from '../deferred-history.ts';
 import { adminCommand } from './command.ts';
@@ -39,13 +41,18 @@ export function raiseWatermark({ state, timeMs }: AdminContext, untilMs: number)
     state.put(WATERMARK_KEY, encodeWatermark(watermarkMs));
 }
 
-/** The first one starts the history. With an archive, only the archive goes further. */
+/**
+ * The first one starts the history, and the first whose cluster version allows it starts the search
+ * index. With an archive, only the archive raises the watermark further.
+ */
 export const expireHistory = adminCommand({
   name: 'expireHistory',
   needs: 'cluster:admin',
   since: HISTORY_VERSION,
   run(context: AdminContext, { untilMs }: { readonly untilMs: number }): AdminOutcome<null> {
     raiseWatermark(context, hasArchive(context.state) ? 0 : untilMs);
+    if ((context.clusterVersion ?? 0) >= LONG_WORKFLOWS_VERSION)
+      startSearchIndex(context.state, context.timeMs);
     return { kind: 'done', answer: null };
   },
 });

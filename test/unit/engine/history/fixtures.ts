@@ -1,7 +1,7 @@
 // Records of the history, made of a gid and an expiry.
 
 import type { HistoryConfig, Pair } from '../../../../src/engine/history/index.ts';
-import { encodeHistoryRecord, historyKey } from '../../../../src/engine/state/index.ts';
+import { encodeHistoryRecord, historyKey, termsFor } from '../../../../src/engine/state/index.ts';
 import type { Transaction } from '../../../../src/engine/transaction/index.ts';
 
 /** A handful of records already needs several blocks, files and merges. */
@@ -18,12 +18,14 @@ export const TINY: HistoryConfig = {
 export function recordOf(gid: string, expiresMs: number, paddingBytes = 0): Pair {
   const status = expiresMs % 3 === 0 ? 'failed' : 'succeed';
   const state = { status, type: expiresMs % 2 ? 'saga' : 'tcc', createTimeMs: expiresMs % 97 };
-  const record = encodeHistoryRecord({ state } as Transaction, {
+  const content = {
     endedMs: 1,
     expiresMs,
     definition: Buffer.from(`definition of ${gid}${'.'.repeat(paddingBytes)}`),
     state: Buffer.from(`state until ${expiresMs}`),
-  });
+  };
+  const terms = expiresMs % 4 === 1 ? termsFor('buy', [`customer=${expiresMs % 5}`]) : [];
+  const record = encodeHistoryRecord({ state } as Transaction, content, terms);
   return [historyKey(gid), record];
 }
 

@@ -12,6 +12,7 @@ import {
   encodeWatermark,
   HISTORY_INDEXES,
   historyKey,
+  isKeyByGid,
   WATERMARK_KEY,
 } from '../../../../src/engine/state/index.ts';
 import type { Store } from '../../../../src/engine/store/index.ts';
@@ -131,7 +132,7 @@ class Node {
     await this.disk.clock.advance(10_000);
     expect(hex(await this.store.reader.range(ALL))).toEqual(hex(pairs));
     expect(this.store.metrics().history).toMatchObject({
-      transactionCount: pairs.length / 3,
+      transactionCount: pairs.filter(([key]) => isKeyByGid(key)).length,
       fileCount: this.disk.files.paths().length,
       damagedFileCount: 0,
     });

@@ -1,0 +1,150 @@
+// The candidates of a search, from the index that suits its filter. They are a superset of the
+// matches, in the order of search.ts SE1.
+
+import type { TransactionFilter } from '../machine/index.ts';
+import {
+  gidPlaces,
+  gidPrefixRanges,
+  type KeyRange,
+  type ListQuery,
+  listRanges,
+  orderOfKey,
+  type Place,
+  placeOf,
+  SEARCH_START_KEY,
+  type StateReader,
+  searchStartMs,
+  termRanges,
+  termsFor,
+} from '../state/index.ts';
+import { isFinal, TRANSACTION_STATUSES, type TransactionStatus } from '../transaction/index.ts';
+
+export interface Places {
+  /** Empty only at the end. */
+  readonly places: readonly Place[];
+  /** True: it is known that none follow. */
+  readonly isLast: boolean;
+  /** How many indexes were read, each for up to `limit` places. */
+  readonly indexCount: number;
+}
+
+interface Query extends Omit<ListQuery, 'status'> {
+  readonly statuses: readonly TransactionStatus[];
+  readonly limit: number;
+}
+
+const GID_PAGE_BYTES_MAX = 1024 * 1024;
+
+/** At most `limit`. Undefined: invalid cursor. */
+export async function placesAfter(
+  reader: () => StateReader,
+  filter: TransactionFilter,
+  position: string,
+  limit: number,
+): Promise<Places | undefined> {
+  const { type, gidPrefix = '', createdFromMs, createdToMs } = filter;
+  const mustBeStuck = filter.stuck === true || filter.errorKind !== undefined;
+  const statuses = TRANSACTION_STATUSES.filter(
+    (status) => filter.statuses?.includes(status) !== false && !(mustBeStuck && isFinal(status)),
+  );
+  const query = { statuses, type, createdFromMs, createdToMs, position, limit };
+  const terms = termsFor(filter.name, filter.labels ?? []);
+  const isByGid = gidPrefix !== '' && statuses.some(isFinal);
+  if (!isByGid && terms.length > 0) return placesByTerms(reader, terms, query);
+  const places = isByGid
+    ? await placesByGid(reader, gidPrefix, position, limit)
+    : (await ordersIn(reader, listingOf(query), limit))?.map(placeOf);
+  return places && { places, isLast: false, indexCount: 1 };
+}
+
+/** Those from before the start of the index are all older, and so come last (state/terms.ts TI1). */
+async function placesByTerms(
+  reader: () => StateReader,
+  terms: readonly string[],
+  query: Query,
+): Promise<Places | undefined> {
+  const { statuses, limit, createdFromMs = 0, createdToMs = Number.POSITIVE_INFINITY } = query;
+  const startMs = searchStartMs(await reader().get(SEARCH_START_KEY));
+  const indexed = { ...query, createdFromMs: Math.max(createdFromMs, startMs) };
+  const indexes: (readonly (KeyRange | undefined)[])[] = terms.map((term) =>
+    statuses.flatMap((status) => termRanges(term, { ...indexed, status })),
+  );
+  if (query.type !== undefined) indexes.push(listingOf(indexed));
+  const read = Number.isFinite(startMs) ? indexes : [[]];
+  const pages = await Promise.all(read.map((ranges) => ordersIn(reader, ranges, limit)));
+  if (!pages.every((page) => page !== undefined)) return undefined;
+  const { orders, isLast } = intersection(pages, limit);
+  const indexCount = read.length;
+  if (!isLast) return { places: orders.map(placeOf), isLast, indexCount };
+  const room = limit - orders.length;
+  const before = { ...query, createdToMs: Math.min(createdToMs, startMs - 1) };
+  const unindexed = Number.isFinite(startMs) ? before : query;
+  const older = await ordersIn(reader, listingOf(unindexed), room);
+  if (older === undefined) return undefined;
+  return { places: [...orders, ...older].map(placeOf), isLast: older.length < room, indexCount };
+}
+
+/**
+ * Of sorted pages that begin at one place. The page that reaches furthest is that of the rarest
+ * term, so it sets the pace, and the others rule out what they can. Its last one stays as the cursor.
+ */
+function intersection(
+  pages: readonly (readonly string[])[],
+  limit: number,
+): { readonly orders: readonly string[]; readonly isLast: boolean } {
+  const ended = pages.filter(({ length }) => length < limit).sort((a, b) => a.length - b.length);
+  const lastOf = (page: readonly string[]): string => page.at(-1) ?? '';
+  const rarest = ended[0] ?? pages.reduce((a, b) => (lastOf(a) >= lastOf(b) ? a : b));
+  const isLast = ended.length > 0;
+  const others = pages.map((page) => ({ has: new Set(page), end: page[limit - 1] }));
+  const orders = rarest.filter(
+    (order) =>
+      (!isLast && order === lastOf(rarest)) ||
+      others.every(({ has, end }) => has.has(order) || (end !== undefined && order > end)),
+  );
+  return { orders, isLast };
+}
+
+function listingOf(query: Query): readonly (KeyRange | undefined)[] {
+  const { statuses, type, createdFromMs, createdToMs, position } = query;
+  return statuses.flatMap((status) =>
+    listRanges({ status, type, createdFromMs, createdToMs, position }),
+  );
+}
+
+/** The first `limit` of all ranges. A live copy has the place of its record. */
+async function ordersIn(
+  reader: () => StateReader,
+  ranges: readonly (KeyRange | undefined)[],
+  limit: number,
+): Promise<readonly string[] | undefined> {
+  if (!ranges.every((range) => range !== undefined)) return undefined;
+  // All reads start in one turn, so a transaction that changes status is in exactly one.
+  const pages = await Promise.all(ranges.map((range) => reader().range({ ...range, limit })));
+  return [...new Set(pages.flat().map(([key]) => orderOfKey(key)))].sort().slice(0, limit);
+}
+
+async function placesByGid(
+  reader: () => StateReader,
+  prefix: string,
+  position: string,
+  limit: number,
+): Promise<readonly Place[] | undefined> {
+  const ranges = gidPrefixRanges(prefix, position);
+  if (ranges === undefined) return undefined;
+  const bytesMax = GID_PAGE_BYTES_MAX;
+  const pages = await Promise.all(
+    ranges.map((range) => reader().range({ ...range, limit, bytesMax })),
+  );
+  // Behind the end of a page that was cut short, its range may have gids that were not read.
+  const ends = pages
+    .filter(
+      (page) => page.reduce((sum, [key, { length }]) => sum + key.length + length, 0) >= bytesMax,
+    )
+    .map((page) => page.at(-1)?.[0].slice(1) ?? '');
+  const keys = pages.flat().map(([key]) => key);
+  return gidPlaces(
+    keys.filter((key) => ends.every((end) => key.slice(1) <= end)),
+    limit,
+  );
+}
