@@ -20,6 +20,7 @@ import {
   encodeWatermark,
   type MutableState,
   readNow,
+  SEARCH_START_KEY,
   WATERMARK_KEY,
 } from '../../src/engine/state/index.ts';
 import { draftOf, type Transaction } from '../../src/engine/transaction/index.ts';
@@ -33,6 +34,8 @@ export interface StoredSagas {
   readonly firstExpiryMs: number;
   /** As cluster version 5 keeps them. All must fit into memory. */
   readonly isLive: boolean;
+  /** Changes the saga with that number. With it, the history has a search index. */
+  readonly vary?: (saga: Transaction, number: number) => Transaction;
 }
 
 /** The smallest that merges leave alone, so a lookup checks as many filters as it ever would. */
@@ -74,18 +77,24 @@ function variation({ definition, state }: Transaction, expiryMs: number): Transa
 function writeSagas(state: MutableState, sagas: StoredSagas, from: number, to: number): void {
   const saga = template();
   const write = transactionWriter(state, 0);
-  for (let number = from; number < to; number += 1)
-    write(variation(saga, sagas.firstExpiryMs + Math.floor((1000 * number) / sagas.perSecond)));
+  for (let number = from; number < to; number += 1) {
+    const one = variation(
+      saga,
+      sagas.firstExpiryMs + Math.floor((1000 * number) / sagas.perSecond),
+    );
+    write(sagas.vary?.(one, number) ?? one);
+  }
 }
 
 async function* historyPairs(directory: string, sagas: StoredSagas): AsyncGenerator<Pair, void> {
-  const watermark = encodeWatermark(0);
+  const starts = new Map([[WATERMARK_KEY, encodeWatermark(0)]]);
+  if (sagas.vary !== undefined) starts.set(SEARCH_START_KEY, encodeWatermark(0));
   const folder = new HistoryFolder(new NodeFiles(), directory, [], DEFAULT_HISTORY_CONFIG);
   const files: HistoryFile[] = [];
   for (let from = 0; from < sagas.count; from += FILE_TRANSACTIONS) {
     const records: Pair[] = [];
     const state: MutableState = {
-      get: (key) => (key === WATERMARK_KEY ? watermark : undefined),
+      get: (key) => starts.get(key),
       put: (key, value) => void records.push([key, value]),
       delete: () => undefined,
       reindex: () => undefined,
@@ -96,7 +105,7 @@ async function* historyPairs(directory: string, sagas: StoredSagas): AsyncGenera
       await folder.write(records.length, (writer) => writeRecords(writer, records, pause)),
     );
   }
-  yield [WATERMARK_KEY, watermark];
+  yield* starts;
   yield* piecesOf(files, DEFAULT_HISTORY_CONFIG.runBytes);
   await Promise.all(files.map((file) => file.release()));
 }
