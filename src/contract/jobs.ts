@@ -7,11 +7,27 @@ import { filterFields, transactionStatus, transactionType } from './filter.ts';
 const id = z
   .string()
   .regex(/^\w[\w-]{0,63}$/, 'must be 1 to 64 letters, digits, _ or -, and not begin with -');
-const action = z.enum(['retry', 'abort', 'force-stop']);
+const action = z.enum(['retry', 'abort', 'force-stop', 'release']);
+const releaseFields = {
+  oldClusterStoppedMs: z
+    .int()
+    .min(0)
+    .optional()
+    .describe(
+      'For a release: the old cluster did nothing after this time, so later timers cannot have ended there. Default: now.',
+    ),
+  includeWaiting: z
+    .boolean()
+    .optional()
+    .describe(
+      'For a release: also release workflows that wait for a signal. Send lost signals again first.',
+    ),
+};
 
 const job = z.object({
   id: z.string(),
   action,
+  ...releaseFields,
   filter: z.object(filterFields),
   ratePerSecond: z.int(),
   by: z.string(),
@@ -33,8 +49,11 @@ export const JOB_ENDPOINTS = {
     needs: 'txn:operate',
     summary: 'Start a job for all matching unfinished transactions.',
     input: z.strictObject({
-      action,
+      action: action.describe(
+        '`release` takes only restored workflows that were asleep, and needs `cluster:admin`.',
+      ),
       ...filterFields,
+      ...releaseFields,
       all: z.boolean().default(false).describe('Must be true if no filter is given.'),
       id: id
         .optional()
@@ -59,7 +78,7 @@ export const JOB_ENDPOINTS = {
         .max(64)
         .optional()
         .describe(
-          'From a dry run. An abort or force-stop changes only the transactions that it counted.',
+          'From a dry run. Except for a retry, the job changes only the transactions that it counted.',
         ),
       reason: reason.optional(),
       dryRun,
@@ -71,6 +90,10 @@ export const JOB_ENDPOINTS = {
         .describe('Matches in which work may have run that will not be compensated.'),
       planHash: z.string().optional().describe('Binds the real request to this dry run.'),
       summary: z.string(),
+      refusals: z
+        .array(z.object({ message: z.string(), count: z.int(), sampleGids: z.array(z.string()) }))
+        .optional()
+        .describe('Why matches would not be changed: up to 20 reasons, each with ten gids.'),
       samples: z
         .array(
           z.object({

@@ -112,7 +112,7 @@ function forecastText({ unfinished }: Quarantine): string {
   const held =
     heldCount === 0
       ? ''
-      : ` ${numberText(heldCount)} of them are uncertain, and must be released individually.`;
+      : ` ${numberText(heldCount)} of them are uncertain, and need a release of their own.`;
   return `Of ${counted(unfinished.length, 'unfinished transaction')}, a release lets ${count('goOn')} continue, ${count('wait')} wait and ${count('rollBack')} roll back.${held}`;
 }
 
@@ -145,6 +145,9 @@ const status = command({
       ),
       view.next({
         'Release one': unfinished.some(({ uncertain }) => uncertain) && 'txn release GID',
+        'Release sleeping workflows':
+          unfinished.some(({ uncertain, type }) => uncertain && type === 'workflow') &&
+          'txn release --all --dry-run',
         'If the copies are the latest': quarantine.copied === true && 'quarantine release --moved',
         'Accept new transactions': quarantined && 'quarantine release',
       }),

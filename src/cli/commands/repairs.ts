@@ -1,14 +1,15 @@
 // The assent txn commands that repair one step, one transaction, or many through a job.
 
-import type { AnswerOf } from '../../contract/index.ts';
+import type { AnswerOf, InputOf } from '../../contract/index.ts';
 import { command } from '../definition.ts';
-import { Failure, usageFailure } from '../failure.ts';
+import { type Exit, Failure, usageFailure } from '../failure.ts';
 import {
   CHANGE_OPTIONS,
   choice,
   flag,
   integer,
   list,
+  moment,
   optional,
   orElse,
   REASON,
@@ -68,7 +69,7 @@ async function confirmed(
   return { ...done, warnings: done.warnings.filter((one) => !preview.warnings.includes(one)) };
 }
 
-function showStarted({ summary, samples, count, job }: Started, view: View): Lines {
+function showStarted({ summary, samples, refusals = [], count, job }: Started, view: View): Lines {
   if (job !== null) return showOutcome(job, view);
   return [
     view.wrapped(summary),
@@ -84,6 +85,13 @@ function showStarted({ summary, samples, count, job }: Started, view: View): Lin
       }),
     ),
     count > samples.length && `and ${numberText(count - samples.length)} more`,
+    view.section(
+      view.table(refusals, {
+        'not changed': (refusal) => refusal.count,
+        because: ({ message }) => message,
+        'such as': ({ sampleGids }) => sampleGids[0],
+      }),
+    ),
   ];
 }
 
@@ -101,10 +109,11 @@ async function refuseTakenId(id: string, { cluster }: Session): Promise<void> {
 }
 
 async function changeMany(
-  action: Action,
+  work: Pick<InputOf<'POST /v1/jobs'>, 'action' | 'oldClusterStoppedMs' | 'includeWaiting'>,
   input: Values<typeof OPTIONS>,
   session: Session,
 ): Promise<Started> {
+  const { action } = work;
   const { cluster } = session;
   const { all, rate: ratePerSecond, reason, jobId: id = crypto.randomUUID().slice(0, 8) } = input;
   if (input.jobId !== undefined) await refuseTakenId(id, session);
@@ -114,7 +123,7 @@ async function changeMany(
     isFinal ? { ...input, olderThan: input.olderThan ?? 0 } : input,
     session,
   );
-  const order = { action, ...filter, all, id, ratePerSecond, reason };
+  const order = { ...work, ...filter, all, id, ratePerSecond, reason };
   const preview = await cluster.call(
     'POST /v1/jobs',
     { ...order, dryRun: true },
@@ -148,6 +157,25 @@ async function changeMany(
   return { ...started, job: await watch(started.job, session) };
 }
 
+function checkSelection(
+  action: Action | 'release',
+  input: Values<typeof OPTIONS> & { readonly gid: string | undefined },
+): void {
+  if ([input.gid !== undefined, hasFilter(input), input.all].filter(Boolean).length === 1) return;
+  throw usageFailure(
+    `give either a gid, or a filter such as ${action === 'release' ? '--name' : '--stuck'}, or --all`,
+    `See "assent txn ${action} --help".`,
+  );
+}
+
+function showEither(result: Started | Repaired, view: View): Lines {
+  return 'job' in result ? showStarted(result, view) : showRepaired(result, view);
+}
+
+function exitOfEither(result: Started | Repaired): Exit {
+  return 'job' in result && result.job !== null ? exitOfJob(result.job) : 'ok';
+}
+
 function repairing(action: Action, summary: string, example: string) {
   const endpoint = `POST /v1/transactions/{gid}/${action}` as const;
   return command({
@@ -160,23 +188,18 @@ function repairing(action: Action, summary: string, example: string) {
     prints: [endpoint, 'POST /v1/jobs'],
     run(input, session) {
       const { gid, reason } = input;
-      if ([gid !== undefined, hasFilter(input), input.all].filter(Boolean).length !== 1)
-        throw usageFailure(
-          'give either a gid, or a filter such as --stuck, or --all',
-          `See "assent txn ${action} --help".`,
-        );
+      checkSelection(action, input);
       if (action !== 'retry' && reason === undefined && !input.dryRun)
         throw usageFailure('--reason must be given, because this cannot be undone');
-      if (gid === undefined) return changeMany(action, input, session);
+      if (gid === undefined) return changeMany({ action }, input, session);
       if (action === 'retry')
         return session.cluster.call(endpoint, { gid, reason, dryRun: input.dryRun });
       return confirmed(session, input, (binding) =>
         session.cluster.call(endpoint, { gid, reason, ...binding }),
       );
     },
-    show: (result, view) =>
-      'job' in result ? showStarted(result, view) : showRepaired(result, view),
-    exit: (result) => ('job' in result && result.job !== null ? exitOfJob(result.job) : 'ok'),
+    show: showEither,
+    exit: exitOfEither,
   });
 }
 
@@ -368,15 +391,31 @@ const reverse = command({
 const release = command({
   name: 'txn release',
   summary: 'Release a restored transaction.',
+  details:
+    'With a filter instead of a gid, shows the matches, prompts, and starts a job. It releases only workflows that were asleep.',
   example: 'order-7',
-  args: { gid: GID },
-  options: CHANGE_OPTIONS,
-  prints: ['POST /v1/transactions/{gid}/release'],
-  run: ({ gid, reason, ...input }, session) =>
-    confirmed(session, input, (binding) =>
-      session.cluster.call('POST /v1/transactions/{gid}/release', { gid, reason, ...binding }),
+  args: { gid: optional(GID) },
+  options: {
+    oldClusterStopped: optional(
+      moment('With a filter: the old cluster did nothing after this time. Default: now.'),
     ),
-  show: showRepaired,
+    includeWaiting: flag('With a filter: also release workflows that wait for a signal.'),
+    ...OPTIONS,
+  },
+  prints: ['POST /v1/transactions/{gid}/release', 'POST /v1/jobs'],
+  run(input, session): Promise<Started | Repaired> {
+    const { gid, reason, oldClusterStopped: oldClusterStoppedMs, includeWaiting } = input;
+    checkSelection('release', input);
+    if (gid === undefined)
+      return changeMany({ action: 'release', oldClusterStoppedMs, includeWaiting }, input, session);
+    if (oldClusterStoppedMs !== undefined || includeWaiting)
+      throw usageFailure('--old-cluster-stopped and --include-waiting need a filter, or --all');
+    return confirmed(session, input, (binding) =>
+      session.cluster.call('POST /v1/transactions/{gid}/release', { gid, reason, ...binding }),
+    );
+  },
+  show: showEither,
+  exit: exitOfEither,
 });
 
 export const REPAIR_COMMANDS = [

@@ -126,6 +126,7 @@ export {
   type RepairRequest,
 } from './repairs/plan.ts';
 export { planMismatch, planRepair, possibleRepairs, repairReport } from './repairs/repair.ts';
+export { planBulkRelease, type ReleaseTerms } from './repairs/sleepers.ts';
 export { sessionBootOf } from './sessions.ts';
 export { aheadUntilMsOf, type Now, retentionTimeMs, timeJumpsOf } from './time-jumps.ts';
 export { REMARK_BYTES_MAX, SUBSCRIBER_URL_BYTES_MAX, subscribersProblem } from './topics.ts';

@@ -1,12 +1,13 @@
 // Transactions that a restored cluster has inherited unfinished. The old cluster may have taken
-// them further, or another way, so each needs a release of its own.
+// them further, or another way, so each needs a release. A job can release those that slept
+// (repairs/sleepers.ts).
 //
 // Invariants
 //   U1. Before a quarantine ends, every unfinished transaction is either released or held
 //       (backup/recovery.ts).
 //   U2. A held transaction is parked without an end: it makes no call and does not time out.
-//       Clients cannot change it, and no retry wakes it. Only an operator's release or decision for
-//       its gid does.
+//       Clients cannot change it, and no retry wakes it. Only an operator's release, or a decision
+//       for its gid, does.
 
 import type { Origin } from '../state/index.ts';
 import {

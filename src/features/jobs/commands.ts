@@ -19,10 +19,9 @@ import {
   adminCommand,
   branchesText,
   impossible,
-  type JobAction,
+  lackOf,
   load,
   matches,
-  planRepair,
   refuse,
   STEP_BYTES_MAX,
   saveRepaired,
@@ -37,12 +36,12 @@ import {
   positionAfter,
   type ReadableState,
 } from '../../engine/state/index.ts';
-import type { Transaction } from '../../engine/transaction/index.ts';
+import { LONG_WORKFLOWS_VERSION, type Transaction } from '../../engine/transaction/index.ts';
 import { JOB_MEMBERS, type JobMembers, standingOf } from './members.ts';
+import { type JobWork, planJob } from './plan.ts';
 
-export interface JobOrder {
+export interface JobOrder extends JobWork {
   readonly id: string;
-  readonly action: JobAction;
   readonly filter: TransactionFilter;
   readonly ratePerSecond: number;
   /** How many were counted before the start, and when the newest of them was created. */
@@ -112,11 +111,18 @@ export const startJob = adminCommand({
     { members, ...order }: JobOrder & { readonly members?: JobMembers | undefined },
   ): AdminOutcome<Job> {
     const { state, timeMs, index, actor, reason } = context;
-    const { id, action, filter, ratePerSecond, total, countMax } = order;
+    const { id, action, release, filter, ratePerSecond, total, countMax } = order;
+    if (action === 'release') {
+      const lack = lackOf(actor, 'cluster:admin');
+      if (lack !== undefined) return refuse('FORBIDDEN', lack);
+      if ((context.clusterVersion ?? 0) < LONG_WORKFLOWS_VERSION)
+        return impossible(`a bulk release needs cluster version ${LONG_WORKFLOWS_VERSION}`);
+    }
     const known = jobOf(state, id);
     if (known !== undefined) {
       const isSame =
-        known.action === action && JSON.stringify(known.filter) === JSON.stringify(filter);
+        known.action === action &&
+        JSON.stringify([known.filter, known.release]) === JSON.stringify([filter, release]);
       return isSame
         ? { kind: 'done', answer: known }
         : impossible(`the id ${id} belongs to a job with another action or filter`);
@@ -151,7 +157,7 @@ export const startJob = adminCommand({
     const auditEvent = {
       action: 'job.start',
       subject: id,
-      after: { action, filter, ratePerSecond, total },
+      after: { action, filter, ratePerSecond, total, ...release },
     };
     return { kind: 'done', answer: job, auditEvent };
   },
@@ -219,7 +225,7 @@ function touch(
   const { id: jobId, action, by, reason, countMax } = job;
   const skipped = { ...job, skipped: job.skipped + 1 };
   if (!matches(scopeOf(job), stored, timeMs)) return skipped;
-  const plan = planRepair(stored, { action }, { state, timeMs, by, reason, jobId });
+  const plan = planJob(stored, job, { state, timeMs, by, reason, jobId });
   const failed = (message: string): Job => {
     const failure = { jobId, gid: stored.state.gid, message, previous: job.lastFailure };
     const { seq } = JOB_FAILURES.append(state, (next) => ({ seq: next, ...failure }));
@@ -243,7 +249,9 @@ function touch(
       `what may have run in ${branchesText(left)} cannot be undone, and that was agreed to for ${job.notUndoneMax} transactions; look at it, and abort it on its own`,
     );
   }
-  saveRepaired(context, stored, plan.after);
+  // A sleeper keeps the due time of its timer, so that the scheduler need not load it now.
+  if (action === 'release') context.table.save(stored, plan.after, { opId: context.opId });
+  else saveRepaired(context, stored, plan.after);
   return { ...job, done: job.done + 1, notUndone };
 }
 

@@ -2,12 +2,13 @@
 // can do that.
 
 import type { TimeSlice } from '../../base/time-slice.ts';
-import { type Occasion, planRepair, unfinishedOf } from '../../engine/machine/index.ts';
+import { type Occasion, unfinishedOf } from '../../engine/machine/index.ts';
 import { searchTransactions } from '../../engine/queries/index.ts';
 import type { StateReader } from '../../engine/state/index.ts';
 import { hashPayload, type TransactionState } from '../../engine/transaction/index.ts';
 import type { JobOrder } from './commands.ts';
 import { JOB_MEMBERS_MAX, type JobMembers, memberOf, membersOf } from './members.ts';
+import { planJob } from './plan.ts';
 
 export interface JobPreview {
   count: number;
@@ -15,6 +16,8 @@ export interface JobPreview {
   newestMs: number;
   changedCount: number;
   refusedCount: number;
+  /** By their message, which is the same for many. Some of the refused may be in none. */
+  readonly refusals: { readonly message: string; count: number; readonly sampleGids: string[] }[];
   /** Transactions in which something may have run that nothing will undo. */
   notUndoneCount: number;
   /** Of the gids, and of which of them are warned of. */
@@ -27,6 +30,7 @@ export interface JobPreview {
 }
 
 const SAMPLES_MAX = 10;
+const REFUSALS_MAX = 20;
 const PAGE_LENGTH = 500;
 const PAGES_MAX = 2_000;
 const encoder = new TextEncoder();
@@ -37,7 +41,7 @@ const encoder = new TextEncoder();
  */
 export async function previewJob(
   reader: () => StateReader,
-  { action, filter }: Pick<JobOrder, 'action' | 'filter'>,
+  { action, release, filter }: Pick<JobOrder, 'action' | 'release' | 'filter'>,
   occasion: Occasion,
   timeSlice: TimeSlice,
 ): Promise<JobPreview | undefined> {
@@ -46,8 +50,9 @@ export async function previewJob(
     newestMs: 0,
     changedCount: 0,
     refusedCount: 0,
+    refusals: [],
     notUndoneCount: 0,
-    hash: hashPayload(encoder.encode(action)),
+    hash: hashPayload(encoder.encode(action + (release ? JSON.stringify(release) : ''))),
     members: undefined,
     samples: [],
   };
@@ -65,10 +70,10 @@ export async function previewJob(
     for (const transaction of page.transactions) {
       await timeSlice.yieldIfOver();
       const { gid, type, status, createTimeMs } = transaction.state;
-      const plan = planRepair(transaction, { action }, occasion);
+      const plan = planJob(transaction, { action, release }, occasion);
       preview.count += 1;
       preview.newestMs = Math.max(preview.newestMs, Math.floor(createTimeMs));
-      if (plan.kind === 'refused') preview.refusedCount += 1;
+      if (plan.kind === 'refused') addRefusal(preview, gid, plan.message);
       else if (plan.after !== transaction) preview.changedCount += 1;
       const isWarned = plan.kind === 'planned' && (plan.notUndone?.length ?? 0) > 0;
       if (isWarned) preview.notUndoneCount += 1;
@@ -89,4 +94,16 @@ export async function previewJob(
     ({ cursor } = page);
   }
   return undefined;
+}
+
+function addRefusal(preview: JobPreview, gid: string, message: string): void {
+  const { refusals } = preview;
+  preview.refusedCount += 1;
+  const known = refusals.find((one) => one.message === message);
+  if (known === undefined) {
+    if (refusals.length < REFUSALS_MAX) refusals.push({ message, count: 1, sampleGids: [gid] });
+    return;
+  }
+  known.count += 1;
+  if (known.sampleGids.length < SAMPLES_MAX) known.sampleGids.push(gid);
 }

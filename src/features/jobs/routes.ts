@@ -27,8 +27,14 @@ import {
 } from './commands.ts';
 import { JOB_MEMBERS_MAX, type JobMembers } from './members.ts';
 import { type JobPreview, previewJob } from './preview.ts';
+import { checkRelease, releaseWarning } from './release.ts';
 
-const DONE_TO = { retry: 'retried', abort: 'rolled back', 'force-stop': 'stopped by force' };
+const DONE_TO = {
+  retry: 'retried',
+  abort: 'rolled back',
+  'force-stop': 'stopped by force',
+  release: 'released',
+};
 
 /** Each may have a megabyte, and is kept under its hash and under its request. */
 const PREVIEWS_MAX = 32;
@@ -88,9 +94,22 @@ async function start(
     planHash,
     reason,
     dryRun,
+    oldClusterStoppedMs,
+    includeWaiting,
     ...given
   } = input;
   checkFilter(given, all);
+  const release =
+    action === 'release'
+      ? { oldClusterStoppedMs, includeWaiting: includeWaiting === true }
+      : undefined;
+  if (release === undefined && (oldClusterStoppedMs ?? includeWaiting) !== undefined) {
+    throw new ApiError(
+      'BAD_REQUEST',
+      'oldClusterStoppedMs and includeWaiting are only for the action release',
+    );
+  }
+  const origin = release && (await checkRelease(release, call));
   await checkNamesAreKnown(given, call);
   if (action !== 'retry') await checkPathIsKnown(given, call);
   const filter = await withTargetName(given, call);
@@ -102,18 +121,27 @@ async function start(
       `target must have no path, because the job would ${action} all that wait for ${filter.target ?? ''}`,
     );
   }
-  const preview = await previewOf({ id, action, filter }, call);
-  const { count, notUndoneCount, samples, newestMs, hash } = preview;
+  // What was created in this cluster needs no release. The job stops at the newest that is counted.
+  const createdToMs = Math.min(
+    filter.createdToMs ?? Infinity,
+    Math.floor(origin?.timeMs ?? Infinity),
+  );
+  const scope = origin === undefined ? filter : { ...filter, createdToMs };
+  const preview = await previewOf({ id, action, release, filter: scope }, call);
+  const { count, notUndoneCount, refusals, samples, newestMs, hash } = preview;
   const agreed = { countMax, notUndoneMax: notUndoneMax ?? notUndoneCount };
-  const order = { id, action, filter, ratePerSecond, ...agreed, total: count, newestMs };
+  const order = { id, action, release, filter, ratePerSecond, ...agreed, total: count, newestMs };
   const told = {
     count,
     notUndoneCount,
-    summary: summaryOf(order, preview),
+    summary:
+      summaryOf(order, preview) +
+      (origin && preview.changedCount > 0 ? ` ${releaseWarning(origin)}` : ''),
+    refusals,
     samples,
     planHash: hash,
   };
-  const key = previewKey(call.actor, { action, filter });
+  const key = previewKey(call.actor, { action, release, filter });
   if (dryRun) {
     for (const name of action === 'retry' ? [] : [key, hash]) previews.set(name, preview);
     return { ...told, job: null, index: null };
@@ -195,7 +223,7 @@ async function checkPathIsKnown({ path }: JobOrder['filter'], call: Call): Promi
 }
 
 async function previewOf(
-  order: Pick<JobOrder, 'id' | 'action' | 'filter'>,
+  order: Pick<JobOrder, 'id' | 'action' | 'release' | 'filter'>,
   call: Call,
 ): Promise<JobPreview> {
   const timeSlice = requestSlice();
@@ -244,6 +272,6 @@ function find(state: ReadableState, id: string): Job {
 function shown(job: Job): AnswerOf<'GET /v1/jobs/{id}'> {
   const { id, action, filter, ratePerSecond, by, reason, status, startedMs, endedMs } = job;
   const { stopped, total, done, skipped, failed } = job;
-  const order = { id, action, filter, ratePerSecond, by, reason };
+  const order = { id, action, ...job.release, filter, ratePerSecond, by, reason };
   return { ...order, status, startedMs, endedMs, stopped, total, done, skipped, failed };
 }

@@ -43,10 +43,10 @@ export interface LostBranch {
   readonly payloadBase64?: string | undefined;
 }
 
-export type JobAction = 'retry' | 'abort' | 'force-stop';
+export type JobAction = 'retry' | 'abort' | 'force-stop' | 'release';
 
 export type RepairRequest =
-  | { readonly action: JobAction | 'release' | 'reverse' }
+  | { readonly action: JobAction | 'reverse' }
   | ({ readonly action: 'add-branch' } & LostBranch)
   | ({ readonly action: 'edit-branch' } & Correction)
   | ({ readonly action: 'edit-headers' } & HeaderCorrection)

@@ -1,0 +1,44 @@
+// What a request for a bulk release must satisfy, and what its operator is told.
+
+import { lackOf, type ReleaseTerms } from '../../engine/machine/index.ts';
+import { notFinalized } from '../../engine/operations/index.ts';
+import { type Origin, originOf } from '../../engine/state/index.ts';
+import { LONG_WORKFLOWS_VERSION } from '../../engine/transaction/index.ts';
+import { ApiError, type Call } from '../../server/admin/call.ts';
+
+/** Resolves to the origin of the restored data. @throws ApiError */
+export async function checkRelease(terms: ReleaseTerms, call: Call): Promise<Origin> {
+  const lack = lackOf(call.actor, 'cluster:admin');
+  if (lack !== undefined) throw new ApiError('FORBIDDEN', lack);
+  const { isUpgraded, origin } = await call.read((state) => ({
+    isUpgraded: call.replica.admin.isAtLeast(LONG_WORKFLOWS_VERSION),
+    origin: originOf(state),
+  }));
+  // An older leader would release every match, asleep or not.
+  if (!isUpgraded)
+    throw new ApiError(
+      'NOT_POSSIBLE',
+      `this is a bulk release, and ${notFinalized(LONG_WORKFLOWS_VERSION)}`,
+    );
+  if (origin === undefined)
+    throw new ApiError(
+      'NOT_POSSIBLE',
+      'this cluster was not restored, so nothing waits for a release',
+    );
+  if ((terms.oldClusterStoppedMs ?? origin.timeMs) < Math.floor(origin.timeMs)) {
+    throw new ApiError(
+      'BAD_REQUEST',
+      `the old cluster cannot have stopped before ${timeOf(origin)}, which is the time of the restored data`,
+    );
+  }
+  return origin;
+}
+
+/** No record shows what clients have sent to the old cluster after the backup. */
+export function releaseWarning(origin: Origin): string {
+  return `Cancellations, signals and repairs after ${timeOf(origin)} are lost: repeat them first, or those workflows go on without them.`;
+}
+
+function timeOf({ timeMs }: Origin): string {
+  return new Date(timeMs).toISOString();
+}
