@@ -1,34 +1,105 @@
 // Finds the transactions that can be stuck or overdue, without reading those that only sleep.
 
+import type { TimeSlice } from '../../base/time-slice.ts';
 import {
   dueOfKey,
   dueRange,
+  gidOfListingOrder,
   type Key,
+  type KeyRange,
+  listingOrder,
+  listRanges,
   type StateReader,
   stuckOfKey,
   stuckRange,
 } from '../state/index.ts';
-import { UNTIL_RETRIED_MS } from '../transaction/index.ts';
+import {
+  isFinal,
+  TRANSACTION_STATUSES,
+  TRANSACTION_TYPES,
+  type TransactionStatus,
+  type TransactionType,
+  UNTIL_RETRIED_MS,
+} from '../transaction/index.ts';
+
+/** A part of an index. */
+export interface Walk extends KeyRange {
+  readonly gidOf: (key: Key) => string;
+}
+
+export interface Kind {
+  readonly status: TransactionStatus;
+  readonly type: TransactionType;
+}
+
+export const UNFINISHED_KINDS: readonly Kind[] = TRANSACTION_STATUSES.filter(
+  (status) => !isFinal(status),
+).flatMap((status) => TRANSACTION_TYPES.map((type) => ({ status, type })));
 
 /** A step at a paused target has no failed attempt, but is due within this (durable/pauses.ts). */
 const SOON_MS = 5 * 60_000 + 10_000;
-const KEYS_MAX = 20_000;
+const KEYS_AT_ONCE = 1_000;
+/** Bounds the memory for the gids. */
+const KEYS_MAX = 500_000;
 
-/** Those that have failed calls, are due soon, or await an operator. Undefined: too many. */
-export async function awakeGids(
-  reader: StateReader,
-  nowMs: number,
-): Promise<readonly string[] | undefined> {
-  const indexes: readonly (readonly [{ gte: Key; lt: Key }, (key: Key) => { gid: string }])[] = [
-    [stuckRange(), stuckOfKey],
-    [dueRange(0, Math.floor(nowMs) + SOON_MS), dueOfKey],
-    [dueRange(UNTIL_RETRIED_MS, UNTIL_RETRIED_MS + 1), dueOfKey],
+export function maySleep({ status, type }: Kind): boolean {
+  return type === 'workflow' && status === 'prepared';
+}
+
+/** Newest first, so new transactions cannot prolong it. Retries do not move these keys. */
+export function listingWalks(kind: Kind): readonly Walk[] {
+  const ranges = listRanges({
+    ...kind,
+    createdFromMs: undefined,
+    createdToMs: undefined,
+    position: '',
+  });
+  const gidOf = (key: Key): string => gidOfListingOrder(listingOrder(key));
+  return (ranges ?? []).map((range) => ({ ...range, gidOf }));
+}
+
+export function dueWalk(fromMs: number, toMs: number): Walk {
+  return { ...dueRange(fromMs, toMs), gidOf: (key) => dueOfKey(key).gid };
+}
+
+/** Those that have failed calls, are due before `untilMs`, or await an operator. */
+export function awakeWalks(untilMs: number): readonly Walk[] {
+  return [
+    { ...stuckRange(), gidOf: (key) => stuckOfKey(key).gid },
+    dueWalk(0, untilMs),
+    dueWalk(UNTIL_RETRIED_MS, UNTIL_RETRIED_MS + 1),
   ];
+}
+
+export async function* pagesOf(
+  reader: () => Pick<StateReader, 'range'>,
+  { gte, lt }: KeyRange,
+): AsyncGenerator<readonly Key[], void> {
+  for (let from: Key | undefined = gte; from !== undefined; ) {
+    const pairs = await reader().range({ gte: from, lt, limit: KEYS_AT_ONCE });
+    const keys: readonly Key[] = pairs.map(([key]) => key);
+    if (keys.length > 0) yield keys;
+    const last = keys[KEYS_AT_ONCE - 1];
+    from = last === undefined ? undefined : `${last}\x00`;
+  }
+}
+
+/** Of any kind. Undefined: there are over `countMax`, or too many to keep. */
+export async function awakeGids(
+  reader: () => StateReader,
+  {
+    nowMs,
+    countMax,
+    timeSlice,
+  }: { readonly nowMs: number; readonly countMax: number; readonly timeSlice: TimeSlice },
+): Promise<readonly string[] | undefined> {
   const gids = new Set<string>();
-  for (const [range, parse] of indexes) {
-    const pairs = await reader.range({ ...range, limit: KEYS_MAX });
-    if (pairs.length >= KEYS_MAX) return undefined;
-    for (const [key] of pairs) gids.add(parse(key).gid);
+  for (const walk of awakeWalks(Math.floor(nowMs) + SOON_MS)) {
+    for await (const keys of pagesOf(reader, walk)) {
+      for (const key of keys) gids.add(walk.gidOf(key));
+      if (gids.size > Math.min(countMax, KEYS_MAX)) return undefined;
+      await timeSlice.yieldIfOver();
+    }
   }
   return [...gids];
 }

@@ -1,6 +1,6 @@
-// Scans all unfinished transactions for the metrics, which may be slightly stale. Unlike survey.ts
-// it is stateless: no hot-path cost, no limit, and no dependence on restarts or snapshots. A
-// transaction that changes status during a scan may be counted twice.
+// Scans the unfinished transactions for the metrics, which may be slightly stale. Unlike survey.ts
+// it remembers no transaction, and has no limit. Sleeping workflows are not scanned
+// (open-workflows.ts). A transaction that changes status during a scan may be counted twice.
 
 import type { Clock } from '../../base/ports.ts';
 import { TimeSlice } from '../../base/time-slice.ts';
@@ -13,25 +13,19 @@ import {
   plannedActions,
   targetOfRow,
 } from '../machine/index.ts';
-import {
-  createTimeOfListingKey,
-  gidOfListingOrder,
-  type Key,
-  listingOrder,
-  listRanges,
-  type StateReader,
-} from '../state/index.ts';
+import { createTimeOfListingKey, type StateReader } from '../state/index.ts';
 import { readListed } from '../store/index.ts';
+import { isFinal, TRANSACTION_STATUSES, type Transaction } from '../transaction/index.ts';
 import {
-  isFinal,
-  TRANSACTION_STATUSES,
-  TRANSACTION_TYPES,
-  type Transaction,
-  type TransactionStatus,
-  type TransactionType,
-} from '../transaction/index.ts';
-import { awakeGids } from './awake.ts';
+  awakeGids,
+  type Kind,
+  listingWalks,
+  maySleep,
+  pagesOf,
+  UNFINISHED_KINDS,
+} from './awake.ts';
 import type { Circumstances } from './explanation.ts';
+import { MANY_WORKFLOWS, type OpenWorkflows } from './open-workflows.ts';
 
 export interface BacklogSource {
   /** It changes when a snapshot is installed. */
@@ -40,11 +34,18 @@ export interface BacklogSource {
   readonly circumstances: () => Circumstances;
 }
 
+export interface UnfinishedSource extends BacklogSource {
+  /** It changes with `reader`. */
+  readonly workflows: () => OpenWorkflows;
+}
+
 export interface BacklogGroup {
   readonly labels: Readonly<Record<string, string>>;
   count: number;
   oldestAgeMs: number;
 }
+
+type Counts = Omit<BacklogGroup, 'labels'>;
 
 export interface Trouble {
   /** By status and cause. */
@@ -53,37 +54,50 @@ export interface Trouble {
   readonly overdueMsMax: number;
 }
 
-interface Kind {
-  readonly status: TransactionStatus;
-  readonly type: TransactionType;
-}
-
 const STATUSES = TRANSACTION_STATUSES.filter((status) => !isFinal(status));
-const KINDS = STATUSES.flatMap((status) => TRANSACTION_TYPES.map((type) => ({ status, type })));
 /** A transaction counts under the first one that applies. */
 const CAUSES = ['parked', 'failing', 'not_called', 'ongoing'];
-const KEYS_AT_ONCE = 1_000;
 const READS_AT_ONCE = 16;
 const PACE = { workMs: 4, restMs: 16 };
 
 /** By status and pattern. Reads only keys. */
-export async function countUnfinished(source: BacklogSource): Promise<readonly BacklogGroup[]> {
+export async function countUnfinished(source: UnfinishedSource): Promise<readonly BacklogGroup[]> {
   const timeSlice = new TimeSlice(source.clock, PACE);
   const groups: BacklogGroup[] = [];
-  for (const kind of KINDS) {
-    const group = { labels: { model: kind.type, status: kind.status }, count: 0, oldestAgeMs: 0 };
-    for await (const keys of pagesOf(source, kind)) {
-      const { nowMs } = source.circumstances();
-      for (const key of keys) add(group, nowMs - (createTimeOfListingKey(key) ?? nowMs));
-      await timeSlice.yieldIfOver();
-    }
-    groups.push(group);
+  for (const kind of UNFINISHED_KINDS) {
+    const counts = await (maySleep(kind)
+      ? countWorkflows(source, timeSlice)
+      : countListed(source, kind, timeSlice));
+    groups.push({ labels: { model: kind.type, status: kind.status }, ...counts });
   }
   return groups;
 }
 
+async function countWorkflows(source: UnfinishedSource, timeSlice: TimeSlice): Promise<Counts> {
+  const workflows = await counted(source, timeSlice);
+  const oldestMs = await workflows.oldestMs();
+  const oldestAgeMs = Math.max(0, source.circumstances().nowMs - oldestMs);
+  return { count: workflows.count, oldestAgeMs };
+}
+
+async function countListed(
+  source: BacklogSource,
+  kind: Kind,
+  timeSlice: TimeSlice,
+): Promise<Counts> {
+  const counts = { count: 0, oldestAgeMs: 0 };
+  for (const walk of listingWalks(kind)) {
+    for await (const keys of pagesOf(source.reader, walk)) {
+      const { nowMs } = source.circumstances();
+      for (const key of keys) add(counts, nowMs - (createTimeOfListingKey(key) ?? nowMs));
+      await timeSlice.yieldIfOver();
+    }
+  }
+  return counts;
+}
+
 /** Reads the unfinished transactions, except for sleeping workflows, so it takes much longer than `countUnfinished`. */
-export async function findTrouble(source: BacklogSource): Promise<Trouble> {
+export async function findTrouble(source: UnfinishedSource): Promise<Trouble> {
   const stuck = STATUSES.flatMap((status) =>
     CAUSES.map((cause) => ({ labels: { status, cause }, count: 0, oldestAgeMs: 0 })),
   );
@@ -123,18 +137,18 @@ function overdueMs(transaction: Transaction, now: Circumstances): number {
   return awaitedRows(transaction, now.nowMs).some(isHeldOnPurpose) ? 0 : lateMs;
 }
 
-function add(group: BacklogGroup, ageMs: number): void {
+function add(group: Counts, ageMs: number): void {
   group.count += 1;
   group.oldestAgeMs = Math.max(group.oldestAgeMs, ageMs);
 }
 
-async function* unfinished(source: BacklogSource): AsyncGenerator<Transaction> {
+async function* unfinished(source: UnfinishedSource): AsyncGenerator<Transaction> {
   const timeSlice = new TimeSlice(source.clock, PACE);
   const read = (gid: string) => readListed(source.reader(), gid);
-  for (const kind of KINDS) {
+  for (const kind of UNFINISHED_KINDS) {
     const isOfKind = (one: Transaction | undefined): one is Transaction =>
       one?.state.status === kind.status && one.state.type === kind.type;
-    for await (const gids of suspectsOf(source, kind)) {
+    for await (const gids of suspectsOf(source, kind, timeSlice)) {
       for (let at = 0; at < gids.length; at += READS_AT_ONCE) {
         const found = await Promise.all(gids.slice(at, at + READS_AT_ONCE).map(read));
         yield* found.filter(isOfKind);
@@ -144,36 +158,30 @@ async function* unfinished(source: BacklogSource): AsyncGenerator<Transaction> {
   }
 }
 
-/** Running workflows that fill more than a page are mostly asleep. */
-async function* suspectsOf(source: BacklogSource, kind: Kind): AsyncGenerator<readonly string[]> {
-  let maySleep = kind.type === 'workflow' && kind.status === 'prepared';
-  for await (const keys of pagesOf(source, kind)) {
-    if (maySleep && keys.length === KEYS_AT_ONCE) {
-      const awake = await awakeGids(source.reader(), source.circumstances().nowMs);
-      if (awake !== undefined) {
-        yield awake;
-        return;
-      }
+/** Of many workflows, it reads all only if even more transactions are awake. */
+async function* suspectsOf(
+  source: UnfinishedSource,
+  kind: Kind,
+  timeSlice: TimeSlice,
+): AsyncGenerator<readonly string[]> {
+  const countMax = maySleep(kind) ? (await counted(source, timeSlice)).count : 0;
+  if (countMax >= MANY_WORKFLOWS) {
+    const { nowMs } = source.circumstances();
+    const awake = await awakeGids(source.reader, { nowMs, countMax, timeSlice });
+    if (awake !== undefined) {
+      yield awake;
+      return;
     }
-    maySleep = false;
-    yield keys.map((key) => gidOfListingOrder(listingOrder(key)));
   }
+  for (const walk of listingWalks(kind))
+    for await (const keys of pagesOf(source.reader, walk)) yield keys.map(walk.gidOf);
 }
 
-/** Newest first, so new transactions cannot prolong a scan. Retries do not move index keys. */
-async function* pagesOf({ reader }: BacklogSource, kind: Kind): AsyncGenerator<readonly Key[]> {
-  let range = listRanges({
-    ...kind,
-    createdFromMs: undefined,
-    createdToMs: undefined,
-    position: '',
-  })?.[0];
-  while (range !== undefined) {
-    const keys: Key[] = (await reader().range({ ...range, limit: KEYS_AT_ONCE })).map(
-      ([key]) => key,
-    );
-    if (keys.length > 0) yield keys;
-    const last = keys[KEYS_AT_ONCE - 1];
-    range = last === undefined ? undefined : { gte: `${last}\x00`, lt: range.lt };
+async function counted(source: UnfinishedSource, timeSlice: TimeSlice): Promise<OpenWorkflows> {
+  const workflows = source.workflows();
+  while (!workflows.isComplete) {
+    await workflows.step();
+    await timeSlice.yieldIfOver();
   }
+  return workflows;
 }

@@ -1,9 +1,9 @@
 export {
   type BacklogGroup,
-  type BacklogSource,
   countUnfinished,
   findTrouble,
   type Trouble,
+  type UnfinishedSource,
 } from './backlog.ts';
 export { type Circumstances, explain, holdOn } from './explanation.ts';
 export { StateQueries } from './lists.ts';

@@ -3,7 +3,7 @@
 //
 // Invariants
 //   I1. While nobody asks, applying an entry decodes and remembers no transaction for this. Only
-//       the flow is counted, from the index keys.
+//       the flow and the open workflows are counted, from the index keys.
 
 import { type AppliedEntry, allRulesOf, pauseOf, type TargetRecord } from '../machine/index.ts';
 import { gidOfBytes, statusOfIndexes } from '../state/index.ts';
@@ -12,6 +12,7 @@ import { isFinal } from '../transaction/index.ts';
 import type { Circumstances, Hold } from './explanation.ts';
 import { Flow } from './flow.ts';
 import { History } from './history.ts';
+import { OpenWorkflows } from './open-workflows.ts';
 import { type Count, Survey, type SurveyDeps } from './survey.ts';
 
 interface MonitorDeps {
@@ -30,6 +31,7 @@ export class Monitor {
   readonly longHistory = new History();
   readonly #deps: MonitorDeps;
   #flow: Flow;
+  #workflows: OpenWorkflows;
   #survey: Survey | undefined;
   #askedMs = 0;
   /** By the entry being applied. Most transactions end between two counts, and are never read. */
@@ -38,6 +40,11 @@ export class Monitor {
   constructor(deps: MonitorDeps) {
     this.#deps = deps;
     this.#flow = new Flow(deps.store.apply.appliedTimeMs);
+    this.#workflows = new OpenWorkflows(() => deps.store.reader);
+  }
+
+  get workflows(): OpenWorkflows {
+    return this.#workflows;
   }
 
   circumstances(): Circumstances {
@@ -69,7 +76,12 @@ export class Monitor {
   count(): Promise<Count> {
     const { store, clock } = this.#deps;
     this.#askedMs = clock.monotonicMs();
-    this.#survey ??= new Survey({ store, clock, circumstances: () => this.circumstances() });
+    this.#survey ??= new Survey({
+      store,
+      clock,
+      workflows: this.#workflows,
+      circumstances: () => this.circumstances(),
+    });
     return this.#survey.count();
   }
 
@@ -80,6 +92,7 @@ export class Monitor {
     after: readonly string[],
     timeMs: number,
   ): void {
+    this.#workflows.reindexed(name, before, after);
     const status = statusOfIndexes(after);
     this.#flow.count(statusOfIndexes(before), status, timeMs);
     if (this.#survey === undefined) return;
@@ -99,6 +112,7 @@ export class Monitor {
 
   snapshotInstalled(): void {
     this.#flow = new Flow(this.#deps.store.apply.appliedTimeMs);
+    this.#workflows = new OpenWorkflows(() => this.#deps.store.reader);
     this.#endSurvey();
   }
 

@@ -1,28 +1,37 @@
-// Counts unfinished and stuck transactions. The first count reads them all and keeps a summary of
+// Counts unfinished and stuck transactions. The first count reads them and keeps a summary of
 // each; later counts read only those that changed.
 //
 // Invariants
-//   SU1. When the index has been walked, every unfinished transaction has a current sketch or is
-//        marked as unread, unless something was dropped for lack of room. A count is called
-//        complete only if nothing is unread and nothing was dropped.
+//   SU1. When the indexes have been walked, every unfinished transaction has a current sketch or is
+//        marked as unread, unless SU4 spares it or something was dropped for lack of room. A count
+//        is called complete only if nothing is unread and nothing was dropped.
 //   SU2. Memory and the time of one count are bounded. A count whose time is up is continued by the
 //        next one.
 //   SU3. Transactions that only wait, such as sleeping workflows, have a bound of their own. So
 //        however many there are, they hide no stuck one.
+//   SU4. Of many workflows, those that have no failed call and are due beyond the horizon are only
+//        counted (open-workflows.ts). Each count moves the horizon, and reads what it has passed.
 
 import type { Clock } from '../../base/ports.ts';
 import { TimeSlice } from '../../base/time-slice.ts';
 import {
   activeRange,
-  dueOfKey,
   IncompleteTransactionError,
-  type Key,
   type ReadableState,
   readNow,
   type StateReader,
 } from '../state/index.ts';
 import type { Transaction } from '../transaction/index.ts';
+import {
+  awakeWalks,
+  dueWalk,
+  listingWalks,
+  maySleep,
+  UNFINISHED_KINDS,
+  type Walk,
+} from './awake.ts';
 import type { Circumstances } from './explanation.ts';
+import { MANY_WORKFLOWS, type OpenWorkflows } from './open-workflows.ts';
 import { type Sketch, sketchOf, type Tally, tallyOf } from './tally.ts';
 
 export interface SurveyDeps {
@@ -31,6 +40,7 @@ export interface SurveyDeps {
     readonly reader: Pick<StateReader, 'range'>;
     readonly appliedIndex: number;
   };
+  readonly workflows: OpenWorkflows;
   readonly clock: Pick<Clock, 'monotonicMs' | 'after'>;
   readonly circumstances: () => Circumstances;
 }
@@ -44,6 +54,8 @@ const WEIGHT_MAX = 100_000;
 /** Of those that wait for longer than `ASLEEP_MS_MIN`, as a multiple of the other bound. */
 const ASLEEP_FACTOR = 5;
 const ASLEEP_MS_MIN = 60_000;
+/** Beyond the longest parking, which leaves no key in the stuck index. */
+const HORIZON_MS = 25 * 3_600_000;
 const COUNT_MS_MAX = 4_000;
 const KEYS_AT_ONCE = 1_000;
 const PACE = { workMs: 4, restMs: 2 };
@@ -58,8 +70,12 @@ export class Survey {
   #hasDroppedAsleep = false;
   /** Of the other sketches. */
   #weight = 0;
-  /** Where the walk through the index goes on. Undefined: it has ended. */
-  #walkFrom: Key | undefined = activeRange().gte;
+  /** Those of the sketches that `deps.workflows` counts too. */
+  readonly #workflows = new Set<string>();
+  /** What is left to walk. Undefined: it must begin anew. */
+  #walks: Walk[] | undefined;
+  /** Infinite: there were few workflows. */
+  #horizonMs = Number.POSITIVE_INFINITY;
   #hasDropped = false;
   #counting: Promise<Count> | undefined;
 
@@ -93,51 +109,73 @@ export class Survey {
   }
 
   async #count(): Promise<Count> {
-    const { clock, store, circumstances } = this.#deps;
+    const { clock, store, workflows, circumstances } = this.#deps;
     const untilMs = clock.monotonicMs() + COUNT_MS_MAX;
     const { nowMs } = circumstances();
     if (this.#hasDropped && this.#room() > this.#weightMax / 10) {
       this.#hasDropped = false;
-      this.#walkFrom = activeRange().gte;
+      this.#walks = undefined;
     }
     if (this.#hasDroppedAsleep && this.#asleep.size < (ASLEEP_FACTOR * this.#weightMax) / 2) {
       this.#hasDroppedAsleep = false;
-      this.#walkFrom = activeRange().gte;
+      this.#walks = undefined;
     }
+    await workflows.step();
+    const oldestWorkflowMs = await workflows.oldestMs();
+    const walks = this.#planWalks(Math.floor(nowMs) + HORIZON_MS);
     for (const [gid, { validUntilMs }] of this.#sketches)
       if (validUntilMs <= nowMs) this.changed(gid);
     const timeSlice = new TimeSlice(clock, PACE);
     while (clock.monotonicMs() < untilMs) {
       this.#readUnread(timeSlice);
       if (this.#unread.size > 0) await timeSlice.yieldIfOver();
-      else if (this.#walkFrom === undefined || this.#hasDropped) break;
-      else await this.#walk(this.#walkFrom);
+      else if (walks[0] !== undefined && !this.#hasDropped)
+        walks.splice(0, 1, ...(await this.#walk(walks[0])));
+      else if (workflows.isComplete) break;
+      else await workflows.step();
     }
     const isComplete =
       this.#unread.size === 0 &&
-      this.#walkFrom === undefined &&
+      walks.length === 0 &&
+      workflows.isComplete &&
       !this.#hasDropped &&
       !this.#hasDroppedAsleep;
+    const tally = tallyOf(this.#sketches, circumstances());
+    const unseen = Math.max(0, workflows.count - this.#workflows.size);
     return {
-      ...tallyOf(this.#sketches, circumstances()),
+      ...tally,
+      byStatus: { ...tally.byStatus, prepared: tally.byStatus.prepared + unseen },
+      oldestMs: unseen > 0 ? Math.min(tally.oldestMs, oldestWorkflowMs) : tally.oldestMs,
       isComplete,
       index: store.appliedIndex,
     };
   }
 
-  /** `changed` catches a transaction that moves in the index meanwhile. */
-  async #walk(gte: Key): Promise<void> {
-    const pairs = await this.#deps.store.reader.range({
-      gte,
-      lt: activeRange().lt,
-      limit: KEYS_AT_ONCE,
-    });
+  /** SU4. */
+  #planWalks(horizonMs: number): Walk[] {
+    if (this.#walks === undefined) {
+      const areMany = this.#deps.workflows.count >= MANY_WORKFLOWS;
+      const others = UNFINISHED_KINDS.filter((kind) => !maySleep(kind)).flatMap(listingWalks);
+      this.#horizonMs = areMany ? horizonMs : Number.POSITIVE_INFINITY;
+      this.#walks = areMany
+        ? [...awakeWalks(horizonMs), ...others]
+        : [{ ...dueWalk(0, 0), ...activeRange() }];
+    } else if (horizonMs > this.#horizonMs && this.#walks.length === 0) {
+      this.#walks.push(dueWalk(this.#horizonMs, horizonMs));
+      this.#horizonMs = horizonMs;
+    }
+    return this.#walks;
+  }
+
+  /** Resolves to its rest, if any. `changed` catches a transaction that moves in the index meanwhile. */
+  async #walk({ gte, lt, gidOf }: Walk): Promise<readonly Walk[]> {
+    const pairs = await this.#deps.store.reader.range({ gte, lt, limit: KEYS_AT_ONCE });
     for (const [key] of pairs) {
-      const { gid } = dueOfKey(key);
+      const gid = gidOf(key);
       if (!this.#sketches.has(gid)) this.changed(gid);
     }
     const last = pairs[KEYS_AT_ONCE - 1];
-    this.#walkFrom = last && `${last[0]}\x00`;
+    return last === undefined ? [] : [{ gte: `${last[0]}\x00`, lt, gidOf }];
   }
 
   #readUnread(timeSlice: TimeSlice): void {
@@ -147,9 +185,17 @@ export class Survey {
       const transaction = readAtOnce(store.apply, gid);
       const sketch = transaction && sketchOf(transaction, nowMs);
       this.#unread.delete(gid);
-      if (sketch !== undefined) this.#keep(gid, sketch, nowMs);
+      if (transaction && sketch) this.#take(transaction, sketch, nowMs);
       if (timeSlice.isOver) return;
     }
+  }
+
+  #take({ state }: Transaction, sketch: Sketch, nowMs: number): void {
+    const { gid, dueMs = 0 } = state;
+    const isClear = sketch.obstacles.length + sketch.ifHeld.length === 0;
+    if (maySleep(state) && isClear && dueMs >= this.#horizonMs) return;
+    this.#keep(gid, sketch, nowMs);
+    if (maySleep(state) && this.#sketches.has(gid)) this.#workflows.add(gid);
   }
 
   #keep(gid: string, sketch: Sketch, nowMs: number): void {
@@ -174,6 +220,7 @@ export class Survey {
     const sketch = this.#sketches.get(gid);
     if (sketch === undefined) return;
     this.#sketches.delete(gid);
+    this.#workflows.delete(gid);
     if (!this.#asleep.delete(gid)) this.#weight -= weightOf(sketch);
   }
 

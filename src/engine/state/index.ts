@@ -77,6 +77,7 @@ export {
   LIVE_END,
   listingIndex,
   listingOrder,
+  listingPrefix,
   listingRange,
   nameInKey,
   nameInListing,

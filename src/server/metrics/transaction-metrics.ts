@@ -4,10 +4,10 @@ import { Gauge, type Registry } from 'prom-client';
 import type { Clock, Logger } from '../../base/ports.ts';
 import {
   type BacklogGroup,
-  type BacklogSource,
   countUnfinished,
   findTrouble,
   type Trouble,
+  type UnfinishedSource,
 } from '../../engine/queries/index.ts';
 import type { LocalReplica } from '../../engine/replica/index.ts';
 import { LastResult } from './last-result.ts';
@@ -60,10 +60,11 @@ export class TransactionMetrics {
   opened({ store, monitor, coordinator }: LocalReplica, clock: Clock, logger: Logger): void {
     const source = {
       reader: () => store.reader,
+      workflows: () => monitor.workflows,
       clock,
       circumstances: () => monitor.circumstances(),
     };
-    const lastOf = <T>(scan: (from: BacklogSource) => Promise<T>) =>
+    const lastOf = <T>(scan: (from: UnfinishedSource) => Promise<T>) =>
       new LastResult<T>(clock, async () => {
         try {
           const read = await coordinator.readHere(() => scan(source));

@@ -1,12 +1,14 @@
 import { describe, expect, it, vi } from 'vitest';
 import {
   type BacklogGroup,
-  type BacklogSource,
   countUnfinished,
   findTrouble,
+  type UnfinishedSource,
 } from '../../../../src/engine/queries/backlog.ts';
+import { OpenWorkflows } from '../../../../src/engine/queries/open-workflows.ts';
 import type { WorkflowEvent } from '../../../../src/engine/transaction/index.ts';
 import { bareInput, DEFAULTS, Replica, result, sagaInput } from '../machine/fixtures.ts';
+import { readerOf } from './reader.ts';
 
 /** One in each millisecond. */
 function withSagas(count: number): Replica {
@@ -18,16 +20,11 @@ function withSagas(count: number): Replica {
   return replica;
 }
 
-function sourceOf({ state, nowMs }: Replica, isHeld = false): BacklogSource {
+function sourceOf({ state, nowMs }: Replica, isHeld = false): UnfinishedSource {
+  const workflows = new OpenWorkflows(() => readerOf(state));
   return {
-    reader: () => ({
-      get: async (key) => state.get(key),
-      range: async (range) =>
-        state
-          .keys(range)
-          .slice(0, range.limit)
-          .map((key) => [key, state.get(key)!]),
-    }),
+    reader: () => readerOf(state),
+    workflows: () => workflows,
     clock: { monotonicMs: () => 0, after: () => expect.unreachable() },
     circumstances: () => ({
       nowMs,

@@ -6,6 +6,7 @@ import {
   sampleStuck,
   searchTransactions,
 } from '../../../../src/engine/queries/index.ts';
+import { OpenWorkflows } from '../../../../src/engine/queries/open-workflows.ts';
 import { Survey } from '../../../../src/engine/queries/survey.ts';
 import type { StateReader } from '../../../../src/engine/state/index.ts';
 import { Replica, result, START_MS, sagaInput } from '../machine/fixtures.ts';
@@ -81,6 +82,7 @@ class Stored extends Replica {
     };
     return new Survey(
       {
+        workflows: new OpenWorkflows(() => this.reader),
         store: { apply: { get }, reader: this.reader, appliedIndex: 0 },
         clock: { monotonicMs: () => 0, after: () => expect.unreachable() },
         circumstances: () => ({

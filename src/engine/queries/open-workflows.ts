@@ -1,0 +1,86 @@
+// Counts the `prepared` workflows, most of which sleep. It reads their listing keys once, when it is
+// first asked, and from then on follows the applied entries. A snapshot replaces it.
+//
+// Invariant
+//   OW1. `count` is the number of keys below `#countedTo` as of the applied index. A page is as of
+//        the moment of its request, so the changes since then are added to it.
+
+import {
+  createTimeOfListingKey,
+  type Key,
+  listingPrefix,
+  type StateReader,
+} from '../state/index.ts';
+
+/** With fewer, reading them all costs little, and needs no assumptions about which are asleep. */
+export const MANY_WORKFLOWS = 1_000;
+
+const PREFIX = listingPrefix('prepared', 'workflow');
+/** No time has seven such bytes, and no gid has one. */
+const END = PREFIX + '\xff'.repeat(7);
+
+export class OpenWorkflows {
+  readonly #reader: () => Pick<StateReader, 'range'>;
+  #count = 0;
+  #countedTo: Key = PREFIX;
+  #step: Promise<void> | undefined;
+  /** While a page is read. */
+  #changes: (readonly [Key, number])[] | undefined;
+
+  constructor(reader: () => Pick<StateReader, 'range'>) {
+    this.#reader = reader;
+  }
+
+  /** Too low until `isComplete`. */
+  get count(): number {
+    return this.#count;
+  }
+
+  get isComplete(): boolean {
+    return this.#countedTo === END;
+  }
+
+  /** Counts one more page, if there is one. Concurrent callers share it. */
+  async step(): Promise<void> {
+    if (this.isComplete) return;
+    this.#step ??= this.#countPage().finally(() => {
+      this.#step = undefined;
+    });
+    await this.#step;
+  }
+
+  /** When the oldest was created. Infinite: there is none. */
+  async oldestMs(): Promise<number> {
+    const [last] = await this.#reader().range({ gte: PREFIX, lt: END, limit: 1, reverse: true });
+    return (last && createTimeOfListingKey(last[0])) ?? Number.POSITIVE_INFINITY;
+  }
+
+  /** As `MutableState.reindex`. The listing prefix comes first. */
+  reindexed(name: string, before: readonly string[], after: readonly string[]): void {
+    const from = before[0];
+    const to = after[0];
+    if (from === to) return;
+    if (from?.startsWith(PREFIX) === true) this.#change(from + name, -1);
+    if (to?.startsWith(PREFIX) === true) this.#change(to + name, 1);
+  }
+
+  #change(key: Key, by: number): void {
+    if (key < this.#countedTo) this.#count += by;
+    else this.#changes?.push([key, by]);
+  }
+
+  async #countPage(): Promise<void> {
+    const changes: (readonly [Key, number])[] = [];
+    this.#changes = changes;
+    try {
+      const range = { gte: this.#countedTo, lt: END, limit: MANY_WORKFLOWS };
+      const page = await this.#reader().range(range);
+      const last = page[MANY_WORKFLOWS - 1];
+      this.#countedTo = last === undefined ? END : `${last[0]}\x00`;
+      this.#count += page.length;
+      for (const [key, by] of changes) if (key < this.#countedTo) this.#count += by;
+    } finally {
+      this.#changes = undefined;
+    }
+  }
+}
