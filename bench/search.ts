@@ -5,15 +5,14 @@
 //
 // The sagas are generated as in bench/steady.ts, and restored from a backup.
 
-import { execFile } from 'node:child_process';
 import { randomInt } from 'node:crypto';
 import { mkdtempSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { parseArgs, promisify } from 'node:util';
+import { parseArgs } from 'node:util';
 import type { InputOf } from '../src/contract/index.ts';
 import { draftOf, type Transaction } from '../src/engine/transaction/index.ts';
-import { LocalCluster } from '../test/helpers/local-cluster.ts';
+import { restoredNode } from '../test/helpers/restored-node.ts';
 import { v1At } from '../test/helpers/v1.ts';
 import { conditions, conditionsLine } from './lib/conditions.ts';
 import { writeBackupOf } from './lib/stored-sagas.ts';
@@ -30,7 +29,6 @@ const COUNT = Number(values.stored);
 const SAGAS_PER_CUSTOMER = 10;
 const CUSTOMERS = Math.floor(COUNT / SAGAS_PER_CUSTOMER);
 const LIMIT = 50;
-const MAIN = join(import.meta.dirname, '../dist/server/main.js');
 
 type Filter = InputOf<'GET /v1/transactions'>;
 
@@ -72,8 +70,13 @@ async function rowOf(url: string, [what, filter, count]: (typeof SEARCHES)[numbe
   return `| ${what} | ${count} | ${cells.join(' | ')} |`;
 }
 
+async function measure(url: string): Promise<void> {
+  await v1At(url)('POST /v1/quarantine/release');
+  console.log('| Search | Found | First, ms | p50, ms | p99, ms |\n|---|--:|--:|--:|--:|');
+  for (const search of SEARCHES) console.log(await rowOf(url, search));
+}
+
 const scratch = mkdtempSync(join(tmpdir(), 'assent-search-'));
-const cluster = await LocalCluster.create({ nodes: 1, main: MAIN });
 try {
   const backup = join(scratch, 'backup');
   const firstExpiryMs = Date.now() + 12 * 3_600_000;
@@ -81,18 +84,9 @@ try {
   const sagas = { count: CUSTOMERS * SAGAS_PER_CUSTOMER, perSecond, firstExpiryMs };
   await writeBackupOf(backup, { ...sagas, isLive: false, vary: labelled });
   const bytesEach = Math.round(statSync(backup).size / sagas.count);
-  const { directory, url } = cluster.node(1);
-  rmSync(join(directory, 'data'), { recursive: true });
-  const restore = ['data', 'restore', backup, '--accept-data-loss'];
-  const config = ['--config', join(directory, 'node.yaml')];
-  await promisify(execFile)(process.execPath, [MAIN, ...restore, ...config]);
-  rmSync(backup);
-  await cluster.startAll();
-  await v1At(url)('POST /v1/quarantine/release');
   console.log(`${conditionsLine(conditions())}\n\n${sagas.count} sagas of ${bytesEach} bytes\n`);
-  console.log('| Search | Found | First, ms | p50, ms | p99, ms |\n|---|--:|--:|--:|--:|');
-  for (const search of SEARCHES) console.log(await rowOf(url, search));
+  const cluster = await restoredNode(backup);
+  await measure(cluster.node(1).url).finally(() => cluster.destroy());
 } finally {
-  await cluster.destroy();
   rmSync(scratch, { recursive: true });
 }

@@ -87,7 +87,7 @@ export const RECOVERY_ENDPOINTS = {
           uncertain: z
             .boolean()
             .optional()
-            .describe('It neither continues nor times out until it is released individually.'),
+            .describe('It neither continues nor times out until it is released.'),
           uncommitted: z
             .boolean()
             .optional()

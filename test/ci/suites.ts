@@ -141,7 +141,7 @@ export const SUITES: readonly Suite[] = [
     needs: ['build', 'debian'],
     node: 24,
   },
-  integration('storage', 150, 'damage copies replica-storage backup', { node: 24 }),
+  integration('storage', 150, 'damage copies replica-storage backup bulk-release', { node: 24 }),
   integration('members', 110, 'managed-members member-routes lifecycle', { node: 24 }),
   integration(
     'access',

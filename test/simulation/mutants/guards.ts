@@ -4,6 +4,7 @@
 import { BORROWING_GUARD_MUTANTS } from './borrowing.ts';
 import { DURABLE_GUARD_MUTANTS } from './durable.ts';
 import { KEYED_GUARD_MUTANTS } from './keyed.ts';
+import { SLEEPER_GUARD_MUTANTS } from './sleepers.ts';
 import type { Variation } from './types.ts';
 
 export interface GuardMutant extends Variation {
@@ -24,6 +25,7 @@ export const GUARD_MUTANTS: readonly GuardMutant[] = [
   ...DURABLE_GUARD_MUTANTS,
   ...KEYED_GUARD_MUTANTS,
   ...BORROWING_GUARD_MUTANTS,
+  ...SLEEPER_GUARD_MUTANTS,
   {
     name: 'releaseHoldsNothing',
     what: 'the end of a quarantine lets every inherited transaction continue',
