@@ -45,10 +45,12 @@ async function backUpSleepers(file: string): Promise<void> {
         .poll(async () => (await assent(`txn explain ${gid}`, { ASSENT_ENDPOINTS: url })).stdout)
         .toMatch(/month|plan/);
     }
-    await expect(
-      v1At(url)('POST /v1/jobs', { action: 'release', all: true }),
-    ).rejects.toThrow('was not restored');
-    expect(await assent(`backup save ${file}`, { ASSENT_ENDPOINTS: url })).toMatchObject({ code: 0 });
+    await expect(v1At(url)('POST /v1/jobs', { action: 'release', all: true })).rejects.toThrow(
+      'was not restored',
+    );
+    expect(await assent(`backup save ${file}`, { ASSENT_ENDPOINTS: url })).toMatchObject({
+      code: 0,
+    });
   } finally {
     await worker.close();
     server.close().closeAllConnections();

@@ -7,7 +7,6 @@
 
 import { type AppliedEntry, allRulesOf, pauseOf, type TargetRecord } from '../machine/index.ts';
 import { gidOfBytes, statusOfIndexes } from '../state/index.ts';
-import type { Store } from '../store/index.ts';
 import { isFinal } from '../transaction/index.ts';
 import type { Circumstances, Hold } from './explanation.ts';
 import { Flow } from './flow.ts';
@@ -16,7 +15,7 @@ import { OpenWorkflows } from './open-workflows.ts';
 import { type Count, Survey, type SurveyDeps } from './survey.ts';
 
 interface MonitorDeps {
-  readonly store: Store;
+  readonly store: SurveyDeps['store'] & { readonly apply: { readonly appliedTimeMs: number } };
   readonly clock: SurveyDeps['clock'];
   readonly nowMs: () => number;
   readonly isQuarantined: () => boolean;

@@ -1,13 +1,28 @@
 // What a request for a bulk release must satisfy, and what its operator is told.
 
-import { lackOf, type ReleaseTerms } from '../../engine/machine/index.ts';
+import {
+  type JobAction,
+  lackOf,
+  type ReleaseTerms,
+  type TransactionFilter,
+} from '../../engine/machine/index.ts';
 import { notFinalized } from '../../engine/operations/index.ts';
 import { type Origin, originOf } from '../../engine/state/index.ts';
 import { LONG_WORKFLOWS_VERSION } from '../../engine/transaction/index.ts';
 import { ApiError, type Call } from '../../server/admin/call.ts';
 
-/** Resolves to the origin of the restored data. @throws ApiError */
-export async function checkRelease(terms: ReleaseTerms, call: Call): Promise<Origin> {
+/** Undefined: the job has another action. @throws ApiError */
+export async function checkRelease(
+  { action, oldClusterStoppedMs, includeWaiting }: ReleaseTerms & { readonly action: JobAction },
+  call: Call,
+): Promise<{ readonly terms: ReleaseTerms; readonly origin: Origin } | undefined> {
+  if (action !== 'release') {
+    if ((oldClusterStoppedMs ?? includeWaiting) === undefined) return undefined;
+    throw new ApiError(
+      'BAD_REQUEST',
+      'oldClusterStoppedMs and includeWaiting are only for the action release',
+    );
+  }
   const lack = lackOf(call.actor, 'cluster:admin');
   if (lack !== undefined) throw new ApiError('FORBIDDEN', lack);
   const { isUpgraded, origin } = await call.read((state) => ({
@@ -25,13 +40,18 @@ export async function checkRelease(terms: ReleaseTerms, call: Call): Promise<Ori
       'NOT_POSSIBLE',
       'this cluster was not restored, so nothing waits for a release',
     );
-  if ((terms.oldClusterStoppedMs ?? origin.timeMs) < Math.floor(origin.timeMs)) {
+  if ((oldClusterStoppedMs ?? origin.timeMs) < Math.floor(origin.timeMs)) {
     throw new ApiError(
       'BAD_REQUEST',
       `the old cluster cannot have stopped before ${timeOf(origin)}, which is the time of the restored data`,
     );
   }
-  return origin;
+  return { terms: { oldClusterStoppedMs, includeWaiting: includeWaiting === true }, origin };
+}
+
+/** What was created in this cluster needs no release. A job stops at the newest that was counted. */
+export function inheritedOf(filter: TransactionFilter, { timeMs }: Origin): TransactionFilter {
+  return { ...filter, createdToMs: Math.min(filter.createdToMs ?? timeMs, Math.floor(timeMs)) };
 }
 
 /** No record shows what clients have sent to the old cluster after the backup. */

@@ -9,7 +9,7 @@ import {
   ROUTES_VERSION,
 } from '../../engine/machine/index.ts';
 import { notFinalized } from '../../engine/operations/index.ts';
-import type { ReadableState } from '../../engine/state/index.ts';
+import type { Origin, ReadableState } from '../../engine/state/index.ts';
 import { ApiError, type Call, type Handlers } from '../../server/admin/call.ts';
 import { Previews, previewKey } from '../../server/admin/previews.ts';
 import { occasionOf } from '../../server/admin/repairs.ts';
@@ -27,7 +27,7 @@ import {
 } from './commands.ts';
 import { JOB_MEMBERS_MAX, type JobMembers } from './members.ts';
 import { type JobPreview, previewJob } from './preview.ts';
-import { checkRelease, releaseWarning } from './release.ts';
+import { checkRelease, inheritedOf, releaseWarning } from './release.ts';
 
 const DONE_TO = {
   retry: 'retried',
@@ -99,17 +99,8 @@ async function start(
     ...given
   } = input;
   checkFilter(given, all);
-  const release =
-    action === 'release'
-      ? { oldClusterStoppedMs, includeWaiting: includeWaiting === true }
-      : undefined;
-  if (release === undefined && (oldClusterStoppedMs ?? includeWaiting) !== undefined) {
-    throw new ApiError(
-      'BAD_REQUEST',
-      'oldClusterStoppedMs and includeWaiting are only for the action release',
-    );
-  }
-  const origin = release && (await checkRelease(release, call));
+  const restored = await checkRelease({ action, oldClusterStoppedMs, includeWaiting }, call);
+  const release = restored?.terms;
   await checkNamesAreKnown(given, call);
   if (action !== 'retry') await checkPathIsKnown(given, call);
   const filter = await withTargetName(given, call);
@@ -121,12 +112,7 @@ async function start(
       `target must have no path, because the job would ${action} all that wait for ${filter.target ?? ''}`,
     );
   }
-  // What was created in this cluster needs no release. The job stops at the newest that is counted.
-  const createdToMs = Math.min(
-    filter.createdToMs ?? Infinity,
-    Math.floor(origin?.timeMs ?? Infinity),
-  );
-  const scope = origin === undefined ? filter : { ...filter, createdToMs };
+  const scope = restored === undefined ? filter : inheritedOf(filter, restored.origin);
   const preview = await previewOf({ id, action, release, filter: scope }, call);
   const { count, notUndoneCount, refusals, samples, newestMs, hash } = preview;
   const agreed = { countMax, notUndoneMax: notUndoneMax ?? notUndoneCount };
@@ -134,9 +120,7 @@ async function start(
   const told = {
     count,
     notUndoneCount,
-    summary:
-      summaryOf(order, preview) +
-      (origin && preview.changedCount > 0 ? ` ${releaseWarning(origin)}` : ''),
+    summary: summaryOf(order, preview, restored?.origin),
     refusals,
     samples,
     planHash: hash,
@@ -249,6 +233,7 @@ function grouped(count: number): string {
 function summaryOf(
   { action, ratePerSecond }: JobOrder,
   { count, changedCount, refusedCount, notUndoneCount }: JobPreview,
+  origin: Origin | undefined,
 ): string {
   if (count === 0) return 'No unfinished transaction matches.';
   const matching = count === 1 ? '1 transaction matches' : `${grouped(count)} transactions match`;
@@ -260,6 +245,7 @@ function summaryOf(
     sentences.push(
       `In ${grouped(notUndoneCount)}, something ran or may have run that will NOT be undone.`,
     );
+  if (origin !== undefined && changedCount > 0) sentences.push(releaseWarning(origin));
   return sentences.join(' ');
 }
 

@@ -3,7 +3,6 @@
 import { expect, it } from 'vitest';
 import { countUnfinished, findTrouble, Monitor } from '../../../../src/engine/queries/index.ts';
 import type { StateReader } from '../../../../src/engine/state/index.ts';
-import type { Store } from '../../../../src/engine/store/index.ts';
 import type { WorkflowEvent } from '../../../../src/engine/transaction/index.ts';
 import {
   bareInput,
@@ -40,7 +39,11 @@ class Watched extends Replica {
     },
   };
   readonly monitor = new Monitor({
-    store: { apply: { get: this.#get, appliedTimeMs: START_MS }, reader: this.reader } as Store,
+    store: {
+      apply: { get: this.#get, appliedTimeMs: START_MS },
+      reader: this.reader,
+      appliedIndex: 0,
+    },
     clock,
     nowMs: () => this.nowMs,
     isQuarantined: () => false,

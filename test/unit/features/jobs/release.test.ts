@@ -1,4 +1,4 @@
-// The bulk release after a restore: repairs/sleepers.ts BR1 and BR2.
+// The bulk release after a restore: repairs/sleepers.ts BR1 and repairs/sleepers.ts BR2.
 
 import { describe, expect, it } from 'vitest';
 import { REQUEST_PACE, TimeSlice } from '../../../../src/base/time-slice.ts';
@@ -197,7 +197,11 @@ it('the preview groups those that stay held by their reason, and is bound to its
     changedCount: 1,
     refusals: [
       { message: 'it is not a typed workflow', count: 1, sampleGids: ['saga'] },
-      { message: expect.stringContaining('signal'), count: 12, sampleGids: { length: 10 } },
+      {
+        message: 'it waits for a signal, which the old cluster may have received',
+        count: 12,
+        sampleGids: { length: 10 },
+      },
     ],
   });
   expect(wide?.changedCount).toBe(13);
