@@ -1,6 +1,6 @@
 // The bulk release of sleeping workflows on a restored node, and what they cost its overview then.
 //
-//   npm run bench:release -- --workflows 100000          about two minutes
+//   npm run bench:release -- --workflows 100000          about five minutes
 
 import { createWriteStream, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -72,9 +72,11 @@ async function measure(url: string): Promise<void> {
     run('txn release --name subscription --rate 10000 --yes'),
   );
   await timed('The end of the quarantine', () => run('quarantine release --yes'));
-  await timed('The first overview', async () => {
-    const { complete, unfinished, stuck } = await v1At(url)('GET /v1/overview', {});
-    if (!complete || unfinished.count !== COUNT || stuck.count > 0)
+  await timed('The first complete overview', async () => {
+    let overview = await v1At(url)('GET /v1/overview', {});
+    while (!overview.complete) overview = await v1At(url)('GET /v1/overview', {});
+    const { unfinished, stuck } = overview;
+    if (unfinished.count !== COUNT || stuck.count > 0)
       throw new Error(`${unfinished.count} are unfinished, and ${stuck.count} are stuck`);
   });
 }

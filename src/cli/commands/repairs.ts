@@ -27,8 +27,8 @@ type Action = 'retry' | 'abort' | 'force-stop';
 type Repaired = AnswerOf<'POST /v1/transactions/{gid}/retry'>;
 type Started = AnswerOf<'POST /v1/jobs'>;
 
-/** A node counts all matches before it responds. */
-const COUNTING_MS = 60_000;
+/** A node counts all matches before it responds. For 100,000, a busy one takes over a minute. */
+const COUNTING_MS = 600_000;
 
 const OPTIONS = {
   ...FILTER_OPTIONS,

@@ -186,8 +186,9 @@ export class Recovery {
       );
       if (read.kind !== 'value') return read;
       if (read.value === undefined) throw new Error('a search has refused its own cursor');
+      const origin = originOf(store.apply);
       let gids = read.value.transactions
-        .filter((one) => !isHeld(one))
+        .filter((one) => !isHeld(one) && isUncertain(origin, one))
         .map(({ state }) => state.gid);
       while (gids.length > 0) {
         const given = await admin.propose(holdInherited, { gids }, asker);

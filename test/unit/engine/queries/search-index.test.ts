@@ -2,9 +2,13 @@
 
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { takeCensus } from '../../../../src/engine/backup/census.ts';
-import { bootstrapCluster } from '../../../../src/engine/backup/index.ts';
+import { bootstrapCluster, Recovery } from '../../../../src/engine/backup/index.ts';
 import { byKey, indexPairsOf, type Pair } from '../../../../src/engine/history/index.ts';
-import { matches, type TransactionFilter } from '../../../../src/engine/machine/index.ts';
+import {
+  CLUSTER_ACTOR,
+  matches,
+  type TransactionFilter,
+} from '../../../../src/engine/machine/index.ts';
 import { searchTransactions } from '../../../../src/engine/queries/index.ts';
 import { findRemains } from '../../../../src/engine/queries/remains.ts';
 import { getUnexpired } from '../../../../src/engine/state/history.ts';
@@ -214,6 +218,16 @@ it('leaves no live key of a transaction that has ended, expired or was discarded
   expect(await node.search({ name: 'buy' })).toMatchObject({ gids: [], scanned: 0 });
 });
 
+async function restored(old: Indexed, clock: ManualClock) {
+  const disk = new Disk();
+  const voters = TARGET.identity.voters.map((voter) => ({ ...voter, address: 'a:1' }));
+  const identity = { ...TARGET.identity, voters, version: old.clusterVersion };
+  await bootstrapCluster(disk, sourceOf(old), { ...TARGET, identity });
+  const replica = await startRestored(disk, clock, () => undefined);
+  onTestFinished(() => settled(clock, replica.stop()));
+  return replica;
+}
+
 it('is restored from a backup, which counts no term as a transaction', async () => {
   const clock = new ManualClock();
   const old = new Indexed();
@@ -222,12 +236,7 @@ it('is restored from a backup, which counts no term as a transaction', async () 
   old.finish('ended', named('buy', { a: 'b' }));
   old.submit(sagaInput('running', 1, named('buy')));
   old.finish('other', named('sell'));
-  const disk = new Disk();
-  const voters = TARGET.identity.voters.map((voter) => ({ ...voter, address: 'a:1' }));
-  const identity = { ...TARGET.identity, voters, version: LONG_WORKFLOWS_VERSION };
-  await bootstrapCluster(disk, sourceOf(old), { ...TARGET, identity });
-  const replica = await startRestored(disk, clock, () => undefined);
-  onTestFinished(() => settled(clock, replica.stop()));
+  const replica = await restored(old, clock);
   expect(await settled(clock, searchAll(replica.store.reader, { name: 'buy' }))).toMatchObject({
     gids: ['ended', 'running'],
     scanned: 2,
@@ -238,4 +247,19 @@ it('is restored from a backup, which counts no term as a transaction', async () 
     problems: [],
   });
   await image.close();
+});
+
+it('is started by the leader that is in office when the upgrade is finalized', async () => {
+  const clock = new ManualClock();
+  const old = new Indexed();
+  old.nowMs = clock.wallMs() - 1_000;
+  const replica = await restored(old.expire(0), clock);
+  await settled(clock, new Recovery(replica).release(5_000, { actor: CLUSTER_ACTOR, reason: '' }));
+  await settled(clock, new Promise<void>((resolve) => clock.after(3_000, resolve)));
+  expect(hasSearchIndex(replica.store.apply)).toBe(false);
+  const finalize = { kind: 'finalize', clusterVersion: LONG_WORKFLOWS_VERSION } as const;
+  const outcome = await settled(clock, replica.members.change(finalize, 5_000));
+  expect(outcome).toMatchObject({ kind: 'done' });
+  await settled(clock, new Promise<void>((resolve) => clock.after(3_000, resolve)));
+  expect(hasSearchIndex(replica.store.apply)).toBe(true);
 });
