@@ -9,7 +9,7 @@ import {
   ROUTES_VERSION,
 } from '../../engine/machine/index.ts';
 import { notFinalized } from '../../engine/operations/index.ts';
-import type { ReadableState } from '../../engine/state/index.ts';
+import type { Origin, ReadableState } from '../../engine/state/index.ts';
 import { ApiError, type Call, type Handlers } from '../../server/admin/call.ts';
 import { Previews, previewKey } from '../../server/admin/previews.ts';
 import { occasionOf } from '../../server/admin/repairs.ts';
@@ -27,8 +27,14 @@ import {
 } from './commands.ts';
 import { JOB_MEMBERS_MAX, type JobMembers } from './members.ts';
 import { type JobPreview, previewJob } from './preview.ts';
+import { checkRelease, inheritedOf, releaseWarning } from './release.ts';
 
-const DONE_TO = { retry: 'retried', abort: 'rolled back', 'force-stop': 'stopped by force' };
+const DONE_TO = {
+  retry: 'retried',
+  abort: 'rolled back',
+  'force-stop': 'stopped by force',
+  release: 'released',
+};
 
 /** Each may have a megabyte, and is kept under its hash and under its request. */
 const PREVIEWS_MAX = 32;
@@ -88,9 +94,13 @@ async function start(
     planHash,
     reason,
     dryRun,
+    oldClusterStoppedMs,
+    includeWaiting,
     ...given
   } = input;
   checkFilter(given, all);
+  const restored = await checkRelease({ action, oldClusterStoppedMs, includeWaiting }, call);
+  const release = restored?.terms;
   await checkNamesAreKnown(given, call);
   if (action !== 'retry') await checkPathIsKnown(given, call);
   const filter = await withTargetName(given, call);
@@ -102,18 +112,20 @@ async function start(
       `target must have no path, because the job would ${action} all that wait for ${filter.target ?? ''}`,
     );
   }
-  const preview = await previewOf({ id, action, filter }, call);
-  const { count, notUndoneCount, samples, newestMs, hash } = preview;
+  const scope = restored === undefined ? filter : inheritedOf(filter, restored.origin);
+  const preview = await previewOf({ id, action, release, filter: scope }, call);
+  const { count, notUndoneCount, refusals, samples, newestMs, hash } = preview;
   const agreed = { countMax, notUndoneMax: notUndoneMax ?? notUndoneCount };
-  const order = { id, action, filter, ratePerSecond, ...agreed, total: count, newestMs };
+  const order = { id, action, release, filter, ratePerSecond, ...agreed, total: count, newestMs };
   const told = {
     count,
     notUndoneCount,
-    summary: summaryOf(order, preview),
+    summary: summaryOf(order, preview, restored?.origin),
+    refusals,
     samples,
     planHash: hash,
   };
-  const key = previewKey(call.actor, { action, filter });
+  const key = previewKey(call.actor, { action, release, filter });
   if (dryRun) {
     for (const name of action === 'retry' ? [] : [key, hash]) previews.set(name, preview);
     return { ...told, job: null, index: null };
@@ -195,7 +207,7 @@ async function checkPathIsKnown({ path }: JobOrder['filter'], call: Call): Promi
 }
 
 async function previewOf(
-  order: Pick<JobOrder, 'id' | 'action' | 'filter'>,
+  order: Pick<JobOrder, 'id' | 'action' | 'release' | 'filter'>,
   call: Call,
 ): Promise<JobPreview> {
   const timeSlice = requestSlice();
@@ -221,6 +233,7 @@ function grouped(count: number): string {
 function summaryOf(
   { action, ratePerSecond }: JobOrder,
   { count, changedCount, refusedCount, notUndoneCount }: JobPreview,
+  origin: Origin | undefined,
 ): string {
   if (count === 0) return 'No unfinished transaction matches.';
   const matching = count === 1 ? '1 transaction matches' : `${grouped(count)} transactions match`;
@@ -232,6 +245,7 @@ function summaryOf(
     sentences.push(
       `In ${grouped(notUndoneCount)}, something ran or may have run that will NOT be undone.`,
     );
+  if (origin !== undefined && changedCount > 0) sentences.push(releaseWarning(origin));
   return sentences.join(' ');
 }
 
@@ -244,6 +258,6 @@ function find(state: ReadableState, id: string): Job {
 function shown(job: Job): AnswerOf<'GET /v1/jobs/{id}'> {
   const { id, action, filter, ratePerSecond, by, reason, status, startedMs, endedMs } = job;
   const { stopped, total, done, skipped, failed } = job;
-  const order = { id, action, filter, ratePerSecond, by, reason };
+  const order = { id, action, ...job.release, filter, ratePerSecond, by, reason };
   return { ...order, status, startedMs, endedMs, stopped, total, done, skipped, failed };
 }

@@ -4,6 +4,7 @@
 import { BORROWING_GUARD_MUTANTS } from './borrowing.ts';
 import { DURABLE_GUARD_MUTANTS } from './durable.ts';
 import { KEYED_GUARD_MUTANTS } from './keyed.ts';
+import { SLEEPER_GUARD_MUTANTS } from './sleepers.ts';
 import type { Variation } from './types.ts';
 import { WORKFLOW_OPERATING_MUTANTS } from './workflow-operating.ts';
 
@@ -26,6 +27,7 @@ export const GUARD_MUTANTS: readonly GuardMutant[] = [
   ...KEYED_GUARD_MUTANTS,
   ...WORKFLOW_OPERATING_MUTANTS,
   ...BORROWING_GUARD_MUTANTS,
+  ...SLEEPER_GUARD_MUTANTS,
   {
     name: 'releaseHoldsNothing',
     what: 'the end of a quarantine lets every inherited transaction continue',
