@@ -15,7 +15,7 @@ export interface Sketch {
   readonly createdMs: number;
   /** Only if it is stuck, or can be. */
   readonly name: string | undefined;
-  /** One for each target, path and kind of error. */
+  /** One for each target, path, kind of error and place of an exception. */
   readonly obstacles: readonly Obstacle[];
   /** These count only while their target is held back. */
   readonly ifHeld: readonly Obstacle[];
@@ -29,6 +29,7 @@ interface StuckGroup {
   /** That of one of its calls. All have the same rules. */
   readonly path: string;
   readonly errorKind: string;
+  readonly thrownAt: string | undefined;
   count: number;
   attemptsMax: number;
   nextTryMs: number | undefined;
@@ -69,7 +70,8 @@ export function sketchOf(transaction: Transaction, nowMs: number): Sketch | unde
   const seen = new Set<string>();
   const distinct = (all: readonly Obstacle[]): readonly Obstacle[] => {
     const kept = all.filter(
-      ({ target, path, errorKind }) => seen.size < seen.add(`${errorKind} ${target} ${path}`).size,
+      ({ target, path, errorKind, thrownAt = '' }) =>
+        seen.size < seen.add(`${errorKind} ${target} ${path} ${thrownAt}`).size,
     );
     return kept.length === 0 ? NONE : kept.slice();
   };
@@ -113,14 +115,15 @@ export function tallyOf(
     }
   }
   const groups = [...byTarget.values()].flatMap(({ byKey }) => [...byKey.values()]);
-  const keyOf = ({ target, errorKind, route }: StuckGroup): string => target + errorKind + route;
+  const keyOf = ({ target, errorKind, route, thrownAt = '' }: StuckGroup): string =>
+    target + errorKind + route + thrownAt;
   groups.sort((a, b) => b.count - a.count || (keyOf(a) < keyOf(b) ? -1 : 1));
   return { byStatus, oldestMs, stuckCount, oldestStuckMs, groups };
 }
 
 function groupOf(
   byTarget: Map<string, TargetGroups>,
-  { target, path, errorKind }: Obstacle,
+  { target, path, errorKind, thrownAt }: Obstacle,
   prefixesOf: Circumstances['prefixesOf'],
 ): StuckGroup {
   const groups = byTarget.get(target) ?? {
@@ -132,7 +135,7 @@ function groupOf(
   byTarget.set(target, groups);
   const route = groups.routeOfPath.get(path) ?? groups.names.routeOf(path, groups.prefixes);
   if (groups.routeOfPath.size < ROUTE_NAMES_MAX) groups.routeOfPath.set(path, route);
-  const key = `${errorKind} ${route}`;
+  const key = `${errorKind} ${route} ${thrownAt ?? ''}`;
   const known = groups.byKey.get(key);
   if (known !== undefined) return known;
   const group = {
@@ -140,6 +143,7 @@ function groupOf(
     route,
     path,
     errorKind,
+    thrownAt,
     count: 0,
     attemptsMax: 0,
     nextTryMs: undefined,

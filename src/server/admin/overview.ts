@@ -25,10 +25,11 @@ export function overviewHandlers() {
       const stuck = stuckView(count, now, limit);
       const timeSlice = requestSlice();
       const groups = [];
-      for (const group of stuck.groups) {
+      for (const [at, group] of stuck.groups.entries()) {
         await timeSlice.yieldIfOver();
         const oldest = await readListed(store.reader, group.sampleGids[0] ?? '');
-        groups.push({ ...group, ...exampleView(oldest, group, now, call.may('payload:read')) });
+        const place = { ...group, thrownAt: count.groups[at]?.thrownAt };
+        groups.push({ ...group, ...exampleView(oldest, place, now, call.may('payload:read')) });
       }
       return {
         ...stuck,
@@ -146,6 +147,8 @@ function stuckView(
       return {
         target: target || null,
         ...group,
+        // It needs payload:read, so only `exampleView` shows it.
+        thrownAt: undefined,
         hold,
         ...(pausedPath !== undefined && { pausedPath }),
         oldestAgeMs: ageOf(samples[0]?.createdMs ?? nowMs, nowMs) ?? 0,

@@ -131,13 +131,14 @@ function nameOfStep(transaction: Transaction, row: number): string | undefined {
 /** The step and the response on which a member of a stuck group is stuck. */
 export function exampleView(
   transaction: Transaction | undefined,
-  group: Pick<StuckGroup, 'target' | 'route' | 'errorKind'>,
+  group: Pick<StuckGroup, 'target' | 'route' | 'errorKind' | 'thrownAt'>,
   { nowMs, isHeld }: Circumstances,
   showsTexts: boolean,
 ): Pick<StuckGroup, 'step' | 'answer' | 'thrownAt'> {
   const { row, thrownAt } =
     (transaction && obstaclesOf(transaction, nowMs, isHeld))?.find(
-      ({ target, path, errorKind }) =>
+      ({ target, path, errorKind, thrownAt: frame }) =>
+        frame === group.thrownAt &&
         target === (group.target ?? '') &&
         hasPrefix(path, group.route ?? '/') &&
         errorKind === group.errorKind,

@@ -3,6 +3,7 @@
 
 import { describe, expect, it } from 'vitest';
 import { CLUSTER_ACTOR, obstacleOf } from '../../../../src/engine/machine/index.ts';
+import { type Sketch, sketchOf, tallyOf } from '../../../../src/engine/queries/tally.ts';
 import type { WorkflowEvent } from '../../../../src/engine/transaction/index.ts';
 import { detailView, exampleView } from '../../../../src/server/admin/transaction-views.ts';
 import { runView } from '../../../../src/server/dtm/http/workflow-view.ts';
@@ -13,7 +14,7 @@ type Step = Extract<WorkflowEvent, { type: 'step' }>;
 const CALL: Step = { type: 'step', name: 'a', url: 'http://s/do', fingerprint: 'f' };
 const CODE: Step = { ...CALL, url: '', service: 'http://s' };
 const SUSPEND: WorkflowEvent = { type: 'suspend', retries: ['a'] };
-const THREW: WorkflowEvent = {
+const THREW: Extract<WorkflowEvent, { type: 'attempt' }> = {
   type: 'attempt',
   name: 'a',
   op: 'action',
@@ -81,12 +82,27 @@ it.each([true, false])('a trace is shown only with the texts (%s)', (texts) => {
   send('g', 'r', 2, THREW, SUSPEND);
   const { nowMs } = node;
   const now = { nowMs, isQuarantined: false, holdOf: () => undefined, isHeld: () => false };
-  const group = { target: 'http://s:80', errorKind: 'exception' };
+  const group = { target: 'http://s:80', errorKind: 'exception', thrownAt: 'f (a.js:1:1)' };
   for (const view of [
     detailView(node.get('g'), now, { texts, payloads: false, fromRow: 0 }),
     exampleView(node.get('g'), group, now, texts),
   ])
     expect(JSON.stringify(view).includes('a.js')).toBe(texts);
+});
+
+it('stuck workflows are grouped by where they have thrown', () => {
+  const { node, start, send } = cluster();
+  const sketches = new Map<string, Sketch>();
+  for (const [gid, thrownAt] of Object.entries({ one: 'f', two: 'g', three: 'g' })) {
+    start(gid, CODE);
+    send(gid, 'r', 2, { ...THREW, trace: { stack: `at ${thrownAt}`, thrownAt } }, SUSPEND);
+    const sketch = sketchOf(node.get(gid), node.nowMs);
+    if (sketch !== undefined) sketches.set(gid, sketch);
+  }
+  expect(tallyOf(sketches, { isHeld: () => false }).groups).toMatchObject([
+    { thrownAt: 'g', count: 2 },
+    { thrownAt: 'f', count: 1 },
+  ]);
 });
 
 it('a long trace is cut between frames, and its place to one line', () => {
