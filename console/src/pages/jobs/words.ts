@@ -11,6 +11,7 @@ export const useWords = defineWords(
       retry: 'Retry',
       abort: 'Abort',
       'force-stop': 'Force-stop',
+      release: 'Release',
     },
     all: {
       retry: 'Retry all',
@@ -85,6 +86,7 @@ export const useWords = defineWords(
       retry: '重试',
       abort: '回滚',
       'force-stop': '强制终止',
+      release: '放行',
     },
     all: {
       retry: '全部重试',
