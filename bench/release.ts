@@ -71,7 +71,7 @@ async function measure(url: string): Promise<void> {
   await timed('The release, with its previews', () =>
     run('txn release --name subscription --rate 10000 --yes'),
   );
-  await timed('The end of the quarantine', () => run('quarantine release --yes'));
+  await timed('The end of the quarantine', () => v1At(url)('POST /v1/quarantine/release'));
   await timed('The first complete overview', async () => {
     let overview = await v1At(url)('GET /v1/overview', {});
     while (!overview.complete) overview = await v1At(url)('GET /v1/overview', {});
