@@ -122,7 +122,7 @@ export const useWords = defineWords(
     },
     release: 'Release',
     releaseOne: 'Let it continue',
-    uncertain: 'Must be released individually',
+    uncertain: 'Waits for its release',
     uncommitted: 'Must be released individually. Its last change may not have been committed.',
     releaseEffect:
       'The cluster will call services again. Uncertain transactions stay on hold until each is released. This cannot be undone.',
@@ -251,7 +251,7 @@ export const useWords = defineWords(
     },
     release: '解除隔离',
     releaseOne: '放行',
-    uncertain: '需要单独放行',
+    uncertain: '等待放行',
     uncommitted: '需要单独放行，其最后一次变更可能未提交。',
     releaseEffect: '集群将重新开始调用服务，不确定的事务在单独放行前仍保持暂停。此操作无法撤销。',
     submit: '提交',

@@ -174,8 +174,9 @@ function withoutParent(context: Context, child: Transaction): Transaction {
   return forceStopped(child, { by: `its parent ${parent?.gid}`, reason: '' }, context.timeMs);
 }
 
-/** uncertain.ts U2. */
+/** uncertain.ts U2. One that had returned could only follow its parent, for which an operator has decided. */
 function stillHeld(before: Transaction, after: Transaction, timeMs: number): Transaction {
-  if (!isHeld(before) || isFinal(after.state.status)) return after;
+  if (!isHeld(before) || before.state.lineage?.hasReturned === true) return after;
+  if (isFinal(after.state.status)) return after;
   return held(after, mayBeUncommitted(undefined, before), timeMs);
 }
