@@ -7,7 +7,7 @@
 //       (backup/recovery.ts).
 //   U2. A held transaction is parked without an end: it makes no call and does not time out.
 //       Clients cannot change it, and no retry wakes it. Only an operator's release, or a decision
-//       for its gid, does.
+//       for its gid, does. A child workflow that had returned follows its parent.
 
 import type { Origin } from '../state/index.ts';
 import {
