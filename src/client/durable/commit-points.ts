@@ -9,18 +9,39 @@
 //        results would reach the function in another order, and a race could end differently.
 //   CM4. Without `allBranches` it covers only the steps that have led to it. Another branch may be
 //        half done, because it sleeps or has failed, and nothing tells that from a join.
+//   CM5. Without `allBranches`, continue-as-new abandons no branch that is half done, and no wait for
+//        a repeatable signal, which may have lost a race and then swallows a signal now and then.
 
 import { UsageError } from '../errors.ts';
 import { checkFields, checkObject, refused } from '../given.ts';
 import { isWaived } from './changes.ts';
 import type { CommitOptions, Workflow } from './definition.ts';
 import { isMarker } from './patches.ts';
+import { hasEffect } from './steps.ts';
 import { type Deferred, deferred, type Taken } from './taken.ts';
 import type { JournalRow, WorkflowEvent } from './wire.ts';
+
+const JOIN_FIRST =
+  'Await that branch first, or pass { allBranches: true } to end it at its next sleep or wait';
 
 interface Commit extends Deferred<void> {
   readonly allBranches: boolean;
   readonly cause: string | undefined;
+}
+
+/** @throws UsageError */
+export function allBranchesOf(options: CommitOptions, what: string): boolean {
+  checkFields(checkObject(options, what), what, { allBranches: true });
+  const { allBranches = false } = options;
+  if (typeof allBranches !== 'boolean') throw refused('allBranches', 'true or false', allBranches);
+  return allBranches;
+}
+
+/** CM5. */
+export function cutOff(name: string): UsageError {
+  return new UsageError(
+    `flow.continueAsNew() would cut off another branch before ${name}, and make its earlier steps final. ${JOIN_FIRST}`,
+  );
 }
 
 export class CommitPoints {
@@ -51,11 +72,7 @@ export class CommitPoints {
 
   /** @throws UsageError */
   request(options: CommitOptions = {}): Promise<void> {
-    const what = 'the options of flow.commit';
-    checkFields(checkObject(options, what), what, { allBranches: true });
-    const { allBranches = false } = options;
-    if (typeof allBranches !== 'boolean')
-      throw refused('allBranches', 'true or false', allBranches);
+    const allBranches = allBranchesOf(options, 'the options of flow.commit');
     const commit: Commit = { ...deferred(), allBranches, cause: this.#lastDelivered };
     this.#waiting.push(commit);
     return commit.promise;
@@ -75,6 +92,36 @@ export class CommitPoints {
       }
     }
     return undefined;
+  }
+
+  /** CM5. Why the run must not end here. */
+  abandonedBranch(taken: Iterable<Taken>): UsageError | undefined {
+    const waits = [...taken].filter(({ step, isDelivered }) => !isDelivered && !hasEffect(step));
+    if (waits.length === 0) return undefined;
+    const others = new Set(this.#succeeded);
+    for (const name of this.#stepsUpTo(this.#lastDelivered)) others.delete(name);
+    for (const { step } of waits) {
+      const [signal, slot] = step.name.split('#');
+      if (slot !== undefined) {
+        return new UsageError(
+          `a wait for the signal ${signal} is still open at flow.continueAsNew(). If it has lost a race it swallows signals, so use the timeout of waitFor instead. For a listener, pass { allBranches: true }`,
+        );
+      }
+      const done = this.#stepsUpTo(this.#causes.get(step.name)).find((name) => others.has(name));
+      if (done !== undefined) {
+        return new UsageError(
+          `flow.continueAsNew() would make step ${done} final, whose branch still waits at ${step.name}. ${JOIN_FIRST}`,
+        );
+      }
+    }
+    return undefined;
+  }
+
+  /** This step and those that have led to it. */
+  #stepsUpTo(last: string | undefined): readonly string[] {
+    const names: string[] = [];
+    for (let name = last; name !== undefined; name = this.#causes.get(name)) names.push(name);
+    return names;
   }
 
   /** Without `await`, a commit would also cover the steps behind it. */

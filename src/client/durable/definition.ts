@@ -184,8 +184,11 @@ export interface Flow<Declared extends Signals = Signals, Input = unknown> {
     items: readonly NoInfer<Item>[],
     options?: FanOutOptions,
   ): Promise<Result[]>;
-  /** Commits all steps, and starts the function again with an empty journal. The gid and the signals stay. */
-  continueAsNew(input: Input): Promise<never>;
+  /**
+   * Commits all steps, and starts the function again with an empty journal. The gid and the signals stay.
+   * `allBranches`: other branches, such as a listener for signals, go on until they only wait, and end there.
+   */
+  continueAsNew(input: Input, options?: { readonly allBranches?: boolean }): Promise<never>;
   /** Registers a step that runs at the end of a rollback, also past commit points and in later runs. */
   onRollback(name: string, cleanup: Cleanup): void;
   /**

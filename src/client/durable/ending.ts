@@ -6,8 +6,13 @@ import { reasonOf } from './errors.ts';
 import type { Taken } from './taken.ts';
 
 export type Ending =
-  /** `nextInput`: it continues as new. */
-  | { readonly kind: 'returned'; readonly result: string; readonly nextInput?: string }
+  /** `nextInput`: it continues as new. `allBranches`: the others go on until they only wait. */
+  | {
+      readonly kind: 'returned';
+      readonly result: string;
+      readonly nextInput?: string;
+      readonly allBranches?: boolean;
+    }
   /** `isEarly`: the function has not ended, so it need not have reached all recorded steps. */
   | { readonly kind: 'failed'; readonly reason: string; readonly isEarly?: true }
   /** The workflow stays as it is, until the program is fixed. */

@@ -22,7 +22,7 @@ import {
   missingOf,
   unknownCompensationOf,
 } from './changes.ts';
-import { CommitPoints, delayByCommit } from './commit-points.ts';
+import { CommitPoints, cutOff, delayByCommit } from './commit-points.ts';
 import { type CommitOptions, checkName, type Flow, type Workflow } from './definition.ts';
 import { DeployCheck } from './deploy-check.ts';
 import { type Ending, endingBy, unhandledIn } from './ending.ts';
@@ -268,7 +268,7 @@ export class Execution {
       gid: this.#gid,
       generation: this.#journal.generation,
       clock: this.#clock,
-      take: (name, make) => this.#take(name, make),
+      take: (name, make, isSequel) => this.#take(name, make, isSequel),
       guarded: (name, compute) => {
         this.#checkOutsideCode(name);
         try {
@@ -280,30 +280,44 @@ export class Execution {
       commit: (options) => this.#commit(options),
       patched: (id) => this.#patched(id),
       end: (ending) => this.end(ending),
+      abandonedBranch: () =>
+        this.#isReal ? this.#commits.abandonedBranch(this.#taken.values()) : undefined,
       isRecorded: (name) => this.#journal.recorded.has(name),
       isPending: (name) => this.#find(name)?.isDelivered === false,
     });
   }
 
+  /** False in a replay that only looks for steps. */
+  get #isReal(): boolean {
+    return !this.#journal.isRollingBack && this.#skippedCount === 0;
+  }
+
+  /** What lost a race, or was left behind, takes no further step and commits nothing. */
+  #mayGoOn(next: string, isSequel = false): boolean {
+    const ending = this.#ending;
+    if (ending === undefined || this.#journal.isRollingBack) return true;
+    if (ending.kind !== 'returned') return false;
+    if (isSequel || ending.allBranches === true) return true;
+    if (ending.nextInput !== undefined && this.#isReal) this.#stopAtCommit(cutOff(next));
+    return false;
+  }
+
   #commit(options: CommitOptions | undefined): Promise<void> {
     this.#checkOutsideCode('commit');
-    // What lost a race, or was left behind, commits nothing.
-    if (this.#ending !== undefined && !this.#journal.isRollingBack) return new Promise(ignore);
+    if (!this.#mayGoOn('its commit')) return new Promise(ignore);
     this.#host.changed();
     return this.#commits.request(options);
   }
 
   /** commit-points.ts CM1. False: no commit can be passed now. */
   #passCommits(): boolean {
-    if (!this.#commits.isWaiting || (this.#ending !== undefined && !this.#journal.isRollingBack))
-      return false;
+    if (!this.#commits.isWaiting || !this.#mayGoOn('its commit')) return false;
     const unawaited = this.#commits.missingAwait();
     if (unawaited !== undefined) return this.#stopAtCommit(unawaited);
     for (const { step, isDelivered } of this.#taken.values())
       if (hasEffect(step) && !isDelivered) return this.#waitAtCommit(step);
     const unhandled = unhandledIn(this.#taken.values(), this.#promises);
-    const isReal =
-      unhandled.length === 0 && !this.#journal.isRollingBack && this.#skippedCount === 0;
+    const isReal = unhandled.length === 0 && this.#isReal;
     const parallel = isReal ? this.#commits.parallelStep() : undefined;
     if (parallel !== undefined) return this.#stopAtCommit(parallel);
     this.#commits.settle(unhandled);
@@ -366,11 +380,10 @@ export class Execution {
     throw error;
   }
 
-  #take(name: string, make: () => Step): Promise<unknown> {
+  #take(name: string, make: () => Step, isSequel?: boolean): Promise<unknown> {
     const { promise, ...settle } = deferred<unknown>();
     this.#checkOutsideCode(name);
-    // What lost a race, or was left behind, takes no further step.
-    if (this.#ending !== undefined && !this.#journal.isRollingBack) return promise;
+    if (!this.#mayGoOn(`step ${name}`, isSequel)) return promise;
     try {
       checkName(name, 'its name');
       const step = make();

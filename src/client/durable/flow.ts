@@ -2,6 +2,7 @@
 
 import { failureIn, UsageError } from '../errors.ts';
 import { childStep, itemsOf, type Parent, type Slice, sliceStep, slicesOf } from './children.ts';
+import { allBranchesOf } from './commit-points.ts';
 import {
   type CommitOptions,
   checkName,
@@ -30,13 +31,18 @@ import { canonical, toJson } from './wire.ts';
 /** What the flow needs of its execution. */
 export interface FlowHost extends Parent {
   readonly clock: ReplayClock;
-  /** What `make` throws stops the execution, and the promise never settles. */
-  take(name: string, make: () => Step): Promise<unknown>;
+  /**
+   * What `make` throws stops the execution, and the promise never settles. `isSequel`: it goes on
+   * with what the function has begun, so it is taken also after that has returned.
+   */
+  take(name: string, make: () => Step, isSequel?: boolean): Promise<unknown>;
   /** Likewise, for a call that is no step. It throws the error too. */
   guarded<Value>(name: string, compute: () => Value): Value;
   commit(options: CommitOptions | undefined): Promise<void>;
   patched(id: string): boolean;
   end(ending: Ending): void;
+  /** commit-points.ts CM5. */
+  abandonedBranch(): Error | undefined;
   isRecorded(name: string): boolean;
   /** Whether the function has taken the step, and has not got its result. */
   isPending(name: string): boolean;
@@ -70,13 +76,14 @@ export function flowOf(host: FlowHost): Flow {
       }),
     fanOut: (name, child, items, options = {}) =>
       fanOut(host, name, child, items, options) as Promise<never>,
-    continueAsNew(input) {
-      const json = host.guarded('continueAsNew', () => {
-        const text = canonical(toJson(input));
-        checkInputAtOnce(workflow, text);
-        return text;
+    continueAsNew(input, options = {}) {
+      const next = host.guarded('continueAsNew', () => {
+        const nextInput = canonical(toJson(input));
+        checkInputAtOnce(workflow, nextInput);
+        return { nextInput, allBranches: allBranchesOf(options, 'its options') };
       });
-      host.end({ kind: 'returned', result: '', nextInput: json });
+      const error = next.allBranches ? undefined : host.abandonedBranch();
+      host.end(error ? { kind: 'broken', error } : { kind: 'returned', result: '', ...next });
       return never();
     },
   };
@@ -126,7 +133,8 @@ async function fanOut(
   try {
     for (const [at, slice] of slices.entries()) {
       const step = `${name}:${at}`;
-      results.push((await host.take(step, () => sliceStep(host, step, slice))) as unknown[]);
+      const taken = host.take(step, () => sliceStep(host, step, slice), at > 0);
+      results.push((await taken) as unknown[]);
     }
   } catch (error) {
     // If the function could catch it, the earlier slices would stand and this one would not.
