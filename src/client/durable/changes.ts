@@ -68,8 +68,7 @@ export function changeOf(
   const was = recorded.op === 'action' ? 'step' : recorded.op;
   if (was !== begin.type)
     return `${name} is on record as a ${was}, but is now a ${begin.type}. Give the new one another name`;
-  if (begin.type === 'child' && !isRollingBack)
-    return changeOfChild(workflow, recorded, begin.fingerprint);
+  if (begin.type === 'child' && !isRollingBack) return changeOfChild(workflow, step, recorded);
   if (begin.type !== 'step') return undefined;
   const isStrict = addedCompensationOf(step, recorded) !== undefined;
   const isToRun = recorded.status === 'prepared' && !isRollingBack;
@@ -88,14 +87,19 @@ export function changeOf(
     : undefined;
 }
 
-function changeOfChild(
-  workflow: Workflow,
-  { name, data }: JournalRow,
-  fingerprint: string,
-): string | undefined {
-  return partsOf(data).hash === partsOf(fingerprint).hash || isWaived(workflow, name)
+function changeOfChild(workflow: Workflow, step: Step, recorded: JournalRow): string | undefined {
+  return !hasOtherContent(step, recorded) || isWaived(workflow, step.name)
     ? undefined
-    : `step ${name} is on record with another workflow or input. If a random value or the time is used outside a step, that is the cause. ${WAY_OUT}`;
+    : `step ${step.name} is on record with another workflow or input. If a random value or the time is used outside a step, that is the cause. ${WAY_OUT}`;
+}
+
+export function hasOtherContent({ begin }: Step, { data }: JournalRow): boolean {
+  return 'fingerprint' in begin && partsOf(data).hash !== partsOf(begin.fingerprint).hash;
+}
+
+/** An item that has moved between two slices of a fan-out would run twice, or never. */
+export function shiftOfItems(changed: string, next: string): string {
+  return `step ${changed} is on record with other items, so ${next} could repeat or miss some. changedSteps does not cover a fan-out until all its slices have started. Deploy the earlier code`;
 }
 
 /** `unreached`: the recorded steps that the function has not taken so far. */

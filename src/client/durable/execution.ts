@@ -282,7 +282,7 @@ export class Execution {
       end: (ending) => this.end(ending),
       abandonedBranch: () =>
         this.#isReal ? this.#commits.abandonedBranch(this.#taken.values()) : undefined,
-      isRecorded: (name) => this.#journal.recorded.has(name),
+      recorded: (name) => this.#journal.recorded.get(name),
       isPending: (name) => this.#find(name)?.isDelivered === false,
     });
   }

@@ -1,6 +1,7 @@
 // The `flow` that a workflow's function gets. It turns each call into a step for the execution.
 
-import { failureIn, UsageError } from '../errors.ts';
+import { failureIn, NondeterminismError, UsageError } from '../errors.ts';
+import { hasOtherContent, shiftOfItems } from './changes.ts';
 import { childStep, itemsOf, type Parent, type Slice, sliceStep, slicesOf } from './children.ts';
 import { allBranchesOf } from './commit-points.ts';
 import {
@@ -26,7 +27,7 @@ import {
   waitStep,
 } from './steps.ts';
 import { checkInputAtOnce } from './validation.ts';
-import { canonical, toJson } from './wire.ts';
+import { canonical, type JournalRow, toJson } from './wire.ts';
 
 /** What the flow needs of its execution. */
 export interface FlowHost extends Parent {
@@ -43,7 +44,7 @@ export interface FlowHost extends Parent {
   end(ending: Ending): void;
   /** commit-points.ts CM5. */
   abandonedBranch(): Error | undefined;
-  isRecorded(name: string): boolean;
+  recorded(name: string): JournalRow | undefined;
   /** Whether the function has taken the step, and has not got its result. */
   isPending(name: string): boolean;
 }
@@ -71,7 +72,7 @@ export function flowOf(host: FlowHost): Flow {
       take(name, () => {
         const json = canonical(toJson(input));
         const step = childStep(host, name, child, json, options);
-        if (!host.isRecorded(name)) checkInputAtOnce(child, json);
+        if (host.recorded(name) === undefined) checkInputAtOnce(child, json);
         return step;
       }),
     fanOut: (name, child, items, options = {}) =>
@@ -125,16 +126,25 @@ async function fanOut(
     checkName(name, 'its name');
     const items = itemsOf(child, given);
     // Before the first one is paid.
-    if (!host.isRecorded(`${name}:0`))
+    if (host.recorded(`${name}:0`) === undefined)
       for (const [at, item] of items.entries()) checkInputAtOnce(child, item, `item ${at}`);
     return slicesOf(child, items, options);
   });
   const results: unknown[][] = [];
+  let changed: string | undefined;
+  const stepOf = (sliceName: string, slice: Slice): Step => {
+    const [step, row] = [sliceStep(host, sliceName, slice), host.recorded(sliceName)];
+    if (row === undefined && changed !== undefined)
+      throw new NondeterminismError(host.gid, shiftOfItems(changed, sliceName));
+    if (row !== undefined && hasOtherContent(step, row)) changed ??= sliceName;
+    return step;
+  };
   try {
     for (const [at, slice] of slices.entries()) {
       const step = `${name}:${at}`;
-      const taken = host.take(step, () => sliceStep(host, step, slice), at > 0);
-      results.push((await taken) as unknown[]);
+      const values = await host.take(step, () => stepOf(step, slice), at > 0);
+      // Results that were too large to record must not shift the later ones.
+      results.push((values as unknown[] | undefined) ?? slice.items.map(() => null));
     }
   } catch (error) {
     // If the function could catch it, the earlier slices would stand and this one would not.
