@@ -63,7 +63,7 @@ export class ReplayClock {
   #resultMs(name: string): number | undefined {
     const { event, isSent } = this.#own ?? {};
     // This worker's clock may be behind the cluster's, which has ended a sleep before.
-    if (event !== undefined && isSent === false)
+    if (event !== undefined && isSent === false && event.isUntimed !== true)
       event.now_ms ??= Math.max(this.#latestMs, this.#journal.latestMs, Math.floor(this.#wallMs()));
     return event?.now_ms ?? this.#journal.times.get(name);
   }

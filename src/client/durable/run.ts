@@ -561,6 +561,9 @@ function isImminent(open: OpenStep | undefined): boolean {
 /** What is recorded of an attempt whose end the cluster has rejected. */
 function substituteFor(end: AttemptEnd, { message }: InvalidRequestError): readonly AttemptEnd[] {
   if (end.type !== 'result') return [];
+  // Below cluster version 13 it is only the time that cannot be recorded.
+  const { now_ms: nowMs, ...untimed } = end;
+  if (nowMs !== undefined) return [{ ...untimed, isUntimed: true }];
   // Nodes before 0.15 take no result at all beyond the limits. Then only an operator repeats the step.
   return [
     shortened(end, message) ?? {

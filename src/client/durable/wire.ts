@@ -72,6 +72,8 @@ export interface ResultEvent {
   readonly data?: string | undefined;
   /** Set by `flow.now()`. The event is then sent with the type `timed_result`. */
   now_ms?: number;
+  /** The cluster has rejected it with a time, so it gets none. */
+  readonly isUntimed?: true;
 }
 
 export interface AttemptEvent extends TraceFields {
