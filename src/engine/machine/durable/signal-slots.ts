@@ -6,8 +6,10 @@
 //   SS1. Slots are filled in the order of arrival, and none is filled whose wait has timed out.
 //   SS2. The repeat of a request fills no second slot, also after continue-as-new. That holds for
 //        the last `TAKEN_MAX` signals that earlier runs have taken.
+//   SS3. The queue leaves room to work it off. Every run inherits it, so a journal that is full of
+//        signals would have no row for a wait, for good.
 
-import { pendingSignals, timerEndMs } from '../../patterns/index.ts';
+import { pendingSignals, REGISTERED_BYTES_MAX, timerEndMs } from '../../patterns/index.ts';
 import {
   type Continuation,
   hashPayload,
@@ -18,6 +20,8 @@ import {
 import type { WorkflowDraft } from './draft.ts';
 
 const TAKEN_MAX = 200;
+/** Of a workflow's rows and bytes. */
+const QUEUE_SHARE = 0.25;
 const HASH_CHARS = 16;
 
 const encoder = new TextEncoder();
@@ -45,6 +49,19 @@ export function freeSlot(draft: WorkflowDraft, name: string): string {
     if (!isOpenWait) last = Math.max(last, Number(branchId.slice(prefix.length)));
   }
   return `${prefix}${last + 1}`;
+}
+
+/** SS3. Why the signal that was just added cannot be taken now. */
+export function excessOfQueue(transaction: Transaction, rowsMax: number): string | undefined {
+  const { branches, payloads } = transaction.definition;
+  const queued = pendingSignals(transaction).filter(({ name }) => name.includes(SLOT_MARK));
+  let bytes = 0;
+  for (const { row } of queued) bytes += payloads[branches[row]?.payload ?? -1]?.length ?? 0;
+  const countMax = Math.ceil(QUEUE_SHARE * rowsMax);
+  const bytesMax = QUEUE_SHARE * REGISTERED_BYTES_MAX;
+  return queued.length <= countMax && bytes <= bytesMax
+    ? undefined
+    : `a workflow queues at most ${countMax} repeatable signals, of ${bytesMax} bytes together; send it again when it has taken some`;
 }
 
 /** Returns why the wait that was just added could never get a signal. */

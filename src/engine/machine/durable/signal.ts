@@ -26,6 +26,7 @@ import {
 import { mayRun, withRun } from './checkpoint.ts';
 import { type Moment, WorkflowDraft } from './draft.ts';
 import {
+  excessOfQueue,
   freeSlot,
   hashOf,
   hasSlots,
@@ -66,7 +67,8 @@ export function recordSignal(
   if (refusal !== undefined) return { result: failure(refusal) };
   const details = isRepeatable ? { signalId: identity } : undefined;
   draft.add({ op: 'signal', name, data, status: 'succeed', details });
-  const excess = draft.excess(rowsMax);
+  const excess =
+    (isRepeatable ? excessOfQueue(draft.transaction, rowsMax) : undefined) ?? draft.excess(rowsMax);
   if (excess !== undefined) return { result: error(excess) };
   const after = draft.isOpen(wait) ? woken(draft, stored, signal) : draft.transaction;
   return { result: success(after), after };
