@@ -383,6 +383,9 @@ export class Execution {
   #take(name: string, make: () => Step, isSequel?: boolean): Promise<unknown> {
     const { promise, ...settle } = deferred<unknown>();
     this.#checkOutsideCode(name);
+    // Only an exception ends a loop that counts up to a placeholder.
+    if (this.#skippedCount > 0 && this.#taken.size > this.#journal.recorded.size + 2 * SKIPPED_MAX)
+      this.#stop(new UsageError('the function takes too many new steps'));
     if (!this.#mayGoOn(`step ${name}`, isSequel)) return promise;
     try {
       checkName(name, 'its name');

@@ -8,7 +8,8 @@ import { recordedValue } from './results.ts';
 const LITERALS_MAX = 12;
 /** What a result is compared with, as in `=== 'low'` or `case 3`. */
 const COMPARED = /(?:[!=]==?|\bcase)\s*(?:(['"`])(.{0,100}?)\1|(-?\d+(?:\.\d+)?))/g;
-const LARGE = 1e9;
+/** The function may count up to it, or make a list of that length. */
+const LARGE = 1e6;
 
 /** `likelyResults`: recorded ones, which a new step may well return too. */
 export function* placeholdersOf(

@@ -66,3 +66,18 @@ it('looks ahead for only two iterations of an inserted step whose result the fun
   expect(calls).toEqual(['action charge-4']);
   expect(new Set(starts)).toEqual(new Set([0, 1]));
 });
+
+it('does not exhaust the worker with a placeholder that the function counts up to', async () => {
+  let takenMax = 0;
+  const { calls, error } = await deployed(async (flow) => {
+    const count = await flow.step('count', () => 2);
+    const parts = [];
+    for (let part = 0; part < count && part < 50_000; part += 1) {
+      parts.push(flow.call(`part-${part}`, undoable('part')));
+      takenMax = Math.max(takenMax, parts.length);
+    }
+    await Promise.all(parts);
+  });
+  expect([calls, error]).toEqual([[], expect.stringContaining('step charge-1 is on record')]);
+  expect(takenMax).toBeLessThan(3_000);
+});
