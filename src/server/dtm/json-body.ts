@@ -20,7 +20,8 @@ export type JsonObject = Readonly<Record<string, unknown>>;
 const NO_TEXTS: ReadonlyMap<string, string> = new Map();
 
 export function wrongType(field: string, wanted: string, value: unknown): InvalidRequestError {
-  return new InvalidRequestError(`${field} must be ${wanted}, got ${shownValue(value)}`);
+  const got = value === undefined ? 'nothing' : shownValue(value);
+  return new InvalidRequestError(`${field} must be ${wanted}, got ${got}`);
 }
 
 export function parseJson(text: string, limits: JsonLimits, subject = 'the body'): unknown {

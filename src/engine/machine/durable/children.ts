@@ -47,6 +47,8 @@ export function newChildren(
   const children = new Map<string, Transaction>();
   let draft: WorkflowDraft | undefined;
   for (const event of events) {
+    // checkpoint.ts CP2.
+    if (event.type === 'fail') break;
     if (event.type !== 'child') continue;
     draft ??= new WorkflowDraft(parent, context);
     const row = draft.find(event.name, 'child');

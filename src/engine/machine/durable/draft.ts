@@ -67,6 +67,7 @@ export class WorkflowDraft {
   readonly #payloads: Payload[];
   readonly #definition: TransactionDefinition;
   #isRedefined = false;
+  #hasReplacedCall = false;
 
   constructor({ definition, state }: Transaction, at: Moment) {
     this.at = at;
@@ -152,6 +153,7 @@ export class WorkflowDraft {
     const branchId = this.rows[row]?.branchId ?? '';
     this.rows[row] = { branchId, ...call, payload: this.addPayload(data) };
     this.#isRedefined = true;
+    this.#hasReplacedCall = true;
   }
 
   addDetails(row: number, details: RowDetails): void {
@@ -244,8 +246,8 @@ export class WorkflowDraft {
 
   /** Says which bound the new rows exceed (P8), or undefined. */
   excess(rowsMax: number): string | undefined {
-    if (this.rows.slice(this.#definition.branches.length).every((row) => this.#isShortResult(row)))
-      return undefined;
+    const added = this.rows.slice(this.#definition.branches.length);
+    if (!this.#hasReplacedCall && added.every((row) => this.#isShortResult(row))) return undefined;
     if (this.rows.length > rowsMax) {
       return `a workflow has at most ${rowsMax} rows (transactions.rowsMax): two or three for each step, and one for each signal. Use continueAsNew in a long loop`;
     }
