@@ -37,15 +37,15 @@ export function hasSlots(draft: WorkflowDraft, name: string): boolean {
   return draft.rows.some(({ branchId }) => branchId.startsWith(name + SLOT_MARK));
 }
 
-/** SS1. */
-export function freeSlot(draft: WorkflowDraft, name: string): string {
+/** SS1. `isRescue`: a wait takes it until its timeout is on record (signal.ts). */
+export function freeSlot(draft: WorkflowDraft, name: string, isRescue = false): string {
   const prefix = name + SLOT_MARK;
   let last = 0;
   for (const [row, { op, branchId }] of draft.rows.entries()) {
     const progress = draft.progressOf(row);
     if (progress === undefined || !branchId.startsWith(prefix)) continue;
-    const isOpenWait =
-      op === 'wait' && (timerEndMs(progress) ?? Number.POSITIVE_INFINITY) > draft.at.timeMs;
+    const endMs = timerEndMs(progress) ?? Number.POSITIVE_INFINITY;
+    const isOpenWait = op === 'wait' && (isRescue ? draft.isOpen(row) : endMs > draft.at.timeMs);
     if (!isOpenWait) last = Math.max(last, Number(branchId.slice(prefix.length)));
   }
   return `${prefix}${last + 1}`;
@@ -72,13 +72,17 @@ export function prepareWait(draft: WorkflowDraft, wait: string): string | undefi
       ? undefined
       : `the signal ${wait} arrives only once, and an earlier run has taken it. Declare it as repeatable, or give it a key`;
   }
-  // An operator has sent it before anything showed that it is repeatable.
+  queueEarlySignal(draft, name);
+  return undefined;
+}
+
+/** An operator has sent it before anything showed that it is repeatable. */
+export function queueEarlySignal(draft: WorkflowDraft, name: string): void {
   const early = draft.find(name, 'signal');
-  if (!draft.hasSignal(name) || draft.find(name, 'wait') >= 0) return undefined;
+  if (!draft.hasSignal(name) || draft.find(name, 'wait') >= 0) return;
   draft.close(early, 'failed');
   const data = draft.rows[early]?.payload;
   draft.add({ op: 'signal', name: freeSlot(draft, name), data, status: 'succeed' });
-  return undefined;
 }
 
 /** What tells a signal from all others: its name, and its id if it is repeatable. */

@@ -31,6 +31,7 @@ import {
   hashOf,
   hasSlots,
   identityOf,
+  queueEarlySignal,
   repeatableNameOf,
   takenDataOf,
 } from './signal-slots.ts';
@@ -52,7 +53,7 @@ export function recordSignal(
   if (workflow !== undefined && workflow !== ownName)
     return { result: failure(`this workflow is ${ownName}, and not ${workflow}`) };
   const draft = new WorkflowDraft(stored, at);
-  const { name, identity, isRepeatable } = placeOf(draft, signal);
+  const { name, identity, isRepeatable } = placeOf(draft, signal, isRescue);
   const bytes = encoder.encode(data);
   const earlier = draft.find(name, 'signal');
   const payload = stored.definition.payloads[draft.rows[earlier]?.payload ?? -1];
@@ -87,6 +88,7 @@ function woken(draft: WorkflowDraft, stored: Transaction, signal: Signal): Trans
 function placeOf(
   draft: WorkflowDraft,
   { name: given, id }: Signal,
+  isRescue: boolean,
 ): {
   readonly name: string;
   readonly identity?: string | undefined;
@@ -95,12 +97,13 @@ function placeOf(
   const name = repeatableNameOf(given) ?? given;
   if (name === given && !hasSlots(draft, name))
     return { name, identity: identityOf(name), isRepeatable: false };
+  queueEarlySignal(draft, name);
   const identity = id === undefined ? undefined : identityOf(name, id);
   const first = draft.rows.find((_, row) => {
     const { status, details } = draft.progressOf(row) ?? {};
     return identity !== undefined && status === 'succeed' && details?.signalId === identity;
   });
-  return { name: first?.branchId ?? freeSlot(draft, name), identity, isRepeatable: true };
+  return { name: first?.branchId ?? freeSlot(draft, name, isRescue), identity, isRepeatable: true };
 }
 
 function rejectionOf(draft: WorkflowDraft, row: number): string {
