@@ -127,8 +127,11 @@ function carryOutWith(
   // Only this run's code can make such a compensation, so it asks again after that.
   const mayContinue = (): boolean =>
     isRunning(after.state) && compensationsAlone(after, 'rollback').length === 0;
-  if (last?.type === 'continue' && mayContinue())
-    return success(continueAsNew(context, stored, after, last.input));
+  if (last?.type === 'continue' && mayContinue()) {
+    // The next run's calls are made of this input, which adds no row.
+    const { after: ended = after } = authored(context, undefined, { ...answer, after });
+    return success(continueAsNew(context, stored, ended, last.input));
+  }
   const result = carryOut(context, stored, answer);
   for (const child of children) context.table.save(undefined, child);
   return result;

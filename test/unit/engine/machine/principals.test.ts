@@ -86,6 +86,16 @@ it('a checkpoint joins them, and a signal does not', () => {
   expect(principals()).toEqual(['orders', 'ads']);
 });
 
+it('who gives the next run its input joins them', () => {
+  const { as, principals } = cluster({ version: 13 });
+  const transaction = bareInput('g', { type: 'workflow', queryPrepared: 'http://app/' });
+  as(ORDERS, { kind: 'startWorkflow', transaction, defaults: DEFAULTS, run: 'a', events: [] });
+  const events: WorkflowEvent[] = [{ type: 'continue', input: '{"payee":"ads"}' }];
+  const checkpoint = { run: 'a', seq: 2, known: 99, events };
+  as(ADS, { kind: 'changeWorkflow', gid: 'g', change: { checkpoint } });
+  expect(principals()).toEqual(['orders', 'ads']);
+});
+
 it.each([
   ['an anonymous client', ANONYMOUS, PROVIDERS_VERSION],
   ['an older cluster', ORDERS, PROVIDERS_VERSION - 1],
