@@ -166,9 +166,18 @@ function sleptUntilMs(
   startMs: number,
 ): number {
   const { definition, state } = transaction;
+  // With a bulk release, the operator vouches that no signal has ended a wait (repairs/sleepers.ts BR2).
+  const hadNoSignal = state.repairs?.some(
+    ({ action, jobId, atMs }) => action === 'release' && jobId !== undefined && atMs > originMs,
+  );
   let reachedMs = startMs;
   for (const [at, sleep] of state.branches.slice(0, row).entries()) {
-    if (definition.branches[at]?.op !== 'sleep' || !ranAlone(transaction, at)) continue;
+    const op = definition.branches[at]?.op;
+    const hasTimedOut =
+      op === 'wait' && (sleep.finishTimeMs ?? 0) >= (timerEndMs(sleep) ?? Number.POSITIVE_INFINITY);
+    const isSlept =
+      op === 'sleep' || (hadNoSignal === true && hasTimedOut && sleep.status === 'failed');
+    if (!isSlept || !ranAlone(transaction, at)) continue;
     const endMs = sleep.createTimeMs <= originMs ? timerEndMs(sleep) : reachedMs + sleep.intervalMs;
     reachedMs = Math.max(reachedMs, endMs ?? 0);
   }

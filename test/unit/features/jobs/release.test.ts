@@ -8,10 +8,12 @@ import {
   isUncertain,
   planBulkRelease,
   type ReleaseTerms,
+  repairTransaction,
 } from '../../../../src/engine/machine/index.ts';
 import { encodeOrigin, ORIGIN_KEY, originOf } from '../../../../src/engine/state/index.ts';
 import {
   LONG_WORKFLOWS_VERSION,
+  SENDER,
   type Transaction,
   type WorkflowEvent,
 } from '../../../../src/engine/transaction/index.ts';
@@ -167,6 +169,25 @@ describe.each(['in', 'after'])('%s the quarantine', (when) => {
     });
     expect(node.run(['g'])).toMatchObject({ done: 0, skipped: 1 });
   });
+});
+
+it.each([
+  ['a job', 'at once', SENDER.worker],
+  ['an operator, who has not vouched for its signals', 'only after a check', SENDER.oldCluster],
+])('released by %s, a subscriber is charged at the timeout of its wait %s', (by, _, sender) => {
+  const node = new Restored()
+    .start('g', [timer('wait', 30), SUSPEND])
+    .restore()
+    .endQuarantine('g');
+  if (by === 'a job') node.run(['g'], ANY);
+  else propose(node, repairTransaction, { gid: 'g', action: 'release' });
+  node.nowMs += 28 * DAY_MS;
+  const charge = { ...STEP, compensation: undefined, provider: { lifetimeMs: DAY_MS } };
+  for (const [seq, events] of [[], [charge]].entries()) {
+    const checkpoint = { run: 'next', seq, known: 99, events };
+    node.operate({ kind: 'changeWorkflow', gid: 'g', change: { checkpoint } });
+  }
+  expect(node.get('g').state.branches.at(-1)?.key?.sender).toBe(sender);
 });
 
 it('a child, and a parent whose child is not settled, stay held', () => {
