@@ -272,9 +272,8 @@ export class Run {
       if (steps.some(({ name }) => this.#isDue(name)) || this.#pollsFor(open)) return [];
       if (undo !== undefined && isImminent(undo)) return await this.#stopUnlessCompensable(undo);
     }
-    // The next run does not have the code of a compensation.
-    const mustWait =
-      open.some(hasEffect) || (undo !== undefined && ending?.nextInput !== undefined);
+    // The next run does not have the code of a compensation, and a child that has returned is not called back.
+    const mustWait = open.some(hasEffect) || undo !== undefined;
     if (ending !== undefined && !mustWait)
       return this.#eventsOf(this.#execution.conclusion(ending));
     return open.length > 0 || mustWait || this.#isClosing

@@ -3,7 +3,7 @@
 import { describe, expect, it } from 'vitest';
 import { z } from 'zod';
 import { defineWorkflow, type Flow, repeatable } from '../../../../src/client/index.ts';
-import { status, undoable, type World, world } from './world.ts';
+import { status, undoable, type World, workflowOf, world } from './world.ts';
 
 const signals = { topUp: repeatable(z.number()) };
 type LoopFlow = Flow<typeof signals, number>;
@@ -113,4 +113,26 @@ it('a fan-out that is not awaited runs all its slices before the workflow succee
   });
   await at.cluster.run(handle.result());
   expect(at.calls().filter((call) => call === 'action pay')).toHaveLength(201);
+});
+
+it('a child that has returned still retries the compensation in code of an optional step', async () => {
+  const at = await world();
+  let refunds = 0;
+  const compensate = (): void => {
+    refunds += 1;
+    if (refunds < 3) throw new Error('down');
+  };
+  const options = { optional: true, retry: { maxAttempts: 1 }, compensate };
+  const child = defineWorkflow({
+    name: 'child',
+    run: (flow) =>
+      flow.step('pay', () => Promise.reject(new Error('lost')), options).catch(() => 0),
+  });
+  const parent = workflowOf(async (flow) => {
+    await flow.executeChild('child', child, undefined);
+    await flow.sleep('year', '365d');
+  });
+  await at.cluster.run(at.deploy(parent, child).start(parent, undefined, { gid: 'g' }));
+  await at.cluster.skip('1h');
+  expect(refunds).toBe(3);
 });
