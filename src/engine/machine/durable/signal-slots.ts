@@ -52,7 +52,12 @@ export function freeSlot(draft: WorkflowDraft, name: string, isRescue = false): 
 }
 
 /** SS3. Why the signal that was just added cannot be taken now. */
-export function excessOfQueue(transaction: Transaction, rowsMax: number): string | undefined {
+export function excessOfQueue(
+  transaction: Transaction,
+  added: string,
+  rowsMax: number,
+): string | undefined {
+  if (!added.includes(SLOT_MARK)) return undefined;
   const { branches, payloads } = transaction.definition;
   const queued = pendingSignals(transaction).filter(({ name }) => name.includes(SLOT_MARK));
   let bytes = 0;

@@ -68,8 +68,7 @@ export function recordSignal(
   if (refusal !== undefined) return { result: failure(refusal) };
   const details = isRepeatable ? { signalId: identity } : undefined;
   draft.add({ op: 'signal', name, data, status: 'succeed', details });
-  const excess =
-    (isRepeatable ? excessOfQueue(draft.transaction, rowsMax) : undefined) ?? draft.excess(rowsMax);
+  const excess = excessOfQueue(draft.transaction, name, rowsMax) ?? draft.excess(rowsMax);
   if (excess !== undefined) return { result: error(excess) };
   const after = draft.isOpen(wait) ? woken(draft, stored, signal) : draft.transaction;
   return { result: success(after), after };

@@ -74,7 +74,9 @@ describe('a burst of repeatable signals', () => {
     const handle = await at.cluster.run(at.deploy(workflow).start(workflow, 0, { gid: 'g' }));
     const refusals: string[] = [];
     for (let count = 0; count < 100; count += 1)
-      await at.cluster.run(handle.signal('note', data).catch((one) => refusals.push(String(one))));
+      await at.cluster.run(
+        handle.signal('note', data).catch((one: unknown) => refusals.push(String(one))),
+      );
     await at.cluster.skip('2h');
     expect(at.errors).toEqual([]);
     expect(refusals[0]).toContain('send it again');

@@ -16,7 +16,7 @@ function workflow(...events: WorkflowEvent[]) {
   node.operate({ kind: 'startWorkflow', transaction, defaults: DEFAULTS, run: 'r', events });
   return {
     node,
-    byOperator(data: string) {
+    byOperator: (data: string) => {
       const input = JSON.stringify({ gid: 'g', name: 'plan', data, rowsMax: 99 });
       const asker = { actor: CLUSTER_ACTOR, reason: '' };
       node.operate({ kind: 'directive', name: 'signalWorkflow', input, ...asker });
