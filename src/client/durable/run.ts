@@ -272,9 +272,8 @@ export class Run {
       if (steps.some(({ name }) => this.#isDue(name)) || this.#pollsFor(open)) return [];
       if (undo !== undefined && isImminent(undo)) return await this.#stopUnlessCompensable(undo);
     }
-    // The next run does not have the code of a compensation.
-    const mustWait =
-      open.some(hasEffect) || (undo !== undefined && ending?.nextInput !== undefined);
+    // The next run does not have the code of a compensation, and a child that has returned is not called back.
+    const mustWait = open.some(hasEffect) || undo !== undefined;
     if (ending !== undefined && !mustWait)
       return this.#eventsOf(this.#execution.conclusion(ending));
     return open.length > 0 || mustWait || this.#isClosing
@@ -561,6 +560,9 @@ function isImminent(open: OpenStep | undefined): boolean {
 /** What is recorded of an attempt whose end the cluster has rejected. */
 function substituteFor(end: AttemptEnd, { message }: InvalidRequestError): readonly AttemptEnd[] {
   if (end.type !== 'result') return [];
+  // Below cluster version 13 it is only the time that cannot be recorded.
+  const { now_ms: nowMs, ...untimed } = end;
+  if (nowMs !== undefined) return [{ ...untimed, isUntimed: true }];
   // Nodes before 0.15 take no result at all beyond the limits. Then only an operator repeats the step.
   return [
     shortened(end, message) ?? {

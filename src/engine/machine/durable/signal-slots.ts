@@ -6,8 +6,10 @@
 //   SS1. Slots are filled in the order of arrival, and none is filled whose wait has timed out.
 //   SS2. The repeat of a request fills no second slot, also after continue-as-new. That holds for
 //        the last `TAKEN_MAX` signals that earlier runs have taken.
+//   SS3. The queue leaves room to work it off. Every run inherits it, so a journal that is full of
+//        signals would have no row for a wait, for good.
 
-import { pendingSignals, timerEndMs } from '../../patterns/index.ts';
+import { pendingSignals, REGISTERED_BYTES_MAX, timerEndMs } from '../../patterns/index.ts';
 import {
   type Continuation,
   hashPayload,
@@ -18,6 +20,8 @@ import {
 import type { WorkflowDraft } from './draft.ts';
 
 const TAKEN_MAX = 200;
+/** Of a workflow's rows and bytes. */
+const QUEUE_SHARE = 0.25;
 const HASH_CHARS = 16;
 
 const encoder = new TextEncoder();
@@ -33,18 +37,36 @@ export function hasSlots(draft: WorkflowDraft, name: string): boolean {
   return draft.rows.some(({ branchId }) => branchId.startsWith(name + SLOT_MARK));
 }
 
-/** SS1. */
-export function freeSlot(draft: WorkflowDraft, name: string): string {
+/** SS1. `isRescue`: a wait takes it until its timeout is on record (signal.ts). */
+export function freeSlot(draft: WorkflowDraft, name: string, isRescue = false): string {
   const prefix = name + SLOT_MARK;
   let last = 0;
   for (const [row, { op, branchId }] of draft.rows.entries()) {
     const progress = draft.progressOf(row);
     if (progress === undefined || !branchId.startsWith(prefix)) continue;
-    const isOpenWait =
-      op === 'wait' && (timerEndMs(progress) ?? Number.POSITIVE_INFINITY) > draft.at.timeMs;
+    const endMs = timerEndMs(progress) ?? Number.POSITIVE_INFINITY;
+    const isOpenWait = op === 'wait' && (isRescue ? draft.isOpen(row) : endMs > draft.at.timeMs);
     if (!isOpenWait) last = Math.max(last, Number(branchId.slice(prefix.length)));
   }
   return `${prefix}${last + 1}`;
+}
+
+/** SS3. Why the signal that was just added cannot be taken now. */
+export function excessOfQueue(
+  transaction: Transaction,
+  added: string,
+  rowsMax: number,
+): string | undefined {
+  if (!added.includes(SLOT_MARK)) return undefined;
+  const { branches, payloads } = transaction.definition;
+  const queued = pendingSignals(transaction).filter(({ name }) => name.includes(SLOT_MARK));
+  let bytes = 0;
+  for (const { row } of queued) bytes += payloads[branches[row]?.payload ?? -1]?.length ?? 0;
+  const countMax = Math.ceil(QUEUE_SHARE * rowsMax);
+  const bytesMax = QUEUE_SHARE * REGISTERED_BYTES_MAX;
+  return queued.length <= countMax && bytes <= bytesMax
+    ? undefined
+    : `a workflow queues at most ${countMax} repeatable signals, of ${bytesMax} bytes together; send it again when it has taken some`;
 }
 
 /** Returns why the wait that was just added could never get a signal. */
@@ -55,13 +77,17 @@ export function prepareWait(draft: WorkflowDraft, wait: string): string | undefi
       ? undefined
       : `the signal ${wait} arrives only once, and an earlier run has taken it. Declare it as repeatable, or give it a key`;
   }
-  // An operator has sent it before anything showed that it is repeatable.
+  queueEarlySignal(draft, name);
+  return undefined;
+}
+
+/** An operator has sent it before anything showed that it is repeatable. */
+export function queueEarlySignal(draft: WorkflowDraft, name: string): void {
   const early = draft.find(name, 'signal');
-  if (!draft.hasSignal(name) || draft.find(name, 'wait') >= 0) return undefined;
+  if (!draft.hasSignal(name) || draft.find(name, 'wait') >= 0) return;
   draft.close(early, 'failed');
   const data = draft.rows[early]?.payload;
   draft.add({ op: 'signal', name: freeSlot(draft, name), data, status: 'succeed' });
-  return undefined;
 }
 
 /** What tells a signal from all others: its name, and its id if it is repeatable. */

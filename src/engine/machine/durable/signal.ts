@@ -26,10 +26,12 @@ import {
 import { mayRun, withRun } from './checkpoint.ts';
 import { type Moment, WorkflowDraft } from './draft.ts';
 import {
+  excessOfQueue,
   freeSlot,
   hashOf,
   hasSlots,
   identityOf,
+  queueEarlySignal,
   repeatableNameOf,
   takenDataOf,
 } from './signal-slots.ts';
@@ -51,7 +53,7 @@ export function recordSignal(
   if (workflow !== undefined && workflow !== ownName)
     return { result: failure(`this workflow is ${ownName}, and not ${workflow}`) };
   const draft = new WorkflowDraft(stored, at);
-  const { name, identity, isRepeatable } = placeOf(draft, signal);
+  const { name, identity, isRepeatable } = placeOf(draft, signal, isRescue);
   const bytes = encoder.encode(data);
   const earlier = draft.find(name, 'signal');
   const payload = stored.definition.payloads[draft.rows[earlier]?.payload ?? -1];
@@ -66,7 +68,7 @@ export function recordSignal(
   if (refusal !== undefined) return { result: failure(refusal) };
   const details = isRepeatable ? { signalId: identity } : undefined;
   draft.add({ op: 'signal', name, data, status: 'succeed', details });
-  const excess = draft.excess(rowsMax);
+  const excess = excessOfQueue(draft.transaction, name, rowsMax) ?? draft.excess(rowsMax);
   if (excess !== undefined) return { result: error(excess) };
   const after = draft.isOpen(wait) ? woken(draft, stored, signal) : draft.transaction;
   return { result: success(after), after };
@@ -85,6 +87,7 @@ function woken(draft: WorkflowDraft, stored: Transaction, signal: Signal): Trans
 function placeOf(
   draft: WorkflowDraft,
   { name: given, id }: Signal,
+  isRescue: boolean,
 ): {
   readonly name: string;
   readonly identity?: string | undefined;
@@ -93,12 +96,13 @@ function placeOf(
   const name = repeatableNameOf(given) ?? given;
   if (name === given && !hasSlots(draft, name))
     return { name, identity: identityOf(name), isRepeatable: false };
+  queueEarlySignal(draft, name);
   const identity = id === undefined ? undefined : identityOf(name, id);
   const first = draft.rows.find((_, row) => {
     const { status, details } = draft.progressOf(row) ?? {};
     return identity !== undefined && status === 'succeed' && details?.signalId === identity;
   });
-  return { name: first?.branchId ?? freeSlot(draft, name), identity, isRepeatable: true };
+  return { name: first?.branchId ?? freeSlot(draft, name, isRescue), identity, isRepeatable: true };
 }
 
 function rejectionOf(draft: WorkflowDraft, row: number): string {
