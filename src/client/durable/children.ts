@@ -22,7 +22,7 @@ import { toJson } from './wire.ts';
 
 export const FAN_OUT = 'assent.fanOut';
 
-const OPTIONS: FieldsOf<ChildOptions> = { gid: true, labels: true, callback: true };
+const OPTIONS: FieldsOf<ChildOptions> = { gid: true, labels: true, callback: true, optional: true };
 /** What the barrier's table holds. */
 const GID_CHARS_MAX = 128;
 const HASH_CHARS = 32;
@@ -59,12 +59,15 @@ export function childStep(
   checkWorkflow(child);
   checkFields(checkObject(options, 'its options'), 'its options', OPTIONS);
   if (options.callback !== undefined) checkCallback(options.callback);
+  const { optional: isOptional = false } = options;
+  if (typeof isOptional !== 'boolean') throw refused('optional', 'true or false', isOptional);
   const gid = checkGid(options.gid ?? gidOfChild(parent, name));
   const fingerprint = fingerprintOf(parent.workflow, name, 'child', `${child.name} ${input}`);
   const start = transactionBody(startRequest(child, input, { ...options, gid }));
   return {
     name,
     begin: { type: 'child', name, fingerprint, start, concurrency: options[AT_ONCE] },
+    isOptional,
   };
 }
 

@@ -129,6 +129,8 @@ export interface ChildOptions {
   readonly labels?: Readonly<Record<string, string>>;
   /** That of the workers that run the child. Default: the parent's. */
   readonly callback?: string;
+  /** Lets you catch a failure after which steps of the child stand. Otherwise that rolls the parent back. */
+  readonly optional?: boolean;
 }
 
 export interface FanOutOptions {

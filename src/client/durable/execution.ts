@@ -480,7 +480,7 @@ export class Execution {
     );
     const settlement = settling instanceof Promise ? await settling : settling;
     if ('value' in settlement) taken.resolve(settlement.value);
-    else if ('error' in settlement) this.end({ kind: 'broken', error: settlement.error });
+    else if ('ending' in settlement) this.end(settlement.ending);
     else {
       taken.refusal = settlement.failure;
       // Without marking it as awaited. A step may be taken where the scope does not reach.

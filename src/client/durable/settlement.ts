@@ -3,6 +3,7 @@
 import { type FailureError, UsageError } from '../errors.ts';
 import { isWaived } from './changes.ts';
 import type { Workflow } from './definition.ts';
+import { type Ending, endingBy } from './ending.ts';
 import {
   type Exhaustion,
   type Refusal,
@@ -24,34 +25,43 @@ export const REJECTED = Symbol('rejected');
 export type Settlement =
   | { readonly value: unknown }
   | { readonly failure: FailureError }
-  /** The execution stops. */
-  | { readonly error: unknown };
+  /** The function cannot catch it. */
+  | { readonly ending: Ending };
 
 /** `signal`: the data for a wait. It is synchronous unless there is a schema. */
 export function settlementOf(
   workflow: Workflow,
-  { name, begin, schema }: Step,
+  { name, begin, schema, isOptional }: Step,
   { status, data }: Result,
   signal: string | undefined,
 ): Settlement | Promise<Settlement> {
   if (status === 'failed') {
     if (begin.type === 'wait') return { value: data === REJECTED_DATA ? REJECTED : undefined };
-    return { failure: begin.type === 'child' ? failureOfChild(data) : failureOfStep(name, data) };
+    if (begin.type !== 'child') return { failure: failureOfStep(name, data) };
+    const failure = failureOfChild(data);
+    // A fallback would repeat what stands of the child.
+    return failure.outcome === 'none' || isOptional === true
+      ? { failure }
+      : { ending: endingBy(failure) };
   }
   const why = whyUnrecorded(data);
   if (why !== undefined)
-    return isWaived(workflow, name) ? { value: undefined } : { error: unrecordedError(name, why) };
+    return isWaived(workflow, name) ? { value: undefined } : stopBy(unrecordedError(name, why));
   const value = recordedValue(begin.type === 'wait' ? signal : data);
   if (schema === undefined) return { value };
   return checkedBy(schema, value).then((checked) =>
     'value' in checked
       ? checked
-      : {
-          error: new UsageError(
+      : stopBy(
+          new UsageError(
             `the recorded result of step ${name} does not fit its schema: ${checked.problem}`,
           ),
-        },
+        ),
   );
+}
+
+function stopBy(error: UsageError): Settlement {
+  return { ending: { kind: 'broken', error } };
 }
 
 function failureOfStep(name: string, data: string | undefined): FailureError {

@@ -57,6 +57,8 @@ export interface Step {
   readonly schema?: Schema | undefined;
   /** Undefined for a timer and a child. */
   readonly work?: Work;
+  /** Of a child. */
+  readonly isOptional?: boolean;
 }
 
 type Undo = NonNullable<CallStep['compensate']>;

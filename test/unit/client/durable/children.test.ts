@@ -176,6 +176,31 @@ describe('a child', () => {
     expect(undone(at)).toEqual([]);
   });
 
+  it.each([
+    [false, ['action g~first pay']],
+    [true, ['action g~first pay', 'action g wallet']],
+  ])(
+    'that has failed after a commit is caught only if it is optional: %s',
+    async (optional, expected) => {
+      const at = await world();
+      const halfway = defineWorkflow({
+        name: 'halfway',
+        async run(flow) {
+          await flow.call('pay', undoable('pay'));
+          await flow.commit();
+          throw new FailureError('no');
+        },
+      });
+      const run = (flow: Flow) =>
+        flow
+          .executeChild('first', halfway, undefined, { optional })
+          .catch(() => flow.call('wallet', undoable('wallet')));
+      await started(at, run, halfway);
+      expect((await at.cluster.ended('g')).status).toBe(optional ? 'succeed' : 'failed');
+      expect(calls(at)).toEqual(expected);
+    },
+  );
+
   it('cannot be cancelled or time out once it has returned', async () => {
     const at = await world();
     const brief = defineWorkflow({ ...charge, name: 'brief', timeout: '1h' } as never);
