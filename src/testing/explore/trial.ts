@@ -18,6 +18,10 @@ import { nameOf, shown } from './words.ts';
 const ATTEMPTS_MAX = 100;
 /** The cluster's words for a call whose key has expired. */
 const NOT_REPEATED = 'outcome unknown, and not repeated';
+/** And for what a workflow waits for in its family. */
+const RELATIVES = /^the (child |end of its (children|parent)$)/;
+/** Of a WorkflowNotFoundError, whose class may be that of another `library`. */
+const NOT_FOUND = 'there is no workflow with the gid';
 
 export interface Problem {
   readonly kind: Finding['problem'];
@@ -167,7 +171,13 @@ class Run {
     if (this.#thrown === undefined) return false;
     const { error } = this.#thrown;
     const isOutcome = error instanceof Error && 'outcome' in error && 'code' in error;
-    return !isOutcome || error.code === 'USAGE' || error.code === 'INVALID_REQUEST';
+    if (!isOutcome || error.code === 'USAGE') return true;
+    return error.code === 'INVALID_REQUEST' && !this.#isAboutDeleted(error);
+  }
+
+  /** A failure has ended a workflow early, and the test has skipped beyond its retention. */
+  #isAboutDeleted({ message }: Error): boolean {
+    return this.#begun().some(({ gid, hasEnded }) => hasEnded && message === `${NOT_FOUND} ${gid}`);
   }
 
   #begun(): readonly Begun[] {
@@ -198,7 +208,9 @@ class Run {
 
   #neverEnds(records: readonly TransactionRecord[], standstill?: StandstillError): Problem {
     const { cluster, injector, program, attemptsMax } = this.#parts;
-    const open = records.find(({ status }) => status !== 'succeed' && status !== 'failed');
+    const unfinished = records.filter(isOpen);
+    const open = unfinished.find((one) => !waitsForRelative(one)) ?? unfinished[0];
+    const where = open === unfinished[0] ? '' : ` (in ${open?.gid})`;
     const age = durationText(cluster.time.nowMs - this.#startMs);
     const why =
       typeof injector.stopped === 'object' && 'stuck' in injector.stopped
@@ -208,7 +220,7 @@ class Run {
     const lastError = open?.lastError ?? (cause === undefined ? '' : messageOf(cause));
     const details = [
       `the transaction does not end: ${why}.`,
-      ...(open?.waitingFor === undefined ? [] : [`It waits for: ${open.waitingFor}`]),
+      ...(open?.waitingFor === undefined ? [] : [`It waits for: ${open.waitingFor}${where}`]),
       ...(lastError === '' ? [] : [`The last error: ${lastError}`]),
     ];
     return { kind: 'never-ends', text: details.join('\n'), cause };
@@ -234,13 +246,22 @@ class Run {
   }
 }
 
+function isOpen({ status }: TransactionRecord): boolean {
+  return status !== 'succeed' && status !== 'failed';
+}
+
+/** A parent cannot end before its children, nor a child that has returned before its parent. */
+function waitsForRelative({ waitingFor = '', lastError }: TransactionRecord): boolean {
+  return lastError === undefined && RELATIVES.test(waitingFor);
+}
+
 function isLeftToOperator(records: readonly TransactionRecord[]): boolean {
-  const open = records.filter(({ status }) => status !== 'succeed' && status !== 'failed');
+  const open = records.filter(isOpen);
   const isStopped = ({ branches }: TransactionRecord): boolean =>
     branches.some(
       ({ status, lastError }) => status === 'prepared' && lastError?.includes(NOT_REPEATED),
     );
-  return open.length > 0 && open.every(isStopped);
+  return open.some(isStopped) && open.every((one) => isStopped(one) || waitsForRelative(one));
 }
 
 function outcomeOf(records: readonly TransactionRecord[]): Trial['outcome'] {
