@@ -191,6 +191,7 @@ export function occasionOf({ replica, actor }: Call): Occasion {
   return {
     state: { get: (key) => replica.admin.state.get(key) },
     timeMs: replica.raft.logTimeNowMs(),
+    behindMs: replica.raft.clockEvidence()?.behindMs,
     by: actor.name,
     reason: '',
     clusterVersion: replica.admin.clusterVersion,

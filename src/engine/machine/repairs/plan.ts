@@ -59,6 +59,8 @@ export interface Occasion {
   readonly reason: string;
   readonly jobId?: string;
   readonly aheadMs?: number | undefined;
+  /** How far `timeMs` is behind the wall clocks. Only the leader knows. */
+  readonly behindMs?: number | undefined;
   readonly clusterVersion?: number | undefined;
 }
 

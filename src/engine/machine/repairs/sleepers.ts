@@ -36,9 +36,11 @@ export function planBulkRelease(
 ): Plan {
   const origin = originOf(occasion.state);
   if (!isUncertain(origin, stored)) return planRepair(stored, { action: 'release' }, occasion);
+  // After a start on old data, cluster time can stay at that of the data for a quarter of an hour.
+  const nowMs = occasion.timeMs + (occasion.behindMs ?? 0);
   const doubt = mayBeUncommitted(origin, stored)
     ? 'its last change may not have been committed'
-    : doubtOf(stored, terms, occasion.timeMs);
+    : doubtOf(stored, terms, nowMs);
   if (doubt !== undefined) return impossible(doubt);
   const plan = planRepair(stored, { action: 'release' }, occasion);
   return plan.kind === 'refused'

@@ -169,6 +169,13 @@ describe.each(['in', 'after'])('%s the quarantine', (when) => {
   });
 });
 
+it('while cluster time lags, as on old copies of the directories, a timer ends by the clocks', () => {
+  const node = new Restored().start('ended', ASLEEP).start('later', [timer('sleep', 60), SUSPEND]);
+  node.restore().clocks = { behindMs: 40 * DAY_MS };
+  expect(node.run(['ended', 'later'])).toMatchObject({ done: 1, failed: 1 });
+  expect(node.needsRelease('ended')).toBe(true);
+});
+
 it('a child, and a parent whose child is not settled, stay held', () => {
   const node = new Restored().start('g', ASLEEP).restore();
   const { definition, state } = node.get('g');
