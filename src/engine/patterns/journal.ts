@@ -115,12 +115,16 @@ export function committedSteps({ definition, state }: Transaction): readonly str
     .map(({ branchId }) => branchId);
 }
 
-/** Compensations run one at a time, the last step's first. Undefined: none is left. */
+/** Compensations run one at a time, the last step's first, and then the cleanups. Undefined: none is left. */
 export function nextCompensation({ definition, state }: Transaction): number | undefined {
   const isDue = (row: number): boolean =>
     state.branches[row]?.wanted === true && state.branches[row].status === 'prepared';
   if (!state.branches.some((_, row) => isDue(row))) return undefined;
-  return compensatedRows(definition).findLast(([row]) => isDue(row))?.[0];
+  const pairs = compensatedRows(definition);
+  // A cleanup may have been registered after a compensation that an earlier run has left.
+  const isCleanup = (row: number): boolean => state.branches[row]?.details?.isCleanup === true;
+  const next = pairs.findLast(([row]) => isDue(row) && !isCleanup(row));
+  return (next ?? pairs.findLast(([row]) => isDue(row)))?.[0];
 }
 
 /** Remembered, because every evaluation needs them several times. */

@@ -86,8 +86,8 @@ export const DURABLE_MUTANTS: readonly Mutant[] = [
   ]),
   mutant('compensateForwards', 1, 'the first step is compensated first', [
     JOURNAL,
-    'compensatedRows(definition).findLast(',
-    'compensatedRows(definition).find(',
+    'const next = pairs.findLast(',
+    'const next = pairs.find(',
   ]),
   mutant('compensateUnderLease', 1, 'the cluster compensates while the run is live', [
     PATTERN,

@@ -167,6 +167,28 @@ describe('onRollback', () => {
     expect(seen).toEqual(['b', 'action a']);
   });
 
+  it('waits for the compensation of a step that an earlier run has given up', async () => {
+    const at = await world();
+    at.answers.set('/mail', status(500));
+    at.answers.set('/undo-mail', status(500));
+    let runs = 0;
+    const handle = await begun(at, async (flow) => {
+      if ((await flow.step('count', () => ++runs)) === 1) {
+        await flow.call('mail', { ...undoable('mail'), ...OPTIONAL }).catch(attemptsOf);
+        await flow.continueAsNew(undefined);
+      }
+      flow.onRollback('close', { url: `${S}/close` });
+      await flow.waitFor('go');
+    });
+    await at.cluster.skip('5m');
+    await at.cluster.run(handle.cancel());
+    await at.cluster.skip('5m');
+    expect(at.calls()).not.toContain('action close~2');
+    at.answers.delete('/undo-mail');
+    await at.cluster.ended('g');
+    expect(at.calls().slice(-2)).toEqual(['compensate mail', 'action close~2']);
+  });
+
   it.each(['before', 'after'])('runs once if cancelled %s the next run has begun', async (when) => {
     const at = await world();
     let runs = 0;
