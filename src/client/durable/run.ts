@@ -8,6 +8,8 @@
 //   RU3. The run ends, suspends or fails the workflow only when none of its attempts is running.
 //   RU4. A checkpoint that the cluster rejects never costs the end of an attempt, or the step would
 //        be repeated. The function is replayed into smaller ones, until the culprit stands alone.
+//   RU5. It ends with its generation, even if a late copy of its first request has got it the lease
+//        of the next. Its function has the old input, and would continue as new a second time.
 
 import type { Context } from '../context.ts';
 import { InvalidRequestError, NondeterminismError, UsageError } from '../errors.ts';
@@ -504,7 +506,8 @@ export class Run {
       signal: this.#halted.signal,
       attemptTimeoutMs: this.#leaseMs / ATTEMPTS_PER_LEASE,
     };
-    return wire.checkpoint(gid, { run: id, seq: this.#seq, known, events }, options);
+    const generation = this.#view?.generation;
+    return wire.checkpoint(gid, { run: id, seq: this.#seq, known, generation, events }, options);
   }
 
   #noteSent(atMs = this.#now()): void {
@@ -513,10 +516,13 @@ export class Run {
   }
 
   #take(view: WorkflowView): void {
-    const { run, status } = view;
-    this.#view = view;
+    const { run, ...rest } = view;
+    const { status, generation } = view;
+    // RU5.
+    const isOutdated = this.#view !== undefined && generation !== this.#view.generation;
+    this.#view = isOutdated ? rest : view;
     this.#answeredMs = this.#now();
-    if (run === undefined) return;
+    if (run === undefined || isOutdated) return;
     this.#open = new Map(run.open.map((open) => [open.name, open]));
     this.#execution.merge(view);
     if (status !== 'aborting') return;

@@ -199,6 +199,7 @@ interface Checkpoint {
   readonly run: string;
   readonly seq: number;
   readonly known: number;
+  readonly generation?: number | undefined;
   readonly events: readonly WorkflowEvent[];
   readonly workflow?: string;
   readonly callbacks?: readonly string[];

@@ -119,6 +119,8 @@ export interface Checkpoint {
   readonly callbacks?: readonly string[] | undefined;
   /** Its client gives the steps of a later run their own branch ids. No other may run those. */
   readonly knowsGenerations?: true | undefined;
+  /** That of the response which granted the lease. Undefined: the first. */
+  readonly generation?: number | undefined;
 }
 
 export interface Signal {

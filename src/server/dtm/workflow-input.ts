@@ -133,6 +133,9 @@ export function checkpointOf(body: Members, reader: WorkflowReader): Checkpoint 
     workflow: body.has('workflow') ? body.text('workflow', 1_024) : undefined,
     callbacks: body.has('callbacks') ? callbacksOf(body.list('callbacks')) : undefined,
     knowsGenerations: body.isTrue('knows_generations') || undefined,
+    generation: body.has('generation')
+      ? body.count('generation', Number.MAX_SAFE_INTEGER, 2)
+      : undefined,
   };
 }
 

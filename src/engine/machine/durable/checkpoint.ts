@@ -6,6 +6,8 @@
 //   CP3. Results are appended only by checkpoints: first the run's own, then an operator's, then the
 //        timers that have ended. So their order is the one in which the function saw them.
 //   CP4. A run is not suspended while the journal has something that it has not seen.
+//   CP5. A checkpoint counts only for the generation whose journal it was made from. A late copy of
+//        a request for the lease can give that to an old run, and the names of its steps fit again.
 
 import { backoffMs } from '../../../base/backoff.ts';
 import {
@@ -69,6 +71,7 @@ export function recordCheckpoint(
     return { result, after: withRun(stored, run, at) };
   }
   if (leaseHolder(stored) !== run || seq <= (stored.state.lease?.seq ?? 0)) return { result };
+  if (checkpoint.generation !== stored.state.lineage?.generation) return { result };
   const draft = new WorkflowDraft(stored, at);
   for (const event of events) {
     const problem = record(draft, event);
