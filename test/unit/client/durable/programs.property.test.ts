@@ -6,7 +6,7 @@ import { RefusedError, type Worker, WorkflowFailedError } from '../../../../src/
 import { ProgramPorts } from '../../../../src/testing/client-ports.ts';
 import { type MemoryCluster, startMemoryCluster } from '../../../../src/testing/cluster.ts';
 import { CLUSTER_URL, connectionReset, type Sent } from '../../../../src/testing/messages.ts';
-import { compile, HOUR_MS, type Part, programs, SERVICE } from './programs.ts';
+import { CHILD, compile, HOUR_MS, type Program, programs, SERVICE } from './programs.ts';
 import { workflowOf } from './world.ts';
 
 interface Outage {
@@ -33,7 +33,10 @@ class Ledger {
 
   readonly serve = ({ url }: Request): Response => {
     const { pathname, searchParams } = new URL(url);
-    const step = searchParams.get('branch_id') ?? '';
+    // The only step of a child stands for its step in the parent: `g~2.s1` for `s1~2`.
+    const [, run, child] = /^g~(2\.)?(.+)$/.exec(searchParams.get('gid') ?? '') ?? [];
+    const step =
+      child === undefined ? (searchParams.get('branch_id') ?? '') : child + (run ? '~2' : '');
     if (pathname === '/refuse') return new Response(step, { status: 409 });
     if (pathname === '/undo') this.undo(step);
     else this.apply(step);
@@ -58,9 +61,16 @@ class Supervised {
     const ports = new ProgramPorts(cluster);
     const worker = cluster.newClient({}, ports).worker({
       callback: 'http://program/',
-      workflows: [this.#workflow],
+      workflows: [this.#workflow, CHILD],
       verifyCallback: false,
-      onError: (error) => this.errors.push(error),
+      onError: (error) => {
+        // Or it would be called back for years, and the test would show a timeout.
+        if (this.errors.push(error) === 1)
+          void cluster.client
+            .workflow(this.#workflow, 'g')
+            .cancel()
+            .catch(() => undefined);
+      },
     });
     let reset = (): void => undefined;
     const crashed = new Promise<{ status: number; body: string }>((resolve) => {
@@ -105,11 +115,11 @@ function inject(cluster: MemoryCluster, program: Supervised, outages: readonly O
   return counted;
 }
 
-async function play(part: Part, outages: readonly Outage[]) {
+async function play(code: Program, outages: readonly Outage[]) {
   // So that a long outage costs few callbacks.
   const retryInterval = outages.some(({ downMs }) => downMs > HOUR_MS) ? '2h' : '10s';
   const ledger = new Ledger();
-  const { run, signals } = compile(part, ledger);
+  const { run, signals } = compile(code, ledger);
   const workflow = { ...workflowOf(run), retryInterval, strict: true } as const;
   const cluster = await startMemoryCluster({
     services: { [SERVICE]: ledger.serve },
@@ -136,7 +146,18 @@ async function play(part: Part, outages: readonly Outage[]) {
       committed = error.committed;
       return error.message;
     });
-    const effects = { applied: [...ledger.applied].sort(), undone: ledger.undone, committed };
+    const { generation = 1 } = await cluster.run(handle.status());
+    const isOfLastRun = (step: string): boolean => generation === 1 || step.endsWith('~2');
+    const effects = {
+      applied: [...ledger.applied].sort(),
+      undone: ledger.undone.filter(isOfLastRun),
+      // The refused steps of an earlier run are closed in any order.
+      closed: ledger.undone.filter((step) => !isOfLastRun(step)).sort(),
+      final: [
+        ...[...ledger.applied].filter((step) => !isOfLastRun(step)),
+        ...committed.map((step) => (generation === 1 ? step : `${step}~2`)),
+      ].sort(),
+    };
     return { ...counted, end: { outcome, effects, errors: program.errors } };
   } finally {
     await cluster.close();
@@ -153,14 +174,14 @@ function outagesOf(downMsMax: number): fc.Arbitrary<readonly Outage[]> {
   return fc.array(outage, { minLength: 1, maxLength: 3 });
 }
 
-async function check(part: Part, outages: readonly Outage[]): Promise<void> {
-  const { requests, end } = await play(part, []);
+async function check(code: Program, outages: readonly Outage[]): Promise<void> {
+  const { requests, end } = await play(code, []);
   expect(end.errors).toEqual([]);
-  const { applied, undone, committed } = end.effects;
-  if (typeof end.outcome === 'string')
-    expect(applied.filter((step) => !undone.includes(step))).toEqual(committed.toSorted());
+  const { applied, undone, closed, final } = end.effects;
+  const standing = applied.filter((step) => !undone.includes(step) && !closed.includes(step));
+  expect(standing).toEqual(typeof end.outcome === 'string' ? final : applied);
   const placed = outages.map((outage) => ({ ...outage, at: outage.at % requests }));
-  expect((await play(part, placed)).end).toEqual(end);
+  expect((await play(code, placed)).end).toEqual(end);
 }
 
 const numRuns = Number(process.env['PROGRAM_RUNS'] ?? 30);

@@ -4,12 +4,18 @@
 // event has a duration of its own, a power of two in hours, so no two of them are within an hour.
 
 import fc from 'fast-check';
-import { FailureError, type Flow, StepRefusedError, typed } from '../../../../src/client/index.ts';
+import {
+  defineWorkflow,
+  FailureError,
+  type Flow,
+  StepRefusedError,
+  typed,
+} from '../../../../src/client/index.ts';
 
 export const HOUR_MS = 3_600_000;
 export const SERVICE = 'http://service';
 const COMBINATORS = ['all', 'allSettled', 'any', 'race'] as const;
-const TIMED = ['sleep', 'timedWait', 'call', 'code', 'burst'] as const;
+const TIMED = ['sleep', 'timedWait', 'call', 'code', 'burst', 'child'] as const;
 /** Their times do not depend on when the program gets to them. */
 const FIXED = ['deadline', 'wait'] as const;
 
@@ -19,6 +25,8 @@ interface Leaf {
   readonly isPatched: boolean;
   /** A commit point follows it. */
   readonly commits: boolean;
+  /** Its call or child gets `flow.now()` and `flow.random()`, so a replay with other values stops. */
+  readonly isStamped: boolean;
   /** Orders the durations. */
   readonly rank: number;
 }
@@ -29,7 +37,13 @@ interface Group {
   readonly parts: readonly Part[];
 }
 
-export type Part = Leaf | Group;
+type Part = Leaf | Group;
+
+export interface Program {
+  readonly part: Part;
+  /** It continues as new once, and takes the same steps again. */
+  readonly continues: boolean;
+}
 
 const LEAVES_MAX = 9;
 
@@ -37,12 +51,13 @@ function leavesOf(part: Part): readonly Leaf[] {
   return 'parts' in part ? part.parts.flatMap(leavesOf) : [part];
 }
 
-export function programs(kinds: 'any' | 'fixed times'): fc.Arbitrary<Part> {
+export function programs(kinds: 'any' | 'fixed times'): fc.Arbitrary<Program> {
   const leaf = fc.record({
     kind: fc.constantFrom(...(kinds === 'any' ? [...TIMED, ...FIXED] : FIXED)),
     fails: fc.nat(3).map((lot) => lot === 3),
     isPatched: fc.nat(3).map((lot) => lot === 3),
     commits: fc.nat(3).map((lot) => lot === 3),
+    isStamped: fc.boolean(),
     rank: fc.noBias(fc.nat(99)),
   });
   const group = (part: fc.Arbitrary<Part>): fc.Arbitrary<Part> =>
@@ -52,9 +67,10 @@ export function programs(kinds: 'any' | 'fixed times'): fc.Arbitrary<Part> {
     });
   const low = fc.oneof(leaf, group(leaf));
   // A shrunk value may share its objects, and leaves are told apart by identity.
-  return group(fc.oneof(low, group(low)))
+  const whole = group(fc.oneof(low, group(low)))
     .filter((part) => leavesOf(part).length <= LEAVES_MAX)
     .map((part) => JSON.parse(JSON.stringify(part)) as Part);
+  return fc.record({ part: whole, continues: fc.boolean() });
 }
 
 export interface Effects {
@@ -62,32 +78,54 @@ export interface Effects {
   undo(step: string): void;
 }
 
-export function compile(program: Part, effects: Effects) {
+function callOf(flow: Flow, name: string, fails: boolean, payload: unknown = {}): Promise<string> {
+  return flow.call(name, {
+    url: `${SERVICE}/${fails ? 'refuse' : 'do'}`,
+    payload,
+    result: typed<string>(),
+    compensate: { url: `${SERVICE}/undo` },
+  });
+}
+
+export const CHILD = defineWorkflow({
+  name: 'child',
+  input: typed<{ ms: number; fails: boolean; stamp: unknown }>(),
+  retryInterval: '10s',
+  async run(flow, { ms, fails }) {
+    await flow.sleep('nap', ms);
+    return await callOf(flow, 'pay', fails);
+  },
+});
+
+export function compile({ part: program, continues }: Program, effects: Effects) {
   const leaves = leavesOf(program).toSorted((a, b) => a.rank - b.rank);
   const nameOf = (leaf: Leaf): string => `s${leaves.indexOf(leaf)}`;
   const msOf = (leaf: Leaf): number => HOUR_MS * 2 ** leaves.indexOf(leaf);
 
-  async function run(flow: Flow): Promise<unknown> {
+  /** `first`: what the first run has found. */
+  async function run(flow: Flow, first?: unknown): Promise<unknown> {
     const seen: string[] = [];
+    // The signals come in the time of the first run.
+    const kindOf = ({ kind }: Leaf) => (kind === 'wait' && first !== undefined ? 'deadline' : kind);
     const deadlines = new Map(
       leaves.flatMap((leaf) =>
-        leaf.kind === 'deadline' ? [[leaf, flow.sleep(nameOf(leaf), msOf(leaf))]] : [],
+        kindOf(leaf) === 'deadline' ? [[leaf, flow.sleep(nameOf(leaf), msOf(leaf))]] : [],
       ),
     );
-    const call = (name: string, fails: boolean) =>
-      flow.call(name, {
-        url: `${SERVICE}/${fails ? 'refuse' : 'do'}`,
-        result: typed<string>(),
-        compensate: { url: `${SERVICE}/undo` },
-      });
 
     async function act(leaf: Leaf): Promise<unknown> {
-      const { kind, fails } = leaf;
-      const name = nameOf(leaf);
+      const { fails } = leaf;
+      const [kind, name, ms] = [kindOf(leaf), nameOf(leaf), msOf(leaf)];
       if (leaf.isPatched && !flow.patched(name)) throw new Error(`the patch ${name} is false`);
-      if (kind === 'timedWait') return await flow.waitFor('go', { key: name, timeout: msOf(leaf) });
+      const stamp = leaf.isStamped ? { ms: flow.now().getTime(), lot: flow.random() } : undefined;
+      const call = (step: string, isRefused: boolean) => callOf(flow, step, isRefused, stamp);
+      if (kind === 'child') return await flow.executeChild(name, CHILD, { ms, fails, stamp });
+      if (kind === 'timedWait') return await flow.waitFor('go', { key: name, timeout: ms });
       if (kind === 'wait') await flow.waitFor('go', { key: name });
-      else await (deadlines.get(leaf) ?? flow.sleep(name, msOf(leaf)));
+      else await (deadlines.get(leaf) ?? flow.sleep(name, ms));
+      const sleptMs = kind === 'wait' || kind === 'deadline' ? 0 : ms;
+      if (stamp !== undefined && flow.now().getTime() < stamp.ms + sleptMs)
+        throw new Error(`flow.now() is too early after ${name}`);
       if (kind === 'call') return await call(`${name}.a`, fails);
       if (kind === 'burst') {
         const ends = await Promise.allSettled([call(`${name}.a`, false), call(`${name}.b`, fails)]);
@@ -139,7 +177,10 @@ export function compile(program: Part, effects: Effects) {
       }
     }
 
-    return { value: await evaluate(program), seen: [...seen] };
+    const found = { value: await evaluate(program), seen: [...seen], first };
+    return continues && first === undefined
+      ? await flow.continueAsNew(JSON.stringify(found) as never)
+      : found;
   }
 
   const signals = leaves.flatMap((leaf) =>
