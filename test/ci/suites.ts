@@ -57,7 +57,7 @@ function platform(name: string, seconds: number, paths: string): Suite {
 }
 
 const SAMPLE_SEEDS =
-  'raft:40 replica:40 cluster:10 repair:8 webhook:2 integrity:8 targets:2 history:16 copies:4 managed:4 durable:6 zones:4 payments:2';
+  'raft:40 replica:40 cluster:10 repair:8 webhook:2 integrity:8 targets:2 history:16 copies:4 managed:4 durable:6 zones:4 payments:2 family:2';
 
 const REQUIRED: readonly Suite[] = [
   {
@@ -108,7 +108,7 @@ const REQUIRED: readonly Suite[] = [
 ];
 
 /** The seconds of one seed. */
-const SEED_SECONDS: Readonly<Record<string, number>> = { raft: 0.15, payments: 3 };
+const SEED_SECONDS: Readonly<Record<string, number>> = { raft: 0.15, payments: 3, family: 5 };
 
 const FIXED_SEEDS = LEVELS.map(
   (level): Suite => ({

@@ -1,6 +1,7 @@
 // The levels of the simulator (docs/testing.md): its own, and those of the features.
 
 import { drawDurableOptions } from './durable/scenario.ts';
+import { drawFamilyOptions } from './family/scenario.ts';
 import type { LevelDefinition } from './feature.ts';
 import { FEATURES } from './features.ts';
 import { drawHistoryOptions } from './history-options.ts';
@@ -86,6 +87,12 @@ const DEFINITIONS: readonly LevelDefinition[] = [
     summary: 'whole nodes with typed workflows, whose programs crash and freeze',
     ciSeeds: 100,
     drawOptions: drawDurableOptions,
+  },
+  {
+    name: 'family',
+    summary: 'whole nodes with typed workflows that have children and continue as new',
+    ciSeeds: 24,
+    drawOptions: drawFamilyOptions,
   },
   {
     name: 'zones',

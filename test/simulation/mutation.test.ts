@@ -61,6 +61,10 @@ describe('variations of the program', () => {
     ];
     await expectToPass('replica', ranges, variation);
   });
+
+  test('storeInParts: also for workflows that have children and continue as new', async () => {
+    await expectToPass('family', [{ first: 2, count: 2 }], 'storeInParts');
+  });
 });
 
 describe('regressions', () => {

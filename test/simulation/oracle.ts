@@ -40,6 +40,8 @@ export type HeldFor = (gid: string) => readonly string[];
 export class Oracle {
   /** Transactions of which some node has lost a record. */
   readonly lostGids = new Set<string>();
+  /** Workflows whose steps are not all in one journal. Their scenario judges their ledger by their plan. */
+  isOfFamily: (gid: string) => boolean = () => false;
   readonly topics = new TopicWatch();
   readonly #workflows = new WorkflowWatch();
   readonly #heldFor: HeldFor;
@@ -127,14 +129,20 @@ export class Oracle {
     const { status } = after.state;
     const type = isDurable(after) ? 'durable' : after.state.type;
     const forced = after.state.forced !== undefined;
-    if (known !== undefined) {
+    const isNextRun = known !== undefined && runOf(after) !== runOf(known.transaction);
+    if (isNextRun) {
+      const isInTurn = runOf(after) === runOf(known.transaction) + 1;
+      require(isInTurn && known.status === 'prepared' && status === 'prepared', 'P3', () =>
+        `entry ${index} starts run ${runOf(after)} of ${gid}, which was ${known.status}`);
+    } else if (known !== undefined) {
       require(mayBecome(type, known.status, status, forced), 'P3', () =>
         `entry ${index} turns ${type} ${gid} from ${known.status} to ${status}`);
       this.#requireRecordKept(index, known.transaction, after);
     } else if (type === 'msg') {
       this.topics.created(after);
     }
-    const transaction = known === undefined ? after : withPayloadsOf(after, known.transaction);
+    const transaction =
+      known === undefined || isNextRun ? after : withPayloadsOf(after, known.transaction);
     this.#transactions.set(gid, { transaction, status, forced });
     if (type === 'workflow') {
       this.#workflows.changed(entry, known?.transaction, after);
@@ -177,15 +185,15 @@ export class Oracle {
   }
 
   #decided(gid: string, status: TransactionStatus, forced: boolean): void {
-    if (status === 'succeed') {
-      this.#count('succeeded', gid);
-      checkSucceeded(this.#ended(gid));
-    } else if (status === 'failed') {
-      this.#count('failed', gid);
-      if (!forced) {
-        checkFailed(this.#ended(gid));
-      }
-    }
+    if (!isFinal(status)) return;
+    this.#count(status === 'succeed' ? 'succeeded' : 'failed', gid);
+    this.#checkEnding(gid, status, forced);
+  }
+
+  #checkEnding(gid: string, status: TransactionStatus, forced: boolean): void {
+    if (this.isOfFamily(gid)) return;
+    if (status === 'succeed') checkSucceeded(this.#ended(gid));
+    else if (!forced) checkFailed(this.#ended(gid));
   }
 
   /** In all, and by type: a run whose mix never comes to anything proves nothing. */
@@ -212,7 +220,8 @@ export class Oracle {
     const known = this.#transactions.get(call.gid);
     require(known !== undefined, 'P2', () => `n${nodeId} calls ${name}, which is not committed`);
     if (known === undefined) return;
-    require(mayCall(call, known.status, known.forced), 'P2', () =>
+    const isAlone = this.isOfFamily(call.gid) && isGivenUp(known.transaction, call.branchId);
+    require(isAlone || mayCall(call, known.status, known.forced), 'P2', () =>
       `n${nodeId} calls ${name}, which is ${known.status}`);
     if (call.type === 'workflow' && !isDurable(known.transaction)) {
       this.#workflows.called(call.gid, caller);
@@ -354,18 +363,25 @@ export class Oracle {
       require(this.#transactions.has(gid) || this.isForgotten(gid), 'P1', () =>
         `${gid} was accepted and is gone`);
     }
-    for (const [gid, known] of this.#transactions) {
-      if (known.status === 'succeed') {
-        checkSucceeded(this.#ended(gid));
-      } else if (!known.forced) {
-        checkFailed(this.#ended(gid));
-      }
-    }
+    for (const [gid, { status, forced }] of this.#transactions)
+      this.#checkEnding(gid, status, forced);
     for (const [gid, effects] of this.#effects) {
       require(this.#transactions.has(gid) || this.isForgotten(gid), 'MONEY', () =>
         `${effects.length} effects of ${gid}, which is nowhere`);
     }
   }
+}
+
+function runOf({ state }: Transaction): number {
+  return state.lineage?.generation ?? 1;
+}
+
+/** Whether the step has failed, or belongs to an earlier run. Then it may be compensated at any time. */
+function isGivenUp({ definition, state }: Transaction, branchId: string): boolean {
+  const row = definition.branches.findIndex(
+    (one) => one.op === 'action' && one.branchId === branchId,
+  );
+  return row < 0 || state.branches[row]?.status === 'failed';
 }
 
 function textOf(payload: Payload | undefined): string {

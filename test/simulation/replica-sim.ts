@@ -16,6 +16,7 @@ import { ClusterOperator, type Operator, type OperatorWorld } from './cluster-op
 import { describeMessage } from './describe-message.ts';
 import { DurableWorkflows } from './durable/scenario.ts';
 import { compareStates } from './equal-states.ts';
+import { Families } from './family/scenario.ts';
 import type { LevelDefinition } from './feature.ts';
 import { FEATURES } from './features.ts';
 import { ManagedOperator } from './managed-operator.ts';
@@ -62,6 +63,7 @@ type ReplicaLevel = Required<Pick<LevelDefinition, 'name' | 'drawOptions'>>;
 const OWN_SCENARIOS: Partial<Record<Level, new (world: ScenarioWorld, random: Prng) => Scenario>> =
   {
     durable: DurableWorkflows,
+    family: Families,
     copies: CopiedQuorum,
     results: SagaResults,
     payments: Payments,
@@ -245,6 +247,7 @@ class ReplicaSimulation {
       oracle: this.#oracle,
       reference: this.#reference,
       promises: this.#promises,
+      mayForceStop: this.options.workload.forceStopProbability > 0,
       note: (nodeId: number, event: string, detail: string) => this.#note(nodeId, event, detail),
       fail: (error: unknown) => this.fail(error),
     };
@@ -291,6 +294,7 @@ class ReplicaSimulation {
       effect: (entry) => {
         this.#note(0, 'effect', `${entry.op} ${entry.gid}/${entry.branchId} ${entry.amount}`);
         this.#guard(() => this.#oracle.effect(entry));
+        for (const scenario of this.#scenarios) scenario.effect?.(entry);
       },
       fail: (error) => this.fail(error),
     });

@@ -13,6 +13,7 @@ export type Level =
   | 'history'
   | 'managed'
   | 'durable'
+  | 'family'
   | 'copies'
   | 'zones'
   | FeatureLevel;

@@ -3,6 +3,7 @@
 import type { AppliedEntry } from '../../src/engine/machine/index.ts';
 import type { EngineFeature } from '../../src/engine/replica/index.ts';
 import type { BranchCall } from '../../src/engine/targets/index.ts';
+import type { LedgerEntry } from './bank.ts';
 import type { Client } from './client.ts';
 import type { Oracle } from './oracle.ts';
 import type { Prng } from './prng.ts';
@@ -22,6 +23,8 @@ export interface ScenarioWorld {
   readonly oracle: Oracle;
   readonly reference: ReferenceState;
   readonly promises: Promises;
+  /** A force stop may cost money, so only some runs have them. */
+  readonly mayForceStop: boolean;
   note(nodeId: number, event: string, detail: string): void;
   fail(error: unknown): void;
 }
@@ -36,6 +39,8 @@ export interface Scenario {
   applied?(entry: AppliedEntry): void;
   /** A node writes a request. */
   called?(host: ReplicaHost, call: BranchCall): void;
+  /** An effect gets past a barrier. */
+  effect?(entry: LedgerEntry): void;
   /** Asked repeatedly when the faults are over: what has still to happen. */
   missing?(): string | undefined;
   /** As `missing`, but asked only when every transaction has ended. */

@@ -3,6 +3,7 @@
 
 import { BORROWING_GUARD_MUTANTS } from './borrowing.ts';
 import { DURABLE_GUARD_MUTANTS } from './durable.ts';
+import { FAMILY_GUARD_MUTANTS } from './family.ts';
 import { KEYED_GUARD_MUTANTS } from './keyed.ts';
 import { SLEEPER_GUARD_MUTANTS } from './sleepers.ts';
 import type { Variation } from './types.ts';
@@ -24,6 +25,7 @@ const SHARES = 'unit/server/listener/fair-shares.test.ts';
 
 export const GUARD_MUTANTS: readonly GuardMutant[] = [
   ...DURABLE_GUARD_MUTANTS,
+  ...FAMILY_GUARD_MUTANTS,
   ...KEYED_GUARD_MUTANTS,
   ...WORKFLOW_OPERATING_MUTANTS,
   ...BORROWING_GUARD_MUTANTS,

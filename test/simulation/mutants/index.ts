@@ -7,6 +7,7 @@ import { FEATURES } from '../features.ts';
 import { CONSENSUS_MUTANTS } from './consensus.ts';
 import { COPY_MUTANTS } from './copies.ts';
 import { DURABLE_MUTANTS } from './durable.ts';
+import { FAMILY_MUTANTS } from './family.ts';
 import { GUARD_MUTANTS } from './guards.ts';
 import { HISTORY_MUTANTS } from './history.ts';
 import { INTEGRITY_MUTANTS } from './integrity.ts';
@@ -39,6 +40,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...TARGET_MUTANTS,
   ...HISTORY_MUTANTS,
   ...DURABLE_MUTANTS,
+  ...FAMILY_MUTANTS,
   ...FEATURES.flatMap(({ mutants }) => mutants),
 ];
 

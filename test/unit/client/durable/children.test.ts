@@ -188,9 +188,11 @@ describe('a child', () => {
       brief,
     );
     await at.cluster.skip('1m');
-    await expect(
-      at.cluster.run(at.cluster.client.workflow(brief, 'g~first').cancel()),
-    ).rejects.toThrow('only a rollback of its parent g');
+    const cancelled = at.cluster.client
+      .workflow(brief, 'g~first')
+      .cancel()
+      .then(() => 'accepted', String);
+    expect(await at.cluster.run(cancelled)).toContain('only a rollback of its parent g');
     await at.cluster.run(handle.result());
     expect(undone(at)).toEqual([]);
   });

@@ -1,0 +1,217 @@
+// Mutants of long workflows: children, continueAsNew, optional steps, cleanups and repeatable signals.
+
+import type { GuardMutant } from './guards.ts';
+import type { Edit, Mutant } from './types.ts';
+
+const CHECKPOINT = 'engine/machine/durable/checkpoint.ts';
+const CHILDREN = 'engine/machine/durable/children.ts';
+const REPORTS = 'engine/machine/durable/child-reports.ts';
+const CONTINUATION = 'engine/machine/durable/continuation.ts';
+const SLOTS = 'engine/machine/durable/signal-slots.ts';
+const JOINS = 'engine/patterns/children.ts';
+const PATTERN = 'engine/patterns/durable.ts';
+const JOURNAL = 'engine/patterns/journal.ts';
+const RUN = 'client/durable/run.ts';
+const FLOW = 'client/durable/flow.ts';
+
+type Change = readonly [file: string, replace: string, by: string];
+
+function editsOf(changes: readonly Change[]): readonly Edit[] {
+  return changes.map(([file, replace, by]) => ({ file, replace, by }));
+}
+
+function mutant(name: string, knownSeed: number, what: string, ...changes: Change[]): Mutant {
+  return { name, level: 'family', what, knownSeed, edits: editsOf(changes) };
+}
+
+export const FAMILY_MUTANTS: readonly Mutant[] = [
+  mutant(
+    'adoptEarlierChild',
+    2,
+    'a later run takes the child of an earlier one for its own',
+    ['client/durable/children.ts', "generation === 1 ? ''", "generation > 0 ? ''"],
+    [
+      CHILDREN,
+      'if (row < firstRow) continue;',
+      'if (row < firstRow || load(context, event.start.gid)) continue;',
+    ],
+  ),
+  mutant('returnedChildStands', 2, 'a rollback lets a child succeed that has returned', [
+    CHILDREN,
+    'wanted ? cancelled(',
+    'wanted && !child.state.lineage?.hasReturned ? cancelled(',
+  ]),
+  mutant('childSucceedsAtReturn', 2, 'a child is final before its parent commits', [
+    CHECKPOINT,
+    'if (state.lineage?.parent === undefined) draft.succeed();',
+    'if (true) draft.succeed();',
+  ]),
+  mutant('parentFailsBeforeChild', 2, 'a rollback goes on while a child is being undone', [
+    CHILDREN,
+    'draft.addDetails(row, { isTold: true });',
+    "draft.addDetails(row, { isTold: true });\n    if (wanted) draft.close(row, 'succeed');",
+  ]),
+  mutant('parentSucceedsBeforeChild', 2, 'a parent succeeds without making its children final', [
+    'engine/machine/durable/draft.ts',
+    ' && !hasOpenJoins(transaction);',
+    ';',
+  ]),
+  mutant('childUndoneOutOfTurn', 2, 'a child that has returned is undone before later steps', [
+    JOINS,
+    '!hasReturned || isItsTurn',
+    'true',
+  ]),
+  mutant('committedChildUnnamed', 2, "a parent's error hides what a child has committed", [
+    REPORTS,
+    "status === 'failed' && leavesSteps(child)",
+    'false',
+  ]),
+  mutant('orphanRunsOn', 5, 'the children of a parent that was stopped by force never end', [
+    REPORTS,
+    'hasEnded && forced !== undefined',
+    'false',
+  ]),
+  mutant('nextRunUndoesChild', 2, 'a rollback cancels the child of an earlier run', [
+    CONTINUATION,
+    '{ ...inherited, isCommitted: true }',
+    '{ ...inherited, wanted: true }',
+  ]),
+  mutant('nextRunForgetsChild', 2, 'continueAsNew drops the children that are not final yet', [
+    CONTINUATION,
+    'return [[row, { ...inherited, isCommitted: true }]];',
+    'return [];',
+  ]),
+  mutant('nextRunForgetsCompensation', 2, 'continueAsNew drops a compensation that is due', [
+    CONTINUATION,
+    'isCompensation(row.op) && progress.wanted',
+    'false',
+  ]),
+  mutant('nextRunForgetsCleanup', 2, 'continueAsNew drops the cleanups', [
+    CONTINUATION,
+    'progress.details?.isCleanup === true',
+    'false',
+  ]),
+  mutant('nextRunLosesSignals', 2, 'continueAsNew drops the signals that no wait has taken', [
+    CONTINUATION,
+    ', ...openSignals(ended)]',
+    ']',
+  ]),
+  mutant('nextRunRepeatsSignal', 2, 'a repeated request gives the next run a signal again', [
+    CONTINUATION,
+    'takenSignals: takenSignalsOf(ended)',
+    'takenSignals: []',
+  ]),
+  mutant('sameBranchIdInNextRun', 2, "a barrier takes a later run's step for a repeat", [
+    RUN,
+    'generation === undefined ? task.name :',
+    'true ? task.name :',
+  ]),
+  mutant('givenUpStepStands', 2, 'an optional step that was given up is never compensated', [
+    'engine/machine/durable/draft.ts',
+    "step?.status === 'failed' &&",
+    "step?.status === 'failed' && !step.details?.isExhausted &&",
+  ]),
+  mutant('signalFillsTwoSlots', 2, 'a repeatable signal is delivered again when its request is', [
+    'engine/machine/durable/signal.ts',
+    'first?.branchId ?? freeSlot(draft, name)',
+    'freeSlot(draft, name)',
+  ]),
+];
+
+function guard(
+  name: string,
+  what: string,
+  [file, testName]: readonly [file: string, testName: string],
+  ...changes: Change[]
+): GuardMutant {
+  const testFile = `unit/client/durable/${file}.test.ts`;
+  return { name, what, testFile, testName, edits: editsOf(changes) };
+}
+
+/** Those that unit tests find (guards.test.ts). */
+export const FAMILY_GUARD_MUTANTS: readonly GuardMutant[] = [
+  guard(
+    'checkpointOfEarlierRun',
+    'late copies of two requests make a workflow continue as new again',
+    ['late-checkpoints', 'charges no month twice'],
+    [CHECKPOINT, 'checkpoint.generation !== stored.state.lineage?.generation', 'false'],
+  ),
+  guard(
+    'runOutlivesGeneration',
+    'a run goes on with its old input in the next generation',
+    ['late-checkpoints', 'gets the lease of the next one'],
+    [RUN, 'this.#view !== undefined && generation !== this.#view.generation', 'false'],
+  ),
+  guard(
+    'cleanupBeforeCompensation',
+    'a cleanup overtakes the compensation that an earlier run has left',
+    ['optional-steps', 'that an earlier run has given up'],
+    [JOURNAL, ' && !isCleanup(row)', ''],
+  ),
+  guard(
+    'adoptStranger',
+    'a child replaces the transaction that has its gid',
+    ['children', 'never adopts a transaction'],
+    [CHILDREN, ' || load(context, gid) !== undefined', ''],
+  ),
+  guard(
+    'cancelReturnedChild',
+    'a child is cancelled although its parent has its result',
+    ['children', 'cannot be cancelled or time out'],
+    [
+      PATTERN,
+      'if (!isRunning(stored.state)) return { result: failure(returnedText(stored)) };',
+      '',
+    ],
+  ),
+  guard(
+    'runningChildAwaitsTurn',
+    'a child goes on paying while its parent is rolled back',
+    ['children', 'is cancelled at once'],
+    [JOINS, '!hasReturned || isItsTurn', 'isItsTurn'],
+  ),
+  guard(
+    'catchFanOut',
+    'a function goes on with half of a fan-out',
+    ['children', 'even inside a catch'],
+    [FLOW, 'if (failure === undefined) throw error;', 'throw error;'],
+  ),
+  guard(
+    'earlierRunsResponseCounts',
+    'the response to a call is recorded on a row of the next run',
+    ['continue-as-new', 'for that of another row'],
+    [JOURNAL, 'generation !== transaction.state.lineage?.generation', 'false'],
+    ['engine/scheduler/branch-call.ts', 'call.generation !== state.lineage?.generation', 'false'],
+  ),
+  guard(
+    'renameHidesBehindOldName',
+    'a renamed step runs again if its old name is still in the code',
+    ['renames', 'although the old name is still in the code'],
+    ['client/durable/lookahead.ts', 'passed.has(row) || isGone(row)', 'isGone(row)'],
+  ),
+  guard(
+    'insertionTakenForRename',
+    'an inserted step whose result the function checks stops the workflow',
+    ['renames', 'must have a certain value'],
+    ['client/durable/lookahead.ts', 'placeholdersOf(workflow, likelyResults)', '[{ risk: {} }]'],
+    ['client/durable/lookahead.ts', 'ahead.isComplete && !isEarlyExit', 'true'],
+  ),
+  guard(
+    'lostWaitSwallowsSignal',
+    'a wait that has lost a race takes the next signal',
+    ['continue-as-new', 'would swallow the next one'],
+    [FLOW, 'if (host.isPending(', 'if (false && host.isPending('],
+  ),
+  guard(
+    'onceOnlySignalTwice',
+    'a signal that arrives once is delivered to two runs',
+    ['continue-as-new', 'is not taken again by the next run'],
+    [SLOTS, 'if (identity !== undefined) taken.push(', 'if (isRepeatable && identity) taken.push('],
+  ),
+  guard(
+    'giveUpSentKey',
+    'an optional step is given up although its key may have been paid',
+    ['optional-steps', 'may have reached the provider'],
+    [CHECKPOINT, 'if (draft.progressOf(row)?.key?.sinceMs !== undefined) continue;', ''],
+  ),
+];
