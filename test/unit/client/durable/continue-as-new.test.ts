@@ -112,12 +112,16 @@ describe('continueAsNew', () => {
   it('does not take the response to a call of an earlier run for that of another row', async () => {
     const at = await world();
     let isUp = false;
+    at.answers.set('/first', status(409));
     at.answers.set('/a', status(409));
     at.answers.set('/b', status(409));
     at.answers.set('/undo-a', () => at.cluster.sleep(2_000).then(() => Response.json({})));
-    at.answers.set('/undo-b', () => new Response('{}', { status: isUp ? 200 : 500 }));
+    // Slower, or the other response would pass for a repeat of its own first attempt.
+    at.answers.set('/undo-b', () => at.cluster.sleep(2_500).then(status(isUp ? 200 : 500)));
     const handle = await started(at, async (flow, count) => {
       if (count === 1) {
+        // It is closed first, so that `b` moves to the row of the call for `a`.
+        await flow.call('first', undoable('first')).catch(() => undefined);
         await flow.call('a', undoable('a')).catch(() => undefined);
         await flow.call('b', undoable('b')).catch(() => undefined);
       }
@@ -131,7 +135,7 @@ describe('continueAsNew', () => {
     const closed = at.cluster.calls.filter(
       (call) => call.op === 'compensate' && call.status === 200,
     );
-    expect(new Set(closed.map(({ branchId }) => branchId))).toEqual(new Set(['a', 'b']));
+    expect(new Set(closed.map(({ branchId }) => branchId))).toEqual(new Set(['first', 'a', 'b']));
   });
 
   it('runs a compensation in code first', async () => {
