@@ -59,7 +59,7 @@ export const DURABLE_MUTANTS: readonly Mutant[] = [
   ]),
   mutant(
     'timeoutBeatsSignal',
-    5,
+    8,
     'a wait times out although its signal was accepted',
     [
       JOURNAL,
