@@ -1,5 +1,5 @@
-// Typed workflows with sleeps, signals and cancellations, while real leaders are killed and frozen,
-// and their workers stop dead. In the end every cent is accounted for.
+// Typed workflows with sleeps, signals, children, later runs and cancellations, while real leaders are
+// killed and frozen, and their workers stop dead. In the end every cent is accounted for.
 
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
@@ -15,14 +15,23 @@ import {
   UnavailableError,
   WorkflowFailedError,
 } from '../../src/client/index.ts';
+import { familyWorkflows } from '../helpers/family-workflow.ts';
 import { LocalCluster, until } from '../helpers/local-cluster.ts';
-import { drawPlan, type Movement, plannedWorkflow } from '../helpers/planned-workflow.ts';
+import {
+  drawPlan,
+  type Movement,
+  plannedWorkflow,
+  type Services,
+} from '../helpers/planned-workflow.ts';
 import { Bank, encodeMovement, type LedgerEntry } from '../simulation/bank.ts';
 import { Prng } from '../simulation/prng.ts';
+import { Families } from './lib/families.ts';
 import { insist } from './lib/insist.ts';
 
 const ACCOUNTS = 10;
 const CLIENTS = 48;
+/** Of the clients. A family is about as much work as ten other workflows. */
+const FAMILY_CLIENTS = 6;
 const ROUNDS = 8;
 
 it('ends every workflow once, with the signals that were accepted', async () => {
@@ -31,13 +40,19 @@ it('ends every workflow once, with the signals that were accepted', async () => 
   await cluster.startAll();
   const random = new Prng('workflows');
   const ledger = new Map<string, LedgerEntry[]>();
-  const bank = new Bank(random, { accounts: ACCOUNTS, refuseProbability: 0.03 }, (entry) =>
-    ledger.set(entry.gid, [...(ledger.get(entry.gid) ?? []), entry]),
-  );
+  const bank = new Bank(random, { accounts: ACCOUNTS, refuseProbability: 0.03 }, (entry) => {
+    // A child's gid begins with that of its parent.
+    const [root = ''] = entry.gid.split('~');
+    ledger.set(root, [...(ledger.get(root) ?? []), entry]);
+  });
   const opening = bank.total;
   const serve = async ({ gid, branchId, op }: Branch, movement: Movement) => {
     await pause(random.exponential(10));
-    return bank.serve({ gid, branchId, op, payload: encodeMovement(movement) }).kind === 'success';
+    const work = { gid, branchId, op, payload: encodeMovement(movement) };
+    if (!branchId.startsWith('close')) return bank.serve(work).kind === 'success';
+    // A cleanup is never refused.
+    if (bank.insert(gid, branchId, op)) bank.move(work);
+    return true;
   };
   async function respond(request: IncomingMessage, response: ServerResponse) {
     const url = request.url ?? '';
@@ -47,28 +62,32 @@ it('ends every workflow once, with the signals that were accepted', async () => 
     }
     const isDone = await serve(branchFromQuery(url), (await json(request)) as Movement);
     // Some responses are lost after the effect.
-    response.writeHead(random.chance(0.03) ? 503 : isDone ? 200 : 409).end();
+    const isLost = url.startsWith('/move/mute') || random.chance(0.03);
+    response.writeHead(isLost ? 503 : isDone ? 200 : 409).end();
   }
   const server = createServer((request, response) => void respond(request, response));
   await once(server.listen(0, '127.0.0.1'), 'listening');
   onTestFinished(() => server.close().closeAllConnections());
   const origin = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-  const workflow = plannedWorkflow({
+  const services: Services = {
     url: `${origin}/move`,
     async move(branch, movement) {
       if (!(await serve(branch, movement))) throw new FailureError();
     },
-  });
+  };
+  const workflow = plannedWorkflow(services);
+  const family = familyWorkflows(services, 4_000);
   const client = new DtmClient({ endpoints: cluster.nodes.map(({ url }) => url) });
   const errors: unknown[] = [];
   const deploy = () =>
     client.worker({
       callback: `${origin}/assent`,
-      workflows: [workflow],
+      workflows: [workflow, ...family],
       verifyCallback: false,
       onError: (error) => error instanceof UnavailableError || errors.push(error),
     });
   let worker = deploy();
+  const families = new Families(client, () => worker, family, ACCOUNTS);
   const ends = { succeeded: 0, failed: 0, cancelled: 0, signals: 0, partial: 0 };
 
   async function live(gid: string, own: Prng) {
@@ -111,8 +130,11 @@ it('ends every workflow once, with the signals that were accepted', async () => 
   let isOver = false;
   const clients = Promise.all(
     Array.from({ length: CLIENTS }, async (_, number) => {
-      for (let at = 0; !isOver; at++)
-        lived.push(await live(`w-${number}-${at}`, random.split(`${number}-${at}`)));
+      for (let at = 0; !isOver; at++) {
+        const [gid, own] = [`w-${number}-${at}`, random.split(`${number}-${at}`)];
+        if (number < FAMILY_CLIENTS) await families.live(gid, own);
+        else lived.push(await live(gid, own));
+      }
     }),
   );
   const progress = () => {
@@ -138,7 +160,8 @@ it('ends every workflow once, with the signals that were accepted', async () => 
   isOver = true;
   await clients;
 
-  console.log(JSON.stringify(ends));
+  const counts = { ...ends, ...families.counts };
+  console.log(JSON.stringify(counts));
   expect(errors).toEqual([]);
   expect(bank.total).toBe(opening);
   for (const { gid, committed, effects } of lived) {
@@ -148,5 +171,6 @@ it('ends every workflow once, with the signals that were accepted', async () => 
       effects === undefined ? [gid, done, done - committed] : [gid, effects, 0],
     );
   }
-  for (const count of Object.values(ends)) expect(count).toBeGreaterThan(0);
+  expect(families.problemsIn(ledger)).toEqual([]);
+  for (const count of Object.values(counts)) expect(count).toBeGreaterThan(0);
 }, 300_000);
