@@ -112,7 +112,9 @@ function drawStage(random: Prng, scale: Scale, depth: number, name: string): Sta
     case 'commit':
     case 'fail':
       return { kind, name };
-    default:
+    case 'transfer':
+    case 'optional':
+    case 'fallback':
       return {
         kind,
         name,
@@ -196,9 +198,9 @@ export function familyWorkflows(services: Services, timeout: number): readonly [
     switch (stage.kind) {
       case 'children':
       case 'fanOut':
-        return await children(flow, stage, seen);
+        return children(flow, stage, seen);
       case 'sleep':
-        return await flow.sleep(stage.name, stage.ms);
+        return flow.sleep(stage.name, stage.ms);
       case 'signal': {
         const { ms } = stage;
         const tick = await (ms === 0
@@ -208,11 +210,13 @@ export function familyWorkflows(services: Services, timeout: number): readonly [
         return;
       }
       case 'commit':
-        return await flow.commit({ allBranches: true });
+        return flow.commit({ allBranches: true });
       case 'fail':
         throw new FailureError('as planned');
-      default:
-        return await transfer(flow, stage, seen);
+      case 'transfer':
+      case 'optional':
+      case 'fallback':
+        return transfer(flow, stage, seen);
     }
   }
 

@@ -134,7 +134,7 @@ export const FAMILY_GUARD_MUTANTS: readonly GuardMutant[] = [
     'checkpointOfEarlierRun',
     'late copies of two requests make a workflow continue as new again',
     ['late-checkpoints', 'charges no month twice'],
-    [CHECKPOINT, 'checkpoint.generation !== stored.state.lineage?.generation', 'false'],
+    [CHECKPOINT, 'generation !== stored.state.lineage?.generation', 'false'],
   ),
   guard(
     'runOutlivesGeneration',

@@ -70,8 +70,7 @@ export function recordCheckpoint(
     if (!mayRun(stored, checkpoint)) return { result: error(OLD_CLIENT) };
     return { result, after: withRun(stored, run, at) };
   }
-  if (leaseHolder(stored) !== run || seq <= (stored.state.lease?.seq ?? 0)) return { result };
-  if (checkpoint.generation !== stored.state.lineage?.generation) return { result };
+  if (isStale(stored, checkpoint)) return { result };
   const draft = new WorkflowDraft(stored, at);
   for (const event of events) {
     const problem = record(draft, event);
@@ -93,6 +92,12 @@ export function recordCheckpoint(
   draft.alignCompensations();
   settleLease(draft, checkpoint, hasNews);
   return { result: success(draft.transaction), after: draft.transaction };
+}
+
+/** CP1, CP5. */
+function isStale(stored: Transaction, { run, seq, generation }: Checkpoint): boolean {
+  if (leaseHolder(stored) !== run || seq <= (stored.state.lease?.seq ?? 0)) return true;
+  return generation !== stored.state.lineage?.generation;
 }
 
 /** An older client would run a later run's steps under the branch ids of the first. */

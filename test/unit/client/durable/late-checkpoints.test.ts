@@ -3,7 +3,7 @@
 
 import { expect, it } from 'vitest';
 import { defineWorkflow, typed } from '../../../../src/client/index.ts';
-import type { MemoryCluster } from '../../../../src/testing/cluster.ts';
+import { MemoryCluster } from '../../../../src/testing/cluster.ts';
 import { connectionReset, type Sent } from '../../../../src/testing/messages.ts';
 import { undoable, world } from './world.ts';
 
@@ -20,7 +20,8 @@ const billing = defineWorkflow({
 /** Calls `afterContinue` when the first run's last checkpoint is recorded, with its requests. */
 async function billed(afterContinue: (requests: readonly Sent[]) => Promise<void>) {
   const at = await world();
-  const { network } = at.cluster as MemoryCluster;
+  if (!(at.cluster instanceof MemoryCluster)) throw new Error('this cluster has no network');
+  const { network } = at.cluster;
   await at.cluster.run(at.deploy(billing).start(billing, 1, { gid: 'g' }));
   await at.cluster.skip('30m');
   const requests: Sent[] = [];
