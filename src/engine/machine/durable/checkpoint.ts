@@ -6,6 +6,8 @@
 //   CP3. Results are appended only by checkpoints: first the run's own, then an operator's, then the
 //        timers that have ended. So their order is the one in which the function saw them.
 //   CP4. A run is not suspended while the journal has something that it has not seen.
+//   CP5. A checkpoint counts only for the generation whose journal it was made from. A late copy of
+//        a request for the lease can give that to an old run, and the names of its steps fit again.
 
 import { backoffMs } from '../../../base/backoff.ts';
 import {
@@ -68,7 +70,7 @@ export function recordCheckpoint(
     if (!mayRun(stored, checkpoint)) return { result: error(OLD_CLIENT) };
     return { result, after: withRun(stored, run, at) };
   }
-  if (leaseHolder(stored) !== run || seq <= (stored.state.lease?.seq ?? 0)) return { result };
+  if (isStale(stored, checkpoint)) return { result };
   const draft = new WorkflowDraft(stored, at);
   for (const event of events) {
     const problem = record(draft, event);
@@ -90,6 +92,12 @@ export function recordCheckpoint(
   draft.alignCompensations();
   settleLease(draft, checkpoint, hasNews);
   return { result: success(draft.transaction), after: draft.transaction };
+}
+
+/** CP1, CP5. */
+function isStale(stored: Transaction, { run, seq, generation }: Checkpoint): boolean {
+  if (leaseHolder(stored) !== run || seq <= (stored.state.lease?.seq ?? 0)) return true;
+  return generation !== stored.state.lineage?.generation;
 }
 
 /** An older client would run a later run's steps under the branch ids of the first. */
