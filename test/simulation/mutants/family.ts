@@ -113,8 +113,8 @@ export const FAMILY_MUTANTS: readonly Mutant[] = [
   ]),
   mutant('signalFillsTwoSlots', 2, 'a repeatable signal is delivered again when its request is', [
     'engine/machine/durable/signal.ts',
-    'first?.branchId ?? freeSlot(draft, name)',
-    'freeSlot(draft, name)',
+    'first?.branchId ?? freeSlot(draft, name, isRescue)',
+    'freeSlot(draft, name, isRescue)',
   ]),
 ];
 

@@ -179,7 +179,7 @@ export function compile({ part: program, continues }: Program, effects: Effects)
 
     const found = { value: await evaluate(program), seen: [...seen], first };
     return continues && first === undefined
-      ? await flow.continueAsNew(JSON.stringify(found))
+      ? await flow.continueAsNew(JSON.stringify(found), { allBranches: true })
       : found;
   }
 
