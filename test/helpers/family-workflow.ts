@@ -15,6 +15,7 @@ import {
 } from '../../src/client/index.ts';
 import type { Prng } from '../simulation/prng.ts';
 import type { Services } from './planned-workflow.ts';
+import { stacklessError } from './stackless-error.ts';
 
 /** `out` takes the amount, and `in` gives it. Without `out`, `optional` and `fallback` skip `in`. */
 export interface Transfer {
@@ -149,7 +150,7 @@ export function familyWorkflows(services: Services, timeout: number): readonly [
     const undo = (branch: Branch) => services.move(branch, out);
     const move = async (branch: Branch) => {
       await undo(branch);
-      if (isMute) throw new Error('no response');
+      if (isMute) throw stacklessError('no response');
     };
     // Its source text is hashed into the state, and each transpiler would give a seed another run.
     move.toString = () => 'move';

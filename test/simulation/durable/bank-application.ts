@@ -2,6 +2,7 @@
 
 import { type Branch, branchFromQuery, FailureError } from '../../../src/client/index.ts';
 import { type Part, plannedWorkflow, type Services } from '../../helpers/planned-workflow.ts';
+import { stacklessError } from '../../helpers/stackless-error.ts';
 import { type Answer, encodeMovement } from '../bank.ts';
 import type { Participants } from '../sim-participants.ts';
 import type { Application } from './program.ts';
@@ -36,7 +37,7 @@ export function bankServices(
     url: BANK,
     async move(branch, movement) {
       const { kind, detail } = await call(branch, encodeMovement(movement));
-      if (kind !== 'success') throw kind === 'failure' ? new FailureError() : new Error(detail);
+      if (kind !== 'success') throw kind === 'failure' ? new FailureError() : stacklessError(detail);
     },
     async send({ url, body }) {
       const { kind, detail } = await call(branchFromQuery(url), body as Uint8Array);
