@@ -116,6 +116,7 @@ async function run(gid: string, isCancelled: boolean): Promise<void> {
       .then(seconds);
   for (let number = 1; number <= KILLS; number += 1) {
     await reach((number * SELLERS) / (KILLS + 1));
+    console.error(`${gid}: ${ledger.effects} effects after ${seconds()} s`);
     await kill(number);
   }
   const lastEffect = reach(isCancelled ? 0 : SELLERS).then(seconds);

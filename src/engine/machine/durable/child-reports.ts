@@ -30,7 +30,7 @@ export function* changesOfRelatives(
   const hasReturned = lineage?.hasReturned !== before?.state.lineage?.hasReturned;
   if (lineage?.parent !== undefined && (hasEnded || hasReturned)) {
     const parent = load(lineage.parent.gid);
-    if (parent !== undefined && !isFinal(parent.state.status))
+    if (parent !== undefined && !isFinal(parent.state.status) && awaits(parent, after))
       yield [parent, withReport(parent, after, timeMs)];
   }
   if (hasEnded && forced !== undefined) yield* orphansOf(after, load);
@@ -48,6 +48,14 @@ function* orphansOf(after: Transaction, load: Load): Generator<Change> {
         { definition, state: { ...state, lineage: { ...state.lineage, isOrphan: true } } },
       ];
   }
+}
+
+function awaits({ definition, state }: Transaction, child: Transaction): boolean {
+  const branchId = child.state.lineage?.parent?.branchId;
+  return definition.branches.some(
+    (one, row) =>
+      one.op === 'join' && one.branchId === branchId && state.branches[row]?.status === 'prepared',
+  );
 }
 
 function withReport(parent: Transaction, child: Transaction, timeMs: number): Transaction {

@@ -149,8 +149,12 @@ export function tellChildren(context: Context, stored: Transaction): void {
     // An operator has discarded it.
     if (child?.state.lineage?.parent?.gid !== stored.state.gid || isFinal(child.state.status))
       draft.close(row, 'succeed');
-    else if (child.state.status === 'prepared')
-      changes.push([child, wanted ? cancelled(context, child, stored) : released(context, child)]);
+    else if (child.state.status === 'prepared') {
+      const after = wanted ? cancelled(context, child, stored) : released(context, child);
+      // This spares the child a report of its own, which would save the parent again.
+      if (after.state.status === 'succeed') draft.close(row, 'succeed');
+      changes.push([child, after]);
+    }
     if (table.hasReadEnough) break;
   }
   // First, because a child that ends changes its parent again.
