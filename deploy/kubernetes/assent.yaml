@@ -564,7 +564,7 @@ metadata:
     app.kubernetes.io/component: record
     app.kubernetes.io/instance: assent
     app.kubernetes.io/name: assent
-  name: assent-record-a33b170e
+  name: assent-record-25b554ce
   namespace: assent
 spec:
   backoffLimit: 20
