@@ -37,7 +37,8 @@ export function bankServices(
     url: BANK,
     async move(branch, movement) {
       const { kind, detail } = await call(branch, encodeMovement(movement));
-      if (kind !== 'success') throw kind === 'failure' ? new FailureError() : stacklessError(detail);
+      if (kind !== 'success')
+        throw kind === 'failure' ? new FailureError() : stacklessError(detail);
     },
     async send({ url, body }) {
       const { kind, detail } = await call(branchFromQuery(url), body as Uint8Array);
