@@ -16,7 +16,9 @@ const texts = z.record(z.string(), z.string());
 const stepName = z
   .string()
   .nullable()
-  .describe('The name of its step, in a saga, a message or a typed workflow.');
+  .describe(
+    'The name of its step, in a saga or a message. In a typed workflow, null means the branch id.',
+  );
 const naming = {
   name: z.string().nullable().describe('The name that its client gave it, or that of a workflow.'),
   labels: texts,

@@ -267,8 +267,10 @@ function stepView(
   const progress = state.branches[row];
   const isKeyed = progress?.key !== undefined;
   const isResult = isDurable({ definition }) && definition.branches[row]?.op === 'action';
+  const name = nameOfStep({ definition, state }, row) ?? null;
+  const isBranchId = isDurable({ definition }) && name === definition.branches[row]?.branchId;
   return {
-    stepName: nameOfStep({ definition, state }, row) ?? null,
+    stepName: isBranchId ? null : name,
     idempotencyKey: isKeyed ? keyTextOf({ definition, state }, row) : undefined,
     inputs: more === undefined ? inputs : { ...inputs, ...more },
     needsResponse: isResult || valuesIn(definition, row, '') !== undefined ? true : undefined,

@@ -50,7 +50,9 @@ function detailOf(rows: readonly Given[], more?: Partial<TransactionState>) {
 }
 
 const statesOf = (...given: Parameters<typeof detailOf>) =>
-  stepLinesOf(detailOf(...given)).map(({ row, state }) => `${row.stepName} ${state}`);
+  stepLinesOf(detailOf(...given)).map(
+    ({ row, state }) => `${row.stepName ?? row.branchId} ${state}`,
+  );
 
 describe('what a workflow is doing', () => {
   const lease = { run: 'a', untilMs: NOW_MS + 1, term: 1 };
@@ -210,7 +212,7 @@ describe('the lines of the console', () => {
       'slow cancelling',
     ]);
     const { steps, children } = standingOf(detailOf(rows, aborting));
-    expect([steps, children].map((some) => some.map(({ stepName }) => stepName))).toEqual([
+    expect([steps, children].map((some) => some.map(({ branchId }) => branchId))).toEqual([
       ['final'],
       ['part'],
     ]);
@@ -250,6 +252,6 @@ describe('the lines of the console', () => {
     };
     const pages = [page(1, 'old', 1), page(2, 'b', null), page(2, 'a', 1), page(2, 'b', null)];
     const { rows } = await withAllRows(async () => pages.shift()!);
-    expect(rows.map(({ stepName }) => stepName)).toEqual(['a', 'b']);
+    expect(rows.map(({ branchId }) => branchId)).toEqual(['a', 'b']);
   });
 });
