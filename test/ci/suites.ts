@@ -86,7 +86,7 @@ const REQUIRED: readonly Suite[] = [
   {
     name: 'mutants',
     lane: 'quick',
-    seconds: 1100,
+    seconds: 650,
     vitest: projects('simulation'),
     files: ['test/simulation/mutation.test.ts'],
     load: 'busy',
