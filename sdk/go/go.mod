@@ -1,0 +1,3 @@
+module assent.example/assent
+
+go 1.24

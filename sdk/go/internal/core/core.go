@@ -1,0 +1,78 @@
+// Package core has what the packages of the SDK share, and what users must not depend on.
+package core
+
+import (
+	"context"
+	"encoding/json"
+	"log/slog"
+	"time"
+)
+
+// Of returns the inside of an *assent.Client. Package assent sets it.
+var Of func(client any) Conn
+
+// A Conn reaches the cluster and the services.
+type Conn interface {
+	// Send fails over between the nodes, and decodes the JSON of a success into reply, unless that is
+	// nil. Its errors match those of package assent.
+	Send(ctx context.Context, request Request, reply any) error
+	// Call makes one attempt. It follows redirects, and adds credentials and the signature.
+	Call(ctx context.Context, call Call) Response
+	// CallTimeout is the default for one attempt. Call does not apply it.
+	CallTimeout() time.Duration
+	// NewID returns a random id, for a gid or a run.
+	NewID() string
+	Logger() *slog.Logger
+}
+
+// A Request goes to the cluster.
+type Request struct {
+	// Route is relative to /api/dtmsvr/, and may have a query.
+	Route string
+	// Body is sent as JSON. Nil makes the request a GET.
+	Body any
+	// AttemptTimeout shortens the client's, unless it is 0.
+	AttemptTimeout time.Duration
+}
+
+// A Call goes to a service.
+type Call struct {
+	Branch Branch
+	Method string
+	URL    string
+	Header map[string]string
+	Body   []byte
+	// Provider says that the service has idempotency keys. It then gets no branch in the query, and
+	// only RefusedBy refuses (docs/protocol.md §15).
+	Provider bool
+	// RefusedBy has statuses, and for a provider also objects, as on the wire.
+	RefusedBy []json.RawMessage
+	// Field is the wire's outcome.field, or nil.
+	Field        json.RawMessage
+	TrustAnyPage bool
+}
+
+// A Verdict is what a response means for a step (docs/protocol.md §4.4).
+type Verdict int
+
+// The zero Verdict is Unknown, so that nothing is decided by accident.
+const (
+	Unknown Verdict = iota
+	Success
+	Failure
+	Ongoing
+)
+
+// A Response is the end of one attempt.
+type Response struct {
+	Verdict Verdict
+	// Status is 0 if nothing was received.
+	Status int
+	// Body is decompressed, and has no credentials.
+	Body string
+	// Detail says why the verdict is Unknown, in the words by which the cluster groups errors.
+	Detail     string
+	RetryAfter time.Duration
+	// NotSent says that the request has provably not left this process.
+	NotSent bool
+}
