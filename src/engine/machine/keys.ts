@@ -126,6 +126,21 @@ export function restoredStartOf(
   return { originMs: origin.timeMs, reachedMs, releasedMs: releasedMsOf(transaction, origin) };
 }
 
+/** `releasedMs`: by the wall clocks. */
+export function withReleaseTime(
+  transaction: Transaction,
+  origin: Origin,
+  releasedMs: number,
+): Transaction {
+  const { definition, state } = transaction;
+  const start = startOf(transaction, origin) ?? {
+    originMs: origin.timeMs,
+    reachedMs: origin.timeMs,
+  };
+  const lineage = { ...state.lineage, restored: { ...start, releasedMs } };
+  return { definition, state: { ...state, lineage } };
+}
+
 function startOf({ state }: Transaction, origin: Origin): RestoredStart | undefined {
   const start = state.lineage?.restored;
   return start?.originMs === origin.timeMs ? start : undefined;

@@ -16,7 +16,10 @@ export interface Lineage {
   readonly isOrphan?: true | undefined;
   /** This is the record of an earlier run of the workflow with that gid. */
   readonly runOf?: string | undefined;
-  /** It began after a restore, as a child or a later run of a workflow from the old cluster. */
+  /**
+   * It began after a restore, as a child or a later run of a workflow from the old cluster. Or it
+   * was released while cluster time was behind the clocks.
+   */
   readonly restored?: RestoredStart | undefined;
 }
 

@@ -221,11 +221,11 @@ function touch(
   stored: Transaction,
   members: JobMembers | undefined,
 ): Job {
-  const { state, timeMs, behindMs } = context;
+  const { state, timeMs, behindMs, clusterVersion } = context;
   const { id: jobId, action, by, reason, countMax } = job;
   const skipped = { ...job, skipped: job.skipped + 1 };
   if (!matches(scopeOf(job), stored, timeMs)) return skipped;
-  const plan = planJob(stored, job, { state, timeMs, behindMs, by, reason, jobId });
+  const plan = planJob(stored, job, { state, timeMs, behindMs, clusterVersion, by, reason, jobId });
   const failed = (message: string): Job => {
     const failure = { jobId, gid: stored.state.gid, message, previous: job.lastFailure };
     const { seq } = JOB_FAILURES.append(state, (next) => ({ seq: next, ...failure }));

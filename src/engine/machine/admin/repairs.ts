@@ -33,14 +33,14 @@ export const repairTransaction = adminCommand({
     context: AdminContext,
     request: RepairRequest & { readonly gid: string; readonly planHash?: string | undefined },
   ): AdminOutcome<RepairReport> {
-    const { state, timeMs, aheadMs, actor, reason, clusterVersion } = context;
+    const { state, timeMs, aheadMs, behindMs, actor, reason, clusterVersion } = context;
     const { gid, action } = request;
     const lack = lackOf(actor, FURTHER_NEEDS[action] ?? 'txn:operate');
     if (lack !== undefined) return refuse('FORBIDDEN', lack);
     const stored = load(context, gid);
     if (stored === undefined)
       return refuse('NO_SUCH_THING', `there is no transaction ${JSON.stringify(gid)}`);
-    const occasion = { state, timeMs, aheadMs, by: actor.name, reason, clusterVersion };
+    const occasion = { state, timeMs, aheadMs, behindMs, by: actor.name, reason, clusterVersion };
     const plan = planRepair(stored, request, occasion);
     if (plan.kind === 'refused') return plan;
     const denial = denialOfPlan(actor, plan);

@@ -8,6 +8,7 @@
 
 import {
   createPatterns,
+  isDurable,
   isOwnCall,
   isSkipped,
   twoPhaseOf,
@@ -17,10 +18,12 @@ import { originOf } from '../../state/index.ts';
 import {
   type BranchOp,
   isFinal,
+  LONG_WORKFLOWS_VERSION,
   type Registration,
   type Transaction,
 } from '../../transaction/index.ts';
 import { decide } from '../advance.ts';
+import { withReleaseTime } from '../keys.ts';
 import { unparked } from '../parking.ts';
 import { isHeld, isUncertain, mayBeUncommitted } from '../uncertain.ts';
 import {
@@ -36,14 +39,25 @@ import {
 } from './plan.ts';
 
 const PATTERNS = createPatterns();
+/** Clocks may differ by this much, and the old cluster has stopped for longer. */
+const LAG_MS_MAX = 2_000;
 
-export function planRelease(stored: Transaction, { state }: Occasion): Plan {
-  const origin = originOf(state);
+export function planRelease(stored: Transaction, occasion: Occasion): Plan {
+  const { timeMs, behindMs = 0, clusterVersion = 0 } = occasion;
+  const origin = originOf(occasion.state);
   if (!isUncertain(origin, stored)) return unchanged(stored, 'it does not wait for a release');
+  // The repair has cluster time, which would hide how far the old cluster can have got (keys.ts).
+  const isLate = origin !== undefined && isDurable(stored) && behindMs > LAG_MS_MAX;
+  if (isLate && clusterVersion < LONG_WORKFLOWS_VERSION)
+    return impossible(
+      'cluster time is behind the clocks, so the age of its idempotency keys would be wrong. Release it when that has caught up, usually within 15 minutes',
+    );
   const { type, status } = stored.state;
   // The majority may have run steps of which the survivor knew nothing when it decided.
   const undoesAll = type === 'saga' && status === 'aborting' && mayBeUncommitted(origin, stored);
-  const { definition, state: released } = unparked(stored);
+  const { definition, state: released } = unparked(
+    isLate ? withReleaseTime(stored, origin, timeMs + behindMs) : stored,
+  );
   const branches = released.branches.map((progress, row) =>
     undoesAll && definition.branches[row]?.op === 'compensate'
       ? { ...progress, wanted: true }

@@ -7,6 +7,7 @@ import {
   holdInherited,
   isUncertain,
   planBulkRelease,
+  planRepair,
   type ReleaseTerms,
   repairTransaction,
 } from '../../../../src/engine/machine/index.ts';
@@ -195,6 +196,42 @@ it('while cluster time lags, as on old copies of the directories, a timer ends b
   node.restore().clocks = { behindMs: 40 * DAY_MS };
   expect(node.run(['ended', 'later'])).toMatchObject({ done: 1, failed: 1 });
   expect(node.needsRelease('ended')).toBe(true);
+});
+
+describe('a single release while cluster time lags', () => {
+  const RELEASE = { gid: 'g', action: 'release' } as const;
+
+  function lagging(sleepDays: number): Restored {
+    const node = new Restored().start('g', [timer('sleep', sleepDays), SUSPEND]).restore();
+    node.endQuarantine('g').clocks = { behindMs: 40 * DAY_MS };
+    return node;
+  }
+
+  it.each([
+    ['has ended by the clocks, so the old cluster may have charged', 30, SENDER.oldCluster],
+    ['outlasts the old cluster, so the charge is the first', 60, SENDER.worker],
+  ])('knows that a sleep %s', (_, sleepDays, sender) => {
+    const node = lagging(sleepDays);
+    propose(node, repairTransaction, RELEASE);
+    node.clocks = {};
+    node.nowMs += 60 * DAY_MS;
+    const charge = { ...STEP, compensation: undefined, provider: { lifetimeMs: DAY_MS } };
+    for (const [seq, events] of [[], [charge]].entries()) {
+      const checkpoint = { run: 'next', seq, known: 99, events };
+      node.operate({ kind: 'changeWorkflow', gid: 'g', change: { checkpoint } });
+    }
+    expect(node.get('g').state.branches.at(-1)?.key?.sender).toBe(sender);
+  });
+
+  it('waits for the cluster time where the lag cannot be stored', () => {
+    const node = lagging(30);
+    node.clusterVersion = LONG_WORKFLOWS_VERSION - 1;
+    const occasion = { ...occasionOf(node), behindMs: DAY_MS, clusterVersion: node.clusterVersion };
+    expect(planRepair(node.get('g'), RELEASE, occasion)).toMatchObject({
+      kind: 'refused',
+      message: expect.stringContaining('cluster time'),
+    });
+  });
 });
 
 it('a child, and a parent whose child is not settled, stay held', () => {
