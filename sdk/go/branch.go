@@ -2,12 +2,30 @@ package assent
 
 import (
 	"context"
+	"net/http"
 
 	"assent.example/assent/internal/core"
 )
 
-// A Branch identifies one call of a transaction. A barrier deduplicates by it.
+// A Branch identifies one call of a transaction, by the strings GID, TransType, BranchID and Op.
+// A barrier deduplicates by it.
 type Branch = core.Branch
 
 // BranchFrom returns the branch of a handler, or of a workflow's step.
 func BranchFrom(ctx context.Context) (*Branch, bool) { return core.BranchFrom(ctx) }
+
+// BranchFromRequest reads the branch from the query of a call. [Handler] does that for you.
+func BranchFromRequest(r *http.Request) (*Branch, error) {
+	query := r.URL.Query()
+	b := Branch{GID: query.Get("gid"), TransType: query.Get("trans_type"), BranchID: query.Get("branch_id"), Op: query.Get("op")}
+	if b.GID == "" || b.TransType == "" || b.BranchID == "" || b.Op == "" {
+		return nil, usagef("the request has no branch: its query needs gid, trans_type, branch_id and op")
+	}
+	return core.Incoming(b), nil
+}
+
+// WithBranch returns a context in which a barrier finds the branch. It is for handlers that do not use
+// [Handler], and for tests.
+func WithBranch(ctx context.Context, branch *Branch) context.Context {
+	return core.WithBranch(ctx, branch)
+}

@@ -3,6 +3,8 @@ package assent
 import (
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 )
 
 // Test for these with [errors.Is].
@@ -14,6 +16,8 @@ var (
 	ErrOngoing = errors.New("assent: ongoing")
 	// ErrRefused says that the transaction's state forbids the request.
 	ErrRefused = errors.New("assent: refused")
+	// ErrRolledBack says that a saga will never succeed. The [Error] has the reason.
+	ErrRolledBack = errors.New("assent: rolled back")
 	// ErrGIDTaken says that the gid belongs to another transaction. The call did nothing.
 	ErrGIDTaken = errors.New("assent: gid taken")
 	// ErrNotFound says that the gid was never used, or that its retention is over.
@@ -38,3 +42,73 @@ type failure struct{ error }
 
 func (f *failure) Is(target error) bool { return target == ErrFailure }
 func (f *failure) Unwrap() error        { return f.error }
+
+// IsFailure reports whether err is a certain business failure. It differs from [errors.Is] if a failure
+// was joined with an error whose outcome is open, as by [errors.Join]: that must not roll anything back.
+func IsFailure(err error) bool {
+	switch e := err.(type) {
+	case *failure:
+		return true
+	case interface{ Unwrap() []error }:
+		isOpen := func(one error) bool {
+			return !IsFailure(one) && (errors.Is(one, ErrOutcomeUnknown) || errors.Is(one, ErrOngoing))
+		}
+		return errors.Is(err, ErrFailure) && !slices.ContainsFunc(e.Unwrap(), isOpen)
+	case interface{ Unwrap() error }:
+		if errors.Is(e.Unwrap(), ErrFailure) {
+			return IsFailure(e.Unwrap())
+		}
+	}
+	return errors.Is(err, ErrFailure)
+}
+
+// An Error is why a request to the cluster did not succeed. It matches one of the errors of this package,
+// or the context's, or none for an unexpected response. It also matches [ErrOutcomeUnknown] if the request
+// may have taken effect. It never matches [ErrFailure].
+type Error struct {
+	// Status is the HTTP status of the last response, or 0.
+	Status int
+	// Code is from the table in docs/errors.md, such as NO_LEADER, or empty.
+	Code    string
+	Message string
+	// Transaction is the one that has the gid, if it was looked up.
+	Transaction *Transaction
+
+	kind    error
+	unknown bool
+}
+
+func (e *Error) Error() string {
+	if e.unknown {
+		return "assent: " + e.Message + " (outcome unknown)"
+	}
+	return "assent: " + e.Message
+}
+
+// Is serves [errors.Is].
+func (e *Error) Is(target error) bool {
+	return target == ErrOutcomeUnknown && e.unknown || e.kind != nil && target == e.kind
+}
+
+func usagef(format string, args ...any) error {
+	return fmt.Errorf("%w: %s", ErrUsage, fmt.Sprintf(format, args...))
+}
+
+// afterEffect marks an error that follows an effect of the same call. The request that failed may have
+// done nothing, but the call has.
+func afterEffect(err error) error {
+	if errors.Is(err, ErrOutcomeUnknown) {
+		return err
+	}
+	if e, ok := err.(*Error); ok {
+		marked := *e
+		marked.unknown = true
+		return &marked
+	}
+	return fmt.Errorf("%w (%w)", err, ErrOutcomeUnknown)
+}
+
+// cut leaves valid UTF-8.
+func cut(text string, bytesMax int) string {
+	return strings.ToValidUTF8(text[:min(len(text), bytesMax)], "")
+}

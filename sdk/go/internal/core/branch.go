@@ -8,17 +8,41 @@ type Branch struct {
 	TransType string
 	BranchID  string
 	Op        string
+
+	// scope is set for the branch of a request, so that all its contexts share one.
+	scope *Scope
+}
+
+// Incoming returns the branch of one request.
+func Incoming(branch Branch) *Branch {
+	branch.scope = new(Scope)
+	return &branch
 }
 
 type branchKey struct{}
 
+type scoped struct {
+	branch *Branch
+	scope  *Scope
+}
+
 // WithBranch starts the scope of one call.
 func WithBranch(ctx context.Context, branch *Branch) context.Context {
-	return context.WithValue(ctx, branchKey{}, branch)
+	scope := branch.scope
+	if scope == nil {
+		scope = new(Scope)
+	}
+	return context.WithValue(ctx, branchKey{}, scoped{branch, scope})
 }
 
 // BranchFrom returns what [WithBranch] has stored.
 func BranchFrom(ctx context.Context) (*Branch, bool) {
-	branch, ok := ctx.Value(branchKey{}).(*Branch)
-	return branch, ok
+	found, ok := ctx.Value(branchKey{}).(scoped)
+	return found.branch, ok
+}
+
+// ScopeFrom returns the scope that [WithBranch] has started, or nil.
+func ScopeFrom(ctx context.Context) *Scope {
+	found, _ := ctx.Value(branchKey{}).(scoped)
+	return found.scope
 }

@@ -47,6 +47,9 @@ type Call struct {
 	Provider bool
 	// RefusedBy has statuses, and for a provider also objects, as on the wire.
 	RefusedBy []json.RawMessage
+	// FirstOnly has the statuses that the code lists, but that the cluster has left out of RefusedBy
+	// because this may be a repeat. They change only the Detail.
+	FirstOnly []int
 	// Field is the wire's outcome.field, or nil.
 	Field        json.RawMessage
 	TrustAnyPage bool

@@ -1,0 +1,66 @@
+package assent
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// dtm's prefix for a branch's response or error.
+const resultHint = "your http/grpc result should be specified as in:"
+
+var (
+	// The codes whose outcome is none (docs/errors.md). A response without one may be a proxy's.
+	notDoneCodes = []string{"RECEIVE_TIMEOUT", "NO_LEADER", "OVERLOADED", "NO_SPACE", "DRAINING", "STARTING", "RECOVERING", "QUARANTINED", "READ_TIMEOUT"}
+	unknownGID   = regexp.MustCompile(`(?s)^no TransGlobal with gid: .* found$`)
+	failureWord  = regexp.MustCompile(`(?:^|:?\s+)FAILURE($| \()`)
+)
+
+// errorOf interprets a response of the cluster that is not 200 (docs/protocol.md §1.2).
+func errorOf(status int, code string, body []byte) *Error {
+	var fields struct{ Message, Detail, Code string }
+	_ = json.Unmarshal(body, &fields) // A proxy's page has none of them.
+	e := &Error{Status: status, Code: cmp.Or(code, fields.Code), Message: fields.Message}
+	switch {
+	case fields.Message == "":
+		e.Message = strings.TrimSuffix(fmt.Sprintf("answered %d: %s", status, cut(string(body), shownBytesMax)), ": ")
+	case fields.Detail == "":
+	case fields.Message == "ONGOING" || strings.HasPrefix(fields.Message, resultHint):
+		e.Message = fields.Detail
+	default:
+		e.Message += " (" + fields.Detail + ")"
+	}
+	switch status {
+	case http.StatusTooEarly:
+		e.kind, e.unknown = ErrOngoing, true
+	case http.StatusConflict:
+		e.kind, e.Message = ErrRefused, failureWord.ReplaceAllString(e.Message, "$1")
+	case http.StatusTooManyRequests:
+		e.kind = ErrUnavailable
+	case http.StatusRequestTimeout, http.StatusServiceUnavailable:
+		e.kind, e.unknown = ErrUnavailable, !slices.Contains(notDoneCodes, e.Code)
+	case http.StatusBadGateway, http.StatusGatewayTimeout:
+		e.kind, e.unknown = ErrUnavailable, true
+	case http.StatusBadRequest, http.StatusRequestEntityTooLarge, http.StatusRequestHeaderFieldsTooLarge:
+		e.kind = ErrInvalidRequest
+	default:
+		switch {
+		// With 404, the code means that there is no such route.
+		case status == http.StatusInternalServerError && (code == "NOT_FOUND" || unknownGID.MatchString(fields.Message)):
+			e.kind = ErrNotFound
+		case e.Code == "INVALID_REQUEST":
+			e.kind = ErrInvalidRequest
+		default:
+			e.unknown = status < 300 || status >= 500
+		}
+	}
+	return e
+}
+
+func malformed(why string) *Error {
+	return &Error{Status: http.StatusOK, Message: "the response is not the cluster's: " + why, unknown: true}
+}

@@ -1,0 +1,11 @@
+package assenttest
+
+import (
+	"os/exec"
+	"syscall"
+)
+
+// endWithParent covers a test binary that times out or is killed, and so runs no cleanup.
+func endWithParent(cmd *exec.Cmd) {
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+}

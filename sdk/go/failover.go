@@ -1,0 +1,156 @@
+package assent
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"net/http"
+	"strings"
+	"time"
+
+	"assent.example/assent/internal/core"
+	"assent.example/assent/internal/exchange"
+)
+
+const (
+	// No attempt starts with less time left: being cut off would only make the outcome unknown.
+	lastAttemptMin = 200 * time.Millisecond
+	// Above the cluster's largest response.
+	clusterResponseBytesMax = 256 << 20
+	shownBytesMax           = 300
+)
+
+func (c conn) Send(ctx context.Context, request core.Request, reply any) error {
+	method := http.MethodPost
+	if request.Body == nil {
+		method = http.MethodGet
+	}
+	return c.send(ctx, method, request, reply)
+}
+
+// A miss is the last error of an endpoint.
+type miss struct {
+	*Error
+	took time.Duration
+}
+
+// send goes to the next endpoint if one does not respond. A response about the transaction is never
+// retried. Once an attempt may have taken effect, no later one can prove that the request did not.
+func (c *Client) send(ctx context.Context, method string, request core.Request, reply any) error {
+	var body []byte
+	if request.Body != nil {
+		var err error
+		if body, err = core.Marshal(request.Body); err != nil {
+			return usagef("the request cannot be sent as JSON: %v", err)
+		}
+	}
+	started := time.Now()
+	giveUp := started.Add(c.options.TotalTimeout)
+	count := len(c.endpoints)
+	misses := make([]miss, count)
+	unknown := false
+	for tried := 1; ctx.Err() == nil; tried++ {
+		at, asked := int(c.current.Load()), time.Now()
+		timeout := min(c.options.AttemptTimeout, cmp.Or(request.AttemptTimeout, c.options.AttemptTimeout), time.Until(giveUp))
+		err := c.attempt(ctx, timeout, method, c.endpoints[at]+"/"+request.Route, body, reply)
+		if err == nil {
+			return nil
+		}
+		unknown = unknown || err.unknown
+		if err.kind != ErrUnavailable {
+			err.unknown = unknown
+			return err
+		}
+		// A response says more than a later connection error.
+		if err.Status != 0 {
+			misses[at] = miss{err, time.Since(asked)}
+		} else if misses[at].Error == nil || misses[at].Status == 0 {
+			misses[at] = miss{Error: err}
+		}
+		// A caller whose deadline is shorter than an attempt must still get away from a silent node.
+		if ctx.Err() != context.Canceled {
+			// Concurrent failures at one endpoint advance only once.
+			c.current.CompareAndSwap(int64(at), int64((at+1)%count))
+		}
+		var pause time.Duration
+		if tried%count == 0 {
+			pause = c.backoff(tried / count)
+		}
+		// A node without a leader waits for one before it responds, so a shorter attempt would be cut off.
+		if ctx.Err() == nil && time.Until(giveUp) <= pause+max(lastAttemptMin, misses[c.current.Load()].took) {
+			message := fmt.Sprintf("no endpoint responded in %d attempts and %v", tried, time.Since(started).Round(time.Millisecond))
+			return &Error{Status: err.Status, Code: err.Code, Message: message + c.describe(misses), kind: ErrUnavailable, unknown: unknown}
+		}
+		sleep(ctx, pause)
+	}
+	// Not the context's cause, which may be a business failure.
+	return &Error{Message: ctx.Err().Error() + c.describe(misses), kind: ctx.Err(), unknown: unknown}
+}
+
+// attempt returns an error of the kind ErrUnavailable if another endpoint may succeed.
+func (c *Client) attempt(ctx context.Context, timeout time.Duration, method, address string, body []byte, reply any) *Error {
+	u, ok := exchange.ParseURL(nil, address)
+	if !ok {
+		return &Error{Message: "the route is invalid", kind: ErrUsage}
+	}
+	header := http.Header{}
+	maps.Copy(header, c.options.Header)
+	if c.token != nil {
+		header.Set("Authorization", "Bearer "+c.token.Get())
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	response, lost := exchange.Do(ctx, c.cluster, exchange.Request{Method: method, URL: u, Header: header, Body: body, BytesMax: clusterResponseBytesMax})
+	switch {
+	case lost != nil:
+		return &Error{Message: lost.Reason, kind: ErrUnavailable, unknown: !lost.NotSent}
+	case response.Unreadable:
+		return &Error{Message: "the response is too large or cannot be decompressed", kind: ErrUnavailable, unknown: true}
+	case response.Status != http.StatusOK:
+		err := errorOf(response.Status, response.Header.Get("Assent-Code"), response.Body)
+		err.unknown = err.unknown || response.Repeated
+		return err
+	}
+	// Any server can return 200.
+	if reply == nil {
+		reply = &struct{}{}
+	}
+	if !bytes.HasPrefix(bytes.TrimSpace(response.Body), []byte("{")) {
+		return malformed("it is no JSON object: " + cut(string(response.Body), shownBytesMax))
+	}
+	if err := json.Unmarshal(response.Body, reply); err != nil {
+		return malformed(err.Error())
+	}
+	return nil
+}
+
+// backoff has equal jitter, so that clients do not retry in lockstep.
+func (c *Client) backoff(round int) time.Duration {
+	full := min(c.options.Backoff, c.options.BackoffMax)
+	for ; round > 1 && full < c.options.BackoffMax; round-- {
+		full = min(2*full, c.options.BackoffMax)
+	}
+	return full/2 + rand.N(full/2+1)
+}
+
+func (c *Client) describe(misses []miss) string {
+	var text strings.Builder
+	for at, last := range misses {
+		if last.Error != nil {
+			fmt.Fprintf(&text, "; %s: %s", strings.TrimSuffix(c.endpoints[at], apiPrefix), cut(last.Message, shownBytesMax))
+		}
+	}
+	return text.String()
+}
+
+// sleep ends early with the context.
+func sleep(ctx context.Context, duration time.Duration) {
+	select {
+	case <-time.After(duration):
+	case <-ctx.Done():
+	}
+}

@@ -1,0 +1,121 @@
+package core
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+)
+
+// A Scope follows the barrier calls and tries that a user's function starts. Otherwise a goroutine that
+// nobody waits for would let a transaction succeed while a part of it has failed, or has not run.
+//
+// Its errors describe a misuse. The caller adds assent.ErrUsage.
+type Scope struct {
+	mu        sync.Mutex
+	running   sync.WaitGroup
+	open      int
+	ended     bool
+	failedTry error
+	tries     int
+	// barriers has the numbers that are running or have committed.
+	barriers map[int]bool
+	local    Local
+}
+
+// Local is what a message's sender needs to know about its barrier calls.
+type Local struct {
+	// Committed is about the first barrier, which is the one that a check-back reads.
+	Committed bool
+	// CheckBack asks the database of the first barrier. It is nil if that was never called.
+	CheckBack func(context.Context) error
+	// HasOthers says that there were further transactions, whose effects stand.
+	HasOthers bool
+}
+
+var errEnded = errors.New("the function that this call belongs to has returned")
+
+// StartBarrier claims a barrier number. A call that does not commit gives it back, so that its retry
+// is deduplicated against a redelivery.
+func (s *Scope) StartBarrier(number int, checkBack func(context.Context) error) (end func(committed bool), err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.ended {
+		return nil, errEnded
+	}
+	if s.barriers[number] {
+		return nil, fmt.Errorf("barrier %d of this branch is already used: give each further transaction a number with barrier.Nth", number)
+	}
+	if s.barriers == nil {
+		s.barriers = map[int]bool{}
+	}
+	s.barriers[number] = true
+	if number == 1 {
+		s.local.CheckBack = checkBack
+	} else {
+		s.local.HasOthers = true
+	}
+	s.enter()
+	return func(committed bool) {
+		s.leave(func() {
+			s.barriers[number] = committed
+			s.local.Committed = s.local.Committed || committed && number == 1
+		})
+	}, nil
+}
+
+// StartTry numbers a TCC branch, from 1.
+func (s *Scope) StartTry() (number int, end func(error), err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.ended {
+		return 0, nil, errEnded
+	}
+	s.tries++
+	s.enter()
+	return s.tries, func(err error) {
+		s.leave(func() {
+			if s.failedTry == nil {
+				s.failedTry = err
+			}
+		})
+	}, nil
+}
+
+func (s *Scope) enter() {
+	s.open++
+	s.running.Add(1)
+}
+
+func (s *Scope) leave(record func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	record()
+	s.open--
+	s.running.Done()
+}
+
+// End refuses further calls, and waits for the running ones. It returns why the function must not count
+// as a success, or nil.
+func (s *Scope) End() error {
+	s.mu.Lock()
+	s.ended = true
+	wasOpen := s.open > 0
+	s.mu.Unlock()
+	s.running.Wait()
+	switch {
+	case wasOpen:
+		return errors.New("the function returned while a barrier call or a try was still running")
+	case s.failedTry != nil:
+		// Not wrapped: it may be a failure.
+		return fmt.Errorf("the function returned no error although a try had failed: %v", s.failedTry)
+	}
+	return nil
+}
+
+// Local is final after [Scope.End].
+func (s *Scope) Local() Local {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.local
+}

@@ -1,0 +1,139 @@
+package verdict
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"assent.example/assent/internal/core"
+)
+
+// A Rule has the options of a step that change what a response means.
+type Rule struct {
+	provider     bool
+	trustAnyPage bool
+	refusedBy    []refusal
+	firstOnly    []int
+	field        *field
+}
+
+type refusal struct {
+	Status int
+	Path   *string
+	Values []any
+	Except []any
+	// isBare says that it was given as a number.
+	isBare bool
+}
+
+type field struct {
+	Path                      string
+	Success, Failure, Ongoing []any
+}
+
+// RuleOf parses the rule of a call.
+func RuleOf(call core.Call) (Rule, error) {
+	rule := Rule{provider: call.Provider, trustAnyPage: call.TrustAnyPage, firstOnly: call.FirstOnly}
+	for _, raw := range call.RefusedBy {
+		var one refusal
+		if one.isBare = json.Unmarshal(raw, &one.Status) == nil; !one.isBare {
+			if err := json.Unmarshal(raw, &one); err != nil {
+				return Rule{}, fmt.Errorf("refused_by is invalid: %w", err)
+			}
+		}
+		rule.refusedBy = append(rule.refusedBy, one)
+	}
+	if len(call.Field) > 0 {
+		if err := json.Unmarshal(call.Field, &rule.field); err != nil {
+			return Rule{}, fmt.Errorf("outcome.field is invalid: %w", err)
+		}
+	}
+	return rule, nil
+}
+
+// ForRepeat drops the statuses with which a provider may also answer the repeat of a success.
+func (r Rule) ForRepeat() Rule {
+	if !r.provider {
+		return r
+	}
+	repeat := r
+	repeat.refusedBy, repeat.firstOnly = nil, slices.Clone(r.firstOnly)
+	for _, one := range r.refusedBy {
+		if one.isBare && (one.Status == 400 || one.Status == 403 || one.Status == 422) {
+			repeat.firstOnly = append(repeat.firstOnly, one.Status)
+		} else {
+			repeat.refusedBy = append(repeat.refusedBy, one)
+		}
+	}
+	return repeat
+}
+
+func (r Rule) refusesOnlyFirst(status int) bool { return slices.Contains(r.firstOnly, status) }
+
+func (r Rule) refuses(status int, body string) bool {
+	return slices.ContainsFunc(r.refusedBy, func(one refusal) bool {
+		if one.Status != status || one.Path == nil {
+			return one.Status == status
+		}
+		value, ok := valueAt(body, *one.Path)
+		if one.Except == nil {
+			return ok && slices.Contains(one.Values, value)
+		}
+		isExcepted := func(other any) bool { return textOf(other) == textOf(value) }
+		return ok && value != nil && !slices.ContainsFunc(one.Except, isExcepted)
+	})
+}
+
+func (f *field) verdict(body string) core.Verdict {
+	switch value, ok := valueAt(body, f.Path); {
+	case !ok:
+		return core.Unknown
+	case slices.Contains(f.Success, value):
+		return core.Success
+	case slices.Contains(f.Failure, value):
+		return core.Failure
+	case slices.Contains(f.Ongoing, value):
+		return core.Ongoing
+	}
+	return core.Unknown
+}
+
+var pointerEscapes = strings.NewReplacer("~1", "/", "~0", "~")
+
+// valueAt returns the scalar or null at a JSON Pointer.
+func valueAt(body, pointer string) (any, bool) {
+	raw := json.RawMessage(body)
+	for _, token := range strings.Split(pointer, "/")[1:] {
+		key := pointerEscapes.Replace(token)
+		var object map[string]json.RawMessage
+		var list []json.RawMessage
+		if json.Unmarshal(raw, &object) == nil {
+			raw = object[key]
+			continue
+		}
+		at, _ := strconv.Atoi(key)
+		if json.Unmarshal(raw, &list) != nil || strconv.Itoa(at) != key || at < 0 || at >= len(list) {
+			return nil, false
+		}
+		raw = list[at]
+	}
+	var value any
+	err := json.Unmarshal(raw, &value)
+	switch value.(type) {
+	case map[string]any, []any:
+		return nil, false
+	}
+	return value, err == nil
+}
+
+func textOf(value any) string {
+	switch value := value.(type) {
+	case nil:
+		return "null"
+	case float64:
+		return strconv.FormatFloat(value, 'f', -1, 64)
+	}
+	return fmt.Sprint(value)
+}

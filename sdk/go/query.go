@@ -1,0 +1,142 @@
+package assent
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/url"
+	"regexp"
+	"slices"
+	"time"
+
+	"assent.example/assent/internal/core"
+)
+
+// A Status is the state of a transaction or a branch.
+type Status string
+
+// Only the last two are final.
+const (
+	StatusPrepared  Status = "prepared"
+	StatusSubmitted Status = "submitted"
+	StatusAborting  Status = "aborting"
+	StatusSucceeded Status = "succeed"
+	// StatusFailed means rolled back, except for what is in [Transaction.NotUndone].
+	StatusFailed Status = "failed"
+)
+
+var statusTexts = map[Status]string{
+	StatusPrepared:  "is prepared",
+	StatusSubmitted: "is running",
+	StatusAborting:  "is being rolled back",
+	StatusSucceeded: "has succeeded",
+	StatusFailed:    "was rolled back",
+}
+
+// A Transaction is the cluster's record of a gid.
+type Transaction struct {
+	GID string `json:"gid"`
+	// Type is saga, tcc, msg, xa or workflow.
+	Type           string            `json:"trans_type"`
+	Status         Status            `json:"status"`
+	Name           string            `json:"name"`
+	Labels         map[string]string `json:"labels"`
+	CreateTime     time.Time         `json:"create_time"`
+	RollbackReason string            `json:"rollback_reason"`
+	// WaitingFor says what must happen next.
+	WaitingFor string `json:"waiting_for"`
+	// LastError is that of the branch that blocks the transaction, or that caused its rollback.
+	LastError string `json:"last_error"`
+	// NotUndone has, after a forced stop, the branches that may have taken effect and were not compensated.
+	NotUndone []string `json:"not_undone"`
+	// Branches are in the order of their creation.
+	Branches []BranchRecord `json:"branches"`
+}
+
+// A BranchRecord is one op of a branch, such as a step's action.
+type BranchRecord struct {
+	BranchID string `json:"branch_id"`
+	Op       string `json:"op"`
+	// Name is that of the step.
+	Name   string `json:"name"`
+	URL    string `json:"url"`
+	Status Status `json:"status"`
+	// Payload is nil if it is too large for the response.
+	Payload []byte `json:"bin_data"`
+	// Committed says that a commit point has made this step of a workflow final.
+	Committed       bool      `json:"committed"`
+	AttemptCount    int       `json:"attempt_count"`
+	LastError       string    `json:"last_error"`
+	NextAttemptTime time.Time `json:"next_attempt_time"`
+	// ResponseStatus and ResponseBody are of the response with which it failed. The body is cut after
+	// 1 KiB, and is empty without the permission to read payloads.
+	ResponseStatus int    `json:"response_status"`
+	ResponseBody   string `json:"response_body"`
+}
+
+// docs/protocol.md §5.12.
+var refusingURL = regexp.MustCompile(`^url:(\S*) return failed:`)
+
+// Refusal returns the action whose service made a saga roll back. It is nil if none has refused, as after
+// a timeout.
+func (t *Transaction) Refusal() *BranchRecord {
+	// Several steps of a concurrent saga can refuse. The reason names the one that decided.
+	deciding := refusingURL.FindStringSubmatch(t.RollbackReason)
+	var first *BranchRecord
+	for at := range t.Branches {
+		branch := &t.Branches[at]
+		if branch.Op != "action" || branch.Status != StatusFailed {
+			continue
+		}
+		if deciding != nil && branch.URL == deciding[1] {
+			return branch
+		}
+		if first == nil {
+			first = branch
+		}
+	}
+	return first
+}
+
+// Query returns the record of a gid, or [ErrNotFound].
+func (c *Client) Query(ctx context.Context, gid string) (*Transaction, error) {
+	if err := checkGID(gid); err != nil {
+		return nil, err
+	}
+	found, err := c.query(ctx, gid)
+	if err != nil {
+		return nil, err
+	}
+	return &found.Transaction, nil
+}
+
+// A record also has the work of a transaction, unless that is too large for the response.
+type record struct {
+	Transaction
+	Steps    []map[string]json.RawMessage `json:"steps"`
+	Payloads []string                     `json:"payloads"`
+	Omitted  []string                     `json:"omitted"`
+}
+
+func (c *Client) query(ctx context.Context, gid string) (*record, error) {
+	var reply struct {
+		Transaction json.RawMessage
+		Branches    []BranchRecord
+	}
+	if err := c.send(ctx, http.MethodGet, core.Request{Route: "query?gid=" + url.QueryEscape(gid)}, &reply); err != nil {
+		return nil, err
+	}
+	if string(reply.Transaction) == "null" {
+		return nil, &Error{Status: http.StatusOK, Message: fmt.Sprintf("there is no transaction with the gid %q", gid), kind: ErrNotFound}
+	}
+	var found record
+	if json.Unmarshal(reply.Transaction, &found) != nil || statusTexts[found.Status] == "" {
+		return nil, malformed("it has no transaction")
+	}
+	found.Branches = reply.Branches
+	if slices.Contains(found.Omitted, "not_undone") {
+		found.NotUndone = []string{"more branches than the response has room for"}
+	}
+	return &found, nil
+}
