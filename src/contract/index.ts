@@ -22,6 +22,7 @@ import { TRANSACTION_ENDPOINTS } from './transactions.ts';
 import { WEBHOOK_ENDPOINTS } from './webhooks.ts';
 
 export type { LogLevel, LogModule } from './debugging.ts';
+export { DEV_ENDPOINTS } from './dev.ts';
 export type { Endpoint, Permission } from './endpoint.ts';
 
 export const ENDPOINTS = {

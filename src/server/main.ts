@@ -79,9 +79,9 @@ async function run(loaded: LoadedConfig): Promise<void> {
 
 async function dev(line: CommandLine & { kind: 'dev' }): Promise<void> {
   const { devDefaults, runDevNode } = await import('./node/dev.ts');
-  const sources = { ...line, defaults: devDefaults() };
+  const sources = { ...line, defaults: devDefaults(line) };
   if (line.onlyPrints) print(readConfig(sources));
-  else await runDevNode(readRunConfig(sources));
+  else await runDevNode(readRunConfig(sources), line);
 }
 
 async function format(line: CommandLine & { kind: 'format' }): Promise<void> {

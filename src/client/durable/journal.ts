@@ -5,7 +5,7 @@ import type { JournalRow, RunView, WorkflowView } from './wire.ts';
 export type Result = Pick<JournalRow, 'name' | 'status' | 'data'>;
 
 export type JournalView = Pick<WorkflowView, 'status' | 'generation'> & {
-  readonly run?: Pick<RunView, 'journal' | 'late_signals' | 'start_ms' | 'cleanups'>;
+  readonly run?: Pick<RunView, 'journal' | 'late_signals' | 'start_ms' | 'now_ms' | 'cleanups'>;
 };
 
 export class Journal {
@@ -32,6 +32,7 @@ export class Journal {
     this.isRollingBack = status !== 'prepared';
     this.generation = generation;
     this.startMs ??= run?.start_ms;
+    this.latestMs = Math.max(this.latestMs, run?.now_ms ?? 0);
     this.lateSignals = new Set(run?.late_signals);
     for (const name of run?.cleanups ?? []) this.cleanups.add(name);
     for (const row of run?.journal ?? []) {

@@ -156,6 +156,8 @@ export interface RunView {
   readonly lease_ms: number;
   readonly input?: string;
   readonly start_ms?: number;
+  /** The time of a node on which a test has skipped some. */
+  readonly now_ms?: number;
   /** The names of those on record. */
   readonly cleanups?: readonly string[];
   readonly rows: number;

@@ -1,7 +1,7 @@
 // Looks up the access rule of a route by the name that its server gives it.
 
 import type { RouteRule } from '../listener/access-control.ts';
-import { RULES, type Rule } from './table.ts';
+import { DEV_RULES, RULES, type Rule } from './table.ts';
 
 /** dtm changes things by GET, too. */
 const CHANGING: readonly unknown[] = ['txn:operate', 'topic:write'] satisfies Rule['needs'][];
@@ -18,7 +18,7 @@ export const NO_ROUTE: RouteRule = {
 const keyOf = (name: string): string => name.replace(/\{\w+\}|:\w+/g, '{}');
 
 const BY_KEY: ReadonlyMap<string, RouteRule> = new Map(
-  Object.entries(RULES).map(([name, { needs, isOpen }]) => {
+  Object.entries({ ...RULES, ...DEV_RULES }).map(([name, { needs, isOpen }]) => {
     const isV1 = name.includes(' /v1/');
     const isChange = !name.startsWith('GET ') || (!isV1 && CHANGING.includes(needs));
     return [keyOf(name), { name, needs, isOpen, isV1, isChange }];

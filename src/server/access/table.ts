@@ -1,7 +1,7 @@
 // The permission that each route requires, in every protocol. A route that is missing here is
 // denied to all. The rules of /v1 come from the contract.
 
-import { ENDPOINTS, type Endpoint, type Permission } from '../../contract/index.ts';
+import { DEV_ENDPOINTS, ENDPOINTS, type Endpoint, type Permission } from '../../contract/index.ts';
 
 export interface Rule {
   /** `probe` bypasses address lists and rate limits: a refused probe restarts a healthy node. */
@@ -14,12 +14,14 @@ const closed = (needs: Rule['needs']): Rule => ({ needs, isOpen: false });
 const open = (needs: Permission): Rule => ({ needs, isOpen: true });
 const PROBE = closed('probe');
 
-const V1 = Object.fromEntries(
-  Object.entries<Endpoint>(ENDPOINTS).map(([name, { needs, isOpen = false }]) => [
-    name,
-    { needs, isOpen },
-  ]),
-);
+function rulesOf(endpoints: Readonly<Record<string, Endpoint>>): Readonly<Record<string, Rule>> {
+  return Object.fromEntries(
+    Object.entries(endpoints).map(([name, { needs, isOpen = false }]) => [name, { needs, isOpen }]),
+  );
+}
+
+/** Of the routes that only a node with --time-skipping has. */
+export const DEV_RULES = rulesOf(DEV_ENDPOINTS);
 
 /** The console's paths. Its files hold no data, and a browser needs them to log in. */
 export const CONSOLE_PAGES = [
@@ -42,7 +44,7 @@ export const CONSOLE_PAGES = [
 ] as const;
 
 export const RULES: Readonly<Record<string, Rule>> = {
-  ...V1,
+  ...rulesOf(ENDPOINTS),
 
   ...Object.fromEntries(CONSOLE_PAGES.map((path) => [`GET ${path}`, closed('nothing')])),
   'GET /assets/{name}': closed('nothing'),

@@ -64,38 +64,43 @@ export function v1Routes(
     ...ofFeatures,
   ];
   return (Object.keys(ENDPOINTS) as EndpointName[]).flatMap((name): Route | [] => {
-    const [method, path] = name.split(' ') as [Method, string];
+    const [, path = ''] = name.split(' ');
     if (removedPaths.some((prefix) => path.startsWith(prefix))) return [];
     const [handle, second] = groups.flatMap<Handler>((group) => group[name] ?? []);
     if (handle === undefined) throw new Error(`${name} has no handler`);
     if (second !== undefined) throw new Error(`${name} has two handlers`);
-    const { stream, isProbe = false }: Endpoint = ENDPOINTS[name];
-    return {
-      method,
-      path: path.replace(/\{\w+\}/, ':segment'),
-      api: path.split('/')[2] ?? '',
-      // Operators are needed most when a node is overloaded.
-      priority: 'progress',
-      standalone: isProbe,
-      isProbe,
-      handle: async (request) => {
-        const call = new Call(parts, request);
-        const { headers } = call;
-        try {
-          const input = checkedInput(name, ENDPOINTS[name], request);
-          const value = await handle(input as never, call);
-          return stream === undefined
-            ? { ...heldAnswer(value), headers }
-            : streamAnswer(stream, value as Stream);
-        } catch (error) {
-          if (error instanceof InvalidRequestError)
-            return errorAnswer('BAD_REQUEST', error.message);
-          if (error instanceof ApiError) return { ...refusal(error), headers };
-          throw error;
-        }
-      },
-    };
+    return v1Route(parts, name, ENDPOINTS[name], handle);
   });
+}
+
+/** `name`: the method and the path. */
+export function v1Route(parts: V1Parts, name: string, endpoint: Endpoint, handle: Handler): Route {
+  const [method, path] = name.split(' ') as [Method, string];
+  const { stream, isProbe = false } = endpoint;
+  return {
+    method,
+    path: path.replace(/\{\w+\}/, ':segment'),
+    api: path.split('/')[2] ?? '',
+    // Operators are needed most when a node is overloaded.
+    priority: 'progress',
+    standalone: isProbe,
+    isProbe,
+    handle: async (request) => {
+      const call = new Call(parts, request);
+      const { headers } = call;
+      try {
+        const input = checkedInput(name, endpoint, request);
+        const value = await handle(input as never, call);
+        return stream === undefined
+          ? { ...heldAnswer(value), headers }
+          : streamAnswer(stream, value as Stream);
+      } catch (error) {
+        if (error instanceof InvalidRequestError) return errorAnswer('BAD_REQUEST', error.message);
+        if (error instanceof ApiError) return { ...refusal(error), headers };
+        throw error;
+      }
+    },
+  };
 }
 
 function refusal({ code, message, details, retryAfterMs: wantedMs }: ApiError): Answer {

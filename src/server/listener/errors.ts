@@ -229,6 +229,14 @@ export const ERROR_CODES = {
     meaning:
       'The change timed out, and may be partly applied. The message says what it waits for. Repeat the request to continue.',
   },
+  NOT_SETTLED: {
+    http: 422,
+    grpc: 3,
+    retryable: false,
+    outcome: 'unknown',
+    meaning:
+      'A node with --time-skipping has skipped only `skippedMs` before the timeout. The message says what it waited for.',
+  },
   INTERNAL: {
     http: 500,
     grpc: 13,

@@ -25,7 +25,11 @@ export type CommandLine =
   | ({ readonly kind: 'data'; readonly command: DataCommand } & ConfigArguments)
   | { readonly kind: 'help' | 'version' }
   | ({ readonly kind: 'run' | 'printConfig' } & ConfigArguments)
-  | ({ readonly kind: 'dev'; readonly onlyPrints: boolean } & ConfigArguments)
+  | ({
+      readonly kind: 'dev';
+      readonly onlyPrints: boolean;
+      readonly skipsTime?: true;
+    } & ConfigArguments)
   | ({ readonly kind: 'format'; readonly identity: FormatIdentity } & ConfigArguments);
 
 interface ConfigArguments {
@@ -40,6 +44,7 @@ Runs one node of a cluster.
 
       --dev              run a single node for development, on loopback and without configuration.
                          Its data is deleted at the end, unless --node.dataDir names a folder
+      --time-skipping    with --dev: let tests skip time, by POST /v1/dev/time. Its data cannot be used again
   -c, --config FILE      read settings from this YAML file (see docs/configuration.md)
       --SECTION.KEY V    set one setting, such as --node.id 2 or --listen.httpPort 36799
   -d                     log everything (the same as --logging.level debug)
@@ -89,6 +94,7 @@ const SWITCHES: ReadonlySet<string> = new Set([
   '--print-config',
   '--format',
   '--dev',
+  '--time-skipping',
   '-d',
   '-r',
 ]);
@@ -208,6 +214,9 @@ export function parseCommandLine(words: readonly string[]): CommandLine {
   if (switches.has('-d')) values.set('logging.level', 'debug');
   if (switches.has('-r')) values.set(RESET_FLAG, 'true');
   const configured = { file, flags: values };
+  const skipsTime = switches.has('--time-skipping');
+  if (skipsTime && !switches.has('--dev'))
+    throw new ConfigError(['--time-skipping is only for tests, and needs --dev']);
   if (switches.has('--format')) {
     if (switches.has('--dev')) throw new ConfigError(['--dev formats by itself; omit --format']);
     return { kind: 'format', identity: formatIdentity(clusterId, voters), ...configured };
@@ -216,7 +225,8 @@ export function parseCommandLine(words: readonly string[]): CommandLine {
     throw new ConfigError(['--cluster-id and --voters belong to --format']);
   }
   const onlyPrints = switches.has('--print-config');
-  if (switches.has('--dev')) return { kind: 'dev', onlyPrints, ...configured };
+  if (switches.has('--dev'))
+    return { kind: 'dev', onlyPrints, ...(skipsTime && { skipsTime }), ...configured };
   return { kind: onlyPrints ? 'printConfig' : 'run', ...configured };
 }
 

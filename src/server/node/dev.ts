@@ -13,18 +13,23 @@ import { identityOf, LogError, NodeFiles } from '../../engine/log/index.ts';
 import { format } from '../cluster/format.ts';
 import { isLoopback } from '../config/checks.ts';
 import { type Config, ConfigError, type LoadedConfig } from '../config/index.ts';
-import { MIB, type SettingValue } from '../config/values.ts';
+import { MIB, type SettingValue, YEAR_MS } from '../config/values.ts';
 import { ListenError } from '../listener/listening.ts';
 import { standardOutput } from '../logging/outputs.ts';
 import { VERSION } from './command-line.ts';
 import { EXIT } from './exit.ts';
 import type { Node } from './node.ts';
 import { runNode } from './run.ts';
+import { TIME_SKIPPING_PREFIX } from './time-skipping/data.ts';
 
 /** The name of the cluster tells the data of such a node from all other. */
 const CLUSTER_ID = /^dev-mode-[0-9a-f]{16}$/;
 const STOP_SIGNALS = ['SIGINT', 'SIGTERM'] as const;
 const READY_POLL_MS = 10;
+
+interface DevOptions {
+  readonly skipsTime?: boolean;
+}
 
 class NotDevDataError extends Error {
   override readonly name = 'NotDevDataError';
@@ -35,7 +40,7 @@ function randomId(): string {
   return randomBytes(8).toString('hex');
 }
 
-export function devDefaults(): ReadonlyMap<string, SettingValue> {
+export function devDefaults({ skipsTime }: DevOptions = {}): ReadonlyMap<string, SettingValue> {
   return new Map<string, SettingValue>([
     ['node.dataDir', join(tmpdir(), `assent-dev-${randomId()}`)],
     ['listen.host', '127.0.0.1'],
@@ -47,6 +52,8 @@ export function devDefaults(): ReadonlyMap<string, SettingValue> {
     ['log.segmentBytes', 16 * MIB],
     // With more, the limit of open files of many shells would cause a warning.
     ['api.connectionsMax', 1_000],
+    // A test reads the result of a workflow after the skip in which it has ended.
+    ...(skipsTime === true ? [['retention.finishedMs', 10 * YEAR_MS] as const] : []),
   ]);
 }
 
@@ -73,11 +80,20 @@ function isEmptyOrAbsent(directory: string): boolean {
 }
 
 /** Formats an empty folder, accepts one of an earlier run, and refuses every other. */
-export async function prepareDevData(config: Config): Promise<void> {
+export async function prepareDevData(
+  config: Config,
+  { skipsTime }: DevOptions = {},
+): Promise<void> {
   const { id: nodeId, dataDir } = config.node;
   if (isEmptyOrAbsent(dataDir)) {
     const voters = [{ nodeId, birthId: randomId() }];
-    return format(config, { clusterId: `dev-mode-${randomId()}`, voters });
+    const prefix = skipsTime === true ? TIME_SKIPPING_PREFIX : 'dev-mode-';
+    return format(config, { clusterId: prefix + randomId(), voters });
+  }
+  if (skipsTime === true) {
+    throw new NotDevDataError(
+      `node.dataDir ${dataDir} is not empty, and was left as it is; --time-skipping needs a folder that is new or empty`,
+    );
   }
   const identity = await identityOf(new NodeFiles(), dataDir).catch((error: unknown) => {
     if (error instanceof LogError) return undefined;
@@ -87,7 +103,7 @@ export async function prepareDevData(config: Config): Promise<void> {
   const found =
     identity === undefined ? 'is not empty' : `belongs to the cluster "${identity.clusterId}"`;
   throw new NotDevDataError(
-    `node.dataDir ${dataDir} ${found}, and was left as it is; --dev needs a folder that is new, empty, or from an earlier --dev`,
+    `node.dataDir ${dataDir} ${found}, and was left as it is; --dev needs a folder that is new, empty, or from an earlier --dev without --time-skipping`,
   );
 }
 
@@ -129,7 +145,7 @@ Press Ctrl+C to stop.
 }
 
 /** `loaded`: with `devDefaults`. */
-export async function runDevNode(loaded: LoadedConfig): Promise<void> {
+export async function runDevNode(loaded: LoadedConfig, options: DevOptions): Promise<void> {
   requireAloneOnLoopback(loaded);
   // Until the node handles them, signals would end the process without deleting the temporary
   // folder.
@@ -139,8 +155,8 @@ export async function runDevNode(loaded: LoadedConfig): Promise<void> {
   process.on('SIGHUP', () => process.kill(process.pid, 'SIGTERM'));
   const isTemporary = !loaded.origins.has('node.dataDir');
   if (isTemporary) makeTemporary(loaded.config.node.dataDir);
-  await prepareDevData(loaded.config);
-  const starting = runNode(loaded);
+  await prepareDevData(loaded.config, options);
+  const starting = runNode(loaded, options.skipsTime);
   for (const signal of STOP_SIGNALS) process.off(signal, leave);
   const node = await starting.catch(withAdvice);
   while (!node.isReady) await pause(READY_POLL_MS);

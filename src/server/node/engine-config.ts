@@ -22,10 +22,13 @@ const ENTRY_OVERHEAD_BYTES = 1024 * 1024;
  * The scheduler, the alerts and the coordinator look up each setting that can change when they need
  * it.
  */
-export function liveReplicaConfig(settings: LiveSettings, callsMax: number): ReplicaConfig {
+export function liveReplicaConfig(
+  settings: LiveSettings,
+  fixed: Partial<ReplicaConfig['scheduler']>,
+): ReplicaConfig {
   return {
     ...replicaConfig(settings.started),
-    scheduler: settings.track((config) => ({ ...replicaConfig(config).scheduler, callsMax })),
+    scheduler: settings.track((config) => ({ ...replicaConfig(config).scheduler, ...fixed })),
     alerts: settings.track(alertsConfig),
     zones: settings.track(zonesOf),
     coordinator: settings.track((config) => replicaConfig(config).coordinator),

@@ -15,25 +15,34 @@ import type { RequestWrapper } from '../listener/request-wrapper.ts';
 import type { Metrics } from '../metrics/index.ts';
 import type { IoThreads } from '../threads/index.ts';
 import { REMOVED_PATHS } from './features.ts';
+import { timeRoutes } from './time-skipping/routes.ts';
+import type { TimeSkipper } from './time-skipping/skipper.ts';
 
 export interface ApiParts extends V1Parts {
   readonly coordinator: () => Coordinator | undefined;
   readonly metrics: Metrics;
   readonly features: readonly Feature[];
   readonly ioThreads?: IoThreads | undefined;
+  readonly skipper?: TimeSkipper | undefined;
   readonly wrapRequest?: RequestWrapper | undefined;
 }
 
 /** The whole HTTP API of a node, not listening yet. */
 export function createApiServer(config: Config, parts: ApiParts): ApiServer {
   const { api } = config;
-  const { health, metrics, status } = parts;
-  const { routes: ofDtm, requests, topics } = dtmRoutes(config, parts, systemClock);
+  const { health, metrics, status, skipper } = parts;
+  const hasSkippedTime = (): boolean => (skipper?.clock.aheadMs ?? 0) > 0;
+  const {
+    routes: ofDtm,
+    requests,
+    topics,
+  } = dtmRoutes(config, { ...parts, hasSkippedTime }, skipper?.clock ?? systemClock);
   const limits = inputLimits(config);
   const ofFeatures = parts.features.flatMap((feature) => feature.routes ?? []);
   const routes = [
     ...ofDtm,
     ...v1Routes(parts, topics, ofFeatures, REMOVED_PATHS),
+    ...(skipper === undefined ? [] : timeRoutes(parts, skipper)),
     jsonRpcRoute({
       authorizer: parts.authorizer,
       reader: new TransactionBodyReader(limits, { cleansGids: false }),

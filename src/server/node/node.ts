@@ -33,6 +33,7 @@ import { createGrpcServer } from './grpc-api.ts';
 import { createApiServer } from './http-api.ts';
 import type { Replica, ReplicaFactory } from './replica-port.ts';
 import type { NodeView } from './service-manager.ts';
+import { TimeSkipper } from './time-skipping/skipper.ts';
 
 const API_KEYS = {
   http: { host: 'listen.host', port: 'listen.httpPort' },
@@ -50,6 +51,8 @@ export interface NodeParts {
   readonly removed: () => void;
   /** An earlier node of this process was removed. This one waits to be added again. */
   readonly wasRemoved?: boolean;
+  /** `--dev --time-skipping`. */
+  readonly skipsTime?: boolean;
   readonly replicas: ReplicaFactory;
   readonly version: string;
   /** Overrides the built script of the I/O threads. */
@@ -99,8 +102,10 @@ export class Node {
     const features = this.#makeFeatures(egress);
     this.#features = features;
     const secrets = openCallSecrets(config, { egress, certificates, logger: logger.of('tls') });
+    const skipper = parts.skipsTime === true ? new TimeSkipper() : undefined;
     this.#replica = parts.replicas.create({
       ...secrets,
+      skipper,
       features,
       egress,
       gate,
@@ -131,6 +136,7 @@ export class Node {
     };
     this.#api = createApiServer(config, {
       ...shared,
+      skipper,
       ioThreads,
       certificates,
       signingKeys: secrets.signingKeys,

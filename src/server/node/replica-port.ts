@@ -15,8 +15,11 @@ import type { NodeStatusSource } from '../metrics/status-source.ts';
 import type { IoThreads, WriteGate } from '../threads/index.ts';
 import type { Certificates } from '../tls/index.ts';
 import type { CallSecrets } from './call-secrets.ts';
+import type { TimeSkipper } from './time-skipping/skipper.ts';
 
 export interface ReplicaPorts extends CallSecrets {
+  /** The engine runs by its clock. Signatures, tokens and certificates keep the real one. */
+  readonly skipper?: TimeSkipper | undefined;
   readonly certificates: Certificates;
   readonly config: Config;
   /** The replica tells them what the cluster has changed. */

@@ -3,7 +3,7 @@
 // Owns: which port is served by what, and the status that health, metrics and operators read.
 
 import { addressText } from '../../base/addresses.ts';
-import type { Cancel, Logger } from '../../base/ports.ts';
+import type { Cancel, Clock, Logger } from '../../base/ports.ts';
 import { systemClock, systemRandom } from '../../base/system.ts';
 import { Recovery } from '../../engine/backup/index.ts';
 import { type Identity, identityOf, LogError, NodeFiles } from '../../engine/log/index.ts';
@@ -61,6 +61,8 @@ import { withFlushDelay } from './flush-delay.ts';
 import { recordHistory } from './history.ts';
 import type { Replica, ReplicaFactory, ReplicaPorts } from './replica-port.ts';
 import { ReplicaStatus } from './status.ts';
+import { requireRealTime } from './time-skipping/data.ts';
+import { SKIPPED_MS_MAX } from './time-skipping/skipper.ts';
 
 class ProcessReplica implements Replica {
   readonly status: ReplicaStatus;
@@ -91,7 +93,7 @@ class ProcessReplica implements Replica {
     this.#dialing = { sockets, clock: systemClock, limits };
     this.status = new ReplicaStatus(
       waitsWhenEmpty(cluster) ? 0 : node.id,
-      systemClock,
+      engineClock(ports),
       this.#caller,
     );
   }
@@ -100,6 +102,7 @@ class ProcessReplica implements Replica {
     const { config, logger, wasRemoved } = this.#ports;
     const { dataDir } = config.node;
     const identity = await ownIdentity(config);
+    if (identity !== undefined) this.#checkTime(identity);
     const isRemoved =
       identity !== undefined && (wasRemoved === true || (await isMarkedRemoved(dataDir)));
     if (isRemoved && !config.cluster.manage) throw removedError(dataDir, identity);
@@ -118,10 +121,12 @@ class ProcessReplica implements Replica {
   }
 
   async open(): Promise<Coordinator> {
-    const { config, logger, fatal, metrics, version } = this.#ports;
+    const { config, logger, fatal, metrics, version, skipper } = this.#ports;
+    const clock = engineClock(this.#ports);
     const addresses = addressesOf(config);
     const callsMax = callsMaxOf(config, processLimits());
-    const settings = { ...liveReplicaConfig(this.#ports.settings, callsMax), addresses, version };
+    const fixed = { callsMax, ...(skipper && { dueHorizonMs: SKIPPED_MS_MAX }) };
+    const settings = { ...liveReplicaConfig(this.#ports.settings, fixed), addresses, version };
     if (this.#joining !== undefined) await this.#join(this.#joining);
     await deleteBootstrapFile(config, logger);
     this.status.phase('auditingLog');
@@ -135,7 +140,7 @@ class ProcessReplica implements Replica {
       {
         files: withFlushDelay(new NodeFiles(), config.log.injectedFlushDelayMs),
         kvOpener: new LevelKvOpener(settings.store, logger.of('storage')),
-        clock: systemClock,
+        clock,
         random: systemRandom,
         fatal,
         logger: logger.of('storage'),
@@ -201,6 +206,11 @@ class ProcessReplica implements Replica {
     );
   }
 
+  #checkTime({ clusterId }: Pick<Identity, 'clusterId'>): void {
+    const { skipper, config } = this.#ports;
+    if (skipper === undefined) requireRealTime(clusterId, config.node.dataDir);
+  }
+
   #started(replica: LocalReplica): void {
     this.engine = replica;
     this.recovery = new Recovery(replica);
@@ -208,6 +218,7 @@ class ProcessReplica implements Replica {
 
   async #join(joining: Joining): Promise<void> {
     const { nodeId, clusterId } = await joining.run();
+    this.#checkTime({ clusterId });
     this.status.nodeId = nodeId;
     this.#ports.logger.info({ clusterId }, 'this node has become a member of a cluster');
   }
@@ -377,6 +388,10 @@ function checkPeersSetting(
   }
 }
 
+function engineClock({ skipper }: Pick<ReplicaPorts, 'skipper'>): Clock {
+  return skipper?.clock ?? systemClock;
+}
+
 const SECOND_RESPONSE =
   'a service sent an unsolicited response, so its connections are not reused for an hour; check the result of this transaction with the service';
 
@@ -392,11 +407,12 @@ function participantCaller(
     ioThreads,
     credentials,
     signingKeys,
+    skipper,
   }: ReplicaPorts,
   clusterId: () => string,
 ): ParticipantCaller {
   const ports = {
-    clock: systemClock,
+    clock: engineClock({ skipper }),
     random: systemRandom,
     egress,
     gate,
@@ -427,13 +443,18 @@ function participantCaller(
 }
 
 function observersOf(ports: ReplicaPorts, replica: () => LocalReplica | undefined) {
-  const { logger, metrics } = ports;
+  const { logger, metrics, skipper } = ports;
   const isLeader = (): boolean => replica()?.raft.leadership().isLeader === true;
   const stuck = new StuckTransactions(systemClock, logger.of('txn'));
   const transactionLog = new TransactionLog(systemClock, logger.of('txn'), logger.levels);
   return {
     transactionLog,
-    observers: [transactionLog, stuck, metricsObserver(metrics, isLeader)],
+    observers: [
+      transactionLog,
+      stuck,
+      metricsObserver(metrics, isLeader),
+      ...(skipper ? [skipper.activity] : []),
+    ],
     raftObserver: toldRaft(observer(ports), logger),
   };
 }

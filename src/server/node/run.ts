@@ -47,7 +47,7 @@ function createFatal(logger: Logger): Fatal {
 }
 
 /** The node handles signals from the moment of this call. */
-export async function runNode(loaded: LoadedConfig): Promise<Node> {
+export async function runNode(loaded: LoadedConfig, skipsTime = false): Promise<Node> {
   tuneV8();
   const { config } = loaded;
   let nodeId = (): number => (waitsWhenEmpty(config.cluster) ? 0 : config.node.id);
@@ -75,7 +75,7 @@ export async function runNode(loaded: LoadedConfig): Promise<Node> {
       isLeaving = true;
     };
     const { origins } = loaded;
-    const parts = { config, logger, fatal, removed, wasRemoved, origins };
+    const parts = { config, logger, fatal, removed, wasRemoved, origins, skipsTime };
     return new Node({ ...parts, replicas: localReplicas, version: VERSION });
   };
   const afterRemoval = (): void => {

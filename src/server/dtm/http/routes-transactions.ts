@@ -29,6 +29,7 @@ export interface TransactionRoutesOptions {
   readonly requests: TransactionRequests;
   readonly times: ViewTimes;
   readonly version: string;
+  readonly hasSkippedTime?: (() => boolean) | undefined;
 }
 
 export function transactionRoutes(options: TransactionRoutesOptions): readonly Route[] {
@@ -90,6 +91,6 @@ export function transactionRoutes(options: TransactionRoutesOptions): readonly R
     route('POST', 'prepareWorkflow', 'admission', prepareWorkflow),
     route('POST', 'forceStop', 'progress', forceStop),
     route('POST', 'resetNextCronTime', 'progress', resetNextCronTime),
-    ...workflowRoutes(reader, requests.workflows),
+    ...workflowRoutes(reader, requests.workflows, options.hasSkippedTime),
   ];
 }

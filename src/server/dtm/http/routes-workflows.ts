@@ -1,6 +1,7 @@
 // The routes of durable workflows, which dtm does not have (docs/protocol.md §14).
 
-import type { Transaction } from '../../../engine/transaction/index.ts';
+import { randomUUID } from 'node:crypto';
+import type { Checkpoint, Transaction } from '../../../engine/transaction/index.ts';
 import { type Answer, replyAnswer, valueAnswer } from '../../http/answer.ts';
 import { type ApiRequest, type Route, route, waitingRoute } from '../../http/route.ts';
 import type { Reply } from '../../listener/reply.ts';
@@ -15,23 +16,31 @@ import { historyView, progressView, runView } from './workflow-view.ts';
 export function workflowRoutes(
   reader: TransactionBodyReader,
   requests: WorkflowRequests,
+  hasSkippedTime = (): boolean => false,
 ): readonly Route[] {
   const { limits } = reader;
   const bodyOf = ({ text }: ApiRequest): Members => new Members(parseJson(text(), limits));
+  const viewFor = (run: string | undefined, known: number) => (workflow: Transaction) =>
+    runView(workflow, run, known, hasSkippedTime());
 
   async function start(request: ApiRequest): Promise<Answer> {
     const transaction = reader.readTransaction(request.text());
-    const first = checkpointOf(bodyOf(request), reader);
+    const body = bodyOf(request);
+    const given = body.has('run') || body.has('events') ? checkpointOf(body, reader) : undefined;
+    // After a skip, a function that has read its worker's clock would set dates in the past. None
+    // of its steps has run, so it can start again, with the node's time.
+    const isOutdated = hasSkippedTime() && given?.events.some(({ type }) => type === 'started');
+    const first = given === undefined || isOutdated === true ? handOver() : given;
     const reply = await requests.start(request.coordinator, transaction, first);
     // The run has the input, and knows the callback's row.
-    return answerOf(request, reply, (workflow) => runView(workflow, first.run, 1));
+    return answerOf(request, reply, viewFor(given?.run, 1));
   }
 
   async function checkpoint(request: ApiRequest): Promise<Answer> {
     const body = bodyOf(request);
     const given = checkpointOf(body, reader);
     const reply = await requests.checkpoint(request.coordinator, checkGid(body.text('gid')), given);
-    return answerOf(request, reply, (workflow) => runView(workflow, given.run, given.known));
+    return answerOf(request, reply, viewFor(given.run, given.known));
   }
 
   async function signal(request: ApiRequest): Promise<Answer> {
@@ -44,7 +53,7 @@ export function workflowRoutes(
     const knowsGenerations = body.isTrue('knows_generations') || undefined;
     const given = { name, data, workflow, run, id, knowsGenerations };
     const reply = await requests.signal(request.coordinator, gid, given);
-    return answerOf(request, reply, (signalled) => runView(signalled, run, 0));
+    return answerOf(request, reply, viewFor(run, 0));
   }
 
   async function query(request: ApiRequest): Promise<Answer> {
@@ -68,6 +77,12 @@ export function workflowRoutes(
     route('POST', 'signalWorkflow', 'progress', signal),
     waitingRoute('GET', 'queryWorkflow', query),
   ];
+}
+
+/** A first run that gives up its lease. With nothing to wait for, a worker is called back at once. */
+function handOver(): Checkpoint {
+  const events = [{ type: 'suspend', force: false, retries: [] }] as const;
+  return { run: randomUUID(), seq: 1, known: 0, events };
 }
 
 function answerOf(

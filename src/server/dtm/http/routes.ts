@@ -17,6 +17,8 @@ export interface DtmRoutesParts {
   readonly egress: Egress;
   readonly authorizer: QueryRoutesOptions['authorizer'];
   readonly version: string;
+  /** Whether the node's time is ahead of the workers' clocks, because a test has skipped some. */
+  readonly hasSkippedTime?: () => boolean;
 }
 
 export interface DtmRoutes {
@@ -31,7 +33,7 @@ export function dtmRoutes(
   clock: Pick<Clock, 'wallMs'>,
 ): DtmRoutes {
   const { api } = config;
-  const { authorizer, version } = parts;
+  const { authorizer, version, hasSkippedTime } = parts;
   const requestsOptions = parts.settings.track(requestsOptionsOf);
   const requests = new TransactionRequests(requestsOptions, parts.egress);
   const topics = new TopicRequests(requestsOptions, parts.egress);
@@ -45,6 +47,7 @@ export function dtmRoutes(
       requests,
       times,
       version,
+      hasSkippedTime,
     }),
     ...queryRoutes({ ...answers, times, timeoutToFailMs, requests, authorizer }),
     ...topicRoutes({ ...answers, time, topics }),

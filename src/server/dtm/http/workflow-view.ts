@@ -143,8 +143,16 @@ function keyView(transaction: Transaction, row: number): View | undefined {
   };
 }
 
-/** Only the holder of the lease gets the journal, from the row `known` on. */
-export function runView(transaction: Transaction, run: string | undefined, known: number): View {
+/**
+ * Only the holder of the lease gets the journal, from the row `known` on. `tellsTime`: its own clock
+ * is behind, because a test has skipped time.
+ */
+export function runView(
+  transaction: Transaction,
+  run: string | undefined,
+  known: number,
+  tellsTime = false,
+): View {
   const { definition, state } = transaction;
   const view = statusView(transaction, known === 0);
   if (run === undefined || isFinal(state.status) || leaseHolder(transaction) !== run) return view;
@@ -181,6 +189,7 @@ export function runView(transaction: Transaction, run: string | undefined, known
     lease_ms: leaseMsOf(definition),
     input: known === 0 ? inputOf(transaction) : undefined,
     start_ms: known <= 1 ? startMsOf(transaction) : undefined,
+    now_ms: tellsTime ? state.updateTimeMs : undefined,
     cleanups: cleanupsOf(transaction, known),
     rows: definition.branches.length,
     journal: journalView(transaction, known),

@@ -31,6 +31,7 @@ import { type Config, ConfigError } from '../../config/index.ts';
 import type { DataCommand } from '../command-line.ts';
 import { replicaConfig } from '../engine-config.ts';
 import { EXIT, exitCodeOf } from '../exit.ts';
+import { requireRealTime } from '../time-skipping/data.ts';
 import { backupIn, readSecretKeys } from './backup-paths.ts';
 import { censusLines, createdLine, lossLines, positionLines, QUARANTINE_LINE } from './texts.ts';
 
@@ -113,6 +114,7 @@ class DataWork {
   async #found(command: DataCommand): Promise<void> {
     const target = await this.#emptyTarget();
     const source = await this.#open(command);
+    requireRealTime(source.clusterId, command.path);
     const census = await this.#count(source);
     this.#say(lossLines(source, census));
     if (isDamaged(source, census) && !command.acceptsDamage) {

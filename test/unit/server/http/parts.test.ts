@@ -21,6 +21,7 @@ describe('error codes', () => {
     expect(unknown.map(([code]) => code)).toEqual([
       'OUTCOME_UNKNOWN',
       'CHANGE_UNFINISHED',
+      'NOT_SETTLED',
       'INTERNAL',
     ]);
   });

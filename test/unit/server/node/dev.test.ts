@@ -45,6 +45,16 @@ describe('a node for development', () => {
     expect(files()).toEqual(before);
   });
 
+  it('skips time only on new data, which it does not use again', async () => {
+    const usual = newFolder().config;
+    await prepareDevData(usual);
+    await expect(prepareDevData(usual, { skipsTime: true })).rejects.toThrow('new or empty');
+    const skipped = newFolder().config;
+    await prepareDevData(skipped, { skipsTime: true });
+    await expect(prepareDevData(skipped, { skipsTime: true })).rejects.toThrow('new or empty');
+    await expect(prepareDevData(skipped)).rejects.toThrow('without --time-skipping');
+  });
+
   it.each(['notes.txt', 'birth', 'identity'])(
     'leaves a folder with only a file %s as it is',
     async (name) => {

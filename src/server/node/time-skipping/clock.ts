@@ -1,0 +1,66 @@
+// A clock that runs at the speed of another, and can leap ahead of it.
+//
+// Invariant: its monotonic time and its wall time leap together. So the engine sees a process that
+// was paused, and no clock that has jumped: cluster time and the ages of keys follow at once.
+
+import type { Cancel, Clock } from '../../../base/ports.ts';
+
+interface Timer {
+  readonly atMs: number;
+  readonly run: () => void;
+  cancel?: Cancel;
+}
+
+export class LeapingClock implements Clock {
+  readonly #base: Clock;
+  readonly #timers = new Set<Timer>();
+  #aheadMs = 0;
+
+  constructor(base: Clock) {
+    this.#base = base;
+  }
+
+  /** The sum of its leaps. */
+  get aheadMs(): number {
+    return this.#aheadMs;
+  }
+
+  monotonicMs(): number {
+    return this.#base.monotonicMs() + this.#aheadMs;
+  }
+
+  wallMs(): number {
+    return this.#base.wallMs() + this.#aheadMs;
+  }
+
+  after(delayMs: number, run: () => void): Cancel {
+    const timer: Timer = { atMs: this.monotonicMs() + delayMs, run };
+    this.#timers.add(timer);
+    this.#arm(timer, delayMs);
+    return () => {
+      this.#timers.delete(timer);
+      timer.cancel?.();
+    };
+  }
+
+  defer(run: () => void): void {
+    this.#base.defer(run);
+  }
+
+  /** The timers that it passes fire in their order, before any that is set afterwards. */
+  leap(byMs: number): void {
+    this.#aheadMs += byMs;
+    const nowMs = this.monotonicMs();
+    for (const timer of [...this.#timers].sort((a, b) => a.atMs - b.atMs)) {
+      timer.cancel?.();
+      this.#arm(timer, timer.atMs - nowMs);
+    }
+  }
+
+  #arm(timer: Timer, delayMs: number): void {
+    timer.cancel = this.#base.after(delayMs, () => {
+      this.#timers.delete(timer);
+      timer.run();
+    });
+  }
+}

@@ -1,0 +1,14 @@
+// The data of a node that skips time. Its cluster time lies in the future and can never go back, so
+// nothing else may run on it: not even that node again, whose clock would be behind.
+
+import { ForeignDataError } from '../../cluster/directory-files.ts';
+
+export const TIME_SKIPPING_PREFIX = 'dev-time-skipping-';
+
+/** @throws ForeignDataError */
+export function requireRealTime(clusterId: string, path: string): void {
+  if (!clusterId.startsWith(TIME_SKIPPING_PREFIX)) return;
+  throw new ForeignDataError(
+    `${path} comes from a node with --time-skipping, whose times are not real, so it cannot be used again`,
+  );
+}

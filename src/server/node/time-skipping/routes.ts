@@ -1,0 +1,32 @@
+// The routes that read and skip the time.
+
+import type { z } from 'zod';
+import { DEV_ENDPOINTS } from '../../../contract/index.ts';
+import type { Call } from '../../admin/call.ts';
+import { type V1Parts, v1Route } from '../../admin/index.ts';
+import type { Route } from '../../http/route.ts';
+import type { TimeSkipper } from './skipper.ts';
+
+const READ = 'GET /v1/dev/time';
+const SKIP = 'POST /v1/dev/time';
+
+type Time = z.output<(typeof DEV_ENDPOINTS)[typeof READ]['answer']>;
+type SkipInput = z.output<(typeof DEV_ENDPOINTS)[typeof SKIP]['input']>;
+
+function timeOf({ replica }: Call): Time {
+  return { nowMs: replica.raft.logTimeNowMs() };
+}
+
+export function timeRoutes(parts: V1Parts, skipper: TimeSkipper): readonly Route[] {
+  async function skip(input: SkipInput, call: Call): Promise<Time> {
+    // A node that stops waits for its requests.
+    const isGone = (): boolean => call.request.isGone() || parts.health.draining;
+    await skipper.skip(call.replica, { ...input, isGone });
+    return timeOf(call);
+  }
+
+  return [
+    v1Route(parts, READ, DEV_ENDPOINTS[READ], (_input, call) => timeOf(call)),
+    v1Route(parts, SKIP, DEV_ENDPOINTS[SKIP], skip),
+  ];
+}

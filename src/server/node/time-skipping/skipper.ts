@@ -1,0 +1,82 @@
+// Skips the time of a node for development, as the test kit does with its own (testing/time.ts).
+//
+// Invariants
+//   TS1. Time leaps only while nothing is in progress. So no lease, call or request times out by a skip.
+//   TS2. No leap passes the due time of a transaction.
+//   TS3. The leaps of a skip add up to its length. The real time that the work takes comes on top, so
+//        three sleeps of 30 days with steps between them end within a skip of 90.
+//   TS4. Other timers, such as that of a paused target, are late only in proportion to the time for
+//        which nothing has happened.
+
+import { systemClock } from '../../../base/system.ts';
+import type { LocalReplica } from '../../../engine/replica/index.ts';
+import { membersOf } from '../../../raft/index.ts';
+import { ApiError } from '../../admin/call.ts';
+import { YEAR_MS } from '../../config/values.ts';
+import { Activity } from './activity.ts';
+import { LeapingClock } from './clock.ts';
+
+/** Of all skips together. The scheduler keeps the due times of this span in memory (TS2). */
+export const SKIPPED_MS_MAX = 100 * YEAR_MS;
+const FIRST_LEAP_MS_MAX = 1_000;
+const LEAP_GROWTH = 10;
+const POLL_MS = 1;
+
+export interface Skip {
+  readonly skipMs: number;
+  /** Real time. */
+  readonly timeoutMs: number;
+  /** Nobody waits for it any more. */
+  readonly isGone: () => boolean;
+}
+
+export class TimeSkipper {
+  readonly clock = new LeapingClock(systemClock);
+  readonly activity = new Activity();
+  #lastTurn: Promise<unknown> = Promise.resolve();
+
+  /** Skips take turns. @throws ApiError */
+  skip(replica: LocalReplica, skip: Skip): Promise<void> {
+    const endMs = systemClock.monotonicMs() + skip.timeoutMs;
+    const turn = this.#lastTurn.then(() => this.#skip(replica, skip, endMs));
+    this.#lastTurn = turn.catch(() => undefined);
+    return turn;
+  }
+
+  async #skip(replica: LocalReplica, skip: Skip, endMs: number): Promise<void> {
+    const { clock, activity } = this;
+    const { raft, scheduler } = replica;
+    this.#checkPossible(replica, skip);
+    let skippedMs = 0;
+    let leapMsMax = FIRST_LEAP_MS_MAX;
+    let { changeCount } = activity;
+    for (;;) {
+      // After a leap, the timers that it has passed come first.
+      await new Promise<void>((resolve) => clock.after(POLL_MS, resolve));
+      const unsettled = activity.unsettled(replica);
+      if (unsettled === undefined && skippedMs === skip.skipMs) return;
+      if (skip.isGone() || systemClock.monotonicMs() >= endMs) {
+        throw new ApiError(
+          'NOT_SETTLED',
+          `only ${skippedMs} of ${skip.skipMs} ms were skipped within ${skip.timeoutMs} ms of real time (timeoutMs): ${unsettled ?? 'more fell due than that allows'}`,
+          { skippedMs, nowMs: raft.logTimeNowMs() },
+        );
+      }
+      if (unsettled !== undefined) continue;
+      if (activity.changeCount !== changeCount) leapMsMax = FIRST_LEAP_MS_MAX;
+      ({ changeCount } = activity);
+      const dueInMs = Math.ceil((scheduler.nextLookMs ?? 0) - raft.logTimeNowMs());
+      const leapMs = Math.max(0, Math.min(skip.skipMs - skippedMs, dueInMs, leapMsMax));
+      clock.leap(leapMs);
+      skippedMs += leapMs;
+      leapMsMax *= LEAP_GROWTH;
+    }
+  }
+
+  #checkPossible({ raft }: LocalReplica, { skipMs }: Skip): void {
+    if (membersOf(raft.members.view().current).length > 1)
+      throw new ApiError('NOT_POSSIBLE', 'time cannot be skipped in a cluster of several nodes');
+    if (this.clock.aheadMs + skipMs > SKIPPED_MS_MAX)
+      throw new ApiError('NOT_POSSIBLE', 'a node skips at most 100 years; start a new one');
+  }
+}
