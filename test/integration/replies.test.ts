@@ -283,7 +283,7 @@ describe('abort, forceStop, resetNextCronTime', () => {
       expectReply(
         await on.client.post(route, { gid: 'nobody', trans_type: 'saga' }),
         500,
-        '{"message":"no TransGlobal with gid: nobody found"}',
+        '{"message":"no TransGlobal with gid: nobody found","code":"NOT_FOUND"}',
       );
     }
   });

@@ -4,6 +4,7 @@
 
 import { ERROR_CODES, type ErrorCode } from '../listener/errors.ts';
 import { RETRY_LATER, type Reply } from '../listener/reply.ts';
+import { type Case, type CaseOf, caseOfTransaction } from './cases.ts';
 import { jsonText, jsonTextWithoutReservedWords } from './json-text.ts';
 import type { PartedText } from './long-json.ts';
 import type { Stream } from './stream.ts';
@@ -49,8 +50,9 @@ function businessAnswer(
   status: 409 | 425,
   word: 'FAILURE' | 'ONGOING',
   { message, detail }: { readonly message: string; readonly detail?: string },
+  code?: Case,
 ): Answer {
-  const fields = jsonText({ dtm_result: word, message });
+  const fields = jsonText({ dtm_result: word, message, code });
   const body =
     detail === undefined
       ? fields
@@ -59,8 +61,12 @@ function businessAnswer(
 }
 
 /** dtm's plain error: 500 and a message. */
-function plainErrorAnswer(message: string, code: ErrorCode | undefined, detail?: string): Answer {
-  const body = jsonTextWithoutReservedWords({ message, detail });
+function plainErrorAnswer(
+  message: string,
+  code: ErrorCode | undefined,
+  more: { readonly detail?: string | undefined; readonly code?: Case | undefined } = {},
+): Answer {
+  const body = jsonTextWithoutReservedWords({ message, code: more.code, detail: more.detail });
   return { status: ERROR_CODES.INVALID_REQUEST.http, body, code, retryAfterMs: undefined };
 }
 
@@ -103,18 +109,22 @@ export function overloadedAnswer(message: string): Answer {
 }
 
 /** `view`: the response of a success; without it, that of a success with nothing to return. */
-export function replyAnswer<T>(reply: Reply<T>, view?: (value: T) => Answer): Answer {
+export function replyAnswer<T>(
+  reply: Reply<T>,
+  view?: (value: T) => Answer,
+  caseOf: CaseOf = caseOfTransaction,
+): Answer {
   switch (reply.kind) {
     case 'success':
       return view === undefined ? SUCCESS : view(reply.value);
     case 'failure':
-      return businessAnswer(409, 'FAILURE', reply);
+      return businessAnswer(409, 'FAILURE', reply, caseOf(reply));
     case 'ongoing':
       return businessAnswer(425, 'ONGOING', reply);
     case 'error': {
       const { code, message, detail } = reply;
       if (code === undefined || code === 'INVALID_REQUEST') {
-        return plainErrorAnswer(message, code, detail);
+        return plainErrorAnswer(message, code, { detail, code: caseOf(reply) });
       }
       return errorAnswer(code, message, reply);
     }

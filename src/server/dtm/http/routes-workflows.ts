@@ -3,6 +3,7 @@
 import { randomUUID } from 'node:crypto';
 import type { Checkpoint, Transaction } from '../../../engine/transaction/index.ts';
 import { type Answer, replyAnswer, valueAnswer } from '../../http/answer.ts';
+import { caseOfWorkflow } from '../../http/cases.ts';
 import { type ApiRequest, type Route, route, waitingRoute } from '../../http/route.ts';
 import type { Reply } from '../../listener/reply.ts';
 import { parseJson } from '../json-body.ts';
@@ -90,8 +91,9 @@ function answerOf(
   reply: Reply<Transaction>,
   view: (workflow: Transaction) => unknown,
 ): Answer {
-  return replyAnswer(reply, (workflow) => {
+  const success = (workflow: Transaction): Answer => {
     hold(heldBytes(workflow));
     return valueAnswer(view(workflow));
-  });
+  };
+  return replyAnswer(reply, success, caseOfWorkflow);
 }

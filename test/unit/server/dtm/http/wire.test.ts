@@ -55,7 +55,7 @@ describe('replies of routes (docs/protocol.md §1.2, §1.4)', () => {
       'this gid belongs to another transaction: its payloads differ. Nothing was done for this request';
     expect(await post('submit', saga())).toMatchObject({
       status: 409,
-      text: JSON.stringify({ dtm_result: 'FAILURE', message, detail }),
+      text: JSON.stringify({ dtm_result: 'FAILURE', message, code: 'GID_TAKEN', detail }),
     });
   });
 
@@ -64,7 +64,7 @@ describe('replies of routes (docs/protocol.md §1.2, §1.4)', () => {
     coordinator.outcome = applied({ kind: 'error', message: 'no TransGlobal with gid: X found' });
     expect(await post('abort', { gid: 'X', trans_type: 'tcc' })).toMatchObject({
       status: 500,
-      text: '{"message":"no TransGlobal with gid: X found"}',
+      text: '{"message":"no TransGlobal with gid: X found","code":"NOT_FOUND"}',
     });
   });
 

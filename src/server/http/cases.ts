@@ -1,0 +1,46 @@
+// Codes that tell apart responses with one status, such as the reasons for a 409. They are only in the
+// body: released clients know an invalid request by its header. docs/errors.md lists them.
+//
+// They are derived from the message, because a result is part of the log's format, and may come from
+// a leader of an older release.
+
+import { type ErrorReply, type FailureReply, GID_TAKEN } from '../listener/reply.ts';
+
+export const CASES = [
+  'NOT_FOUND',
+  'GID_TAKEN',
+  'OTHER_WORKFLOW',
+  'OTHER_CALLBACK',
+  'SIGNAL_LATE',
+  'SIGNAL_CONFLICT',
+  'SIGNAL_REJECTED',
+] as const;
+
+export type Case = (typeof CASES)[number];
+export type CaseOf = (reply: FailureReply | ErrorReply) => Case | undefined;
+
+const OF_WORKFLOWS: readonly (readonly [RegExp, Case])[] = [
+  [
+    /^this (?:workflow is |is not a workflow named |transaction is not a durable)/,
+    'OTHER_WORKFLOW',
+  ],
+  [/^this workflow has another callback URL/, 'OTHER_CALLBACK'],
+  [/^the workflow (?:is being rolled back|has ended as |has timed out)/, 'SIGNAL_LATE'],
+  [/^the wait for the signal \S+ has timed out/, 'SIGNAL_LATE'],
+  [/^the signal \S+ was sent before with /, 'SIGNAL_CONFLICT'],
+  [/^the workflow has rejected this signal: /, 'SIGNAL_REJECTED'],
+];
+
+/** The message of a failure can be a user's rollback reason, so it decides nothing here. */
+export function caseOfTransaction(reply: FailureReply | ErrorReply): Case | undefined {
+  if (reply.kind === 'failure')
+    return reply.detail?.startsWith(GID_TAKEN) === true ? 'GID_TAKEN' : undefined;
+  const isUnknown =
+    reply.code === 'INVALID_REQUEST' && reply.message.startsWith('no TransGlobal with gid: ');
+  return isUnknown ? 'NOT_FOUND' : undefined;
+}
+
+/** On the routes of durable workflows, every message begins with the cluster's own words. */
+export function caseOfWorkflow(reply: FailureReply | ErrorReply): Case | undefined {
+  return caseOfTransaction(reply) ?? OF_WORKFLOWS.find(([form]) => form.test(reply.message))?.[1];
+}
