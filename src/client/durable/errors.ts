@@ -1,7 +1,13 @@
 // The errors of typed workflows.
 
 import { jsonOf } from '../coordinator/http-answer.ts';
-import { afterEffect, FailureError, InvalidRequestError, recognise } from '../errors.ts';
+import {
+  afterEffect,
+  FailureError,
+  InvalidRequestError,
+  type Outcome,
+  recognise,
+} from '../errors.ts';
 
 /** What is recorded of a refusal. */
 export interface Refusal {
@@ -79,6 +85,26 @@ const REASON_CHARS_MAX = 8_192;
 const STATED = /^(failed|refused|exhausted|cancelled)(?:: |$)/;
 const STEP = /^step ([\w.:-]+) /;
 
+export interface FailureView {
+  readonly kind: WorkflowFailure;
+  readonly step?: string | undefined;
+  readonly reason: string;
+  readonly outcome: Outcome;
+}
+
+/** What nodes from 0.19 on derive themselves. */
+function failureOf(stored: string, isForced: boolean, hasFinalSteps: boolean): FailureView {
+  const [prefix = '', stated] = STATED.exec(stored) ?? [];
+  const reason = stored.slice(prefix.length);
+  const unstated = stored.startsWith('Timeout after') ? 'timeout' : 'cancelled';
+  return {
+    kind: isForced ? 'stopped' : ((stated as WorkflowFailure | undefined) ?? unstated),
+    step: stated === 'refused' || stated === 'exhausted' ? STEP.exec(reason)?.[1] : undefined,
+    reason,
+    outcome: isForced || hasFinalSteps ? 'unknown' : 'none',
+  };
+}
+
 /** The workflow has ended as `failed`. If steps stand, after a commit point, an earlier run or a force stop, the outcome is `unknown`. */
 export class WorkflowFailedError extends FailureError {
   readonly gid: string;
@@ -95,9 +121,9 @@ export class WorkflowFailedError extends FailureError {
     isForced: boolean,
     committed: readonly string[] = [],
     generation = 1,
+    failure: FailureView = failureOf(stored, isForced, committed.length > 0 || generation > 1),
   ) {
-    const [prefix = '', stated] = STATED.exec(stored) ?? [];
-    const reason = stored.slice(prefix.length);
+    const { kind, step, reason, outcome } = failure;
     const last = committed.at(-1);
     const start = generation === 1 ? '' : ` to the start of its run ${generation}`;
     const extent = last === undefined ? start : ` to its commit point after step ${last}`;
@@ -106,10 +132,9 @@ export class WorkflowFailedError extends FailureError {
     this.committed = committed;
     this.gid = gid;
     this.reason = reason;
-    const unstated = stored.startsWith('Timeout after') ? 'timeout' : 'cancelled';
-    this.kind = isForced ? 'stopped' : ((stated as WorkflowFailure | undefined) ?? unstated);
-    this.step = stated === 'refused' || stated === 'exhausted' ? STEP.exec(reason)?.[1] : undefined;
-    if (isForced || extent !== '') afterEffect(this);
+    this.kind = kind;
+    this.step = step;
+    if (outcome === 'unknown') afterEffect(this);
   }
 }
 

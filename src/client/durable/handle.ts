@@ -139,6 +139,7 @@ export class WorkflowHandle<Result = unknown, Declared extends Signals = Signals
           view.forced === true,
           view.committed,
           view.generation,
+          view.failure,
         );
       const ageMs = clock.nowMs() - startedMs;
       const pauseMs =

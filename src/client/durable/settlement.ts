@@ -78,6 +78,7 @@ function failureOfChild(data: string | undefined): FailureError {
     forced,
     committed,
     generation,
+    failure,
   } = fromJson(data) as WorkflowView & { readonly gid: string };
-  return new WorkflowFailedError(gid, reason, forced === true, committed, generation);
+  return new WorkflowFailedError(gid, reason, forced === true, committed, generation, failure);
 }

@@ -13,7 +13,7 @@ import {
 import type { IdempotencyOnWire, ProviderOutcome, ProviderRefusal } from '../idempotency.ts';
 import { payloadBytes, payloadText } from '../payload.ts';
 import type { TransactionRequest } from '../transaction.ts';
-import { WorkflowNotFoundError } from './errors.ts';
+import { type FailureView, WorkflowNotFoundError } from './errors.ts';
 import type { TraceFields } from './stack-trace.ts';
 import { inTermsOfStep } from './step-errors.ts';
 
@@ -176,6 +176,8 @@ export interface WorkflowView {
   readonly status: 'prepared' | 'submitted' | 'aborting' | 'succeed' | 'failed';
   readonly result?: string;
   readonly reason?: string;
+  /** Nodes before 0.19 do not say. */
+  readonly failure?: FailureView;
   readonly forced?: true;
   /** Counts its runs. Absent in the first. */
   readonly generation?: number;

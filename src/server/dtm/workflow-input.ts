@@ -18,6 +18,7 @@ import {
 } from '../../engine/transaction/index.ts';
 import { InvalidRequestError } from '../listener/errors.ts';
 import { wellFormed } from '../listener/text.ts';
+import { childGidOf, type ParentRun } from './child-gid.ts';
 import { checkBytes, type InputLimits } from './input-limits.ts';
 import { parseJson, wrongType } from './json-body.ts';
 import { checkObjectPayload, workflowActionOf, workflowCompensationOf } from './provider-input.ts';
@@ -114,10 +115,14 @@ export interface WorkflowReader {
 }
 
 /** @throws InvalidRequestError */
-export function checkpointOf(body: Members, reader: WorkflowReader): Checkpoint {
+export function checkpointOf(body: Members, reader: WorkflowReader, gid: string): Checkpoint {
+  const generation = body.has('generation')
+    ? body.count('generation', Number.MAX_SAFE_INTEGER, 2)
+    : undefined;
+  const parent = { gid, generation };
   const events = body
     .list('events')
-    .map((event, at) => eventOf(new Members(event, `events[${at}]`), reader));
+    .map((event, at) => eventOf(new Members(event, `events[${at}]`), reader, parent));
   if (events.filter(({ type }) => type === 'child').length > CHILDREN_MAX)
     throw new InvalidRequestError(`a checkpoint starts at most ${CHILDREN_MAX} children`);
   const early = events.findIndex(({ type }) =>
@@ -133,9 +138,7 @@ export function checkpointOf(body: Members, reader: WorkflowReader): Checkpoint 
     workflow: body.has('workflow') ? body.text('workflow', 1_024) : undefined,
     callbacks: body.has('callbacks') ? callbacksOf(body.list('callbacks')) : undefined,
     knowsGenerations: body.isTrue('knows_generations') || undefined,
-    generation: body.has('generation')
-      ? body.count('generation', Number.MAX_SAFE_INTEGER, 2)
-      : undefined,
+    generation,
   };
 }
 
@@ -181,18 +184,19 @@ function nameOrSlotOf(event: Members): string {
   return event.text('name');
 }
 
-function eventOf(event: Members, reader: WorkflowReader): WorkflowEvent {
+function eventOf(event: Members, reader: WorkflowReader, parent: ParentRun): WorkflowEvent {
   const type = event.word('type', ...BEGINNINGS, ...REPORTS);
   const beginning = BEGINNINGS.find((one) => one === type);
   return beginning === undefined
     ? reportOf(event, reader.limits)
-    : beginningOf(beginning, event, reader);
+    : beginningOf(beginning, event, reader, parent);
 }
 
 function beginningOf(
   type: (typeof BEGINNINGS)[number],
   event: Members,
   reader: WorkflowReader,
+  parent: ParentRun,
 ): WorkflowEvent {
   const { limits } = reader;
   switch (type) {
@@ -205,7 +209,7 @@ function beginningOf(
     case 'cleanup':
       return { type, name: nameOf(event), compensation: cleanupOf(event, limits) };
     case 'child':
-      return childOf(event, nameOf(event), reader);
+      return childOf(event, nameOf(event), reader, parent);
     case 'sleep':
       return {
         type,
@@ -342,12 +346,19 @@ function cleanupOf(event: Members, limits: InputLimits): Compensation {
 }
 
 /** Its `start` has the fields of `startWorkflow`. */
-function childOf(event: Members, name: string, reader: WorkflowReader): WorkflowEvent {
+function childOf(
+  event: Members,
+  name: string,
+  reader: WorkflowReader,
+  parent: ParentRun,
+): WorkflowEvent {
   const fingerprint = event.text('fingerprint', FINGERPRINT_BYTES_MAX);
   const concurrency = event.has('concurrency')
     ? event.count('concurrency', CHILDREN_MAX, 1)
     : undefined;
-  const text = event.nested('start').read((given) => JSON.stringify(given));
+  const start = event.nested('start');
+  const ownGid = start.has('gid') ? undefined : { gid: childGidOf(parent, name) };
+  const text = start.read((given) => JSON.stringify({ ...given, ...ownGid }));
   try {
     const { gid, queryPrepared, customData, options } = reader.readTransaction(text);
     return {

@@ -27,7 +27,10 @@ export function workflowRoutes(
   async function start(request: ApiRequest): Promise<Answer> {
     const transaction = reader.readTransaction(request.text());
     const body = bodyOf(request);
-    const given = body.has('run') || body.has('events') ? checkpointOf(body, reader) : undefined;
+    const given =
+      body.has('run') || body.has('events')
+        ? checkpointOf(body, reader, transaction.gid)
+        : undefined;
     // After a skip, a function that has read its worker's clock would set dates in the past. None
     // of its steps has run, so it can start again, with the node's time.
     const isOutdated = hasSkippedTime() && given?.events.some(({ type }) => type === 'started');
@@ -39,8 +42,9 @@ export function workflowRoutes(
 
   async function checkpoint(request: ApiRequest): Promise<Answer> {
     const body = bodyOf(request);
-    const given = checkpointOf(body, reader);
-    const reply = await requests.checkpoint(request.coordinator, checkGid(body.text('gid')), given);
+    const gid = checkGid(body.text('gid'));
+    const given = checkpointOf(body, reader, gid);
+    const reply = await requests.checkpoint(request.coordinator, gid, given);
     return answerOf(request, reply, viewFor(given.run, given.known));
   }
 

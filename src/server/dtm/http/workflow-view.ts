@@ -33,6 +33,7 @@ import {
   type Transaction,
 } from '../../../engine/transaction/index.ts';
 import { textOf } from '../input-limits.ts';
+import { failureView, withFailureView } from './failure-view.ts';
 import { turnView } from './turn-view.ts';
 
 type View = Record<string, unknown>;
@@ -71,10 +72,16 @@ function statusView(transaction: Transaction, isNamed: boolean): View {
   const { status } = state;
   const view: View = { workflow: isNamed ? nameOfTransaction(definition) : undefined, status };
   if (status === 'succeed') view['result'] = Buffer.from(state.result, 'base64').toString();
-  if (status === 'aborting' || status === 'failed') view['reason'] = state.rollbackReason;
-  if (status === 'failed') view['committed'] = committedView(transaction);
-  if (state.forced !== undefined) view['forced'] = true;
-  if (state.lineage?.generation !== undefined) view['generation'] = state.lineage.generation;
+  const forced = state.forced === undefined ? undefined : true;
+  const generation = state.lineage?.generation;
+  if (status === 'aborting' || status === 'failed') {
+    const [reason, committed] = [state.rollbackReason, committedView(transaction)];
+    view['reason'] = reason;
+    view['failure'] = failureView({ reason, forced, committed, generation });
+    if (status === 'failed') view['committed'] = committed;
+  }
+  if (forced) view['forced'] = true;
+  if (generation !== undefined) view['generation'] = generation;
   return view;
 }
 
@@ -100,7 +107,20 @@ export function historyView(transaction: Transaction): View {
   };
 }
 
-function journalView({ definition, state }: Transaction, known: number): readonly View[] {
+/** The payloads that report the failure of a child. */
+function failedReports({ definition, state }: Transaction): ReadonlySet<number | undefined> {
+  return new Set(
+    state.branches.flatMap(({ details }, row) =>
+      definition.branches[row]?.op === 'child' && details?.report?.status === 'failed'
+        ? [details.report.payload]
+        : [],
+    ),
+  );
+}
+
+function journalView(transaction: Transaction, known: number): readonly View[] {
+  const { definition, state } = transaction;
+  let reports: ReadonlySet<number | undefined> | undefined;
   const rows = definition.branches.slice(known);
   // A compensation is recorded with its step or later.
   const compensated = new Set(
@@ -110,7 +130,11 @@ function journalView({ definition, state }: Transaction, known: number): readonl
     if (op === 'resume' || op === 'join' || isCompensation(op)) return [];
     const payload = definition.payloads[at ?? -1];
     const progress = state.branches[known + offset];
-    const data = payload && textOf(payloadBytes(payload));
+    let data = payload && textOf(payloadBytes(payload));
+    if (data !== undefined && op === 'result' && progress?.status === 'failed') {
+      reports ??= failedReports(transaction);
+      if (reports.has(at)) data = withFailureView(data);
+    }
     return {
       op,
       name: stepNameOf(name),
@@ -163,8 +187,11 @@ export function runView(
     const { waitMs, queued } = turnView(state.branches[row], inMs(retryAtMs) ?? 0);
     const isItsTurn = waitMs === 0 && (state.status === 'prepared' || key?.call.isCode === true);
     const idempotency = key && isItsTurn ? keyView(transaction, row) : undefined;
+    const branchId = definition.branches[row]?.branchId ?? '';
+    const name = stepNameOf(branchId);
     return {
-      name: stepNameOf(definition.branches[row]?.branchId ?? ''),
+      name,
+      branch_id: branchId === name ? undefined : branchId,
       attempts: attemptCount,
       // Its key comes with the next checkpoint.
       retry_in_ms: key && isItsTurn && idempotency === undefined ? 1 : waitMs,

@@ -1,0 +1,23 @@
+// The gid of a child workflow whose `start` names none. The TypeScript client makes the same one
+// itself, for older nodes. Gids are stored, so their form never changes. Pure.
+
+import { createHash } from 'node:crypto';
+
+/** What the barrier's table holds. */
+const GID_CHARS_MAX = 128;
+const HASH_CHARS = 32;
+
+export interface ParentRun {
+  readonly gid: string;
+  /** Undefined: the first. */
+  readonly generation: number | undefined;
+}
+
+export function childGidOf({ gid, generation }: ParentRun, step: string): string {
+  const whole = `${gid}~${generation === undefined ? '' : `${generation}.`}${step}`;
+  if (whole.length <= GID_CHARS_MAX) return whole;
+  const hash = createHash('sha256').update(whole).digest('hex').slice(0, HASH_CHARS);
+  // A token may be limited to a prefix.
+  const head = whole.slice(0, GID_CHARS_MAX - HASH_CHARS - 1).replace(/[\ud800-\udbff]$/, '');
+  return `${head}~${hash}`;
+}

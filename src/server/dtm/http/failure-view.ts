@@ -1,0 +1,38 @@
+// Why a durable workflow has failed, derived from what is stored so that no SDK parses a reason
+// (docs/protocol.md §14). Pure.
+
+interface Stored {
+  readonly reason: string;
+  readonly forced?: true | undefined;
+  readonly committed?: readonly string[] | undefined;
+  readonly generation?: number | undefined;
+}
+
+export interface FailureView {
+  readonly kind: string;
+  readonly step: string | undefined;
+  readonly reason: string;
+  readonly outcome: 'none' | 'unknown';
+}
+
+const STATED = /^(failed|refused|exhausted|cancelled)(?:: |$)/;
+const STEP = /^step ([\w.:-]+) /;
+
+export function failureView(stored: Stored): FailureView {
+  const { forced, committed = [], generation = 1 } = stored;
+  const [prefix = '', stated] = STATED.exec(stored.reason) ?? [];
+  const reason = stored.reason.slice(prefix.length);
+  const unstated = reason.startsWith('Timeout after') ? 'timeout' : 'cancelled';
+  return {
+    kind: forced === true ? 'stopped' : (stated ?? unstated),
+    step: stated === 'refused' || stated === 'exhausted' ? STEP.exec(reason)?.[1] : undefined,
+    reason,
+    outcome: forced === true || committed.length > 0 || generation > 1 ? 'unknown' : 'none',
+  };
+}
+
+/** `data`: the report of a failed child (engine/machine/durable/child-reports.ts). */
+export function withFailureView(data: string): string {
+  const report = JSON.parse(data) as Stored;
+  return JSON.stringify({ ...report, failure: failureView(report) });
+}
