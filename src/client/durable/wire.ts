@@ -1,4 +1,4 @@
-// The requests of durable workflows, and their responses (docs/protocol.md §14).
+// The requests of durable workflows, and their responses (docs/workflow-protocol.md).
 
 import type { AttemptOptions, Coordinator } from '../coordinator/coordinator.ts';
 import { transactionBody } from '../coordinator/http-body.ts';

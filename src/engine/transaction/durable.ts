@@ -1,4 +1,4 @@
-// Requests on a durable workflow (docs/protocol.md §14). They travel to the leader as JSON.
+// Requests on a durable workflow (docs/workflow-protocol.md). They travel to the leader as JSON.
 
 import type { StackTrace } from './lineage.ts';
 import type { ProviderCall, TransactionInput } from './types.ts';

@@ -4,4 +4,4 @@ export { Authorizer, actorAt } from './authorizer.ts';
 export { NO_ROUTE, ruleOf } from './route-rules.ts';
 export { cookieOf, derived, hashOf, newSecret, secretOfCookie, TOKEN_PREFIX } from './secrets.ts';
 export { SocketOwners } from './socket-owners.ts';
-export { CONSOLE_PAGES, RULES } from './table.ts';
+export { CONSOLE_PAGES, DEV_RULES, RULES } from './table.ts';

@@ -1,9 +1,17 @@
-// The OpenAPI file of /v1. It is made of the schemas that check requests, the table of permissions,
-// and the list of errors.
+// The OpenAPI file of /v1 and of the workflow routes. It is made of the contract's schemas, the table
+// of permissions, and the list of errors.
 
 import { z } from 'zod';
-import { ENDPOINTS, type Endpoint } from '../../contract/index.ts';
-import { RULES } from '../access/index.ts';
+import {
+  DEV_ENDPOINTS,
+  ENDPOINTS,
+  type Endpoint,
+  WORKFLOW_ROUTES,
+  WORKFLOW_SCHEMAS,
+  WORKFLOW_VIEW,
+} from '../../contract/index.ts';
+import { DEV_RULES, RULES } from '../access/index.ts';
+import { CASES } from '../http/cases.ts';
 import { ERROR_CODES } from '../listener/errors.ts';
 import type { Handlers } from './call.ts';
 
@@ -26,6 +34,28 @@ const SECURITY_SCHEMES = {
 /** Only dtm's routes answer with the one that is left out. */
 const ERRORS = Object.entries(ERROR_CODES).filter(([code]) => code !== 'INVALID_REQUEST');
 
+const OPENNESS = 'It needs no credentials unless security.profile is strict.';
+
+/** Any error of a workflow route. */
+const NOT_DONE = {
+  description:
+    'A refusal has the status 409, and an invalid request 500 with the header Assent-Code: INVALID_REQUEST. Other errors are those of /v1.',
+  content: {
+    [JSON_TYPE]: {
+      schema: {
+        type: 'object',
+        required: ['message'],
+        properties: {
+          message: { type: 'string' },
+          detail: { type: 'string' },
+          dtm_result: { const: 'FAILURE' },
+          code: { type: 'string', examples: CASES },
+        },
+      },
+    },
+  },
+};
+
 let made: Json | undefined;
 
 export const openApiHandlers = {
@@ -37,14 +67,18 @@ export const openApiHandlers = {
 
 export function openApiDocument(): Json {
   const paths: Record<string, Json> = {};
-  for (const [name, endpoint] of Object.entries<Endpoint>(ENDPOINTS)) {
+  const add = (name: string, described: Json): void => {
     const [method = '', path = ''] = name.split(' ');
-    paths[path] = { ...paths[path], [method.toLowerCase()]: operation(name, endpoint) };
-  }
+    paths[path] = { ...paths[path], [method.toLowerCase()]: described };
+  };
+  for (const [name, endpoint] of Object.entries<Endpoint>({ ...ENDPOINTS, ...DEV_ENDPOINTS }))
+    add(name, operation(name, endpoint));
+  for (const [name, route] of Object.entries(WORKFLOW_ROUTES))
+    add(name, workflowOperation(name, route));
   return {
     openapi: '3.1.0',
     info: {
-      title: 'The API of Assent for operators',
+      title: 'The API of Assent for operators and SDKs',
       version: '1',
       description:
         'Any node takes every request. Times are milliseconds since 1970 by the clock of the cluster. Later releases may add fields to responses.',
@@ -54,15 +88,15 @@ export function openApiDocument(): Json {
     paths,
     components: {
       securitySchemes: SECURITY_SCHEMES,
-      responses: { Refused: errorResponse(4), Failed: errorResponse(5) },
+      schemas: workflowSchemas(),
+      responses: { Refused: errorResponse(4), Failed: errorResponse(5), NotDone: NOT_DONE },
     },
   };
 }
 
 function operation(name: string, { summary, input, answer, stream }: Endpoint): Json {
-  const rule = RULES[name];
+  const rule = RULES[name] ?? DEV_RULES[name];
   const body = stream === 'application/octet-stream' ? {} : { schema: schemaOf(answer, 'output') };
-  const openness = 'It needs no credentials unless security.profile is strict.';
   return {
     operationId: name
       .toLowerCase()
@@ -70,7 +104,7 @@ function operation(name: string, { summary, input, answer, stream }: Endpoint): 
       .replace('{', 'by-')
       .replace(/\W+(\w?)/g, (_all, first: string) => first.toUpperCase()),
     summary,
-    ...(rule?.isOpen === true ? { description: openness } : {}),
+    ...(rule?.isOpen === true ? { description: OPENNESS } : {}),
     tags: [name.split('/')[2]],
     'x-permission': rule?.needs,
     ...(rule?.needs === 'nothing' ? { security: [] } : {}),
@@ -81,6 +115,46 @@ function operation(name: string, { summary, input, answer, stream }: Endpoint): 
       '5XX': { $ref: '#/components/responses/Failed' },
     },
   };
+}
+
+function workflowOperation(
+  name: string,
+  { summary, input }: Pick<Endpoint, 'summary' | 'input'>,
+): Json {
+  const contentOf = (type: z.ZodType): Json => ({
+    [JSON_TYPE]: { schema: { $ref: referenceTo(WORKFLOW_SCHEMAS.get(type)?.id ?? '') } },
+  });
+  return {
+    operationId: name.split('/').at(-1),
+    summary,
+    description: `See docs/workflow-protocol.md. ${OPENNESS}`,
+    tags: ['workflows'],
+    'x-permission': RULES[name]?.needs,
+    ...(name.startsWith('GET')
+      ? inputOf(name, input)
+      : { requestBody: { required: true, content: contentOf(input) } }),
+    responses: {
+      200: { description: 'The workflow as it now stands.', content: contentOf(WORKFLOW_VIEW) },
+      default: { $ref: '#/components/responses/NotDone' },
+    },
+  };
+}
+
+function referenceTo(id: string): string {
+  return `#/components/schemas/${id}`;
+}
+
+/** All as outputs, because a node ignores the fields of these requests that it does not know. */
+function workflowSchemas(): Json {
+  const { schemas } = z.toJSONSchema(WORKFLOW_SCHEMAS, {
+    uri: referenceTo,
+    override: ({ jsonSchema }) => tidy(jsonSchema, 'output'),
+  });
+  for (const schema of Object.values(schemas)) {
+    delete schema.$schema;
+    delete schema.$id;
+  }
+  return schemas;
 }
 
 function inputOf(endpoint: string, input: z.ZodObject): Json {
@@ -111,19 +185,16 @@ function inputOf(endpoint: string, input: z.ZodObject): Json {
 }
 
 function schemaOf(type: z.ZodType, io: 'input' | 'output'): z.core.JSONSchema.BaseSchema {
-  const schema = z.toJSONSchema(type, {
-    io,
-    override: ({ jsonSchema }) => {
-      if (jsonSchema.minimum === Number.MIN_SAFE_INTEGER) delete jsonSchema.minimum;
-      if (jsonSchema.maximum === Number.MAX_SAFE_INTEGER) delete jsonSchema.maximum;
-      // A client that was made from this file must go on working when a response gets another
-      // field.
-      if (io === 'output' && jsonSchema.additionalProperties === false)
-        delete jsonSchema.additionalProperties;
-    },
-  });
+  const schema = z.toJSONSchema(type, { io, override: ({ jsonSchema }) => tidy(jsonSchema, io) });
   delete schema.$schema;
   return schema;
+}
+
+function tidy(schema: z.core.JSONSchema.BaseSchema, io: 'input' | 'output'): void {
+  if (schema.minimum === Number.MIN_SAFE_INTEGER) delete schema.minimum;
+  if (schema.maximum === Number.MAX_SAFE_INTEGER) delete schema.maximum;
+  // A client that was made from this file must go on working when a response gets another field.
+  if (io === 'output' && schema.additionalProperties === false) delete schema.additionalProperties;
 }
 
 /** For the statuses that begin with this digit. */

@@ -1,4 +1,4 @@
-// Bounds the stack trace that a run sends with an exception (docs/protocol.md §14). One that is too
+// Bounds the stack trace that a run sends with an exception (docs/workflow-protocol.md). One that is too
 // long is cut, because a rejection would cost the attempt's record.
 
 import { type StackTrace, truncateText } from '../../engine/transaction/index.ts';

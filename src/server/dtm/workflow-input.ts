@@ -1,4 +1,4 @@
-// Validates the requests on durable workflows (docs/protocol.md §14).
+// Validates the requests on durable workflows (docs/workflow-protocol.md).
 
 import { canonicalJson } from '../../engine/machine/index.ts';
 import { SHORT_RESULT_BYTES_MAX, shadowedInput } from '../../engine/patterns/index.ts';

@@ -1,5 +1,5 @@
 // The client requests on durable workflows. Each responds with the workflow as it then stands
-// (docs/protocol.md §14).
+// (docs/workflow-protocol.md).
 
 import { NOT_DURABLE, type OperationRequest, validateInput } from '../../engine/machine/index.ts';
 import type { Coordinator } from '../../engine/operations/index.ts';

@@ -1,5 +1,5 @@
 // The DURABLE invariant, checked on the committed changes and on the cluster's calls. Written from
-// docs/protocol.md §14, without the code that it judges.
+// docs/workflow-protocol.md, without the code that it judges.
 
 import type { AppliedEntry } from '../../../src/engine/machine/index.ts';
 import type { BranchCall } from '../../../src/engine/targets/index.ts';

@@ -10,7 +10,7 @@ import { isFinal, stepNameOf, type Transaction } from '../../transaction/index.t
 import { bytesOfBase64 } from '../repairs/plan.ts';
 import { WorkflowDraft } from './draft.ts';
 
-/** In the form in which clients record a result that was too large (docs/protocol.md §14). */
+/** In the form in which clients record a result that was too large (docs/workflow-protocol.md). */
 const UNRECORDED = '!unrecorded: the results of a workflow have at most 4 MiB together';
 const REASON_CHARS_MAX = 1_024;
 const COMMITTED_NAMED_MAX = 20;

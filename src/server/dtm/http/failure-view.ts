@@ -1,5 +1,5 @@
 // Why a durable workflow has failed, derived from what is stored so that no SDK parses a reason
-// (docs/protocol.md §14). Pure.
+// (docs/workflow-protocol.md). Pure.
 
 interface Stored {
   readonly reason: string;

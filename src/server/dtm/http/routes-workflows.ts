@@ -1,4 +1,4 @@
-// The routes of durable workflows, which dtm does not have (docs/protocol.md §14).
+// The routes of durable workflows, which dtm does not have (docs/workflow-protocol.md).
 
 import { randomUUID } from 'node:crypto';
 import type { Checkpoint, Transaction } from '../../../engine/transaction/index.ts';

@@ -1,4 +1,4 @@
-// When a run may start an open row (docs/protocol.md §14). The response is read after the request
+// When a run may start an open row (docs/workflow-protocol.md). The response is read after the request
 // was executed, and by then another command may have made the row's retry time pass.
 
 import {

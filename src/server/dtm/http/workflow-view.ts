@@ -1,4 +1,4 @@
-// A durable workflow as its client reads it (docs/protocol.md §14). Times are relative to its last
+// A durable workflow as its client reads it (docs/workflow-protocol.md). Times are relative to its last
 // change, so that the client needs no synchronised clock.
 
 import { describeTransaction, lastError } from '../../../engine/machine/index.ts';

@@ -1,11 +1,14 @@
 // `--dev --time-skipping`, with a real node and the client.
 
 import { join } from 'node:path';
+import { decodeJwt } from 'jose';
 import { describe, expect, it } from 'vitest';
 import { defineWorkflow, typed } from '../../../../src/client/index.ts';
 import { parseCommandLine } from '../../../../src/server/node/command-line.ts';
 import { runDataCommand } from '../../../../src/server/node/data/index.ts';
+import { assent } from '../../../helpers/command.ts';
 import { configWith } from '../fakes.ts';
+import { folderWith } from '../participants/credentials/fixture.ts';
 import { nodeWith, serve, startDevNode, startWorker } from './dev-node.ts';
 
 const HOUR_MS = 3_600_000;
@@ -137,6 +140,22 @@ describe('a skip', () => {
     await skip(3 * DAY_MS);
     expect([keys.length, new Set(keys).size]).toEqual([3, 1]);
     expect(await handle.status()).toMatchObject({ status: 'running' });
+  });
+
+  it('leaves signatures on the real clock, by which services verify them', async () => {
+    const keys = folderWith({}).path('keys.json');
+    await assent(`signing-key create ${keys}`, {});
+    const { client, skip } = await start({ 'participants.signingKeysFile': keys });
+    const signatures: string[] = [];
+    const url = await serve((request, response) => {
+      signatures.push(String(request.headers['assent-signature']));
+      response.end('{}');
+    });
+    await skip(30 * DAY_MS);
+    await client.saga().add({ action: url, compensate: url, payload: 1 }).submit();
+    await skip(0);
+    expect(signatures).toHaveLength(1);
+    expect(decodeJwt(signatures[0] ?? '').iat).toBeLessThanOrEqual(Math.ceil(Date.now() / 1_000));
   });
 
   it('lets a retention that was set delete a workflow', async () => {

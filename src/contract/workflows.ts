@@ -1,0 +1,331 @@
+// The routes of durable workflows, for the OpenAPI file (docs/workflow-protocol.md). A node checks
+// their requests in server/dtm/workflow-input.ts, and a test holds real exchanges against these.
+
+import { z } from 'zod';
+
+/** The schemas that have a name in the file. */
+export const WORKFLOW_SCHEMAS = z.registry<{ id: string }>();
+
+function named<Type extends z.ZodType>(id: string, type: Type): Type {
+  WORKFLOW_SCHEMAS.add<z.ZodType>(type, { id });
+  return type;
+}
+
+const DURATION_MS_MAX = 3_650 * 86_400_000;
+
+const object = z.strictObject;
+const gid = z.string().min(1);
+const run = z
+  .string()
+  .regex(/^[\w-]{1,64}$/)
+  .describe('A random id, new for each run.');
+const name = z.string().regex(/^[A-Za-z][\w.:-]{0,99}$/);
+const nameOrSlot = z.string().regex(/^[A-Za-z][\w.:-]{0,99}(?:#[1-9]\d{0,5})?$/);
+const names = z.array(name);
+const json = z.string().describe('JSON text, or empty for no value.');
+const texts = z.record(z.string(), z.string());
+const count = z.int().min(0);
+const durationMs = count.max(DURATION_MS_MAX);
+const dateMs = count.describe('Milliseconds since 1970.');
+const generation = z.int().min(2).describe('The number of the generation. Absent in the first.');
+const fingerprint = z.string().max(128).optional();
+const flag = z.boolean().optional();
+const yes = z.literal(true).optional();
+
+const fieldValues = z.array(z.union([z.string(), z.int(), z.boolean(), z.null()])).max(32);
+const refusedBy = z.array(
+  named(
+    'ProviderRefusal',
+    z.union([
+      z.int().min(400).max(499),
+      object({
+        status: z.int().min(400).max(499),
+        path: z.string().optional(),
+        values: fieldValues.optional(),
+        except: fieldValues.optional(),
+      }),
+    ]),
+  ),
+);
+const outcome = named(
+  'ProviderOutcome',
+  object({
+    field: object({
+      path: z.string().describe('A JSON Pointer into the response.'),
+      success: fieldValues,
+      failure: fieldValues.optional(),
+      ongoing: fieldValues.optional(),
+    }).optional(),
+  }),
+);
+const idempotency = named(
+  'Idempotency',
+  object({
+    header: z.string().optional(),
+    lifetime_ms: durationMs.min(1_000).optional(),
+    lookup: object({ url: z.string(), settle_ms: durationMs.min(1_000).optional() }).optional(),
+  }),
+);
+const keyedCall = {
+  payload: json.optional(),
+  headers: texts.optional(),
+  method: z.enum(['POST', 'PUT', 'PATCH', 'DELETE']).optional(),
+  encoding: z.enum(['json', 'form']).optional(),
+  outcome: outcome.optional(),
+};
+const url = z.string().optional().describe('Empty or absent: it is code.');
+const compensation = named(
+  'Compensation',
+  object({
+    url,
+    ...keyedCall,
+    idempotency: idempotency.optional(),
+    inputs: texts.optional().describe("JSON Pointers into the action's result, by name."),
+  }).describe('All but `url` and `payload` need `idempotency`.'),
+);
+
+const creation = {
+  gid,
+  trans_type: z.literal('workflow'),
+  protocol: z.literal('http').optional(),
+  concurrent: flag.describe('Ignored.'),
+  query_prepared: z.string().describe('The callback URL.'),
+  custom_data: z.string().describe('JSON text: {"data":"<base64 of the input>","name":"…"}'),
+  timeout_to_fail: count.optional().describe('Seconds until it is rolled back. Default: never.'),
+  retry_interval: count.optional().describe('Seconds: the first backoff of the cluster.'),
+  request_timeout: count.optional().describe("Seconds, for the cluster's calls."),
+  branch_headers: texts.optional().describe('For callbacks and compensations.'),
+  labels: texts.optional(),
+};
+
+function event<Shape extends z.ZodRawShape>(type: string, summary: string, shape: Shape) {
+  const id = `_${type}_event`.replace(/_(\w)/g, (_all, first: string) => first.toUpperCase());
+  return named(id, object({ type: z.literal(type), ...shape }).describe(summary));
+}
+
+const step = {
+  name,
+  url,
+  fingerprint,
+  compensation: compensation.optional(),
+  service: z.string().optional().describe('The URL that code calls.'),
+};
+const result = {
+  name: nameOrSlot,
+  status: z.enum(['succeed', 'failed']),
+  data: z.string().optional(),
+};
+const until = { until_ms: dateMs, duration_ms: durationMs.optional().describe('Ignored.') };
+const trace = { stack: z.string().optional(), thrown_at: z.string().optional() };
+const detail = z.string().optional();
+
+const events = z
+  .array(
+    named(
+      'WorkflowEvent',
+      z.discriminatedUnion('type', [
+        event('step', 'The step is about to run.', step),
+        event('keyed_step', 'A step with an idempotency key is about to run.', {
+          ...step,
+          ...keyedCall,
+          idempotency,
+          refused_by: refusedBy.max(32).optional(),
+        }),
+        event('compensation', 'Adds one to a recorded step.', { name, compensation }),
+        event('cleanup', 'A rollback runs it last.', {
+          name,
+          compensation: object({ url, payload: json.optional() }),
+        }),
+        event('child', 'Starts a child workflow.', {
+          name,
+          fingerprint,
+          start: object(creation).partial({ gid: true, query_prepared: true }),
+          concurrency: z.int().min(1).max(200).optional(),
+        }),
+        event('sleep', 'Starts a timer.', { name, duration_ms: durationMs.min(1) }),
+        event('wait', 'Waits for a signal. Without a duration there is no timeout.', {
+          name: nameOrSlot,
+          duration_ms: durationMs.optional(),
+        }),
+        event('sleep_until', 'Starts a timer that ends at a date.', { name, ...until }),
+        event('wait_until', 'Waits for a signal until a date.', { name: nameOrSlot, ...until }),
+        event('result', 'Ends a step, or a wait whose signal the run takes.', result),
+        event('timed_result', 'A result, with the time that the function has seen after it.', {
+          ...result,
+          now_ms: dateMs,
+        }),
+        event('attempt', 'An attempt has given no result.', {
+          name,
+          op: z.enum(['action', 'rollback']),
+          outcome: z.enum(['unknown', 'ongoing']),
+          detail,
+          duration_ms: durationMs.optional(),
+          retry_in_ms: durationMs.min(1),
+          not_sent: flag,
+          ...trace,
+        }),
+        event('compensated', 'A compensation in code has succeeded.', { name }),
+        event('exhausted', 'Gives up an optional step.', { name, data: json.optional() }),
+        event('reject', 'The signal is invalid.', { name: nameOrSlot, detail }),
+        event('commit', 'Makes these steps final.', { steps: names }),
+        event('started', 'The time that the function has seen at first.', { now_ms: dateMs }),
+        event('complete', 'The function has returned.', { result: json.optional() }),
+        event('continue', 'Starts the next generation.', { input: json.optional() }),
+        event('fail', 'Starts the rollback.', { reason: z.string() }),
+        event('error', 'The program is broken. Releases the lease.', { detail, ...trace }),
+        event('suspend', 'Releases the lease until something is due.', {
+          retries: names.optional(),
+          force: flag,
+          unchecked: flag,
+        }),
+      ]),
+    ),
+  )
+  .max(1_000);
+
+const journal = z.array(
+  named(
+    'JournalRow',
+    object({
+      op: z.enum(['action', 'child', 'sleep', 'wait', 'signal', 'result']),
+      name: nameOrSlot,
+      status: z.enum(['prepared', 'succeed', 'failed']),
+      data: z.string().optional().describe('A fingerprint, a signal or a result.'),
+      has_compensation: flag,
+      committed: yes,
+      now_ms: dateMs.optional(),
+    }),
+  ),
+);
+
+const openStep = named(
+  'OpenStep',
+  object({
+    name,
+    branch_id: z.string().optional().describe('For its barrier. Default: its name.'),
+    attempts: count,
+    retry_in_ms: count.describe('It may run only if this is 0.'),
+    queued: yes,
+    exhausted: yes,
+    resolve: yes.describe('The action must be repeated before its compensation.'),
+    idempotency: object({
+      key: z.string(),
+      expires_in_ms: count,
+      header: z.string().optional(),
+      refused_by: refusedBy.optional(),
+      outcome: outcome.optional(),
+      request: object({
+        url: z.string(),
+        method: z.string(),
+        headers: texts,
+        body: z.string(),
+      }).optional(),
+    }).optional(),
+  }),
+);
+
+const runView = named(
+  'WorkflowRun',
+  object({
+    lease_ms: count,
+    input: json.optional(),
+    start_ms: dateMs.optional(),
+    now_ms: dateMs.optional().describe('The time of a node on which a test has skipped some.'),
+    cleanups: names.optional(),
+    rows: count.describe('The `known` of the next checkpoint.'),
+    journal,
+    open: z.array(openStep),
+    timer_in_ms: count.optional(),
+    late_signals: z.array(nameOrSlot).optional(),
+    compensation: openStep.optional(),
+  }).describe('Only for the holder of the lease.'),
+);
+
+const failure = named(
+  'WorkflowFailure',
+  object({
+    kind: z.enum(['failed', 'refused', 'exhausted', 'cancelled', 'timeout', 'stopped']),
+    step: name.optional().describe('The step that was refused, or has used up its attempts.'),
+    reason: z.string().describe('Without its prefix.'),
+    outcome: z.enum(['none', 'unknown']).describe('`unknown`: some of its steps stand.'),
+  }),
+);
+
+export const WORKFLOW_VIEW = named(
+  'Workflow',
+  object({
+    workflow: z.string().optional().describe('Its name, unless the run knows it.'),
+    status: z.enum(['prepared', 'submitted', 'aborting', 'succeed', 'failed']),
+    result: json.optional(),
+    reason: z.string().optional(),
+    failure: failure.optional(),
+    forced: yes,
+    generation: generation.optional(),
+    committed: names.optional(),
+    waiting_for: z.string().optional(),
+    error: z.string().optional(),
+    run: runView.optional(),
+    history: object({ input: json, start_ms: dateMs, journal }).optional(),
+  }),
+);
+
+interface WorkflowRoute {
+  readonly summary: string;
+  readonly input: z.ZodObject;
+}
+
+const workflow = z.string().optional().describe('It must be the name of the workflow.');
+
+/** Each responds with `WORKFLOW_VIEW`. */
+export const WORKFLOW_ROUTES = {
+  'POST /api/dtmsvr/startWorkflow': {
+    summary: 'Create a workflow. Without `run` and `events`, a worker is called back at once.',
+    input: named(
+      'StartWorkflow',
+      object({ ...creation, run: run.optional(), events: events.optional() }),
+    ),
+  },
+  'POST /api/dtmsvr/checkpointWorkflow': {
+    summary: 'Ask for the lease of a workflow, or renew it and record events.',
+    input: named(
+      'CheckpointWorkflow',
+      object({
+        gid,
+        run,
+        seq: count.optional().describe('0 asks for the lease. Each further one counts up.'),
+        known: count.optional().describe('The `rows` of the last response.'),
+        events: events.optional(),
+        generation: generation.optional(),
+        knows_generations: flag,
+        workflow,
+        callbacks: z.array(z.string().max(8_192)).max(16).optional(),
+      }),
+    ),
+  },
+  'POST /api/dtmsvr/signalWorkflow': {
+    summary: 'Send a signal to a workflow.',
+    input: named(
+      'SignalWorkflow',
+      object({
+        gid,
+        name: z
+          .string()
+          .regex(/^[A-Za-z][\w.:-]{0,99}#?$/)
+          .describe('That of a repeatable signal ends in #.'),
+        data: json.optional(),
+        id: z.string().max(1_024).optional().describe('Identifies a repeatable signal.'),
+        workflow,
+        run: run.optional().describe('It gets the lease if the signal wakes the workflow.'),
+        knows_generations: flag,
+      }),
+    ),
+  },
+  'GET /api/dtmsvr/queryWorkflow': {
+    summary: 'Read a workflow, or wait for its end.',
+    input: object({
+      gid,
+      wait: flag.describe('Respond at its end, or after about 7 s.'),
+      history: flag.describe('Add the input and the journal of a `prepared` workflow.'),
+    }),
+  },
+} as const satisfies Readonly<Record<string, WorkflowRoute>>;
