@@ -1,4 +1,4 @@
-// A durable workflow as its client reads it (docs/protocol.md §14). Times are relative to its last
+// A durable workflow as its client reads it (docs/workflow-protocol.md). Times are relative to its last
 // change, so that the client needs no synchronised clock.
 
 import { describeTransaction, lastError } from '../../../engine/machine/index.ts';
@@ -33,6 +33,7 @@ import {
   type Transaction,
 } from '../../../engine/transaction/index.ts';
 import { textOf } from '../input-limits.ts';
+import { failureView, withFailureView } from './failure-view.ts';
 import { turnView } from './turn-view.ts';
 
 type View = Record<string, unknown>;
@@ -71,10 +72,16 @@ function statusView(transaction: Transaction, isNamed: boolean): View {
   const { status } = state;
   const view: View = { workflow: isNamed ? nameOfTransaction(definition) : undefined, status };
   if (status === 'succeed') view['result'] = Buffer.from(state.result, 'base64').toString();
-  if (status === 'aborting' || status === 'failed') view['reason'] = state.rollbackReason;
-  if (status === 'failed') view['committed'] = committedView(transaction);
-  if (state.forced !== undefined) view['forced'] = true;
-  if (state.lineage?.generation !== undefined) view['generation'] = state.lineage.generation;
+  const forced = state.forced === undefined ? undefined : true;
+  const generation = state.lineage?.generation;
+  if (status === 'aborting' || status === 'failed') {
+    const [reason, committed] = [state.rollbackReason, committedView(transaction)];
+    view['reason'] = reason;
+    view['failure'] = failureView({ reason, forced, committed, generation });
+    if (status === 'failed') view['committed'] = committed;
+  }
+  if (forced) view['forced'] = true;
+  if (generation !== undefined) view['generation'] = generation;
   return view;
 }
 
@@ -100,7 +107,20 @@ export function historyView(transaction: Transaction): View {
   };
 }
 
-function journalView({ definition, state }: Transaction, known: number): readonly View[] {
+/** The payloads that report the failure of a child. */
+function failedReports({ definition, state }: Transaction): ReadonlySet<number | undefined> {
+  return new Set(
+    state.branches.flatMap(({ details }, row) =>
+      definition.branches[row]?.op === 'child' && details?.report?.status === 'failed'
+        ? [details.report.payload]
+        : [],
+    ),
+  );
+}
+
+function journalView(transaction: Transaction, known: number): readonly View[] {
+  const { definition, state } = transaction;
+  let reports: ReadonlySet<number | undefined> | undefined;
   const rows = definition.branches.slice(known);
   // A compensation is recorded with its step or later.
   const compensated = new Set(
@@ -110,7 +130,11 @@ function journalView({ definition, state }: Transaction, known: number): readonl
     if (op === 'resume' || op === 'join' || isCompensation(op)) return [];
     const payload = definition.payloads[at ?? -1];
     const progress = state.branches[known + offset];
-    const data = payload && textOf(payloadBytes(payload));
+    let data = payload && textOf(payloadBytes(payload));
+    if (data !== undefined && op === 'result' && progress?.status === 'failed') {
+      reports ??= failedReports(transaction);
+      if (reports.has(at)) data = withFailureView(data);
+    }
     return {
       op,
       name: stepNameOf(name),
@@ -143,8 +167,16 @@ function keyView(transaction: Transaction, row: number): View | undefined {
   };
 }
 
-/** Only the holder of the lease gets the journal, from the row `known` on. */
-export function runView(transaction: Transaction, run: string | undefined, known: number): View {
+/**
+ * Only the holder of the lease gets the journal, from the row `known` on. `tellsTime`: its own clock
+ * is behind, because a test has skipped time.
+ */
+export function runView(
+  transaction: Transaction,
+  run: string | undefined,
+  known: number,
+  tellsTime = false,
+): View {
   const { definition, state } = transaction;
   const view = statusView(transaction, known === 0);
   if (run === undefined || isFinal(state.status) || leaseHolder(transaction) !== run) return view;
@@ -155,8 +187,11 @@ export function runView(transaction: Transaction, run: string | undefined, known
     const { waitMs, queued } = turnView(state.branches[row], inMs(retryAtMs) ?? 0);
     const isItsTurn = waitMs === 0 && (state.status === 'prepared' || key?.call.isCode === true);
     const idempotency = key && isItsTurn ? keyView(transaction, row) : undefined;
+    const branchId = definition.branches[row]?.branchId ?? '';
+    const name = stepNameOf(branchId);
     return {
-      name: stepNameOf(definition.branches[row]?.branchId ?? ''),
+      name,
+      branch_id: branchId === name ? undefined : branchId,
       attempts: attemptCount,
       // Its key comes with the next checkpoint.
       retry_in_ms: key && isItsTurn && idempotency === undefined ? 1 : waitMs,
@@ -181,6 +216,7 @@ export function runView(transaction: Transaction, run: string | undefined, known
     lease_ms: leaseMsOf(definition),
     input: known === 0 ? inputOf(transaction) : undefined,
     start_ms: known <= 1 ? startMsOf(transaction) : undefined,
+    now_ms: tellsTime ? state.updateTimeMs : undefined,
     cleanups: cleanupsOf(transaction, known),
     rows: definition.branches.length,
     journal: journalView(transaction, known),
