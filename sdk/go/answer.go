@@ -24,7 +24,7 @@ var (
 func errorOf(status int, code string, body []byte) *Error {
 	var fields struct{ Message, Detail, Code string }
 	_ = json.Unmarshal(body, &fields) // A proxy's page has none of them.
-	e := &Error{Status: status, Code: cmp.Or(code, fields.Code), Message: fields.Message}
+	e := &Error{Status: status, Code: cmp.Or(fields.Code, code), Message: fields.Message}
 	switch {
 	case fields.Message == "":
 		e.Message = strings.TrimSuffix(fmt.Sprintf("answered %d: %s", status, cut(string(body), shownBytesMax)), ": ")
@@ -39,6 +39,9 @@ func errorOf(status int, code string, body []byte) *Error {
 		e.kind, e.unknown = ErrOngoing, true
 	case http.StatusConflict:
 		e.kind, e.Message = ErrRefused, failureWord.ReplaceAllString(e.Message, "$1")
+		if e.Code == "GID_TAKEN" {
+			e.kind = ErrGIDTaken
+		}
 	case http.StatusTooManyRequests:
 		e.kind = ErrUnavailable
 	case http.StatusRequestTimeout, http.StatusServiceUnavailable:
@@ -49,10 +52,10 @@ func errorOf(status int, code string, body []byte) *Error {
 		e.kind = ErrInvalidRequest
 	default:
 		switch {
-		// With 404, the code means that there is no such route.
-		case status == http.StatusInternalServerError && (code == "NOT_FOUND" || unknownGID.MatchString(fields.Message)):
+		// With 404, the code means that there is no such route. Without the header, it may be a proxy's.
+		case status == http.StatusInternalServerError && (code != "" && e.Code == "NOT_FOUND" || unknownGID.MatchString(fields.Message)):
 			e.kind = ErrNotFound
-		case e.Code == "INVALID_REQUEST":
+		case code == "INVALID_REQUEST":
 			e.kind = ErrInvalidRequest
 		default:
 			e.unknown = status < 300 || status >= 500

@@ -1,4 +1,4 @@
-// Package assenttest starts a real node for a test.
+// Package assenttest starts a real node for a test, and skips its time.
 //
 // It runs the program that $ASSENT_NODE names, or else assent-node from $PATH.
 package assenttest
@@ -44,7 +44,7 @@ func Start(t testing.TB, flags ...string) *Node {
 	if slices.Contains([]string{".js", ".cjs", ".mjs"}, filepath.Ext(command[0])) {
 		command = []string{"node", command[0]}
 	}
-	command = append(command, "--dev", "--node.dataDir", t.TempDir(),
+	command = append(command, "--dev", "--time-skipping", "--node.dataDir", t.TempDir(),
 		"--listen.httpPort", "0", "--listen.grpcPort", "0", "--listen.peerPort", "0")
 	cmd := exec.Command(command[0], append(command[1:], flags...)...)
 	out := &output{ready: make(chan string, 1)}

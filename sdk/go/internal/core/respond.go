@@ -1,8 +1,6 @@
 package core
 
 import (
-	"bytes"
-	"encoding/json"
 	"net/http"
 	"strings"
 )
@@ -11,15 +9,6 @@ var reservedWords = strings.NewReplacer("FAILURE", "failure", "ONGOING", "ongoin
 
 // WithoutReservedWords keeps the cluster from taking a message for a result (docs/protocol.md §4.4).
 func WithoutReservedWords(text string) string { return reservedWords.Replace(text) }
-
-// Marshal is json.Marshal without the escapes for HTML, so that all clients send the same bytes.
-func Marshal(value any) ([]byte, error) {
-	var buffer bytes.Buffer
-	encoder := json.NewEncoder(&buffer)
-	encoder.SetEscapeHTML(false)
-	err := encoder.Encode(value)
-	return bytes.TrimSuffix(buffer.Bytes(), []byte("\n")), err
-}
 
 // WriteFields responds with a JSON object.
 func WriteFields(w http.ResponseWriter, status int, fields map[string]string) {

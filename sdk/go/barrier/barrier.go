@@ -1,0 +1,222 @@
+// Package barrier makes the effect of a branch happen once, however often and in whatever order its calls
+// arrive. It works on PostgreSQL and MySQL, with database/sql or pgx, and shares its table with the
+// TypeScript client and with dtm's.
+//
+// Each call inserts a row in the same transaction as the effect, and a compensation also inserts the row of
+// the action that it undoes. The first insert wins. So a repeat is skipped, a compensation without an action
+// is empty, and an action that comes after its compensation is skipped.
+//
+// The branch comes from the context: that of an assent.Handler, of a workflow's step, or of the function in
+// DoAndSubmit.
+package barrier
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+
+	"assent.example/assent"
+	"assent.example/assent/internal/core"
+)
+
+// ErrDuplicate says that the local transaction of this message was committed or refused before.
+var ErrDuplicate = errors.New("barrier: the message was committed or refused before")
+
+// A Barrier runs transactions of the type Tx. It is safe for concurrent use.
+type Barrier[Tx any] struct {
+	table table
+	begin func(context.Context) (Tx, session, error)
+	// invalid is the error of an option, which every call returns.
+	invalid error
+}
+
+// Call runs fn at most once for the branch and op, in one transaction with the barrier's rows. It commits
+// if fn returns nil, and otherwise rolls back. Fn must not end the transaction itself.
+//
+// Call returns nil without running fn for a repeat, an empty compensation and a late action. So a value that
+// fn assigns to a variable is missing in a repeat: return it through [Remember].
+//
+// After an error, Call can be tried again with the same context. An error that matches
+// assent.ErrOutcomeUnknown says that the transaction may have committed. A second transaction for the same
+// branch needs [Nth].
+func (b *Barrier[Tx]) Call(ctx context.Context, fn func(tx Tx) error) error {
+	return b.transact(ctx, func(tx Tx, entered entry) error {
+		if entered.skips {
+			return nil
+		}
+		return fn(tx)
+	})
+}
+
+type numberKey struct{}
+
+type numbered struct {
+	scope  *core.Scope
+	number int
+}
+
+// Nth returns the context for a branch's transaction number n, from 1 to 99. The default is 1. Each is
+// deduplicated on its own, and is compensated by the one with the same number.
+//
+// dtm's client and the TypeScript client count the calls instead, with the same numbers. Counting would
+// confuse two goroutines, or a retry, with another transaction.
+func Nth(ctx context.Context, n int) context.Context {
+	return context.WithValue(ctx, numberKey{}, numbered{core.ScopeFrom(ctx), n})
+}
+
+// An entry is an open transaction in which the rows of a call were inserted.
+type entry struct {
+	session
+	own   row
+	skips bool
+}
+
+func (b *Barrier[Tx]) transact(ctx context.Context, work func(Tx, entry) error) error {
+	scope, number := core.ScopeFrom(ctx), 1
+	// A number does not pass into a branch that is started under this one.
+	if given, ok := ctx.Value(numberKey{}).(numbered); ok && given.scope == scope {
+		number = given.number
+	}
+	own, err := b.rowOf(ctx, number)
+	if err != nil {
+		return err
+	}
+	end, err := scope.StartBarrier(number, func(ctx context.Context) error { return b.checkBack(ctx, own) })
+	if err != nil {
+		return usagef("%v", err)
+	}
+	committed := false
+	defer func() { end(committed) }()
+
+	tx, s, err := b.begin(ctx)
+	if err != nil {
+		return databaseError(err)
+	}
+	defer s.rollback(ctx)
+	entered := entry{session: s, own: own}
+	if entered.skips, err = b.enter(ctx, s, own); err != nil {
+		return err
+	}
+	if err := s.run(ctx, b.table.mark()); err != nil {
+		return databaseError(err)
+	}
+	err = work(tx, entered)
+	if err != nil && !assent.IsFailure(err) {
+		return err
+	}
+	// Fn may have ended the transaction, or swallowed a deadlock that did. The rows and the effect may then
+	// have different fates, and not even a refusal is certain.
+	switch probe := b.table.checkMark(ctx, s); {
+	case err != nil && (probe == nil || probe == errAborted):
+		return err
+	case probe != nil:
+		return fmt.Errorf("%w: barrier: %v", assent.ErrOutcomeUnknown, errors.Join(probe, err))
+	}
+	if err := s.commit(ctx); err != nil {
+		return fmt.Errorf("%w: the commit failed: %w", assent.ErrOutcomeUnknown, databaseError(err))
+	}
+	committed = true
+	return nil
+}
+
+// enter inserts the rows, starting with that of the op which the call undoes.
+func (b *Barrier[Tx]) enter(ctx context.Context, s session, own row) (skips bool, err error) {
+	isEmpty := false
+	if origin, undoes := own.origin(); undoes {
+		if isEmpty, err = b.table.insert(ctx, s, origin); err != nil {
+			return false, err
+		}
+	}
+	isFirst, err := b.table.insert(ctx, s, own)
+	if err == nil && !isFirst && own.op == opMsg {
+		return false, ErrDuplicate
+	}
+	return isEmpty || !isFirst, err
+}
+
+// CheckBack answers the check-back of the message whose branch is in the context. It returns nil if the
+// local transaction has committed. Otherwise it keeps that from ever committing, and returns a failure.
+func (b *Barrier[Tx]) CheckBack(ctx context.Context) error {
+	own, err := b.rowOf(ctx, 1)
+	if err != nil {
+		return err
+	}
+	return b.checkBack(ctx, own)
+}
+
+// CheckBackHandler serves [Barrier.CheckBack], at the URL in assent.Msg.CheckBack.
+func (b *Barrier[Tx]) CheckBackHandler(options ...assent.HandlerOption) http.Handler {
+	return assent.VoidHandler(func(ctx context.Context, _ any) error { return b.CheckBack(ctx) }, options...)
+}
+
+func (b *Barrier[Tx]) checkBack(ctx context.Context, of row) error {
+	r := row{transType: of.transType, gid: of.gid, branchID: "00", op: opMsg, barrierID: "01", reason: opRollback}
+	err := b.alone(ctx, func(s session) error {
+		_, err := b.table.insert(ctx, s, r)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	// A new transaction sees the row that the insert has waited for.
+	var reason string
+	err = b.alone(ctx, func(s session) (err error) {
+		reason, err = b.table.read(ctx, s, r, "reason")
+		return err
+	})
+	if err == nil && reason == opRollback {
+		return assent.Fail("the local transaction did not commit")
+	}
+	return err
+}
+
+// CreateTable creates the table and its schema, if they are missing.
+func (b *Barrier[Tx]) CreateTable(ctx context.Context) error {
+	if b.invalid != nil {
+		return b.invalid
+	}
+	return b.alone(ctx, func(s session) error { return databaseError(s.run(ctx, b.table.creation()...)) })
+}
+
+// alone runs a transaction that has no business effect.
+func (b *Barrier[Tx]) alone(ctx context.Context, work func(session) error) error {
+	_, s, err := b.begin(ctx)
+	if err != nil {
+		return databaseError(err)
+	}
+	defer s.rollback(ctx)
+	if err := work(s); err != nil {
+		return err
+	}
+	return databaseError(s.commit(ctx))
+}
+
+func (b *Barrier[Tx]) rowOf(ctx context.Context, number int) (row, error) {
+	branch, ok := assent.BranchFrom(ctx)
+	switch {
+	case b.invalid != nil:
+		return row{}, b.invalid
+	case !ok || branch == nil:
+		return row{}, usagef("the context has no branch: pass that of the handler or step, or use assent.WithBranch")
+	case number < 1 || number > 99:
+		return row{}, usagef("Nth takes 1 to 99, got %d", number)
+	}
+	r := row{branch.TransType, branch.GID, branch.BranchID, branch.Op, fmt.Sprintf("%02d", number), branch.Op}
+	return r, b.table.check(r)
+}
+
+func usagef(format string, args ...any) error {
+	return fmt.Errorf("%w: barrier: %s", assent.ErrUsage, fmt.Sprintf(format, args...))
+}
+
+func databaseError(err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, assent.ErrFailure):
+		// A driver may return the cause of a cancelled context, which is no refusal by this branch.
+		return fmt.Errorf("barrier: %v", err)
+	}
+	return fmt.Errorf("barrier: %w", err)
+}

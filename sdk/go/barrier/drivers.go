@@ -1,0 +1,140 @@
+package barrier
+
+import (
+	"context"
+	"database/sql"
+	"strings"
+	"time"
+)
+
+// A connection that cannot roll back in this time is closed, which rolls back as well.
+const rollbackTimeout = 5 * time.Second
+
+// An Option configures a [Barrier]. If it is invalid, each call returns assent.ErrUsage.
+type Option func(*options)
+
+type options struct {
+	table     string
+	isolation sql.IsolationLevel
+}
+
+// WithTable names the table, with or without a schema. Default: dtm_barrier.barrier.
+func WithTable(name string) Option { return func(o *options) { o.table = name } }
+
+// WithIsolation sets the level of the transactions. Default: the database's.
+func WithIsolation(level sql.IsolationLevel) Option { return func(o *options) { o.isolation = level } }
+
+func newBarrier[Tx any](isMySQL bool, given []Option, begin func(context.Context, sql.IsolationLevel) (Tx, session, error)) *Barrier[Tx] {
+	o := options{table: defaultTable}
+	for _, option := range given {
+		option(&o)
+	}
+	b := &Barrier[Tx]{
+		table: table{o.table, isMySQL},
+		begin: func(ctx context.Context) (Tx, session, error) { return begin(ctx, o.isolation) },
+	}
+	// The name becomes a part of statements.
+	if !validTable.MatchString(o.table) {
+		b.invalid = usagef("%q is not a valid table name: letters, digits, _ and at most one dot", o.table)
+	}
+	return b
+}
+
+// A session is an open transaction, whatever its driver.
+type session struct {
+	// exec returns the number of affected rows.
+	exec func(ctx context.Context, query string, args ...any) (int64, error)
+	// text returns the only column of the first row.
+	text   func(ctx context.Context, query string, args ...any) (string, error)
+	commit func(ctx context.Context) error
+	// rollback does nothing after a commit.
+	rollback func(ctx context.Context)
+}
+
+func (s session) run(ctx context.Context, statements ...string) error {
+	for _, statement := range statements {
+		if _, err := s.exec(ctx, statement); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Postgres returns a barrier on PostgreSQL, with any driver of database/sql.
+func Postgres(db *sql.DB, options ...Option) *Barrier[*sql.Tx] {
+	return newBarrier(false, options, beginSQL(db))
+}
+
+// MySQL returns a barrier on MySQL or MariaDB, with any driver of database/sql.
+func MySQL(db *sql.DB, options ...Option) *Barrier[*sql.Tx] {
+	return newBarrier(true, options, beginSQL(db))
+}
+
+func beginSQL(db *sql.DB) func(context.Context, sql.IsolationLevel) (*sql.Tx, session, error) {
+	return func(ctx context.Context, level sql.IsolationLevel) (*sql.Tx, session, error) {
+		tx, err := db.BeginTx(ctx, &sql.TxOptions{Isolation: level})
+		return tx, session{
+			exec: func(ctx context.Context, query string, args ...any) (int64, error) {
+				result, err := tx.ExecContext(ctx, query, args...)
+				if err != nil {
+					return 0, err
+				}
+				return result.RowsAffected()
+			},
+			text: func(ctx context.Context, query string, args ...any) (value string, err error) {
+				err = tx.QueryRowContext(ctx, query, args...).Scan(&value)
+				return value, err
+			},
+			commit:   func(context.Context) error { return tx.Commit() },
+			rollback: func(context.Context) { _ = tx.Rollback() },
+		}, err
+	}
+}
+
+// PGXPool is what [PGX] uses of a *pgxpool.Pool.
+type PGXPool[Tx any] interface {
+	Begin(ctx context.Context) (Tx, error)
+	// Ping keeps out a pgx.Tx, whose Begin only makes a savepoint.
+	Ping(ctx context.Context) error
+}
+
+// PGXTx is what [PGX] uses of a pgx.Tx.
+type PGXTx[Tag, Row any] interface {
+	Exec(ctx context.Context, sql string, args ...any) (Tag, error)
+	QueryRow(ctx context.Context, sql string, args ...any) Row
+	Commit(ctx context.Context) error
+	Rollback(ctx context.Context) error
+}
+
+// PGX returns a barrier on PostgreSQL, with pgx. The type parameters are inferred, so barrier.PGX(pool) is a
+// *Barrier[pgx.Tx], although this module does not depend on pgx.
+func PGX[Tx PGXTx[Tag, Row], Tag interface{ RowsAffected() int64 }, Row interface{ Scan(...any) error }](pool PGXPool[Tx], options ...Option) *Barrier[Tx] {
+	return newBarrier(false, options, func(ctx context.Context, level sql.IsolationLevel) (Tx, session, error) {
+		tx, err := pool.Begin(ctx)
+		s := session{
+			exec: func(ctx context.Context, query string, args ...any) (int64, error) {
+				tag, err := tx.Exec(ctx, query, args...)
+				if err != nil {
+					return 0, err
+				}
+				return tag.RowsAffected(), nil
+			},
+			text: func(ctx context.Context, query string, args ...any) (value string, err error) {
+				err = tx.QueryRow(ctx, query, args...).Scan(&value)
+				return value, err
+			},
+			commit: func(ctx context.Context) error { return tx.Commit(ctx) },
+			rollback: func(ctx context.Context) {
+				ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), rollbackTimeout)
+				defer cancel()
+				_ = tx.Rollback(ctx)
+			},
+		}
+		if err == nil && level != sql.LevelDefault {
+			if err = s.run(ctx, "SET TRANSACTION ISOLATION LEVEL "+strings.ToUpper(level.String())); err != nil {
+				s.rollback(ctx)
+			}
+		}
+		return tx, s, err
+	})
+}

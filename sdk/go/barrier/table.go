@@ -1,0 +1,197 @@
+package barrier
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"regexp"
+	"strings"
+	"unicode/utf8"
+)
+
+const (
+	defaultTable = "dtm_barrier.barrier"
+	keyColumns   = "gid, branch_id, op, barrier_id"
+	idCharsMax   = 128
+	wordCharsMax = 45
+
+	opMsg      = "msg"
+	opRollback = "rollback"
+)
+
+var (
+	validTable    = regexp.MustCompile(`^[A-Za-z_]\w*(\.[A-Za-z_]\w*)?$`)
+	missingColumn = regexp.MustCompile(`(?i)column:? ['"]?result\b`)
+	// origins has the op that each op undoes.
+	origins = map[string]string{"cancel": "try", "compensate": "action", opRollback: "action"}
+
+	errAborted = errors.New("a statement has failed, so PostgreSQL rolls the transaction back")
+	errEnded   = errors.New("the transaction ended before the function returned")
+)
+
+// A row is unique but for its type and its reason, which is the op that inserted it (docs/protocol.md §10.1).
+type row struct{ transType, gid, branchID, op, barrierID, reason string }
+
+func (r row) origin() (row, bool) {
+	r.op = origins[r.op]
+	return r, r.op != ""
+}
+
+// A table has the statements of one dialect.
+type table struct {
+	name    string
+	isMySQL bool
+}
+
+// check rejects ids that the database would change, because they could collide.
+func (t table) check(r row) error {
+	for at, id := range []string{r.gid, r.branchID, r.op, r.transType} {
+		charsMax := idCharsMax
+		if at >= 2 {
+			charsMax = wordCharsMax
+		}
+		// MySQL ignores trailing spaces in comparisons.
+		if id == "" || !utf8.ValidString(id) || utf8.RuneCountInString(id) > charsMax || t.isMySQL && strings.HasSuffix(id, " ") {
+			return usagef("the %s must have 1 to %d characters of UTF-8, and on MySQL no space at its end",
+				[...]string{"gid", "branch_id", "op", "trans_type"}[at], charsMax)
+		}
+	}
+	return nil
+}
+
+// bind fills the %s of a statement. MySQL gets literals, which do not depend on the connection's character
+// set or its SQL mode, and which save the round trips of a prepared statement.
+func (t table) bind(format string, values ...string) (string, []any) {
+	var marks, args []any
+	for at, value := range values {
+		if t.isMySQL {
+			marks = append(marks, fmt.Sprintf("_utf8mb4 X'%x'", value))
+		} else {
+			marks, args = append(marks, fmt.Sprintf("$%d", at+1)), append(args, value)
+		}
+	}
+	return fmt.Sprintf(format, marks...), args
+}
+
+const whereKey = " WHERE gid = %s AND branch_id = %s AND op = %s AND barrier_id = %s"
+
+// insert reports whether the row was new. It blocks while an open transaction holds the same row.
+func (t table) insert(ctx context.Context, s session, r row) (bool, error) {
+	into := "INTO " + t.name + " (trans_type, " + keyColumns + ", reason) VALUES (%s, %s, %s, %s, %s, %s)"
+	format := "INSERT " + into + " ON CONFLICT (" + keyColumns + ") DO NOTHING"
+	if t.isMySQL {
+		format = "INSERT IGNORE " + into
+	}
+	query, args := t.bind(format, r.transType, r.gid, r.branchID, r.op, r.barrierID, r.reason)
+	count, err := s.exec(ctx, query, args...)
+	if err != nil || count == 1 || !t.isMySQL {
+		return count == 1, databaseError(err)
+	}
+	// dtm's own script makes a table that ignores case, where the step Pay would skip pay.
+	found, err := t.read(ctx, s, r, "HEX(CONVERT(CONCAT(gid, ' ', branch_id) USING utf8mb4))")
+	stored, _ := hex.DecodeString(found) // The server has encoded it.
+	if given := r.gid + " " + r.branchID; err == nil && string(stored) != given {
+		err = usagef("the collation of %[1]s takes %[2]q for %[3]q. Run: ALTER TABLE %[1]s CONVERT TO CHARACTER SET utf8mb4 COLLATE utf8mb4_bin", t.name, given, stored)
+	}
+	return false, err
+}
+
+// read fails if the row is missing.
+func (t table) read(ctx context.Context, s session, r row, expression string) (string, error) {
+	query, args := t.bind("SELECT "+expression+" FROM "+t.name+whereKey, r.gid, r.branchID, r.op, r.barrierID)
+	// A plain read would begin the snapshot, so the function would miss what it has waited for.
+	if t.isMySQL {
+		query += " LOCK IN SHARE MODE"
+	}
+	value, err := s.text(ctx, query, args...)
+	return value, t.explain(err)
+}
+
+func (t table) storeResult(ctx context.Context, s session, r row, text string) error {
+	query, args := t.bind("UPDATE "+t.name+" SET result = %s"+whereKey, text, r.gid, r.branchID, r.op, r.barrierID)
+	_, err := s.exec(ctx, query, args...)
+	return t.explain(err)
+}
+
+// explain names the cure if the table was made by dtm's script.
+func (t table) explain(err error) error {
+	if err != nil && missingColumn.MatchString(err.Error()) {
+		return usagef("the table has no column for results. Run: ALTER TABLE %s ADD COLUMN result %s", t.name, t.resultType())
+	}
+	return databaseError(err)
+}
+
+func (t table) resultType() string {
+	if t.isMySQL {
+		return "MEDIUMTEXT"
+	}
+	return "TEXT"
+}
+
+// mark returns a statement whose effect ends with the transaction. In PostgreSQL, a savepoint would cost a
+// subtransaction.
+func (t table) mark() string {
+	if t.isMySQL {
+		return "SAVEPOINT assent_barrier"
+	}
+	return "SET LOCAL assent.barrier = 'open'"
+}
+
+// checkMark returns nil if the marked transaction can still commit, and errAborted if it can only roll back.
+func (t table) checkMark(ctx context.Context, s session) error {
+	var err error
+	if t.isMySQL {
+		err = s.run(ctx, "RELEASE SAVEPOINT assent_barrier")
+	} else {
+		var mark string
+		if mark, err = s.text(ctx, "SELECT COALESCE(current_setting('assent.barrier', true), '')"); err == nil && mark != "open" {
+			return errEnded
+		}
+	}
+	var coded interface{ SQLState() string }
+	switch {
+	case err == nil:
+		return nil
+	case errors.As(err, &coded) && coded.SQLState() == "25P02":
+		return errAborted
+	}
+	return fmt.Errorf("%w: %v", errEnded, err)
+}
+
+// creation has one column more than dtm's table: result, which may be null.
+func (t table) creation() []string {
+	const columns = "trans_type VARCHAR(45) NOT NULL DEFAULT '', gid VARCHAR(128) NOT NULL DEFAULT ''," +
+		" branch_id VARCHAR(128) NOT NULL DEFAULT '', op VARCHAR(45) NOT NULL DEFAULT ''," +
+		" barrier_id VARCHAR(45) NOT NULL DEFAULT '', reason VARCHAR(45) NOT NULL DEFAULT ''"
+	var statements []string
+	if !t.isMySQL {
+		// IF NOT EXISTS fails when several instances start at once.
+		statements = append(statements, "SELECT pg_advisory_xact_lock(hashtext('assent.barrier'))")
+	}
+	schema, _, hasSchema := strings.Cut(t.name, ".")
+	if hasSchema {
+		statements = append(statements, "CREATE SCHEMA IF NOT EXISTS "+schema)
+	}
+	if t.isMySQL {
+		return append(statements, "CREATE TABLE IF NOT EXISTS "+t.name+" (id BIGINT AUTO_INCREMENT PRIMARY KEY, "+columns+
+			", create_time DATETIME DEFAULT CURRENT_TIMESTAMP, update_time DATETIME DEFAULT CURRENT_TIMESTAMP,"+
+			" result MEDIUMTEXT, KEY (create_time), UNIQUE KEY uniq_barrier ("+keyColumns+"))"+
+			" ENGINE = InnoDB DEFAULT CHARSET = utf8mb4 COLLATE = utf8mb4_bin")
+	}
+	create := func(constraint string) string {
+		return "CREATE TABLE IF NOT EXISTS " + t.name + " (id BIGSERIAL PRIMARY KEY, " + columns +
+			", create_time TIMESTAMPTZ DEFAULT now(), update_time TIMESTAMPTZ DEFAULT now(), result TEXT, " +
+			constraint + "UNIQUE (" + keyColumns + "))"
+	}
+	// dtm's Go client names the constraint in its insert, and a schema can have only one of that name. The
+	// first table gets it, or in dtm's schema the default table.
+	named := create("CONSTRAINT uniq_barrier ")
+	switch {
+	case t.name == defaultTable:
+		return append(statements, named)
+	case hasSchema && schema == "dtm_barrier":
+		return append(statements, create(""))
+	}
+	return append(statements, "DO $$ BEGIN "+named+"; EXCEPTION WHEN duplicate_table THEN "+create("")+"; END $$")
+}

@@ -1,0 +1,145 @@
+package assent
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"regexp"
+	"slices"
+
+	"assent.example/assent/internal/core"
+)
+
+const (
+	prepare = "prepare"
+	submit  = "submit"
+	abort   = "abort"
+
+	// dtm cannot store more in an SQL database (docs/protocol.md §12.23).
+	reasonBytesMax = 1023
+)
+
+// Anchored, so that a participant's text cannot match.
+var (
+	// The gid exists, and is not rolled back.
+	wasThere = regexp.MustCompile(`^current status '(succeed|submitted)', cannot `)
+	// Such a transaction is failed, but was not compensated.
+	wasStopped = regexp.MustCompile(`^current status 'failed', cannot \w+\. force stopped by `)
+)
+
+// do requires dtm_result, because any server can return 200.
+func (c *Client) do(ctx context.Context, method, route string, body any) error {
+	var reply struct {
+		Result string `json:"dtm_result"`
+	}
+	if err := c.send(ctx, method, core.Request{Route: route, Body: body}, &reply); err != nil {
+		return err
+	}
+	if reply.Result != "SUCCESS" {
+		return malformed("its dtm_result is not SUCCESS")
+	}
+	return nil
+}
+
+// change prepares, submits or aborts. The cluster refuses the retry of a decided transaction
+// (docs/protocol.md §12.41), and a waiting submit that did not succeed at once (§5.4), so only the record
+// tells what a refusal means.
+func (c *Client) change(ctx context.Context, change string, body txBody) error {
+	err := c.do(ctx, http.MethodPost, change, body)
+	var refusal *Error
+	if !errors.As(err, &refusal) || refusal.Status != http.StatusConflict {
+		return err
+	}
+	// Without the record, the refusal stands, and errs on the side of an unknown outcome.
+	found, _ := c.query(ctx, body.GID)
+	return meaningOf(*refusal, change, body, found)
+}
+
+// abortAfter ignores the caller's cancellation. If it fails, the cluster's timeout is the fallback.
+func (c *Client) abortAfter(ctx context.Context, body txBody, reason string) {
+	body.RollbackReason = cut(reason, reasonBytesMax)
+	if err := c.change(context.WithoutCancel(ctx), abort, body); err != nil {
+		c.options.Logger.WarnContext(ctx, "assent: an abort failed, so the cluster's timeout decides", "gid", body.GID, "error", err)
+	}
+}
+
+// meaningOf returns nil only if the record shows the same transaction in the requested state. The gid
+// may belong to another one.
+func meaningOf(e Error, change string, body txBody, found *record) error {
+	waits, hadDoubt := change == submit && body.WaitResult, e.unknown
+	if found != nil {
+		e.Transaction = &found.Transaction
+	}
+	taken := func(format string, args ...any) error {
+		e.kind, e.unknown, e.Message = ErrGIDTaken, false, fmt.Sprintf(format, args...)
+		return &e
+	}
+	if e.kind == ErrGIDTaken {
+		return taken("gid %s belongs to another transaction, so this call did nothing: %s", body.GID, e.Message)
+	}
+	e.unknown = hadDoubt || waits || wasThere.MatchString(e.Message) || wasStopped.MatchString(e.Message)
+	if found == nil {
+		return &e
+	}
+	differing, isComplete := compare(body, found)
+	if differing != "" {
+		return taken("gid %s belongs to a %s with other %s that %s, so this call did nothing", body.GID, found.Type, differing, statusTexts[found.Status])
+	}
+	// A TCC registers its branches after the prepare, so that has no content to compare.
+	isSame := isComplete && (change != prepare || body.Type != "tcc")
+	// A prepare alone cannot get past prepared, and a saga starts with its submit.
+	if !isSame && wasThere.MatchString(e.Message) && (change == prepare || body.Type == "saga" && !hadDoubt) {
+		return taken("gid %s was already used, so this call did nothing. Whether it had the same content cannot be seen (%s)", body.GID, e.Message)
+	}
+	switch found.Status {
+	case StatusSucceeded, StatusSubmitted:
+		if change == submit && isSame && (found.Status == StatusSucceeded || !waits) {
+			return nil
+		}
+		e.unknown = change != abort
+	case StatusAborting, StatusFailed:
+		if change == abort && isSame {
+			return nil
+		}
+		// A forced stop leaves earlier effects in place.
+		e.unknown = len(found.NotUndone) > 0
+	}
+	return &e
+}
+
+// compare looks only at the work, because a retry may have other options. It names what differs. The
+// record is incomplete if the work is too large for the response.
+func compare(body txBody, found *record) (differing string, isComplete bool) {
+	switch {
+	case body.Type != found.Type:
+		return "type", true
+	case body.Steps == nil:
+		return "", true
+	case found.Steps != nil && !slices.EqualFunc(body.Steps, found.Steps, isSameStep):
+		return "steps", true
+	case found.Payloads != nil && !slices.Equal(body.Payloads, found.Payloads):
+		return "payloads", true
+	}
+	return "", found.Steps != nil && found.Payloads != nil
+}
+
+func isSameStep(sent stepBody, shown map[string]json.RawMessage) bool {
+	text := func(key string) (value string) {
+		_ = json.Unmarshal(shown[key], &value) // It may be absent.
+		return value
+	}
+	// The record shows inputs as JSON text.
+	inputs := func(key string) (value map[string]string) {
+		_ = json.Unmarshal([]byte(text(key)), &value) // They may be absent.
+		return value
+	}
+	compensate := ""
+	if sent.Compensate != nil {
+		compensate = *sent.Compensate
+	}
+	return sent.Action == text("action") && compensate == text("compensate") &&
+		maps.Equal(sent.Inputs, inputs("inputs")) && maps.Equal(sent.CompensateInputs, inputs("compensate_inputs"))
+}

@@ -1,0 +1,107 @@
+package assent
+
+import (
+	"encoding/json"
+	"time"
+)
+
+// An Outcome says what a service's responses mean, in addition to 200, 409 and 425. These keep their
+// meaning unless they are listed. Any other response is retried.
+type Outcome struct {
+	Success, Failure, Ongoing []int
+	// SuccessAny2xx adds all of 2xx to Success.
+	SuccessAny2xx bool
+	// FailureAny4xx adds all of 4xx to Failure, but for 408, 425 and 429, which ask for a retry.
+	FailureAny4xx bool
+	// IgnoreWords says that FAILURE and ONGOING in a body mean nothing.
+	IgnoreWords bool
+	// Field decides where the status says success.
+	Field *OutcomeField
+}
+
+// An OutcomeField lists the strings, numbers, booleans or nil that a response may have at a place. Any
+// other value is retried.
+type OutcomeField struct {
+	// Path is a JSON Pointer, such as /state.
+	Path    string `json:"path"`
+	Success []any  `json:"success"`
+	Failure []any  `json:"failure,omitempty"`
+	Ongoing []any  `json:"ongoing,omitempty"`
+}
+
+// MarshalJSON writes the form of docs/protocol.md §13.3.
+func (o Outcome) MarshalJSON() ([]byte, error) {
+	statuses := func(listed []int, hasClass bool, class string) (all []any) {
+		for _, status := range listed {
+			all = append(all, status)
+		}
+		if hasClass {
+			all = append(all, class)
+		}
+		return all
+	}
+	return json.Marshal(struct {
+		Success     []any         `json:"success,omitempty"`
+		Failure     []any         `json:"failure,omitempty"`
+		Ongoing     []int         `json:"ongoing,omitempty"`
+		IgnoreWords bool          `json:"ignore_words,omitempty"`
+		Field       *OutcomeField `json:"field,omitempty"`
+	}{statuses(o.Success, o.SuccessAny2xx, "2xx"), statuses(o.Failure, o.FailureAny4xx, "4xx"), o.Ongoing, o.IgnoreWords, o.Field})
+}
+
+// Idempotency is for a step at a provider that has idempotency keys and no barrier, such as Stripe. The
+// cluster makes the keys. Any 2xx is a success, and only RefusedBy refuses. See docs/payments.md.
+type Idempotency struct {
+	// Header carries the key. Default: Idempotency-Key.
+	Header string
+	// Lifetime is how long the provider keeps a key. Past that, an unknown outcome is not repeated. Default: 24 h.
+	Lifetime time.Duration
+	// Method is POST (default), PUT, PATCH or DELETE.
+	Method string
+	// Encoding is "json" (default), or "form" to send the payload as application/x-www-form-urlencoded.
+	Encoding string
+
+	// The other fields are only for sagas.
+
+	// RefusedBy lists the only errors that refuse the action.
+	RefusedBy []Refusal
+	// LookupURL is asked by GET in a rollback, instead of repeating an action of unknown outcome.
+	// {idempotency_key} stands for the action's key. A 2xx is its result, and a 404 means not done.
+	LookupURL string
+	// LookupSettleTime is how long after the start of the rollback a 404 counts. Default: 5 min.
+	LookupSettleTime time.Duration
+	// CompensatePayload defaults to the action's payload.
+	CompensatePayload any
+	// CompensateMethod defaults to POST, and CompensateEncoding to Encoding.
+	CompensateMethod, CompensateEncoding string
+}
+
+// A Refusal is a provider's response that proves that nothing was done.
+type Refusal struct {
+	// Status is from 400 to 499. 400, 403 and 422 can also answer the repeat of a success, so without
+	// another field they refuse only a first attempt.
+	Status int
+	// AnyAttempt vouches that Status alone refuses a repeat too.
+	AnyAttempt bool
+	// Path is a JSON Pointer into the body. The value there must be one of Values, or none of Except.
+	Path           string
+	Values, Except []any
+}
+
+// MarshalJSON writes the form of docs/protocol.md §15.
+func (r Refusal) MarshalJSON() ([]byte, error) {
+	// An empty list is sent too, for the cluster to reject: without it, any body would refuse.
+	fields := map[string]any{"status": r.Status}
+	if r.Values != nil {
+		fields["values"] = r.Values
+	}
+	if r.Except != nil {
+		fields["except"] = r.Except
+	}
+	if len(fields) > 1 || r.Path != "" {
+		fields["path"] = r.Path
+	} else if !r.AnyAttempt {
+		return json.Marshal(r.Status)
+	}
+	return json.Marshal(fields)
+}

@@ -1,0 +1,93 @@
+package assent
+
+import (
+	"fmt"
+	"strings"
+	"time"
+)
+
+// stepBody has its options as objects, which dtm and older nodes reject instead of ignoring them.
+type stepBody struct {
+	Action             string            `json:"action"`
+	Compensate         *string           `json:"compensate,omitempty"`
+	Name               string            `json:"name,omitempty"`
+	Headers            map[string]string `json:"headers,omitempty"`
+	Outcome            *Outcome          `json:"outcome,omitempty"`
+	CompensateOutcome  *Outcome          `json:"compensate_outcome,omitempty"`
+	Inputs             map[string]string `json:"inputs,omitempty"`
+	CompensateInputs   map[string]string `json:"compensate_inputs,omitempty"`
+	Idempotency        *idempotencyBody  `json:"idempotency,omitempty"`
+	RefusedBy          []Refusal         `json:"refused_by,omitempty"`
+	Method             string            `json:"method,omitempty"`
+	Encoding           string            `json:"encoding,omitempty"`
+	CompensateMethod   string            `json:"compensate_method,omitempty"`
+	CompensateEncoding string            `json:"compensate_encoding,omitempty"`
+	CompensatePayload  string            `json:"compensate_payload,omitempty"`
+}
+
+type idempotencyBody struct {
+	Header     string     `json:"header,omitempty"`
+	LifetimeMs int64      `json:"lifetime_ms,omitempty"`
+	Lookup     lookupBody `json:"lookup,omitzero"`
+}
+
+type lookupBody struct {
+	URL      string `json:"url"`
+	SettleMs int64  `json:"settle_ms,omitempty"`
+}
+
+// addStep adds what the steps of sagas and messages share, and returns the step for the rest.
+func (t *txBody) addStep(step MsgStep) (*stepBody, error) {
+	place := fmt.Sprintf("Steps[%d].", len(t.Steps))
+	action, err := wireURL(place+"Action", step.Action)
+	if err != nil {
+		return nil, err
+	}
+	payload, err := payloadText(place+"Payload", step.Payload)
+	if err != nil {
+		return nil, err
+	}
+	body := stepBody{Action: action, Name: step.Name, Headers: step.Headers, Outcome: step.Outcome}
+	if key := step.Idempotency; key != nil {
+		if min(key.Lifetime, key.LookupSettleTime) < 0 {
+			return nil, usagef("%sIdempotency has a negative duration", place)
+		}
+		lookup := lookupBody{key.LookupURL, roundUp(key.LookupSettleTime, time.Millisecond)}
+		body.Idempotency = &idempotencyBody{key.Header, key.Lifetime.Milliseconds(), lookup}
+		// Rounded down, but not to the default.
+		if key.Lifetime > 0 {
+			body.Idempotency.LifetimeMs = max(1, body.Idempotency.LifetimeMs)
+		}
+		body.RefusedBy, body.Method, body.Encoding = key.RefusedBy, key.Method, key.Encoding
+		body.CompensateMethod, body.CompensateEncoding = key.CompensateMethod, key.CompensateEncoding
+		if key.CompensatePayload != nil {
+			if body.CompensatePayload, err = payloadText(place+"Idempotency.CompensatePayload", key.CompensatePayload); err != nil {
+				return nil, err
+			}
+		}
+	} else if body.Outcome == nil && isHTTP(action) {
+		// A server that would ignore the transaction's rule rejects it here.
+		body.Outcome = t.Outcome
+	}
+	t.Steps, t.Payloads = append(t.Steps, body), append(t.Payloads, payload)
+	return &t.Steps[len(t.Steps)-1], nil
+}
+
+// An Input is a value in the JSON response of a step's action.
+type Input struct {
+	// Step is the name of a step that runs earlier. In CompensateInputs, it defaults to the step itself.
+	Step string
+	// Path is a JSON Pointer, such as /id. Default: the whole response.
+	Path string
+}
+
+func references(inputs map[string]Input) (map[string]string, error) {
+	all := map[string]string{}
+	for field, input := range inputs {
+		if strings.Contains(input.Step, "/") || input.Path != "" && input.Path[0] != '/' {
+			return nil, usagef(`the input %q must be like {Step: "charge", Path: "/id"}`, field)
+		}
+		all[field] = input.Step + input.Path
+	}
+	return all, nil
+}

@@ -1,0 +1,150 @@
+package assent
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+
+	"assent.example/assent/internal/core"
+)
+
+const (
+	// A branch's id is its parent's, followed by two digits (docs/protocol.md §5.2).
+	childrenMax    = 99
+	parentBytesMax = 19
+)
+
+// A TCC is a transaction whose branches are tried by this program, and are then all confirmed or all
+// cancelled by the cluster. It is safe for concurrent use.
+type TCC struct {
+	client  *Client
+	gid     string
+	parent  string
+	headers map[string]string
+	// protocol is empty for nested branches, because only the initiator knows it.
+	protocol string
+	scope    *core.Scope
+}
+
+// A TCCBranch needs all three URLs. Use [NoCall] where there is nothing to do.
+type TCCBranch struct {
+	Try, Confirm, Cancel string
+	// Payload goes to all three. A []byte is sent as it is, and anything else as JSON.
+	Payload any
+}
+
+// RunTCC prepares a transaction, and runs fn. If fn returns nil, the cluster confirms all branches. If it
+// returns an error or panics, the cluster cancels them. So it does if fn has ignored a failed try, or has not
+// waited for one.
+//
+// Only an error of the submit can leave the outcome open. It then matches [ErrOutcomeUnknown], and
+// [Client.Query] tells the end. A gid that was used before gets [ErrGIDTaken] or [ErrRefused], unless it is
+// still prepared.
+func (c *Client) RunTCC(ctx context.Context, gid string, options TxOptions, fn func(ctx context.Context, tcc *TCC) error) error {
+	body, err := newTxBody("tcc", gid, options)
+	if err != nil {
+		return err
+	}
+	if err := c.change(ctx, prepare, body); err != nil {
+		return err
+	}
+	tcc := &TCC{client: c, gid: gid, headers: options.Headers, protocol: body.Protocol, scope: new(core.Scope)}
+	reason := "the initiator's function did not return"
+	submitting := false
+	defer func() {
+		if !submitting {
+			c.abortAfter(ctx, body, reason)
+		}
+	}()
+	if err := within(tcc.scope, func() error { return fn(ctx, tcc) }); err != nil {
+		reason = err.Error()
+		return err
+	}
+	if err := ctx.Err(); err != nil {
+		reason = err.Error()
+		return err
+	}
+	submitting = true
+	// Only a refusal can tell that the branches are undone.
+	if err = c.change(ctx, submit, body); err != nil && !errors.Is(err, ErrRefused) {
+		return afterEffect(err)
+	}
+	return err
+}
+
+// within waits for the calls that fn has left running, so that nothing is decided before they end.
+func within(scope *core.Scope, fn func() error) (err error) {
+	defer func() {
+		if misuse := scope.End(); err == nil && misuse != nil {
+			err = usagef("%v", misuse)
+		}
+	}()
+	return fn()
+}
+
+// JoinTCC lets the handler of a try add nested branches to its transaction, which must be in this client's
+// cluster.
+func (c *Client) JoinTCC(ctx context.Context) (*TCC, error) {
+	branch, ok := core.BranchFrom(ctx)
+	switch {
+	case !ok || branch.TransType != "tcc" || branch.Op != "try":
+		return nil, usagef("JoinTCC needs the context of a handler that serves a try")
+	case len(branch.BranchID) > parentBytesMax:
+		return nil, usagef("branch %q is nested too deeply to have children", branch.BranchID)
+	}
+	return &TCC{client: c, gid: branch.GID, parent: branch.BranchID, scope: core.ScopeFrom(ctx)}, nil
+}
+
+// Try registers a branch, so that it can be cancelled, and then calls its Try once. It decodes the JSON of
+// the response into reply, unless that is nil. A *[]byte gets the body as it is.
+//
+// A refusal matches [ErrFailure]. After any error, the transaction can only be cancelled.
+func (t *TCC) Try(ctx context.Context, branch TCCBranch, reply any) error {
+	number, end, err := t.scope.StartTry()
+	if err != nil {
+		return usagef("%v", err)
+	}
+	// It stands if the try panics.
+	err = errors.New("the try did not return")
+	defer func() { end(err) }()
+	err = t.try(ctx, number, branch, reply)
+	return err
+}
+
+func (t *TCC) try(ctx context.Context, number int, branch TCCBranch, reply any) error {
+	if number > childrenMax {
+		return usagef("a TCC or a branch of it has at most %d branches", childrenMax)
+	}
+	try, tryErr := wireURL("Try", branch.Try)
+	confirm, confirmErr := wireURL("Confirm", branch.Confirm)
+	cancel, cancelErr := wireURL("Cancel", branch.Cancel)
+	payload, payloadErr := payloadText("Payload", branch.Payload)
+	if err := errors.Join(tryErr, confirmErr, cancelErr, payloadErr); err != nil {
+		return err
+	}
+	isOther := func(address string) bool { return address != "" && !isHTTP(address) }
+	if isOther(try) || t.protocol == "http" && (isOther(confirm) || isOther(cancel)) {
+		return usagef("Try must be an HTTP URL, and so must Confirm and Cancel unless BranchProtocol is set")
+	}
+	id := fmt.Sprintf("%s%02d", t.parent, number)
+	registration := map[string]string{"gid": t.gid, "trans_type": "tcc", "branch_id": id, "data": payload, "confirm": confirm, "cancel": cancel}
+	if err := t.client.do(ctx, http.MethodPost, "registerBranch", registration); err != nil || try == "" {
+		return err
+	}
+	body, err := t.client.callBranch(ctx, core.Call{
+		Branch: Branch{GID: t.gid, TransType: "tcc", BranchID: id, Op: "try"},
+		URL:    try, Header: t.headers, Body: []byte(payload),
+	})
+	if err != nil || reply == nil {
+		return err
+	}
+	if raw, ok := reply.(*[]byte); ok {
+		*raw = body
+	} else if err := json.Unmarshal(bytes.TrimPrefix(body, []byte("\ufeff")), reply); err != nil {
+		return fmt.Errorf("assent: the response to the try of branch %s does not fit %T: %v", id, reply, err)
+	}
+	return nil
+}
