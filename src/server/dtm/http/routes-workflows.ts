@@ -1,7 +1,9 @@
 // The routes of durable workflows, which dtm does not have (docs/protocol.md §14).
 
-import type { Transaction } from '../../../engine/transaction/index.ts';
+import { randomUUID } from 'node:crypto';
+import type { Checkpoint, Transaction } from '../../../engine/transaction/index.ts';
 import { type Answer, replyAnswer, valueAnswer } from '../../http/answer.ts';
+import { caseOfWorkflow } from '../../http/cases.ts';
 import { type ApiRequest, type Route, route, waitingRoute } from '../../http/route.ts';
 import type { Reply } from '../../listener/reply.ts';
 import { parseJson } from '../json-body.ts';
@@ -15,23 +17,35 @@ import { historyView, progressView, runView } from './workflow-view.ts';
 export function workflowRoutes(
   reader: TransactionBodyReader,
   requests: WorkflowRequests,
+  hasSkippedTime = (): boolean => false,
 ): readonly Route[] {
   const { limits } = reader;
   const bodyOf = ({ text }: ApiRequest): Members => new Members(parseJson(text(), limits));
+  const viewFor = (run: string | undefined, known: number) => (workflow: Transaction) =>
+    runView(workflow, run, known, hasSkippedTime());
 
   async function start(request: ApiRequest): Promise<Answer> {
     const transaction = reader.readTransaction(request.text());
-    const first = checkpointOf(bodyOf(request), reader);
+    const body = bodyOf(request);
+    const given =
+      body.has('run') || body.has('events')
+        ? checkpointOf(body, reader, transaction.gid)
+        : undefined;
+    // After a skip, a function that has read its worker's clock would set dates in the past. None
+    // of its steps has run, so it can start again, with the node's time.
+    const isOutdated = hasSkippedTime() && given?.events.some(({ type }) => type === 'started');
+    const first = given === undefined || isOutdated === true ? handOver() : given;
     const reply = await requests.start(request.coordinator, transaction, first);
     // The run has the input, and knows the callback's row.
-    return answerOf(request, reply, (workflow) => runView(workflow, first.run, 1));
+    return answerOf(request, reply, viewFor(given?.run, 1));
   }
 
   async function checkpoint(request: ApiRequest): Promise<Answer> {
     const body = bodyOf(request);
-    const given = checkpointOf(body, reader);
-    const reply = await requests.checkpoint(request.coordinator, checkGid(body.text('gid')), given);
-    return answerOf(request, reply, (workflow) => runView(workflow, given.run, given.known));
+    const gid = checkGid(body.text('gid'));
+    const given = checkpointOf(body, reader, gid);
+    const reply = await requests.checkpoint(request.coordinator, gid, given);
+    return answerOf(request, reply, viewFor(given.run, given.known));
   }
 
   async function signal(request: ApiRequest): Promise<Answer> {
@@ -44,7 +58,7 @@ export function workflowRoutes(
     const knowsGenerations = body.isTrue('knows_generations') || undefined;
     const given = { name, data, workflow, run, id, knowsGenerations };
     const reply = await requests.signal(request.coordinator, gid, given);
-    return answerOf(request, reply, (signalled) => runView(signalled, run, 0));
+    return answerOf(request, reply, viewFor(run, 0));
   }
 
   async function query(request: ApiRequest): Promise<Answer> {
@@ -70,13 +84,20 @@ export function workflowRoutes(
   ];
 }
 
+/** A first run that gives up its lease. With nothing to wait for, a worker is called back at once. */
+function handOver(): Checkpoint {
+  const events = [{ type: 'suspend', force: false, retries: [] }] as const;
+  return { run: randomUUID(), seq: 1, known: 0, events };
+}
+
 function answerOf(
   { hold }: Pick<ApiRequest, 'hold'>,
   reply: Reply<Transaction>,
   view: (workflow: Transaction) => unknown,
 ): Answer {
-  return replyAnswer(reply, (workflow) => {
+  const success = (workflow: Transaction): Answer => {
     hold(heldBytes(workflow));
     return valueAnswer(view(workflow));
-  });
+  };
+  return replyAnswer(reply, success, caseOfWorkflow);
 }
