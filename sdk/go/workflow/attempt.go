@@ -1,0 +1,241 @@
+package workflow
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"assent.example/assent"
+	"assent.example/assent/internal/core"
+)
+
+const (
+	refusalBytesMax = 4096
+	detailBytesMax  = 1024
+	backoffJitter   = 0.1
+	// The longest backoff that the protocol allows.
+	backoffMax = 3650 * 24 * time.Hour
+
+	keyExpired = "was not sent, because its idempotency key has expired by this worker's clock"
+	otherRoute = "was not sent, because its idempotency key is on record with another method, origin or path than the code has. Deploy the earlier code, or list the step in ChangedSteps to repeat the recorded call"
+)
+
+// An attempt runs a step once, or its compensation in code.
+type attempt struct {
+	step   *step
+	op     string
+	branch core.Branch
+	// number counts from 1.
+	number int
+	key    *handedKey
+	// result is for a compensation: the data of the action's result, or nil.
+	result *string
+	// waited is the time since the run asked for the response that has the key.
+	waited   time.Duration
+	isWaived bool
+}
+
+type attemptKey struct{}
+
+// Attempt returns the number of the attempt of a step or its compensation, from 1. It also counts those that a
+// crash has cut short or kept from starting. It is 0 outside a step.
+func Attempt(ctx context.Context) int {
+	if a, ok := ctx.Value(attemptKey{}).(*attempt); ok {
+		return a.number
+	}
+	return 0
+}
+
+// IdempotencyKey returns the key that a step's code must pass to the provider. It is the same in every attempt,
+// and the compensation has another. It panics in a step without [Idempotency], where an empty key would let
+// the provider charge twice.
+func IdempotencyKey(ctx context.Context) string {
+	a, ok := ctx.Value(attemptKey{}).(*attempt)
+	if !ok || a.key == nil {
+		panic("workflow.IdempotencyKey needs the context of a step with the option Idempotency")
+	}
+	return a.key.Key
+}
+
+type outcome struct {
+	core.Response
+	// data is the record of a success.
+	data string
+	trace
+}
+
+// run returns the event that ends the attempt. It does not wait for code that outlasts its timeout.
+func (a *attempt) run(ctx context.Context, conn core.Conn) *event {
+	started := time.Now()
+	if reason := a.whyNotSent(); reason != "" {
+		return a.eventOf(outcome{Response: core.Response{Detail: reason, NotSent: true}}, 0)
+	}
+	timeout := cmp.Or(a.step.work.timeout, conn.CallTimeout())
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	timedOut := outcome{Response: core.Response{Detail: fmt.Sprintf("did not answer within %d ms", timeout.Milliseconds())}}
+	if a.op == opAction && a.step.work.call != nil {
+		end := a.call(ctx, conn)
+		if end.Verdict == core.Unknown && !end.NotSent && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+			end = timedOut
+		}
+		return a.eventOf(end, time.Since(started))
+	}
+	ended := make(chan outcome, 1)
+	go a.runCode(ctx, ended)
+	// A cancelled step is still awaited, so that its compensation does not overtake it.
+	timer := time.NewTimer(timeout)
+	defer timer.Stop()
+	end := timedOut
+	select {
+	case own := <-ended:
+		// Code that takes its context's error for a refusal may have taken effect.
+		if own.Verdict == core.Success || time.Since(started) < timeout {
+			end = own
+		}
+	case <-timer.C:
+	}
+	return a.eventOf(end, time.Since(started))
+}
+
+func (a *attempt) eventOf(end outcome, took time.Duration) *event {
+	name := a.step.name
+	switch {
+	case end.Verdict == core.Success && a.op == opRollback:
+		return &event{Type: "compensated", Name: name}
+	case end.Verdict == core.Success:
+		return &event{Type: "result", Name: name, Status: statusSucceed, Data: end.data}
+	case end.Verdict == core.Failure:
+		body := truncate(strings.TrimSpace(end.Body), refusalBytesMax)
+		return &event{Type: "result", Name: name, Status: statusFailed, Data: stepFailure{Status: end.Status, Body: &body}.String()}
+	}
+	word, detail := "unknown", end.Detail
+	if end.Verdict == core.Ongoing {
+		word, detail = "ongoing", end.Body
+	}
+	return &event{
+		Type: "attempt", Name: name, Op: a.op, request: request{Outcome: word}, trace: end.trace,
+		Detail:     truncate(detail, detailBytesMax),
+		DurationMs: took.Milliseconds(),
+		RetryInMs:  max(1, a.backoff().Milliseconds(), end.RetryAfter.Milliseconds()),
+		NotSent:    a.key != nil && end.NotSent,
+	}
+}
+
+func (a *attempt) runCode(ctx context.Context, ended chan<- outcome) {
+	w := a.step.work
+	source := w.source
+	var end *outcome
+	defer func() {
+		if end == nil {
+			err := panicError(recover())
+			end = &outcome{Response: core.Response{Detail: errorDetail(err)}, trace: traceOf(err, nil)}
+		}
+		ended <- *end
+	}()
+	ctx = context.WithValue(core.WithBranch(ctx, &a.branch), attemptKey{}, a)
+	var data string
+	var err error
+	if a.op == opAction {
+		data, err = w.code(ctx)
+	} else {
+		source, err = w.compensate.source, w.compensate.run(ctx, a.result)
+	}
+	switch {
+	case err == nil:
+		end = &outcome{Response: core.Response{Verdict: core.Success}, data: data}
+	// A compensation must succeed, so it is retried after a refusal too.
+	case a.op == opAction && errors.Is(err, assent.ErrFailure) && !errors.Is(err, assent.ErrUsage):
+		end = &outcome{Response: core.Response{Verdict: core.Failure, Body: err.Error()}}
+	case errors.Is(err, assent.ErrOngoing):
+		end = &outcome{Response: core.Response{Verdict: core.Ongoing, Body: err.Error()}}
+	default:
+		end = &outcome{Response: core.Response{Detail: errorDetail(err)}, trace: traceOf(err, source)}
+	}
+}
+
+func (a *attempt) call(ctx context.Context, conn core.Conn) outcome {
+	call := *a.step.work.call
+	if a.key != nil && a.key.Request != nil {
+		call = a.recordedCall()
+	}
+	call.Branch = core.Branch{GID: a.branch.GID, TransType: a.branch.TransType, BranchID: a.branch.BranchID, Op: a.branch.Op}
+	end := outcome{Response: conn.Call(ctx, call)}
+	if end.Verdict == core.Success && a.step.work.keepsBody {
+		end.data = recordOfBody(end.Body)
+	}
+	return end
+}
+
+// recordedCall takes only the headers from today's code, as credentials rotate, unless they are meant for
+// another origin.
+func (a *attempt) recordedCall() core.Call {
+	recorded, current := a.key.Request, a.step.work.call
+	header := map[string]string{}
+	for name, value := range recorded.Headers {
+		header[http.CanonicalHeaderKey(name)] = value
+	}
+	if originOf(recorded.URL) == originOf(current.URL) {
+		for name, value := range current.Header {
+			if name != "Content-Type" && !strings.EqualFold(name, a.key.Header) {
+				header[name] = value
+			}
+		}
+	}
+	return core.Call{
+		Method: recorded.Method, URL: recorded.URL, Header: header, Body: []byte(recorded.Body),
+		Provider: true, RefusedBy: a.key.RefusedBy, Field: a.key.Outcome.Field,
+	}
+}
+
+// whyNotSent is empty if the attempt may be made.
+func (a *attempt) whyNotSent() string {
+	call := a.step.work.call
+	switch {
+	case a.key == nil:
+		return ""
+	case a.waited >= milliseconds(a.key.ExpiresInMs):
+		return keyExpired
+	case a.key.Request == nil || call == nil || a.isWaived:
+		return ""
+	// Any client of the cluster can write a record, but only the code decides where this program's credentials go.
+	case a.key.Request.Method != call.Method || routeOf(a.key.Request.URL) != routeOf(call.URL):
+		return otherRoute
+	}
+	return ""
+}
+
+func originOf(text string) string {
+	parsed, err := url.Parse(text)
+	if err != nil {
+		return text
+	}
+	defaultPort := map[string]string{"http": ":80", "https": ":443"}[parsed.Scheme]
+	return parsed.Scheme + "://" + strings.TrimSuffix(strings.ToLower(parsed.Host), defaultPort)
+}
+
+func routeOf(text string) string {
+	parsed, err := url.Parse(text)
+	if err != nil {
+		return text
+	}
+	return originOf(text) + cmp.Or(parsed.EscapedPath(), "/")
+}
+
+// backoff has a hash as its jitter, so that a test repeats exactly.
+func (a *attempt) backoff() time.Duration {
+	retry := a.step.work.retry
+	initial := cmp.Or(retry.InitialInterval, time.Second)
+	limit := min(backoffMax, cmp.Or(retry.MaxInterval, max(initial, 5*time.Minute)))
+	full := min(float64(limit), float64(initial)*math.Pow(cmp.Or(retry.BackoffCoefficient, 2), float64(a.number-1)))
+	sum := sha256.Sum256(fmt.Appendf(nil, "%s %s %d", a.branch.GID, a.step.name, a.number))
+	return time.Duration(full * (1 - backoffJitter*float64(binary.BigEndian.Uint16(sum[:]))/0xffff))
+}

@@ -1,0 +1,157 @@
+package workflow
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"reflect"
+	"slices"
+	"time"
+
+	"assent.example/assent"
+)
+
+// A Workflow is a function with a name, an input of type In and a result of type Out. Both are stored as JSON.
+type Workflow[In, Out any] struct{ def *definition }
+
+// A Definition is a [Workflow] of any types.
+type Definition interface {
+	Name() string
+	definition() *definition
+}
+
+type definition struct {
+	name string
+	// run is nil for a workflow that another program implements.
+	run    func(flow *Flow, input string) *ending
+	source any
+	// encodeInput also validates.
+	encodeInput func(input any) (string, error)
+
+	timeout       time.Duration
+	retryInterval time.Duration
+	header        map[string]string
+	changedSteps  []string
+	// err is reported by the first use, so that a workflow can be a package's variable.
+	err error
+}
+
+func (d *definition) isWaived(name string) bool { return slices.Contains(d.changedSteps, name) }
+
+// Define makes a workflow of a function. The name is stored with each workflow, so it must stay the same.
+//
+// Options: [Timeout], [RetryInterval], [Header], [ChangedSteps].
+func Define[In, Out any](name string, run func(*Flow, In) (Out, error), options ...Option) *Workflow[In, Out] {
+	w := Declare[In, Out](name, options...)
+	if run == nil {
+		w.def.err = usagef("the function of workflow %s is nil", name)
+		return w
+	}
+	w.def.source = run
+	w.def.run = func(flow *Flow, text string) *ending {
+		input, err := decode[In](text)
+		if err != nil {
+			return &ending{err: usagef("the input of workflow %s is invalid: %v", name, err)}
+		}
+		result, err := run(flow, input)
+		var next *continued
+		if errors.As(err, &next) {
+			return continuation(next, err)
+		}
+		if err != nil {
+			return endingBy(err)
+		}
+		if text, err = encode(result); err != nil {
+			return &ending{err: usagef("the result of workflow %s is not JSON: %v", name, err)}
+		}
+		return &ending{last: &event{Type: "complete", Result: text}}
+	}
+	return w
+}
+
+// continuation commits all steps, so it must not hide another error that is joined to it.
+func continuation(next *continued, returned error) *ending {
+	for err := returned; err != nil; err = errors.Unwrap(err) {
+		if err == error(next) {
+			return &ending{last: &event{Type: "continue", Input: next.input}}
+		}
+	}
+	return &ending{err: usagef("%v", returned)}
+}
+
+// Declare names a workflow that another program implements, in any language, so that this one can start it,
+// run it as a child, or signal it. It takes the options of [Define].
+func Declare[In, Out any](name string, options ...Option) *Workflow[In, Out] {
+	s, err := settingsOf(forDefine, options)
+	if err != nil {
+		err = usagef("workflow %s: %v", name, err)
+	}
+	return &Workflow[In, Out]{&definition{
+		name:          name,
+		encodeInput:   func(input any) (string, error) { return encodeInput[In](name, input) },
+		timeout:       s.timeout,
+		retryInterval: s.retryInterval,
+		header:        s.header,
+		changedSteps:  s.changedSteps,
+		err:           cmp.Or(checkName(name, "the name of a workflow"), err),
+	}}
+}
+
+func encodeInput[In any](name string, input any) (string, error) {
+	if _, ok := input.(In); !ok && input != nil {
+		return "", usagef("the input of workflow %s is a %v, and not a %T", name, reflect.TypeFor[In](), input)
+	}
+	text, err := encodeCanonical(input)
+	if err == nil {
+		_, err = decode[In](text)
+	}
+	if err != nil {
+		return "", usagef("the input of workflow %s is invalid: %v", name, err)
+	}
+	return text, nil
+}
+
+// Name returns the name that the workflow was defined with.
+func (w *Workflow[In, Out]) Name() string { return w.def.name }
+
+func (w *Workflow[In, Out]) definition() *definition { return w.def }
+
+// Start returns when the workflow is durable, and runs it in the background. The gid is its idempotency key:
+// starting it again with the same input returns the same workflow, until its retention is over. With another
+// input the error matches [assent.ErrGIDTaken]. An empty gid stands for a new one, which is safe to retry
+// only with the handle's GID. So the handle is also returned with an [assent.ErrOutcomeUnknown].
+//
+// Options: [Labels], and [Callback] unless the host is a worker that has this workflow.
+func (w *Workflow[In, Out]) Start(ctx context.Context, host Host, gid string, input In, options ...Option) (*Handle[Out], error) {
+	if gid == "" {
+		gid = host.cluster().NewID()
+	}
+	s, err := settingsOf(forStart, options)
+	if err != nil {
+		return nil, usagef("%v", err)
+	}
+	text, err := w.def.encodeInput(input)
+	if err = cmp.Or(w.def.err, checkGID(gid), err); err != nil {
+		return nil, err
+	}
+	h := w.Handle(host, gid)
+	if worker := host.workerOf(w.def); worker != nil && s.callback == "" {
+		if err := worker.verifyOnce(ctx); err != nil {
+			return nil, err
+		}
+		err = worker.create(ctx, &h.handle, text, s)
+	} else if s.callback == "" {
+		err = usagef("this process has no worker with the workflow %s, so Start needs the option Callback", w.def.name)
+	} else {
+		_, err = host.cluster().start(ctx, newStartRequest(w.def, gid, text, s))
+	}
+	if err != nil && !errors.Is(err, assent.ErrOutcomeUnknown) {
+		return nil, err
+	}
+	return h, err
+}
+
+// Handle returns the handle of a workflow that exists. It sends no request.
+func (w *Workflow[In, Out]) Handle(host Host, gid string) *Handle[Out] {
+	return &Handle[Out]{handle{gid: gid, def: w.def, host: host}}
+}

@@ -1,0 +1,169 @@
+package workflow
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+
+	"assent.example/assent"
+)
+
+var (
+	// ErrTimeout is returned by a wait whose signal did not come in time. It is a failure, so returning
+	// it rolls the workflow back.
+	ErrTimeout = assent.Fail("timed out")
+	// ErrNondeterminism says that a workflow's steps differ from its record. The workflow is neither
+	// finished nor rolled back, and goes on when matching code is deployed.
+	ErrNondeterminism = errors.New("nondeterminism")
+)
+
+// A RefusedError is returned by a step that was refused. It matches [assent.ErrFailure].
+//
+// It is made from the record, so it does not wrap the error that the step's code returned.
+type RefusedError struct {
+	Step string
+	// Status is 0 if the step was code.
+	Status int
+	// Body is the service's response, or the text of the code's error.
+	Body string
+}
+
+func (e *RefusedError) Error() string {
+	reason := e.Body
+	var stated struct {
+		Result  string  `json:"dtm_result"`
+		Message *string `json:"message"`
+	}
+	if json.Unmarshal([]byte(e.Body), &stated) == nil && stated.Result == "FAILURE" && stated.Message != nil {
+		reason = *stated.Message
+	}
+	return "step " + e.Step + " was refused" + afterColon(reason)
+}
+
+func (e *RefusedError) Is(target error) bool { return target == assent.ErrFailure }
+
+// An ExhaustedError is returned by an [Optional] step that has used up its attempts. The step may
+// have taken effect, so its compensation is due. It matches [assent.ErrFailure].
+type ExhaustedError struct {
+	Step     string
+	Attempts int
+	// Detail describes the last attempt.
+	Detail string
+}
+
+func (e *ExhaustedError) Error() string {
+	return fmt.Sprintf("step %s gave no result in %d attempts%s", e.Step, e.Attempts, afterColon(e.Detail))
+}
+
+func (e *ExhaustedError) Is(target error) bool { return target == assent.ErrFailure }
+
+// A FailureKind says why a workflow has failed.
+type FailureKind string
+
+const (
+	KindFailed    FailureKind = "failed"    // The function returned a failure of its own.
+	KindRefused   FailureKind = "refused"   // The function returned a step's RefusedError.
+	KindExhausted FailureKind = "exhausted" // A step used up its attempts.
+	KindCancelled FailureKind = "cancelled" // See Handle.Cancel.
+	KindTimeout   FailureKind = "timeout"   // The workflow's Timeout has passed.
+	KindStopped   FailureKind = "stopped"   // An operator stopped it, and it was not rolled back.
+)
+
+// A FailedError is the end of a workflow that has failed. It matches [assent.ErrFailure]. If steps
+// stand, after a commit point, an earlier run or a force stop, it also matches
+// [assent.ErrOutcomeUnknown].
+type FailedError struct {
+	GID  string
+	Kind FailureKind
+	// Step was refused, or used up its attempts.
+	Step   string
+	Reason string
+	// Committed has the steps before the last commit point. They were not compensated.
+	Committed []string
+
+	generation int
+	stepsStand bool
+}
+
+func (e *FailedError) Error() string {
+	end := "rolled back"
+	switch {
+	case e.Kind == KindStopped:
+		end = "stopped by force"
+	case len(e.Committed) > 0:
+		end += " to its commit point after step " + e.Committed[len(e.Committed)-1]
+	case e.generation > 1:
+		end += fmt.Sprintf(" to the start of its run %d", e.generation)
+	}
+	reason := e.Reason
+	if reason == "" {
+		reason = string(e.Kind)
+	}
+	return fmt.Sprintf("workflow %s was %s: %s", e.GID, end, reason)
+}
+
+func (e *FailedError) Is(target error) bool {
+	return target == assent.ErrFailure || (e.stepsStand && target == assent.ErrOutcomeUnknown)
+}
+
+func failedError(gid string, v *view) error {
+	if v.Failure == nil {
+		return usagef("workflow %s has failed, and to say how, the Go SDK needs Assent 0.19 or later: %s", gid, v.Reason)
+	}
+	return &FailedError{
+		GID:        gid,
+		Kind:       FailureKind(v.Failure.Kind),
+		Step:       v.Failure.Step,
+		Reason:     v.Failure.Reason,
+		Committed:  v.Committed,
+		generation: v.Generation,
+		stepsStand: v.Failure.Outcome != "none",
+	}
+}
+
+// More than the cluster keeps.
+const reasonBytesMax = 8192
+
+// rollbackReason is stored. The cluster derives a FailedError's fields from it.
+func rollbackReason(err error) string {
+	kind := KindFailed
+	var refused *RefusedError
+	var exhausted *ExhaustedError
+	text := err.Error()
+	// The cluster finds the step's name at the start, so what the function has wrapped around it follows.
+	if errors.As(err, &refused) {
+		kind, text = KindRefused, withContext(refused, text)
+	} else if errors.As(err, &exhausted) {
+		kind, text = KindExhausted, withContext(exhausted, text)
+	}
+	return string(kind) + ": " + truncate(text, reasonBytesMax)
+}
+
+func withContext(cause error, whole string) string {
+	text := cause.Error()
+	if whole == text {
+		return text
+	}
+	return text + " (" + strings.TrimSuffix(whole, ": "+text) + ")"
+}
+
+func afterColon(text string) string {
+	if text == "" {
+		return ""
+	}
+	return ": " + text
+}
+
+// A classified error matches its class, without the class's text.
+type classified struct {
+	class error
+	text  string
+}
+
+func (e *classified) Error() string { return e.text }
+func (e *classified) Unwrap() error { return e.class }
+
+func usagef(format string, args ...any) error {
+	return &classified{assent.ErrUsage, fmt.Sprintf(format, args...)}
+}

@@ -1,0 +1,186 @@
+package workflow
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"assent.example/assent"
+	"assent.example/assent/internal/core"
+)
+
+// Result long-polls. After a minute it also pauses between polls, for a share of its age.
+const (
+	pauseAfter   = time.Minute
+	pauseDivisor = 50
+	pauseMin     = 10 * time.Millisecond
+	pauseMax     = 5 * time.Minute
+)
+
+// A Handle reaches one workflow, whose result has the type Out. It is safe for concurrent use.
+type Handle[Out any] struct{ handle }
+
+// A Receiver is a [Handle] of any type, for [Signal.Send].
+type Receiver interface {
+	receiver() *handle
+}
+
+type handle struct {
+	gid  string
+	def  *definition
+	host Host
+	// run is the last one that this handle has begun in this process.
+	run atomic.Pointer[run]
+}
+
+func (h *handle) receiver() *handle { return h }
+
+// GID returns the workflow's id.
+func (h *Handle[Out]) GID() string { return h.gid }
+
+// A State is the phase of a workflow.
+type State string
+
+const (
+	Running     State = "running"
+	RollingBack State = "aborting"
+	Succeeded   State = "succeed"
+	Failed      State = "failed"
+)
+
+// A Status says how far a workflow has got.
+type Status struct {
+	State State
+	// WaitingFor is a text such as "the signal approval".
+	WaitingFor string
+	// Error is the last one of the step, compensation or callback that is being retried.
+	Error          string
+	RollbackReason string
+	// Committed has the steps that [Flow.Commit] has made final.
+	Committed []string
+	// Generation counts the runs from 1. The steps of the earlier ones are final.
+	Generation int
+}
+
+// Status does not wait.
+func (h *Handle[Out]) Status(ctx context.Context) (Status, error) {
+	v, err := h.query(ctx, "")
+	if err != nil {
+		return Status{}, err
+	}
+	state := State(v.Status)
+	if !v.isFinal() && state != RollingBack {
+		state = Running
+	}
+	return Status{state, v.WaitingFor, v.Error, v.Reason, v.Committed, max(1, v.Generation)}, nil
+}
+
+// Result waits for the end, and returns a [*FailedError] if the workflow has failed. If the context ends or the
+// cluster is unavailable, the workflow goes on, and the error matches [assent.ErrOutcomeUnknown].
+func (h *Handle[Out]) Result(ctx context.Context) (result Out, err error) {
+	v, err := h.waitForEnd(ctx)
+	if err != nil {
+		return result, err
+	}
+	if v.Status == statusFailed {
+		return result, failedError(h.gid, v)
+	}
+	if result, err = decode[Out](v.Result); err != nil {
+		return result, usagef("workflow %s has succeeded, but its result does not fit its type: %v", h.gid, err)
+	}
+	return result, nil
+}
+
+func (h *handle) waitForEnd(ctx context.Context) (v *view, err error) {
+	started := time.Now()
+	if r := h.run.Load(); r != nil {
+		select {
+		case <-r.done:
+			v = r.view
+		case <-ctx.Done():
+			return nil, h.goesOn(context.Cause(ctx))
+		}
+	}
+	for polls := 0; v == nil || !v.isFinal(); polls++ {
+		if polls > 0 {
+			pause := pauseMin
+			if age := time.Since(started); age >= pauseAfter {
+				pause = min(pauseMax, age/pauseDivisor)
+			}
+			select {
+			case <-time.After(pause):
+			case <-ctx.Done():
+				return nil, h.goesOn(context.Cause(ctx))
+			}
+		}
+		wasFound := v != nil
+		if v, err = h.query(ctx, "wait"); err != nil {
+			if !wasFound && (errors.Is(err, assent.ErrNotFound) || errors.Is(err, assent.ErrGIDTaken) || errors.Is(err, assent.ErrUsage)) {
+				return nil, err
+			}
+			return nil, h.goesOn(err)
+		}
+	}
+	return v, nil
+}
+
+func (h *handle) goesOn(cause error) error {
+	return fmt.Errorf("%w: waiting for workflow %s: %w", assent.ErrOutcomeUnknown, h.gid, cause)
+}
+
+// Cancel returns when the rollback is decided. The error matches [assent.ErrRefused] if the workflow has succeeded.
+func (h *Handle[Out]) Cancel(ctx context.Context, reason string) error {
+	// The gid may belong to another workflow.
+	if _, err := h.query(ctx, ""); err != nil {
+		return err
+	}
+	body := map[string]string{"gid": h.gid, "trans_type": "workflow", "rollback_reason": string(KindCancelled) + afterColon(reason)}
+	if err := h.host.cluster().Send(ctx, core.Request{Route: "abort", Body: body}, nil); err != nil {
+		return err
+	}
+	if worker := h.host.workerOf(h.def); worker != nil {
+		if live := worker.liveRun(h.gid); live != nil {
+			live.refresh()
+		}
+	}
+	return nil
+}
+
+func (h *handle) query(ctx context.Context, flag string) (*view, error) {
+	if err := cmp.Or(h.def.err, checkGID(h.gid)); err != nil {
+		return nil, err
+	}
+	v, err := h.host.cluster().query(ctx, h.gid, flag)
+	if err == nil && v.Workflow != h.def.name {
+		return nil, &classified{assent.ErrGIDTaken, fmt.Sprintf("gid %s belongs to the workflow %s, and not to %s", h.gid, v.Workflow, h.def.name)}
+	}
+	return v, err
+}
+
+// signal resumes the workflow in this process if it can, which saves a callback.
+func (h *handle) signal(ctx context.Context, request signalRequest) error {
+	if err := cmp.Or(h.def.err, checkGID(h.gid)); err != nil {
+		return err
+	}
+	send := func(r *run) (*view, error) {
+		if r != nil {
+			request.Run = r.id
+		}
+		return h.host.cluster().signal(ctx, request)
+	}
+	worker := h.host.workerOf(h.def)
+	if worker == nil {
+		_, err := send(nil)
+		return err
+	}
+	_, resumed, err := worker.resumeBy(h.def, h.gid, send)
+	if resumed != nil {
+		h.run.Store(resumed)
+	} else if live := worker.liveRun(h.gid); live != nil && err == nil {
+		live.signalled(request.Name, request.Data)
+	}
+	return err
+}

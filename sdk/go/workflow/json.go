@@ -1,0 +1,139 @@
+package workflow
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"reflect"
+	"strings"
+	"unicode/utf8"
+)
+
+// Void is the input, result or signal of something that has none.
+type Void struct{}
+
+// UnmarshalJSON ignores the value.
+func (*Void) UnmarshalJSON([]byte) error { return nil }
+
+// A Validator checks a decoded value. If the type of an input, a signal or a result implements it, an
+// invalid input or signal is rejected, and an invalid result stops the workflow.
+type Validator interface {
+	Validate() error
+}
+
+// isVoid also holds for struct{}.
+func isVoid[T any]() bool {
+	t := reflect.TypeFor[T]()
+	return t.Kind() == reflect.Struct && t.NumField() == 0
+}
+
+func marshal(value any) (text string, err error) {
+	defer recoverInto(&err)
+	var buffer bytes.Buffer
+	encoder := json.NewEncoder(&buffer)
+	encoder.SetEscapeHTML(false)
+	if err := encoder.Encode(value); err != nil {
+		return "", err
+	}
+	return strings.TrimSuffix(buffer.String(), "\n"), nil
+}
+
+// encode returns an empty text for Void.
+func encode(value any) (string, error) {
+	if _, ok := value.(Void); ok {
+		return "", nil
+	}
+	return marshal(value)
+}
+
+// encodeCanonical sorts the keys, so that equal values have equal texts.
+func encodeCanonical(value any) (string, error) {
+	text, err := encode(value)
+	if err != nil || text == "" {
+		return "", err
+	}
+	decoder := json.NewDecoder(strings.NewReader(text))
+	decoder.UseNumber()
+	var tree any
+	if err := decoder.Decode(&tree); err != nil {
+		return "", err
+	}
+	return marshal(tree)
+}
+
+// decode refuses a missing value unless T can be nil, because a zero id or amount would look real.
+func decode[T any](text string) (value T, err error) {
+	defer recoverInto(&err)
+	if isVoid[T]() {
+		return value, nil
+	}
+	if text == "" || text == "null" {
+		if canBeNull(reflect.TypeFor[T]()) {
+			return value, nil
+		}
+		return value, errors.New("it is empty")
+	}
+	if err := json.Unmarshal([]byte(text), &value); err != nil {
+		return value, err
+	}
+	validator, ok := any(value).(Validator)
+	if !ok {
+		validator, ok = any(&value).(Validator)
+	}
+	if ok {
+		err = validator.Validate()
+	}
+	return value, err
+}
+
+func canBeNull(t reflect.Type) bool {
+	switch t.Kind() {
+	case reflect.Pointer, reflect.Interface, reflect.Slice, reflect.Map:
+		return true
+	default:
+		zero, err := marshal(reflect.Zero(t).Interface())
+		return err == nil && zero == "null"
+	}
+}
+
+// A decoder is decode for the type of one step.
+type decoder func(text string) (any, error)
+
+func decoderOf[T any]() decoder {
+	return func(text string) (any, error) { return decode[T](text) }
+}
+
+// bodyDecoderOf is for a service, which may respond with plain text or a byte order mark.
+func bodyDecoderOf[T any]() decoder {
+	return func(text string) (any, error) {
+		text = strings.TrimPrefix(text, "\uFEFF")
+		trimmed := strings.TrimSpace(text)
+		isText := reflect.TypeFor[T]().Kind() == reflect.String && !strings.HasPrefix(trimmed, `"`)
+		if trimmed != "" && (isText || !json.Valid([]byte(trimmed))) {
+			trimmed, _ = marshal(text)
+		}
+		// A nil pointer would only panic later, further from the cause.
+		if (trimmed == "" || trimmed == "null") && reflect.TypeFor[T]().Kind() == reflect.Pointer {
+			return nil, errors.New("it is empty")
+		}
+		return decode[T](trimmed)
+	}
+}
+
+// recoverInto guards the methods of users' types.
+func recoverInto(err *error) {
+	if value := recover(); value != nil {
+		*err = fmt.Errorf("panic: %v", value)
+	}
+}
+
+func truncate(text string, bytesMax int) string {
+	if len(text) <= bytesMax {
+		return text
+	}
+	for bytesMax > 0 && !utf8.RuneStart(text[bytesMax]) {
+		bytesMax--
+	}
+	return text[:bytesMax]
+}

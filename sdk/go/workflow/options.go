@@ -1,0 +1,383 @@
+package workflow
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"reflect"
+	"slices"
+	"strconv"
+	"time"
+)
+
+// An Option configures a workflow, a step, a wait or a request. Each function lists the ones that it takes.
+// Any other is an error before anything is done.
+type Option interface {
+	apply(*settings) error
+}
+
+// A use is a set of the places that take options.
+type use int
+
+const (
+	forDefine use = 1 << iota
+	forStart
+	forStep
+	forCall
+	forWait
+	forChild
+	forSend
+)
+
+type settings struct {
+	use use
+
+	timeout       time.Duration
+	deadline      time.Time
+	retryInterval time.Duration
+	changedSteps  []string
+	header        map[string]string
+
+	retry        Retry
+	isOptional   bool
+	compensation *Compensation
+	compensate   *codeCompensation
+	idempotency  *idempotency
+	service      string
+
+	method       string
+	isForm       bool
+	refusedBy    []json.RawMessage
+	outcome      *Outcome
+	trustAnyPage bool
+
+	gid      string
+	callback string
+	labels   map[string]string
+	signalID string
+}
+
+func settingsOf(u use, options []Option) (*settings, error) {
+	s := &settings{use: u}
+	for _, o := range options {
+		if o == nil {
+			continue
+		}
+		if err := o.apply(s); err != nil {
+			return s, err
+		}
+	}
+	return s, nil
+}
+
+type option struct {
+	name string
+	uses use
+	set  func(*settings) error
+}
+
+func (o option) apply(s *settings) error {
+	if s.use&o.uses == 0 {
+		return fmt.Errorf("the option %s does not apply here", o.name)
+	}
+	if err := o.set(s); err != nil {
+		return fmt.Errorf("the option %s %w", o.name, err)
+	}
+	return nil
+}
+
+// require returns nil if the condition holds.
+func require(condition bool, otherwise string) error {
+	if condition {
+		return nil
+	}
+	return errors.New(otherwise)
+}
+
+// Timeout bounds one attempt of a step (default: 5 minutes for code, the client's for a call), a wait, or a
+// whole workflow, which is then rolled back. Waits and workflows have no default.
+func Timeout(d time.Duration) Option {
+	return option{"Timeout", forDefine | forStep | forCall | forWait, func(s *settings) error {
+		s.timeout = d
+		return require(d > 0, "must be above 0. For a time that may have passed, use Deadline")
+	}}
+}
+
+// Deadline ends a wait at a time.
+func Deadline(t time.Time) Option {
+	return option{"Deadline", forWait, func(s *settings) error {
+		s.deadline = t
+		return require(!t.IsZero(), "has the zero time")
+	}}
+}
+
+// RetryInterval is the first backoff of callbacks and of the cluster's compensations, in whole seconds.
+func RetryInterval(d time.Duration) Option {
+	return option{"RetryInterval", forDefine, func(s *settings) error {
+		s.retryInterval = d
+		return require(d > 0, "must be above 0")
+	}}
+}
+
+// ChangedSteps lists the steps that a deploy has changed, removed or inserted on purpose. They do not stop
+// older workflows.
+func ChangedSteps(names ...string) Option {
+	return option{"ChangedSteps", forDefine, func(s *settings) error {
+		s.changedSteps = append(s.changedSteps, names...)
+		return nil
+	}}
+}
+
+// Header adds a header to a call, or to every call, compensation and callback of a workflow. Those of a
+// workflow, and of a call with [Idempotency], are stored. So put secrets into the client's credentials.
+func Header(name, value string) Option {
+	return option{"Header", forDefine | forCall, func(s *settings) error {
+		if s.header == nil {
+			s.header = map[string]string{}
+		}
+		s.header[http.CanonicalHeaderKey(name)] = value
+		return require(name != "", "has no name")
+	}}
+}
+
+// Retry is the exponential backoff for attempts without a result. A refusal is never retried.
+type Retry struct {
+	// MaxAttempts rolls the workflow back when it is reached, unless the step is [Optional]. Default: unlimited.
+	MaxAttempts int
+	// InitialInterval defaults to 1 second.
+	InitialInterval time.Duration
+	// BackoffCoefficient defaults to 2.
+	BackoffCoefficient float64
+	// MaxInterval defaults to 5 minutes, or to InitialInterval if that is longer.
+	MaxInterval time.Duration
+}
+
+func (r Retry) apply(s *settings) error {
+	return option{"Retry", forStep | forCall, func(s *settings) error {
+		s.retry = r
+		grows := r.BackoffCoefficient == 0 || r.BackoffCoefficient >= 1
+		return require(grows && r.MaxAttempts >= 0 && r.InitialInterval >= 0 && r.MaxInterval >= 0,
+			"has a negative value, or a BackoffCoefficient below 1")
+	}}.apply(s)
+}
+
+// Optional lets the workflow go on. A step that has used up Retry.MaxAttempts returns an [*ExhaustedError],
+// and is compensated alone. A child returns its [*FailedError] even if steps of it stand.
+func Optional() Option {
+	return option{"Optional", forStep | forCall | forChild, func(s *settings) error {
+		s.isOptional = true
+		return nil
+	}}
+}
+
+// A Compensation is a call that undoes a step. The cluster makes it in a rollback, even while the program is
+// down. All fields but URL and Payload need a [Call] with [Idempotency].
+type Compensation struct {
+	// URL may have {name} for the input of that name, which is then no field of the payload.
+	URL string
+	// Payload defaults to the step's.
+	Payload any
+	// Method defaults to POST.
+	Method string
+	// Encoding is "json" or "form". It defaults to the step's.
+	Encoding string
+	// Inputs adds fields to the payload, by JSON Pointers into the action's response: {"charge": "/id"}.
+	Inputs map[string]string
+	// Outcome repeats the compensation until the field has a value of Success.
+	Outcome *Outcome
+}
+
+func (c Compensation) apply(s *settings) error {
+	return option{"Compensation", forStep | forCall, func(s *settings) error {
+		err := require(s.compensation == nil, "is given twice")
+		s.compensation = &c
+		return err
+	}}.apply(s)
+}
+
+// Compensate undoes a step in code. It is retried until it succeeds. It also runs for a step that was
+// refused or never began, so it needs a barrier, unless the step has an [Idempotency] key.
+func Compensate(code func(context.Context) error) Option {
+	return compensateOption(compensationOf(code), code != nil)
+}
+
+// CompensateResult is [Compensate] with the step's result. That is nil if none is on record, although the
+// step may have taken effect.
+func CompensateResult[T any](code func(ctx context.Context, result *T) error) Option {
+	run := func(ctx context.Context, data *string) error {
+		if data == nil {
+			return code(ctx, nil)
+		}
+		result, err := decode[T](*data)
+		if err != nil {
+			return usagef("the step's result does not fit its type: %v", err)
+		}
+		return code(ctx, &result)
+	}
+	return compensateOption(&codeCompensation{run: run, source: code, result: reflect.TypeFor[T]()}, code != nil)
+}
+
+func compensationOf(code func(context.Context) error) *codeCompensation {
+	return &codeCompensation{run: func(ctx context.Context, _ *string) error { return code(ctx) }, source: code}
+}
+
+func compensateOption(c *codeCompensation, hasCode bool) Option {
+	return option{"Compensate", forStep, func(s *settings) error {
+		err := require(hasCode && s.compensate == nil, "is nil, or is given twice")
+		s.compensate = c
+		return err
+	}}
+}
+
+// Idempotency is for a service with idempotency keys and no barrier, such as a payment provider. The action
+// and its compensation each get a key. A rollback finds out the action's outcome first, and compensates only
+// a success. Code gets its key from [IdempotencyKey].
+type Idempotency struct {
+	// Lifetime is how long the provider keeps a key. Past that, an unknown outcome is not repeated. Default: 1 day.
+	Lifetime time.Duration
+	// Header is for a call. Default: Idempotency-Key.
+	Header string
+	// LookupURL is for a call. A rollback asks there by GET, instead of repeating an action of unknown outcome.
+	// {idempotency_key} stands for the action's key. A 2xx is its result, and a 404 means not done.
+	LookupURL string
+	// SettleTime is how long after the rollback began a 404 counts. Default: 5 minutes.
+	SettleTime time.Duration
+}
+
+func (i Idempotency) apply(s *settings) error {
+	return option{"Idempotency", forStep | forCall, func(s *settings) error {
+		s.idempotency = &idempotency{Header: i.Header, LifetimeMs: roundUp(i.Lifetime, time.Millisecond)}
+		if i.LookupURL != "" || i.SettleTime != 0 {
+			s.idempotency.Lookup = &lookup{URL: i.LookupURL, SettleMs: roundUp(i.SettleTime, time.Millisecond)}
+		}
+		return require(i.Lifetime >= 0 && i.SettleTime >= 0, "has a negative duration")
+	}}.apply(s)
+}
+
+// Service names the URL that a step's code calls, such as https://api.stripe.com. That target is blamed for
+// its errors, and its pauses and limits hold the step.
+func Service(url string) Option {
+	return option{"Service", forStep, func(s *settings) error {
+		s.service = url
+		// It is stored and shown, so it has no place for a secret.
+		parsed, err := parseHTTP(url)
+		return require(err == nil && parsed.User == nil && parsed.RawQuery == "", "must be an HTTP URL without credentials, query or fragment")
+	}}
+}
+
+// Method is POST, PUT, PATCH or DELETE.
+func Method(method string) Option {
+	return option{"Method", forCall, func(s *settings) error {
+		s.method = method
+		return require(slices.Contains([]string{"POST", "PUT", "PATCH", "DELETE"}, method), "must be POST, PUT, PATCH or DELETE")
+	}}
+}
+
+// Form sends the payload as application/x-www-form-urlencoded. It needs [Idempotency].
+func Form() Option {
+	return option{"Form", forCall, func(s *settings) error {
+		s.isForm = true
+		return nil
+	}}
+}
+
+// RefusedBy lists statuses that refuse a call, besides 409. With [Idempotency], 409 means that the key is in
+// use, and only these refuse. 400, 403 and 422 can also answer the repeat of a success, so they then refuse
+// only a first attempt.
+func RefusedBy(statuses ...int) Option {
+	return option{"RefusedBy", forCall, func(s *settings) error {
+		for _, status := range statuses {
+			if status < 400 || status > 599 {
+				return errors.New("takes statuses from 400 to 599")
+			}
+			s.refusedBy = append(s.refusedBy, json.RawMessage(strconv.Itoa(status)))
+		}
+		return nil
+	}}
+}
+
+// A Refusal is a provider's response that proves that nothing was done, in any attempt. It needs [Idempotency].
+type Refusal struct {
+	Status int `json:"status"`
+	// Path is a JSON Pointer into the body. The field there must have one of Values, or none of Except.
+	Path   string `json:"path,omitempty"`
+	Values []any  `json:"values,omitzero"`
+	Except []any  `json:"except,omitzero"`
+}
+
+func (r Refusal) apply(s *settings) error {
+	return option{"Refusal", forCall, func(s *settings) error {
+		text, err := marshal(r)
+		s.refusedBy = append(s.refusedBy, json.RawMessage(text))
+		return require(err == nil, "has a value that is not JSON")
+	}}.apply(s)
+}
+
+// An Outcome lets a field of the response decide what a 2xx means. Any other value is retried. It needs
+// [Idempotency].
+type Outcome struct {
+	// Path is a JSON Pointer, such as /status.
+	Path    string `json:"path"`
+	Success []any  `json:"success"`
+	Failure []any  `json:"failure,omitempty"`
+	Ongoing []any  `json:"ongoing,omitempty"`
+}
+
+func (o Outcome) apply(s *settings) error {
+	return option{"Outcome", forCall, func(s *settings) error {
+		s.outcome = &o
+		_, err := marshal(o)
+		return require(err == nil, "has a value that is not JSON")
+	}}.apply(s)
+}
+
+func (o *Outcome) rule() any {
+	if o == nil {
+		return nil
+	}
+	return map[string]Outcome{"field": *o}
+}
+
+// TrustAnyPage lets an HTML page, or any response behind a redirect, decide a call. It may be a login page.
+func TrustAnyPage() Option {
+	return option{"TrustAnyPage", forCall, func(s *settings) error {
+		s.trustAnyPage = true
+		return nil
+	}}
+}
+
+// GID is the id of a child. By default it is made of the parent's gid and the step's name.
+func GID(gid string) Option {
+	return option{"GID", forChild, func(s *settings) error {
+		s.gid = gid
+		return require(checkGID(gid) == nil, "must be UTF-8 text without line breaks or semicolons")
+	}}
+}
+
+// Callback is the URL of the workers that run a workflow. For a child it defaults to the parent's.
+func Callback(url string) Option {
+	return option{"Callback", forStart | forChild, func(s *settings) error {
+		s.callback = url
+		_, err := parseHTTP(url)
+		return require(err == nil, "must be an HTTP URL")
+	}}
+}
+
+// Labels lets operators search for a workflow.
+func Labels(labels map[string]string) Option {
+	return option{"Labels", forStart | forChild, func(s *settings) error {
+		s.labels = maps.Clone(labels)
+		return nil
+	}}
+}
+
+// SignalID makes a repeatable signal arrive only once, however often it is sent. Use a webhook's event id.
+func SignalID(id string) Option {
+	return option{"SignalID", forSend, func(s *settings) error {
+		s.signalID = id
+		return require(id != "", "is empty")
+	}}
+}

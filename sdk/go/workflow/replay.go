@@ -1,0 +1,126 @@
+package workflow
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/url"
+	"slices"
+
+	"assent.example/assent"
+	"assent.example/assent/internal/core"
+)
+
+const findingsMax = 1000
+
+// ReplayOptions configure [Replay].
+type ReplayOptions struct {
+	Workflows []Definition
+	// GIDs defaults to all running workflows with one of the names, which needs the role admin.
+	GIDs []string
+}
+
+// A ReplayReport is the result of [Replay].
+type ReplayReport struct {
+	Replayed int
+	// Findings has the first 1,000 workflows that would stop or take a new step. Omitted counts the others.
+	Findings []Finding
+	Omitted  int
+}
+
+// A Finding is a running workflow that a deploy would affect.
+type Finding struct {
+	GID      string
+	Workflow string
+	// Err says why it would stop or be rolled back. It is nil if it would go on.
+	Err error
+	// NewSteps has what it would take at its next wake-up, without a signal or the end of a timer.
+	NewSteps []string
+}
+
+// Replay runs the functions of the running workflows against their records, to check code before it is deployed.
+// It runs no step, and changes nothing.
+func Replay(ctx context.Context, client *assent.Client, options ReplayOptions) (ReplayReport, error) {
+	var report ReplayReport
+	workflows, err := byName(options.Workflows)
+	if err != nil {
+		return report, err
+	}
+	w := wire{core.Of(client)}
+	check := func(gid string) error {
+		v, err := w.query(ctx, gid, "history")
+		// The list also has dtm's kind of workflow, and what has been deleted since.
+		if options.GIDs == nil && (errors.Is(err, assent.ErrRefused) || errors.Is(err, assent.ErrNotFound)) {
+			return nil
+		}
+		if err != nil || v.History == nil || workflows[v.Workflow] == nil {
+			return err
+		}
+		report.Replayed++
+		switch finding := findingOf(workflows[v.Workflow], gid, v); {
+		case finding.Err == nil && len(finding.NewSteps) == 0:
+		case len(report.Findings) < findingsMax:
+			report.Findings = append(report.Findings, finding)
+		default:
+			report.Omitted++
+		}
+		return nil
+	}
+	if options.GIDs == nil {
+		err = w.forEachRunning(ctx, check)
+	}
+	for i := 0; i < len(options.GIDs) && err == nil; i++ {
+		err = check(options.GIDs[i])
+	}
+	return report, err
+}
+
+func (w wire) forEachRunning(ctx context.Context, visit func(gid string) error) error {
+	for position := ""; ; {
+		var page struct {
+			Transactions []struct {
+				GID string `json:"gid"`
+			} `json:"transactions"`
+			Next string `json:"next_position"`
+		}
+		route := "all?transType=workflow&status=prepared&position=" + url.QueryEscape(position)
+		if err := w.Send(ctx, core.Request{Route: route}, &page); err != nil {
+			return err
+		}
+		for _, transaction := range page.Transactions {
+			if err := visit(transaction.GID); err != nil {
+				return err
+			}
+		}
+		if position = page.Next; position == "" {
+			return nil
+		}
+	}
+}
+
+func findingOf(def *definition, gid string, v *view) Finding {
+	j := newJournal()
+	j.merge(&view{Status: statusPrepared, Generation: v.Generation, Run: v.History})
+	// What follows a signal that has not been taken yet is progress, not a change.
+	j.pendingSignals = nil
+	e := newExecution(def, gid, j, func(error) {})
+	defer e.close()
+	e.start(v.History.Input)
+	b := newBatch(eventsMax)
+	e.advance(b)
+	finding := Finding{GID: gid, Workflow: def.name}
+	for _, s := range e.steps {
+		if slices.Contains(b.events, s.begin) && s.op != opCleanup && s.begin.Fingerprint != patchFingerprint {
+			finding.NewSteps = append(finding.NewSteps, s.name)
+		}
+	}
+	if e.ending != nil {
+		end := e.conclusion()
+		if finding.Err = end.err; end.reason != "" {
+			finding.Err = fmt.Errorf("it would be rolled back (%s)", end.reason)
+		}
+	} else if ahead := e.unreached(); len(ahead) > 0 && !e.wouldReach(ahead[0].Name) {
+		finding.Err = e.nondeterminism("step %s is on record, but the function skips it. %s", ahead[0].Name, wayOut)
+	}
+	return finding
+}

@@ -1,0 +1,338 @@
+package workflow
+
+// Invariants
+//   - A step starts only when the cluster's last response shows it as open, and half of the lease is left. So
+//     it is on record with its compensation, and no rollback had begun.
+//   - The function gets no result while a checkpoint is in flight, so the cluster's timers and this run's
+//     results reach the journal in the order in which the function saw them.
+//   - The run ends, suspends or fails the workflow only when none of its attempts is running.
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"assent.example/assent/internal/core"
+)
+
+const (
+	// Until the cluster names it.
+	defaultLease       = 5 * time.Second
+	heartbeatsPerLease = 6
+	// A hung node times out early enough to renew at another.
+	attemptsPerLease = 4
+	// A long journal is expensive to replay. So after starting a child, the run polls for its end.
+	childPollRowsMin = 100
+	childPollMin     = 20 * time.Millisecond
+	childPollPerRow  = 10 * time.Millisecond
+)
+
+// A run drives a workflow from taking the lease until it ends or only waits. One goroutine owns it. The others
+// reach it through its inbox.
+type run struct {
+	wire wire
+	def  *definition
+	gid  string
+	id   string
+	// ctx ends when the run halts, and then nothing more is sent.
+	ctx  context.Context
+	halt context.CancelFunc
+	// done is closed at the end. After that, others may read view.
+	done  chan struct{}
+	inbox inbox
+
+	execution *execution
+	view      *view
+	open      map[string]openStep
+	// running has each attempt until its end has been taken into a checkpoint.
+	running map[string]runningAttempt
+	// ended has the ends of attempts that are in no checkpoint yet.
+	ended          []*event
+	eventLimit     int
+	seq            int
+	sentAt         time.Time
+	answeredAt     time.Time
+	childStartedAt time.Time
+	isClosing      bool
+	mustCheckpoint bool
+}
+
+type runningAttempt struct {
+	cancel context.CancelCauseFunc
+	// A call is left to finish in a rollback, so that it does not arrive after its compensation. So is code with
+	// a key, whose result the rollback needs.
+	endsAtRollback bool
+}
+
+// An inbox queues calls for the run's goroutine.
+type inbox struct {
+	mu    sync.Mutex
+	calls []func()
+	wake  chan struct{}
+}
+
+func (i *inbox) post(call func()) {
+	i.mu.Lock()
+	i.calls = append(i.calls, call)
+	i.mu.Unlock()
+	select {
+	case i.wake <- struct{}{}:
+	default:
+	}
+}
+
+func (i *inbox) drain() {
+	i.mu.Lock()
+	calls := i.calls
+	i.calls = nil
+	i.mu.Unlock()
+	for _, call := range calls {
+		call()
+	}
+}
+
+func newRun(w wire, def *definition, gid string) *run {
+	r := &run{
+		wire: w, def: def, gid: gid, id: w.NewID(),
+		done:       make(chan struct{}),
+		inbox:      inbox{wake: make(chan struct{}, 1)},
+		running:    map[string]runningAttempt{},
+		eventLimit: eventsMax,
+	}
+	r.ctx, r.halt = context.WithCancel(context.Background())
+	r.execution = r.newExecution()
+	return r
+}
+
+func (r *run) newExecution() *execution {
+	return newExecution(r.def, r.gid, newJournal(), func(err error) {
+		// The run may have ended, and then nothing else reports it.
+		r.wire.Logger().Error("workflow is misused", "gid", r.gid, "workflow", r.def.name, "error", err)
+		r.inbox.post(func() {})
+	})
+}
+
+// refresh says that the cluster has something new for the run.
+func (r *run) refresh() { r.inbox.post(func() { r.mustCheckpoint = true }) }
+
+// signalled says that the cluster has accepted this signal, so the run need not ask for it.
+func (r *run) signalled(name, data string) {
+	r.inbox.post(func() { r.mustCheckpoint = !r.execution.offerSignal(name, data) || r.mustCheckpoint })
+}
+
+// close starts no further attempt, and suspends when the running ones have ended.
+func (r *run) close() { r.inbox.post(func() { r.isClosing = true }) }
+
+// create makes the workflow with its first steps.
+func (r *run) create(ctx context.Context, request *startRequest, input string) error {
+	r.execution.start(input)
+	events, _ := r.nextBatch()
+	if r.execution.ending.isBroken() {
+		return r.execution.ending.err
+	}
+	request.Run, request.Events = r.id, events
+	r.seq, r.sentAt = 1, time.Now()
+	v, err := r.wire.start(ctx, request)
+	if err == nil {
+		r.take(v)
+	}
+	return err
+}
+
+// resume takes the response that granted the lease, to a request made at askedAt.
+func (r *run) resume(v *view, askedAt time.Time) {
+	r.sentAt = askedAt
+	r.take(v)
+}
+
+func (r *run) drive() {
+	for r.view.Run != nil && r.ctx.Err() == nil {
+		if r.execution.co == nil {
+			r.execution.start(r.view.Run.Input)
+		}
+		if err := r.turn(); err != nil {
+			// The lease expires, and the callback resumes the workflow.
+			if r.ctx.Err() == nil {
+				r.report(err)
+			}
+			return
+		}
+	}
+}
+
+// finish cancels the attempts, and ends the function's goroutine.
+func (r *run) finish() {
+	r.halt()
+	r.execution.close()
+	close(r.done)
+}
+
+func (r *run) report(err error) {
+	args := []any{"gid", r.gid, "workflow", r.def.name, "error", err}
+	var traced *tracedError
+	if errors.As(err, &traced) {
+		args = append(args, "stack", traced.Stack)
+	}
+	r.wire.Logger().Error("workflow has stopped, and is resumed later", args...)
+}
+
+func (r *run) turn() error {
+	events, holdsTimers := r.nextBatch()
+	if r.ctx.Err() != nil {
+		return nil
+	}
+	timerMs := r.view.Run.TimerInMs
+	if holdsTimers {
+		timerMs = nil
+	}
+	// A timer that is overdue goes before any step that would start now.
+	if len(events) > 0 || r.mustCheckpoint || r.sinceSent() > r.lease()/2 || (timerMs != nil && *timerMs == 0) {
+		return r.checkpoint(events, holdsTimers)
+	}
+	r.startAttempts()
+	due := r.lease() / heartbeatsPerLease
+	consider := func(d time.Duration) {
+		if d > 0 {
+			due = min(due, d)
+		}
+	}
+	consider(r.childPoll())
+	if timerMs != nil {
+		consider(milliseconds(*timerMs))
+	}
+	if undo := r.view.Run.Compensation; undo != nil {
+		consider(milliseconds(undo.RetryInMs))
+	}
+	for _, open := range r.open {
+		consider(milliseconds(open.RetryInMs))
+	}
+	r.sleep(due - time.Since(r.answeredAt))
+	return nil
+}
+
+// sleep ends when there is news. When the time is up instead, a checkpoint is due.
+func (r *run) sleep(d time.Duration) {
+	if len(r.ended) > 0 {
+		return
+	}
+	timer := time.NewTimer(max(time.Millisecond, d))
+	defer timer.Stop()
+	select {
+	case <-r.inbox.wake:
+	case <-r.ctx.Done():
+	case <-timer.C:
+		r.mustCheckpoint = true
+	}
+}
+
+// sinceSent also asks the wall clock, because only that runs while the machine is suspended.
+func (r *run) sinceSent() time.Duration {
+	return max(time.Since(r.sentAt), time.Since(r.sentAt.Round(0)))
+}
+
+func (r *run) lease() time.Duration {
+	if r.view == nil || r.view.Run == nil || r.view.Run.LeaseMs == 0 {
+		return defaultLease
+	}
+	return milliseconds(r.view.Run.LeaseMs)
+}
+
+// childPoll is 0 if the run does not poll.
+func (r *run) childPoll() time.Duration {
+	if r.view == nil || r.childStartedAt.IsZero() {
+		return 0
+	}
+	age, rows := time.Since(r.childStartedAt), r.view.Run.Rows
+	if rows < childPollRowsMin || age >= time.Duration(rows)*childPollPerRow {
+		return 0
+	}
+	return max(childPollMin, age/8)
+}
+
+func (r *run) startAttempts() {
+	if r.isClosing {
+		return
+	}
+	undo := r.view.Run.Compensation
+	if r.view.Status != statusPrepared {
+		if undo != nil && len(r.running) == 0 {
+			r.compensate(undo)
+		}
+		return
+	}
+	if end := r.execution.ending; end != nil && !end.hasReturned() {
+		return
+	}
+	if undo != nil && !r.isRunning(undo.Name) {
+		r.compensate(undo)
+	}
+	for _, s := range r.execution.openSteps() {
+		open, isOpen := r.open[s.name]
+		if s.work != nil && isOpen && open.RetryInMs == 0 && !r.isRunning(s.name) && !r.isExhausted(s) {
+			r.start(&attempt{step: s, op: opAction}, &open)
+		}
+	}
+}
+
+func (r *run) isRunning(name string) bool {
+	_, ok := r.running[name]
+	return ok
+}
+
+func (r *run) compensate(due *openStep) {
+	if due.RetryInMs > 0 || r.execution.checkCompensable(due) != nil {
+		return
+	}
+	s := r.execution.find(due.Name)
+	if due.Resolve {
+		r.start(&attempt{step: s, op: opAction}, due)
+	} else {
+		r.start(&attempt{step: s, op: opRollback, result: r.execution.resultData(s.name)}, due)
+	}
+}
+
+func (r *run) start(a *attempt, open *openStep) {
+	name := a.step.name
+	a.number, a.key, a.waited, a.isWaived = open.Attempts+1, open.Key, r.sinceSent(), r.def.isWaived(name)
+	a.branch = core.Branch{GID: r.gid, TransType: "workflow", BranchID: name, Op: a.op}
+	if r.view.Generation > 1 {
+		a.branch.BranchID = fmt.Sprintf("%s~%d", name, r.view.Generation)
+	}
+	// A barrier would skip a compensation that has had no action.
+	if a.step.op == opCleanup {
+		a.branch.Op = opAction
+	}
+	ctx, cancel := context.WithCancelCause(r.ctx)
+	r.running[name] = runningAttempt{cancel, a.op == opAction && a.step.work.call == nil && a.key == nil}
+	go func() {
+		defer cancel(nil)
+		end := a.run(ctx, r.wire)
+		r.inbox.post(func() { r.ended = append(r.ended, end) })
+	}()
+}
+
+var errRollingBack = errors.New("the workflow is being rolled back")
+
+func (r *run) take(v *view) {
+	// A late copy of the first request may have got this run the lease of the next generation. Its function has the
+	// old input, and would continue as new a second time.
+	if r.view != nil && v.Generation != r.view.Generation {
+		v.Run = nil
+	}
+	r.view, r.answeredAt = v, time.Now()
+	if v.Run == nil {
+		return
+	}
+	r.open = make(map[string]openStep, len(v.Run.Open))
+	for _, open := range v.Run.Open {
+		r.open[open.Name] = open
+	}
+	r.execution.journal.merge(v)
+	for _, a := range r.running {
+		if v.Status == statusAborting && a.endsAtRollback {
+			a.cancel(errRollingBack)
+		}
+	}
+}

@@ -1,0 +1,188 @@
+package workflow
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// The data of a wait's result if the repeatable signal in its slot was invalid. It is stored.
+const rejectedData = `"rejected"`
+
+// A Signal is a message to a workflow, with data of type T. It may be sent before the workflow waits for it.
+// Data that does not decode into T, or that fails its [Validator], is rejected, and the wait goes on.
+type Signal[T any] struct {
+	name         string
+	isRepeatable bool
+}
+
+// NewSignal declares a signal that arrives at most once in a workflow.
+func NewSignal[T any](name string) Signal[T] { return Signal[T]{name: name} }
+
+// NewRepeatableSignal declares a signal that can arrive many times. Each wait takes the next one, in their order.
+func NewRepeatableSignal[T any](name string) Signal[T] {
+	return Signal[T]{name: name, isRepeatable: true}
+}
+
+// Key tells several signals of one kind apart, such as the approvals of two people.
+func (s Signal[T]) Key(key string) Signal[T] {
+	s.name += ":" + key
+	return s
+}
+
+// Wait returns the signal's data, or an error that matches [ErrTimeout].
+//
+// Options: [Timeout], [Deadline].
+func (s Signal[T]) Wait(flow *Flow, options ...Option) (T, error) {
+	return s.WaitAsync(flow, options...).Get()
+}
+
+// WaitAsync starts a [Signal.Wait], and does not wait for it.
+//
+// As with a channel, a wait for a repeatable signal that loses a [Select] takes nothing, and the next
+// WaitAsync goes on with it. For that, neither may have a timeout of its own.
+func (s Signal[T]) WaitAsync(flow *Flow, options ...Option) *Future[T] {
+	if !s.isRepeatable {
+		return begin[T](flow, s.name, func() (*step, error) { return waitStep[T](options) })
+	}
+	if err := flow.checkGoroutine("signal " + s.name); err != nil {
+		return &Future[T]{err: err}
+	}
+	wait, err := waitStep[T](options)
+	future := &Future[T]{flow: flow}
+	flow.e.co.inside(func() {
+		if err = cmp.Or(checkName(s.name, "its name"), err); err != nil {
+			flow.e.stop(usagef("signal %s: %v", truncate(s.name, 100), err))
+		}
+		future.promise = flow.e.takeRepeatable(s.name, wait)
+	})
+	return future
+}
+
+func waitStep[T any](options []Option) (*step, error) {
+	s, err := settingsOf(forWait, options)
+	begin := &event{Type: opWait, DurationMs: roundUp(s.timeout, time.Millisecond)}
+	if !s.deadline.IsZero() {
+		err = cmp.Or(err, require(s.timeout == 0, "it has both a Timeout and a Deadline"))
+		begin = &event{Type: "wait_until", UntilMs: unixMs(s.deadline)}
+	}
+	return &step{op: opWait, begin: begin, decode: decoderOf[T]()}, err
+}
+
+func (s *step) isEndless() bool { return s.begin.Type == opWait && s.begin.DurationMs == 0 }
+
+func (e *execution) takeRepeatable(signal string, wait *step) *promise {
+	last := e.queues[signal]
+	if last != nil && !last.promise.isSeen {
+		if !last.isEndless() || !wait.isEndless() {
+			e.stop(usagef("an earlier wait for the signal %s is still open, and would take the next one. Use that future again, or give neither a timeout", signal))
+		}
+		return last.promise
+	}
+	wait.promise = &promise{}
+	if !e.takeSlot(signal, wait) {
+		e.park()
+	}
+	return wait.promise
+}
+
+// takeSlot names the nth wait for a repeatable signal after its nth slot, such as plan#3.
+func (e *execution) takeSlot(signal string, wait *step) bool {
+	wait.slot = 1
+	if last := e.queues[signal]; last != nil {
+		wait.slot = last.slot + 1
+	}
+	wait.name = fmt.Sprintf("%s#%d", signal, wait.slot)
+	wait.begin.Name = wait.name
+	e.queues[signal] = wait
+	return e.take(wait)
+}
+
+// takeNextSlot goes on waiting after an invalid signal.
+func (e *execution) takeNextSlot(rejected *step) {
+	signal, _, _ := strings.Cut(rejected.name, "#")
+	begin := *rejected.begin
+	e.takeSlot(signal, &step{op: opWait, begin: &begin, decode: rejected.decode, promise: rejected.promise})
+}
+
+// deliverSignal gives one wait its signal. Their order of arrival decides a race.
+func (e *execution) deliverSignal(b *batch) bool {
+	if e.ending != nil {
+		return false
+	}
+	for _, name := range e.journal.pendingSignals {
+		if b.isFull() || slices.Contains(e.journal.lateSignals, name) {
+			return false
+		}
+		wait := e.find(name)
+		if wait == nil || wait.op != opWait {
+			continue
+		}
+		// The function may never come back to it, and continue-as-new keeps only what no wait has taken.
+		if wait.slot > 0 && wait.isEndless() && wait.promise.hasLost && !slices.Contains(e.blockedOn, wait.promise) {
+			continue
+		}
+		own := &event{Type: "result", Name: name, Status: statusSucceed}
+		_, problem := wait.decode(e.journal.signals[name])
+		if problem == nil {
+			e.deliver(e.record(own, b), own)
+			return true
+		}
+		// The wait for a repeatable signal ends with its slot, so that the next signal is not held up.
+		if wait.slot > 0 {
+			own.Status, own.Data = statusFailed, rejectedData
+			e.deliver(e.record(own, b), own)
+		}
+		e.journal.rejectSignal(name)
+		b.add(&event{Type: "reject", Name: name, Detail: truncate(problem.Error(), detailBytesMax)})
+		return true
+	}
+	return false
+}
+
+// offerSignal takes a signal that the cluster has accepted from this process. False: only the cluster can
+// tell its place among the other signals and the timers.
+func (e *execution) offerSignal(name, data string) bool {
+	timers := slices.DeleteFunc(e.openSteps(), func(s *step) bool { return s.work != nil })
+	if len(timers) != 1 || timers[0].name != name {
+		return false
+	}
+	e.journal.addSignal(name, data)
+	return true
+}
+
+func (e *execution) checkUnreadSignals() error {
+	for _, s := range e.steps {
+		if s.slot > 0 && s.promise.order > 0 && s.promise.err == nil && !s.promise.isSeen {
+			return usagef("the signal %s has arrived, and would be lost by flow.ContinueAsNew. Call Get on its future first", s.name)
+		}
+	}
+	return nil
+}
+
+// Send returns when the signal is durable. It is safe to repeat, for a repeatable signal with a [SignalID].
+// The error matches [assent.ErrRefused] if the signal comes too late, or after one with other data.
+func (s Signal[T]) Send(ctx context.Context, to Receiver, data T, options ...Option) error {
+	h := to.receiver()
+	given, err := settingsOf(forSend, options)
+	text, problem := encodeCanonical(data)
+	if text = cmp.Or(text, "null"); problem == nil {
+		_, problem = decode[T](text)
+	}
+	if given.signalID != "" && !s.isRepeatable {
+		err = errors.New("it arrives only once, so it takes no SignalID")
+	}
+	if err = cmp.Or(checkName(s.name, "its name"), err, problem); err != nil {
+		return usagef("signal %s: %v", truncate(s.name, 100), err)
+	}
+	r := signalRequest{GID: h.gid, Workflow: h.def.name, Name: s.name, Data: text}
+	if s.isRepeatable {
+		// The client's own retries must not send it twice.
+		r.Name, r.ID = s.name+"#", cmp.Or(given.signalID, h.host.cluster().NewID())
+	}
+	return h.signal(ctx, r)
+}

@@ -1,0 +1,254 @@
+package workflow
+
+// Turns the arguments of steps into their events, and into the work that the program does for them.
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+
+	"assent.example/assent/internal/core"
+)
+
+const (
+	codeTimeout    = 5 * time.Minute
+	stepTimeoutMax = 7 * 24 * time.Hour
+)
+
+var errNoCode = errors.New("its code is nil")
+
+// A step is anything that the function takes under a name.
+type step struct {
+	name  string
+	op    string
+	begin *event
+	// decode is nil if the step has no value.
+	decode decoder
+	// work is nil for a timer, a wait and a child.
+	work       *work
+	isOptional bool
+	// slot counts the waits for a repeatable signal from 1.
+	slot int
+
+	promise     *promise
+	isBegun     bool
+	isDelivered bool
+}
+
+// hasEffect reports whether a commit point and the workflow's end wait for it.
+func (s *step) hasEffect() bool { return s.op == opAction || s.op == opChild }
+
+// work has either a call or code.
+type work struct {
+	call      *core.Call
+	keepsBody bool
+	// code returns the data to record.
+	code       func(context.Context) (string, error)
+	compensate *codeCompensation
+	// source is the user's function, which errors are attributed to.
+	source any
+	retry  Retry
+	// timeout is 0 for the client's.
+	timeout time.Duration
+}
+
+type codeCompensation struct {
+	// run gets the data of the action's result, or nil.
+	run    func(ctx context.Context, data *string) error
+	source any
+	// result is the type that it expects, or nil.
+	result reflect.Type
+}
+
+func (s *settings) checkStep() error {
+	switch {
+	case s.isOptional && s.retry.MaxAttempts == 0:
+		return errors.New("an Optional step needs Retry.MaxAttempts")
+	case s.timeout > stepTimeoutMax:
+		return errors.New("its Timeout must be at most 7 days")
+	case s.compensation != nil && s.compensate != nil:
+		return errors.New("it has two compensations")
+	}
+	return nil
+}
+
+func codeStep[T any](name string, code func(context.Context) (T, error), source any, options []Option) (*step, error) {
+	if code == nil {
+		return nil, errNoCode
+	}
+	s, err := settingsOf(forStep, options)
+	if err = cmp.Or(err, s.checkStep()); err != nil {
+		return nil, err
+	}
+	begin := &event{Type: "step", Service: s.service, Fingerprint: fingerprintOf("code", s.idempotency != nil, name)}
+	if key := s.idempotency; key != nil {
+		// Only the program can repeat the action, which a rollback must do first.
+		if s.compensation != nil || key.Header != "" || key.Lookup != nil {
+			return nil, errors.New("code with Idempotency has only a Lifetime, and its compensation must be code too")
+		}
+		begin.Type, begin.Idempotency = "keyed_step", key
+	}
+	if undo := s.compensate; undo != nil {
+		if result := reflect.TypeFor[T](); undo.result != nil && undo.result != result {
+			return nil, fmt.Errorf("its result is a %v, but CompensateResult takes a pointer to a %v", result, undo.result)
+		}
+		begin.Compensation = &request{Idempotency: s.idempotency}
+	} else if begin.Compensation, err = s.compensation.request("{}", nil); err != nil {
+		return nil, err
+	}
+	run := func(ctx context.Context) (string, error) {
+		value, err := code(ctx)
+		if err != nil {
+			return "", err
+		}
+		return recordOfValue(value), nil
+	}
+	return &step{
+		op: opAction, begin: begin, decode: decoderOf[T](), isOptional: s.isOptional,
+		work: &work{code: run, source: source, compensate: s.compensate, retry: s.retry, timeout: cmp.Or(s.timeout, codeTimeout)},
+	}, nil
+}
+
+func callStep[T any](def *definition, target string, payload any, options []Option) (*step, error) {
+	s, err := settingsOf(forCall, options)
+	if err = cmp.Or(err, s.checkStep(), s.checkCall()); err != nil {
+		return nil, err
+	}
+	parsed, err := parseHTTP(target)
+	if err != nil {
+		return nil, err
+	}
+	body, err := bodyOf(payload, "{}")
+	if err != nil {
+		return nil, err
+	}
+	canonical, err := encodeCanonical(json.RawMessage(body))
+	if err != nil {
+		return nil, err
+	}
+	method, hasResult := cmp.Or(s.method, http.MethodPost), !isVoid[T]()
+	// Without host and query, which differ between environments and hold credentials.
+	content := fmt.Sprintf("%s %s %t %s", method, parsed.EscapedPath(), hasResult, canonical)
+	begin := &event{Type: "step", request: request{URL: target}, Fingerprint: fingerprintOf("call", s.idempotency != nil, content)}
+	var keyed *request
+	if s.idempotency != nil {
+		begin.Type, keyed = "keyed_step", &begin.request
+		*keyed = request{
+			URL: target, Payload: body, Idempotency: s.idempotency, Method: s.method, Encoding: encodingOf(s.isForm),
+			Headers: s.header, RefusedBy: s.refusedBy, Outcome: s.outcome.rule(),
+		}
+	}
+	if begin.Compensation, err = s.compensation.request(body, keyed); err != nil {
+		return nil, err
+	}
+	header := map[string]string{}
+	maps.Copy(header, def.header)
+	maps.Copy(header, s.header)
+	call := &core.Call{Method: method, URL: target, Header: header, Body: []byte(body), RefusedBy: s.refusedBy, TrustAnyPage: s.trustAnyPage}
+	keepsBody := hasResult || (s.compensation != nil && len(s.compensation.Inputs) > 0)
+	return &step{
+		op: opAction, begin: begin, decode: bodyDecoderOf[T](), isOptional: s.isOptional,
+		work: &work{call: call, keepsBody: keepsBody, retry: s.retry, timeout: s.timeout},
+	}, nil
+}
+
+func (s *settings) checkCall() error {
+	isRule := func(refusal json.RawMessage) bool { return refusal[0] == '{' }
+	switch {
+	case s.idempotency != nil && s.trustAnyPage:
+		return errors.New("TrustAnyPage is not for a step with Idempotency")
+	case s.idempotency == nil && (s.isForm || s.outcome != nil || slices.ContainsFunc(s.refusedBy, isRule)):
+		return errors.New("the options Form, Outcome and Refusal need Idempotency")
+	}
+	return nil
+}
+
+// parseHTTP does not repeat the URL in its error, because it may hold a secret.
+func parseHTTP(text string) (*url.URL, error) {
+	parsed, err := url.Parse(text)
+	if err != nil || (parsed.Scheme != "http" && parsed.Scheme != "https") || parsed.Host == "" || strings.Contains(text, "#") {
+		return nil, errors.New("its URL must be an HTTP URL without a fragment")
+	}
+	return parsed, nil
+}
+
+func bodyOf(payload any, absent string) (string, error) {
+	if payload == nil {
+		return absent, nil
+	}
+	if _, isBytes := payload.([]byte); isBytes {
+		return "", errors.New("a []byte payload would be sent as base64. Use json.RawMessage")
+	}
+	body, err := marshal(payload)
+	if err != nil {
+		return "", fmt.Errorf("its payload is not JSON: %w", err)
+	}
+	return body, nil
+}
+
+func encodingOf(isForm bool) string {
+	if isForm {
+		return "form"
+	}
+	return ""
+}
+
+// request returns nil for a nil compensation. keyed is the action, if that has an idempotency key.
+func (c *Compensation) request(stepBody string, keyed *request) (*request, error) {
+	if c == nil {
+		return nil, nil
+	}
+	if c.URL == "" {
+		return nil, errors.New("its compensation has no URL")
+	}
+	payload, err := bodyOf(c.Payload, stepBody)
+	if err != nil {
+		return nil, fmt.Errorf("its compensation: %w", err)
+	}
+	if keyed == nil {
+		if c.Method != "" || c.Encoding != "" || c.Inputs != nil || c.Outcome != nil {
+			return nil, errors.New("the Method, Encoding, Inputs and Outcome of a Compensation need a call with Idempotency")
+		}
+		return &request{URL: c.URL, Payload: payload}, nil
+	}
+	key := *keyed.Idempotency
+	key.Lookup = nil
+	return &request{
+		URL: c.URL, Payload: payload, Idempotency: &key, Method: c.Method, Encoding: cmp.Or(c.Encoding, keyed.Encoding),
+		Inputs: maps.Clone(c.Inputs), Outcome: c.Outcome.rule(), Headers: keyed.Headers,
+	}, nil
+}
+
+func codeCleanup(code func(context.Context) error) (*step, error) {
+	if code == nil {
+		return nil, errNoCode
+	}
+	return &step{
+		op: opCleanup, begin: &event{Type: opCleanup, Compensation: &request{}},
+		work: &work{compensate: compensationOf(code), timeout: codeTimeout},
+	}, nil
+}
+
+func callCleanup(target string, payload any) (*step, error) {
+	call, err := (&Compensation{URL: target, Payload: payload}).request("{}", nil)
+	return &step{op: opCleanup, begin: &event{Type: opCleanup, Compensation: call}}, err
+}
+
+// markerStep records a patch as a step that does nothing, and that the function does not wait for.
+func markerStep(id string) *step {
+	name := "patch:" + id
+	return &step{
+		name: name, op: opAction, begin: &event{Type: "step", Name: name, Fingerprint: patchFingerprint},
+		work:    &work{code: func(context.Context) (string, error) { return "", nil }, timeout: codeTimeout},
+		promise: &promise{isSeen: true},
+	}
+}

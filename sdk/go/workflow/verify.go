@@ -1,0 +1,102 @@
+package workflow
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"assent.example/assent/internal/core"
+)
+
+const (
+	probeName = "assent.verify"
+	// Time for three callbacks, because one may reach an instance that is shutting down.
+	probeFailingMax = 8 * time.Second
+	// A leader election, a slow disk or a paused target gives no error to report.
+	probeSilentMax = 30 * time.Second
+	probePollMin   = 5 * time.Millisecond
+	probePollMax   = 500 * time.Millisecond
+)
+
+// The probe can only end by a callback. Its timeout cleans up after a program that dies meanwhile.
+var probe = Define(probeName, func(flow *Flow, _ Void) (Void, error) {
+	flow.Sleep("callback", time.Millisecond)
+	return Void{}, nil
+}, RetryInterval(time.Second), Timeout(time.Minute))
+
+// Verify has the cluster call the callback URL, and returns an error if that does not reach a worker. Call it once
+// the server listens, so that a wrong URL stops the program at its start.
+func (w *Worker) Verify(ctx context.Context) error { return w.verify(ctx, true) }
+
+func (w *Worker) verifyOnce(ctx context.Context) error {
+	if w.skipVerify || w.isVerified.Load() {
+		return nil
+	}
+	return w.verify(ctx, false)
+}
+
+func (w *Worker) verify(ctx context.Context, isForced bool) error {
+	// Starts that come meanwhile share the result, also an error.
+	w.mu.Lock()
+	check := w.verifying
+	if check == nil {
+		if !isForced && w.isVerified.Load() {
+			w.mu.Unlock()
+			return nil
+		}
+		check = &verification{done: make(chan struct{})}
+		w.verifying = check
+		go func() {
+			check.err = w.probe(context.WithoutCancel(ctx))
+			w.mu.Lock()
+			w.isVerified.Store(check.err == nil)
+			w.verifying = nil
+			w.mu.Unlock()
+			close(check.done)
+		}()
+	}
+	w.mu.Unlock()
+	select {
+	case <-check.done:
+		return check.err
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+type verification struct {
+	done chan struct{}
+	err  error
+}
+
+func (w *Worker) probe(ctx context.Context) error {
+	// The cluster's gid has the prefix that the credentials may require.
+	var fresh struct {
+		GID string `json:"gid"`
+	}
+	if err := w.wire.Send(ctx, core.Request{Route: "newGid"}, &fresh); err != nil {
+		return err
+	}
+	h := probe.Handle(w, fresh.GID)
+	if err := w.create(ctx, &h.handle, "", &settings{}); err != nil {
+		return err
+	}
+	started := time.Now()
+	for pause := probePollMin; ; pause = min(probePollMax, 2*pause) {
+		time.Sleep(pause)
+		status, err := h.Status(ctx)
+		if err != nil || status.State == Succeeded {
+			return err
+		}
+		limit, why := probeSilentMax, "it was not called in time"
+		if status.Error != "" {
+			limit, why = probeFailingMax, strings.TrimPrefix(status.Error, "callback of the workflow: ")
+		}
+		if time.Since(started) >= limit {
+			// Its timeout ends it otherwise.
+			_ = h.Cancel(ctx, "the callback failed")
+			url, _, _ := strings.Cut(w.callbacks[0], "?")
+			return usagef("the cluster cannot resume workflows at the callback URL %s: %s", url, why)
+		}
+	}
+}

@@ -1,0 +1,297 @@
+package workflow
+
+// The requests of workflows, and their responses (docs/protocol.md §14).
+
+import (
+	"context"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/url"
+	"regexp"
+	"strconv"
+	"time"
+
+	"assent.example/assent"
+	"assent.example/assent/internal/core"
+)
+
+// The statuses of a workflow, of which a row has prepared, succeed and failed.
+const (
+	statusPrepared = "prepared"
+	statusAborting = "aborting"
+	statusSucceed  = "succeed"
+	statusFailed   = "failed"
+)
+
+// The ops of rows, and of attempts. A cleanup has no row.
+const (
+	opAction   = "action"
+	opRollback = "rollback"
+	opChild    = "child"
+	opSleep    = "sleep"
+	opWait     = "wait"
+	opSignal   = "signal"
+	opResult   = "result"
+	opCleanup  = "cleanup"
+)
+
+// An event has the fields of its Type. The cluster reads an absent field as zero.
+type event struct {
+	Type string `json:"type"`
+	Name string `json:"name,omitempty"`
+
+	request
+	Fingerprint  string        `json:"fingerprint,omitempty"`
+	Compensation *request      `json:"compensation,omitempty"`
+	Service      string        `json:"service,omitempty"`
+	Start        *startRequest `json:"start,omitempty"`
+	Concurrency  int           `json:"concurrency,omitempty"`
+	DurationMs   int64         `json:"duration_ms,omitempty"`
+	UntilMs      *int64        `json:"until_ms,omitempty"`
+
+	Status string `json:"status,omitempty"`
+	Data   string `json:"data,omitempty"`
+	NowMs  int64  `json:"now_ms,omitempty"`
+
+	Op        string `json:"op,omitempty"`
+	Detail    string `json:"detail,omitempty"`
+	RetryInMs int64  `json:"retry_in_ms,omitempty"`
+	NotSent   bool   `json:"not_sent,omitempty"`
+	trace
+
+	Steps     []string `json:"steps,omitempty"`
+	Result    string   `json:"result,omitempty"`
+	Input     string   `json:"input,omitempty"`
+	Reason    string   `json:"reason,omitempty"`
+	Retries   []string `json:"retries,omitempty"`
+	Force     bool     `json:"force,omitempty"`
+	Unchecked bool     `json:"unchecked,omitempty"`
+}
+
+func (e *event) isResult() bool { return e.Type == "result" || e.Type == "timed_result" }
+
+// A request describes a step or a compensation. Without a URL it is code. All but URL and Payload need
+// Idempotency.
+type request struct {
+	URL         string            `json:"url,omitempty"`
+	Payload     string            `json:"payload,omitempty"`
+	Idempotency *idempotency      `json:"idempotency,omitempty"`
+	Method      string            `json:"method,omitempty"`
+	Encoding    string            `json:"encoding,omitempty"`
+	Headers     map[string]string `json:"headers,omitempty"`
+	Inputs      map[string]string `json:"inputs,omitempty"`
+	RefusedBy   []json.RawMessage `json:"refused_by,omitempty"`
+	// Outcome is a rule for a provider's response. In an attempt it is a word.
+	Outcome any `json:"outcome,omitempty"`
+}
+
+type idempotency struct {
+	Header     string  `json:"header,omitempty"`
+	LifetimeMs int64   `json:"lifetime_ms,omitempty"`
+	Lookup     *lookup `json:"lookup,omitempty"`
+}
+
+type lookup struct {
+	URL      string `json:"url"`
+	SettleMs int64  `json:"settle_ms,omitempty"`
+}
+
+type row struct {
+	Op     string `json:"op"`
+	Name   string `json:"name"`
+	Status string `json:"status"`
+	Data   string `json:"data"`
+	// HasCompensation is nil except for an action that is not committed.
+	HasCompensation *bool `json:"has_compensation"`
+	Committed       bool  `json:"committed"`
+	NowMs           int64 `json:"now_ms"`
+}
+
+func (r *row) isMarker() bool          { return r.Data == patchFingerprint }
+func (r *row) lacksCompensation() bool { return r.HasCompensation != nil && !*r.HasCompensation }
+
+type openStep struct {
+	Name      string     `json:"name"`
+	Attempts  int        `json:"attempts"`
+	RetryInMs int64      `json:"retry_in_ms"`
+	Key       *handedKey `json:"idempotency"`
+	// Resolve says that the action must have a result before it is compensated.
+	Resolve bool `json:"resolve"`
+	// Queued says that it waits for a limit of its target.
+	Queued bool `json:"queued"`
+	// Exhausted says that an optional step is repeated because its key may have been sent.
+	Exhausted bool `json:"exhausted"`
+}
+
+type handedKey struct {
+	Key string `json:"key"`
+	// ExpiresInMs counts from the request that the response belongs to.
+	ExpiresInMs int64             `json:"expires_in_ms"`
+	Header      string            `json:"header"`
+	RefusedBy   []json.RawMessage `json:"refused_by"`
+	Outcome     struct {
+		Field json.RawMessage `json:"field"`
+	} `json:"outcome"`
+	// Request is as recorded, so that every attempt is the same. It is nil for code.
+	Request *struct {
+		URL     string            `json:"url"`
+		Method  string            `json:"method"`
+		Headers map[string]string `json:"headers"`
+		Body    string            `json:"body"`
+	} `json:"request"`
+}
+
+// A runView is what the holder of the lease is told.
+type runView struct {
+	LeaseMs      int64      `json:"lease_ms"`
+	Input        string     `json:"input"`
+	StartMs      int64      `json:"start_ms"`
+	Cleanups     []string   `json:"cleanups"`
+	Rows         int        `json:"rows"`
+	Journal      []*row     `json:"journal"`
+	Open         []openStep `json:"open"`
+	TimerInMs    *int64     `json:"timer_in_ms"`
+	LateSignals  []string   `json:"late_signals"`
+	Compensation *openStep  `json:"compensation"`
+}
+
+type view struct {
+	Workflow string `json:"workflow"`
+	Status   string `json:"status"`
+	Result   string `json:"result"`
+	Reason   string `json:"reason"`
+	Failure  *struct {
+		Kind    string `json:"kind"`
+		Step    string `json:"step"`
+		Reason  string `json:"reason"`
+		Outcome string `json:"outcome"`
+	} `json:"failure"`
+	// Generation is 0 in the first run.
+	Generation int      `json:"generation"`
+	Committed  []string `json:"committed"`
+	WaitingFor string   `json:"waiting_for"`
+	Error      string   `json:"error"`
+	Run        *runView `json:"run"`
+	History    *runView `json:"history"`
+}
+
+func (v *view) isFinal() bool { return v.Status == statusSucceed || v.Status == statusFailed }
+
+type startRequest struct {
+	GID           string            `json:"gid"`
+	TransType     string            `json:"trans_type"`
+	Protocol      string            `json:"protocol"`
+	CustomData    string            `json:"custom_data"`
+	Callback      string            `json:"query_prepared,omitempty"`
+	TimeoutToFail int64             `json:"timeout_to_fail,omitempty"`
+	RetryInterval int64             `json:"retry_interval,omitempty"`
+	BranchHeaders map[string]string `json:"branch_headers,omitempty"`
+	Labels        map[string]string `json:"labels,omitempty"`
+	Run           string            `json:"run,omitempty"`
+	Events        []*event          `json:"events,omitempty"`
+}
+
+func newStartRequest(def *definition, gid, input string, s *settings) *startRequest {
+	return &startRequest{
+		GID:       gid,
+		TransType: "workflow",
+		Protocol:  "http",
+		// A name needs no escaping.
+		CustomData:    fmt.Sprintf(`{"data":"%s","name":"%s"}`, base64.StdEncoding.EncodeToString([]byte(input)), def.name),
+		Callback:      s.callback,
+		TimeoutToFail: roundUp(def.timeout, time.Second),
+		RetryInterval: roundUp(def.retryInterval, time.Second),
+		BranchHeaders: def.header,
+		Labels:        s.labels,
+	}
+}
+
+func roundUp(d, unit time.Duration) int64 {
+	if d%unit > 0 {
+		return int64(d/unit) + 1
+	}
+	return int64(d / unit)
+}
+
+func milliseconds(ms int64) time.Duration { return time.Duration(ms) * time.Millisecond }
+
+type checkpointRequest struct {
+	GID              string   `json:"gid"`
+	Run              string   `json:"run"`
+	Seq              int      `json:"seq"`
+	Known            int      `json:"known"`
+	Generation       int      `json:"generation,omitempty"`
+	Events           []*event `json:"events,omitempty"`
+	Workflow         string   `json:"workflow,omitempty"`
+	Callbacks        []string `json:"callbacks,omitempty"`
+	KnowsGenerations bool     `json:"knows_generations,omitempty"`
+}
+
+type signalRequest struct {
+	GID              string `json:"gid"`
+	Workflow         string `json:"workflow"`
+	Name             string `json:"name"`
+	ID               string `json:"id,omitempty"`
+	Data             string `json:"data"`
+	Run              string `json:"run,omitempty"`
+	KnowsGenerations bool   `json:"knows_generations"`
+}
+
+type wire struct{ core.Conn }
+
+func (w wire) start(ctx context.Context, r *startRequest) (*view, error) {
+	v, err := w.send(ctx, core.Request{Route: "startWorkflow", Body: r})
+	if errors.Is(err, assent.ErrRefused) {
+		return nil, &classified{assent.ErrGIDTaken, fmt.Sprintf(
+			"gid %s belongs to another transaction, or to this workflow with another input. Nothing was started", r.GID)}
+	}
+	return v, inTermsOfStep(err, r.Events)
+}
+
+func (w wire) checkpoint(ctx context.Context, r checkpointRequest, timeout time.Duration) (*view, error) {
+	r.KnowsGenerations = r.Seq == 0
+	v, err := w.send(ctx, core.Request{Route: "checkpointWorkflow", Body: r, AttemptTimeout: timeout})
+	return v, inTermsOfStep(err, r.Events)
+}
+
+func (w wire) signal(ctx context.Context, r signalRequest) (*view, error) {
+	r.KnowsGenerations = true
+	return w.send(ctx, core.Request{Route: "signalWorkflow", Body: r})
+}
+
+// query adds the parameter flag=true, unless flag is empty.
+func (w wire) query(ctx context.Context, gid, flag string) (*view, error) {
+	query := url.Values{"gid": {gid}}
+	if flag != "" {
+		query.Set(flag, "true")
+	}
+	return w.send(ctx, core.Request{Route: "queryWorkflow?" + query.Encode()})
+}
+
+func (w wire) send(ctx context.Context, r core.Request) (*view, error) {
+	var v view
+	if err := w.Send(ctx, r, &v); err != nil {
+		return nil, err
+	}
+	if v.Status == "" {
+		return nil, &classified{assent.ErrOutcomeUnknown, "no workflow in the response to " + r.Route}
+	}
+	return &v, nil
+}
+
+var aboutEvent = regexp.MustCompile(`events\[(\d+)\]`)
+
+// inTermsOfStep names the step that the cluster's error is about.
+func inTermsOfStep(err error, events []*event) error {
+	if !errors.Is(err, assent.ErrInvalidRequest) {
+		return err
+	}
+	if match := aboutEvent.FindStringSubmatch(err.Error()); match != nil {
+		if at, _ := strconv.Atoi(match[1]); at < len(events) && events[at].Name != "" {
+			return fmt.Errorf("step %s: %w", events[at].Name, err)
+		}
+	}
+	return err
+}
