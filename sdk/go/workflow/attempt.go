@@ -147,13 +147,17 @@ func (a *attempt) runCode(ctx context.Context, ended chan<- outcome) {
 	if a.op == opAction {
 		data, err = w.code(ctx)
 	} else {
-		source, err = w.compensate.source, w.compensate.run(ctx, a.result)
+		source = w.compensate.source
+		err = w.compensate.run(ctx, a.result)
+	}
+	if misuse := core.ScopeFrom(ctx).End(); misuse != nil && err == nil {
+		err = usagef("%v", misuse)
 	}
 	switch {
 	case err == nil:
 		end = &outcome{Response: core.Response{Verdict: core.Success}, data: data}
 	// A compensation must succeed, so it is retried after a refusal too.
-	case a.op == opAction && errors.Is(err, assent.ErrFailure) && !errors.Is(err, assent.ErrUsage):
+	case a.op == opAction && assent.IsFailure(err) && !errors.Is(err, assent.ErrUsage):
 		end = &outcome{Response: core.Response{Verdict: core.Failure, Body: err.Error()}}
 	case errors.Is(err, assent.ErrOngoing):
 		end = &outcome{Response: core.Response{Verdict: core.Ongoing, Body: err.Error()}}
@@ -167,7 +171,7 @@ func (a *attempt) call(ctx context.Context, conn core.Conn) outcome {
 	if a.key != nil && a.key.Request != nil {
 		call = a.recordedCall()
 	}
-	call.Branch = core.Branch{GID: a.branch.GID, TransType: a.branch.TransType, BranchID: a.branch.BranchID, Op: a.branch.Op}
+	call.Branch = a.branch
 	end := outcome{Response: conn.Call(ctx, call)}
 	if end.Verdict == core.Success && a.step.work.keepsBody {
 		end.data = recordOfBody(end.Body)

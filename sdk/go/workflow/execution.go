@@ -77,7 +77,7 @@ func (e *ending) hasReturned() bool { return e != nil && e.last != nil }
 func (e *ending) isBroken() bool    { return e != nil && e.err != nil }
 
 func endingBy(err error) *ending {
-	if errors.Is(err, assent.ErrFailure) && !errors.Is(err, assent.ErrUsage) {
+	if assent.IsFailure(err) && !errors.Is(err, assent.ErrUsage) {
 		return &ending{reason: rollbackReason(err)}
 	}
 	return &ending{err: err}

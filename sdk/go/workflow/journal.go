@@ -42,6 +42,7 @@ func (j *journal) merge(v *view) {
 	if j.startMs == 0 {
 		j.startMs = v.Run.StartMs
 	}
+	j.latestMs = max(j.latestMs, v.Run.NowMs)
 	j.lateSignals = v.Run.LateSignals
 	j.cleanups = append(j.cleanups, v.Run.Cleanups...)
 	for _, r := range v.Run.Journal {

@@ -148,6 +148,8 @@ type runView struct {
 	LeaseMs      int64      `json:"lease_ms"`
 	Input        string     `json:"input"`
 	StartMs      int64      `json:"start_ms"`
+	// NowMs is the time of a node on which a test has skipped some.
+	NowMs int64 `json:"now_ms"`
 	Cleanups     []string   `json:"cleanups"`
 	Rows         int        `json:"rows"`
 	Journal      []*row     `json:"journal"`
