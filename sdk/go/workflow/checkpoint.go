@@ -56,7 +56,8 @@ func (r *run) nextBatch() (events []*event, holdsTimers bool) {
 
 func (r *run) noteFailure(end *event) {
 	open := r.open[end.Name]
-	r.open[end.Name] = openStep{Name: end.Name, Attempts: open.Attempts + 1, RetryInMs: end.RetryInMs, Exhausted: open.Exhausted}
+	open.Attempts, open.RetryInMs = open.Attempts+1, end.RetryInMs
+	r.open[end.Name] = open
 	if s := r.execution.find(end.Name); s != nil {
 		r.failIfExhausted(s, end.Detail)
 	}

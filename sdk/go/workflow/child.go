@@ -1,7 +1,7 @@
 package workflow
 
 // A journal is too small for 100,000 children. So a fan-out cuts its items into slices, and runs a built-in
-// workflow for one slice after the other, whose children are the items. Names, gids and the cuts are stored,
+// workflow for one slice after the other, whose children are the items. The names and the cuts are stored,
 // so the way to make them never changes.
 
 import (
@@ -40,7 +40,7 @@ func ChildAsync[In, Out any](flow *Flow, name string, child *Workflow[In, Out], 
 		if err = cmp.Or(child.def.err, err, problem); err != nil {
 			return nil, err
 		}
-		return flow.e.childStep(name, child.def, text, s, decoderOf[Out]()), nil
+		return childStep(child.def, text, s, decoderOf[Out]()), nil
 	})
 }
 
@@ -62,15 +62,11 @@ func (e *execution) recordedStep(name string) (copied *row) {
 	return copied
 }
 
-func (e *execution) childStep(name string, child *definition, input string, s *settings, decode decoder) *step {
-	gid := s.gid
-	if gid == "" {
-		e.co.inside(func() { gid = childGID(e.gid, e.journal.generation, name) })
-	}
+func childStep(child *definition, input string, s *settings, decode decoder) *step {
 	return &step{op: opChild, decode: decode, isOptional: s.isOptional, begin: &event{
 		Type:        opChild,
 		Fingerprint: fingerprintOf("child", false, child.name+" "+input),
-		Start:       newStartRequest(child, gid, input, s),
+		Start:       newStartRequest(child, s.gid, input, s),
 	}}
 }
 
@@ -116,7 +112,7 @@ func FanOut[In, Out any](flow *Flow, name string, child *Workflow[In, Out], item
 	changed := ""
 	for at, part := range slicesOf(child.def.name, texts, concurrency) {
 		sliceName := fmt.Sprintf("%s:%d", name, at)
-		s := e.sliceStep(sliceName, part, decoderOf[[]Out]())
+		s := e.sliceStep(part, decoderOf[[]Out]())
 		if recorded := e.recordedStep(sliceName); recorded == nil && changed != "" {
 			stop(&ending{err: e.nondeterminism("step %s is on record with other items, so %s could repeat or miss some. ChangedSteps does not cover a fan-out until all its slices have started. Deploy the earlier code", changed, sliceName)})
 		} else if recorded != nil && !strings.HasPrefix(recorded.Data, s.begin.Fingerprint) {
@@ -148,11 +144,11 @@ func slicesOf(workflow string, items []string, concurrency int) []*slice {
 	return all
 }
 
-func (e *execution) sliceStep(name string, part *slice, decode decoder) *step {
+func (e *execution) sliceStep(part *slice, decode decoder) *step {
 	input, _ := marshal(part)
 	items, _ := marshal(part.Items)
 	def := &definition{name: fanOutName, header: e.def.header, retryInterval: e.def.retryInterval}
-	s := e.childStep(name, def, input, &settings{}, decode)
+	s := childStep(def, input, &settings{}, decode)
 	// A deploy may change the concurrency.
 	s.begin.Fingerprint = fingerprintOf("child", false, part.Workflow+" "+items)
 	return s
@@ -176,7 +172,7 @@ func fanOutWorkflow(workflows map[string]*definition) Definition {
 			for ; next < min(len(futures), ended+concurrency); next++ {
 				name := fmt.Sprintf("item-%d", part.From+next)
 				futures[next] = begin[json.RawMessage](flow, name, func() (*step, error) {
-					s := flow.e.childStep(name, child, string(part.Items[next]), &settings{}, decoderOf[json.RawMessage]())
+					s := childStep(child, string(part.Items[next]), &settings{}, decoderOf[json.RawMessage]())
 					s.begin.Concurrency = concurrency
 					return s, nil
 				})

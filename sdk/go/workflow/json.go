@@ -47,21 +47,6 @@ func encode(value any) (string, error) {
 	return marshal(value)
 }
 
-// encodeCanonical sorts the keys, so that equal values have equal texts.
-func encodeCanonical(value any) (string, error) {
-	text, err := encode(value)
-	if err != nil || text == "" {
-		return "", err
-	}
-	decoder := json.NewDecoder(strings.NewReader(text))
-	decoder.UseNumber()
-	var tree any
-	if err := decoder.Decode(&tree); err != nil {
-		return "", err
-	}
-	return marshal(tree)
-}
-
 // decode refuses a missing value unless T can be nil, because a zero id or amount would look real.
 func decode[T any](text string) (value T, err error) {
 	defer recoverInto(&err)

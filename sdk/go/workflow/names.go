@@ -4,7 +4,6 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/binary"
-	"encoding/hex"
 	"fmt"
 	"regexp"
 	"strings"
@@ -14,10 +13,8 @@ import (
 // What this file makes is stored, so its form never changes. Lengths count UTF-16 code units, as in
 // the other SDKs.
 const (
-	hashChars        = 32
+	hashBytes        = 16
 	readableCharsMax = 25
-	// What the barrier's table holds.
-	gidCharsMax = 128
 )
 
 var (
@@ -49,12 +46,7 @@ func StepName(prefix, id string) string {
 	if strings.ToValidUTF8(id, "") != id {
 		hashed = append(hashed, id...)
 	}
-	return fmt.Sprintf("%s:%s:%s", prefix, readable, hexHash(hashed))
-}
-
-func hexHash(data []byte) string {
-	sum := sha256.Sum256(data)
-	return hex.EncodeToString(sum[:])[:hashChars]
+	return fmt.Sprintf("%s:%s:%.*x", prefix, readable, hashBytes, sha256.Sum256(hashed))
 }
 
 func checkName(name, what string) error {
@@ -70,23 +62,6 @@ func checkGID(gid string) error {
 		return usagef("a gid must be UTF-8 text without line breaks or semicolons, but is %q", truncate(gid, 200))
 	}
 	return nil
-}
-
-func childGID(parent string, generation int, name string) string {
-	whole := parent + "~" + name
-	if generation > 1 {
-		whole = fmt.Sprintf("%s~%d.%s", parent, generation, name)
-	}
-	units := utf16.Encode([]rune(whole))
-	if len(units) <= gidCharsMax {
-		return whole
-	}
-	// A token may be limited to a prefix.
-	head := units[:gidCharsMax-hashChars-1]
-	if last := head[len(head)-1]; last >= 0xd800 && last <= 0xdbff {
-		head = head[:len(head)-1]
-	}
-	return string(utf16.Decode(head)) + "~" + hexHash([]byte(whole))
 }
 
 const (

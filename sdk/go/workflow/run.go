@@ -8,9 +8,9 @@ package workflow
 //   - The run ends, suspends or fails the workflow only when none of its attempts is running.
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"sync"
 	"time"
 
@@ -296,10 +296,7 @@ func (r *run) compensate(due *openStep) {
 func (r *run) start(a *attempt, open *openStep) {
 	name := a.step.name
 	a.number, a.key, a.waited, a.isWaived = open.Attempts+1, open.Key, r.sinceSent(), r.def.isWaived(name)
-	a.branch = core.Branch{GID: r.gid, TransType: "workflow", BranchID: name, Op: a.op}
-	if r.view.Generation > 1 {
-		a.branch.BranchID = fmt.Sprintf("%s~%d", name, r.view.Generation)
-	}
+	a.branch = core.Branch{GID: r.gid, TransType: "workflow", BranchID: cmp.Or(open.BranchID, name), Op: a.op}
 	// A barrier would skip a compensation that has had no action.
 	if a.step.op == opCleanup {
 		a.branch.Op = opAction

@@ -1,18 +1,17 @@
 package workflow
 
 import (
-	"strings"
 	"testing"
 )
 
 // The expected names come from the TypeScript client.
 func TestStepName(t *testing.T) {
 	for id, want := range map[string]string{
-"acct_1ab": "pay:acct_1ab",
-"acct_1aB": "pay:acct_1aB:774aec2345f534b6ce15fa87e50e9e0a",
-"ada@example.com": "pay:ada_example.com:d37acc293de5889d61d70746d6a12c27",
-"müller😀:x y": "pay:m_ller___x_y:0fcf21ef4aba2e79f1448dd2b52f2e82",
-"": "pay::e3b0c44298fc1c149afbf4c8996fb924",
+		"acct_1ab":        "pay:acct_1ab",
+		"acct_1aB":        "pay:acct_1aB:774aec2345f534b6ce15fa87e50e9e0a",
+		"ada@example.com": "pay:ada_example.com:d37acc293de5889d61d70746d6a12c27",
+		"müller😀:x y":     "pay:m_ller___x_y:0fcf21ef4aba2e79f1448dd2b52f2e82",
+		"":                "pay::e3b0c44298fc1c149afbf4c8996fb924",
 	} {
 		if got := StepName("pay", id); got != want {
 			t.Errorf("StepName(%q) = %q, want %q", id, got, want)
@@ -23,20 +22,19 @@ func TestStepName(t *testing.T) {
 	}
 }
 
-func TestChildGIDFitsTheBarrier(t *testing.T) {
-	parent := strings.Repeat("p", 94) + "😀" + strings.Repeat("q", 40)
-	a, b := childGID(parent, 1, "a"), childGID(parent, 2, "a")
-	if a == b || len(a) != 127 || !strings.HasPrefix(a, parent[:94]+"~") {
-		t.Errorf("got %q and %q", a, b)
-	}
-}
-
 func TestCanonicalJSONKeepsLargeNumbers(t *testing.T) {
 	got, err := encodeCanonical(struct {
 		Z uint64
 		A string
 	}{1<<63 + 1, "<&>"})
 	if want := `{"A":"<&>","Z":9223372036854775809}`; got != want {
+		t.Errorf("got %s, %v, want %s", got, err, want)
+	}
+}
+
+func TestCanonicalJSONIsThatOfJavaScript(t *testing.T) {
+	got, err := encodeCanonical(map[string]any{"10": 1e21, "9": 0.5, "09": nil, "\uff5e": true, "😀": []any{"\u2028\x01\n\"\\"}})
+	if want := "{\"9\":0.5,\"10\":1e+21,\"09\":null,\"😀\":[\"\u2028\\u0001\\n\\\"\\\\\"],\"\uff5e\":true}"; got != want {
 		t.Errorf("got %s, %v, want %s", got, err, want)
 	}
 }

@@ -1,6 +1,6 @@
 package workflow
 
-// The requests of workflows, and their responses (docs/protocol.md §14).
+// The requests of workflows, and their responses (docs/workflow-protocol.md).
 
 import (
 	"context"
@@ -113,7 +113,9 @@ func (r *row) isMarker() bool          { return r.Data == patchFingerprint }
 func (r *row) lacksCompensation() bool { return r.HasCompensation != nil && !*r.HasCompensation }
 
 type openStep struct {
-	Name      string     `json:"name"`
+	Name string `json:"name"`
+	// BranchID is empty if it is the name.
+	BranchID  string     `json:"branch_id"`
 	Attempts  int        `json:"attempts"`
 	RetryInMs int64      `json:"retry_in_ms"`
 	Key       *handedKey `json:"idempotency"`
@@ -145,11 +147,11 @@ type handedKey struct {
 
 // A runView is what the holder of the lease is told.
 type runView struct {
-	LeaseMs      int64      `json:"lease_ms"`
-	Input        string     `json:"input"`
-	StartMs      int64      `json:"start_ms"`
+	LeaseMs int64  `json:"lease_ms"`
+	Input   string `json:"input"`
+	StartMs int64  `json:"start_ms"`
 	// NowMs is the time of a node on which a test has skipped some.
-	NowMs int64 `json:"now_ms"`
+	NowMs        int64      `json:"now_ms"`
 	Cleanups     []string   `json:"cleanups"`
 	Rows         int        `json:"rows"`
 	Journal      []*row     `json:"journal"`
@@ -182,7 +184,7 @@ type view struct {
 func (v *view) isFinal() bool { return v.Status == statusSucceed || v.Status == statusFailed }
 
 type startRequest struct {
-	GID           string            `json:"gid"`
+	GID           string            `json:"gid,omitempty"`
 	TransType     string            `json:"trans_type"`
 	Protocol      string            `json:"protocol"`
 	CustomData    string            `json:"custom_data"`
