@@ -222,6 +222,14 @@ export const SUITES: readonly Suite[] = [
     load: 'alone',
   },
   {
+    name: 'go-sdk',
+    lane: 'system',
+    seconds: 300,
+    command: 'npm run --silent test:go-sdk',
+    files: ['test/interop/go-sdk/', 'test/interop/go-sdk.ts'],
+    needs: ['build', 'debian', 'databases'],
+  },
+  {
     name: 'grpc-go',
     lane: 'system',
     seconds: 90,

@@ -1,16 +1,23 @@
 package assenttest_test
 
 import (
-	"errors"
 	"testing"
+	"time"
 
 	"assent.example/assent"
 	"assent.example/assent/assenttest"
 )
 
-func TestStartGivesAnEmptyCluster(t *testing.T) {
+func TestSkipDeliversWhatFallsDue(t *testing.T) {
 	node := assenttest.Start(t)
-	if _, err := node.Client.Query(t.Context(), "g"); !errors.Is(err, assent.ErrNotFound) {
-		t.Fatalf("got %v, want ErrNotFound", err)
+	reminder := assent.Msg{Steps: []assent.MsgStep{{Action: node.URL + "/api/ping"}}, Delay: 72 * time.Hour}
+	if err := node.Client.SubmitMsg(t.Context(), "reminder", reminder); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []assent.Status{assent.StatusSubmitted, assent.StatusSucceeded} {
+		node.Skip(48 * time.Hour)
+		if got, err := node.Client.Query(t.Context(), "reminder"); err != nil || got.Status != want {
+			t.Fatalf("got %+v and %v, want %s", got, err, want)
+		}
 	}
 }

@@ -1,0 +1,56 @@
+package barrier_test
+
+import (
+	"context"
+	"database/sql"
+	"log"
+	"net/http"
+
+	"assent.example/assent"
+	"assent.example/assent/barrier"
+)
+
+var (
+	db     *sql.DB
+	client *assent.Client
+)
+
+type Order struct{ Item string }
+
+func Example() {
+	b := barrier.Postgres(db)
+	if err := b.CreateTable(context.Background()); err != nil {
+		log.Fatal(err)
+	}
+	http.Handle("/reserve", assent.Handler(func(ctx context.Context, order Order) (int64, error) {
+		return barrier.Remember(ctx, b, func(tx *sql.Tx) (id int64, err error) {
+			err = tx.QueryRowContext(ctx, "INSERT INTO reservations (item) VALUES ($1) RETURNING id", order.Item).Scan(&id)
+			return id, err
+		})
+	}))
+	http.Handle("/release", assent.VoidHandler(func(ctx context.Context, _ Order) error {
+		return barrier.Undo(ctx, b, func(tx *sql.Tx, id int64) error {
+			_, err := tx.ExecContext(ctx, "DELETE FROM reservations WHERE id = $1", id)
+			return err
+		})
+	}))
+}
+
+func Example_message() {
+	b := barrier.Postgres(db)
+	http.Handle("/check-back", b.CheckBackHandler())
+
+	msg := assent.Msg{
+		Steps:     []assent.MsgStep{{Action: "http://warehouse/ship", Payload: Order{"book"}}},
+		CheckBack: "http://shop/check-back",
+	}
+	err := client.DoAndSubmit(context.Background(), "order-17", msg, func(ctx context.Context) error {
+		return b.Call(ctx, func(tx *sql.Tx) error {
+			_, err := tx.ExecContext(ctx, "UPDATE orders SET paid = true WHERE id = 17")
+			return err
+		})
+	})
+	if err != nil {
+		log.Print(err)
+	}
+}

@@ -1,0 +1,67 @@
+package assent_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"assent.example/assent"
+)
+
+type order struct {
+	Amount int
+	Memo   string
+}
+
+func (o order) Validate() error {
+	if o.Amount < 0 {
+		return assent.Fail("negative FAILURE")
+	}
+	return nil
+}
+
+func TestHandler(t *testing.T) {
+	unknown := fmt.Errorf("the commit: %w", assent.ErrOutcomeUnknown)
+	errs := map[string]error{
+		"refuse":  fmt.Errorf("wrapped: %w", assent.Fail("not ONGOING")),
+		"both":    fmt.Errorf("%w: %w", assent.ErrFailure, errors.New("no funds")),
+		"wait":    assent.ErrOngoing,
+		"break":   errors.New("disk FAILURE"),
+		"in part": fmt.Errorf("wrapped: %w", errors.Join(assent.Fail("one"), unknown)),
+	}
+	handler := assent.Handler(func(ctx context.Context, in order) (string, error) {
+		branch, _ := assent.BranchFrom(ctx)
+		return branch.GID + " " + in.Memo, errs[in.Memo]
+	}, assent.WithBodyLimit(100), assent.WithLogger(slog.New(slog.DiscardHandler)))
+	for _, test := range []struct {
+		payload string
+		status  int
+		body    string
+	}{
+		{`{"Memo":"FAILURE ONGOING"}`, 200, `"g \u0046AILURE \u004fNGOING"`},
+		{`{"Memo":"refuse"}`, 409, `{"dtm_result":"FAILURE","message":"wrapped: not ongoing"}`},
+		{`{"Memo":"both"}`, 409, `no funds`},
+		{`{"Memo":"wait"}`, 425, `"dtm_result":"ONGOING"`},
+		{`{"Memo":"break"}`, 500, `{"message":"disk failure"}`},
+		{`{"Memo":"in part"}`, 500, `outcome unknown`},
+		{`{"Amount":-1}`, 400, `negative failure`},
+		{`{"Amount":1.5}`, 400, `{"message":"invalid payload: Amount does not fit int"}`},
+		{`null`, 400, `it is missing`},
+		{``, 400, `it is missing`},
+		{`{} {}`, 400, `not JSON`},
+		{strings.Repeat(" ", 101), 413, `100 bytes`},
+	} {
+		w := httptest.NewRecorder()
+		handler.ServeHTTP(w, httptest.NewRequest("POST", "/?gid=g&trans_type=saga&branch_id=01&op=action", strings.NewReader(test.payload)))
+		if w.Code != test.status || !strings.Contains(w.Body.String(), test.body) {
+			t.Errorf("%s: got %d %s", test.payload, w.Code, w.Body)
+		}
+	}
+	w := httptest.NewRecorder()
+	handler.ServeHTTP(w, httptest.NewRequest("POST", "/?gid=g", strings.NewReader("{}")))
+	equal(t, w.Code, 400)
+}

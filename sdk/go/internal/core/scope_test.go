@@ -1,0 +1,24 @@
+package core
+
+import (
+	"runtime"
+	"testing"
+)
+
+func TestEndWaitsForACallThatNobodyWaitedFor(t *testing.T) {
+	var scope Scope
+	end, _ := scope.StartBarrier(1, nil)
+	go func() {
+		// Until End has begun, the number is merely in use.
+		for {
+			if _, err := scope.StartBarrier(1, nil); err == errEnded {
+				end(true)
+				return
+			}
+			runtime.Gosched()
+		}
+	}()
+	if err := scope.End(); err == nil || !scope.Local().Committed {
+		t.Fatalf("got %v and %+v", err, scope.Local())
+	}
+}

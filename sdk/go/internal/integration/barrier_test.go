@@ -1,0 +1,242 @@
+package integration
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"assent.example/assent"
+	"assent.example/assent/assenttest"
+	"assent.example/assent/barrier"
+)
+
+func TestBarrier(t *testing.T) {
+	t.Run("pgx", func(t *testing.T) { testBarrier(t, pgxBank(t)) })
+	t.Run("stdlib", func(t *testing.T) { testBarrier(t, sqlBank(t, "pgx", "postgresql")) })
+	t.Run("pq", func(t *testing.T) { testBarrier(t, sqlBank(t, "postgres", "postgresql")) })
+	t.Run("MariaDB", func(t *testing.T) { testBarrier(t, sqlBank(t, "mysql", "mariadb")) })
+	t.Run("MySQL", func(t *testing.T) { testBarrier(t, sqlBank(t, "mysql", "mysql")) })
+}
+
+type receipt struct {
+	ID   int    `json:"id"`
+	Memo string `json:"memo"`
+}
+
+func testBarrier[Tx any](t *testing.T, b bank[Tx]) {
+	paid := receipt{7, "é 😀 '\\ %s"}
+	remember := func(t *testing.T, r receipt) (receipt, error) {
+		return barrier.Remember(delivery(t, "action"), b.Barrier, func(tx Tx) (receipt, error) { return r, b.book(t.Name(), 5)(tx) })
+	}
+	undo := func(t *testing.T) (undone receipt) {
+		is(t, barrier.Undo(delivery(t, "compensate"), b.Barrier, func(tx Tx, r receipt) error {
+			undone = r
+			return b.book(t.Name(), -5)(tx)
+		}), nil)
+		return undone
+	}
+
+	t.Run("runs concurrent repeats once", func(t *testing.T) {
+		var wg sync.WaitGroup
+		for range 8 {
+			wg.Go(func() {
+				if got, err := remember(t, paid); err != nil || got != paid {
+					t.Errorf("got %v, %v", got, err)
+				}
+			})
+		}
+		wg.Wait()
+		equal(t, must(remember(t, receipt{})), paid)
+		equal(t, b.balance(t.Name()), 5)
+		equal(t, undo(t), paid)
+		equal(t, undo(t), receipt{})
+		equal(t, b.balance(t.Name()), 0)
+	})
+
+	t.Run("blocks a late action", func(t *testing.T) {
+		equal(t, undo(t), receipt{})
+		is(t, b.Call(delivery(t, "action"), b.book(t.Name(), 1)), nil)
+		_, err := remember(t, paid)
+		is(t, err, assent.ErrFailure)
+		equal(t, b.balance(t.Name()), 0)
+	})
+
+	t.Run("takes a retry in a handler for the same call", func(t *testing.T) {
+		first := delivery(t, "action")
+		is(t, b.Call(first, func(tx Tx) error { return errors.Join(b.book(t.Name(), 100)(tx), io.EOF) }), io.EOF)
+		is(t, b.Call(first, b.book(t.Name(), 5)), nil)
+		is(t, b.Call(delivery(t, "action"), b.book(t.Name(), 5)), nil)
+		equal(t, b.balance(t.Name()), 5)
+		_, err := remember(t, paid)
+		is(t, err, assent.ErrUsage)
+	})
+
+	t.Run("needs numbers for several transactions", func(t *testing.T) {
+		first, second := delivery(t, "action"), delivery(t, "action")
+		is(t, b.Call(first, b.book(t.Name(), 1)), nil)
+		is(t, b.Call(first, b.book(t.Name(), 10)), assent.ErrUsage)
+		is(t, b.Call(barrier.Nth(second, 2), b.book(t.Name(), 10)), nil)
+		is(t, b.Call(second, b.book(t.Name(), 1)), nil)
+		equal(t, b.balance(t.Name()), 11)
+	})
+
+	t.Run("rolls back a refusal and a panic", func(t *testing.T) {
+		is(t, b.Call(delivery(t, "action"), func(tx Tx) error {
+			must(0, b.book(t.Name(), 1)(tx))
+			return assent.Fail("like a violated constraint: %w", b.exec(tx, "SELECT nonsense"))
+		}), assent.ErrFailure)
+		func() {
+			defer func() { equal(t, recover(), "bug") }()
+			b.Call(delivery(t, "action"), func(tx Tx) error { b.book(t.Name(), 1)(tx); panic("bug") })
+		}()
+		is(t, b.with(barrier.WithIsolation(sql.LevelSerializable)).Call(delivery(t, "action"), b.book(t.Name(), 5)), nil)
+		equal(t, b.balance(t.Name()), 5)
+	})
+
+	t.Run("notices a transaction that ended early", func(t *testing.T) {
+		is(t, b.Call(delivery(t, "action"), func(tx Tx) error { return errors.Join(b.exec(tx, "ROLLBACK"), b.exec(tx, "BEGIN")) }), assent.ErrOutcomeUnknown)
+		is(t, b.Call(delivery(t, "action"), func(tx Tx) error { b.exec(tx, "COMMIT"); return assent.Fail("too late") }), assent.ErrOutcomeUnknown)
+		if b.kind == "postgresql" {
+			is(t, b.Call(delivery(t, "try"), func(tx Tx) error { b.exec(tx, "SELECT nonsense"); return nil }), assent.ErrOutcomeUnknown)
+		}
+	})
+
+	t.Run("rejects mistakes", func(t *testing.T) {
+		is(t, b.Call(deliveryOf(t, strings.Repeat("g", 129), "action"), nil), assent.ErrUsage)
+		is(t, b.Call(t.Context(), nil), assent.ErrUsage)
+		is(t, b.with(barrier.WithTable("a; b")).Call(delivery(t, "action"), nil), assent.ErrUsage)
+		_, err := remember(t, receipt{Memo: strings.Repeat("x", 1<<20)})
+		is(t, err, assent.ErrUsage)
+		equal(t, b.balance(t.Name()), 0)
+	})
+
+	t.Run("explains the flaws of an old table", func(t *testing.T) {
+		must(b.db.Exec("CREATE TABLE IF NOT EXISTS old (trans_type VARCHAR(45), gid VARCHAR(128), branch_id VARCHAR(128), op VARCHAR(45)," +
+			" barrier_id VARCHAR(45), reason VARCHAR(45), UNIQUE (gid, branch_id, op, barrier_id))"))
+		old := b.with(barrier.WithTable("old"))
+		is(t, old.CreateTable(t.Context()), nil)
+		_, err := barrier.Remember(delivery(t, "action"), old, func(Tx) (int, error) { return 1, nil })
+		equal(t, strings.Contains(err.Error(), "ALTER TABLE old ADD COLUMN result"), true)
+		is(t, old.Call(delivery(t, "action"), b.book(t.Name(), 1)), nil)
+		if b.kind != "postgresql" {
+			is(t, old.Call(deliveryOf(t, strings.ToUpper(t.Name()), "action"), nil), assent.ErrUsage)
+		}
+	})
+
+	inTypeScript := func(t *testing.T, route, op, body string) string {
+		query := url.Values{"gid": {t.Name()}, "trans_type": {"saga"}, "branch_id": {"01"}, "op": {op}}
+		response := must(http.Post(fixtures.Service+"/"+b.kind+route+"?"+query.Encode(), "application/json", strings.NewReader(body)))
+		defer response.Body.Close()
+		return response.Status[:4] + string(must(io.ReadAll(response.Body)))
+	}
+	const paidJSON = `{"id":7,"memo":"é 😀 '\\ %s"}`
+
+	t.Run("honours the rows of TypeScript", func(t *testing.T) {
+		equal(t, inTypeScript(t, "/remember", "action", paidJSON), "200 "+paidJSON)
+		equal(t, must(remember(t, receipt{})), paid)
+		equal(t, undo(t), paid)
+		equal(t, b.balance(t.Name()), -5)
+		equal(t, inTypeScript(t, "/undo", "compensate", ""), `200 {"kind":"skipped","why":"repeated"}`)
+		equal(t, inTypeScript(t, "/check-back", "msg", "")[:3], "409")
+		is(t, b.CheckBack(delivery(t, "msg")), assent.ErrFailure)
+	})
+
+	t.Run("is honoured by TypeScript", func(t *testing.T) {
+		must(remember(t, paid))
+		equal(t, inTypeScript(t, "/remember", "action", "1"), "200 "+paidJSON)
+		equal(t, inTypeScript(t, "/undo", "compensate", ""), `200 {"kind":"done","value":`+paidJSON+`}`)
+		equal(t, undo(t), receipt{})
+		local := assent.WithBranch(t.Context(), &assent.Branch{GID: t.Name(), TransType: "msg", BranchID: "00", Op: "msg"})
+		is(t, b.Call(local, b.book(t.Name(), 1)), nil)
+		equal(t, inTypeScript(t, "/check-back", "msg", "")[:3], "200")
+	})
+}
+
+// lossyPool loses the connection at the first commit, either before or after it takes effect.
+type lossyPool struct {
+	*pgxpool.Pool
+	commits bool
+	once    sync.Once
+}
+
+type lossyTx struct {
+	pgx.Tx
+	pool *lossyPool
+}
+
+func (p *lossyPool) Begin(ctx context.Context) (lossyTx, error) {
+	tx, err := p.Pool.Begin(ctx)
+	return lossyTx{tx, p}, err
+}
+
+func (tx lossyTx) Commit(ctx context.Context) (err error) {
+	tx.pool.once.Do(func() { err = io.ErrUnexpectedEOF })
+	if err == nil || tx.pool.commits {
+		return errors.Join(tx.Tx.Commit(ctx), err)
+	}
+	return err
+}
+
+func TestAMessageFollowsItsLocalTransaction(t *testing.T) {
+	node, b := assenttest.Start(t), pgxBank(t)
+	checkBack := httptest.NewServer(b.CheckBackHandler())
+	defer checkBack.Close()
+	msg := assent.Msg{Steps: []assent.MsgStep{{Action: assent.NoCall}}, CheckBack: checkBack.URL}
+	isSent := func(t *testing.T, want bool) {
+		t.Helper()
+		status := must(node.Client.Query(t.Context(), t.Name())).Status
+		equal(t, status == assent.StatusSubmitted || status == assent.StatusSucceeded, want)
+		equal(t, status == assent.StatusAborting || status == assent.StatusFailed, !want)
+		equal(t, b.balance(t.Name()) == 1, want)
+	}
+
+	t.Run("commit", func(t *testing.T) {
+		is(t, node.Client.DoAndSubmit(t.Context(), t.Name(), msg, func(ctx context.Context) error { return b.Call(ctx, b.book(t.Name(), 1)) }), nil)
+		isSent(t, true)
+	})
+
+	t.Run("refusal", func(t *testing.T) {
+		refuse := func(pgx.Tx) error { return assent.Fail("no funds") }
+		is(t, node.Client.DoAndSubmit(t.Context(), t.Name(), msg, func(ctx context.Context) error { return b.Call(ctx, refuse) }), assent.ErrFailure)
+		isSent(t, false)
+	})
+
+	t.Run("refusal after a twin has committed", func(t *testing.T) {
+		is(t, node.Client.DoAndSubmit(t.Context(), t.Name(), msg, func(ctx context.Context) error {
+			twin, _ := assent.BranchFrom(ctx)
+			must(0, b.Call(assent.WithBranch(t.Context(), twin), b.book(t.Name(), 1)))
+			return assent.Fail("no funds any more")
+		}), assent.ErrOutcomeUnknown)
+		isSent(t, true)
+	})
+
+	t.Run("check-back before the transaction", func(t *testing.T) {
+		is(t, node.Client.DoAndSubmit(t.Context(), t.Name(), msg, func(ctx context.Context) error {
+			is(t, b.CheckBack(ctx), assent.ErrFailure)
+			return b.Call(ctx, b.book(t.Name(), 1))
+		}), barrier.ErrDuplicate)
+		isSent(t, false)
+	})
+
+	for name, commits := range map[string]bool{"lost commit": false, "lost response": true} {
+		t.Run(name, func(t *testing.T) {
+			pool := must(pgxpool.New(t.Context(), fixtures.Databases["postgresql"]))
+			defer pool.Close()
+			lossy := barrier.PGX(&lossyPool{Pool: pool, commits: commits})
+			is(t, node.Client.DoAndSubmit(t.Context(), t.Name(), msg, func(ctx context.Context) error {
+				return lossy.Call(ctx, func(tx lossyTx) error { return b.book(t.Name(), 1)(tx) })
+			}), assent.ErrOutcomeUnknown)
+			isSent(t, commits)
+		})
+	}
+}

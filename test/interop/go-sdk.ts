@@ -1,0 +1,53 @@
+// Checks and tests every Go module under sdk/go. Needs a build, Go and the databases.
+//
+// Arguments go to `go test`, and leave out the static checks: `npm run test:go-sdk -- -run Barrier`.
+
+import assert from 'node:assert/strict';
+import { execFileSync, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { readdirSync } from 'node:fs';
+import { basename, dirname, join } from 'node:path';
+import { startFixtures } from './go-sdk/fixtures.ts';
+
+const ROOT = join(import.meta.dirname, '../..');
+const SDK = join(ROOT, 'sdk/go');
+const STATICCHECK = 'honnef.co/go/tools/cmd/staticcheck@v0.8.2';
+
+const ENV = {
+  ...process.env,
+  GOFLAGS: '-mod=readonly -buildvcs=false',
+  GOWORK: 'off',
+  ASSENT_NODE: join(ROOT, 'dist/server/assent-node.cjs'),
+};
+
+/** Asynchronous, because this process serves the tests. */
+async function go(cwd: string, args: readonly string[], env = {}): Promise<void> {
+  console.log(`${cwd}: go ${args.join(' ')}`);
+  const child = spawn('go', args, { cwd, env: { ...ENV, ...env }, stdio: 'inherit' });
+  const [status] = (await once(child, 'exit')) as [number | null];
+  if (status !== 0) process.exitCode = 1;
+}
+
+const testArgs = process.argv.slice(2);
+const modules = readdirSync(SDK, { recursive: true, encoding: 'utf8' })
+  .filter((path) => basename(path) === 'go.mod')
+  .map((path) => join(SDK, dirname(path)));
+
+if (testArgs.length === 0) {
+  assert.equal(execFileSync('gofmt', ['-d', SDK], { encoding: 'utf8' }), '');
+  const required = execFileSync('go', ['list', '-m', 'all'], { cwd: SDK, env: ENV });
+  assert.equal(required.toString(), 'assent.example/assent\n', 'the SDK must have no dependency');
+  for (const module of modules) {
+    await go(module, ['vet', './...']);
+    await go(module, ['run', STATICCHECK, './...']);
+  }
+}
+
+const stops: (() => unknown)[] = [];
+try {
+  const env = { ASSENT_FIXTURES: JSON.stringify(await startFixtures(stops)) };
+  for (const module of modules)
+    await go(module, ['test', '-race', '-count=1', '-timeout=8m', './...', ...testArgs], env);
+} finally {
+  for (const stop of stops.reverse()) await stop();
+}
