@@ -1,7 +1,7 @@
 // The same order workflow in Assent, Restate and Temporal. docs/benchmarks.md describes the method.
 //
 //   npm run bench:workflows -- --install         only install the SDKs and build Temporal
-//   npm run bench:workflows                      under five minutes after that
+//   npm run bench:workflows                      about twelve minutes after that
 //   npm run bench:workflows -- --systems assent,restate --nodes 3 --clients 256 --rounds 5
 //
 // The tables go to standard output, everything else to standard error.
@@ -15,13 +15,13 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { conditions, conditionsLine, measureFlush } from './lib/conditions.ts';
 import type { Load, SignalTime } from './workflows/driver.ts';
-import { RunningSystem, SYSTEMS, workflowLines } from './workflows/system.ts';
+import { buildGoApplication, RunningSystem, SYSTEMS, workflowLines } from './workflows/system.ts';
 import { codeTable, type Measurement, resultTable } from './workflows/table.ts';
 import { buildTemporal } from './workflows/temporal.ts';
 
 const { values } = parseArgs({
   options: {
-    systems: { type: 'string', default: 'assent,restate,temporal' },
+    systems: { type: 'string', default: 'assent,restate,temporal,assent-go,restate-go' },
     nodes: { type: 'string', default: '1,3' },
     clients: { type: 'string', default: '16,64,256' },
     rounds: { type: 'string', default: '3' },
@@ -76,10 +76,11 @@ async function install(): Promise<void> {
   const isCurrent =
     existsSync(installed) &&
     statSync(installed).mtimeMs >= statSync(join(PEERS, 'package-lock.json')).mtimeMs;
-  if (!isCurrent && systems.some(({ name }) => name !== 'Assent')) {
+  if (!isCurrent && systems.some(({ name }) => !name.startsWith('Assent'))) {
     say('installing the SDKs and Restate');
     execFileSync('npm', ['ci', '--ignore-scripts'], { cwd: PEERS, stdio: ['ignore', 2, 2] });
   }
+  if (systems.some(({ goSdk }) => goSdk !== undefined)) buildGoApplication();
   if (systems.some(({ name }) => name === 'Temporal')) {
     say('building Temporal, which takes several minutes the first time');
     await buildTemporal();

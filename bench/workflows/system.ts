@@ -1,6 +1,12 @@
 // One system under load: its servers, and its application in a process of its own.
 
-import { type ChildProcess, fork } from 'node:child_process';
+import {
+  type ChildProcess,
+  execFileSync,
+  fork,
+  type SpawnOptions,
+  spawn,
+} from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -19,8 +25,10 @@ const HANGS_AFTER_MS = 60_000;
 export interface System {
   readonly name: string;
   readonly startServers: StartServers;
-  /** Holds connect.ts, and the `workflowFiles`. */
+  /** Holds the `workflowFiles`, and for TypeScript connect.ts. */
   readonly folder: string;
+  /** Its application is the Go program, with this argument. */
+  readonly goSdk?: 'assent' | 'restate';
   readonly workflowFiles: readonly string[];
 }
 
@@ -50,7 +58,30 @@ export const SYSTEMS: readonly System[] = [
     folder: 'peers/temporal',
     workflowFiles: ['order.ts', 'activities.ts'],
   },
+  {
+    name: 'Assent-Go',
+    startServers: startAssentServers,
+    folder: 'go',
+    goSdk: 'assent',
+    workflowFiles: ['assent_order.go'],
+  },
+  {
+    name: 'Restate-Go',
+    startServers: startRestate,
+    folder: 'go',
+    goSdk: 'restate',
+    workflowFiles: ['restate_order.go'],
+  },
 ];
+
+const GO_APPLICATION = join(import.meta.dirname, '../results/local/workflows-go');
+
+export function buildGoApplication(): void {
+  execFileSync('go', ['build', '-buildvcs=false', '-o', GO_APPLICATION, '.'], {
+    cwd: join(import.meta.dirname, 'go'),
+    stdio: ['ignore', 2, 2],
+  });
+}
 
 export function workflowLines({ folder, workflowFiles }: System): number {
   const read = (file: string) => readFileSync(join(import.meta.dirname, folder, file), 'utf8');
@@ -74,7 +105,7 @@ export class RunningSystem {
     const servers = await system.startServers(nodes, defer);
     const path = (...parts: string[]) => join(import.meta.dirname, ...parts);
     const parameters = [path(system.folder, 'connect.ts'), ...servers.addresses];
-    const application = fork(path('application.ts'), parameters, {
+    const options: SpawnOptions = {
       // Standard output is for the tables.
       stdio: ['ignore', 2, 2, 'ipc'],
       env: {
@@ -84,7 +115,11 @@ export class RunningSystem {
         SERVICES_PORT: String(await freePort()),
         TSX_TSCONFIG_PATH: path('peers/tsconfig.json'),
       },
-    });
+    };
+    const application =
+      system.goSdk === undefined
+        ? fork(path('application.ts'), parameters, options)
+        : spawn(GO_APPLICATION, [system.goSdk, ...servers.addresses], options);
     const running = new RunningSystem(system.name, servers, application);
     defer(() => {
       application.kill('SIGKILL');

@@ -18,7 +18,8 @@ function table(headings: readonly string[], textColumns: number, rows: readonly 
 
 /** Without comments, blank lines and imports. */
 export function linesOfCode(source: string): number {
-  return source.split('\n').filter((line) => !/^\s*(\/\/|\/\*|\*|import |$)/.test(line)).length;
+  const lines = source.replace(/^import \([^)]*\)/m, '').split('\n');
+  return lines.filter((line) => !/^\s*(\/\/|\/\*|\*|import |package |$)/.test(line)).length;
 }
 
 export function codeTable(lines: ReadonlyMap<string, number>): string {
@@ -40,9 +41,9 @@ export function resultTable(measurements: readonly Measurement[]): string {
       of: readonly Measurement[],
       field: 'p50Ms' | 'p99Ms' | `${'server' | 'application'}Micros`,
     ) => short(spreadOf(of.map((each) => each[field])).median);
-    // Within a round, because the machine's speed drifts.
+    // Within a language, and within a round, because the machine's speed drifts.
     const ratios = loaded.flatMap((peer) => {
-      const ours = keyOf({ ...peer, system: 'Assent' });
+      const ours = keyOf({ ...peer, system: peer.system.replace(/^[^-]+/, 'Assent') });
       const assent = measurements.find(
         (each) => keyOf(each) === ours && each.round === peer.round && each.clients > 1,
       );

@@ -3,7 +3,6 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import {
   type DtmClient,
-  type Worker,
   WorkflowFailedError,
   WorkflowNotFoundError,
 } from '../../../src/client/index.ts';
@@ -19,6 +18,7 @@ import { drawFamily, type Family, signalCountOf } from '../../helpers/family-wor
 import type { LedgerEntry } from '../../simulation/bank.ts';
 import type { Prng } from '../../simulation/prng.ts';
 import { insist } from './insist.ts';
+import type { Starter } from './workers.ts';
 
 const WAIT_MS_MAX = 300;
 const PADDING_BYTES = 20_000;
@@ -26,7 +26,7 @@ const PADDING_BYTES = 20_000;
 export class Families {
   readonly counts = { families: 0, children: 0, laterRuns: 0, rolledBack: 0 };
   readonly #client: DtmClient;
-  readonly #worker: () => Worker;
+  readonly #worker: () => Starter;
   readonly #workflows: readonly [Family, Family];
   readonly #accounts: number;
   readonly #ends = new Map<string, End>();
@@ -35,7 +35,7 @@ export class Families {
 
   constructor(
     client: DtmClient,
-    worker: () => Worker,
+    worker: () => Starter,
     workflows: readonly [Family, Family],
     accounts: number,
   ) {
