@@ -85,26 +85,6 @@ const REASON_CHARS_MAX = 8_192;
 const STATED = /^(failed|refused|exhausted|cancelled)(?:: |$)/;
 const STEP = /^step ([\w.:-]+) /;
 
-export interface FailureView {
-  readonly kind: WorkflowFailure;
-  readonly step?: string | undefined;
-  readonly reason: string;
-  readonly outcome: Outcome;
-}
-
-/** What nodes from 0.19 on derive themselves. */
-function failureOf(stored: string, isForced: boolean, hasFinalSteps: boolean): FailureView {
-  const [prefix = '', stated] = STATED.exec(stored) ?? [];
-  const reason = stored.slice(prefix.length);
-  const unstated = stored.startsWith('Timeout after') ? 'timeout' : 'cancelled';
-  return {
-    kind: isForced ? 'stopped' : ((stated as WorkflowFailure | undefined) ?? unstated),
-    step: stated === 'refused' || stated === 'exhausted' ? STEP.exec(reason)?.[1] : undefined,
-    reason,
-    outcome: isForced || hasFinalSteps ? 'unknown' : 'none',
-  };
-}
-
 /** The workflow has ended as `failed`. If steps stand, after a commit point, an earlier run or a force stop, the outcome is `unknown`. */
 export class WorkflowFailedError extends FailureError {
   readonly gid: string;
@@ -121,9 +101,9 @@ export class WorkflowFailedError extends FailureError {
     isForced: boolean,
     committed: readonly string[] = [],
     generation = 1,
-    failure: FailureView = failureOf(stored, isForced, committed.length > 0 || generation > 1),
   ) {
-    const { kind, step, reason, outcome } = failure;
+    const [prefix = '', stated] = STATED.exec(stored) ?? [];
+    const reason = stored.slice(prefix.length);
     const last = committed.at(-1);
     const start = generation === 1 ? '' : ` to the start of its run ${generation}`;
     const extent = last === undefined ? start : ` to its commit point after step ${last}`;
@@ -132,9 +112,10 @@ export class WorkflowFailedError extends FailureError {
     this.committed = committed;
     this.gid = gid;
     this.reason = reason;
-    this.kind = kind;
-    this.step = step;
-    if (outcome === 'unknown') afterEffect(this);
+    const unstated = stored.startsWith('Timeout after') ? 'timeout' : 'cancelled';
+    this.kind = isForced ? 'stopped' : ((stated as WorkflowFailure | undefined) ?? unstated);
+    this.step = stated === 'refused' || stated === 'exhausted' ? STEP.exec(reason)?.[1] : undefined;
+    if (isForced || extent !== '') afterEffect(this);
   }
 }
 
@@ -150,6 +131,30 @@ recognise(
   WorkflowFailedError,
   (value) => value instanceof FailureError && 'gid' in value && 'kind' in value,
 );
+
+/** What a response, or the result of a child, says of a failure. */
+export interface FailedView {
+  readonly reason?: string;
+  readonly forced?: true;
+  /** Counts its runs. Absent in the first. */
+  readonly generation?: number;
+  /** The steps that are final. A run is told only when the workflow has failed. */
+  readonly committed?: readonly string[];
+  /** Nodes before 0.19 do not say. */
+  readonly failure?: Pick<WorkflowFailedError, 'kind' | 'reason'> & {
+    readonly step?: string;
+    readonly outcome: Outcome;
+  };
+}
+
+/** The node's own `failure` comes before what the error derives from the reason. */
+export function workflowFailure(gid: string, view: FailedView): WorkflowFailedError {
+  const { reason: stored = '', forced, committed, generation, failure } = view;
+  const error = new WorkflowFailedError(gid, stored, forced === true, committed, generation);
+  if (failure === undefined) return error;
+  const { kind, step, reason, outcome } = failure;
+  return Object.assign(error, { kind, step, reason, outcome });
+}
 
 /** The rollback reason that a WorkflowFailedError is later made of. */
 export function reasonOf(error: FailureError): string {

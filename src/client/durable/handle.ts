@@ -7,7 +7,7 @@ import { checkText } from '../given.ts';
 import type { InputOf } from '../schema.ts';
 import { checkGid } from '../transaction.ts';
 import { type SignalOptions, type Signals, signalOf, type Workflow } from './definition.ts';
-import { WorkflowFailedError, WorkflowNotFoundError } from './errors.ts';
+import { WorkflowNotFoundError, workflowFailure } from './errors.ts';
 import type { Run } from './run.ts';
 import { validateTwice } from './validation.ts';
 import { canonical, fromJson, toJson, type WorkflowView, type WorkflowWire } from './wire.ts';
@@ -132,15 +132,7 @@ export class WorkflowHandle<Result = unknown, Declared extends Signals = Signals
     const startedMs = clock.nowMs();
     let view = await unlessCancelled(this.#run, options.signal);
     for (let polls = 0; view?.status !== 'succeed'; polls += 1) {
-      if (view?.status === 'failed')
-        throw new WorkflowFailedError(
-          this.gid,
-          view.reason ?? '',
-          view.forced === true,
-          view.committed,
-          view.generation,
-          view.failure,
-        );
+      if (view?.status === 'failed') throw workflowFailure(this.gid, view);
       const ageMs = clock.nowMs() - startedMs;
       const pauseMs =
         ageMs < PAUSE_AFTER_MS ? PAUSE_MS_MIN : Math.min(PAUSE_MS_MAX, ageMs * PAUSE_SHARE);

@@ -6,16 +6,17 @@ import type { Workflow } from './definition.ts';
 import { type Ending, endingBy } from './ending.ts';
 import {
   type Exhaustion,
+  type FailedView,
   type Refusal,
   StepExhaustedError,
   StepRefusedError,
-  WorkflowFailedError,
+  workflowFailure,
 } from './errors.ts';
 import type { Result } from './journal.ts';
 import { recordedValue, unrecordedError, whyUnrecorded } from './results.ts';
 import type { Step } from './steps.ts';
 import { checkedBy } from './validation.ts';
-import { fromJson, type WorkflowView } from './wire.ts';
+import { fromJson } from './wire.ts';
 
 /** The data of a wait's result if the repeatable signal in its slot was invalid. It is stored. */
 export const REJECTED_DATA = '"rejected"';
@@ -72,13 +73,6 @@ function failureOfStep(name: string, data: string | undefined): FailureError {
 }
 
 function failureOfChild(data: string | undefined): FailureError {
-  const {
-    gid,
-    reason = '',
-    forced,
-    committed,
-    generation,
-    failure,
-  } = fromJson(data) as WorkflowView & { readonly gid: string };
-  return new WorkflowFailedError(gid, reason, forced === true, committed, generation, failure);
+  const report = fromJson(data) as FailedView & { readonly gid: string };
+  return workflowFailure(report.gid, report);
 }

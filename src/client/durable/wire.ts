@@ -13,7 +13,7 @@ import {
 import type { IdempotencyOnWire, ProviderOutcome, ProviderRefusal } from '../idempotency.ts';
 import { payloadBytes, payloadText } from '../payload.ts';
 import type { TransactionRequest } from '../transaction.ts';
-import { type FailureView, WorkflowNotFoundError } from './errors.ts';
+import { type FailedView, WorkflowNotFoundError } from './errors.ts';
 import type { TraceFields } from './stack-trace.ts';
 import { inTermsOfStep } from './step-errors.ts';
 
@@ -170,19 +170,11 @@ export interface RunView {
   readonly compensation?: OpenStep;
 }
 
-export interface WorkflowView {
+export interface WorkflowView extends FailedView {
   /** Not in the responses to a run that knows it. */
   readonly workflow?: string;
   readonly status: 'prepared' | 'submitted' | 'aborting' | 'succeed' | 'failed';
   readonly result?: string;
-  readonly reason?: string;
-  /** Nodes before 0.19 do not say. */
-  readonly failure?: FailureView;
-  readonly forced?: true;
-  /** Counts its runs. Absent in the first. */
-  readonly generation?: number;
-  /** The steps that are final. A run is told only when the workflow has failed. */
-  readonly committed?: readonly string[];
   readonly waiting_for?: string;
   readonly error?: string;
   readonly run?: RunView;

@@ -87,11 +87,8 @@ export class Node {
     };
     const metrics = new Metrics(version);
     this.#metrics = metrics;
-    const certificates = new Certificates(config, {
-      clock: systemClock,
-      logger: logger.of('tls'),
-      metrics,
-    });
+    const tlsPorts = { clock: systemClock, logger: logger.of('tls'), metrics };
+    const certificates = new Certificates(config, tlsPorts);
     this.certificates = certificates;
     const settings = new LiveSettings(config);
     this.settings = settings;

@@ -121,6 +121,16 @@ function failedReports({ definition, state }: Transaction): ReadonlySet<number |
 function journalView(transaction: Transaction, known: number): readonly View[] {
   const { definition, state } = transaction;
   let reports: ReadonlySet<number | undefined> | undefined;
+  const dataOf = (row: number, at: number | undefined): string | undefined => {
+    const payload = definition.payloads[at ?? -1];
+    if (payload === undefined) return undefined;
+    const data = textOf(payloadBytes(payload));
+    const { key, status } = state.branches[row] ?? {};
+    if (key !== undefined) return splitStepPayload(data).fingerprint;
+    if (status !== 'failed') return data;
+    reports ??= failedReports(transaction);
+    return reports.has(at) ? withFailureView(data) : data;
+  };
   const rows = definition.branches.slice(known);
   // A compensation is recorded with its step or later.
   const compensated = new Set(
@@ -128,18 +138,12 @@ function journalView(transaction: Transaction, known: number): readonly View[] {
   );
   return rows.flatMap(({ op, branchId: name, payload: at }, offset) => {
     if (op === 'resume' || op === 'join' || isCompensation(op)) return [];
-    const payload = definition.payloads[at ?? -1];
     const progress = state.branches[known + offset];
-    let data = payload && textOf(payloadBytes(payload));
-    if (data !== undefined && op === 'result' && progress?.status === 'failed') {
-      reports ??= failedReports(transaction);
-      if (reports.has(at)) data = withFailureView(data);
-    }
     return {
       op,
       name: stepNameOf(name),
       status: progress?.status,
-      data: data !== undefined && progress?.key ? splitStepPayload(data).fingerprint : data,
+      data: dataOf(known + offset, at),
       // So no client adds a compensation to a final step.
       has_compensation:
         op === 'action' && !progress?.isCommitted ? compensated.has(name) : undefined,
