@@ -162,6 +162,8 @@ func (e *openError) Is(target error) bool {
 	return errors.Is(e.cause, target)
 }
 
+func (e *openError) As(target any) bool { return errors.As(e.cause, target) }
+
 func (m Msg) preparedBody(gid string) (txBody, error) {
 	// Without one, the timeout would deliver the message.
 	if m.CheckBack == "" || m.CheckBack == NoCall {

@@ -17,7 +17,8 @@ import (
 
 func statusOf(t *testing.T, node *assenttest.Node, gid string) assent.Status {
 	t.Helper()
-	node.Skip(0)
+	// The node commits a final status a moment after the last call.
+	node.Skip(time.Second)
 	found, err := node.Client.Query(t.Context(), gid)
 	is(t, err)
 	return found.Status
