@@ -10,6 +10,7 @@ import (
 	"math"
 	"net/http"
 	"net/url"
+	"strconv"
 	"strings"
 	"time"
 
@@ -194,9 +195,15 @@ func (a *attempt) recordedCall() core.Call {
 			}
 		}
 	}
+	var firstOnly []int
+	for _, refusal := range current.RefusedBy {
+		if status, _ := strconv.Atoi(string(refusal)); status == 400 || status == 403 || status == 422 {
+			firstOnly = append(firstOnly, status)
+		}
+	}
 	return core.Call{
 		Method: recorded.Method, URL: recorded.URL, Header: header, Body: []byte(recorded.Body),
-		Provider: true, RefusedBy: a.key.RefusedBy, Field: a.key.Outcome.Field,
+		Provider: true, RefusedBy: a.key.RefusedBy, FirstOnly: firstOnly, Field: a.key.Outcome.Field,
 	}
 }
 

@@ -90,7 +90,7 @@ func (f *Flow) Step(name string, code func(context.Context) error, options ...Op
 // Any 2xx but an HTML page is a success. 409 refuses the step, which then returns a [*RefusedError].
 // Anything else is retried.
 //
-// Options: [Compensation], [Idempotency], [RefusedBy], [Refusal], [Outcome], [Method], [Form], [Header],
+// Options: [Compensation], [Idempotency], [RefusedBy], [Refusals], [Outcome], [Method], [Form], [Header],
 // [TrustAnyPage], [Retry], [Optional], [Timeout].
 func Call[T any](flow *Flow, name, url string, payload any, options ...Option) (T, error) {
 	return CallAsync[T](flow, name, url, payload, options...).Get()

@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strconv"
 	"time"
+
+	"assent.example/assent"
 )
 
 // An Option configures a workflow, a step, a wait or a request. Each function lists the ones that it takes.
@@ -51,7 +53,7 @@ type settings struct {
 	method       string
 	isForm       bool
 	refusedBy    []json.RawMessage
-	outcome      *Outcome
+	outcome      *assent.OutcomeField
 	trustAnyPage bool
 
 	gid      string
@@ -187,7 +189,7 @@ type Compensation struct {
 	// Inputs adds fields to the payload, by JSON Pointers into the action's response: {"charge": "/id"}.
 	Inputs map[string]string
 	// Outcome repeats the compensation until the field has a value of Success.
-	Outcome *Outcome
+	Outcome *assent.OutcomeField
 }
 
 func (c Compensation) apply(s *settings) error {
@@ -243,17 +245,17 @@ type Idempotency struct {
 	// LookupURL is for a call. A rollback asks there by GET, instead of repeating an action of unknown outcome.
 	// {idempotency_key} stands for the action's key. A 2xx is its result, and a 404 means not done.
 	LookupURL string
-	// SettleTime is how long after the rollback began a 404 counts. Default: 5 minutes.
-	SettleTime time.Duration
+	// LookupSettleTime is how long after the rollback began a 404 counts. Default: 5 minutes.
+	LookupSettleTime time.Duration
 }
 
 func (i Idempotency) apply(s *settings) error {
 	return option{"Idempotency", forStep | forCall, func(s *settings) error {
 		s.idempotency = &idempotency{Header: i.Header, LifetimeMs: roundUp(i.Lifetime, time.Millisecond)}
-		if i.LookupURL != "" || i.SettleTime != 0 {
-			s.idempotency.Lookup = &lookup{URL: i.LookupURL, SettleMs: roundUp(i.SettleTime, time.Millisecond)}
+		if i.LookupURL != "" || i.LookupSettleTime != 0 {
+			s.idempotency.Lookup = &lookup{URL: i.LookupURL, SettleMs: roundUp(i.LookupSettleTime, time.Millisecond)}
 		}
-		return require(i.Lifetime >= 0 && i.SettleTime >= 0, "has a negative duration")
+		return require(i.Lifetime >= 0 && i.LookupSettleTime >= 0, "has a negative duration")
 	}}.apply(s)
 }
 
@@ -299,46 +301,26 @@ func RefusedBy(statuses ...int) Option {
 	}}
 }
 
-// A Refusal is a provider's response that proves that nothing was done, in any attempt. It needs [Idempotency].
-type Refusal struct {
-	Status int `json:"status"`
-	// Path is a JSON Pointer into the body. The field there must have one of Values, or none of Except.
-	Path   string `json:"path,omitempty"`
-	Values []any  `json:"values,omitzero"`
-	Except []any  `json:"except,omitzero"`
-}
-
-func (r Refusal) apply(s *settings) error {
-	return option{"Refusal", forCall, func(s *settings) error {
-		text, err := marshal(r)
-		s.refusedBy = append(s.refusedBy, json.RawMessage(text))
-		return require(err == nil, "has a value that is not JSON")
-	}}.apply(s)
-}
-
-// An Outcome lets a field of the response decide what a 2xx means. Any other value is retried. It needs
-// [Idempotency].
-type Outcome struct {
-	// Path is a JSON Pointer, such as /status.
-	Path    string `json:"path"`
-	Success []any  `json:"success"`
-	Failure []any  `json:"failure,omitempty"`
-	Ongoing []any  `json:"ongoing,omitempty"`
-}
-
-func (o Outcome) apply(s *settings) error {
-	return option{"Outcome", forCall, func(s *settings) error {
-		s.outcome = &o
-		_, err := marshal(o)
-		return require(err == nil, "has a value that is not JSON")
-	}}.apply(s)
-}
-
-func (o *Outcome) rule() any {
-	if o == nil {
+// Refusals is [RefusedBy] for a provider whose errors differ by a field. It needs [Idempotency].
+func Refusals(refusals ...assent.Refusal) Option {
+	return option{"Refusals", forCall, func(s *settings) error {
+		for _, refusal := range refusals {
+			text, err := marshal(refusal)
+			if err != nil {
+				return fmt.Errorf("is invalid: %w", err)
+			}
+			s.refusedBy = append(s.refusedBy, json.RawMessage(text))
+		}
 		return nil
-	}
-	return map[string]Outcome{"field": *o}
+	}}
+}
+
+// Outcome lets a field of the response decide what a 2xx means. It needs [Idempotency].
+func Outcome(field assent.OutcomeField) Option {
+	return option{"Outcome", forCall, func(s *settings) error {
+		s.outcome = &field
+		return nil
+	}}
 }
 
 // TrustAnyPage lets an HTML page, or any response behind a redirect, decide a call. It may be a login page.

@@ -16,6 +16,7 @@ import (
 	"strings"
 	"time"
 
+	"assent.example/assent"
 	"assent.example/assent/internal/core"
 )
 
@@ -144,7 +145,7 @@ func callStep[T any](def *definition, target string, payload any, options []Opti
 		begin.Type, keyed = "keyed_step", &begin.request
 		*keyed = request{
 			URL: target, Payload: body, Idempotency: s.idempotency, Method: s.method, Encoding: encodingOf(s.isForm),
-			Headers: s.header, RefusedBy: s.refusedBy, Outcome: s.outcome.rule(),
+			Headers: s.header, RefusedBy: s.refusedBy, Outcome: outcomeRule(s.outcome),
 		}
 	}
 	if begin.Compensation, err = s.compensation.request(body, keyed); err != nil {
@@ -167,7 +168,7 @@ func (s *settings) checkCall() error {
 	case s.idempotency != nil && s.trustAnyPage:
 		return errors.New("TrustAnyPage is not for a step with Idempotency")
 	case s.idempotency == nil && (s.isForm || s.outcome != nil || slices.ContainsFunc(s.refusedBy, isRule)):
-		return errors.New("the options Form, Outcome and Refusal need Idempotency")
+		return errors.New("the options Form, Outcome and Refusals need Idempotency")
 	}
 	return nil
 }
@@ -193,6 +194,13 @@ func bodyOf(payload any, absent string) (string, error) {
 		return "", fmt.Errorf("its payload is not JSON: %w", err)
 	}
 	return body, nil
+}
+
+func outcomeRule(field *assent.OutcomeField) any {
+	if field == nil {
+		return nil
+	}
+	return map[string]assent.OutcomeField{"field": *field}
 }
 
 func encodingOf(isForm bool) string {
@@ -224,7 +232,7 @@ func (c *Compensation) request(stepBody string, keyed *request) (*request, error
 	key.Lookup = nil
 	return &request{
 		URL: c.URL, Payload: payload, Idempotency: &key, Method: c.Method, Encoding: cmp.Or(c.Encoding, keyed.Encoding),
-		Inputs: maps.Clone(c.Inputs), Outcome: c.Outcome.rule(), Headers: keyed.Headers,
+		Inputs: maps.Clone(c.Inputs), Outcome: outcomeRule(c.Outcome), Headers: keyed.Headers,
 	}, nil
 }
 
