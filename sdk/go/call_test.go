@@ -165,9 +165,9 @@ func TestCredentialsStayWithinTheirTarget(t *testing.T) {
 		seen.Store(r.Header.Get("Authorization"))
 		switch r.URL.Path {
 		case "/v1/in":
-			http.Redirect(w, r, "/v1/pay", 307)
+			http.Redirect(w, r, "/v1/pay", http.StatusTemporaryRedirect)
 		case "/v1/out":
-			http.Redirect(w, r, "/other", 307)
+			http.Redirect(w, r, "/other", http.StatusTemporaryRedirect)
 		case "/v1/denied":
 			reply(401, statedFailure)(w, r)
 		default:
