@@ -1,13 +1,14 @@
-// Checks and tests every Go module under sdk/go. Needs a build, Go and the databases.
+// Checks and tests every Go module under sdk/go, and follows its README. Needs a build, Go and the databases.
 //
-// Arguments go to `go test`, and leave out the static checks: `npm run test:go-sdk -- -run Barrier`.
+// Arguments go to `go test`, and leave out the rest: `npm run test:go-sdk -- -run Barrier`.
 
 import assert from 'node:assert/strict';
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readdirSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
-import { startFixtures } from './go-sdk/fixtures.ts';
+import { type Stops, startFixtures } from './go-sdk/fixtures.ts';
+import { followReadme } from './go-sdk/readme.ts';
 
 const ROOT = join(import.meta.dirname, '../..');
 const SDK = join(ROOT, 'sdk/go');
@@ -33,18 +34,20 @@ const modules = readdirSync(SDK, { recursive: true, encoding: 'utf8' })
   .filter((path) => basename(path) === 'go.mod')
   .map((path) => join(SDK, dirname(path)));
 
-if (testArgs.length === 0) {
-  assert.equal(execFileSync('gofmt', ['-d', SDK], { encoding: 'utf8' }), '');
-  const required = execFileSync('go', ['list', '-m', 'all'], { cwd: SDK, env: ENV });
-  assert.equal(required.toString(), 'assent.example/assent\n', 'the SDK must have no dependency');
-  for (const module of modules) {
-    await go(module, ['vet', './...']);
-    await go(module, ['run', STATICCHECK, './...']);
-  }
+async function checkStatically(module: string): Promise<void> {
+  assert.equal(execFileSync('gofmt', ['-d', module], { encoding: 'utf8' }), '');
+  await go(module, ['vet', './...']);
+  await go(module, ['run', STATICCHECK, './...']);
 }
 
-const stops: (() => unknown)[] = [];
+const stops: Stops = [];
 try {
+  if (testArgs.length === 0) {
+    const required = execFileSync('go', ['list', '-m', 'all'], { cwd: SDK, env: ENV });
+    assert.equal(required.toString(), 'assent.example/assent\n', 'the SDK must have no dependency');
+    const others = [join(ROOT, 'bench/workflows/go'), await followReadme(stops)];
+    for (const module of [...modules, ...others]) await checkStatically(module);
+  }
   const env = { ASSENT_FIXTURES: JSON.stringify(await startFixtures(stops)) };
   for (const module of modules)
     await go(module, ['test', '-race', '-count=1', '-timeout=8m', './...', ...testArgs], env);

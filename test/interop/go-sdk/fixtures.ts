@@ -19,7 +19,7 @@ import { generateKey, parseKeys, serviceKeys } from '../../../src/client/signatu
 import { startMariaDb, startMySql, startPostgreSql } from '../../databases/index.ts';
 import { LocalCluster } from '../../helpers/local-cluster.ts';
 
-type Stops = (() => unknown)[];
+export type Stops = (() => unknown)[];
 
 /** `remember` stores its payload, and `undo` responds with what was stored. */
 function barrierRoutes(kind: string, barrier: Barrier<unknown>): Routes {
