@@ -126,6 +126,8 @@ export const AREAS: Readonly<Record<string, readonly string[]>> = {
   'src/testing/explore/': ['test-kit'],
   'src/testing/provider/': ['test-kit'],
   'sdk/': ['go-sdk'],
+  'sdk/go/workflow/': ['go-sdk', 'chaos'],
+  'sdk/go/internal/chaosworker/': ['go-sdk', 'chaos'],
   'console/': ['console'],
   'proto/': GRPC,
   'cluster/': ['manual'],
