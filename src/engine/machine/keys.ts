@@ -169,7 +169,7 @@ function reachedByOldClusterMs(
     key?.checkedForMs === origin.timeMs && ranAlone(transaction, at);
   if (branches.slice(0, row).some(wasChecked)) return undefined;
   const releasedMs = releasedMsOf(transaction, origin);
-  const reachedMs = sleptUntilMs(transaction, row, origin.timeMs, startMs);
+  const reachedMs = sleptUntilMs(transaction, row, { originMs: origin.timeMs, releasedMs }, startMs);
   return releasedMs !== undefined && reachedMs > releasedMs ? undefined : reachedMs;
 }
 
@@ -177,7 +177,7 @@ function reachedByOldClusterMs(
 function sleptUntilMs(
   transaction: Transaction,
   row: number,
-  originMs: number,
+  { originMs, releasedMs = 0 }: Pick<RestoredStart, 'originMs' | 'releasedMs'>,
   startMs: number,
 ): number {
   const { definition, state } = transaction;
@@ -193,7 +193,9 @@ function sleptUntilMs(
     const isSlept =
       op === 'sleep' || (hadNoSignal === true && hasTimedOut && sleep.status === 'failed');
     if (!isSlept || !ranAlone(transaction, at)) continue;
-    const endMs = sleep.createTimeMs <= originMs ? timerEndMs(sleep) : reachedMs + sleep.intervalMs;
+    // A sleep until a date also spans the lag of cluster time, and its row looks like any other.
+    const lengthMs = sleep.intervalMs - Math.max(0, releasedMs - sleep.createTimeMs);
+    const endMs = sleep.createTimeMs <= originMs ? timerEndMs(sleep) : reachedMs + lengthMs;
     reachedMs = Math.max(reachedMs, endMs ?? 0);
   }
   return reachedMs;

@@ -223,6 +223,27 @@ describe('a single release while cluster time lags', () => {
     expect(node.get('g').state.branches.at(-1)?.key?.sender).toBe(sender);
   });
 
+  it('does not count the lag as part of a sleep until a date that the worker has computed', () => {
+    const node = new Restored().start('g', []).restore();
+    node.endQuarantine('g').clocks = { behindMs: 40 * DAY_MS };
+    propose(node, repairTransaction, RELEASE);
+    const run = (id: string, ...last: WorkflowEvent[]): void => {
+      for (const [seq, events] of [[], last].entries()) {
+        const checkpoint = { run: id, seq, known: 99, events };
+        node.operate({ kind: 'changeWorkflow', gid: 'g', change: { checkpoint } });
+      }
+    };
+    const untilMs = node.nowMs + 40 * DAY_MS + 30 * DAY_MS;
+    run('first', { type: 'sleep', name: 'month', durationMs: 0, untilMs }, SUSPEND);
+    node.clocks = {};
+    node.nowMs = untilMs;
+    run('next', { ...STEP, compensation: undefined, provider: { lifetimeMs: DAY_MS } });
+    expect(node.get('g').state.branches.at(-1)?.key).toMatchObject({
+      sender: SENDER.oldCluster,
+      sinceMs: START_MS + 30 * DAY_MS,
+    });
+  });
+
   it('waits for the cluster time where the lag cannot be stored', () => {
     const node = lagging(30);
     node.clusterVersion = LONG_WORKFLOWS_VERSION - 1;
