@@ -42,6 +42,7 @@ type attempt struct {
 	// waited is the time since the run asked for the response that has the key.
 	waited   time.Duration
 	isWaived bool
+	ownStray func() error
 }
 
 type attemptKey struct{}
@@ -151,6 +152,11 @@ func (a *attempt) runCode(ctx context.Context, ended chan<- outcome) {
 		source = w.compensate.source
 		err = w.compensate.run(ctx, a.result)
 	}
+	// A replay skips code that has a result, and would go on without the step that it has tried to take.
+	if stray := a.ownStray(); stray != nil {
+		err = stray
+	}
+	err = checkedError(err)
 	if misuse := core.ScopeFrom(ctx).End(); misuse != nil && err == nil {
 		err = usagef("%v", misuse)
 	}

@@ -54,6 +54,7 @@ func Define[In, Out any](name string, run func(*Flow, In) (Out, error), options 
 			return &ending{err: usagef("the input of workflow %s is invalid: %v", name, err)}
 		}
 		result, err := run(flow, input)
+		err = checkedError(err)
 		var next *continued
 		if errors.As(err, &next) {
 			return continuation(next, err)
@@ -71,7 +72,7 @@ func Define[In, Out any](name string, run func(*Flow, In) (Out, error), options 
 
 // continuation commits all steps, so it must not hide another error that is joined to it.
 func continuation(next *continued, returned error) *ending {
-	for err := returned; err != nil; err = errors.Unwrap(err) {
+	for err := returned; err != nil && !errors.Is(err, assent.ErrFailure); err = errors.Unwrap(err) {
 		if err == error(next) {
 			return &ending{last: &event{Type: "continue", Input: next.input}}
 		}

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"reflect"
 	"strings"
 
 	"assent.example/assent"
@@ -163,6 +164,14 @@ type classified struct {
 
 func (e *classified) Error() string { return e.text }
 func (e *classified) Unwrap() error { return e.class }
+
+// checkedError keeps a nil pointer in an error, which was meant as a success, from counting as a failure.
+func checkedError(err error) error {
+	if value := reflect.ValueOf(err); value.Kind() == reflect.Pointer && value.IsNil() {
+		return usagef("a nil %T is no nil error. Declare the result or the variable as error", err)
+	}
+	return err
+}
 
 func usagef(format string, args ...any) error {
 	return &classified{assent.ErrUsage, fmt.Sprintf(format, args...)}

@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -55,10 +56,14 @@ type execution struct {
 	// unrecordable says why a compensation that a deploy has added cannot be recorded.
 	unrecordable error
 	ending       *ending
+	// isContinuing says that the function has called ContinueAsNew.
+	isContinuing bool
 
 	// stray is the first use of the flow by another goroutine.
 	stray   atomic.Pointer[error]
 	onStray func(error)
+	// strays has the last such use by the id of each goroutine.
+	strays sync.Map
 }
 
 // An ending has one of its three fields.
@@ -106,6 +111,8 @@ func (e *execution) start(input string) {
 			e.co.inside(func() {
 				if end == nil {
 					end = &ending{err: panicError(value)}
+				} else if e.isContinuing && !end.isBroken() && (!end.hasReturned() || end.last.Type != "continue") {
+					end = &ending{err: usagef("%v", &continued{})}
 				}
 				e.end(end)
 			})
@@ -145,6 +152,27 @@ func (e *execution) end(next *ending) {
 func (e *execution) checkStray() {
 	if err := e.stray.Load(); err != nil {
 		e.ending = &ending{err: *err}
+	}
+}
+
+// ownStray returns the error that the calling goroutine has got for using the flow, or nil.
+func (e *execution) ownStray() error {
+	if e.stray.Load() == nil {
+		return nil
+	}
+	value, _ := e.strays.Load(goroutineID())
+	err, _ := value.(error)
+	return err
+}
+
+// checkUnwinding stops a function whose deferred calls would take a panic for a success, or ContinueAsNew for a
+// failure. It must be called inside.
+func (e *execution) checkUnwinding(what string) {
+	if e.isContinuing {
+		e.stop(usagef("%s comes after flow.ContinueAsNew, whose error is no failure, and must be returned at once", what))
+	}
+	if isPanicking() {
+		e.stop(withTrace("a deferred call comes to " + what + " during a panic"))
 	}
 }
 

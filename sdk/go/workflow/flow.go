@@ -22,6 +22,7 @@ func (f *Flow) checkGoroutine(what string) error {
 		return nil
 	}
 	err := usagef("%s: the flow is used outside the goroutine of the workflow's function, as in the code of a step. For concurrency, use futures and Select", what)
+	f.e.strays.Store(goroutineID(), err)
 	if f.e.stray.CompareAndSwap(nil, &err) {
 		f.e.onStray(err)
 	}
@@ -50,6 +51,7 @@ func begin[T any](f *Flow, name string, build func() (*step, error)) *Future[T] 
 		if err != nil {
 			f.e.stop(usagef("step %s: %v", truncate(name, 100), err))
 		}
+		f.e.checkUnwinding("step " + name)
 		s.name, s.begin.Name, s.promise = name, name, &promise{}
 		if !f.e.take(s) {
 			f.e.park()
@@ -150,7 +152,12 @@ func unixMs(t time.Time) *int64 {
 
 // Now returns the time of the last result, or of the start, in UTC. A replay gets the same.
 func (f *Flow) Now() (now time.Time) {
-	f.inside("Now", func(e *execution) { now = e.clock.now() })
+	f.inside("Now", func(e *execution) {
+		if own := e.clock.own; own != nil && own.isUntimed {
+			e.stop(usagef("the time is not on record yet, because the cluster has rejected it. flow.Now needs cluster version 13"))
+		}
+		now = e.clock.now()
+	})
 	return now
 }
 
@@ -213,11 +220,18 @@ func (f *Flow) register(name string, build func() (*step, error)) {
 
 // ContinueAsNew returns an error for the function to return. That commits all steps, and starts the function
 // again with this input and an empty journal. The gid stays, and so do the signals that no wait has taken.
+// Any step after it, also a deferred one, stops the workflow.
 func (f *Flow) ContinueAsNew(input any) error {
-	text, err := f.e.def.encodeInput(input)
-	if err != nil {
+	if err := f.checkGoroutine("ContinueAsNew"); err != nil {
 		return err
 	}
+	text, err := f.e.def.encodeInput(input)
+	f.e.co.inside(func() {
+		if err != nil {
+			f.e.stop(err)
+		}
+		f.e.isContinuing = true
+	})
 	return &continued{text}
 }
 

@@ -5,7 +5,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math/big"
 	"reflect"
+	"strconv"
 	"strings"
 	"unicode/utf8"
 )
@@ -104,6 +106,25 @@ func bodyDecoderOf[T any]() decoder {
 		}
 		return decode[T](trimmed)
 	}
+}
+
+// checkDoubles is for a signal, whose numbers the cluster rewrites. A rounded id would be someone else's.
+func checkDoubles(text string) error {
+	tokens := json.NewDecoder(strings.NewReader(text))
+	tokens.UseNumber()
+	for token, err := tokens.Token(); err == nil; token, err = tokens.Token() {
+		number, ok := token.(json.Number)
+		if !ok {
+			continue
+		}
+		double, _ := number.Float64()
+		given, isGiven := new(big.Rat).SetString(number.String())
+		kept, isKept := new(big.Rat).SetString(strconv.FormatFloat(double, 'g', -1, 64))
+		if !isGiven || !isKept || given.Cmp(kept) != 0 {
+			return errors.New(`it has a number that the cluster would round to a float64. Send it as a string, as with the tag json:",string"`)
+		}
+	}
+	return nil
 }
 
 // recoverInto guards the methods of users' types.

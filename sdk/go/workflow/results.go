@@ -121,9 +121,7 @@ func failureOf(s *step, data string) (end *ending, failure error) {
 		err := failedError(child.GID, &child.view)
 		// A fallback would repeat what stands of the child.
 		if !errors.Is(err, assent.ErrFailure) || (errors.Is(err, assent.ErrOutcomeUnknown) && !s.isOptional) {
-			end = endingBy(err)
-			end.isEarly = true
-			return end, nil
+			return endingBy(err), nil
 		}
 		return nil, err
 	}

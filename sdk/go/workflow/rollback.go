@@ -88,6 +88,7 @@ func (e *execution) checkCompensations() error {
 // because that could change the order in which a replay gets its results.
 func (e *execution) commit() error {
 	e.checkStray()
+	e.checkUnwinding("flow.Commit")
 	if e.journal.isRollingBack || e.skipped > 0 {
 		return e.unhandled()
 	}

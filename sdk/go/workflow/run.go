@@ -296,6 +296,7 @@ func (r *run) compensate(due *openStep) {
 func (r *run) start(a *attempt, open *openStep) {
 	name := a.step.name
 	a.number, a.key, a.waited, a.isWaived = open.Attempts+1, open.Key, r.sinceSent(), r.def.isWaived(name)
+	a.ownStray = r.execution.ownStray
 	a.branch = core.Branch{GID: r.gid, TransType: "workflow", BranchID: cmp.Or(open.BranchID, name), Op: a.op}
 	// A barrier would skip a compensation that has had no action.
 	if a.step.op == opCleanup {

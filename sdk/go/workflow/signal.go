@@ -58,6 +58,7 @@ func (s Signal[T]) WaitAsync(flow *Flow, options ...Option) *Future[T] {
 		if err = cmp.Or(checkName(s.name, "its name"), err); err != nil {
 			flow.e.stop(usagef("signal %s: %v", truncate(s.name, 100), err))
 		}
+		flow.e.checkUnwinding("signal " + s.name)
 		future.promise = flow.e.takeRepeatable(s.name, wait)
 	})
 	return future
@@ -122,8 +123,7 @@ func (e *execution) deliverSignal(b *batch) bool {
 		if wait == nil || wait.op != opWait {
 			continue
 		}
-		// The function may never come back to it, and continue-as-new keeps only what no wait has taken.
-		if wait.slot > 0 && wait.isEndless() && wait.promise.hasLost && !slices.Contains(e.blockedOn, wait.promise) {
+		if e.holdsBack(wait) {
 			continue
 		}
 		own := &event{Type: "result", Name: name, Status: statusSucceed}
@@ -142,6 +142,20 @@ func (e *execution) deliverSignal(b *batch) bool {
 		return true
 	}
 	return false
+}
+
+// holdsBack reports whether a wait that has lost a Select leaves its signal for now. The function may never come
+// back to it, and continue-as-new keeps only what no wait has taken.
+func (e *execution) holdsBack(wait *step) bool {
+	hasLost := func(s *step) bool { return s.isEndless() && s.promise.hasLost }
+	if !hasLost(wait) || slices.Contains(e.blockedOn, wait.promise) {
+		return false
+	}
+	// A signal that comes only once must not lose a later Select to something that ends after it.
+	return wait.slot > 0 || !slices.ContainsFunc(e.openSteps(), func(s *step) bool {
+		isAwaited := s.hasEffect() && (s.promise.isSeen || slices.Contains(e.blockedOn, s.promise))
+		return !isAwaited && !hasLost(s)
+	})
 }
 
 // offerSignal takes a signal that the cluster has accepted from this process. False: only the cluster can
@@ -166,12 +180,14 @@ func (e *execution) checkUnreadSignals() error {
 
 // Send returns when the signal is durable. It is safe to repeat, for a repeatable signal with a [SignalID].
 // The error matches [assent.ErrRefused] if the signal comes too late, or after one with other data.
+// Its numbers must fit a float64, so tag an id that can exceed 2⁵³ with json:",string".
 func (s Signal[T]) Send(ctx context.Context, to Receiver, data T, options ...Option) error {
 	h := to.receiver()
 	given, err := settingsOf(forSend, options)
 	text, problem := encodeCanonical(data)
 	if text = cmp.Or(text, "null"); problem == nil {
 		_, problem = decode[T](text)
+		problem = cmp.Or(problem, checkDoubles(text))
 	}
 	if given.signalID != "" && !s.isRepeatable {
 		err = errors.New("it arrives only once, so it takes no SignalID")

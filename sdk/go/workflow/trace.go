@@ -5,10 +5,14 @@ import (
 	"fmt"
 	"reflect"
 	"runtime"
+	"slices"
 	"strings"
 )
 
-const framesMax = 20
+const (
+	framesMax  = 20
+	callersMax = 3 * framesMax
+)
 
 // A trace says where an error came from. "assent stuck" groups workflows by ThrownAt.
 type trace struct {
@@ -27,11 +31,25 @@ func (e *tracedError) Error() string { return e.text }
 // panicError must be called by the deferred function that has recovered the value. A nil value stands
 // for runtime.Goexit.
 func panicError(value any) error {
-	err := &tracedError{text: fmt.Sprintf("panic: %v", value)}
 	if value == nil {
-		err.text = "its goroutine has exited"
+		return withTrace("its goroutine has exited")
 	}
-	pcs := make([]uintptr, 3*framesMax)
+	return withTrace(fmt.Sprintf("panic: %v", value))
+}
+
+// isPanicking reports whether a panic runs the deferred function that is calling. Only the stack tells that
+// without recovering.
+func isPanicking() bool {
+	var pcs [callersMax]uintptr
+	return slices.ContainsFunc(pcs[:runtime.Callers(2, pcs[:])], func(pc uintptr) bool {
+		return runtime.FuncForPC(pc-1).Name() == "runtime.gopanic"
+	})
+}
+
+// withTrace adds the frames of the application on this goroutine.
+func withTrace(text string) error {
+	err := &tracedError{text: text}
+	pcs := make([]uintptr, callersMax)
 	frames := runtime.CallersFrames(pcs[:runtime.Callers(1, pcs)])
 	own := reflect.TypeFor[Flow]().PkgPath() + "."
 	var lines []string

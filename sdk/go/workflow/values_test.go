@@ -39,6 +39,20 @@ func TestCanonicalJSONIsThatOfJavaScript(t *testing.T) {
 	}
 }
 
+func TestNumbersOfSignals(t *testing.T) {
+	for text, fits := range map[string]bool{
+		`[0.1,19.90,-0,1e+21,9007199254740992,"9007199254740993"]`: true,
+		`{"a":[-9007199254740993]}`:                                false,
+		`1152921504606846976`:                                      false,
+		`0.12345678901234567891`:                                   false,
+		`1e400`:                                                    false,
+	} {
+		if err := checkDoubles(text); (err == nil) != fits {
+			t.Errorf("%s gives %v", text, err)
+		}
+	}
+}
+
 func TestResponseBodies(t *testing.T) {
 	type payment struct{ ID int }
 	for body, want := range map[string]any{"\uFEFF{\"id\":7}\r\n": payment{7}, "": nil, "null": nil, "OK": nil, "[]": nil} {

@@ -54,6 +54,8 @@ type event struct {
 	Status string `json:"status,omitempty"`
 	Data   string `json:"data,omitempty"`
 	NowMs  int64  `json:"now_ms,omitempty"`
+	// isUntimed says that the cluster has rejected this result with a time, so it gets none.
+	isUntimed bool
 
 	Op        string `json:"op,omitempty"`
 	Detail    string `json:"detail,omitempty"`
