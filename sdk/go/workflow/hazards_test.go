@@ -282,19 +282,16 @@ func TestContexts(t *testing.T) {
 
 	scene("a failure made of a timeout is no refusal", func(t *testing.T, p *program) {
 		h := p.start(func(f flow) error {
-			var steps []*workflow.Future[void]
-			// Many, because each one races with its timer.
-			for i := range 40 {
-				steps = append(steps, workflow.StepAsync(f, fmt.Sprint("card-", i), func(ctx context.Context) (void, error) {
-					if workflow.Attempt(ctx) > 1 {
-						return void{}, nil
-					}
-					<-ctx.Done()
-					return void{}, assent.Fail("card: %w", ctx.Err())
-				}, workflow.Timeout(200*time.Millisecond), workflow.Retry{InitialInterval: time.Millisecond}))
-			}
-			_, err := workflow.All(f, steps...)
-			return err
+			return f.Step("card", func(ctx context.Context) error {
+				deadline, _ := ctx.Deadline()
+				if workflow.Attempt(ctx) > 10 {
+					return nil
+				}
+				// Unlike a wait for Done, this ends before the SDK's own timer.
+				for time.Now().Before(deadline) {
+				}
+				return assent.Fail("card: %w", context.DeadlineExceeded)
+			}, workflow.Timeout(5*time.Millisecond), workflow.Retry{InitialInterval: time.Millisecond, BackoffCoefficient: 1})
 		})
 		expectSuccess(t, h)
 	})
