@@ -41,6 +41,7 @@ export class Calls {
   /** These promises never reject. */
   readonly #open = new Map<Call, Promise<void>>();
   readonly #failed: FailedCall[] = [];
+  #misuse: UsageError | undefined;
 
   /**
    * Starts a call that the enclosing function must await. With `mustSucceed`, catching its failure
@@ -73,6 +74,11 @@ export class Calls {
     return promise;
   }
 
+  /** Whatever the function makes of this error, it is the function's outcome. */
+  failAtEnd(misuse: UsageError): void {
+    this.#misuse ??= misuse;
+  }
+
   /** Runs the function and waits for its calls. Throws if it left one pending or unobserved. */
   async within<T>(execute: () => Promise<T>): Promise<T> {
     this.#state = 'running';
@@ -82,10 +88,11 @@ export class Calls {
     } catch (error) {
       // After the first failure of a Promise.all, the other calls must settle before a rollback.
       await this.#end();
-      throw error;
+      throw this.#misuse ?? error;
     }
     const [open] = this.#open.keys();
     await this.#end();
+    if (this.#misuse !== undefined) throw this.#misuse;
     if (open !== undefined) {
       throw new UsageError(
         `an \`await\` is missing: the function returned before ${open.what} had ended`,

@@ -63,7 +63,7 @@ export abstract class TransactionalBarrier<Connection> implements Barrier<Connec
     branch: Branch,
     business: (connection: Connection) => Promise<T>,
   ): Promise<BarrierResult<T>> {
-    return this.#start(branch, async ({ why, rows }) =>
+    return this.#start(branch, business, async ({ why, rows }) =>
       why === undefined
         ? { kind: 'done', value: await business(rows.connection) }
         : { kind: 'skipped', why },
@@ -71,7 +71,7 @@ export abstract class TransactionalBarrier<Connection> implements Barrier<Connec
   }
 
   remember<T>(branch: Branch, business: (connection: Connection) => Promise<T>): Promise<T> {
-    return this.#start(branch, async ({ own, why, rows }) => {
+    return this.#start(branch, business, async ({ own, why, rows }) => {
       if (why !== undefined) return storedResult(own, await rows.readStored(own)) as T;
       const text = resultText(await business(rows.connection));
       await rows.storeResult(own, text);
@@ -84,7 +84,7 @@ export abstract class TransactionalBarrier<Connection> implements Barrier<Connec
     branch: Branch,
     business: (connection: Connection, result: Result) => Promise<unknown>,
   ): Promise<BarrierResult<unknown>> {
-    return this.#start(branch, async ({ origin, why, rows }) => {
+    return this.#start(branch, business, async ({ origin, why, rows }) => {
       const action = undoneRow(branch, origin);
       if (why !== undefined) return { kind: 'skipped', why };
       const result = storedResult(action, await rows.readStored(action)) as Result;
@@ -92,9 +92,14 @@ export abstract class TransactionalBarrier<Connection> implements Barrier<Connec
     });
   }
 
-  #start<T>(branch: Branch, work: (entered: Entered<Connection>) => Promise<T>): Promise<T> {
-    return branch.calls.start(BARRIER_CALL, () =>
-      followed(branch, this, () => this.transact(branch, work)),
+  #start<T>(
+    branch: Branch,
+    business: unknown,
+    work: (entered: Entered<Connection>) => Promise<T>,
+  ): Promise<T> {
+    return branch.calls.start(
+      BARRIER_CALL,
+      async () => await followed(branch, this, business, () => this.transact(branch, work)),
     );
   }
 }

@@ -95,7 +95,7 @@ export class RedisBarrier {
    * zero.
    */
   adjust(branch: Branch, key: string, amount: number): Promise<BarrierResult<number>> {
-    return this.#start(branch, async () => {
+    return this.#start(branch, `${amount} ${key}`, async () => {
       return await this.#adjust({ key, amount, storesResult: false, ...barrierRows(branch) });
     });
   }
@@ -105,7 +105,7 @@ export class RedisBarrier {
    * after its compensation throws a FailureError. An empty compensation returns undefined.
    */
   remember(branch: Branch, key: string, amount: number): Promise<number | undefined> {
-    return this.#start(branch, async () => {
+    return this.#start(branch, `${amount} ${key}`, async () => {
       const rows = barrierRows(branch);
       const adjusted = await this.#adjust({ key, amount, storesResult: true, ...rows });
       if (adjusted.kind === 'done') return adjusted.value;
@@ -136,8 +136,11 @@ export class RedisBarrier {
     }
   }
 
-  #start<T>(branch: Branch, transact: () => Promise<T>): Promise<T> {
-    return branch.calls.start(BARRIER_CALL, () => followed(branch, this, transact));
+  #start<T>(branch: Branch, work: string, transact: () => Promise<T>): Promise<T> {
+    return branch.calls.start(
+      BARRIER_CALL,
+      async () => await followed(branch, this, work, transact),
+    );
   }
 
   async #onServerOrCluster(run: () => Promise<unknown>): Promise<unknown> {

@@ -8,6 +8,7 @@
 
 import type { Branch } from '../branch.ts';
 import { CommitUnknownError, DuplicateError, FailureError, UsageError } from '../errors.ts';
+import { withoutRetry } from './retries.ts';
 
 export const MSG_BRANCH = '00';
 export const MSG_OP = 'msg';
@@ -75,14 +76,15 @@ export function barrierRows(branch: Branch): {
   return { own, origin: originOp === undefined ? undefined : { ...own, op: originOp } };
 }
 
-/** Every transaction of a barrier runs in this, so that a message can follow its sender's. */
+/** Every transaction of a barrier runs in this, so that a message can follow its sender's. `work`: see retries.ts. */
 export function followed<T>(
   branch: Branch,
   barrier: { queryPrepared(branch: Branch): unknown },
+  work: unknown,
   transact: () => T,
 ): T {
   const { local } = branch;
-  if (local === undefined) return transact();
+  if (local === undefined) return withoutRetry(branch, work, transact);
   return local.follow(transact, () => barrier.queryPrepared(branch));
 }
 

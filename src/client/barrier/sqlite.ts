@@ -58,7 +58,7 @@ export class SqliteBarrier<Database extends SqliteDatabase> {
 
   /** Runs `business` at most once for this branch and op, in one transaction with the barrier. */
   call<T>(branch: Branch, business: (database: Database) => T): BarrierResult<T> {
-    return this.#transact(branch, (why) =>
+    return this.#transact(branch, business, (why) =>
       why === undefined
         ? { kind: 'done', value: notWaiting(business(this.#database)) }
         : { kind: 'skipped', why },
@@ -71,7 +71,7 @@ export class SqliteBarrier<Database extends SqliteDatabase> {
    * returns undefined.
    */
   remember<T>(branch: Branch, business: (database: Database) => T): T {
-    return this.#transact(branch, (why, { own }) => {
+    return this.#transact(branch, business, (why, { own }) => {
       if (why !== undefined) return this.#storedResult(own) as T;
       const text = resultText(notWaiting(business(this.#database)));
       this.#prepareForResult(this.#statements.storeResult()).run(text, ...keyValues(own));
@@ -85,7 +85,7 @@ export class SqliteBarrier<Database extends SqliteDatabase> {
     branch: Branch,
     business: (database: Database, result: Result) => unknown,
   ): BarrierResult<unknown> {
-    return this.#transact(branch, (why, { origin }) => {
+    return this.#transact(branch, business, (why, { origin }) => {
       const action = undoneRow(branch, origin);
       if (why !== undefined) return { kind: 'skipped', why };
       const result = this.#storedResult(action) as Result;
@@ -93,8 +93,8 @@ export class SqliteBarrier<Database extends SqliteDatabase> {
     });
   }
 
-  #transact<T>(branch: Branch, work: Work<T>): T {
-    return followed(branch, this, () => this.#inTransaction(branch, work));
+  #transact<T>(branch: Branch, business: unknown, work: Work<T>): T {
+    return followed(branch, this, business, () => this.#inTransaction(branch, work));
   }
 
   #inTransaction<T>(branch: Branch, work: Work<T>): T {

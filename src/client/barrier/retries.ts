@@ -1,0 +1,45 @@
+// Stops a handler that retries a barrier call, as after a deadlock. The retry would get the next
+// barrier id. A repeated request would then do the work again under the first, and the compensation
+// would find nothing to undo. Nor can it get the same id: it may be the next item of a loop. So the
+// request fails, and its caller repeats it as a whole.
+
+import type { Branch } from '../branch.ts';
+import { FailureError, messageOf, UsageError } from '../errors.ts';
+
+/** Errors that a repeat would get too: SQLSTATE 22 and 23, and their likes in SQLite and MongoDB. */
+const PERMANENT = /^(?:2[23][0-9A-Z]{3}|SQLITE_CONSTRAINT\w*|11000)$/;
+
+/** For each branch, the transient errors of its calls, by their work. */
+const failures = new WeakMap<Branch, Map<string, unknown>>();
+
+/** `work`: the handler's function, or a text that stands for it. Equal sources count as the same work. */
+export function withoutRetry<T>(branch: Branch, work: unknown, transact: () => T): T {
+  const failed = failures.get(branch);
+  if (failed?.has(String(work)) === true) {
+    const cause = failed.get(String(work));
+    const error = new UsageError(
+      `a barrier call must not be retried within one request. Let the error through, and the request is repeated: ${messageOf(cause)}`,
+      cause,
+    );
+    branch.calls.failAtEnd(error);
+    throw error;
+  }
+  const note = (error: unknown): void => {
+    if (isPermanent(error)) return;
+    failures.set(branch, new Map(failures.get(branch)).set(String(work), error));
+  };
+  try {
+    const result = transact();
+    if (result instanceof Promise) result.catch(note);
+    return result;
+  } catch (error) {
+    note(error);
+    throw error;
+  }
+}
+
+function isPermanent(error: unknown): boolean {
+  if (error instanceof FailureError) return true;
+  const { sqlState, code } = (error ?? {}) as Readonly<Record<string, unknown>>;
+  return PERMANENT.test(String(sqlState ?? code));
+}

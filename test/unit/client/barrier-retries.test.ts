@@ -1,0 +1,70 @@
+import Database from 'libsql';
+import { expect, it } from 'vitest';
+import { Branch, barrierSchema, FailureError, sqliteBarrier } from '../../../src/client/index.ts';
+
+function bank() {
+  const database = new Database(':memory:');
+  for (const statement of barrierSchema('sqlite')) database.exec(statement);
+  database.exec('CREATE TABLE paid (item TEXT PRIMARY KEY)');
+  const barrier = sqliteBarrier(database);
+  const errors: unknown[] = [];
+  return {
+    errors,
+    paid: () => database.prepare('SELECT item FROM paid ORDER BY item').raw().all().flat(),
+    /** Fails with the next of `errors`, if there is one. */
+    pay: (branch: Branch, item: string) =>
+      barrier.call(branch, (db) => {
+        if (errors.length > 0) throw errors.shift();
+        db.prepare('INSERT INTO paid VALUES (?)').run(item);
+      }),
+    deliver(handler: (branch: Branch) => void) {
+      const branch = new Branch({
+        gid: 'g',
+        transactionType: 'saga',
+        branchId: '01',
+        op: 'action',
+      });
+      return branch.calls.within(() => Promise.resolve().then(() => handler(branch)));
+    },
+  };
+}
+
+const DEADLOCK = Object.assign(new Error('deadlock detected'), { code: '40P01' });
+
+it('a handler that retries after a deadlock pays once, however often it is called', async () => {
+  const { errors, pay, paid, deliver } = bank();
+  let count = 0;
+  const handler = (branch: Branch) => {
+    try {
+      pay(branch, `payment ${++count}`);
+    } catch {
+      pay(branch, `payment ${++count}`);
+    }
+  };
+  errors.push(DEADLOCK);
+  await expect(deliver(handler)).rejects.toThrow(/must not be retried.*deadlock detected/);
+  await deliver(handler);
+  await deliver(handler);
+  expect(paid()).toEqual(['payment 3']);
+});
+
+it.each([
+  ['a deadlock fails the request, whose repeat pays all', DEADLOCK, true, ['a', 'b']],
+  ['a refusal skips its item', new FailureError('no'), false, ['b']],
+  ['a violated constraint skips its item', { sqlState: '23000' }, false, ['b']],
+])('in a loop that swallows errors, %s', async (_, error, fails, items) => {
+  const { errors, pay, paid, deliver } = bank();
+  const handler = (branch: Branch) => {
+    for (const item of ['a', 'b']) {
+      try {
+        pay(branch, item);
+      } catch {
+        // Best effort.
+      }
+    }
+  };
+  errors.push(error);
+  if (fails) await expect(deliver(handler)).rejects.toThrow('must not be retried');
+  await deliver(handler);
+  expect(paid()).toEqual(items);
+});
