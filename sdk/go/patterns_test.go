@@ -17,8 +17,7 @@ import (
 
 func statusOf(t *testing.T, node *assenttest.Node, gid string) assent.Status {
 	t.Helper()
-	// The node commits a final status a moment after the last call.
-	node.Skip(time.Second)
+	node.Skip(0)
 	found, err := node.Client.Query(t.Context(), gid)
 	is(t, err)
 	return found.Status

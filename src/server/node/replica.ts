@@ -125,7 +125,8 @@ class ProcessReplica implements Replica {
     const clock = engineClock(this.#ports);
     const addresses = addressesOf(config);
     const callsMax = callsMaxOf(config, processLimits());
-    const fixed = { callsMax, ...(skipper && { dueHorizonMs: SKIPPED_MS_MAX }) };
+    // A new leader's grace would hold back decisions that a test's first skip waits for.
+    const fixed = { callsMax, ...(skipper && { dueHorizonMs: SKIPPED_MS_MAX, timeoutGraceMs: 0 }) };
     const settings = { ...liveReplicaConfig(this.#ports.settings, fixed), addresses, version };
     if (this.#joining !== undefined) await this.#join(this.#joining);
     await deleteBootstrapFile(config, logger);
