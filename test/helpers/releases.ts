@@ -20,3 +20,11 @@ export function previousRelease(): { readonly version: string; readonly commit: 
   }
   throw new Error('CHANGELOG.md has no earlier release');
 }
+
+/** The newest one that cannot run a cluster of this version. */
+export function releaseBelow(clusterVersion: number): string {
+  const entries = read('CHANGELOG.md').matchAll(/^## (\S+) .*\n\nCluster version (\d+)/gm);
+  const version = [...entries].find(([, , own]) => Number(own) < clusterVersion)?.[1];
+  if (version === undefined) throw new Error('CHANGELOG.md has no earlier cluster version');
+  return version;
+}

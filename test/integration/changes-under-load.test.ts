@@ -9,7 +9,7 @@ import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { CLUSTER_VERSION_MAX } from '../../src/raft/index.ts';
 import { until } from '../helpers/local-cluster.ts';
 import { ROOT } from '../helpers/pattern-pages.ts';
-import { previousRelease } from '../helpers/releases.ts';
+import { previousRelease, releaseBelow } from '../helpers/releases.ts';
 import { commandsOf, PAGES_UNDER_LOAD, runPage } from './lib/operations-page.ts';
 import { type RunningLoad, startLoad } from './lib/running-load.ts';
 import { HANGS_AFTER_MS, ScriptCluster } from './lib/script-cluster.ts';
@@ -71,8 +71,10 @@ describe('a cluster under load', { timeout: HANGS_AFTER_MS }, () => {
     await runPage(cluster, upgradePage, (text) => text.replaceAll(PREVIOUS, LAST_RELEASE));
   });
 
-  it('refuses the last release after that, which changes no byte of its data', async ({ skip }) => {
+  it('refuses an older format after that, which changes no byte of its data', async ({ skip }) => {
     skip(lacksRelease);
+    const older = process.env['ASSENT_UPGRADE_FROM'] ?? releaseBelow(CLUSTER_VERSION_MAX);
+    await cluster.run(`cluster/build.sh ${older}`);
     await until('node 3 knows that the upgrade is finalized', 60_000, async () => {
       const response = await fetch(`http://127.0.0.1:${cluster.basePort + 20}/v1/members`);
       return (await response.text()).includes(`"clusterVersion":${CLUSTER_VERSION_MAX}`)
@@ -86,7 +88,7 @@ describe('a cluster under load', { timeout: HANGS_AFTER_MS }, () => {
       cluster.run(`find '${folder}/data' -type f ! -name identity.new -exec cksum {} + | sort`);
     const before = await checksums();
     const { code, output } = await cluster.attempt(
-      `UV_THREADPOOL_SIZE=16 timeout 60 node .releases/${LAST_RELEASE}/dist/server/main.js --config '${folder}/node.yaml'`,
+      `UV_THREADPOOL_SIZE=16 timeout 60 node .releases/${older}/dist/server/main.js --config '${folder}/node.yaml'`,
     );
     expect([code, output]).toEqual([
       65,
