@@ -169,7 +169,12 @@ function reachedByOldClusterMs(
     key?.checkedForMs === origin.timeMs && ranAlone(transaction, at);
   if (branches.slice(0, row).some(wasChecked)) return undefined;
   const releasedMs = releasedMsOf(transaction, origin);
-  const reachedMs = sleptUntilMs(transaction, row, { originMs: origin.timeMs, releasedMs }, startMs);
+  const reachedMs = sleptUntilMs(
+    transaction,
+    row,
+    { originMs: origin.timeMs, releasedMs },
+    startMs,
+  );
   return releasedMs !== undefined && reachedMs > releasedMs ? undefined : reachedMs;
 }
 
