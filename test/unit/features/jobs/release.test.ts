@@ -250,7 +250,7 @@ describe('a single release while cluster time lags', () => {
     const occasion = { ...occasionOf(node), behindMs: DAY_MS, clusterVersion: node.clusterVersion };
     expect(planRepair(node.get('g'), RELEASE, occasion)).toMatchObject({
       kind: 'refused',
-      message: expect.stringContaining('cluster time'),
+      message: expect.stringContaining('cluster time') as string,
     });
   });
 });
