@@ -185,6 +185,17 @@ export default defineConfig({
         },
       },
       {
+        // Needs a build and PostgreSQL, and for some files Go. A case has its own timeout.
+        test: {
+          name: 'conformance',
+          include: ['test/conformance/*.test.ts'],
+          testTimeout: 10 * HANGS_AFTER_MS,
+          hookTimeout: 10 * HANGS_AFTER_MS,
+          fileParallelism: false,
+          maxConcurrency: 16,
+        },
+      },
+      {
         // Needs a build, root, and the folder of test/lab/install.sh.
         test: {
           name: 'lab',

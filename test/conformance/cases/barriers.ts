@@ -1,0 +1,114 @@
+// Barriers on PostgreSQL (docs/protocol.md §10.1, docs/client.md).
+
+import { expect } from 'vitest';
+import type { Route } from '../lib/app.ts';
+import { type BranchIds, callBranch } from '../lib/branch-call.ts';
+import { instruct, OK } from '../lib/participants.ts';
+import { type Case, type Cases, FAIL, type Stage, workflow } from '../lib/stage.ts';
+
+async function bank(s: Stage) {
+  const database = await s.world.database();
+  const app = await s.app([], { database: database.url });
+  const send = (route: Route, op: string, ids: Partial<BranchIds> = {}) =>
+    callBranch(app, route, { gid: s.gid, op, ...ids });
+  return { app, send, effects: () => database.effects(s.gid) };
+}
+
+/** Each of `ops` gets a 200, and those in `done` take effect. */
+function sequence(type: string, ops: readonly string[], done: readonly string[]): Case {
+  return async (s) => {
+    const { send, effects } = await bank(s);
+    for (const op of ops)
+      expect(await send('call', op, { trans_type: type })).toMatchObject({ status: 200 });
+    expect(await effects()).toEqual(done);
+  };
+}
+
+export const BARRIERS: Cases = {
+  'repeats take effect once': sequence(
+    'saga',
+    ['action', 'action', 'compensate', 'compensate', 'action'],
+    ['action', 'compensate'],
+  ),
+  'an empty compensation and the action after it do nothing': sequence(
+    'saga',
+    ['compensate', 'action', 'compensate'],
+    [],
+  ),
+  'an empty cancel and the try after it do nothing': sequence('tcc', ['cancel', 'try'], []),
+  'a try and its confirm take effect once': sequence(
+    'tcc',
+    ['try', 'confirm', 'try', 'confirm'],
+    ['try', 'confirm'],
+  ),
+  'an empty rollback and the action after it do nothing': sequence(
+    'workflow',
+    ['rollback', 'action'],
+    [],
+  ),
+
+  async 'concurrent repeats take effect once, and get one result'(s) {
+    const { send, effects } = await bank(s);
+    s.services.on('handler', instruct({ return: 'first' }), instruct({ return: 'second' }));
+    const responses = await Promise.all([1, 2, 3, 4].map(() => send('remember', 'action')));
+    expect(responses.map(({ body }) => JSON.parse(body) as unknown)).toEqual([
+      'first',
+      'first',
+      'first',
+      'first',
+    ]);
+    expect(await effects()).toEqual(['action']);
+  },
+
+  async 'branches that differ are apart'(s) {
+    const { send, effects } = await bank(s);
+    for (const id of ['charge', 'Charge', 'charge~2'])
+      await send('call', 'action', { branch_id: id });
+    expect(await effects()).toHaveLength(3);
+  },
+
+  async 'an error and a refusal leave nothing behind'(s) {
+    const { send, effects } = await bank(s);
+    s.services.on('handler', instruct({ throw: 'deadlock' }), instruct({ fail: 'no funds' }), OK);
+    expect(await send('call', 'action')).toMatchObject({ status: 500 });
+    expect(await send('call', 'action')).toMatchObject({ status: 409 });
+    expect(await send('call', 'compensate')).toMatchObject({ status: 200 });
+    expect(await effects()).toEqual([]);
+  },
+
+  async 'an action that must return a result is refused after its compensation'(s) {
+    const { send, effects } = await bank(s);
+    expect(await send('undo', 'compensate')).toMatchObject({ status: 200 });
+    expect(await send('remember', 'action')).toMatchObject({ status: 409 });
+    expect(await effects()).toEqual([]);
+  },
+
+  async "a workflow's compensation gets the stored result"(s) {
+    const { app, effects } = await bank(s);
+    s.services.on('handler', instruct({ return: { id: 'p1' } }), OK);
+    await app.deploy([
+      workflow([
+        s.call('charge', { url: app.url('remember'), compensate: { url: app.url('undo') } }),
+        FAIL,
+      ]),
+    ]);
+    await (await s.start(app)).failure();
+    expect(await effects()).toEqual(['action', 'compensate']);
+    expect(s.services.reports('handler')[1]).toMatchObject({ argument: { id: 'p1' } });
+  },
+
+  async 'a check-back that comes first keeps the local transaction from committing'(s) {
+    const { app, send, effects } = await bank(s);
+    const checkBack = () => send('check-back', 'msg', { trans_type: 'msg', branch_id: '00' });
+    expect(await checkBack()).toMatchObject({ status: 409 });
+    await app.problem('message', {
+      gid: s.gid,
+      checkBack: app.url('check-back'),
+      steps: [{ action: s.services.url('deliver'), payload: {} }],
+    });
+    expect(await checkBack()).toMatchObject({ status: 409 });
+    expect(await s.end()).toBe('failed');
+    expect(await effects()).toEqual([]);
+    expect(s.services.trace).toEqual([]);
+  },
+};

@@ -1,0 +1,37 @@
+import type { Case } from '../lib/stage.ts';
+import { BARRIERS } from './barriers.ts';
+import { CHILDREN } from './children.ts';
+import { CRASHES } from './crashes.ts';
+import { DEPLOYS } from './deploys.ts';
+import { FAILOVER } from './failover.ts';
+import { KEYS } from './keys.ts';
+import { PATTERNS } from './patterns.ts';
+import { REPLAY } from './replay.ts';
+import { RESPONSES } from './responses.ts';
+import { ROLLBACKS } from './rollbacks.ts';
+import { SIGNALS } from './signals.ts';
+import { SIGNATURES } from './signatures.ts';
+import { WORKFLOWS } from './workflows.ts';
+
+/** Those that wait for leases come first, so that the others run meanwhile. */
+const GROUPS = {
+  crashes: CRASHES,
+  failover: FAILOVER,
+  patterns: PATTERNS,
+  workflows: WORKFLOWS,
+  rollbacks: ROLLBACKS,
+  replay: REPLAY,
+  signals: SIGNALS,
+  children: CHILDREN,
+  deploys: DEPLOYS,
+  keys: KEYS,
+  signatures: SIGNATURES,
+  barriers: BARRIERS,
+  responses: RESPONSES,
+};
+
+export const CASES: ReadonlyMap<string, Case> = new Map(
+  Object.entries(GROUPS).flatMap(([group, cases]) =>
+    Object.entries(cases).map(([title, run]) => [`${group}: ${title}`, run] as const),
+  ),
+);

@@ -1,0 +1,309 @@
+// What the suite and a test service send each other. README.md says how a service is run.
+
+/** JSON, in which `{ "$": "name" }` or `{ "$": "name.field" }` stands for a variable. A missing one is null. */
+export type Expression = unknown;
+
+type Texts = Readonly<Record<string, string>>;
+
+// ---- Code: of a step, a compensation, a cleanup, a handler or a local transaction.
+
+/** Code POSTs this to its URL, with its branch in the query. It drops the request when it is cancelled. */
+export interface CodeReport {
+  /** A step's `argument`, a handler's payload, or the result that a compensation gets. */
+  readonly argument: unknown;
+  readonly attempt?: number;
+  readonly idempotencyKey?: string;
+}
+
+/** The response, which the code obeys. Without a field it returns null. */
+export interface Instruction {
+  readonly return?: unknown;
+  /** A business failure with this message. */
+  readonly fail?: string;
+  readonly ongoing?: string;
+  /** Any other error. */
+  readonly throw?: string;
+  /** It returns a value that JSON cannot represent. */
+  readonly unrecordable?: boolean;
+}
+
+// ---- Workflows
+
+export interface Definition {
+  readonly name: string;
+  /** The variable `input` has the input. Without a `return`, the result is null. */
+  readonly body: readonly Statement[];
+  /** `isText`: only strings are valid. */
+  readonly signals?: Readonly<Record<string, { repeatable?: boolean; isText?: boolean }>>;
+  readonly timeoutMs?: number;
+  readonly retryIntervalMs?: number;
+  readonly headers?: Texts;
+  readonly changedSteps?: readonly string[];
+}
+
+interface Awaited {
+  /** Its result becomes the variable of this name. */
+  readonly name: string;
+  /** A business failure is caught, and the variable is its `Problem`. */
+  readonly catch?: boolean;
+}
+
+interface Started extends Awaited {
+  /** The function goes on at once, and may `await` or `select` it later. */
+  readonly async?: boolean;
+}
+
+interface Attempted extends Started {
+  readonly url: string;
+  readonly retry?: { readonly maxAttempts?: number; readonly initialMs?: number };
+  readonly optional?: boolean;
+  readonly timeoutMs?: number;
+  readonly idempotency?: { readonly header?: string; readonly lifetimeMs?: number };
+}
+
+export type Refusal =
+  | number
+  | { readonly status: number; readonly path: `/${string}`; readonly values: readonly string[] };
+
+export interface FieldRule {
+  readonly path: `/${string}`;
+  readonly success: readonly string[];
+  readonly failure: readonly string[];
+}
+
+export interface CallStatement extends Attempted {
+  readonly do: 'call';
+  readonly payload?: Expression;
+  /** Whether the response is recorded and returned. */
+  readonly result?: boolean;
+  readonly method?: 'PUT';
+  readonly headers?: Texts;
+  readonly encoding?: 'form';
+  readonly refusedBy?: readonly Refusal[];
+  readonly field?: FieldRule;
+  readonly trustAnyPage?: boolean;
+  readonly compensate?: {
+    readonly url: string;
+    readonly payload?: Expression;
+    readonly inputs?: Readonly<Record<string, `/${string}`>>;
+  };
+}
+
+/** A call by the cluster, or code. */
+export interface Undo {
+  readonly url: string;
+  readonly isCode?: boolean;
+  readonly payload?: Expression;
+}
+
+export interface CodeStatement extends Attempted {
+  readonly do: 'code';
+  readonly argument?: Expression;
+  readonly compensate?: Undo;
+}
+
+export interface ChildStatement extends Started {
+  readonly do: 'child';
+  /** With `callback`, it is not among this app's workflows. */
+  readonly workflow: string;
+  readonly input?: Expression;
+  readonly gid?: string;
+  readonly callback?: string;
+  readonly optional?: boolean;
+}
+
+export type Step =
+  | CallStatement
+  | CodeStatement
+  | ChildStatement
+  /** With `after`, it sleeps until `ms` after that time, which a `now` has given. */
+  | (Started & { readonly do: 'sleep'; readonly ms: number; readonly after?: Expression })
+  /** The result is the signal's data, or the text `timed out`. `name` only names the variable. */
+  | (Started & {
+      readonly do: 'wait';
+      readonly signal: string;
+      readonly key?: string;
+      readonly timeoutMs?: number;
+    })
+  | (Awaited & {
+      readonly do: 'fanOut';
+      readonly workflow: string;
+      readonly items: readonly unknown[];
+      readonly concurrency: number;
+    });
+
+interface Branches {
+  readonly yes?: readonly Statement[];
+  readonly no?: readonly Statement[];
+}
+
+export type Statement =
+  | Step
+  | (Awaited & { readonly do: 'await' })
+  /** The variable gets the name of the first to end. */
+  | { readonly do: 'select'; readonly name: string; readonly of: readonly string[] }
+  /** `now` is in whole milliseconds. */
+  | { readonly do: 'now'; readonly name: string }
+  | { readonly do: 'random'; readonly name: string }
+  | { readonly do: 'commit' }
+  | (Undo & { readonly do: 'onRollback'; readonly name: string })
+  | (Branches & { readonly do: 'patched'; readonly id: string })
+  | (Branches & { readonly do: 'if'; readonly value: Expression; readonly equals: unknown })
+  | { readonly do: 'return'; readonly value: Expression }
+  | { readonly do: 'continueAsNew'; readonly value: Expression }
+  /** A business failure. */
+  | { readonly do: 'fail'; readonly message: string }
+  /** Any other error. */
+  | { readonly do: 'throw'; readonly message: string };
+
+// ---- Commands
+
+/** One client and one worker, whose workflows are strict. */
+export interface Deployment {
+  readonly endpoints: readonly string[];
+  readonly callback: string;
+  readonly workflows: readonly Definition[];
+  /** The URL of the handlers' code. */
+  readonly handlerUrl: string;
+  /** The deadline of a request to the cluster, with its retries. */
+  readonly totalTimeoutMs?: number;
+  /** PostgreSQL's URL. */
+  readonly database?: string;
+  /** Signs the calls that the program makes. */
+  readonly signingKeysFile?: string;
+  /** For the handlers and the callback. */
+  readonly signature?: {
+    readonly audience: string;
+    /** Absent: any. */
+    readonly callers?: readonly string[];
+    readonly keysFile: string;
+    readonly workerKeysFiles?: Texts;
+  };
+}
+
+interface Transaction {
+  readonly gid: string;
+  readonly waitResult?: boolean;
+  readonly headers?: Texts;
+  readonly name?: string;
+  readonly labels?: Texts;
+  readonly timeoutMs?: number;
+  readonly retryIntervalMs?: number;
+}
+
+export interface SagaStep {
+  readonly action: string;
+  readonly compensate: string;
+  readonly payload: unknown;
+  readonly name?: string;
+  /** The positions of the steps that it waits for. */
+  readonly after?: readonly number[];
+  readonly inputs?: Readonly<Record<string, { step: string; path: `/${string}` }>>;
+  /** Pointers into its own result. */
+  readonly compensateInputs?: Readonly<Record<string, `/${string}`>>;
+  readonly outcome?: { readonly success: readonly number[]; readonly failure: readonly number[] };
+  readonly idempotency?: { readonly header?: string };
+  readonly refusedBy?: readonly Refusal[];
+}
+
+export interface TccBranch {
+  readonly try: string;
+  readonly confirm: string;
+  readonly cancel: string;
+  readonly payload: unknown;
+}
+
+interface Addressed {
+  readonly workflow: string;
+  readonly gid: string;
+}
+
+export interface Commands {
+  /** Closes the app's earlier worker first. */
+  readonly deploy: Deployment;
+  /** Lets running attempts end, and removes the app. */
+  readonly close: object;
+  readonly verify: object;
+  /** With `callback` the client starts it, and otherwise the worker. */
+  readonly start: Addressed & { input: unknown; labels?: Texts; callback?: string };
+  /** This and the next three use the client's handle, or with `viaWorker` the worker's. */
+  readonly signal: Addressed & {
+    signal: string;
+    data: unknown;
+    key?: string;
+    id?: string;
+    viaWorker?: boolean;
+  };
+  readonly cancel: Addressed & { reason: string; viaWorker?: boolean };
+  /** Its value is a `Status`. */
+  readonly status: Addressed;
+  readonly result: Addressed;
+  /** The check before a deploy. Its value lists the gids with a finding. */
+  readonly replay: { workflows: readonly Definition[]; gids: readonly string[] };
+  /** With `run` it waits for the end, and its value is a `SagaEnd`. */
+  readonly saga: Transaction & {
+    steps: readonly SagaStep[];
+    concurrent?: boolean;
+    retryLimit?: number;
+    run?: boolean;
+  };
+  /** Its value lists the JSON of the tries' responses. */
+  readonly tcc: Transaction & {
+    branches: readonly TccBranch[];
+    /** The function goes on after a try's error. */
+    ignoresErrors?: boolean;
+    /** The function ends with a business failure. */
+    fail?: string;
+  };
+  readonly message: Transaction & {
+    steps: readonly { action: string; payload: unknown }[];
+    delayMs?: number;
+    /** The message follows a local transaction, which is as that of the handler `call`. */
+    checkBack?: string;
+  };
+}
+
+export interface Status {
+  readonly status: 'running' | 'aborting' | 'succeed' | 'failed';
+  readonly waitingFor: string;
+  readonly error: string;
+  readonly committed: readonly string[];
+  /** Counts from 1. */
+  readonly generation: number;
+}
+
+export interface SagaEnd {
+  readonly status: 'succeeded' | 'running' | 'rolling-back' | 'rolled-back' | 'stopped';
+  readonly refusal?: { readonly step: string; readonly status: number; readonly body: string };
+}
+
+/** An error, as the SDK's public API describes it. */
+export interface Problem {
+  readonly kind:
+    | 'workflowFailed'
+    | 'stepRefused'
+    | 'stepExhausted'
+    | 'failure'
+    | 'ongoing'
+    | 'gidTaken'
+    | 'notFound'
+    | 'refused'
+    | 'invalidRequest'
+    | 'unavailable'
+    | 'other';
+  readonly message: string;
+  readonly isOutcomeUnknown: boolean;
+  /** Of the first three kinds, where they apply. */
+  readonly step?: string | undefined;
+  readonly status?: number | undefined;
+  readonly body?: string;
+  readonly attempts?: number;
+  readonly cause?: 'failed' | 'refused' | 'exhausted' | 'cancelled' | 'timeout' | 'stopped';
+  readonly reason?: string;
+  readonly committed?: readonly string[];
+}
+
+export interface CommandResponse {
+  readonly value?: unknown;
+  readonly problem?: Problem;
+}

@@ -1,0 +1,81 @@
+// A program under test, behind a gateway whose address outlasts deploys and crashes.
+
+import { randomUUID } from 'node:crypto';
+import { expect } from 'vitest';
+import type { CommandResponse, Commands, Definition, Deployment, Problem } from '../language.ts';
+import { exchange, type Listener, listen, post } from './http.ts';
+import type { Service } from './service.ts';
+
+export type Route = 'callback' | 'plain' | 'call' | 'remember' | 'undo' | 'check-back';
+export type Settings = Omit<Deployment, 'callback' | 'workflows'>;
+
+export class App {
+  /** Where commands and calls go. After a change, deploy again. */
+  service: Service;
+  settings: Settings;
+  /** The gateway responds with 503. Commands still work. */
+  isUnreachable = false;
+  readonly #id = randomUUID();
+  #workflows: readonly Definition[] = [];
+  #gateway!: Listener;
+
+  private constructor(service: Service, settings: Settings) {
+    this.service = service;
+    this.settings = settings;
+  }
+
+  static async create(service: Service, settings: Settings): Promise<App> {
+    const app = new App(service, settings);
+    app.#gateway = await listen(async (request) =>
+      app.isUnreachable ? { status: 503 } : exchange(app.service.origin, request),
+    );
+    return app;
+  }
+
+  get origin(): string {
+    return this.#gateway.origin;
+  }
+
+  path(route: Route): string {
+    return `/apps/${this.#id}/${route}`;
+  }
+
+  url(route: Route): string {
+    return this.origin + this.path(route);
+  }
+
+  /** A new worker, which knows nothing of the runs of the last. Default: with the same workflows. */
+  async deploy(workflows = this.#workflows): Promise<void> {
+    this.#workflows = workflows;
+    await this.do('deploy', { ...this.settings, callback: this.url('callback'), workflows });
+  }
+
+  async try<Name extends keyof Commands>(
+    name: Name,
+    given: Commands[Name],
+    service = this.service,
+  ): Promise<CommandResponse> {
+    const { status, body } = await post(service.origin, `/commands/${this.#id}/${name}`, given);
+    if (status !== 200)
+      throw new Error(`the test service responded to ${name} with ${status}: ${body}`);
+    return JSON.parse(body) as CommandResponse;
+  }
+
+  /** Expects a success, and returns its value. */
+  async do<Name extends keyof Commands>(name: Name, given: Commands[Name]): Promise<unknown> {
+    const { value = null, problem } = await this.try(name, given);
+    expect(problem, `the problem of ${name}`).toBeUndefined();
+    return value;
+  }
+
+  /** Expects an error. */
+  async problem<Name extends keyof Commands>(name: Name, given: Commands[Name]): Promise<Problem> {
+    const response = await this.try(name, given);
+    expect(response, `the response to ${name}`).toHaveProperty('problem');
+    return response.problem!;
+  }
+
+  close(): void {
+    this.#gateway.close();
+  }
+}

@@ -1,0 +1,148 @@
+// One deployment: a client, a worker and the handlers.
+
+import pg from 'pg';
+import {
+  type Barrier,
+  type Branch,
+  branchHandler,
+  DtmClient,
+  type ExpressMiddleware,
+  expressMiddleware,
+  postgresBarrier,
+  type SignatureOptions,
+  type Worker,
+  type WorkflowHandle,
+} from '../../../src/client/index.ts';
+import type { Commands, Deployment, Status } from '../language.ts';
+import { runCode } from './code.ts';
+import { defined } from './defined.ts';
+import { type Workflows, workflowNamed, workflowsOf } from './interpreter.ts';
+import { message, saga, tcc } from './patterns.ts';
+
+type Handlers = {
+  readonly [Name in Exclude<keyof Commands, 'deploy' | 'close'>]: (
+    given: Commands[Name],
+  ) => Promise<unknown>;
+};
+
+function signatureOf(given: NonNullable<Deployment['signature']>): SignatureOptions {
+  const workers = Object.entries(given.workerKeysFiles ?? {}).map(
+    ([name, file]) => [name, { file }] as const,
+  );
+  return {
+    audience: given.audience,
+    callers: given.callers ?? 'any',
+    keys: { file: given.keysFile },
+    workerKeys: Object.fromEntries(workers),
+  };
+}
+
+export class App {
+  readonly routes: ExpressMiddleware;
+  readonly #handlerUrl: string;
+  readonly #client: DtmClient;
+  readonly #workflows: Workflows;
+  readonly #worker: Worker;
+  readonly #pool: pg.Pool;
+  readonly #barrier: Barrier<pg.PoolClient>;
+
+  readonly commands: Handlers = {
+    verify: () => this.#worker.verify(),
+    start: async ({ workflow: name, input, gid, labels, callback }) => {
+      const [workflow, options] = [workflowNamed(name, this.#workflows), defined({ gid, labels })];
+      if (callback === undefined) await this.#worker.start(workflow, input, options);
+      else await this.#client.startWorkflow(workflow, input, { ...options, callback });
+    },
+    signal: (given) =>
+      this.#handle(given).signal(
+        given.signal,
+        given.data,
+        defined({ key: given.key, id: given.id }),
+      ),
+    cancel: (given) => this.#handle(given).cancel(given.reason),
+    status: async (given): Promise<Status> => {
+      const {
+        status,
+        waitingFor = '',
+        error = '',
+        committed = [],
+        generation = 1,
+      } = await this.#handle(given).status();
+      return { status, waitingFor, error, committed, generation };
+    },
+    result: (given) => this.#handle(given).result(),
+    replay: async ({ workflows, gids }) => {
+      const report = await this.#client.replayWorkflows([...workflowsOf(workflows).values()], {
+        gids,
+      });
+      return report.findings.map(({ gid }) => gid);
+    },
+    saga: (given) => saga(this.#client, given),
+    tcc: (given) => tcc(this.#client, given),
+    message: (given) =>
+      message(this.#client, given, (branch) =>
+        this.#barrier.call(branch, this.#business(branch, null)),
+      ),
+  };
+
+  constructor(deployment: Deployment) {
+    const { endpoints, callback, totalTimeoutMs, signingKeysFile: file, signature } = deployment;
+    const signingKeys = file === undefined ? undefined : { file };
+    this.#handlerUrl = deployment.handlerUrl;
+    this.#client = new DtmClient(defined({ endpoints, totalTimeoutMs, signingKeys }));
+    this.#workflows = workflowsOf(deployment.workflows);
+    this.#worker = this.#client.worker({
+      callback,
+      workflows: [...this.#workflows.values()],
+      verifyCallback: false,
+      onError: (error, gid) => console.error(`${gid}: ${String(error)}`),
+    });
+    // It connects at its first use.
+    this.#pool = new pg.Pool({ connectionString: deployment.database });
+    const barrier = postgresBarrier<pg.PoolClient>(this.#pool);
+    this.#barrier = barrier;
+    const routes = {
+      '/callback': this.#worker,
+      '/plain': branchHandler((branch, payload) => runCode(this.#handlerUrl, branch, payload)),
+      '/call': branchHandler(async (branch, payload) => {
+        await barrier.call(branch, this.#business(branch, payload));
+      }),
+      '/remember': branchHandler((branch, payload) =>
+        barrier.remember(branch, this.#business(branch, payload)),
+      ),
+      '/undo': branchHandler(async (branch) => {
+        await barrier.undo(branch, (connection, result) =>
+          this.#business(branch, result)(connection),
+        );
+      }),
+      '/check-back': branchHandler((branch) => barrier.queryPrepared(branch)),
+    };
+    this.routes = expressMiddleware(routes, signature && { signature: signatureOf(signature) });
+  }
+
+  async close(): Promise<void> {
+    await this.#worker.close();
+    await this.#pool.end();
+  }
+
+  #handle({
+    workflow: name,
+    gid,
+    viaWorker,
+  }: Commands['status'] & { viaWorker?: boolean }): WorkflowHandle {
+    const workflow = workflowNamed(name, this.#workflows);
+    return viaWorker === true
+      ? this.#worker.handle(workflow, gid)
+      : this.#client.workflow(workflow, gid);
+  }
+
+  #business(branch: Branch, argument: unknown) {
+    return async (connection: pg.PoolClient): Promise<unknown> => {
+      await connection.query('INSERT INTO effect (gid, op) VALUES ($1, $2)', [
+        branch.gid,
+        branch.op,
+      ]);
+      return runCode(this.#handlerUrl, branch, argument);
+    };
+  }
+}

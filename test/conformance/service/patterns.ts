@@ -1,0 +1,84 @@
+// The commands that start sagas, TCCs and messages.
+
+import {
+  type Branch,
+  type DtmClient,
+  FailureError,
+  type Payload,
+} from '../../../src/client/index.ts';
+import type { Commands, SagaEnd } from '../language.ts';
+import { defined } from './defined.ts';
+
+const RUN_WAIT_MS = 120_000;
+
+function secondsOf(ms: number | undefined): number | undefined {
+  return ms === undefined ? undefined : ms / 1_000;
+}
+
+function optionsOf(given: Commands['saga' | 'tcc' | 'message']) {
+  const { gid, waitResult, name, labels, headers: branchHeaders } = given;
+  return defined({
+    gid,
+    waitResult,
+    name,
+    labels,
+    branchHeaders,
+    timeoutToFailSeconds: secondsOf(given.timeoutMs),
+    retryIntervalSeconds: secondsOf(given.retryIntervalMs),
+  });
+}
+
+export async function saga(
+  client: DtmClient,
+  given: Commands['saga'],
+): Promise<SagaEnd | undefined> {
+  const { concurrent, retryLimit } = given;
+  const built = client.saga({ ...optionsOf(given), ...defined({ concurrent, retryLimit }) });
+  for (const [at, { after, compensateInputs, payload, ...step }] of given.steps.entries()) {
+    const own = Object.entries(compensateInputs ?? {}).map(
+      ([field, path]) => [field, { path }] as const,
+    );
+    built.add({
+      ...step,
+      payload: payload as Payload,
+      ...(compensateInputs && { compensateInputs: Object.fromEntries(own) }),
+    });
+    if (after !== undefined) built.runAfter(at, after);
+  }
+  if (given.run === true) return (await built.run({ waitMs: RUN_WAIT_MS })) as SagaEnd;
+  await built.submit();
+  return undefined;
+}
+
+export function tcc(client: DtmClient, given: Commands['tcc']): Promise<unknown[]> {
+  return client.tcc(async (transaction) => {
+    const responses: unknown[] = [];
+    for (const branch of given.branches) {
+      try {
+        const reply = await transaction.callBranch({
+          ...branch,
+          payload: branch.payload as Payload,
+        });
+        responses.push(reply.json());
+      } catch (error) {
+        if (given.ignoresErrors !== true) throw error;
+      }
+    }
+    if (given.fail !== undefined) throw new FailureError(given.fail);
+    return responses;
+  }, optionsOf(given));
+}
+
+export async function message(
+  client: DtmClient,
+  given: Commands['message'],
+  local: (branch: Branch) => Promise<unknown>,
+): Promise<void> {
+  const built = client.msg({
+    ...optionsOf(given),
+    ...defined({ delaySeconds: secondsOf(given.delayMs) }),
+  });
+  for (const { action, payload } of given.steps) built.add({ action, payload: payload as Payload });
+  if (given.checkBack === undefined) await built.submit();
+  else await built.doAndSubmit(given.checkBack, local);
+}
