@@ -2,7 +2,7 @@
 
 import { expect } from 'vitest';
 import type { Statement } from '../language.ts';
-import { gate, instruct, json } from '../lib/participants.ts';
+import { instruct, json, OK, UNAVAILABLE } from '../lib/participants.ts';
 import { type Case, type Cases, FAIL, GO, returns, variable, workflow } from '../lib/stage.ts';
 
 const DAY_MS = 86_400_000;
@@ -51,23 +51,10 @@ export const REPLAY: Cases = {
   'a race that the second step has won': race('right', 'left'),
 
   async 'a workflow succeeds only when the loser of a race has ended'(s) {
-    const { held, open } = gate();
-    s.services.on('slow', held);
-    const run = await s.run([
-      s.call('slow', { async: true }),
-      s.call('fast', { async: true }),
-      { do: 'select', name: 'first', of: ['slow', 'fast'] },
-      returns('first'),
-    ]);
-    await Promise.all([s.services.called('slow'), s.services.called('fast')]);
-    await run.until(
-      'has only the slow step left',
-      ({ waitingFor }) => !waitingFor.includes('fast'),
-    );
-    open({ status: 503 });
-    await s.services.called('slow', 2);
-    s.services.on('slow', json({}));
+    s.services.on('slow', () => s.services.called('announce').then(() => UNAVAILABLE), OK);
+    const run = await s.run([s.call('slow', { async: true, retry: { initialMs: 500 } }), s.call('fast', { async: true }), { do: 'select', name: 'first', of: ['slow', 'fast'] }, s.call('announce'), returns('first')]);
     expect(await run.result()).toBe('fast');
+    expect(s.services.to('slow')).toHaveLength(2);
   },
 
   async 'a timer that beats a running step wins the replay too'(s) {

@@ -29,7 +29,7 @@ function raceWhileDown(first: 'go' | 'timer'): Case {
         { signals: { end: {} } },
       ),
     );
-    await run.evict();
+    await run.evict('');
     run.app.isUnreachable = true;
     if (first === 'go') await run.signal();
     await s.node.skip(2 * HOUR_MS);
@@ -133,7 +133,7 @@ export const SIGNALS: Cases = {
         { signals: { stop: {} } },
       ),
     );
-    await run.evict();
+    await run.evict('');
     run.app.isUnreachable = true;
     await run.signal('stop');
     await run.signal('go');

@@ -26,7 +26,7 @@ export class DevNode {
   static async start(folder: string, flags: readonly string[]): Promise<DevNode> {
     const [http = 0, grpc = 0, peer = 0] = await freePorts(3);
     const args = [
-      join(ROOT, 'dist/server/main.js'),
+      join(ROOT, 'dist/server/assent-node.cjs'),
       '--dev',
       `--node.dataDir=${mkdtempSync(join(folder, 'node-'))}`,
       `--listen.httpPort=${http}`,

@@ -90,7 +90,7 @@ export class Stage {
     try {
       await Promise.race([run(stage), hung]);
     } catch (error) {
-      if (error instanceof Error) error.message += stage.#evidence();
+      if (error instanceof Error) error.message += await stage.#evidence();
       throw error;
     } finally {
       clearTimeout(timer);
@@ -238,12 +238,14 @@ export class Stage {
     return listener.origin;
   }
 
-  #evidence(): string {
+  async #evidence(): Promise<string> {
     const { service } = this.sdk;
     const shared = service.hasEnded
       ? service.log
       : service.log.filter((line) => line.includes(this.gid));
     const lines = [...shared, ...this.#processes.flatMap(({ log }) => log)].slice(-30);
-    return [`\ncalls: ${this.services.trace.slice(0, 100).join(' ')}`, ...lines].join('\n');
+    const target = `/api/dtmsvr/queryWorkflow?gid=${this.gid}`;
+    const view = await exchange(this.node.origin, { method: 'GET', target }).then(({ body }) => body.slice(0, 1_000), String);
+    return [`\nworkflow: ${view}`, `calls: ${this.services.trace.slice(0, 100).join(' ')}`, ...lines].join('\n');
   }
 }

@@ -31,7 +31,7 @@ const server = express()
   .use('/apps/:app', (request, response, next) => {
     const app = apps.get(request.params.app);
     if (app === undefined) next();
-    else app.routes(request, response, next);
+    else app.routes[0](request, response, next);
   })
   .listen(0, '127.0.0.1', () => console.log(`listening ${(server.address() as AddressInfo).port}`));
 
