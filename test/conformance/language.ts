@@ -196,8 +196,8 @@ export interface SagaStep {
   readonly compensate: string;
   readonly payload: unknown;
   readonly name?: string;
-  /** The positions of the steps that it waits for. */
-  readonly after?: readonly number[];
+  /** The names of the earlier steps that it waits for. */
+  readonly after?: readonly string[];
   readonly inputs?: Readonly<Record<string, { step: string; path: `/${string}` }>>;
   /** Pointers into its own result. */
   readonly compensateInputs?: Readonly<Record<string, `/${string}`>>;

@@ -186,7 +186,7 @@ export const SIGNALS: Cases = {
     const run = await s.run(
       workflow(
         [
-          { do: 'wait', name: 'a', signal: 'plan', async: true },
+          { do: 'wait', name: 'a', signal: 'plan', timeoutMs: HOUR_MS, async: true },
           { do: 'sleep', name: 'timer', ms: 1, async: true },
           { do: 'select', name: 'first', of: ['a', 'timer'] },
           plan('b'),

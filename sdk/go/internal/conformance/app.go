@@ -1,0 +1,142 @@
+package main
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"net/http"
+
+	_ "github.com/jackc/pgx/v5/stdlib"
+
+	"assent.example/assent"
+	"assent.example/assent/barrier"
+	"assent.example/assent/signature"
+	"assent.example/assent/workflow"
+)
+
+// An app is one deployment: a client, a worker and the handlers.
+type app struct {
+	handlerURL string
+	client     *assent.Client
+	program    *program
+	worker     *workflow.Worker
+	db         *sql.DB
+	barrier    *barrier.Barrier[*sql.Tx]
+	routes     http.Handler
+}
+
+func newApp(d deployment) (a *app, err error) {
+	a = &app{handlerURL: d.HandlerURL, program: programOf(d.Workflows)}
+	options := assent.Options{Endpoints: d.Endpoints, TotalTimeout: d.TotalTimeoutMs.duration()}
+	if d.SigningKeysFile != "" {
+		options.SigningKeys = assent.SecretFile(d.SigningKeysFile)
+	}
+	if a.client, err = assent.NewClient(options); err != nil {
+		return nil, err
+	}
+	a.worker, err = workflow.NewWorker(a.client, workflow.WorkerOptions{Callback: d.Callback, Workflows: a.program.all, SkipVerify: true})
+	if err != nil {
+		return nil, err
+	}
+	// It connects at its first use.
+	if a.db, err = sql.Open("pgx", d.Database); err != nil {
+		return nil, err
+	}
+	a.barrier = barrier.Postgres(a.db)
+	a.routes = a.handlers()
+	if s := d.Signature; s != nil {
+		workerKeys := map[string]signature.Keys{}
+		for name, file := range s.WorkerKeysFiles {
+			workerKeys[name] = signature.Keys{Secret: assent.SecretFile(file)}
+		}
+		verifier, err := signature.NewVerifier(signature.Options{
+			Keys: signature.Keys{Secret: assent.SecretFile(s.KeysFile)}, WorkerKeys: workerKeys,
+			Audience: []string{s.Audience}, Callers: s.Callers, AnyCaller: s.Callers == nil,
+		})
+		if err != nil {
+			return nil, err
+		}
+		a.routes = verifier.Middleware(a.routes)
+	}
+	return a, nil
+}
+
+func (a *app) close(ctx context.Context) error {
+	return errors.Join(a.worker.Shutdown(ctx), a.db.Close())
+}
+
+func (a *app) handlers() http.Handler {
+	mux := http.NewServeMux()
+	mux.Handle("/apps/{app}/callback", a.worker)
+	mux.Handle("/apps/{app}/plain", assent.Handler(func(ctx context.Context, payload any) (any, error) {
+		return runCode(ctx, a.handlerURL, payload)
+	}))
+	mux.Handle("/apps/{app}/call", assent.VoidHandler(a.guarded))
+	mux.Handle("/apps/{app}/remember", assent.Handler(func(ctx context.Context, payload any) (any, error) {
+		return barrier.Remember(ctx, a.barrier, func(tx *sql.Tx) (any, error) { return a.business(ctx, tx, payload) })
+	}))
+	mux.Handle("/apps/{app}/undo", assent.VoidHandler(func(ctx context.Context, _ any) error {
+		return barrier.Undo(ctx, a.barrier, func(tx *sql.Tx, result any) error {
+			_, err := a.business(ctx, tx, result)
+			return err
+		})
+	}))
+	mux.Handle("/apps/{app}/check-back", a.barrier.CheckBackHandler())
+	return mux
+}
+
+func (a *app) guarded(ctx context.Context, argument any) error {
+	return a.barrier.Call(ctx, func(tx *sql.Tx) error {
+		_, err := a.business(ctx, tx, argument)
+		return err
+	})
+}
+
+func (a *app) business(ctx context.Context, tx *sql.Tx, argument any) (any, error) {
+	branch, _ := assent.BranchFrom(ctx)
+	if _, err := tx.ExecContext(ctx, "INSERT INTO effect (gid, op) VALUES ($1, $2)", branch.GID, branch.Op); err != nil {
+		return nil, err
+	}
+	return runCode(ctx, a.handlerURL, argument)
+}
+
+func (a *app) execute(ctx context.Context, name string, c command) (any, error) {
+	host := workflow.Remote(a.client)
+	if c.ViaWorker || (name == "start" && c.Callback == "") {
+		host = a.worker
+	}
+	w := a.program.named(c.Workflow)
+	handle := w.Handle(host, c.GID)
+	switch name {
+	case "verify":
+		return nil, a.worker.Verify(ctx)
+	case "start":
+		_, err := w.Start(ctx, host, c.GID, c.Input, workflow.Labels(c.Labels), when(c.Callback != "", workflow.Callback(c.Callback)))
+		return nil, err
+	case "signal":
+		signal := signalOf[any](a.program.definitions[c.Workflow], c.Signal, c.Key)
+		return nil, signal.Send(ctx, handle, c.Data, when(c.ID != "", workflow.SignalID(c.ID)))
+	case "cancel":
+		return nil, handle.Cancel(ctx, c.Reason)
+	case "status":
+		s, err := handle.Status(ctx)
+		return object{"status": s.State, "waitingFor": s.WaitingFor, "error": s.Error, "committed": list(s.Committed), "generation": s.Generation}, err
+	case "result":
+		return handle.Result(ctx)
+	case "replay":
+		report, err := workflow.Replay(ctx, a.client, workflow.ReplayOptions{Workflows: programOf(c.Workflows).all, GIDs: c.GIDs})
+		gids := []string{}
+		for _, finding := range report.Findings {
+			gids = append(gids, finding.GID)
+		}
+		return gids, err
+	case "saga":
+		return a.saga(ctx, c)
+	case "tcc":
+		return a.tcc(ctx, c)
+	case "message":
+		return nil, a.message(ctx, c)
+	}
+	return nil, fmt.Errorf("unknown command %s", name)
+}

@@ -1,0 +1,137 @@
+package main
+
+// The suite's JSON. test/conformance/language.ts says what the fields mean.
+
+import (
+	"encoding/json"
+	"time"
+)
+
+type millis int64
+
+func (ms millis) duration() time.Duration { return time.Duration(ms) * time.Millisecond }
+
+type definition struct {
+	Name            string
+	Body            []statement
+	Signals         map[string]struct{ Repeatable, IsText bool }
+	TimeoutMs       millis
+	RetryIntervalMs millis
+	Headers         map[string]string
+	ChangedSteps    []string
+}
+
+// A statement has the fields of all kinds.
+type statement struct {
+	Do, Name     string
+	Catch, Async bool
+
+	target
+	Retry struct {
+		MaxAttempts int
+		InitialMs   millis
+	}
+	Optional    bool
+	TimeoutMs   millis
+	Idempotency *idempotency
+	Compensate  *target
+	Argument    any
+
+	Result, TrustAnyPage bool
+	Method, Encoding     string
+	Headers              map[string]string
+	RefusedBy            []refusal
+	Field                *struct {
+		Path             string
+		Success, Failure []any
+	}
+
+	Workflow, GID, Callback string
+	Input                   any
+	Items                   []any
+	Concurrency             int
+
+	Ms          millis
+	After       any
+	Signal, Key string
+	Of          []string
+
+	ID, Message   string
+	Value, Equals any
+	Yes, No       []statement
+}
+
+type target struct {
+	URL     string
+	IsCode  bool
+	Payload any
+	Inputs  map[string]string
+}
+
+type idempotency struct {
+	Header     string
+	LifetimeMs millis
+}
+
+type refusal struct {
+	Status int
+	Path   string
+	Values []any
+}
+
+func (r *refusal) UnmarshalJSON(data []byte) error {
+	if json.Unmarshal(data, &r.Status) == nil {
+		return nil
+	}
+	type fields refusal
+	return json.Unmarshal(data, (*fields)(r))
+}
+
+type deployment struct {
+	Endpoints                                       []string
+	Callback, HandlerURL, Database, SigningKeysFile string
+	Workflows                                       []definition
+	TotalTimeoutMs                                  millis
+	Signature                                       *struct {
+		Audience, KeysFile string
+		Callers            []string
+		WorkerKeysFiles    map[string]string
+	}
+}
+
+// A command has the fields of all kinds.
+type command struct {
+	deployment
+	GID, Workflow string
+	GIDs          []string
+
+	Input, Data             any
+	Signal, Key, ID, Reason string
+	ViaWorker               bool
+
+	Name                                       string
+	Labels, Headers                            map[string]string
+	TimeoutMs, RetryIntervalMs, DelayMs        millis
+	WaitResult, Concurrent, Run, IgnoresErrors bool
+	RetryLimit                                 int
+	Fail, CheckBack                            string
+	Steps                                      []step
+	Branches                                   []struct {
+		Try, Confirm, Cancel string
+		Payload              any
+	}
+}
+
+type step struct {
+	Name, Action, Compensate string
+	Payload                  any
+	After                    []string
+	Inputs                   map[string]struct{ Step, Path string }
+	CompensateInputs         map[string]string
+	Outcome                  *struct{ Success, Failure []int }
+	Idempotency              *idempotency
+	RefusedBy                []refusal
+}
+
+// An object is JSON for the suite.
+type object = map[string]any

@@ -1,0 +1,88 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+
+	"assent.example/assent"
+)
+
+func (c command) txOptions() assent.TxOptions {
+	return assent.TxOptions{
+		Name: c.Name, Labels: c.Labels, Headers: c.Headers, WaitResult: c.WaitResult, RetryLimit: c.RetryLimit,
+		Timeout: c.TimeoutMs.duration(), RetryInterval: c.RetryIntervalMs.duration(),
+	}
+}
+
+func (s step) ofSaga() assent.SagaStep {
+	built := assent.SagaStep{
+		Name: s.Name, Action: s.Action, Compensate: s.Compensate, Payload: s.Payload, After: s.After,
+		Inputs: map[string]assent.Input{}, CompensateInputs: map[string]assent.Input{},
+	}
+	for field, input := range s.Inputs {
+		built.Inputs[field] = input
+	}
+	for field, path := range s.CompensateInputs {
+		built.CompensateInputs[field] = assent.Input{Path: path}
+	}
+	if s.Outcome != nil {
+		built.Outcome = &assent.Outcome{Success: s.Outcome.Success, Failure: s.Outcome.Failure}
+	}
+	if s.Idempotency != nil {
+		built.Idempotency = &assent.Idempotency{Header: s.Idempotency.Header}
+		for _, r := range s.RefusedBy {
+			built.Idempotency.RefusedBy = append(built.Idempotency.RefusedBy, assent.Refusal{Status: r.Status, Path: r.Path, Values: r.Values})
+		}
+	}
+	return built
+}
+
+func (a *app) saga(ctx context.Context, c command) (any, error) {
+	saga := assent.Saga{Concurrent: c.Concurrent, Options: c.txOptions()}
+	for _, s := range c.Steps {
+		saga.Steps = append(saga.Steps, s.ofSaga())
+	}
+	if !c.Run {
+		return nil, a.client.SubmitSaga(ctx, c.GID, saga)
+	}
+	err := a.client.RunSaga(ctx, c.GID, saga)
+	var end *assent.Error
+	if !errors.Is(err, assent.ErrRolledBack) || !errors.As(err, &end) {
+		return object{"status": "succeeded"}, err
+	}
+	rolledBack := object{"status": "rolled-back"}
+	if refused := end.Transaction.Refusal(); refused != nil {
+		rolledBack["refusal"] = object{"step": refused.Name, "status": refused.ResponseStatus, "body": refused.ResponseBody}
+	}
+	return rolledBack, nil
+}
+
+func (a *app) tcc(ctx context.Context, c command) (any, error) {
+	var responses []json.RawMessage
+	err := a.client.RunTCC(ctx, c.GID, c.txOptions(), func(ctx context.Context, tcc *assent.TCC) error {
+		for _, branch := range c.Branches {
+			var response json.RawMessage
+			if err := tcc.Try(ctx, branch, &response); err != nil && !c.IgnoresErrors {
+				return err
+			}
+			responses = append(responses, response)
+		}
+		if c.Fail != "" {
+			return assent.Fail("%s", c.Fail)
+		}
+		return nil
+	})
+	return responses, err
+}
+
+func (a *app) message(ctx context.Context, c command) error {
+	msg := assent.Msg{Delay: c.DelayMs.duration(), CheckBack: c.CheckBack, Options: c.txOptions()}
+	for _, s := range c.Steps {
+		msg.Steps = append(msg.Steps, assent.MsgStep{Action: s.Action, Payload: s.Payload})
+	}
+	if c.CheckBack == "" {
+		return a.client.SubmitMsg(ctx, c.GID, msg)
+	}
+	return a.client.DoAndSubmit(ctx, c.GID, msg, func(ctx context.Context) error { return a.guarded(ctx, nil) })
+}
