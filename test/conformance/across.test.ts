@@ -106,8 +106,7 @@ const CASES: Readonly<Record<string, (s: Stage, other: Service) => Promise<void>
     run.app.service = other;
     await run.app.deploy();
     await run.signal();
-    const stopped = run.stuck(/./).then(({ error }) => error, () => run.result());
-    expect([await stopped]).toEqual(s.services.payloads('report'));
+    expect([await run.smoothResult()]).toEqual(s.services.payloads('report'));
     expect(s.services.trace).toEqual(['charge', 'wallet', 'pack', 'report', 'undo-wallet']);
   },
 

@@ -114,7 +114,7 @@ export const CRASHES: Cases = {
     ]);
     await s.services.called('charge');
     const frozen = run.app.service;
-    frozen.freeze();
+    await frozen.freeze();
     await replace(s, run.app);
     expect(await run.result()).toBe('second');
     open(instruct({ return: 'first' }));
@@ -132,7 +132,7 @@ export const CRASHES: Cases = {
       const response = await forward();
       if (isFirst && text.includes('undo-charge')) {
         isFirst = false;
-        frozen.freeze();
+        await frozen.freeze();
         seen.open();
       }
       return response;

@@ -23,7 +23,7 @@ function race(winner: string, loser: string): Case {
     ]);
     await run.evict();
     await run.signal();
-    expect(await run.result()).toBe(winner);
+    expect(await run.smoothResult()).toBe(winner);
     expect(s.services.payloads('announce')).toEqual([[winner]]);
     expect(s.services.trace.toSorted()).toEqual(['announce', 'left', 'right']);
   };

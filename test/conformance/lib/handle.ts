@@ -38,6 +38,16 @@ export class Handle {
     return this.app.do('result', this.address);
   }
 
+  /** As `result`, for a workflow that has no error on its way. It fails at once if there is one. */
+  async smoothResult(): Promise<unknown> {
+    await this.#stage.until(async () => {
+      const { status, error } = await this.status();
+      if (error !== '') expect.fail(`the workflow is stuck: ${error}`);
+      return status === 'succeed' || status === 'failed' ? status : undefined;
+    });
+    return this.result();
+  }
+
   async failure(): Promise<Problem> {
     const problem = await this.app.problem('result', this.address);
     expect(problem).toMatchObject({ kind: 'workflowFailed' });

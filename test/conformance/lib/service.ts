@@ -2,7 +2,10 @@
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { readdirSync, readFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
+import { until } from '../../helpers/local-cluster.ts';
+import { pidOf } from '../../helpers/processes.ts';
 
 export type Command = readonly [program: string, ...args: string[]];
 
@@ -38,8 +41,12 @@ export class Service {
     return this.#child.exitCode !== null || this.#child.signalCode !== null;
   }
 
-  freeze(): void {
+  /** A signal takes a moment to stop all threads. */
+  async freeze(): Promise<void> {
     this.#child.kill('SIGSTOP');
+    const threads = `/proc/${pidOf(this.#child)}/task`;
+    const isStopped = (id: string) => readFileSync(`${threads}/${id}/stat`, 'utf8').includes(') T ');
+    await until('the service is frozen', 60_000, async () => readdirSync(threads).every(isStopped) || undefined);
   }
 
   thaw(): void {

@@ -70,7 +70,7 @@ func (a *app) handlers() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("/apps/{app}/callback", a.worker)
 	mux.Handle("/apps/{app}/plain", assent.Handler(func(ctx context.Context, payload any) (any, error) {
-		return runCode(ctx, a.handlerURL, payload)
+		return runCode(ctx, a.handlerURL, object{"argument": payload})
 	}))
 	mux.Handle("/apps/{app}/call", assent.VoidHandler(a.guarded))
 	mux.Handle("/apps/{app}/remember", assent.Handler(func(ctx context.Context, payload any) (any, error) {
@@ -98,7 +98,7 @@ func (a *app) business(ctx context.Context, tx *sql.Tx, argument any) (any, erro
 	if _, err := tx.ExecContext(ctx, "INSERT INTO effect (gid, op) VALUES ($1, $2)", branch.GID, branch.Op); err != nil {
 		return nil, err
 	}
-	return runCode(ctx, a.handlerURL, argument)
+	return runCode(ctx, a.handlerURL, object{"argument": argument})
 }
 
 func (a *app) execute(ctx context.Context, name string, c command) (any, error) {

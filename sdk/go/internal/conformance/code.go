@@ -15,17 +15,10 @@ import (
 )
 
 // runCode reports its call to the suite, and does what the response says.
-func runCode(ctx context.Context, address string, argument any) (any, error) {
+func runCode(ctx context.Context, address string, report object) (any, error) {
 	branch, ok := assent.BranchFrom(ctx)
 	if !ok {
 		return nil, errors.New("the context has no branch")
-	}
-	report := object{"argument": argument}
-	if attempt := workflow.Attempt(ctx); attempt > 0 {
-		report["attempt"] = attempt
-	}
-	if key := workflow.IdempotencyKey(ctx); key != "" {
-		report["idempotencyKey"] = key
 	}
 	body, err := json.Marshal(report)
 	if err != nil {
@@ -59,4 +52,13 @@ func runCode(ctx context.Context, address string, argument any) (any, error) {
 		return math.NaN(), nil
 	}
 	return instruction.Return, nil
+}
+
+// runAttempt is runCode for a step, a compensation or a cleanup.
+func runAttempt(ctx context.Context, address string, argument any, hasKey bool) (any, error) {
+	report := object{"argument": argument, "attempt": workflow.Attempt(ctx)}
+	if hasKey {
+		report["idempotencyKey"] = workflow.IdempotencyKey(ctx)
+	}
+	return runCode(ctx, address, report)
 }

@@ -175,7 +175,7 @@ func (in *interpreter) start(s statement) future {
 		return erased(workflow.CallAsync[workflow.Void](flow, s.Name, s.URL, in.value(s.Payload), in.stepOptions(s)...))
 	case "code":
 		argument := in.value(s.Argument)
-		code := func(ctx context.Context) (any, error) { return runCode(ctx, s.URL, argument) }
+		code := func(ctx context.Context) (any, error) { return runAttempt(ctx, s.URL, argument, s.Idempotency != nil) }
 		return erased(workflow.StepAsync(flow, s.Name, code, in.stepOptions(s)...))
 	case "sleep":
 		if after, ok := in.value(s.After).(int64); ok {
@@ -218,7 +218,7 @@ func (in *interpreter) stepOptions(s statement) []workflow.Option {
 		return options
 	case undo.IsCode:
 		return append(options, workflow.CompensateResult(func(ctx context.Context, result *any) error {
-			_, err := runCode(ctx, undo.URL, result)
+			_, err := runAttempt(ctx, undo.URL, result, s.Idempotency != nil)
 			return err
 		}))
 	default:
@@ -232,7 +232,7 @@ func (in *interpreter) onRollback(s statement) {
 		return
 	}
 	in.flow.OnRollback(s.Name, func(ctx context.Context) error {
-		_, err := runCode(ctx, s.URL, nil)
+		_, err := runAttempt(ctx, s.URL, nil, false)
 		return err
 	})
 }

@@ -1,0 +1,111 @@
+// Mistakes that the author of an SDK could make, each with a case that must catch it.
+
+import type { Edit } from './lib/sdks.ts';
+
+export interface Bug extends Edit {
+  readonly what: string;
+  readonly caughtBy: string;
+  /** Of the case's failure, so that a service that is simply broken does not count. */
+  readonly symptom: RegExp;
+}
+
+const CLIENT = 'src/client';
+
+export const BUGS: readonly Bug[] = [
+  {
+    what: 'a replay delivers results in the order of their steps',
+    file: `${CLIENT}/durable/journal.ts`,
+    from: 'this.undelivered.push(row);',
+    to: 'this.undelivered.push(row); const names = [...this.recorded.keys()]; this.undelivered.sort((a, b) => names.indexOf(a.name) - names.indexOf(b.name));',
+    caughtBy: 'replay: a race that the second step has won',
+    symptom: /another method, path, payload/,
+  },
+  {
+    what: 'a replay draws new random numbers',
+    file: `${CLIENT}/durable/replay-clock.ts`,
+    from: 'return hash.digest().readUIntBE(0, RANDOM_BYTES) / 2 ** (8 * RANDOM_BYTES);',
+    to: 'return Math.random();',
+    caughtBy: 'replay: the time and random numbers are the same in a replay',
+    symptom: /argument/,
+  },
+  {
+    what: "a later run's steps have the branch ids of the first",
+    file: `${CLIENT}/durable/run.ts`,
+    from: 'attempt(context, { gid, branchId, waitedMs',
+    to: 'attempt(context, { gid, branchId: task.name, waitedMs',
+    caughtBy: 'replay: continue-as-new commits, frees the names, and gives branches the number of the run',
+    symptom: /charge charge/,
+  },
+  {
+    what: 'a run sends no heartbeats',
+    file: `${CLIENT}/durable/run.ts`,
+    from: 'const HEARTBEATS_PER_LEASE = 6;',
+    to: 'const HEARTBEATS_PER_LEASE = 0.001;',
+    caughtBy: 'crashes: heartbeats keep the lease under a step that outlasts it',
+    symptom: /calls: slow slow/,
+  },
+  {
+    what: 'a strict workflow runs an inserted step',
+    file: `${CLIENT}/durable/changes.ts`,
+    from: 'if (next === undefined || isWaived(workflow, name)) return undefined;',
+    to: 'if (next?.name !== name) return undefined;',
+    caughtBy: 'deploys: an inserted step stops it',
+    symptom: /calls: reserve charge check/,
+  },
+  {
+    what: 'a repeatable signal gets no id, so a retry sends it twice',
+    file: `${CLIENT}/durable/handle.ts`,
+    from: 'id: options.id ?? newId()',
+    to: 'id: options.id',
+    caughtBy: 'failover: a workflow runs once when the first response to every request is lost',
+    symptom: /'basic', 'basic'/,
+  },
+  {
+    what: 'only the last attempt decides whether a request may have taken effect',
+    file: `${CLIENT}/coordinator/failover.ts`,
+    from: "if (error.outcome === 'unknown') outcome = 'unknown';",
+    to: 'outcome = error.outcome;',
+    caughtBy: 'failover: a request whose response is lost has an unknown outcome, whatever comes after',
+    symptom: /unavailable/,
+  },
+  {
+    what: "a provider's 409 for a key in use is taken for a refusal",
+    file: `${CLIENT}/durable/response.ts`,
+    from: 'if (refusedBy.some((one) => refuses(',
+    to: 'if (status === 409 || refusedBy.some((one) => refuses(',
+    caughtBy: 'responses: a call with a key that gets 409 is repeated',
+    symptom: /'is refused' to be 'is repeated'/,
+  },
+  {
+    what: 'a repeat gets a new idempotency key',
+    file: `${CLIENT}/durable/attempt.ts`,
+    from: 'const sent = Object.fromEntries(headers.values());',
+    to: 'const sent = { ...Object.fromEntries(headers.values()), [header]: crypto.randomUUID() };',
+    caughtBy: 'keys: a repeat has the same key and request, and no branch in its query',
+    symptom: /'id_3' to be 'id_1'/,
+  },
+  {
+    what: "a signature's digest of the body is not checked",
+    file: `${CLIENT}/signature/token.ts`,
+    from: 'bodyDigest(body) === claims.body_sha256',
+    to: "claims.body_sha256 !== ''",
+    caughtBy: 'signatures: another body is rejected',
+    symptom: /200 to be 401/,
+  },
+  {
+    what: 'a barrier does not know that a rollback undoes an action',
+    file: `${CLIENT}/barrier/rules.ts`,
+    from: "    case 'rollback':\n",
+    to: '',
+    caughtBy: 'barriers: an empty rollback and the action after it do nothing',
+    symptom: /'rollback', 'action'/,
+  },
+  {
+    what: 'a TCC is confirmed after a failed try that its function has caught',
+    file: `${CLIENT}/tcc.ts`,
+    from: 'mustSucceed: true',
+    to: 'mustSucceed: false',
+    caughtBy: 'patterns: a TCC is cancelled although its function ignores a failed try',
+    symptom: /the response to tcc/,
+  },
+];
