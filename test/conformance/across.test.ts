@@ -10,20 +10,34 @@ import { FAIL, GO, returns, Stage, variable, workflow } from './lib/stage.ts';
 import { type Sdk, World } from './lib/world.ts';
 
 /** The two write these differently, unless they take care. */
-const VALUE = { z: 1e21, é: '<a> & \u2028 😀', '😀': [0.1, 1e-7, null], '\uff5e': 2, 10: true, 9: false };
+const VALUE = {
+  z: 1e21,
+  é: '<a> & \u2028 😀',
+  '😀': [0.1, 1e-7, null],
+  '\uff5e': 2,
+  10: true,
+  9: false,
+};
 
 const world = new World();
 const sdks = new Map<string, Sdk>();
 
 beforeAll(async () => {
-  for (const name of ['typescript', 'go']) sdks.set(name, await world.sdk(await commandOf(name, world.folder)));
+  for (const name of ['typescript', 'go'])
+    sdks.set(name, await world.sdk(await commandOf(name, world.folder)));
 });
 afterAll(() => world.close());
 
 /** The child runs in the other SDK. */
 async function shipping(s: Stage, other: Service, body: readonly Statement[]) {
   const app = await s.app([workflow(body, { name: 'shipping' })], {}, other);
-  const child: ChildStatement = { do: 'child', name: 'ship', workflow: 'shipping', input: VALUE, callback: app.url('callback') };
+  const child: ChildStatement = {
+    do: 'child',
+    name: 'ship',
+    workflow: 'shipping',
+    input: VALUE,
+    callback: app.url('callback'),
+  };
   return { child, handle: s.handle(app, `${s.gid}~ship`, 'shipping') };
 }
 
@@ -42,7 +56,11 @@ const CASES: Readonly<Record<string, (s: Stage, other: Service) => Promise<void>
     s.services.on('label', REFUSE);
     const { child } = await shipping(s, other, [s.code('pack'), s.call('label')]);
     const run = await s.run([{ ...child, catch: true }, s.code('fallback'), returns('ship')]);
-    expect(await run.result()).toMatchObject({ kind: 'workflowFailed', cause: 'refused', step: 'label' });
+    expect(await run.result()).toMatchObject({
+      kind: 'workflowFailed',
+      cause: 'refused',
+      step: 'label',
+    });
     expect(s.services.trace).toEqual(['pack', 'label', 'undo-label', 'undo-pack', 'fallback']);
   },
 
@@ -58,7 +76,14 @@ const CASES: Readonly<Record<string, (s: Stage, other: Service) => Promise<void>
     const { child, handle } = await shipping(s, other, [s.code('pack')]);
     await (await s.run([s.code('reserve'), child, s.code('charge'), FAIL])).failure();
     await handle.failure();
-    expect(s.services.trace).toEqual(['reserve', 'pack', 'charge', 'undo-charge', 'undo-pack', 'undo-reserve']);
+    expect(s.services.trace).toEqual([
+      'reserve',
+      'pack',
+      'charge',
+      'undo-charge',
+      'undo-pack',
+      'undo-reserve',
+    ]);
     expect(s.services.reports('undo-pack')).toMatchObject([{ argument: 'box-1' }]);
   },
 
@@ -74,10 +99,23 @@ const CASES: Readonly<Record<string, (s: Stage, other: Service) => Promise<void>
 
   async 'signals arrive, and a start or signal that both send counts once'(s, other) {
     const plan = (name: string): Statement => ({ do: 'wait', name, signal: 'plan' });
-    const main = workflow([GO, plan('a'), plan('b'), { ...GO, name: 'cfo', key: 'cfo' }, returns('input', 'go', 'a', 'b', 'cfo')], { signals: { plan: { repeatable: true } } });
+    const main = workflow(
+      [
+        GO,
+        plan('a'),
+        plan('b'),
+        { ...GO, name: 'cfo', key: 'cfo' },
+        returns('input', 'go', 'a', 'b', 'cfo'),
+      ],
+      { signals: { plan: { repeatable: true } } },
+    );
     const run = await s.start(await s.app([main]), VALUE);
     const sender = s.handle(await s.app([main], {}, other));
-    await sender.app.do('start', { ...run.address, input: VALUE, callback: run.app.url('callback') });
+    await sender.app.do('start', {
+      ...run.address,
+      input: VALUE,
+      callback: run.app.url('callback'),
+    });
     for (const handle of [sender, run]) {
       await handle.signal('go', VALUE);
       await handle.signal('plan', 'basic', { id: 'event-1' });
@@ -120,18 +158,27 @@ const CASES: Readonly<Record<string, (s: Stage, other: Service) => Promise<void>
       expect(JSON.parse(body)).toEqual(VALUE);
     }
     for (const app of [second, first])
-      expect(await callBranch(app, 'undo', { gid: s.gid, op: 'compensate' })).toMatchObject({ status: 200 });
+      expect(await callBranch(app, 'undo', { gid: s.gid, op: 'compensate' })).toMatchObject({
+        status: 200,
+      });
     expect(await database.effects(s.gid)).toEqual(['action', 'compensate']);
     expect(s.services.reports('handler')).toEqual([{ argument: {} }, { argument: VALUE }]);
   },
 
-  async "an empty compensation keeps the other's action out, and a check-back sees the other's commit"(s, other) {
+  async "an empty compensation keeps the other's action out, and a check-back sees the other's commit"(
+    s,
+    other,
+  ) {
     const database = await s.world.database();
     const first = await s.app([], { database: database.url });
     const second = await s.app([], { database: database.url }, other);
     await callBranch(first, 'undo', { gid: s.gid, op: 'compensate' });
     expect(await callBranch(second, 'remember', { gid: s.gid })).toMatchObject({ status: 409 });
-    await first.do('message', { gid: s.gid, checkBack: second.url('check-back'), steps: [{ action: s.services.url('deliver'), payload: {} }] });
+    await first.do('message', {
+      gid: s.gid,
+      checkBack: second.url('check-back'),
+      steps: [{ action: s.services.url('deliver'), payload: {} }],
+    });
     const asked = { gid: s.gid, trans_type: 'msg', branch_id: '00', op: 'msg' };
     expect(await callBranch(second, 'check-back', asked)).toMatchObject({ status: 200 });
     expect(await database.effects(s.gid)).toEqual(['msg']);

@@ -33,7 +33,8 @@ export const BUGS: readonly Bug[] = [
     file: `${CLIENT}/durable/run.ts`,
     from: 'attempt(context, { gid, branchId, waitedMs',
     to: 'attempt(context, { gid, branchId: task.name, waitedMs',
-    caughtBy: 'replay: continue-as-new commits, frees the names, and gives branches the number of the run',
+    caughtBy:
+      'replay: continue-as-new commits, frees the names, and gives branches the number of the run',
     symptom: /charge charge/,
   },
   {
@@ -65,7 +66,8 @@ export const BUGS: readonly Bug[] = [
     file: `${CLIENT}/coordinator/failover.ts`,
     from: "if (error.outcome === 'unknown') outcome = 'unknown';",
     to: 'outcome = error.outcome;',
-    caughtBy: 'failover: a request whose response is lost has an unknown outcome, whatever comes after',
+    caughtBy:
+      'failover: a request whose response is lost has an unknown outcome, whatever comes after',
     symptom: /unavailable/,
   },
   {

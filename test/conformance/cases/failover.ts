@@ -4,7 +4,7 @@ import { expect } from 'vitest';
 import { LocalCluster } from '../../helpers/local-cluster.ts';
 import type { Statement } from '../language.ts';
 import type { App } from '../lib/app.ts';
-import { RESET } from '../lib/http.ts';
+import { exchange, listen, RESET } from '../lib/http.ts';
 import { gate } from '../lib/participants.ts';
 import {
   type Case,
@@ -176,11 +176,14 @@ export const FAILOVER: Cases = {
   },
 
   async 'a request whose response is lost has an unknown outcome, whatever comes after'(s) {
-    const lossy = await s.proxy((_request, forward) => forward().then(() => RESET));
-    const app = await s.app([], {
-      endpoints: [lossy, await s.refusingAddress()],
-      totalTimeoutMs: 3_000,
+    // It goes away, so that all later attempts are refused.
+    const lossy = await listen(async (request) => {
+      await exchange(s.node.origin, request);
+      lossy.close();
+      return RESET;
     });
+    s.defer(() => lossy.close());
+    const app = await s.app([], { endpoints: [lossy.origin], totalTimeoutMs: 5_000 });
     expect(await submit(s, app)).toMatchObject({ kind: 'unavailable', isOutcomeUnknown: true });
   },
 

@@ -62,12 +62,20 @@ export const PATTERNS: Cases = {
   async 'a concurrent saga keeps to its order'(s) {
     const { held, open } = gate();
     s.services.on('a', held);
-    const steps = [s.sagaStep('a', { name: 'a' }), s.sagaStep('after-a', { after: ['a'] }), s.sagaStep('b', { name: 'b' }), s.sagaStep('after-b', { after: ['b'] })];
+    const steps = [
+      s.sagaStep('a', { name: 'a' }),
+      s.sagaStep('after-a', { after: ['a'] }),
+      s.sagaStep('b', { name: 'b' }),
+      s.sagaStep('after-b', { after: ['b'] }),
+    ];
     await (await s.app()).do('saga', { gid: s.gid, concurrent: true, steps });
     await s.services.called('after-b');
     open();
     expect(await s.end()).toBe('succeed');
-    expect(s.services.trace.filter((name) => name.startsWith('after'))).toEqual(['after-b', 'after-a']);
+    expect(s.services.trace.filter((name) => name.startsWith('after'))).toEqual([
+      'after-b',
+      'after-a',
+    ]);
   },
 
   async 'a saga is rolled back at its retry limit'(s) {

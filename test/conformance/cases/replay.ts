@@ -52,7 +52,13 @@ export const REPLAY: Cases = {
 
   async 'a workflow succeeds only when the loser of a race has ended'(s) {
     s.services.on('slow', () => s.services.called('announce').then(() => UNAVAILABLE), OK);
-    const run = await s.run([s.call('slow', { async: true, retry: { initialMs: 500 } }), s.call('fast', { async: true }), { do: 'select', name: 'first', of: ['slow', 'fast'] }, s.call('announce'), returns('first')]);
+    const run = await s.run([
+      s.call('slow', { async: true, retry: { initialMs: 500 } }),
+      s.call('fast', { async: true }),
+      { do: 'select', name: 'first', of: ['slow', 'fast'] },
+      s.call('announce'),
+      returns('first'),
+    ]);
     expect(await run.result()).toBe('fast');
     expect(s.services.to('slow')).toHaveLength(2);
   },

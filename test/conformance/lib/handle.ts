@@ -56,7 +56,10 @@ export class Handle {
 
   /** Resolves when it waits for the signal or the timer of this name, or with '' for any. */
   async waiting(name = 'go'): Promise<void> {
-    await this.until(`waits for ${name}`, ({ waitingFor }) => /signal|sleep/.test(waitingFor) && waitingFor.endsWith(name));
+    await this.until(
+      `waits for ${name}`,
+      ({ waitingFor }) => /signal|sleep/.test(waitingFor) && waitingFor.endsWith(name),
+    );
   }
 
   /** Resolves when it is stuck with such an error. */

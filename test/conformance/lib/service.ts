@@ -45,8 +45,13 @@ export class Service {
   async freeze(): Promise<void> {
     this.#child.kill('SIGSTOP');
     const threads = `/proc/${pidOf(this.#child)}/task`;
-    const isStopped = (id: string) => readFileSync(`${threads}/${id}/stat`, 'utf8').includes(') T ');
-    await until('the service is frozen', 60_000, async () => readdirSync(threads).every(isStopped) || undefined);
+    const isStopped = (id: string) =>
+      readFileSync(`${threads}/${id}/stat`, 'utf8').includes(') T ');
+    await until(
+      'the service is frozen',
+      60_000,
+      async () => readdirSync(threads).every(isStopped) || undefined,
+    );
   }
 
   thaw(): void {

@@ -245,7 +245,14 @@ export class Stage {
       : service.log.filter((line) => line.includes(this.gid));
     const lines = [...shared, ...this.#processes.flatMap(({ log }) => log)].slice(-30);
     const target = `/api/dtmsvr/queryWorkflow?gid=${this.gid}`;
-    const view = await exchange(this.node.origin, { method: 'GET', target }).then(({ body }) => body.slice(0, 1_000), String);
-    return [`\nworkflow: ${view}`, `calls: ${this.services.trace.slice(0, 100).join(' ')}`, ...lines].join('\n');
+    const view = await exchange(this.node.origin, { method: 'GET', target }).then(
+      ({ body }) => body.slice(0, 1_000),
+      String,
+    );
+    return [
+      `\nworkflow: ${view}`,
+      `calls: ${this.services.trace.slice(0, 100).join(' ')}`,
+      ...lines,
+    ].join('\n');
   }
 }

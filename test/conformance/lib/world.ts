@@ -75,17 +75,17 @@ export class World {
   async #startDatabase(): Promise<Database> {
     const server = await startPostgreSql();
     if (server.kind === 'skipped') throw new Error(`the suite needs PostgreSQL: ${server.reason}`);
-    const pool = new pg.Pool({ connectionString: server.url });
-    this.#stops.push(() => pool.end().then(() => server.stop()));
-    for (const statement of barrierSchema('postgres')) await pool.query(statement);
-    await pool.query('CREATE TABLE effect (id SERIAL PRIMARY KEY, gid TEXT, op TEXT)');
+    this.#stops.push(() => server.stop());
+    const query = async (text: string, values: string[] = []) => {
+      const client = new pg.Client({ connectionString: server.url });
+      await client.connect();
+      return client.query<{ op: string }>(text, values).finally(() => client.end());
+    };
+    await query([...barrierSchema('postgres'), 'CREATE TABLE effect (id SERIAL PRIMARY KEY, gid TEXT, op TEXT)'].join(';'));
     return {
       url: server.url,
       async effects(gid) {
-        const { rows } = await pool.query<{ op: string }>(
-          'SELECT op FROM effect WHERE gid = $1 ORDER BY id',
-          [gid],
-        );
+        const { rows } = await query('SELECT op FROM effect WHERE gid = $1 ORDER BY id', [gid]);
         return rows.map(({ op }) => op);
       },
     };

@@ -43,7 +43,11 @@ export async function saga(
       payload: payload as Payload,
       ...(compensateInputs && { compensateInputs: Object.fromEntries(own) }),
     });
-    if (after !== undefined) built.runAfter(at, after.map((name) => given.steps.findIndex((one) => one.name === name)));
+    if (after !== undefined)
+      built.runAfter(
+        at,
+        after.map((name) => given.steps.findIndex((one) => one.name === name)),
+      );
   }
   if (given.run === true) return (await built.run({ waitMs: RUN_WAIT_MS })) as SagaEnd;
   await built.submit();
