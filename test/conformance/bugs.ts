@@ -10,6 +10,7 @@ export interface Bug extends Edit {
 }
 
 const CLIENT = 'src/client';
+const GO = 'sdk/go/workflow';
 
 export const BUGS: readonly Bug[] = [
   {
@@ -109,5 +110,54 @@ export const BUGS: readonly Bug[] = [
     to: 'mustSucceed: false',
     caughtBy: 'patterns: a TCC is cancelled although its function ignores a failed try',
     symptom: /the response to tcc/,
+  },
+  {
+    what: 'a compensation in code does not get the recorded result',
+    file: `${GO}/run.go`,
+    from: 'r.execution.resultData(s.name)',
+    to: 'nil',
+    caughtBy: 'rollbacks: a cancellation is compensated by a worker that has not run the steps',
+    symptom: /argument/,
+  },
+  {
+    what: 'a cleanup has the op of a compensation, which a barrier would skip',
+    file: `${GO}/run.go`,
+    from: 'a.branch.Op = opAction',
+    to: 'a.branch.Op = opRollback',
+    caughtBy:
+      'rollbacks: cleanups run as actions after the compensations, the last first, past a commit point',
+    symptom: /to match object/,
+  },
+  {
+    what: 'a checkpoint waits for a hung node for as long as other requests do',
+    file: `${GO}/checkpoint.go`,
+    from: 'r.lease()/attemptsPerLease',
+    to: '0',
+    caughtBy: 'crashes: a run whose node hangs renews its lease at another',
+    symptom: /calls: slow slow/,
+  },
+  {
+    what: 'a workflow succeeds although a future that it never read was refused',
+    file: `${GO}/execution.go`,
+    from: '&& !s.promise.isRead {',
+    to: '&& false {',
+    caughtBy: 'rollbacks: a refusal that nothing has awaited rolls the workflow back',
+    symptom: /the response to result/,
+  },
+  {
+    what: "a key's lifetime counts from the response instead of the request",
+    file: `${GO}/attempt.go`,
+    from: 'a.waited >= milliseconds(',
+    to: '0 >= milliseconds(',
+    caughtBy: 'keys: a key that expires on its way to the worker is not sent',
+    symptom: /calls: charge/,
+  },
+  {
+    what: 'a callback resumes a workflow of any application',
+    file: `${GO}/worker.go`,
+    from: ', Callbacks: w.callbacks}',
+    to: '}',
+    caughtBy: 'workflows: a worker does not resume a workflow that has another callback',
+    symptom: /calls: foreign/,
   },
 ];

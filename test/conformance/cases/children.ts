@@ -142,8 +142,9 @@ export const CHILDREN: Cases = {
       running += 1;
       most = Math.max(most, running);
       const [item] = JSON.parse(text) as [number];
-      if (item === 0) await s.services.called('label', items.length);
-      else await s.node.query(s.gid);
+      await s.services.called('label', item === 0 ? items.length : 2);
+      // A round trip, in which a third item would arrive.
+      await s.node.query(s.gid);
       running -= 1;
       return json(item * 10);
     });
@@ -190,5 +191,18 @@ export const CHILDREN: Cases = {
       'undo-label',
       'undo-reserve',
     ]);
+  },
+
+  async 'more children start at once than fit one checkpoint'(s) {
+    const names = Array.from({ length: 201 }, (_none, at) => `child-${at}`);
+    const run = await s.run(
+      [
+        ...names.map((name) => child({ name, input: name, async: true })),
+        ...names.map((name): Statement => ({ do: 'await', name })),
+        returns(...names),
+      ],
+      shipping(returns('input')),
+    );
+    expect(await run.result()).toEqual(names);
   },
 };

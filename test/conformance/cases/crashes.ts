@@ -5,9 +5,10 @@ import { expect } from 'vitest';
 import type { Statement } from '../language.ts';
 import type { App } from '../lib/app.ts';
 import type { Handle } from '../lib/handle.ts';
+import { RESET } from '../lib/http.ts';
 import { gate, instruct, json, NEVER, OK } from '../lib/participants.ts';
 import { Provider } from '../lib/provider.ts';
-import { type Cases, FAIL, returns, type Stage, variable, workflow } from '../lib/stage.ts';
+import { type Cases, FAIL, GO, returns, type Stage, variable, workflow } from '../lib/stage.ts';
 
 /** A lease lasts one and a half retry intervals. A shorter one could expire on a busy machine. */
 const RETRY_INTERVAL_MS = 6_000;
@@ -151,5 +152,49 @@ export const CRASHES: Cases = {
     await run.failure();
     await run.app.do('close', {});
     expect(s.services.trace).toEqual(['reserve', 'undo-charge', 'undo-reserve']);
+  },
+
+  async 'a run whose node hangs renews its lease at another'(s) {
+    s.services.on('slow', () => pause(1.5 * LEASE_MS, OK));
+    const hanging = await s.proxy(({ target }, forward) =>
+      target.includes('startWorkflow') ? forward() : NEVER(),
+    );
+    const main = workflow([s.code('slow'), s.call('ship')], { retryIntervalMs: RETRY_INTERVAL_MS });
+    await s.start(await s.app([main], { endpoints: [hanging, s.node.origin] }));
+    await Promise.race([s.services.called('ship'), s.services.called('slow', 2)]);
+    expect(s.services.trace).toEqual(['slow', 'ship']);
+  },
+
+  async "a late copy of a run's first request does not let it act for the next run"(s) {
+    let first: (() => Promise<unknown>) | undefined;
+    let hasContinued = false;
+    const endpoint = await s.proxy(async ({ text }, forward) => {
+      if (/"seq":\s*0\b/.test(text)) first ??= forward;
+      if (hasContinued || !text.includes('"continue"')) return forward();
+      hasContinued = true;
+      // No callback may take the lease before the copy does.
+      app.isUnreachable = true;
+      await forward();
+      await first?.();
+      app.isUnreachable = false;
+      return RESET;
+    });
+    const again: Statement = {
+      do: 'if',
+      value: variable('input'),
+      equals: 1,
+      yes: [GO, { do: 'continueAsNew', value: 2 }],
+    };
+    const main = workflow([s.call('charge', { payload: [variable('input')] }), again], {
+      retryIntervalMs: RETRY_INTERVAL_MS,
+    });
+    const app = await s.app([main], { endpoints: [endpoint] });
+    const run = await s.start(app);
+    await run.evict();
+    await run.signal();
+    const { query } = await s.services.called('charge', 2);
+    expect(query).toMatchObject({ branch_id: 'charge~2' });
+    await run.result();
+    expect(s.services.payloads('charge')).toEqual([[1], [2]]);
   },
 };

@@ -201,4 +201,16 @@ export const FAILOVER: Cases = {
     expect(problem).toMatchObject({ kind: 'invalidRequest', isOutcomeUnknown: false });
     expect(requests).toBe(1);
   },
+
+  async 'a 200 from something that is no node is no success'(s) {
+    const page = await s.proxy(async () => ({ body: '<html>Please log in</html>' }));
+    const app = await s.app([workflow([s.call('charge')])], {
+      endpoints: [page],
+      totalTimeoutMs: 3_000,
+    });
+    await submit(s, app);
+    await app.problem('tcc', { gid: s.gid, branches: [s.tccBranch('a')] });
+    await app.problem('start', { workflow: 'main', gid: s.gid, input: 1 });
+    expect(s.services.trace).toEqual([]);
+  },
 };

@@ -1,5 +1,6 @@
 // Steps with idempotency keys (docs/protocol.md §15).
 
+import { setTimeout as pause } from 'node:timers/promises';
 import { expect } from 'vitest';
 import type { CallStatement } from '../language.ts';
 import { RESET } from '../lib/http.ts';
@@ -159,6 +160,30 @@ export const KEYS: Cases = {
     await s.node.skip(4 * HOUR_MS);
     await run.stuck(/key/);
     await run.app.deploy();
+    expect(s.services.trace).toEqual(['charge']);
+  },
+
+  async 'a key that expires on its way to the worker is not sent'(s) {
+    const slow = await s.proxy((_request, forward) =>
+      forward().then((response) => pause(1_200, response)),
+    );
+    const main = workflow([charge(s, { idempotency: { lifetimeMs: 1_000 } })]);
+    const run = await s.start(await s.app([main], { endpoints: [slow] }));
+    await Promise.race([run.stuck(/key/), s.services.called('charge')]);
+    expect(s.services.trace).toEqual([]);
+    await s.node.repair(s.gid, 'force-stop');
+  },
+
+  async 'an open call is sent nowhere after a deploy has given it another origin'(s) {
+    s.services.on('charge', UNAVAILABLE, OK);
+    const run = await s.run([charge(s, { retry: { initialMs: HOUR_MS } })]);
+    await run.stuck(/503/);
+    await run.app.deploy([
+      workflow([
+        charge(s, { url: `${await s.refusingAddress()}/charge`, retry: { initialMs: HOUR_MS } }),
+      ]),
+    ]);
+    await s.hurrying(run.stuck(/origin/));
     expect(s.services.trace).toEqual(['charge']);
   },
 

@@ -254,9 +254,9 @@ export const PATTERNS: Cases = {
     await s.skipsTime();
     const { app, database, message } = await sender(s);
     const endpoint = await s.proxy(async ({ target }, forward) =>
-      target.includes('submit') ? UNAVAILABLE : forward(),
+      target.includes('submit') ? json({ message: 'broken' }, 500) : forward(),
     );
-    app.settings = { ...app.settings, endpoints: [endpoint], totalTimeoutMs: 5_000 };
+    app.settings = { ...app.settings, endpoints: [endpoint] };
     await app.deploy();
     expect(await app.problem('message', message)).toMatchObject({ isOutcomeUnknown: true });
     await s.node.skip(60_000);

@@ -137,17 +137,6 @@ export const REPLAY: Cases = {
     expect(s.services.trace).toEqual(['charge']);
   },
 
-  async 'more steps at once than fit one checkpoint'(s) {
-    const names = Array.from({ length: 600 }, (_none, at) => `timer-${at}`);
-    const run = await s.run([
-      ...names.map((name): Statement => ({ do: 'sleep', name, ms: 1, async: true })),
-      ...names.map((name): Statement => ({ do: 'await', name })),
-      s.call('done'),
-    ]);
-    await run.result();
-    expect(s.services.trace).toEqual(['done']);
-  },
-
   async 'a result that JSON cannot hold stops the workflow, and its step is never repeated'(s) {
     s.services.on('charge', instruct({ unrecordable: true }));
     const body = [s.code('charge'), s.call('ship'), returns('charge')];

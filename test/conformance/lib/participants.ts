@@ -18,7 +18,7 @@ export type Behaviour = Response | ((call: Call) => Response | Promise<Response>
 export const OK: Reply = {};
 export const REFUSE: Reply = { status: 409, body: '{"dtm_result":"FAILURE"}' };
 export const UNAVAILABLE: Reply = { status: 503 };
-export const NEVER: Behaviour = () => new Promise(() => undefined);
+export const NEVER = (): Promise<never> => new Promise(() => undefined);
 
 export function json(body: unknown, status = 200): Reply {
   return { status, headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) };

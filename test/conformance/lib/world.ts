@@ -81,7 +81,12 @@ export class World {
       await client.connect();
       return client.query<{ op: string }>(text, values).finally(() => client.end());
     };
-    await query([...barrierSchema('postgres'), 'CREATE TABLE effect (id SERIAL PRIMARY KEY, gid TEXT, op TEXT)'].join(';'));
+    await query(
+      [
+        ...barrierSchema('postgres'),
+        'CREATE TABLE effect (id SERIAL PRIMARY KEY, gid TEXT, op TEXT)',
+      ].join(';'),
+    );
     return {
       url: server.url,
       async effects(gid) {
