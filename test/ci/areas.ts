@@ -13,6 +13,8 @@ const PATTERNS = [
   'seeds-payments',
   'seeds-repair',
   'go-sdk',
+  'conformance',
+  'conformance-go',
   'interop',
 ];
 const LISTENERS = [
@@ -28,7 +30,8 @@ const LISTENERS = [
 ];
 const GRPC = [...LISTENERS, 'grpc-go', 'integrations', 'interop'];
 const ADMIN = ['operations', 'console', 'manual'];
-const CLIENT = ['client', 'test-kit', 'packages'];
+const CLIENT = ['client', 'test-kit', 'packages', 'conformance'];
+const CONFORMANCE = ['conformance', 'conformance-go', 'conformance-bugs'];
 const SEEDS = ['simulator', 'seeds-raft', 'seeds-replica', 'seeds-cluster', 'seeds-history'];
 
 export const AREAS: Readonly<Record<string, readonly string[]>> = {
@@ -93,7 +96,15 @@ export const AREAS: Readonly<Record<string, readonly string[]>> = {
   'src/server/admin/': [...ADMIN, 'access', 'members'],
   'src/server/cluster/': ['members', 'storage', 'manual', 'chaos', 'lab'],
   'src/server/config/': ['operations', 'protocol', 'manual', 'chart'],
-  'src/server/dtm/': ['protocol', 'libraries', 'client', 'abuse', 'go-sdk', 'interop', 'dtm-migration'],
+  'src/server/dtm/': [
+    'protocol',
+    'libraries',
+    'client',
+    'abuse',
+    'go-sdk',
+    'interop',
+    'dtm-migration',
+  ],
   'src/server/egress/': ['access', 'features', 'abuse'],
   'src/server/grpc/': GRPC,
   'src/server/http/': [...LISTENERS, 'console', 'integrations'],
@@ -101,7 +112,15 @@ export const AREAS: Readonly<Record<string, readonly string[]>> = {
   'src/server/listener/': LISTENERS,
   'src/server/logging/': ['operations', 'runtime'],
   'src/server/metrics/': ['operations', 'monitoring', 'drills'],
-  'src/server/node/': ['members', 'storage', 'runtime', 'operations', 'manual', 'packages', 'go-sdk'],
+  'src/server/node/': [
+    'members',
+    'storage',
+    'runtime',
+    'operations',
+    'manual',
+    'packages',
+    'go-sdk',
+  ],
   'src/server/participants/': [...GRPC, 'features', 'signatures'],
   'src/server/peer/': ['members', 'access', 'storage', 'chaos', 'upgrade-from-0.8'],
   'src/server/threads/': ['runtime', 'access', 'hostile'],
@@ -109,7 +128,7 @@ export const AREAS: Readonly<Record<string, readonly string[]>> = {
   'src/testing/': ['test-kit', 'providers', 'client', 'packages'],
   'src/testing/explore/': ['test-kit'],
   'src/testing/provider/': ['test-kit'],
-  'sdk/': ['go-sdk'],
+  'sdk/': ['go-sdk', 'conformance-go'],
   'console/': ['console'],
   'proto/': GRPC,
   'cluster/': ['manual'],
@@ -126,6 +145,7 @@ export const AREAS: Readonly<Record<string, readonly string[]>> = {
   'deploy/systemd/': ['packages', 'lab'],
   // Unit tests cover what benchmarks compute.
   'bench/': [],
+  'test/conformance/': CONFORMANCE,
   'test/simulation/': SEEDS,
   'test/helpers/': ['protocol', 'members', 'operations'],
   'test/integration/lib/': ['protocol', 'members', 'operations', 'manual'],

@@ -56,6 +56,19 @@ function platform(name: string, seconds: number, paths: string): Suite {
   };
 }
 
+/** Debian's packages have PostgreSQL and Go. */
+function conformance(name: string, seconds: number, files: string, more: More = {}): Suite {
+  return {
+    name,
+    lane: 'system',
+    seconds,
+    vitest: projects('conformance'),
+    files: files.split(' ').map((file) => `test/conformance/${file}.test.ts`),
+    needs: ['build', 'debian'],
+    ...more,
+  };
+}
+
 const SAMPLE_SEEDS =
   'raft:40 replica:40 cluster:10 repair:8 webhook:2 integrity:8 targets:2 history:16 copies:4 managed:4 durable:6 zones:4 payments:2 family:2';
 
@@ -167,6 +180,9 @@ export const SUITES: readonly Suite[] = [
   integration('runtime', 90, 'burst io-threads isolation log-output stuck-threads', {
     load: 'alone',
   }),
+  conformance('conformance', 50, 'sdk'),
+  conformance('conformance-go', 100, 'sdk across', { env: { CONFORMANCE_SDK: 'go' } }),
+  conformance('conformance-bugs', 90, 'bugs'),
   integration('test-kit', 80, 'planted-mistakes'),
   {
     name: 'providers',

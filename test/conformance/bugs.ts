@@ -39,6 +39,14 @@ export const BUGS: readonly Bug[] = [
     symptom: /charge charge/,
   },
   {
+    what: 'a run goes on when a response is of the next generation',
+    file: `${CLIENT}/durable/run.ts`,
+    from: 'generation !== this.#view.generation',
+    to: 'false',
+    caughtBy: "crashes: a late copy of a run's first request does not let it act for the next run",
+    symptom: /"generation":3/,
+  },
+  {
     what: 'a run sends no heartbeats',
     file: `${CLIENT}/durable/run.ts`,
     from: 'const HEARTBEATS_PER_LEASE = 6;',

@@ -156,45 +156,57 @@ export const CRASHES: Cases = {
 
   async 'a run whose node hangs renews its lease at another'(s) {
     s.services.on('slow', () => pause(1.5 * LEASE_MS, OK));
-    const hanging = await s.proxy(({ target }, forward) =>
-      target.includes('startWorkflow') ? forward() : NEVER(),
-    );
+    let hanging: number | undefined;
+    // Whichever has served the start hangs from then on.
+    const node = (id: number): Promise<string> =>
+      s.proxy(async (_request, forward) => {
+        if (hanging === id) return NEVER();
+        const response = await forward();
+        if (response.status === 200) hanging ??= id;
+        return response;
+      });
+    const endpoints = [await node(1), await node(2)];
     const main = workflow([s.code('slow'), s.call('ship')], { retryIntervalMs: RETRY_INTERVAL_MS });
-    await s.start(await s.app([main], { endpoints: [hanging, s.node.origin] }));
+    const { app } = await s.start(await s.app([main], { endpoints }, await s.process()));
+    // A healthy worker would take the lease as soon as it has expired.
+    app.settings = { ...app.settings, endpoints: [s.node.origin] };
+    await replace(s, app);
     await Promise.race([s.services.called('ship'), s.services.called('slow', 2)]);
     expect(s.services.trace).toEqual(['slow', 'ship']);
   },
 
   async "a late copy of a run's first request does not let it act for the next run"(s) {
     let first: (() => Promise<unknown>) | undefined;
-    let hasContinued = false;
+    let staged: Promise<void> | undefined;
+    const { held, open } = gate();
+    // The response to its `continue` comes only when the next run waits, and the copy has the lease.
     const endpoint = await s.proxy(async ({ text }, forward) => {
       if (/"seq":\s*0\b/.test(text)) first ??= forward;
-      if (hasContinued || !text.includes('"continue"')) return forward();
-      hasContinued = true;
-      // No callback may take the lease before the copy does.
-      app.isUnreachable = true;
-      await forward();
-      await first?.();
-      app.isUnreachable = false;
-      return RESET;
+      if (!text.includes('"continue"')) return forward();
+      staged ??= forward()
+        .then(() => run.waiting('end'))
+        .then(first)
+        .then(() => open());
+      await staged;
+      return forward();
     });
     const again: Statement = {
       do: 'if',
       value: variable('input'),
       equals: 1,
       yes: [GO, { do: 'continueAsNew', value: 2 }],
+      no: [{ do: 'wait', name: 'end', signal: 'end' }],
     };
     const main = workflow([s.call('charge', { payload: [variable('input')] }), again], {
       retryIntervalMs: RETRY_INTERVAL_MS,
+      signals: { end: {} },
     });
-    const app = await s.app([main], { endpoints: [endpoint] });
-    const run = await s.start(app);
+    const run: Handle = await s.start(await s.app([main], { endpoints: [endpoint] }));
     await run.evict();
     await run.signal();
-    const { query } = await s.services.called('charge', 2);
-    expect(query).toMatchObject({ branch_id: 'charge~2' });
-    await run.result();
+    await held();
+    await run.signal('end');
+    await Promise.race([run.result(), s.services.called('charge', 3)]);
     expect(s.services.payloads('charge')).toEqual([[1], [2]]);
   },
 };

@@ -207,11 +207,11 @@ func (in *interpreter) stepOptions(s statement) []workflow.Option {
 		options = append(options, workflow.Idempotency{Header: key.Header, Lifetime: key.LifetimeMs.duration()})
 	}
 	if field := s.Field; field != nil {
-		options = append(options, workflow.Outcome{Path: field.Path, Success: field.Success, Failure: field.Failure})
+		options = append(options, workflow.Outcome(*field))
 	}
 	for _, r := range s.RefusedBy {
 		options = append(options, when(r.Path == "", workflow.RefusedBy(r.Status)),
-			when(r.Path != "", workflow.Refusal{Status: r.Status, Path: r.Path, Values: r.Values}))
+			when(r.Path != "", workflow.Refusals(assent.Refusal(r))))
 	}
 	switch undo := s.Compensate; {
 	case undo == nil:

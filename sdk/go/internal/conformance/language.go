@@ -5,6 +5,8 @@ package main
 import (
 	"encoding/json"
 	"time"
+
+	"assent.example/assent"
 )
 
 type millis int64
@@ -41,10 +43,7 @@ type statement struct {
 	Method, Encoding     string
 	Headers              map[string]string
 	RefusedBy            []refusal
-	Field                *struct {
-		Path             string
-		Success, Failure []any
-	}
+	Field                *assent.OutcomeField
 
 	Workflow, GID, Callback string
 	Input                   any
@@ -73,11 +72,7 @@ type idempotency struct {
 	LifetimeMs millis
 }
 
-type refusal struct {
-	Status int
-	Path   string
-	Values []any
-}
+type refusal assent.Refusal
 
 func (r *refusal) UnmarshalJSON(data []byte) error {
 	if json.Unmarshal(data, &r.Status) == nil {

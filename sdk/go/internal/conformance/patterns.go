@@ -32,7 +32,7 @@ func (s step) ofSaga() assent.SagaStep {
 	if s.Idempotency != nil {
 		built.Idempotency = &assent.Idempotency{Header: s.Idempotency.Header}
 		for _, r := range s.RefusedBy {
-			built.Idempotency.RefusedBy = append(built.Idempotency.RefusedBy, assent.Refusal{Status: r.Status, Path: r.Path, Values: r.Values})
+			built.Idempotency.RefusedBy = append(built.Idempotency.RefusedBy, assent.Refusal(r))
 		}
 	}
 	return built
