@@ -129,6 +129,8 @@ export const AREAS: Readonly<Record<string, readonly string[]>> = {
   'src/testing/explore/': ['test-kit'],
   'src/testing/provider/': ['test-kit'],
   'sdk/': ['go-sdk', 'conformance-go'],
+  'sdk/go/workflow/': ['go-sdk', 'chaos'],
+  'sdk/go/internal/chaosworker/': ['go-sdk', 'chaos'],
   'console/': ['console'],
   'proto/': GRPC,
   'cluster/': ['manual'],
