@@ -5,7 +5,6 @@ import { expect } from 'vitest';
 import type { Statement } from '../language.ts';
 import type { App } from '../lib/app.ts';
 import type { Handle } from '../lib/handle.ts';
-import { RESET } from '../lib/http.ts';
 import { gate, instruct, json, NEVER, OK } from '../lib/participants.ts';
 import { Provider } from '../lib/provider.ts';
 import { type Cases, FAIL, GO, returns, type Stage, variable, workflow } from '../lib/stage.ts';

@@ -175,7 +175,8 @@ export const SIGNATURES: Cases = {
     claims: () => ({ others: ['stranger'] }),
   }),
   'a signature without a caller is rejected': presented(false, {
-    sign: ({ sub: _sub, ...claims }, { cluster }) => cluster.sign(claims),
+    sign: (claims, { cluster }) =>
+      cluster.sign(Object.fromEntries(Object.entries(claims).filter(([name]) => name !== 'sub'))),
   }),
   'another key with the same id is rejected': presented(false, {
     sign: async (claims) => (await keyPair('cluster')).sign(claims),

@@ -214,7 +214,7 @@ class Interpreter {
   }
 
   #requestOf({ url, payload }: Undo): { readonly url: string; readonly payload?: Payload } {
-    return payload === undefined ? { url } : { url, payload: this.#valueOf(payload) as Payload };
+    return payload === undefined ? { url } : { url, payload: this.#valueOf(payload) };
   }
 
   #valueOf(expression: Expression): unknown {

@@ -1,11 +1,6 @@
 // The commands that start sagas, TCCs and messages.
 
-import {
-  type Branch,
-  type DtmClient,
-  FailureError,
-  type Payload,
-} from '../../../src/client/index.ts';
+import { type Branch, type DtmClient, FailureError } from '../../../src/client/index.ts';
 import type { Commands, SagaEnd } from '../language.ts';
 import { defined } from './defined.ts';
 
@@ -34,13 +29,12 @@ export async function saga(
 ): Promise<SagaEnd | undefined> {
   const { concurrent, retryLimit } = given;
   const built = client.saga({ ...optionsOf(given), ...defined({ concurrent, retryLimit }) });
-  for (const [at, { after, compensateInputs, payload, ...step }] of given.steps.entries()) {
+  for (const [at, { after, compensateInputs, ...step }] of given.steps.entries()) {
     const own = Object.entries(compensateInputs ?? {}).map(
       ([field, path]) => [field, { path }] as const,
     );
     built.add({
       ...step,
-      payload: payload as Payload,
       ...(compensateInputs && { compensateInputs: Object.fromEntries(own) }),
     });
     if (after !== undefined)
@@ -59,10 +53,7 @@ export function tcc(client: DtmClient, given: Commands['tcc']): Promise<unknown[
     const responses: unknown[] = [];
     for (const branch of given.branches) {
       try {
-        const reply = await transaction.callBranch({
-          ...branch,
-          payload: branch.payload as Payload,
-        });
+        const reply = await transaction.callBranch(branch);
         responses.push(reply.json());
       } catch (error) {
         if (given.ignoresErrors !== true) throw error;
@@ -82,7 +73,7 @@ export async function message(
     ...optionsOf(given),
     ...defined({ delaySeconds: secondsOf(given.delayMs) }),
   });
-  for (const { action, payload } of given.steps) built.add({ action, payload: payload as Payload });
+  for (const step of given.steps) built.add(step);
   if (given.checkBack === undefined) await built.submit();
   else await built.doAndSubmit(given.checkBack, local);
 }
