@@ -180,7 +180,7 @@ export const SUITES: readonly Suite[] = [
   integration('runtime', 90, 'burst io-threads isolation log-output stuck-threads', {
     load: 'alone',
   }),
-  conformance('conformance', 50, 'sdk'),
+  conformance('conformance', 60, 'sdk'),
   conformance('conformance-go', 100, 'sdk across', { env: { CONFORMANCE_SDK: 'go' } }),
   conformance('conformance-bugs', 90, 'bugs'),
   integration('test-kit', 80, 'planted-mistakes'),

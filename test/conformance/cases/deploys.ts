@@ -3,6 +3,7 @@
 import { expect } from 'vitest';
 import type { Statement } from '../language.ts';
 import type { Handle } from '../lib/handle.ts';
+import { refusingAddress } from '../lib/http.ts';
 import { json } from '../lib/participants.ts';
 import {
   type Case,
@@ -99,7 +100,7 @@ export const DEPLOYS: Cases = {
 
   async "a call's host, query, headers and order of fields may change, and later steps too"(s) {
     const moved = s.call('charge', {
-      url: `${await s.refusingAddress()}/charge?v=2`,
+      url: `${await refusingAddress()}/charge?v=2`,
       headers: { 'X-New': '1' },
       payload: { b: 2, a: 1 },
       timeoutMs: 1_000,

@@ -4,7 +4,7 @@ import { expect } from 'vitest';
 import { LocalCluster } from '../../helpers/local-cluster.ts';
 import type { Statement } from '../language.ts';
 import type { App } from '../lib/app.ts';
-import { exchange, listen, RESET } from '../lib/http.ts';
+import { RESET, refusingAddress } from '../lib/http.ts';
 import { gate } from '../lib/participants.ts';
 import {
   type Case,
@@ -20,7 +20,7 @@ type Endpoints = (s: Stage) => Promise<readonly string[]>;
 
 const FAULTS: Readonly<Record<string, Endpoints>> = {
   'the first nodes are down or have no leader': async (s) => [
-    await s.refusingAddress(),
+    await refusingAddress(),
     ...(await Promise.all([503, 502, 429].map((status) => s.proxy(async () => ({ status }))))),
     s.node.origin,
   ],
@@ -171,19 +171,17 @@ export const FAILOVER: Cases = {
   ...Object.fromEntries(EACH_FAULT),
 
   async 'a request that no node has got did nothing'(s) {
-    const app = await s.app([], { endpoints: [await s.refusingAddress()], totalTimeoutMs: 3_000 });
+    const app = await s.app([], { endpoints: [await refusingAddress()], totalTimeoutMs: 3_000 });
     expect(await submit(s, app)).toMatchObject({ kind: 'unavailable', isOutcomeUnknown: false });
   },
 
   async 'a request whose response is lost has an unknown outcome, whatever comes after'(s) {
-    // It goes away, so that all later attempts are refused.
-    const lossy = await listen(async (request) => {
-      await exchange(s.node.origin, request);
-      lossy.close();
-      return RESET;
+    let requests = 0;
+    const lossy = await s.proxy(async (_request, forward) => {
+      requests += 1;
+      return requests === 1 ? forward().then(() => RESET) : { status: 429 };
     });
-    s.defer(() => lossy.close());
-    const app = await s.app([], { endpoints: [lossy.origin], totalTimeoutMs: 5_000 });
+    const app = await s.app([], { endpoints: [lossy], totalTimeoutMs: 5_000 });
     expect(await submit(s, app)).toMatchObject({ kind: 'unavailable', isOutcomeUnknown: true });
   },
 

@@ -3,7 +3,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { expect } from 'vitest';
 import type { CallStatement } from '../language.ts';
-import { RESET } from '../lib/http.ts';
+import { RESET, refusingAddress } from '../lib/http.ts';
 import { instruct, json, OK, UNAVAILABLE } from '../lib/participants.ts';
 import { Provider } from '../lib/provider.ts';
 import { type Cases, FAIL, returns, type Stage, workflow } from '../lib/stage.ts';
@@ -95,7 +95,7 @@ export const KEYS: Cases = {
   },
 
   async 'a charge that was never sent is neither repeated nor refunded'(s) {
-    const origin = await s.refusingAddress();
+    const origin = await refusingAddress();
     const run = await s.run([charge(s, { url: `${origin}/charge`, retry: { maxAttempts: 1 } })]);
     expect(await run.failure()).toMatchObject({ cause: 'exhausted' });
     expect(s.services.trace).toEqual([]);
@@ -180,7 +180,7 @@ export const KEYS: Cases = {
     await run.stuck(/503/);
     await run.app.deploy([
       workflow([
-        charge(s, { url: `${await s.refusingAddress()}/charge`, retry: { initialMs: HOUR_MS } }),
+        charge(s, { url: `${await refusingAddress()}/charge`, retry: { initialMs: HOUR_MS } }),
       ]),
     ]);
     await s.hurrying(run.stuck(/origin/));

@@ -27,7 +27,9 @@ export class App {
   static async create(service: Service, settings: Settings): Promise<App> {
     const app = new App(service, settings);
     app.#gateway = await listen(async (request) =>
-      app.isUnreachable ? { status: 503 } : exchange(app.service.origin, request),
+      app.isUnreachable || app.service.hasEnded
+        ? { status: 503 }
+        : exchange(app.service.origin, request),
     );
     return app;
   }

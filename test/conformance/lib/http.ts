@@ -1,4 +1,7 @@
 // HTTP on loopback, with one connection for each request, so that none is lost to a closing one.
+//
+// No port is given up before the process ends. What a case has left unfinished is retried, and would
+// reach whoever got the port next.
 
 import { once } from 'node:events';
 import {
@@ -64,24 +67,21 @@ export async function listen(serve: Serve): Promise<Listener> {
   await once(server.listen(0, '127.0.0.1'), 'listening');
   return {
     origin: `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
-    close: () => server.close().closeAllConnections(),
+    close() {
+      server.unref().on('connection', (socket) => socket.destroy());
+      server.closeAllConnections();
+    },
   };
 }
 
 /** An address that refuses connections. It is the near end of a connection, so nothing else can take it. */
-export async function refusingAddress(): Promise<Listener> {
-  const server = createTcpServer((socket) => socket.on('error', () => undefined));
+export async function refusingAddress(): Promise<string> {
+  const server = createTcpServer((socket) => socket.unref()).unref();
   await once(server.listen(0, '127.0.0.1'), 'listening');
   const { port } = server.address() as AddressInfo;
   const socket = connect({ port, host: '127.0.0.1', localAddress: '127.0.0.1' });
   await once(socket, 'connect');
-  return {
-    origin: `http://127.0.0.1:${socket.localPort ?? 0}`,
-    close() {
-      socket.destroy();
-      server.close();
-    },
-  };
+  return `http://127.0.0.1:${socket.unref().localPort ?? 0}`;
 }
 
 export async function exchange(

@@ -12,16 +12,7 @@ import type {
 } from '../language.ts';
 import { App, type Settings } from './app.ts';
 import { Handle } from './handle.ts';
-import {
-  exchange,
-  type Listener,
-  listen,
-  type RESET,
-  type Reply,
-  type Request,
-  type Response,
-  refusingAddress,
-} from './http.ts';
+import { exchange, listen, type RESET, type Reply, type Request, type Response } from './http.ts';
 import { DevNode } from './node.ts';
 import { Participants } from './participants.ts';
 import { Service } from './service.ts';
@@ -154,7 +145,11 @@ export class Stage {
       handlerUrl: this.services.url('handler'),
       ...settings,
     });
-    this.defer(() => app.close());
+    this.defer(() => {
+      app.close();
+      // Not awaited: after a failure, its attempts may never end.
+      if (!this.#processes.includes(app.service)) app.try('close', {}).catch(() => undefined);
+    });
     await app.deploy(workflows);
     return app;
   }
@@ -196,13 +191,11 @@ export class Stage {
 
   /** An endpoint in front of the node. */
   async proxy(interfere: Interference): Promise<string> {
-    return this.#owned(
-      await listen((request) => interfere(request, () => exchange(this.node.origin, request))),
+    const proxy = await listen((request) =>
+      interfere(request, () => exchange(this.node.origin, request)),
     );
-  }
-
-  async refusingAddress(): Promise<string> {
-    return this.#owned(await refusingAddress());
+    this.defer(() => proxy.close());
+    return proxy.origin;
   }
 
   /** The transaction's final status, as the node has it. */
@@ -231,11 +224,6 @@ export class Stage {
       await pause(POLL_MS);
     }
     throw new Error('the case is over');
-  }
-
-  #owned(listener: Listener): string {
-    this.defer(() => listener.close());
-    return listener.origin;
   }
 
   async #evidence(): Promise<string> {
