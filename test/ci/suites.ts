@@ -150,6 +150,17 @@ export const SUITES: readonly Suite[] = [
       needs: ['build', 'debian'],
     },
   ),
+  conformance('conformance', 60, 'sdk'),
+  conformance('conformance-go', 100, 'sdk across', { env: { CONFORMANCE_SDK: 'go' } }),
+  conformance('conformance-bugs', 90, 'bugs'),
+  {
+    name: 'go-sdk',
+    lane: 'system',
+    seconds: 300,
+    command: 'npm run --silent test:go-sdk',
+    files: ['test/interop/go-sdk/', 'test/interop/go-sdk.ts'],
+    needs: ['build', 'debian', 'databases'],
+  },
   {
     name: 'console',
     lane: 'cluster',
@@ -180,9 +191,6 @@ export const SUITES: readonly Suite[] = [
   integration('runtime', 90, 'burst io-threads isolation log-output stuck-threads', {
     load: 'alone',
   }),
-  conformance('conformance', 60, 'sdk'),
-  conformance('conformance-go', 100, 'sdk across', { env: { CONFORMANCE_SDK: 'go' } }),
-  conformance('conformance-bugs', 90, 'bugs'),
   integration('test-kit', 80, 'planted-mistakes'),
   {
     name: 'providers',
@@ -230,20 +238,12 @@ export const SUITES: readonly Suite[] = [
   {
     name: 'chaos',
     lane: 'system',
-    seconds: 515,
+    seconds: 640,
     vitest: projects('chaos'),
     files: ['test/chaos/'],
-    needs: ['build'],
+    needs: ['build', 'debian'],
     node: 24,
     load: 'alone',
-  },
-  {
-    name: 'go-sdk',
-    lane: 'system',
-    seconds: 300,
-    command: 'npm run --silent test:go-sdk',
-    files: ['test/interop/go-sdk/', 'test/interop/go-sdk.ts'],
-    needs: ['build', 'debian', 'databases'],
   },
   {
     name: 'grpc-go',
