@@ -56,6 +56,19 @@ function platform(name: string, seconds: number, paths: string): Suite {
   };
 }
 
+/** Debian's packages have PostgreSQL and Go. */
+function conformance(name: string, seconds: number, files: string, more: More = {}): Suite {
+  return {
+    name,
+    lane: 'system',
+    seconds,
+    vitest: projects('conformance'),
+    files: files.split(' ').map((file) => `test/conformance/${file}.test.ts`),
+    needs: ['build', 'debian'],
+    ...more,
+  };
+}
+
 const SAMPLE_SEEDS =
   'raft:40 replica:40 cluster:10 repair:8 webhook:2 integrity:8 targets:2 history:16 copies:4 managed:4 durable:6 zones:4 payments:2 family:2';
 
@@ -137,6 +150,17 @@ export const SUITES: readonly Suite[] = [
       needs: ['build', 'debian'],
     },
   ),
+  conformance('conformance', 60, 'sdk'),
+  conformance('conformance-go', 100, 'sdk across', { env: { CONFORMANCE_SDK: 'go' } }),
+  conformance('conformance-bugs', 90, 'bugs'),
+  {
+    name: 'go-sdk',
+    lane: 'system',
+    seconds: 300,
+    command: 'npm run --silent test:go-sdk',
+    files: ['test/interop/go-sdk/', 'test/interop/go-sdk.ts'],
+    needs: ['build', 'debian', 'databases'],
+  },
   {
     name: 'console',
     lane: 'cluster',
@@ -214,20 +238,12 @@ export const SUITES: readonly Suite[] = [
   {
     name: 'chaos',
     lane: 'system',
-    seconds: 515,
+    seconds: 640,
     vitest: projects('chaos'),
     files: ['test/chaos/'],
-    needs: ['build'],
+    needs: ['build', 'debian'],
     node: 24,
     load: 'alone',
-  },
-  {
-    name: 'go-sdk',
-    lane: 'system',
-    seconds: 300,
-    command: 'npm run --silent test:go-sdk',
-    files: ['test/interop/go-sdk/', 'test/interop/go-sdk.ts'],
-    needs: ['build', 'debian', 'databases'],
   },
   {
     name: 'grpc-go',
