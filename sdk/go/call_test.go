@@ -3,20 +3,13 @@ package assent_test
 import (
 	"bytes"
 	"compress/gzip"
-	"crypto/ed25519"
-	"crypto/rand"
-	"crypto/tls"
-	"crypto/x509"
 	"encoding/json"
-	"encoding/pem"
 	"fmt"
 	"io"
 	"net/http"
-	"net/http/httptest"
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"assent.example/assent"
 	"assent.example/assent/internal/core"
@@ -211,26 +204,13 @@ func TestAnAccessTokenIsKeptUntilItIsRejected(t *testing.T) {
 }
 
 func TestAClientCertificateGoesToItsTarget(t *testing.T) {
-	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		io.WriteString(w, r.TLS.PeerCertificates[0].DNSNames[0])
-	}))
-	server.TLS = &tls.Config{ClientAuth: tls.RequireAnyClientCert}
-	server.StartTLS()
-	defer server.Close()
-	public, private, _ := ed25519.GenerateKey(nil)
-	template := &x509.Certificate{DNSNames: []string{"shop"}, NotAfter: time.Now().Add(time.Hour)}
-	chain, err := x509.CreateCertificate(rand.Reader, template, template, public, private)
-	is(t, err)
-	key, err := x509.MarshalPKCS8PrivateKey(private)
-	is(t, err)
-	inPEM := func(kind string, der []byte) assent.Secret {
-		return assent.SecretText(string(pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der})))
-	}
-	conn := core.Of(newClient(t, assent.Options{Targets: []assent.Target{{Origin: server.URL, PathPrefix: "/v1", Certificate: &assent.TargetCertificate{
-		Chain: inPEM("CERTIFICATE", chain), PrivateKey: inPEM("PRIVATE KEY", key), Authorities: inPEM("CERTIFICATE", server.Certificate().Raw),
+	url, authorities := certificateEcho(t)
+	chain, key := newCertificate(t, "shop")
+	conn := core.Of(newClient(t, assent.Options{Targets: []assent.Target{{Origin: url, PathPrefix: "/v1", Certificate: &assent.TargetCertificate{
+		Chain: assent.SecretText(string(chain)), PrivateKey: assent.SecretText(string(key)), Authorities: authorities,
 	}}}}))
-	equal(t, conn.Call(t.Context(), core.Call{URL: server.URL + "/v1"}).Body, "shop")
-	equal(t, conn.Call(t.Context(), core.Call{URL: server.URL + "/v2"}).NotSent, true)
+	equal(t, conn.Call(t.Context(), core.Call{URL: url + "/v1"}).Body, "shop")
+	equal(t, conn.Call(t.Context(), core.Call{URL: url + "/v2"}).NotSent, true)
 }
 
 func TestARedirectIsSignedOnlyOnItsOwnRoute(t *testing.T) {

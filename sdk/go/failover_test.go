@@ -39,6 +39,11 @@ func TestResponsesOfTheCluster(t *testing.T) {
 		"a proxy's NOT_FOUND": {reply(500, `{"code":"NOT_FOUND"}`), []error{assent.ErrOutcomeUnknown}},
 		"no leader":           {reply(503, `{}`, "Assent-Code", "NO_LEADER"), []error{assent.ErrUnavailable}},
 		"a proxy's 503":       {reply(503, `busy`), []error{assent.ErrUnavailable, assent.ErrOutcomeUnknown}},
+		"a 503 with a doubt":  {reply(503, `{}`, "Assent-Code", "OUTCOME_UNKNOWN"), []error{assent.ErrUnavailable, assent.ErrOutcomeUnknown}},
+		"a proxy's 502":       {reply(502, ``), []error{assent.ErrUnavailable, assent.ErrOutcomeUnknown}},
+		"a timeout":           {reply(504, `{}`, "Assent-Code", "OUTCOME_UNKNOWN"), []error{assent.ErrUnavailable, assent.ErrOutcomeUnknown}},
+		"a rate limit":        {reply(429, `{}`), []error{assent.ErrUnavailable}},
+		"broken gzip":         {reply(200, `{}`, "Content-Encoding", "gzip"), []error{assent.ErrUnavailable, assent.ErrOutcomeUnknown}},
 		"no response":         {hangUp, []error{assent.ErrUnavailable, assent.ErrOutcomeUnknown}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -107,6 +112,15 @@ func TestAShortDeadlineGetsAwayFromASilentNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	is(t, send(t.Context(), client), assent.ErrRefused)
+}
+
+func TestASilentNodeGetsOnlyAnAttemptsTime(t *testing.T) {
+	silent := serve(t, func(_ http.ResponseWriter, r *http.Request) {
+		io.Copy(io.Discard, r.Body)
+		<-r.Context().Done()
+	})
+	client := newClient(t, assent.Options{Endpoints: []string{silent, serve(t, reply(200, `{}`))}, AttemptTimeout: 200 * time.Millisecond})
+	is(t, send(t.Context(), client))
 }
 
 func TestTheTokenAndTLSAreOnlyForEndpoints(t *testing.T) {
