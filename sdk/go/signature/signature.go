@@ -158,7 +158,9 @@ func (v *Verifier) claimsOf(r *http.Request) (*jws.Claims, error) {
 	// As it has arrived, whatever a router has made of r.URL.
 	path := r.RequestURI
 	if !strings.HasPrefix(path, "/") {
-		path = r.URL.RequestURI()
+		// A request line may have the whole URL, and a request that is made in the process has no line.
+		whole, _ := url.ParseRequestURI(path)
+		path = cmp.Or(whole, r.URL).RequestURI()
 	}
 	verify := func(isMissing bool) (*jws.Claims, error) {
 		keys, isStale := v.keys(isMissing)

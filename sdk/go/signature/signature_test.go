@@ -57,6 +57,8 @@ func TestCallsOfANode(t *testing.T) {
 		}
 		return nil
 	}))))
+	// A signature has the real time, which is all that a service knows.
+	node.Skip(72 * time.Hour)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	err := node.Client.RunSaga(ctx, "g é", assent.Saga{Steps: []assent.SagaStep{
@@ -115,15 +117,33 @@ func TestRejections(t *testing.T) {
 
 func TestOptionsThatWouldLeaveAServiceOpen(t *testing.T) {
 	private, public := newKeys("k", "")
+	root := assent.SecretText(`{"keys":[{"kty":"oct","kid":"k","k":"` + strings.Repeat("A", 43) + `"}]}`)
 	for name, options := range map[string]signature.Options{
 		"no keys":           {Audience: []string{origin}, AnyCaller: true},
 		"a private key":     {Keys: signature.Keys{Secret: assent.SecretText(private)}, Audience: []string{origin}, AnyCaller: true},
+		"an HS256 root":     {Keys: signature.Keys{Secret: root}, Audience: []string{origin}, AnyCaller: true},
 		"no audience":       {Keys: public, AnyCaller: true},
 		"no callers":        {Keys: public, Audience: []string{origin}},
 		"a nameless worker": {WorkerKeys: map[string]signature.Keys{"": public}, Audience: []string{origin}, AnyCaller: true},
 	} {
 		if _, err := signature.NewVerifier(options); !errors.Is(err, assent.ErrUsage) {
 			t.Errorf("%s: got %v", name, err)
+		}
+	}
+}
+
+func TestACallCannotBeMovedUnderAStrippedPrefix(t *testing.T) {
+	shop, public := newKeys("k", `,"sub":"shop"`)
+	verifier := must(signature.NewVerifier(signature.Options{Keys: public, Audience: []string{origin}, AnyCaller: true}))
+	handler := http.StripPrefix("/admin", verifier.Middleware(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})))
+	// A request line may have the whole URL.
+	for _, target := range []string{"/admin/pay?a=b", origin + "/admin/pay?a=b"} {
+		for signed, want := range map[string]int{"/admin/pay?a=b": 200, "/pay?a=b": 401} {
+			r, w := httptest.NewRequest("POST", target, nil), httptest.NewRecorder()
+			r.Header.Set(jws.Header, must(jws.ParseSigner(shop)).Sign(assent.Branch{GID: "g"}, origin, "POST", signed, nil, time.Now()))
+			if handler.ServeHTTP(w, r); w.Code != want {
+				t.Errorf("%s, signed for %s: got %d %s", target, signed, w.Code, w.Body)
+			}
 		}
 	}
 }
