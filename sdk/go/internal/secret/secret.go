@@ -30,6 +30,12 @@ var variableName = regexp.MustCompile(`^[A-Z_][A-Z\d_]*$`)
 
 // File is the content of a file.
 func File(path string) Source {
+	// An error would quote it.
+	if strings.Contains(path, `{"`) || strings.Contains(strings.TrimSpace(path), "\n") {
+		return Source{"a file", func() (string, error) {
+			return "", errors.New("its path looks like the secret itself, which belongs in SecretText")
+		}}
+	}
 	return Source{path, func() (string, error) {
 		info, err := os.Stat(path)
 		if err != nil {
@@ -40,7 +46,7 @@ func File(path string) Source {
 			return "", fmt.Errorf("it must be a regular file of at most %d bytes", bytesMax)
 		}
 		content, err := os.ReadFile(path)
-		return strings.TrimPrefix(string(content), "\ufeff"), err
+		return string(content), err
 	}}
 }
 
@@ -114,7 +120,11 @@ func (v *Value[T]) reload() error {
 	if err != nil {
 		return err
 	}
-	if text = strings.TrimSpace(text); text == "" {
+	// As Windows PowerShell writes a redirected output.
+	if strings.HasPrefix(text, "\xff\xfe") || strings.HasPrefix(text, "\xfe\xff") {
+		return errors.New("it is in UTF-16, and must be saved as UTF-8")
+	}
+	if text = strings.TrimSpace(strings.TrimPrefix(text, "\ufeff")); text == "" {
 		return errors.New("it is empty")
 	}
 	if text == v.text {
