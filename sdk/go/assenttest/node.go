@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"slices"
 	"sync"
 	"testing"
@@ -50,14 +51,18 @@ func Start(t testing.TB, flags ...string) *Node {
 	out := &output{ready: make(chan string, 1)}
 	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = out, out, time.Second
 	endWithParent(cmd)
-	if err := cmd.Start(); err != nil {
-		t.Fatalf("assenttest: %v; put assent-node on $PATH, or set $ASSENT_NODE to its path", err)
-	}
-	exited := make(chan struct{})
+	started, exited := make(chan error), make(chan struct{})
 	go func() {
+		// The node's parent is this thread, which another goroutine could otherwise end.
+		runtime.LockOSThread()
+		defer runtime.UnlockOSThread()
+		started <- cmd.Start()
 		_ = cmd.Wait() // The output says more than the status.
 		close(exited)
 	}()
+	if err := <-started; err != nil {
+		t.Fatalf("assenttest: %v; put assent-node on $PATH, or set $ASSENT_NODE to its path", err)
+	}
 	t.Cleanup(func() {
 		_ = cmd.Process.Kill() // It may have exited.
 		<-exited
