@@ -94,8 +94,9 @@ func beginSQL(db *sql.DB) func(context.Context, sql.IsolationLevel) (*sql.Tx, se
 // PGXPool is what [PGX] uses of a *pgxpool.Pool.
 type PGXPool[Tx any] interface {
 	Begin(ctx context.Context) (Tx, error)
-	// Ping keeps out a pgx.Tx, whose Begin only makes a savepoint.
-	Ping(ctx context.Context) error
+	// Close is never called. It keeps out a pgx.Tx, whose Begin only makes a savepoint, and a single
+	// connection, on which concurrent calls would commit and roll back each other's statements.
+	Close()
 }
 
 // PGXTx is what [PGX] uses of a pgx.Tx.

@@ -71,6 +71,28 @@ func testBarrier[Tx any](t *testing.T, b bank[Tx]) {
 		equal(t, b.balance(t.Name()), 0)
 	})
 
+	for do, undo := range map[string]string{"try": "cancel", "action": "rollback"} {
+		t.Run("blocks what comes after a "+undo, func(t *testing.T) {
+			is(t, b.Call(delivery(t, undo), b.book(t.Name(), -5)), nil)
+			is(t, b.Call(delivery(t, do), b.book(t.Name(), 1)), nil)
+			equal(t, b.balance(t.Name()), 0)
+		})
+	}
+
+	t.Run("keeps a number out of a message that the branch sends", func(t *testing.T) {
+		local := assent.WithBranch(barrier.Nth(delivery(t, "action"), 2), &assent.Branch{GID: t.Name(), TransType: "msg", BranchID: "00", Op: "msg"})
+		is(t, b.Call(local, b.book(t.Name(), 1)), nil)
+		is(t, b.CheckBack(local), nil)
+	})
+
+	if b.kind == "postgresql" {
+		t.Run("sets the isolation level", func(t *testing.T) {
+			is(t, b.with(barrier.WithIsolation(sql.LevelSerializable)).Call(delivery(t, "action"), func(tx Tx) error {
+				return b.exec(tx, "SELECT 1 / (current_setting('transaction_isolation') = 'serializable')::int")
+			}), nil)
+		})
+	}
+
 	t.Run("takes a retry in a handler for the same call", func(t *testing.T) {
 		first := delivery(t, "action")
 		is(t, b.Call(first, func(tx Tx) error { return errors.Join(b.book(t.Name(), 100)(tx), io.EOF) }), io.EOF)
@@ -114,6 +136,13 @@ func testBarrier[Tx any](t *testing.T, b bank[Tx]) {
 	t.Run("rejects mistakes", func(t *testing.T) {
 		is(t, b.Call(deliveryOf(t, strings.Repeat("g", 129), "action"), nil), assent.ErrUsage)
 		is(t, b.Call(t.Context(), nil), assent.ErrUsage)
+		is(t, b.Call(barrier.Nth(delivery(t, "action"), 0), nil), assent.ErrUsage)
+		is(t, b.Call(barrier.Nth(delivery(t, "action"), 100), nil), assent.ErrUsage)
+		misplaced := barrier.Undo[Tx, int](delivery(t, "action"), b.Barrier, nil)
+		equal(t, errors.Is(misplaced, assent.ErrUsage) && strings.Contains(misplaced.Error(), "Undo serves"), true)
+		if b.kind != "postgresql" {
+			is(t, b.Call(deliveryOf(t, "g ", "action"), nil), assent.ErrUsage)
+		}
 		is(t, b.with(barrier.WithTable("a; b")).Call(delivery(t, "action"), nil), assent.ErrUsage)
 		_, err := remember(t, receipt{Memo: strings.Repeat("x", 1<<20)})
 		is(t, err, assent.ErrUsage)
@@ -160,6 +189,41 @@ func testBarrier[Tx any](t *testing.T, b bank[Tx]) {
 		is(t, b.Call(local, b.book(t.Name(), 1)), nil)
 		equal(t, inTypeScript(t, "/check-back", "msg", "")[:3], "200")
 	})
+}
+
+func TestABarrierBeginsNoSnapshotOnMySQL(t *testing.T) {
+	for _, kind := range []string{"mariadb", "mysql"} {
+		b := sqlBank(t, "mysql", kind)
+		must(barrier.Remember(delivery(t, "action"), b.Barrier, func(*sql.Tx) (int, error) { return 1, nil }))
+		var seen int
+		is(t, barrier.Undo(delivery(t, "compensate"), b.Barrier, func(tx *sql.Tx, _ int) error {
+			must(b.db.Exec("INSERT INTO ledger VALUES (?, 1)", t.Name()))
+			return tx.QueryRow("SELECT COUNT(*) FROM ledger WHERE gid = ?", t.Name()).Scan(&seen)
+		}), nil)
+		equal(t, seen, 1)
+	}
+}
+
+// cancelledPool returns the cause of a cancelled context, as a driver may.
+type cancelledPool struct{ *pgxpool.Pool }
+
+func (cancelledPool) Begin(context.Context) (pgx.Tx, error) {
+	return nil, assent.Fail("of another goroutine")
+}
+
+func TestAnErrorOfTheDriverIsNoRefusal(t *testing.T) {
+	b := barrier.PGX(cancelledPool{})
+	for _, err := range []error{b.Call(delivery(t, "action"), nil), b.CheckBack(delivery(t, "msg"))} {
+		equal(t, err != nil && !errors.Is(err, assent.ErrFailure), true)
+	}
+}
+
+func TestOnlyAPoolMakesABarrier(t *testing.T) {
+	for _, shared := range []any{&pgx.Conn{}, &pgxpool.Conn{}, &pgxpool.Tx{}} {
+		if _, ok := shared.(barrier.PGXPool[pgx.Tx]); ok {
+			t.Errorf("barrier.PGX takes a %T", shared)
+		}
+	}
 }
 
 // lossyPool loses the connection at the first commit, either before or after it takes effect.
