@@ -3,6 +3,7 @@ package assent
 import (
 	"context"
 	"net/http"
+	"slices"
 
 	"assent.example/assent/internal/core"
 )
@@ -17,6 +18,12 @@ func BranchFrom(ctx context.Context) (*Branch, bool) { return core.BranchFrom(ct
 // BranchFromRequest reads the branch from the query of a call. [Handler] does that for you.
 func BranchFromRequest(r *http.Request) (*Branch, error) {
 	query := r.URL.Query()
+	// The branch is added behind the URL's own query. A barrier would skip a step that shares such a value.
+	for _, name := range []string{"gid", "trans_type", "branch_id", "op"} {
+		if len(slices.Compact(query[name])) > 1 {
+			return nil, usagef("the query has %s twice, so the step's URL must call its own parameter something else", name)
+		}
+	}
 	b := Branch{GID: query.Get("gid"), TransType: query.Get("trans_type"), BranchID: query.Get("branch_id"), Op: query.Get("op")}
 	if b.GID == "" || b.TransType == "" || b.BranchID == "" || b.Op == "" {
 		return nil, usagef("the request has no branch: its query needs gid, trans_type, branch_id and op")

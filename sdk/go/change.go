@@ -58,12 +58,18 @@ func (c *Client) change(ctx context.Context, change string, body txBody) error {
 	return meaningOf(*refusal, change, body, found)
 }
 
-// abortAfter ignores the caller's cancellation. If it fails, the cluster's timeout is the fallback.
-func (c *Client) abortAfter(ctx context.Context, body txBody, reason string) {
-	body.RollbackReason = cut(reason, reasonBytesMax)
-	if err := c.change(context.WithoutCancel(ctx), abort, body); err != nil {
+// abortAfter returns the error for the caller, which is cause unless the transaction can no longer be
+// rolled back. It ignores the caller's cancellation. If it fails, the cluster's timeout is the fallback.
+func (c *Client) abortAfter(ctx context.Context, body txBody, cause error) error {
+	body.RollbackReason = cut(cause.Error(), reasonBytesMax)
+	err := c.change(context.WithoutCancel(ctx), abort, body)
+	if refusal, ok := err.(*Error); ok && refusal.kind == ErrRefused && refusal.Transaction.goesForward() {
+		return &openError{"another call with this gid has submitted the transaction, although this one got", cause}
+	}
+	if err != nil {
 		c.options.Logger.WarnContext(ctx, "assent: an abort failed, so the cluster's timeout decides", "gid", body.GID, "error", err)
 	}
+	return cause
 }
 
 // meaningOf returns nil only if the record shows the same transaction in the requested state. The gid
@@ -100,12 +106,16 @@ func meaningOf(e Error, change string, body txBody, found *record) error {
 			return nil
 		}
 		e.unknown = change != abort
+		e.wasSent = change == prepare && isSame && found.CheckBack != ""
 	case StatusAborting, StatusFailed:
 		if change == abort && isSame {
 			return nil
 		}
 		// A forced stop leaves earlier effects in place.
 		e.unknown = len(found.NotUndone) > 0
+		if change == prepare && !e.unknown {
+			e.Message = fmt.Sprintf("%s %s %s, so another attempt needs a new gid: %s", found.Type, body.GID, statusTexts[found.Status], found.RollbackReason)
+		}
 	}
 	return &e
 }

@@ -67,8 +67,12 @@ type Client struct {
 
 // NewClient checks the options and reads the secrets. It does not connect.
 func NewClient(options Options) (*Client, error) {
-	if min(options.AttemptTimeout, options.TotalTimeout, options.Backoff, options.BackoffMax, options.CallTimeout) < 0 {
-		return nil, usagef("a timeout or backoff is negative")
+	if err := cmp.Or(
+		checkDuration("AttemptTimeout", options.AttemptTimeout), checkDuration("TotalTimeout", options.TotalTimeout),
+		checkDuration("Backoff", options.Backoff), checkDuration("BackoffMax", options.BackoffMax),
+		checkDuration("CallTimeout", options.CallTimeout),
+	); err != nil {
+		return nil, err
 	}
 	options.AttemptTimeout = cmp.Or(options.AttemptTimeout, 12*time.Second)
 	options.TotalTimeout = cmp.Or(options.TotalTimeout, 30*time.Second)

@@ -76,6 +76,8 @@ type Error struct {
 
 	kind    error
 	unknown bool
+	// wasSent says that a prepare has found the same message, prepared and submitted by an earlier call.
+	wasSent bool
 }
 
 func (e *Error) Error() string {

@@ -65,3 +65,21 @@ func TestHandler(t *testing.T) {
 	handler.ServeHTTP(w, httptest.NewRequest("POST", "/?gid=g", strings.NewReader("{}")))
 	equal(t, w.Code, 400)
 }
+
+// The cluster adds the branch behind the URL's own query. Taking the bank's branch_id for it would make a
+// barrier skip the second step at that bank.
+func TestAURLWithABranchParameterOfItsOwn(t *testing.T) {
+	handler := assent.VoidHandler(func(context.Context, any) error { return nil })
+	for own, want := range map[string]int{"branch_id=7": 400, "op=refund": 400, "gid=": 400, "trans_type=wire": 400, "op=action": 200, "bank=7": 200} {
+		w := httptest.NewRecorder()
+		handler.ServeHTTP(w, httptest.NewRequest("POST", "/?"+own+"&gid=g&trans_type=saga&branch_id=01&op=action", nil))
+		if name, _, _ := strings.Cut(own, "="); w.Code != want || want == 400 && !strings.Contains(w.Body.String(), name+" twice") {
+			t.Errorf("%s: got %d %s", own, w.Code, w.Body)
+		}
+	}
+}
+
+func TestANilBranchHidesTheOuterOne(t *testing.T) {
+	_, ok := assent.BranchFrom(assent.WithBranch(assent.WithBranch(t.Context(), &step), nil))
+	equal(t, ok, false)
+}

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -30,6 +31,13 @@ func is(t *testing.T, err error, want ...error) {
 		if got := errors.Is(err, kind); got != slices.Contains(want, kind) {
 			t.Fatalf("got %v, for which errors.Is(%v) is %v", err, kind, got)
 		}
+	}
+}
+
+func says(t *testing.T, err error, want string) {
+	t.Helper()
+	if err == nil || !strings.Contains(err.Error(), want) {
+		t.Fatalf("got %v, want %q", err, want)
 	}
 }
 

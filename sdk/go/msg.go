@@ -1,6 +1,7 @@
 package assent
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -70,6 +71,9 @@ func (c *Client) PrepareMsg(ctx context.Context, gid string, msg Msg) error {
 // the cluster's check-back. An error that comes after a commit, or that leaves it open, matches
 // [ErrOutcomeUnknown] and not [ErrFailure].
 //
+// The gid is the idempotency key of both: if this message was sent before, the result is nil, and fn does not
+// run. If fn commits nothing, the message is aborted, and another attempt needs a new gid.
+//
 // Without Options.WaitResult, the result is also nil if fn has used no barrier of this module and
 // msg.CheckBack cannot be reached from here. The message is then left to the cluster's check-back.
 func (c *Client) DoAndSubmit(ctx context.Context, gid string, msg Msg, fn func(ctx context.Context) error) error {
@@ -78,6 +82,9 @@ func (c *Client) DoAndSubmit(ctx context.Context, gid string, msg Msg, fn func(c
 		return err
 	}
 	if err := c.change(ctx, prepare, body); err != nil {
+		if e, ok := err.(*Error); ok && e.wasSent && (!body.WaitResult || e.Transaction.Status == StatusSucceeded) {
+			return nil
+		}
 		return err
 	}
 	branch := &Branch{GID: gid, TransType: "msg", BranchID: "00", Op: "msg"}
@@ -88,16 +95,17 @@ func (c *Client) DoAndSubmit(ctx context.Context, gid string, msg Msg, fn func(c
 	// The message must follow the local transaction, even if the caller has gone.
 	ctx = context.WithoutCancel(ctx)
 	local := scope.Local()
-	hasBarrier := local.CheckBack != nil
+	hasBarrier := local.CheckBack != nil || local.HasOthers
 	switch verdict := c.checkBack(ctx, local, core.Call{Branch: *branch, Method: http.MethodGet, URL: msg.CheckBack, Header: msg.Options.Headers}); {
 	case verdict == nil:
 		return afterCommit(errors.Join(err, c.change(ctx, submit, body)))
 	case IsFailure(verdict):
-		if err == nil {
+		if err == nil && !hasBarrier {
+			err = usagef("the function used no barrier with its context, so the check-back finds no local transaction, and the message is aborted")
+		} else if err == nil {
 			err = usagef("the function returned nil although its local transaction has not committed, so the message is aborted")
 		}
-		c.abortAfter(ctx, body, err.Error())
-		if local.HasOthers {
+		if err = c.abortAfter(ctx, body, err); local.HasOthers {
 			return afterEffect(err)
 		}
 		return err
@@ -174,13 +182,13 @@ func (m Msg) preparedBody(gid string) (txBody, error) {
 
 func (m Msg) body(gid string) (txBody, error) {
 	body, err := newTxBody("msg", gid, m.Options)
-	switch {
+	switch err = cmp.Or(err, checkDuration("Delay", m.Delay)); {
 	case err != nil:
 		return body, err
 	case len(m.Steps) == 0:
 		return body, usagef("a message needs at least one step")
-	case m.Delay < 0, m.Delay > 0 && !m.DeliverAt.IsZero():
-		return body, usagef("a message takes a positive Delay or DeliverAt, but not both")
+	case m.Delay > 0 && !m.DeliverAt.IsZero():
+		return body, usagef("a message takes a Delay or DeliverAt, but not both")
 	case m.Delay > 0:
 		body.CustomData = fmt.Sprintf(`{"delay":%d}`, roundUp(m.Delay, time.Second))
 	case !m.DeliverAt.IsZero():

@@ -75,6 +75,14 @@ type BranchRecord struct {
 	ResponseBody   string `json:"response_body"`
 }
 
+func (t *Transaction) goesForward() bool {
+	return t != nil && (t.Status == StatusSubmitted || t.Status == StatusSucceeded)
+}
+
+func (t *Transaction) rollsBack() bool {
+	return t != nil && (t.Status == StatusAborting || t.Status == StatusFailed)
+}
+
 // docs/protocol.md §5.12.
 var refusingURL = regexp.MustCompile(`^url:(\S*) return failed:`)
 
@@ -114,9 +122,10 @@ func (c *Client) Query(ctx context.Context, gid string) (*Transaction, error) {
 // A record also has the work of a transaction, unless that is too large for the response.
 type record struct {
 	Transaction
-	Steps    []map[string]json.RawMessage `json:"steps"`
-	Payloads []string                     `json:"payloads"`
-	Omitted  []string                     `json:"omitted"`
+	Steps     []map[string]json.RawMessage `json:"steps"`
+	Payloads  []string                     `json:"payloads"`
+	Omitted   []string                     `json:"omitted"`
+	CheckBack string                       `json:"query_prepared"`
 }
 
 func (c *Client) query(ctx context.Context, gid string) (*record, error) {

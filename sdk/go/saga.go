@@ -84,6 +84,9 @@ func (c *Client) RunSaga(ctx context.Context, gid string, saga Saga) error {
 			break
 		} else {
 			running := &Error{Message: fmt.Sprintf("saga %s was submitted, but its end is not known: %v", gid, err), Transaction: known, unknown: true}
+			if known != nil && known.LastError != "" {
+				running.Message += "; the last error of its steps: " + known.LastError
+			}
 			// Any other kind, such as ErrNotFound, would be taken for the saga's.
 			if running.kind = ctx.Err(); errors.Is(err, ErrUnavailable) {
 				running.kind = ErrUnavailable
@@ -99,10 +102,6 @@ func (c *Client) RunSaga(ctx context.Context, gid string, saga Saga) error {
 		return &Error{Message: fmt.Sprintf("saga %s was stopped, and not all of it is undone: %s", gid, reason), Transaction: known, kind: ErrRefused, unknown: true}
 	}
 	return &Error{Message: fmt.Sprintf("saga %s %s: %s", gid, statusTexts[known.Status], reason), Transaction: known, kind: ErrRolledBack}
-}
-
-func (t *Transaction) rollsBack() bool {
-	return t != nil && (t.Status == StatusAborting || t.Status == StatusFailed)
 }
 
 func (s Saga) body(gid string) (txBody, error) {

@@ -1,6 +1,7 @@
 package assent
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -49,15 +50,11 @@ func (t *txBody) addStep(step MsgStep) (*stepBody, error) {
 	}
 	body := stepBody{Action: action, Name: step.Name, Headers: step.Headers, Outcome: step.Outcome}
 	if key := step.Idempotency; key != nil {
-		if min(key.Lifetime, key.LookupSettleTime) < 0 {
-			return nil, usagef("%sIdempotency has a negative duration", place)
+		if err := cmp.Or(checkDuration(place+"Idempotency.Lifetime", key.Lifetime), checkDuration(place+"Idempotency.LookupSettleTime", key.LookupSettleTime)); err != nil {
+			return nil, err
 		}
 		lookup := lookupBody{key.LookupURL, roundUp(key.LookupSettleTime, time.Millisecond)}
 		body.Idempotency = &idempotencyBody{key.Header, key.Lifetime.Milliseconds(), lookup}
-		// Rounded down, but not to the default.
-		if key.Lifetime > 0 {
-			body.Idempotency.LifetimeMs = max(1, body.Idempotency.LifetimeMs)
-		}
 		body.RefusedBy, body.Method, body.Encoding = key.RefusedBy, key.Method, key.Encoding
 		body.CompensateMethod, body.CompensateEncoding = key.CompensateMethod, key.CompensateEncoding
 		if key.CompensatePayload != nil {

@@ -40,9 +40,9 @@ type TCCBranch struct {
 // returns an error or panics, the cluster cancels them. So it does if fn has ignored a failed try, or has not
 // waited for one.
 //
-// Only an error of the submit can leave the outcome open. It then matches [ErrOutcomeUnknown], and
-// [Client.Query] tells the end. A gid that was used before gets [ErrGIDTaken] or [ErrRefused], unless it is
-// still prepared.
+// After [ErrOutcomeUnknown], [Client.Query] tells the end. A repeat does not: the cluster cannot tell it from
+// another TCC with that gid, so it gets [ErrGIDTaken] if the first call has succeeded, with that transaction
+// in [Error.Transaction]. It gets [ErrRefused] if that was cancelled, and runs fn if that is still prepared.
 func (c *Client) RunTCC(ctx context.Context, gid string, options TxOptions, fn func(ctx context.Context, tcc *TCC) error) error {
 	body, err := newTxBody("tcc", gid, options)
 	if err != nil {
@@ -52,22 +52,20 @@ func (c *Client) RunTCC(ctx context.Context, gid string, options TxOptions, fn f
 		return err
 	}
 	tcc := &TCC{client: c, gid: gid, headers: options.Headers, protocol: body.Protocol, scope: new(core.Scope)}
-	reason := "the initiator's function did not return"
-	submitting := false
+	hasReturned := false
 	defer func() {
-		if !submitting {
-			c.abortAfter(ctx, body, reason)
+		if !hasReturned {
+			_ = c.abortAfter(ctx, body, errors.New("the initiator's function did not return")) // The panic goes on.
 		}
 	}()
-	if err := within(tcc.scope, func() error { return fn(ctx, tcc) }); err != nil {
-		reason = err.Error()
-		return err
+	err = within(tcc.scope, func() error { return fn(ctx, tcc) })
+	hasReturned = true
+	if err == nil {
+		err = ctx.Err()
 	}
-	if err := ctx.Err(); err != nil {
-		reason = err.Error()
-		return err
+	if err != nil {
+		return c.abortAfter(ctx, body, err)
 	}
-	submitting = true
 	// Only a refusal can tell that the branches are undone.
 	if err = c.change(ctx, submit, body); err != nil && !errors.Is(err, ErrRefused) {
 		return afterEffect(err)

@@ -73,8 +73,11 @@ func newTxBody(transType, gid string, o TxOptions) (txBody, error) {
 	if err := checkGID(gid); err != nil {
 		return txBody{}, err
 	}
-	if min(o.Timeout, o.CallTimeout, o.RetryInterval) < 0 || min(o.RetryLimit, o.ParkAfterAttempts) < 0 {
-		return txBody{}, usagef("a duration or a count in TxOptions is negative")
+	if err := cmp.Or(checkDuration("Timeout", o.Timeout), checkDuration("CallTimeout", o.CallTimeout), checkDuration("RetryInterval", o.RetryInterval)); err != nil {
+		return txBody{}, err
+	}
+	if min(o.RetryLimit, o.ParkAfterAttempts) < 0 {
+		return txBody{}, usagef("a count in TxOptions is negative")
 	}
 	if !slices.Contains([]string{"", "http", "grpc", "json-rpc"}, o.BranchProtocol) {
 		return txBody{}, usagef("BranchProtocol must be http, grpc or json-rpc, got %q", o.BranchProtocol)
@@ -87,8 +90,8 @@ func newTxBody(transType, gid string, o TxOptions) (txBody, error) {
 	}
 	var timeouts []string
 	for _, call := range slices.Sorted(maps.Keys(o.StepTimeouts)) {
-		if o.StepTimeouts[call] <= 0 {
-			return txBody{}, usagef("StepTimeouts[%q] must be positive", call)
+		if o.StepTimeouts[call] < time.Millisecond {
+			return txBody{}, tooShort(fmt.Sprintf("StepTimeouts[%q]", call), o.StepTimeouts[call])
 		}
 		timeouts = append(timeouts, fmt.Sprintf("%s=%d", call, roundUp(o.StepTimeouts[call], time.Second)))
 	}
@@ -103,6 +106,18 @@ func newTxBody(transType, gid string, o TxOptions) (txBody, error) {
 		RequestTimeout: roundUp(o.CallTimeout, time.Second),
 		RetryInterval:  roundUp(o.RetryInterval, time.Second),
 	}, nil
+}
+
+// checkDuration catches a number without a unit, which compiles, and counts nanoseconds. Zero is the default.
+func checkDuration(field string, d time.Duration) error {
+	if d != 0 && d < time.Millisecond {
+		return tooShort(field, d)
+	}
+	return nil
+}
+
+func tooShort(field string, d time.Duration) error {
+	return usagef("%s must be at least a millisecond, such as 30*time.Second, got %v", field, d)
 }
 
 func roundUp(d, unit time.Duration) int64 {

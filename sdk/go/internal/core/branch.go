@@ -26,8 +26,11 @@ type scoped struct {
 	scope  *Scope
 }
 
-// WithBranch starts the scope of one call.
+// WithBranch starts the scope of one call. With nil, the context has no branch.
 func WithBranch(ctx context.Context, branch *Branch) context.Context {
+	if branch == nil {
+		return context.WithValue(ctx, branchKey{}, nil)
+	}
 	scope := branch.scope
 	if scope == nil {
 		scope = new(Scope)
