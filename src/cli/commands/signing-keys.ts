@@ -70,7 +70,7 @@ function show({ file, keys, hosts }: OutputOf<'signingKeys'>, view: View): Lines
     '',
     view.wrapped(
       hosts.length === 0
-        ? `Wrote ${file}. Keep it private, and copy it to all who sign with it. Nodes read it from participants.signingKeysFile.`
+        ? `Wrote ${file}. Keep it private, and copy it to all who sign with it. Nodes read the cluster's keys from participants.signingKeysFile, and a worker gives its own to its client.`
         : `Wrote ${file}, and its copy for each host. Copy each folder to its host, and run its install.sh there as root. Its node.yaml must set participants.signingKeysFile to /etc/assent/${FILES.signingKeys}.`,
     ),
   ];
