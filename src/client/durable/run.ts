@@ -32,6 +32,8 @@ export interface RunParts {
   readonly workflow: Workflow;
   readonly gid: string;
   readonly id: string;
+  /** It closes this long after its first attempt began (serverless.ts SL2). */
+  readonly sliceMs: number | undefined;
   readonly onError: (error: unknown) => void;
 }
 
@@ -72,6 +74,7 @@ export class Run {
   #answeredMs = 0;
   #blockedSinceMs: number | undefined;
   #childStartedMs = Number.NEGATIVE_INFINITY;
+  #sliceEndMs: number | undefined;
   #isClosing = false;
   #hasNews = false;
   #mustCheckpoint = false;
@@ -168,6 +171,7 @@ export class Run {
   }
 
   async #turn(): Promise<void> {
+    if (this.#sliceEndMs !== undefined && this.#now() >= this.#sliceEndMs) this.#isClosing = true;
     const { events, holdsTimers } = await this.#nextBatch();
     if (this.#halted.signal.aborted) return;
     const isStale = this.#now() - this.#sentMs > this.#leaseMs / 2;
@@ -301,7 +305,9 @@ export class Run {
     const ageMs = this.#now() - this.#childStartedMs;
     const rows = this.#view?.run?.rows ?? 0;
     const polls = rows >= CHILD_POLL.rowsMin && ageMs < rows * CHILD_POLL.forMsPerRow;
-    return polls ? Math.max(CHILD_POLL.msMin, ageMs / 8) : undefined;
+    return polls && this.#parts.sliceMs === undefined
+      ? Math.max(CHILD_POLL.msMin, ageMs / 8)
+      : undefined;
   }
 
   /** The cluster declines the suspension while a compensation in code is due. */
@@ -435,7 +441,8 @@ export class Run {
   }
 
   #start(task: Omit<Task, 'gid' | 'branchId' | 'waitedMs'>): void {
-    const { context, gid } = this.#parts;
+    const { context, gid, sliceMs } = this.#parts;
+    if (sliceMs !== undefined) this.#sliceEndMs ??= this.#now() + sliceMs;
     const abort = new AbortController();
     const isCode = task.op === 'action' && typeof task.action === 'function';
     this.#blockedSinceMs = undefined;

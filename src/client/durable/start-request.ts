@@ -5,6 +5,7 @@ import { durationMs } from '../duration.ts';
 import { checkUrl, type FieldsOf, refused } from '../given.ts';
 import type { TransactionOptions, TransactionRequest } from '../transaction.ts';
 import type { Workflow } from './definition.ts';
+import { CALLBACK_TIMEOUT_SECONDS } from './serverless.ts';
 
 export interface WorkflowStartOptions extends CallOptions {
   /** The idempotency key. Default: a locally generated one. */
@@ -15,6 +16,8 @@ export interface WorkflowStartOptions extends CallOptions {
 export interface RemoteStartOptions extends WorkflowStartOptions {
   /** That of the workers that run the workflow. */
   readonly callback: string;
+  /** Whether those are serverless. Default: whether this process is, as for a worker. */
+  readonly serverless?: boolean;
 }
 
 export const START_OPTIONS: FieldsOf<WorkflowStartOptions> = {
@@ -47,7 +50,7 @@ export function startRequest(
 
 function transactionOptionsOf(
   workflow: Omit<Workflow, 'run'>,
-  { labels }: WorkflowStartOptions,
+  { labels, serverless }: Partial<RemoteStartOptions>,
 ): TransactionOptions {
   const { timeout, retryInterval, headers } = workflow;
   const seconds = (duration: NonNullable<typeof timeout>): number =>
@@ -55,6 +58,7 @@ function transactionOptionsOf(
   return {
     ...(timeout === undefined ? {} : { timeoutToFailSeconds: seconds(timeout) }),
     ...(retryInterval === undefined ? {} : { retryIntervalSeconds: seconds(retryInterval) }),
+    ...(serverless === true ? { requestTimeoutSeconds: CALLBACK_TIMEOUT_SECONDS } : {}),
     ...(headers === undefined ? {} : { branchHeaders: headers }),
     ...(labels === undefined ? {} : { labels }),
   };

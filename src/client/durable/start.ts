@@ -1,4 +1,4 @@
-// Starts a typed workflow from a process without a worker.
+// Starts a typed workflow from a process that does not run it.
 
 import type { Context } from '../context.ts';
 import { UsageError } from '../errors.ts';
@@ -7,6 +7,7 @@ import { checkFields, checkObject, type FieldsOf } from '../given.ts';
 import { checkGid } from '../transaction.ts';
 import { checkWorkflow, type Signals, type Workflow } from './definition.ts';
 import { WorkflowHandle } from './handle.ts';
+import { isServerless } from './serverless.ts';
 import {
   checkCallback,
   type RemoteStartOptions,
@@ -16,7 +17,11 @@ import {
 import { validateTwice } from './validation.ts';
 import { canonical, toJson, WorkflowWire } from './wire.ts';
 
-const REMOTE_OPTIONS: FieldsOf<RemoteStartOptions> = { ...START_OPTIONS, callback: true };
+const REMOTE_OPTIONS: FieldsOf<RemoteStartOptions> = {
+  ...START_OPTIONS,
+  callback: true,
+  serverless: true,
+};
 
 export async function startRemotely<Result, Declared extends Signals>(
   { coordinator, clock, newRunId }: Context,
@@ -28,16 +33,26 @@ export async function startRemotely<Result, Declared extends Signals>(
   checkWorkflow(workflow);
   checkCallback(options.callback);
   const gid = checkGid(options.gid ?? newGid());
+  const serverless = isServerless(options.serverless, process.env);
+  const wire = new WorkflowWire(coordinator);
   const json = canonical(toJson(input));
+  await startSuspended(wire, newRunId(), workflow, json, { ...options, gid, serverless });
+  return new WorkflowHandle(gid, { wire, clock, newId: newRunId, workflow });
+}
+
+/** Creates the workflow, and leaves all of it to the callback. */
+export async function startSuspended(
+  wire: WorkflowWire,
+  run: string,
+  workflow: Workflow,
+  json: string,
+  options: RemoteStartOptions & { readonly gid: string },
+): Promise<void> {
   const checked = workflow.input && (await validateTwice(workflow.input, json));
   if (checked !== undefined && 'problem' in checked)
     throw new UsageError(`the input of workflow ${workflow.name} is invalid: ${checked.problem}`);
-  const wire = new WorkflowWire(coordinator);
   // With nothing to wait for, the cluster calls a worker at once.
   const events = [{ type: 'suspend', retries: [] }] as const;
-  const first = { run: newRunId(), seq: 1, known: 0, events };
-  await wire.start(startRequest(workflow, json, { ...options, gid }), first, {
-    signal: options.signal,
-  });
-  return new WorkflowHandle(gid, { wire, clock, newId: newRunId, workflow });
+  const first = { run, seq: 1, known: 0, events };
+  await wire.start(startRequest(workflow, json, options), first, { signal: options.signal });
 }

@@ -13,6 +13,8 @@ import { fanOutWorkflow } from './children.ts';
 import { type Signals, type Workflow, workflowsByName } from './definition.ts';
 import { type Host, type LocalRun, WorkflowHandle } from './handle.ts';
 import { Run } from './run.ts';
+import { isServerless, SLICE_MS } from './serverless.ts';
+import { startSuspended } from './start.ts';
 import {
   checkCallback,
   START_OPTIONS,
@@ -28,7 +30,12 @@ export interface WorkerOptions {
   /** Callback URLs that this program has had. It resumes only workflows with one of its URLs. */
   readonly formerCallbacks?: readonly string[];
   readonly workflows: readonly Workflow[];
-  /** Whether the first `start` calls `verify`. Default: true. */
+  /**
+   * For a host that freezes the process after a response: workflows run only inside callbacks.
+   * Default: true on AWS Lambda, Vercel, Cloud Run and Azure Functions.
+   */
+  readonly serverless?: boolean;
+  /** Whether the first `start` calls `verify`. Default: true, unless `serverless`. */
   readonly verifyCallback?: boolean;
   /** With this many live runs, callbacks are deferred. Default: 1,000. */
   readonly runsMax?: number;
@@ -40,6 +47,7 @@ const OPTIONS: FieldsOf<WorkerOptions> = {
   callback: true,
   formerCallbacks: true,
   workflows: true,
+  serverless: true,
   verifyCallback: true,
   runsMax: true,
   onError: true,
@@ -52,10 +60,13 @@ export class Worker {
   readonly #options: WorkerOptions;
   readonly #wire: WorkflowWire;
   readonly #workflows: ReadonlyMap<string, Workflow>;
+  readonly #isServerless: boolean;
   readonly #runs = new Map<Run, Promise<unknown>>();
   readonly #byGid = new Map<string, Run>();
   readonly #host: Host = {
-    resumeBy: (gid, send) => this.#resumeBy(gid, send),
+    // SL1.
+    resumeBy: (gid, send) =>
+      this.#isServerless ? send(undefined).then(() => undefined) : this.#resumeBy(gid, send),
     replay: (gid, options) => this.#replay(gid, options),
     liveRun: (gid) => this.#byGid.get(gid),
   };
@@ -72,6 +83,7 @@ export class Worker {
       throw refused('formerCallbacks', `a list of at most ${FORMER_CALLBACKS_MAX} URLs`, former);
     if (!Array.isArray(workflows)) throw refused('workflows', 'a list of workflows', workflows);
     if (!(runsMax >= 1)) throw refused('runsMax', 'a number from 1', runsMax);
+    this.#isServerless = isServerless(options.serverless, process.env);
     this.#context = context;
     this.#options = options;
     this.#wire = new WorkflowWire(context.coordinator);
@@ -83,8 +95,8 @@ export class Worker {
   }
 
   /**
-   * Resolves when the workflow is durable, and runs it in the background. Starting a gid again with
-   * the same input returns the same workflow.
+   * Resolves when the workflow is durable, and runs it in the background, or if `serverless` in a
+   * callback. Starting a gid again with the same input returns the same workflow.
    */
   async start<Input, Result, Declared extends Signals>(
     workflow: Workflow<Input, Result, Declared>,
@@ -95,7 +107,9 @@ export class Worker {
     this.#checkRegistered(workflow);
     const gid = checkGid(options.gid ?? newGid());
     const json = canonical(toJson(input));
-    if (this.#options.verifyCallback !== false) await (this.#verified ?? this.verify());
+    // On a serverless host, every new instance would pay for the check.
+    if (this.#options.verifyCallback ?? !this.#isServerless)
+      await (this.#verified ?? this.verify());
     return this.#create(workflow, json, { ...options, gid });
   }
 
@@ -128,7 +142,10 @@ export class Worker {
     return verified;
   }
 
-  /** Responds once the run has begun. Nothing of the request but the gid is trusted. */
+  /**
+   * Responds once the run has begun, or if `serverless` once it has ended. Nothing of the request
+   * but the gid is trusted.
+   */
   async serveCallback(query: QuerySource): Promise<BranchHttpAnswer> {
     try {
       const { op: name, gid } = branchFromQuery(query);
@@ -143,6 +160,7 @@ export class Worker {
         view = await this.#wire.checkpoint(gid, ask, {});
         return view;
       });
+      if (this.#isServerless) await resumed?.ended;
       const isOver = view?.status === 'succeed' || view?.status === 'failed';
       return httpAnswerOf(
         resumed !== undefined || isOver ? undefined : new OngoingError('another run is live'),
@@ -180,7 +198,13 @@ export class Worker {
   ): Promise<WorkflowHandle<Result, Declared>> {
     if (this.#state !== 'open') throw new UsageError('this worker is closed');
     const { gid, signal } = options;
-    const request = startRequest(workflow, input, { ...options, callback: this.#options.callback });
+    const { callback } = this.#options;
+    if (this.#isServerless) {
+      const remote = { ...options, callback, serverless: true };
+      await startSuspended(this.#wire, this.#context.newRunId(), workflow, input, remote);
+      return this.handle(workflow, gid);
+    }
+    const request = startRequest(workflow, input, { ...options, callback });
     const run = this.#newRun(workflow, gid, this.#context.newRunId());
     const created = run.create(request, input, signal);
     const ended = this.#drive(gid, run, created);
@@ -233,7 +257,8 @@ export class Worker {
       report === undefined
         ? context.onHiddenError(error, `running workflow ${gid}`)
         : report(error, gid);
-    const run = new Run({ context, wire: this.#wire, workflow, gid, id, onError });
+    const sliceMs = this.#isServerless ? SLICE_MS : undefined;
+    const run = new Run({ context, wire: this.#wire, workflow, gid, id, sliceMs, onError });
     if (this.#state === 'closed') run.close();
     if (this.#state === 'halted') run.halt();
     return run;

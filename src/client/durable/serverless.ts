@@ -1,0 +1,29 @@
+// Hosts that freeze or end a process once it has responded, and limit the time of a request.
+//
+// Invariants
+//   SL1. A serverless worker runs a workflow only while a caller awaits that run. So a start or a
+//        signal takes no lease, and a callback gets its response when the run has ended.
+//   SL2. A run begins attempts for `SLICE_MS` from its first. Then it suspends, and the cluster calls
+//        back at once. So each request makes progress, and lasts one attempt longer at most.
+//   SL3. The cluster waits for that response, because a host may stop a request whose caller has left.
+
+import { refused } from '../given.ts';
+
+export const SLICE_MS = 2_000;
+/** A slice, and then a step with the default timeout of five minutes. Children inherit it. */
+export const CALLBACK_TIMEOUT_SECONDS = 330;
+
+/** Set by AWS Lambda, Vercel, Cloud Run and Knative, and Azure Functions. */
+const HOST_VARIABLES = [
+  'AWS_LAMBDA_FUNCTION_NAME',
+  'VERCEL',
+  'K_SERVICE',
+  'FUNCTIONS_WORKER_RUNTIME',
+];
+
+/** The option `serverless`, with its default. */
+export function isServerless(given: unknown, env: NodeJS.ProcessEnv): boolean {
+  if (given === undefined) return HOST_VARIABLES.some((name) => (env[name] ?? '') !== '');
+  if (typeof given !== 'boolean') throw refused('serverless', 'true or false', given);
+  return given;
+}

@@ -1,0 +1,137 @@
+// A worker whose process runs only while it serves a request (serverless.ts SL1 to SL3).
+
+import { expect, it } from 'vitest';
+import { isServerless } from '../../../../src/client/durable/serverless.ts';
+import { defineWorkflow, fetchHandler, type Workflow } from '../../../../src/client/index.ts';
+import { explore } from '../../../../src/testing/index.ts';
+import { S, status, undoable, workflowOf, world } from './world.ts';
+
+const callback = 'http://program/callback';
+
+/** Each request gets a new instance, which stops dead with its response. */
+async function host(...workflows: Workflow[]) {
+  const at = await world();
+  const { cluster } = at;
+  const durationsMs: number[] = [];
+  const instance = () => cluster.newClient().worker({ callback, workflows, serverless: true });
+  cluster.serve('http://program', async (request) => {
+    const [worker, beganMs] = [instance(), cluster.now().getTime()];
+    const response = await fetchHandler({ '/callback': worker })(request);
+    worker.halt();
+    durationsMs.push(cluster.now().getTime() - beganMs);
+    return response;
+  });
+  const request = <T>(serve: (worker: ReturnType<typeof instance>) => Promise<T>): Promise<T> => {
+    const worker = instance();
+    return cluster.run(serve(worker).finally(() => worker.halt()));
+  };
+  const takes = (path: string, ms: number) =>
+    at.answers.set(path, () => cluster.sleep(ms).then(status(200)));
+  const unanswered = () => cluster.calls.filter((call) => call.status !== 200);
+  return { ...at, durationsMs, request, takes, unanswered };
+}
+
+it('SL1: loses no run after a start, a signal or a callback', async () => {
+  const workflow = workflowOf(async (flow) => {
+    await flow.call('a', undoable('a'));
+    await flow.waitFor('go');
+    await flow.call('b', undoable('b'));
+  });
+  const at = await host(workflow);
+  at.takes('/a', 100);
+  at.takes('/b', 100);
+  await at.request((worker) => worker.start(workflow, undefined, { gid: 'g' }));
+  // Far less than a lease.
+  await at.cluster.skip('1s');
+  await at.request((worker) => worker.handle(workflow, 'g').signal('go', null));
+  expect((await at.cluster.ended('g', { within: '1s' })).status).toBe('succeed');
+  expect([at.calls(), at.callbacks()]).toEqual([['action a', 'action b'], 2]);
+});
+
+it('SL1: compensates in code after a cancellation', async () => {
+  let undone = 0;
+  const workflow = workflowOf(async (flow) => {
+    const compensate = () => at.cluster.sleep('100ms').then(() => void (undone += 1));
+    await flow.step('a', () => 1, { compensate });
+    await flow.waitFor('go');
+  });
+  const at: Awaited<ReturnType<typeof host>> = await host(workflow);
+  await at.request((worker) => worker.start(workflow, undefined, { gid: 'g' }));
+  await at.cluster.skip('1s');
+  await at.request((worker) => worker.handle(workflow, 'g').cancel());
+  expect((await at.cluster.ended('g', { within: '1s' })).status).toBe('failed');
+  expect(undone).toBe(1);
+});
+
+it('SL2: spreads a long run over short requests, without a pause or a repeat', async () => {
+  const names = Array.from({ length: 20 }, (_, count) => `s${count}`);
+  const workflow = workflowOf(async (flow) => {
+    for (const name of names) await flow.call(name, undoable('slow'));
+  });
+  const at = await host(workflow);
+  at.takes('/slow', 900);
+  await at.request((worker) => worker.start(workflow, undefined, { gid: 'g' }));
+  expect((await at.cluster.ended('g', { within: '20s' })).status).toBe('succeed');
+  expect(at.calls()).toEqual(names.map((name) => `action ${name}`));
+  expect(Math.max(...at.durationsMs)).toBeLessThan(2_900);
+});
+
+it.each(['worker', 'client'])(
+  'SL3: the cluster waits for a slow step, also of a child, if a %s has started it',
+  async (starter) => {
+    const child = defineWorkflow({
+      name: 'child',
+      run: (flow) => flow.call('slow', { url: `${S}/slow`, timeout: '2m' }),
+    });
+    const workflow = workflowOf(async (flow) => {
+      await flow.call('slow', { url: `${S}/slow`, timeout: '2m' });
+      await flow.executeChild('child', child, undefined);
+    });
+    const at = await host(workflow, child);
+    at.takes('/slow', 60_000);
+    const remote = { gid: 'g', callback, serverless: true };
+    await at.request((worker) =>
+      starter === 'worker'
+        ? worker.start(workflow, undefined, { gid: 'g' })
+        : at.cluster.client.startWorkflow(workflow, undefined, remote),
+    );
+    expect((await at.cluster.ended('g', { within: '125s' })).status).toBe('succeed');
+    expect([at.calls(), at.unanswered()]).toEqual([['action slow', 'action slow'], []]);
+  },
+);
+
+it('checks its callback when it is asked to', async () => {
+  const at = await host();
+  await at.request((worker) => worker.verify());
+  expect(at.callbacks()).toBeGreaterThan(0);
+});
+
+it('ends a workflow whatever fails', async () => {
+  const workflow = workflowOf(async (flow) => {
+    await flow.call('a', undoable('a'));
+    await flow.waitFor('go', { timeout: '1h' });
+    await flow.step('b', () => 1, { compensate: () => undefined });
+  });
+  const ends = new Set<string | undefined>();
+  await explore({
+    setup(cluster) {
+      const worker = cluster.client.worker({ callback, workflows: [workflow], serverless: true });
+      cluster.serve('http://program', fetchHandler({ '/callback': worker }));
+      cluster.serve(S, () => Response.json({}));
+      return worker;
+    },
+    async transaction(_cluster, worker) {
+      await (await worker.start(workflow, undefined, { gid: 'g' })).signal('go', null);
+    },
+    invariant: (_worker, ended) => void ends.add(ended.status),
+    depth: 1,
+  });
+  expect([...ends]).toEqual(expect.arrayContaining(['succeed', 'failed']));
+});
+
+it('is the default on the known hosts', () => {
+  expect(isServerless(undefined, { AWS_LAMBDA_FUNCTION_NAME: 'orders' })).toBe(true);
+  expect(isServerless(undefined, { VERCEL: '', HOME: '/' })).toBe(false);
+  expect(isServerless(false, { K_SERVICE: 'orders' })).toBe(false);
+  expect(() => isServerless('false', {})).toThrow('serverless must be true or false');
+});
