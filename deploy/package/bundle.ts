@@ -169,8 +169,26 @@ const withoutSideEffects: Plugin = {
   },
 };
 
-/** The test kit imports the client, so that the application's classes are also its own. */
-async function bundleTestKit(): Promise<readonly string[]> {
+const TEST_KITS = {
+  esm: {
+    outfile: 'dist/testing/index.js',
+    banner: {
+      js: `import { createRequire as __createRequire } from 'node:module'; const __bundleUrl = import.meta.url; const require = __createRequire(__bundleUrl);`,
+    },
+  },
+  cjs: {
+    outfile: 'dist/cjs/testing/index.js',
+    banner: {
+      js: `'use strict'; const __bundleUrl = require('node:url').pathToFileURL(__filename);`,
+    },
+    define: { 'import.meta.url': '__bundleUrl' },
+    // Jest has it only behind a flag.
+    supported: { 'dynamic-import': false },
+  },
+} as const satisfies Readonly<Record<string, BuildOptions>>;
+
+/** The test kit imports the client beside it, so that the application's classes are also its own. */
+async function bundleTestKit(format: keyof typeof TEST_KITS): Promise<readonly string[]> {
   const client: Plugin = {
     name: 'client',
     setup: (bundler) =>
@@ -193,11 +211,8 @@ async function bundleTestKit(): Promise<readonly string[]> {
   const { metafile } = await build({
     ...COMMON,
     entryPoints: ['src/testing/index.ts'],
-    outfile: 'dist/testing/index.js',
-    format: 'esm',
-    banner: {
-      js: `import { createRequire as __createRequire } from 'node:module'; const __bundleUrl = import.meta.url; const require = __createRequire(__bundleUrl);`,
-    },
+    format,
+    ...TEST_KITS[format],
     external: ['msgpackr-extract', '@grpc/grpc-js'],
     plugins: [
       client,
@@ -218,7 +233,8 @@ export async function bundlePrograms(): Promise<readonly string[]> {
   const [inputs] = await Promise.all([
     Promise.all([
       ...Object.entries(PROGRAMS).map(([source, entry]) => bundleProgram(source, entry)),
-      bundleTestKit(),
+      bundleTestKit('esm'),
+      bundleTestKit('cjs'),
     ]),
     buildNodeCommand(),
     buildScript('deploy/package/precompile.ts', 'precompile.js'),

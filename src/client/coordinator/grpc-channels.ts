@@ -82,9 +82,7 @@ export class GrpcChannels {
   }
 
   async #load(): Promise<GrpcLibrary> {
-    this.#library ??= import('@grpc/grpc-js').catch((error: unknown) => {
-      throw new UsageError('gRPC needs another package: npm install @grpc/grpc-js', error);
-    });
+    this.#library ??= loadLibrary();
     return await this.#library;
   }
 
@@ -126,6 +124,15 @@ export class GrpcChannels {
     });
     this.#clients.set(target, client);
     return client;
+  }
+}
+
+async function loadLibrary(): Promise<GrpcLibrary> {
+  // Bundlers accept a missing package only in a `try`.
+  try {
+    return await import('@grpc/grpc-js');
+  } catch (error) {
+    throw new UsageError('gRPC needs another package: npm install @grpc/grpc-js', error);
   }
 }
 
