@@ -98,6 +98,21 @@ export default tseslint.config(
     rules: hotPath,
   },
   {
+    files: ['src/client/**/*.ts', 'src/testing/**/*.ts'],
+    ignores: ['src/client/realms.ts', 'src/client/credentials/shared/**'],
+    rules: {
+      'no-restricted-syntax': [
+        'error',
+        {
+          selector:
+            'BinaryExpression[operator="instanceof"][right.name=/^(Error|AggregateError|Promise|Uint8Array|Date)$/]',
+          message:
+            'This is false for a value of another realm, as under Jest. Use client/realms.ts.',
+        },
+      ],
+    },
+  },
+  {
     files: ['test/**/*.ts', 'bench/**/*.ts'],
     rules: {
       'max-lines-per-function': 'off',

@@ -3,7 +3,7 @@
 // A FailureError comes only from a participant or from application code. The coordinator's
 // rejections are RefusedErrors, which never roll back a workflow or a message by themselves.
 
-import { types } from 'node:util';
+import { isAggregateError, isError, isUint8Array } from './realms.ts';
 import { refusalOf, type StepRefusal } from './step-refusal.ts';
 import type { TransactionRecord } from './transaction-record.ts';
 
@@ -56,19 +56,12 @@ export function recognise(type: object, isAlike: (value: unknown) => boolean): v
   });
 }
 
-/** A monorepo may load several copies and versions of this package, each with its own classes. */
-function isOfAnyCopy(value: unknown, code: 'FAILURE' | 'ONGOING'): boolean {
-  if (!types.isNativeError(value)) return false;
-  const { code: own, outcome } = value as Partial<DtmError>;
-  return own === code && (outcome === 'none' || outcome === 'unknown');
-}
-
 /**
  * For an error that follows an effect of the same call. The request that failed may have done
  * nothing, but the call has.
  */
 export function afterEffect<Thrown>(error: Thrown): Thrown {
-  if (error instanceof Error && 'outcome' in error && error.outcome === 'none')
+  if (isError(error) && 'outcome' in error && error.outcome === 'none')
     Reflect.set(error, 'outcome', 'unknown');
   return error;
 }
@@ -78,7 +71,7 @@ const NESTING_MAX = 32;
 /** The error itself, or the first of a `Promise.any` that got nothing but failures. */
 export function failureIn(error: unknown, depth = 0): FailureError | undefined {
   if (error instanceof FailureError) return error;
-  if (!(error instanceof AggregateError) || depth === NESTING_MAX) return undefined;
+  if (!isAggregateError(error) || depth === NESTING_MAX) return undefined;
   const failures = (error.errors as readonly unknown[]).map((one) => failureIn(one, depth + 1));
   return failures.includes(undefined) ? undefined : failures[0];
 }
@@ -115,9 +108,6 @@ export class OngoingError extends DtmError {
     super(withoutWord(message, ONGOING_WORD), 'unknown', cause);
   }
 }
-
-recognise(FailureError, (value) => isOfAnyCopy(value, 'FAILURE'));
-recognise(OngoingError, (value) => isOfAnyCopy(value, 'ONGOING'));
 
 /**
  * The transaction's state forbids the request, or a waiting submit did not succeed. With the
@@ -287,7 +277,7 @@ export function failureText(error: FailureError): string {
 
 export function messageOf(error: unknown): string {
   try {
-    return String(error instanceof Error ? (error.message as unknown) : error);
+    return String(isError(error) ? (error.message as unknown) : error);
   } catch {
     // Such as an object without a prototype.
     return 'a value that has no text';
@@ -303,6 +293,44 @@ export class SignatureError extends DtmError {
     super(message, 'none');
   }
 }
+
+const CLASSES: Readonly<Record<DtmErrorCode, object>> = {
+  FAILURE: FailureError,
+  ONGOING: OngoingError,
+  REFUSED: RefusedError,
+  GID_TAKEN: GidTakenError,
+  INVALID_REQUEST: InvalidRequestError,
+  COORDINATOR: CoordinatorError,
+  UNAVAILABLE: UnavailableError,
+  CANCELLED: CancelledError,
+  BRANCH: BranchError,
+  DUPLICATE: DuplicateError,
+  COMMIT_UNKNOWN: CommitUnknownError,
+  XA_OUTCOME: XaOutcomeError,
+  NONDETERMINISM: NondeterminismError,
+  LEASE_LOST: LeaseLostError,
+  SIGNATURE_REJECTED: SignatureError,
+  USAGE: UsageError,
+};
+
+/**
+ * A process may load several copies and versions of this package, each with its own classes. They
+ * are told by their fields, which older versions have too, and which no minifier renames.
+ */
+function codeOfAnyCopy(value: unknown): string | undefined {
+  if (!isError(value)) return undefined;
+  const { code, outcome } = value as Partial<DtmError>;
+  const isOurs = typeof code === 'string' && Object.hasOwn(CLASSES, code);
+  return isOurs && (outcome === 'none' || outcome === 'unknown') ? code : undefined;
+}
+
+recognise(DtmError, (value) => codeOfAnyCopy(value) !== undefined);
+for (const [code, type] of Object.entries(CLASSES))
+  recognise(type, (value) => codeOfAnyCopy(value) === code);
+recognise(
+  AnsweredFailure,
+  (value) => value instanceof FailureError && isUint8Array(Reflect.get(value, 'recorded')),
+);
 
 /** Reports an error that no caller gets. */
 export function warn(error: unknown, doing: string): void {

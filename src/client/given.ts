@@ -2,6 +2,7 @@
 // message names the option, what is allowed, and the value.
 
 import { UsageError } from './errors.ts';
+import { isDate } from './realms.ts';
 
 const SHOWN_CHARS_MAX = 80;
 
@@ -132,7 +133,7 @@ export function checkStartOptions(given: unknown, fields: Readonly<Record<string
 
 function checkDeliverAt({ deliverAt, delaySeconds }: Readonly<Record<string, unknown>>): void {
   if (deliverAt === undefined) return;
-  if (!(deliverAt instanceof Date) || Number.isNaN(deliverAt.getTime()))
+  if (!isDate(deliverAt) || Number.isNaN(deliverAt.getTime()))
     throw refused('deliverAt', 'a valid Date', deliverAt);
   if (delaySeconds !== undefined)
     throw new UsageError('give delaySeconds or deliverAt, but not both');

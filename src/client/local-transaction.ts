@@ -3,6 +3,7 @@
 // Invariant: the call that counts has the first barrier id, which is the one that a check-back reads.
 
 import { FailureError } from './errors.ts';
+import { isPromise } from './realms.ts';
 
 /**
  * `unseen`: no barrier of this library was called. `refused`: its handler threw a FailureError, and
@@ -65,7 +66,7 @@ export class LocalTransaction {
     this.#isFirstCall = true;
     try {
       const result = transact();
-      if (result instanceof Promise) result.then(commit, fail);
+      if (isPromise(result)) result.then(commit, fail);
       else commit();
       return result;
     } catch (error) {

@@ -5,6 +5,7 @@
 // Undefined fields are dropped, because optional fields are ordinary TypeScript.
 
 import { messageOf, UsageError } from './errors.ts';
+import { isUint8Array } from './realms.ts';
 
 /** A branch's request body. Bytes are sent unchanged, anything else as JSON. */
 export type Payload = unknown;
@@ -122,7 +123,7 @@ export function jsonText(
  */
 export function payloadBytes(given: { readonly payload?: Payload }): Uint8Array {
   const payload = 'payload' in given ? given.payload : null;
-  return payload instanceof Uint8Array ? payload : new TextEncoder().encode(jsonText(payload));
+  return isUint8Array(payload) ? payload : new TextEncoder().encode(jsonText(payload));
 }
 
 /** HTTP carries payloads as JSON strings, so they must be valid UTF-8. */

@@ -1,6 +1,8 @@
 // Validation by any library that implements Standard Schema (https://standardschema.dev), such as
 // Zod, Valibot and ArkType.
 
+import { isPromise } from './realms.ts';
+
 interface Issue {
   readonly message: string;
   readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined;
@@ -57,7 +59,7 @@ export async function validate<S extends Schema>(
 /** For code that cannot wait. Undefined also if the schema is asynchronous. */
 export function problemAtOnce(schema: Schema, value: unknown): string | undefined {
   const validated = schema['~standard'].validate(value);
-  if (!(validated instanceof Promise)) return validated.issues && problemOf(validated.issues);
+  if (!isPromise(validated)) return validated.issues && problemOf(validated.issues);
   validated.catch(() => undefined);
   return undefined;
 }

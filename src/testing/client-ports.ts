@@ -5,6 +5,7 @@ import type { Clock, CodeStep } from '../client/clock.ts';
 import { type HttpAnswer, rawPartsOf } from '../client/coordinator/http-answer.ts';
 import { type HttpRequest, headersWith } from '../client/coordinator/http-request.ts';
 import type { Ports } from '../client/ports.ts';
+import { isError } from '../client/realms.ts';
 import type { Sender } from './messages.ts';
 import type { Network } from './network.ts';
 import { NO_JITTER } from './node.ts';
@@ -70,7 +71,7 @@ export class ProgramPorts implements Ports {
       };
       const failed = (error: unknown): void => {
         end();
-        if (!isGone()) reject(error instanceof Error ? error : new Error(String(error)));
+        if (!isGone()) reject(isError(error) ? error : new Error(String(error)));
       };
       const aborted = (): void => failed(signal?.reason);
       this.#open.add(end);

@@ -1,3 +1,5 @@
+import { recognise } from '../client/errors.ts';
+import { isError } from '../client/realms.ts';
 import type { Failure, Finding } from './types.ts';
 
 /** The shortest sequence of failures that an application does not survive. */
@@ -16,3 +18,8 @@ export class ExplorationError extends Error implements Finding {
     this.seed = finding.seed;
   }
 }
+
+recognise(
+  ExplorationError,
+  (value) => isError(value) && value.name === 'ExplorationError' && 'story' in value,
+);

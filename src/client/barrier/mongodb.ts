@@ -5,6 +5,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Branch } from '../branch.ts';
 import { CommitUnknownError, messageOf } from '../errors.ts';
+import { isError } from '../realms.ts';
 import { type Entered, type ResultRows, TransactionalBarrier } from './barrier.ts';
 import type { StoredRow } from './results.ts';
 import {
@@ -64,11 +65,11 @@ function keyOf({ gid, branchId, op, barrierId }: BarrierRow) {
 }
 
 function hasCode(error: unknown, ...codes: readonly unknown[]): boolean {
-  return error instanceof Error && 'code' in error && codes.includes(error.code);
+  return isError(error) && 'code' in error && codes.includes(error.code);
 }
 
 function hasLabel(error: unknown, label: string): boolean {
-  const labels = error instanceof Error && 'errorLabels' in error ? error.errorLabels : undefined;
+  const labels = isError(error) && 'errorLabels' in error ? error.errorLabels : undefined;
   return Array.isArray(labels) && labels.includes(label);
 }
 

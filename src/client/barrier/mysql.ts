@@ -1,6 +1,7 @@
 // The barrier on MySQL and MariaDB, with `mysql2/promise`.
 
 import { UsageError } from '../errors.ts';
+import { isError } from '../realms.ts';
 import type { Barrier } from './barrier.ts';
 import { explainedError, type StoredRow } from './results.ts';
 import { type BarrierRow, endedEarly, SAVEPOINT } from './rules.ts';
@@ -29,7 +30,7 @@ const IN_TRANSACTION = 1;
 const NO_SUCH_SAVEPOINT = 1305;
 
 export function hasErrno(error: unknown, errno: number): boolean {
-  return error instanceof Error && 'errno' in error && error.errno === errno;
+  return isError(error) && 'errno' in error && error.errno === errno;
 }
 
 /**

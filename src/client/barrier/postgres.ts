@@ -1,6 +1,7 @@
 // The barrier on PostgreSQL, with `pg`.
 
 import { CommitUnknownError } from '../errors.ts';
+import { isError } from '../realms.ts';
 import type { Barrier } from './barrier.ts';
 import { explainedError, type StoredRow } from './results.ts';
 import { type BarrierRow, endedEarly } from './rules.ts';
@@ -102,8 +103,7 @@ export class PostgresSession<Connection extends PgConnection> implements SqlSess
       );
       return rows[0]?.['mark'] === 'open';
     } catch (error) {
-      if (error instanceof Error && 'code' in error && error.code === IN_FAILED_TRANSACTION)
-        return true;
+      if (isError(error) && 'code' in error && error.code === IN_FAILED_TRANSACTION) return true;
       throw error;
     }
   }

@@ -4,6 +4,7 @@
 import { request as requestHttp } from 'node:http';
 import { type Agent, request as requestHttps } from 'node:https';
 import { messageOf, type Outcome } from '../errors.ts';
+import { isAggregateError, isError } from '../realms.ts';
 import { AttemptError } from './failover.ts';
 import { type HttpAnswer, rawPartsOf } from './http-answer.ts';
 
@@ -69,12 +70,12 @@ const HINTS: ReadonlyMap<string, string> = new Map([
 ]);
 
 function codesOf(error: unknown): readonly string[] {
-  if (!(error instanceof Error)) return [];
+  if (!isError(error)) return [];
   const own = 'code' in error && typeof error.code === 'string' ? [error.code] : [];
   // If the application loads its own undici, the errors may have no code.
   if (own.length === 0 && error.name === 'HTTPParserError') own.push('HPE_INVALID_CONSTANT');
   // A host with several addresses fails with the errors of all.
-  const inner = error instanceof AggregateError ? (error.errors as unknown[]) : [error.cause];
+  const inner = isAggregateError(error) ? (error.errors as unknown[]) : [error.cause];
   return [...own, ...inner.flatMap((each) => codesOf(each))];
 }
 
@@ -174,6 +175,9 @@ function isCompressed(coding: string): boolean {
   return coding !== '' && coding.replaceAll(/chunked|identity|[\s,]/gi, '') !== '';
 }
 
+/** Next.js puts a cache into fetch, also for POSTs. `cache: 'no-store'` would add headers to a call. */
+const NOT_CACHED = { next: { revalidate: 0 } };
+
 export async function sendOverNetwork(request: HttpRequest): Promise<HttpAnswer> {
   const { agent, avoidsFetch, rawBytesMax } = request;
   if (agent !== undefined || avoidsFetch === true || rawBytesMax !== undefined)
@@ -184,6 +188,7 @@ export async function sendOverNetwork(request: HttpRequest): Promise<HttpAnswer>
     headers: headersWith(headers),
     // A redirected POST becomes a GET, whose 200 proves nothing.
     redirect: 'manual',
+    ...NOT_CACHED,
     ...(body === undefined ? {} : { body: body as string | Uint8Array<ArrayBuffer> }),
     ...(signal === undefined ? {} : { signal }),
   });
@@ -206,7 +211,7 @@ export async function sendHttp(
   try {
     return await transport(request);
   } catch (error) {
-    const reason = error instanceof Error && error.cause !== undefined ? error.cause : error;
+    const reason = isError(error) && error.cause !== undefined ? error.cause : error;
     const text = `${method} ${url}: ${reasonText(reason)}`;
     // The peer responded in another protocol, and may close the next connection silently.
     const isAnswer = codesOf(error).some((code) => code.startsWith('HPE_'));

@@ -3,6 +3,7 @@
 
 import { createSecureContext, type SecureContext } from 'node:tls';
 import { messageOf, UsageError } from '../errors.ts';
+import { isUint8Array } from '../realms.ts';
 
 /** PEM contents, with Node's option names. */
 export interface TlsOptions {
@@ -25,7 +26,7 @@ export function secureContextOf(tls: TlsOptions): SecureContext {
   const pem = (name: keyof TlsOptions): Buffer | undefined => {
     const given: unknown = tls[name];
     if (given === undefined) return undefined;
-    const isContent = typeof given === 'string' || given instanceof Uint8Array;
+    const isContent = typeof given === 'string' || isUint8Array(given);
     const bytes = isContent ? Buffer.from(given) : undefined;
     if (bytes?.includes('-----BEGIN ') === true) return bytes;
     throw new UsageError(`tls.${name} must be the content of a PEM file, and not its name`);

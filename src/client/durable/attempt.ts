@@ -6,6 +6,7 @@ import type { Context } from '../context.ts';
 import { AttemptError } from '../coordinator/failover.ts';
 import { CredentialsError } from '../credentials/credential.ts';
 import { failureIn, messageOf, OngoingError } from '../errors.ts';
+import { isError } from '../realms.ts';
 import type { Refusal } from './errors.ts';
 import { exchange } from './exchange.ts';
 import { retryAfterMsOf, type ServiceResponse, verdictOf } from './response.ts';
@@ -150,7 +151,7 @@ async function runCode(
 }
 
 export function thrownText(error: unknown): string {
-  return `threw ${error instanceof Error ? `${error.name}: ` : ''}${messageOf(error)}`;
+  return `threw ${isError(error) ? `${error.name}: ` : ''}${messageOf(error)}`;
 }
 
 /** Why a call with a key must not be made, or undefined. */

@@ -61,10 +61,12 @@ export function exhaustedText(step: string, { attempts, detail }: Exhaustion): s
   return `step ${step} gave no result in ${attempts} attempts${detail === undefined ? '' : `: ${detail}`}`;
 }
 
+const NOT_FOUND = 'there is no workflow with the gid ';
+
 /** It was never started, or its retention is over. */
 export class WorkflowNotFoundError extends InvalidRequestError {
   constructor(gid: string, cause: InvalidRequestError) {
-    super(`there is no workflow with the gid ${gid}`, cause.outcome, cause);
+    super(NOT_FOUND + gid, cause.outcome, cause);
   }
 }
 
@@ -119,6 +121,13 @@ export class WorkflowFailedError extends FailureError {
   }
 }
 
+recognise(
+  WorkflowNotFoundError,
+  (value) =>
+    value instanceof InvalidRequestError &&
+    value.cause instanceof InvalidRequestError &&
+    value.message.startsWith(NOT_FOUND),
+);
 recognise(
   StepRefusedError,
   (value) => value instanceof FailureError && 'step' in value && 'body' in value,

@@ -14,6 +14,7 @@
 import { NondeterminismError, UsageError } from '../errors.ts';
 import { refused } from '../given.ts';
 import { PromiseScope, untilBlocked } from '../promise-scope.ts';
+import { isPromise } from '../realms.ts';
 import type { Batch } from './batch.ts';
 import {
   addedCompensationOf,
@@ -478,7 +479,7 @@ export class Execution {
       result,
       this.#journal.signals.get(name),
     );
-    const settlement = settling instanceof Promise ? await settling : settling;
+    const settlement = isPromise(settling) ? await settling : settling;
     if ('value' in settlement) taken.resolve(settlement.value);
     else if ('ending' in settlement) this.end(settlement.ending);
     else {

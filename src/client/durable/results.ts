@@ -5,6 +5,7 @@
 
 import { afterEffect, messageOf, UsageError } from '../errors.ts';
 import { jsonText } from '../payload.ts';
+import { isUint8Array } from '../realms.ts';
 import { fromJson, type ResultEvent, toJson } from './wire.ts';
 
 /** No JSON begins with it. */
@@ -19,7 +20,7 @@ const RESULT_CHARS_MAX = 4 * 1024 * 1024;
  * results, and has null then. @throws UsageError for what JSON would falsify.
  */
 export function resultJson(value: unknown): string {
-  return value === undefined || value instanceof Uint8Array
+  return value === undefined || isUint8Array(value)
     ? toJson(value)
     : jsonText(value, 'result', 'null');
 }

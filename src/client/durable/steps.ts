@@ -6,6 +6,7 @@ import { type Duration, durationMs } from '../duration.ts';
 import { UsageError } from '../errors.ts';
 import { checkFields, checkObject, checkTexts, type FieldsOf, refused } from '../given.ts';
 import { idempotencyOnWire } from '../idempotency.ts';
+import { isDate } from '../realms.ts';
 import type { Schema } from '../schema.ts';
 import {
   type CallStep,
@@ -244,7 +245,7 @@ export function sleepUntilStep(name: string, date: Date): Step {
 }
 
 function dateMs(date: Date, what: string): number {
-  if (date instanceof Date && !Number.isNaN(date.getTime())) return Math.max(0, date.getTime());
+  if (isDate(date) && !Number.isNaN(date.getTime())) return Math.max(0, date.getTime());
   throw refused(what, 'a valid Date', date);
 }
 
@@ -296,7 +297,7 @@ export function waitStep(
   const { name: bare, schema } = signalOf(workflow, signal, options.key);
   const name = slot === undefined ? bare : `${bare}#${slot}`;
   const { timeout } = options;
-  if (timeout instanceof Date)
+  if (isDate(timeout))
     return {
       name,
       begin: { type: 'wait', name, duration_ms: 0, until_ms: dateMs(timeout, 'timeout') },

@@ -12,6 +12,7 @@ import {
 } from '../errors.ts';
 import type { IdempotencyOnWire, ProviderOutcome, ProviderRefusal } from '../idempotency.ts';
 import { payloadBytes, payloadText } from '../payload.ts';
+import { isUint8Array } from '../realms.ts';
 import type { TransactionRequest } from '../transaction.ts';
 import { type FailedView, WorkflowNotFoundError } from './errors.ts';
 import type { TraceFields } from './stack-trace.ts';
@@ -205,8 +206,7 @@ interface Checkpoint {
 
 /** Empty for undefined. @throws UsageError for what JSON would falsify. */
 export function toJson(value: unknown): string {
-  if (value instanceof Uint8Array)
-    throw new UsageError('the values of a workflow are JSON, not bytes');
+  if (isUint8Array(value)) throw new UsageError('the values of a workflow are JSON, not bytes');
   return value === undefined ? '' : payloadText(payloadBytes({ payload: value }), 'a value');
 }
 

@@ -4,6 +4,7 @@
 // error handler skips them, authentication included, so it never serves a request itself.
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import { isUint8Array } from '../realms.ts';
 import { SIGNATURE_HEADER } from '../signature/token.ts';
 import {
   type Body,
@@ -83,8 +84,8 @@ async function bodyOf(request: ExpressRequest, router: Router): Promise<Body> {
 }
 
 function parsedBody({ body, rawBody }: ExpressRequest, length: number): Body {
-  if (rawBody instanceof Uint8Array) return { kind: 'bytes', bytes: rawBody };
-  if (body instanceof Uint8Array) return { kind: 'bytes', bytes: body };
+  if (isUint8Array(rawBody)) return { kind: 'bytes', bytes: rawBody };
+  if (isUint8Array(body)) return { kind: 'bytes', bytes: body };
   if (typeof body === 'string' && isUnparsed(body, length)) return { kind: 'text', text: body };
   return body === undefined ? CONSUMED : { kind: 'parsed', value: body };
 }

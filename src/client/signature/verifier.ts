@@ -6,6 +6,7 @@ import { Branch } from '../branch.ts';
 import { SYSTEM_CLOCK } from '../clock.ts';
 import { SignatureError, warn } from '../errors.ts';
 import { checkFields, checkObject, type FieldsOf, refused } from '../given.ts';
+import { isUint8Array } from '../realms.ts';
 import { type KeyRing, type KeySource, keyRingOf } from './key-source.ts';
 import { audienceOf, isOrigin, type Key } from './keys.ts';
 import { type Claims, type Expected, verifySignature } from './token.ts';
@@ -95,7 +96,7 @@ export class SignatureVerifier {
   /** For a handler without an adapter. @throws SignatureError, which `httpAnswerOf` makes a 401. */
   async verify(request: SignedRequest): Promise<VerifiedCall> {
     const { body } = request as { readonly body: unknown };
-    if (typeof body !== 'string' && !(body instanceof Uint8Array)) {
+    if (typeof body !== 'string' && !isUint8Array(body)) {
       throw new SignatureError('the body must be given as it has arrived, not parsed');
     }
     const claims = await this.claimsOf(request);

@@ -33,6 +33,7 @@ import {
 } from '../errors.ts';
 import { checkText } from '../given.ts';
 import { PromiseScope } from '../promise-scope.ts';
+import { isUint8Array } from '../realms.ts';
 import { checkGid, type TransactionOptions, type TransactionRequest } from '../transaction.ts';
 import { Lease } from './lease.ts';
 import { Progress } from './progress.ts';
@@ -149,7 +150,7 @@ export class WorkflowEngine {
   async serveCallback(query: QuerySource, body?: unknown): Promise<BranchHttpAnswer> {
     try {
       const { op, gid } = branchFromQuery(query);
-      await this.#resume(op, gid, body instanceof Uint8Array ? body : await this.#inputOf(gid));
+      await this.#resume(op, gid, isUint8Array(body) ? body : await this.#inputOf(gid));
       return httpAnswerOf();
     } catch (error) {
       return httpAnswerOf(error ?? new Error('rejected without a reason'));

@@ -26,6 +26,7 @@ import { BranchIds } from '../gid.ts';
 import { checkText } from '../given.ts';
 import { type Payload, payloadBytes } from '../payload.ts';
 import { unscoped } from '../promise-scope.ts';
+import { isUint8Array } from '../realms.ts';
 import type { XaResource } from '../xa/resource.ts';
 import type { Lease } from './lease.ts';
 import { DOUBTED, type Progress, resultData, type StepOp, type StepResult } from './progress.ts';
@@ -279,7 +280,7 @@ export interface WorkflowCall {
 export function stepBytes(value: StepValue): Uint8Array {
   if (value === undefined) return new Uint8Array();
   if (typeof value === 'string') return Buffer.from(value);
-  if ((value as unknown) instanceof Uint8Array) return value;
+  if (isUint8Array(value)) return value;
   throw new UsageError(
     `data and results of a workflow are text or bytes, not ${typeof value}: use JSON.stringify`,
   );

@@ -11,6 +11,7 @@ import { type BarrierRow, endedEarly, xaRow } from '../barrier/rules.ts';
 import { committedReason } from '../barrier/sql-barrier.ts';
 import { DEFAULT_TABLE } from '../barrier/table.ts';
 import { CommitUnknownError, FailureError, UsageError } from '../errors.ts';
+import { isError } from '../realms.ts';
 import { checkOutcome, type XaBranchId, type XaResource, xidOf } from './resource.ts';
 
 const XID_BYTES_MAX = 199;
@@ -31,7 +32,7 @@ function xidLiteral(branch: XaBranchId): string {
 }
 
 function isUnknownXid(error: unknown): boolean {
-  return error instanceof Error && 'code' in error && error.code === UNDEFINED_OBJECT;
+  return isError(error) && 'code' in error && error.code === UNDEFINED_OBJECT;
 }
 
 export class PostgresXaResource<Connection extends PgConnection> implements XaResource<Connection> {

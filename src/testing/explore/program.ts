@@ -4,6 +4,7 @@
 // workflow engine by a new one with the same options, as a restart does. The test holds proxies.
 
 import type { DtmClient, Worker, WorkflowEngine } from '../../client/index.ts';
+import { isPromise } from '../../client/realms.ts';
 import { ProgramPorts } from '../client-ports.ts';
 import type { MemoryCluster } from '../cluster.ts';
 import type { Sender } from '../messages.ts';
@@ -115,7 +116,7 @@ export class Program {
   #endingItsCaller(result: unknown): unknown {
     const { work } = this.#cluster.time;
     const caller = work.current;
-    if (!(result instanceof Promise)) return result;
+    if (!isPromise(result)) return result;
     return this.#unlessCrashed(result, () => {
       if (caller !== undefined) work.kill(caller);
       return never();

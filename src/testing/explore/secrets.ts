@@ -1,6 +1,7 @@
 // Finds a secret in what the cluster stores of a transaction. Pure.
 
 import { spellingsOf } from '../../client/credentials/shared/redaction.ts';
+import { isUint8Array } from '../../client/realms.ts';
 import { workflowDataOf } from '../../engine/patterns/index.ts';
 import type { Transaction } from '../../engine/transaction/index.ts';
 
@@ -41,6 +42,6 @@ function partsOf({ definition, state }: Transaction): Readonly<Record<string, un
 
 function textsIn(value: unknown): readonly string[] {
   if (typeof value === 'string') return [value];
-  if (value instanceof Uint8Array) return [decoder.decode(value)];
+  if (isUint8Array(value)) return [decoder.decode(value)];
   return typeof value === 'object' && value !== null ? Object.values(value).flatMap(textsIn) : [];
 }

@@ -3,6 +3,7 @@
 import { durationMs } from '../../client/duration.ts';
 import { messageOf } from '../../client/errors.ts';
 import type { TransactionRecord } from '../../client/index.ts';
+import { isError } from '../../client/realms.ts';
 import { MemoryCluster, WITHIN } from '../cluster.ts';
 import { durationText } from '../durations.ts';
 import type { Begun } from '../records.ts';
@@ -170,7 +171,7 @@ class Run {
   #hasCrashedTest(): boolean {
     if (this.#thrown === undefined) return false;
     const { error } = this.#thrown;
-    const isOutcome = error instanceof Error && 'outcome' in error && 'code' in error;
+    const isOutcome = isError(error) && 'outcome' in error && 'code' in error;
     if (!isOutcome || error.code === 'USAGE') return true;
     return error.code === 'INVALID_REQUEST' && !this.#isAboutDeleted(error);
   }

@@ -2,14 +2,19 @@
 
 import { onTestFinished } from 'vitest';
 import { defineWorkflow, type Flow, typed, type Workflow } from '../../../../src/client/index.ts';
-import { type ClusterOptions, startCluster } from '../../../../src/testing/index.ts';
+import {
+  type ClientLibrary,
+  type ClusterOptions,
+  startCluster,
+} from '../../../../src/testing/index.ts';
 
 export const S = 'http://service';
 
-export async function world(settings: ClusterOptions['settings'] = {}) {
+export async function world(settings: ClusterOptions['settings'] = {}, library?: ClientLibrary) {
   const answers = new Map<string, () => Response | Promise<Response>>();
   const cluster = await startCluster({
     settings,
+    ...(library && { library }),
     services: {
       [S]: (request) => answers.get(new URL(request.url).pathname)?.() ?? Response.json({}),
     },

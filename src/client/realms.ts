@@ -1,0 +1,23 @@
+// Tests for built-in types that hold across realms. Jest runs a test in a vm context with classes of
+// its own, so there `instanceof Error` is false for every error that Node makes.
+
+import { types } from 'node:util';
+
+export const { isDate, isUint8Array } = types;
+
+export function isError(value: unknown): value is Error {
+  // A DOMException, or an error of a library written for ES5, only inherits from Error.
+  return types.isNativeError(value) || value instanceof Error;
+}
+
+export function isAggregateError(value: unknown): value is AggregateError {
+  if (value instanceof AggregateError) return true;
+  return (
+    isError(value) && value.name === 'AggregateError' && Array.isArray(Reflect.get(value, 'errors'))
+  );
+}
+
+export function isPromise(value: unknown): value is Promise<unknown> {
+  // The program may have replaced the global class with a library's.
+  return types.isPromise(value) || value instanceof Promise;
+}
