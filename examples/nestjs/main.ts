@@ -87,7 +87,6 @@ class BookingController {
 @Module({ controllers: [BookingController], providers: [SeatService, WorkflowService] })
 class AppModule {}
 
-// excerpt: nestjs
 const app = await NestFactory.create(AppModule, { logger: ['error'] });
 const { worker } = app.get(WorkflowService);
 app.use(
@@ -96,5 +95,4 @@ app.use(
 );
 await app.enableShutdownHooks().listen(PORT, '127.0.0.1');
 await worker.verify();
-// excerpt end
 console.log(`ready at http://127.0.0.1:${PORT}`);

@@ -1,0 +1,47 @@
+// The order service of docs/tutorial.md as a NestJS module. It goes into src/ of a new project, beside
+// the tutorial's model.ts, database.ts, services.ts and workflow.ts, whose imports lose their `.ts`.
+
+import {
+  type BeforeApplicationShutdown,
+  type INestApplication,
+  Injectable,
+  Module,
+} from '@nestjs/common';
+import { DtmClient, expressMiddleware, type RouteOptions, type Worker } from 'assent/client';
+import { Pool } from 'pg';
+import { SELF } from './model';
+import { services } from './services';
+import { order } from './workflow';
+
+const endpoints = [process.env['ASSENT_URL'] ?? 'http://127.0.0.1:36789'];
+const connectionString = process.env['DATABASE_URL'];
+
+// excerpt: module
+@Injectable()
+export class Orders implements BeforeApplicationShutdown {
+  readonly worker: Worker;
+
+  constructor(client: DtmClient) {
+    this.worker = client.worker({ callback: `${SELF}/internal/callback`, workflows: [order] });
+  }
+
+  beforeApplicationShutdown(): Promise<void> {
+    return this.worker.close();
+  }
+}
+
+@Module({
+  providers: [
+    Orders,
+    { provide: DtmClient, useFactory: () => new DtmClient({ endpoints }) },
+    { provide: Pool, useFactory: () => new Pool({ connectionString }) },
+  ],
+})
+export class OrdersModule {}
+
+/** Call it before `app.listen()`. */
+export function mountRoutes(app: INestApplication, options: RouteOptions): void {
+  const routes = { ...services(app.get(Pool)), '/callback': app.get(Orders).worker };
+  app.use('/internal', expressMiddleware(routes, options));
+}
+// excerpt end
