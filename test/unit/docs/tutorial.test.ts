@@ -1,4 +1,4 @@
-// The tutorial and the page on handlers quote the examples; what they quote is what is there.
+// The tutorial and other pages quote the examples; what they quote is what is there.
 
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -8,14 +8,17 @@ import { blocksOf, excerptOf, ROOT, tutorialFiles } from '../../helpers/pattern-
 
 const FOLDER = join(ROOT, 'examples/orders');
 
-it.each(['../tutorial.md', '../handlers.md'])('%s quotes the examples word for word', (page) => {
-  const excerpts = blocksOf(page).filter(({ comment }) => comment.startsWith('excerpt: '));
-  expect(excerpts).not.toEqual([]);
-  for (const { comment, text } of excerpts) {
-    const [, file = '', name = ''] = comment.split(' ');
-    expect(text).toBe(excerptOf(file, name));
-  }
-});
+it.each(['../tutorial.md', '../handlers.md', '../testing-applications.md'])(
+  '%s quotes the examples word for word',
+  (page) => {
+    const excerpts = blocksOf(page).filter(({ comment }) => comment.startsWith('excerpt: '));
+    expect(excerpts).not.toEqual([]);
+    for (const { comment, text } of excerpts) {
+      const [, file = '', name = ''] = comment.split(' ');
+      expect(text).toBe(excerptOf(file, name));
+    }
+  },
+);
 
 it('the tutorial shows all code of examples/orders', () => {
   const code = (text: string) => text.split('\n').filter((line) => !/^(\/\/|$)/.test(line));
