@@ -5,6 +5,7 @@
 
 import type { Branch } from '../branch.ts';
 import { FailureError, messageOf, UsageError } from '../errors.ts';
+import { isPromise } from '../realms.ts';
 
 /** Errors that a repeat would get too: SQLSTATE 22 and 23, and their likes in SQLite and MongoDB. */
 const PERMANENT = /^(?:2[23][0-9A-Z]{3}|SQLITE_CONSTRAINT\w*|11000)$/;
@@ -30,7 +31,7 @@ export function withoutRetry<T>(branch: Branch, work: unknown, transact: () => T
   };
   try {
     const result = transact();
-    if (result instanceof Promise) result.catch(note);
+    if (isPromise(result)) result.catch(note);
     return result;
   } catch (error) {
     note(error);
