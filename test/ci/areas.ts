@@ -28,7 +28,7 @@ const LISTENERS = [
 ];
 const GRPC = [...LISTENERS, 'grpc-go', 'integrations', 'interop'];
 const ADMIN = ['operations', 'console', 'manual'];
-const CLIENT = ['client', 'test-kit', 'packages'];
+const CLIENT = ['client', 'test-kit', 'packages', 'frameworks'];
 const SEEDS = ['simulator', 'seeds-raft', 'seeds-replica', 'seeds-cluster', 'seeds-history'];
 
 export const AREAS: Readonly<Record<string, readonly string[]>> = {
@@ -122,7 +122,7 @@ export const AREAS: Readonly<Record<string, readonly string[]>> = {
   'src/server/peer/': ['members', 'access', 'storage', 'chaos', 'upgrade-from-0.8'],
   'src/server/threads/': ['runtime', 'access', 'hostile'],
   'src/server/tls/': ['access', 'abuse'],
-  'src/testing/': ['test-kit', 'providers', 'client', 'packages'],
+  'src/testing/': ['test-kit', 'providers', 'client', 'packages', 'frameworks'],
   'src/testing/explore/': ['test-kit'],
   'src/testing/provider/': ['test-kit'],
   'sdk/': ['go-sdk'],
@@ -131,20 +131,21 @@ export const AREAS: Readonly<Record<string, readonly string[]>> = {
   'console/': ['console'],
   'proto/': GRPC,
   'cluster/': ['manual'],
-  'examples/': ['client', 'packages'],
+  'examples/': ['client', 'packages', 'frameworks'],
   'docs/': ['manual', 'client'],
   'deploy/compose/': ['packages', 'lab'],
   'deploy/container/': ['packages', 'lab'],
   'deploy/grafana/': ['monitoring'],
   'deploy/helm/': ['chart', 'lab'],
   'deploy/kubernetes/': ['chart', 'lab'],
-  'deploy/package/': ['packages', 'members'],
+  'deploy/package/': ['packages', 'frameworks', 'members'],
   'deploy/prometheus/': ['monitoring', 'drills'],
   'deploy/proxies/': ['integrations'],
   'deploy/systemd/': ['packages', 'lab'],
   // Unit tests cover what benchmarks compute.
   'bench/': [],
   'test/simulation/': SEEDS,
+  'test/fixtures/frameworks/': ['frameworks'],
   'test/helpers/': ['protocol', 'members', 'operations'],
   'test/integration/lib/': ['protocol', 'members', 'operations', 'manual'],
   'package-lock.json': [...LISTENERS, 'client', 'console', 'features', 'packages'],

@@ -248,6 +248,7 @@ export const SUITES: readonly Suite[] = [
   platform('monitoring', 150, 'monitoring/'),
   platform('integrations', 420, 'features/ proxies/'),
   platform('packages', 600, 'package/ container/'),
+  platform('frameworks', 600, 'frameworks/'),
   platform('chart', 90, 'kubernetes/'),
   {
     name: 'drills',
