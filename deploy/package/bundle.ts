@@ -1,7 +1,7 @@
 // Bundles the programs. Finding, reading and compiling two thousand modules took most of a node's
 // start. In a bundle, what is behind `await import()` is still evaluated only when it is needed.
 
-import { chmod, readFile, writeFile } from 'node:fs/promises';
+import { chmod, mkdir, readFile, writeFile } from 'node:fs/promises';
 import { basename, dirname, join, posix, relative, sep } from 'node:path';
 import { type BuildOptions, build, type Plugin } from 'esbuild';
 import { HEAD, TAIL } from './program.ts';
@@ -169,33 +169,47 @@ const withoutSideEffects: Plugin = {
   },
 };
 
-const TEST_KITS = {
-  esm: {
-    outfile: 'dist/testing/index.js',
-    banner: {
-      js: `import { createRequire as __createRequire } from 'node:module'; const __bundleUrl = import.meta.url; const require = __createRequire(__bundleUrl);`,
-    },
-  },
-  cjs: {
-    outfile: 'dist/cjs/testing/index.js',
-    banner: {
-      js: `'use strict'; const __bundleUrl = require('node:url').pathToFileURL(__filename);`,
-    },
-    define: { 'import.meta.url': '__bundleUrl' },
-    // Jest has it only behind a flag.
-    supported: { 'dynamic-import': false },
-  },
-} as const satisfies Readonly<Record<string, BuildOptions>>;
+const KIT_EXPORTS = 'ExplorationError, explore, startCluster';
 
-/** The test kit imports the client beside it, so that the application's classes are also its own. */
-async function bundleTestKit(format: keyof typeof TEST_KITS): Promise<readonly string[]> {
+/** Each module system hands the bundle its own client, whose `modules` are paths without extension. */
+async function writeKitEntries(modules: readonly string[]): Promise<void> {
+  const given = (value: (name: string, at: number) => string): string =>
+    `{\n${modules.map((name, at) => `  '${name}': ${value(name, at)},\n`).join('')}}`;
+  const esm = [
+    `import { createRequire } from 'node:module';`,
+    ...modules.map((name, at) => `import * as m${at} from '../client/${name}.js';`),
+    `const kit = createRequire(import.meta.url)('./kit.cjs');`,
+    `export const { ${KIT_EXPORTS} } = kit(${given((_name, at) => `m${at}`)});\n`,
+  ];
+  const commonJs = [
+    `'use strict';`,
+    `const kit = require('../../testing/kit.cjs');`,
+    `const { ${KIT_EXPORTS} } = kit(${given((name) => `require('../client/${name}.js')`)});`,
+    `module.exports = { ${KIT_EXPORTS} };\n`,
+  ];
+  await writeFile(join(ROOT, 'dist/testing/index.js'), esm.join('\n'));
+  await mkdir(join(ROOT, 'dist/cjs/testing'), { recursive: true });
+  await writeFile(join(ROOT, 'dist/cjs/testing/index.js'), commonJs.join('\n'));
+}
+
+/**
+ * The test kit uses the application's copy of the client, so that both have the same classes. It is
+ * a function of that client, because a bundle for each module system would be a tenth of the package.
+ */
+async function bundleTestKit(): Promise<readonly string[]> {
+  const modules = new Set<string>();
   const client: Plugin = {
     name: 'client',
-    setup: (bundler) =>
+    setup(bundler) {
       bundler.onResolve({ filter: /^(\.\.\/)+client\/[\w/-]+\.ts$/ }, ({ path }) => ({
-        path: path.replace(/^(\.\.\/)+/, '../').replace(/ts$/, 'js'),
-        external: true,
-      })),
+        path: path.replace(/^(\.\.\/)+client\/|\.ts$/g, ''),
+        namespace: 'client',
+      }));
+      bundler.onLoad({ filter: /./, namespace: 'client' }, ({ path }) => {
+        modules.add(path);
+        return { contents: `module.exports = __client['${path}'];` };
+      });
+    },
   };
   // It opens no connections, so it needs only undici's error classes.
   const undiciErrors: Plugin = {
@@ -211,8 +225,15 @@ async function bundleTestKit(format: keyof typeof TEST_KITS): Promise<readonly s
   const { metafile } = await build({
     ...COMMON,
     entryPoints: ['src/testing/index.ts'],
-    format,
-    ...TEST_KITS[format],
+    outfile: 'dist/testing/kit.cjs',
+    format: 'cjs',
+    // Jest has it only behind a flag.
+    supported: { 'dynamic-import': false },
+    banner: {
+      js: `'use strict'; const __bundleUrl = require('node:url').pathToFileURL(__filename); module.exports = (__client, module = {}) => {`,
+    },
+    footer: { js: 'return module.exports; };' },
+    define: { 'import.meta.url': '__bundleUrl' },
     external: ['msgpackr-extract', '@grpc/grpc-js'],
     plugins: [
       client,
@@ -225,6 +246,7 @@ async function bundleTestKit(format: keyof typeof TEST_KITS): Promise<readonly s
     lineLimit: 200,
     metafile: true,
   });
+  await writeKitEntries([...modules].sort());
   return Object.keys(metafile.inputs);
 }
 
@@ -233,8 +255,7 @@ export async function bundlePrograms(): Promise<readonly string[]> {
   const [inputs] = await Promise.all([
     Promise.all([
       ...Object.entries(PROGRAMS).map(([source, entry]) => bundleProgram(source, entry)),
-      bundleTestKit('esm'),
-      bundleTestKit('cjs'),
+      bundleTestKit(),
     ]),
     buildNodeCommand(),
     buildScript('deploy/package/precompile.ts', 'precompile.js'),
