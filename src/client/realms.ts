@@ -6,7 +6,7 @@ import { types } from 'node:util';
 export const { isDate, isUint8Array } = types;
 
 export function isError(value: unknown): value is Error {
-  // A DOMException, or an error of a library written for ES5, only inherits from Error.
+  // A DOMException, or an error of an old library, only inherits from Error.
   return types.isNativeError(value) || value instanceof Error;
 }
 

@@ -64,7 +64,7 @@ export class Worker {
   readonly #runs = new Map<Run, Promise<unknown>>();
   readonly #byGid = new Map<string, Run>();
   readonly #host: Host = {
-    // SL1.
+    // serverless.ts SL1.
     resumeBy: (gid, send) =>
       this.#isServerless ? send(undefined).then(() => undefined) : this.#resumeBy(gid, send),
     replay: (gid, options) => this.#replay(gid, options),
