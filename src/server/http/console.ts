@@ -10,6 +10,8 @@
 import { readdir, readFile } from 'node:fs/promises';
 import { extname, join } from 'node:path';
 import { TLSSocket } from 'node:tls';
+import { promisify } from 'node:util';
+import { gunzip } from 'node:zlib';
 import { fileURLToPath } from 'node:url';
 import type { FastifyInstance } from 'fastify';
 import { CONSOLE_PAGES } from '../access/index.ts';
@@ -68,6 +70,11 @@ async function readBuild(directory: string): Promise<Build> {
   for (const entry of await readdir(join(directory, 'assets'), { withFileTypes: true })) {
     if (entry.isFile())
       assets.set(entry.name, await readFile(join(directory, 'assets', entry.name)));
+  }
+  // The npm package has only the gzip files, to stay small.
+  for (const [name, bytes] of assets) {
+    const plain = name.replace(/\.gz$/, '');
+    if (!assets.has(plain)) assets.set(plain, await promisify(gunzip)(bytes));
   }
   return { page, assets };
 }

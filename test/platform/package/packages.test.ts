@@ -171,7 +171,11 @@ describe('the package assent', () => {
     const page = await (await fetch(url)).text();
     const script = await fetch(url + /\/assets\/[^"]+\.js/.exec(page)![0]);
     expect([script.status, script.headers.has('content-encoding')]).toEqual([200, true]);
-    expect(await script.text()).not.toBe('');
+    const plain = await fetch(script.url, { headers: { 'accept-encoding': 'identity' } });
+    expect(plain.headers.has('content-encoding')).toBe(false);
+    const code = await script.text();
+    expect(code).not.toBe('');
+    expect(await plain.text()).toBe(code);
     await expect(fetch(url.replace('127.0.0.1', '127.0.0.2'))).rejects.toThrow();
 
     // With the usual pool of four, the process has about a dozen threads.
