@@ -230,7 +230,7 @@ async function bundleTestKit(): Promise<readonly string[]> {
     // Jest has it only behind a flag.
     supported: { 'dynamic-import': false },
     banner: {
-      js: `'use strict'; const __bundleUrl = require('node:url').pathToFileURL(__filename); module.exports = (__client, module = {}) => {`,
+      js: `'use strict'; const __bundleUrl = require('node:url').pathToFileURL(__filename); module.exports = (__client) => { const module = {};`,
     },
     footer: { js: 'return module.exports; };' },
     define: { 'import.meta.url': '__bundleUrl' },
