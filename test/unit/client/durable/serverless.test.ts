@@ -49,9 +49,9 @@ it('SL1: loses no run after a start, a signal or a callback', async () => {
 });
 
 it('SL1: compensates in code after a cancellation', async () => {
-  let undone = 0;
+  const undone: string[] = [];
   const workflow = workflowOf(async (flow) => {
-    const compensate = () => at.cluster.sleep('100ms').then(() => void (undone += 1));
+    const compensate = () => at.cluster.sleep('100ms').then(() => undone.push('a'));
     await flow.step('a', () => 1, { compensate });
     await flow.waitFor('go');
   });
@@ -60,7 +60,7 @@ it('SL1: compensates in code after a cancellation', async () => {
   await at.cluster.skip('1s');
   await at.request((worker) => worker.handle(workflow, 'g').cancel());
   expect((await at.cluster.ended('g', { within: '1s' })).status).toBe('failed');
-  expect(undone).toBe(1);
+  expect(undone).toEqual(['a']);
 });
 
 it('SL2: spreads a long run over short requests, without a pause or a repeat', async () => {
