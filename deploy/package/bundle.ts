@@ -185,7 +185,8 @@ async function writeKitEntries(modules: readonly string[]): Promise<void> {
     `'use strict';`,
     `const kit = require('../../testing/kit.cjs');`,
     `const { ${KIT_EXPORTS} } = kit(${given((name) => `require('../client/${name}.js')`)});`,
-    `module.exports = { ${KIT_EXPORTS} };\n`,
+    `module.exports = { ${KIT_EXPORTS} };`,
+    `Object.defineProperty(module.exports, '__esModule', { value: true });\n`,
   ];
   await writeFile(join(ROOT, 'dist/testing/index.js'), esm.join('\n'));
   await mkdir(join(ROOT, 'dist/cjs/testing'), { recursive: true });
