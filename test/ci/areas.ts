@@ -13,6 +13,8 @@ const PATTERNS = [
   'seeds-payments',
   'seeds-repair',
   'go-sdk',
+  'conformance',
+  'conformance-go',
   'interop',
 ];
 const LISTENERS = [
@@ -28,7 +30,8 @@ const LISTENERS = [
 ];
 const GRPC = [...LISTENERS, 'grpc-go', 'integrations', 'interop'];
 const ADMIN = ['operations', 'console', 'manual'];
-const CLIENT = ['client', 'test-kit', 'packages', 'frameworks'];
+const CLIENT = ['client', 'test-kit', 'packages', 'conformance', 'frameworks'];
+const CONFORMANCE = ['conformance', 'conformance-go', 'conformance-bugs'];
 const SEEDS = ['simulator', 'seeds-raft', 'seeds-replica', 'seeds-cluster', 'seeds-history'];
 
 export const AREAS: Readonly<Record<string, readonly string[]>> = {
@@ -125,7 +128,7 @@ export const AREAS: Readonly<Record<string, readonly string[]>> = {
   'src/testing/': ['test-kit', 'providers', 'client', 'packages', 'frameworks'],
   'src/testing/explore/': ['test-kit'],
   'src/testing/provider/': ['test-kit'],
-  'sdk/': ['go-sdk'],
+  'sdk/': ['go-sdk', 'conformance-go'],
   'sdk/go/workflow/': ['go-sdk', 'chaos'],
   'sdk/go/internal/chaosworker/': ['go-sdk', 'chaos'],
   'console/': ['console'],
@@ -144,6 +147,7 @@ export const AREAS: Readonly<Record<string, readonly string[]>> = {
   'deploy/systemd/': ['packages', 'lab'],
   // Unit tests cover what benchmarks compute.
   'bench/': [],
+  'test/conformance/': CONFORMANCE,
   'test/simulation/': SEEDS,
   'test/fixtures/frameworks/': ['frameworks'],
   'test/helpers/': ['protocol', 'members', 'operations'],
