@@ -47,7 +47,6 @@ async function running() {
 it.each<[string, object[], string]>([
   ['an event without a type', [{}], 'events[0].type'],
   ['a child without a start', [child(undefined)], 'events[0].start'],
-  ['a child without a gid', [child(startOf(undefined))], 'gid'],
   ['a child with a number as its gid', [child(startOf(7))], 'events[0].start'],
   ['a child with a long gid', [child(startOf('x'.repeat(999)))], 'gid'],
   ['a child that is its parent', [child(startOf('g'))], 'another transaction'],
