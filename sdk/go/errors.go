@@ -44,14 +44,17 @@ func (f *failure) Is(target error) bool { return target == ErrFailure }
 func (f *failure) Unwrap() error        { return f.error }
 
 // IsFailure reports whether err is a certain business failure. It differs from [errors.Is] if a failure
-// was joined with an error whose outcome is open, as by [errors.Join]: that must not roll anything back.
+// was joined with another kind of error, as by [errors.Join]. That part may have taken effect, so the
+// whole is retried. To give a failure a cause, wrap the cause: Fail("declined: %w", err).
 func IsFailure(err error) bool {
 	switch e := err.(type) {
 	case *failure:
 		return true
 	case interface{ Unwrap() []error }:
+		// As in fmt.Errorf("%w: %w", ErrFailure, cause).
+		isDeclared := slices.Contains(e.Unwrap(), ErrFailure)
 		isOpen := func(one error) bool {
-			return !IsFailure(one) && (errors.Is(one, ErrOutcomeUnknown) || errors.Is(one, ErrOngoing))
+			return !IsFailure(one) && (!isDeclared || errors.Is(one, ErrOutcomeUnknown) || errors.Is(one, ErrOngoing))
 		}
 		return errors.Is(err, ErrFailure) && !slices.ContainsFunc(e.Unwrap(), isOpen)
 	case interface{ Unwrap() error }:

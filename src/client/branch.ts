@@ -29,6 +29,8 @@ export class Branch {
   readonly calls = new Calls();
   /** In `doAndSubmit`: the transaction that decides the message. @internal */
   local: LocalTransaction | undefined;
+  /** A parameter that the step's URL has too, whose value has taken the place of the caller's. @internal */
+  ambiguous: string | undefined;
   #barriers = 0;
 
   constructor(info: BranchInfo) {
@@ -64,16 +66,16 @@ export type QuerySource =
   | URLSearchParams
   | Readonly<Record<string, string | readonly string[] | undefined>>;
 
-function parameters(source: QuerySource): (name: string) => string {
-  if (source instanceof URL) return (name) => source.searchParams.get(name) ?? '';
-  if (source instanceof URLSearchParams) return (name) => source.get(name) ?? '';
+function parameters(source: QuerySource): (name: string) => readonly string[] {
+  if (source instanceof URL) return (name) => source.searchParams.getAll(name);
+  if (source instanceof URLSearchParams) return (name) => source.getAll(name);
   if (typeof source === 'string') {
     const query = new URLSearchParams(source.slice(source.indexOf('?') + 1));
-    return (name) => query.get(name) ?? '';
+    return (name) => query.getAll(name);
   }
   return (name) => {
-    const value = source[name];
-    return (typeof value === 'string' ? value : value?.[0]) ?? '';
+    const value = source[name] ?? [];
+    return typeof value === 'string' ? [value] : value;
   };
 }
 
@@ -89,7 +91,15 @@ function branchFrom(value: (name: string) => string): Branch {
 }
 
 export function branchFromQuery(source: QuerySource): Branch {
-  return branchFrom(parameters(source));
+  const values = parameters(source);
+  const branch = branchFrom((name) => values(name)[0] ?? '');
+  // A message has one op for each branch, so its name does not matter.
+  const keys = branch.transactionType === 'msg' ? ['gid', 'branch_id'] : ['gid', 'branch_id', 'op'];
+  branch.ambiguous = keys.find((name) => {
+    const all = values(name);
+    return all.length > 1 && all[0] !== all[all.length - 1];
+  });
+  return branch;
 }
 
 /** grpc-js metadata, or a compatible object. */

@@ -68,6 +68,10 @@ func TestMisuseStopsTheWorkflowWithoutAnEffect(t *testing.T) {
 			f.SleepUntil("due", time.Time{})
 			return p.pay(f, "early")
 		}, "zero time"},
+		"a duration without a unit": {func(p *program, f flow) error {
+			f.Sleep("month", 30)
+			return p.pay(f, "early")
+		}, "counts nanoseconds"},
 		"a wait on a channel": {func(p *program, f flow) error {
 			<-p.t.Context().Done()
 			return p.pay(f, "late")

@@ -104,7 +104,7 @@ func require(condition bool, otherwise string) error {
 func Timeout(d time.Duration) Option {
 	return option{"Timeout", forDefine | forStep | forCall | forWait, func(s *settings) error {
 		s.timeout = d
-		return require(d > 0, "must be above 0. For a time that may have passed, use Deadline")
+		return require(d >= time.Millisecond, "must be at least 1 ms, and a number without a unit counts nanoseconds. For a time that may have passed, use Deadline")
 	}}
 }
 
@@ -120,7 +120,7 @@ func Deadline(t time.Time) Option {
 func RetryInterval(d time.Duration) Option {
 	return option{"RetryInterval", forDefine, func(s *settings) error {
 		s.retryInterval = d
-		return require(d > 0, "must be above 0")
+		return require(d >= time.Millisecond, "must be at least 1 ms, and a number without a unit counts nanoseconds")
 	}}
 }
 

@@ -249,7 +249,7 @@ type wire struct{ core.Conn }
 
 func (w wire) start(ctx context.Context, r *startRequest) (*view, error) {
 	v, err := w.send(ctx, core.Request{Route: "startWorkflow", Body: r})
-	if errors.Is(err, assent.ErrRefused) {
+	if errors.Is(err, assent.ErrGIDTaken) || errors.Is(err, assent.ErrRefused) {
 		return nil, &classified{assent.ErrGIDTaken, fmt.Sprintf(
 			"gid %s belongs to another transaction, or to this workflow with another input. Nothing was started", r.GID)}
 	}

@@ -7,10 +7,7 @@ import type { Branch } from '../branch.ts';
 import { FailureError, messageOf, UsageError } from '../errors.ts';
 import { isPromise } from '../realms.ts';
 
-/** Errors that a repeat would get too: SQLSTATE 22 and 23, and their likes in SQLite and MongoDB. */
-const PERMANENT = /^(?:2[23][0-9A-Z]{3}|SQLITE_CONSTRAINT\w*|11000)$/;
-
-/** For each branch, the transient errors of its calls, by their work. */
+/** For each branch, the errors of its calls that were no refusal, by their work. */
 const failures = new WeakMap<Branch, Map<string, unknown>>();
 
 /** `work`: the handler's function, or a text that stands for it. Equal sources count as the same work. */
@@ -26,7 +23,7 @@ export function withoutRetry<T>(branch: Branch, work: unknown, transact: () => T
     throw error;
   }
   const note = (error: unknown): void => {
-    if (isPermanent(error)) return;
+    if (error instanceof FailureError) return;
     failures.set(branch, new Map(failures.get(branch)).set(String(work), error));
   };
   try {
@@ -37,10 +34,4 @@ export function withoutRetry<T>(branch: Branch, work: unknown, transact: () => T
     note(error);
     throw error;
   }
-}
-
-function isPermanent(error: unknown): boolean {
-  if (error instanceof FailureError) return true;
-  const { sqlState, code } = (error ?? {}) as Readonly<Record<string, unknown>>;
-  return PERMANENT.test(String(sqlState ?? code));
 }

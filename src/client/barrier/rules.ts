@@ -69,6 +69,11 @@ export function barrierRows(branch: Branch): {
   readonly own: BarrierRow;
 } {
   const { transactionType, gid, branchId, op } = branch;
+  if (branch.ambiguous !== undefined) {
+    throw new UsageError(
+      `the query has ${branch.ambiguous} twice, so the step's URL must call its own parameter something else`,
+    );
+  }
   const barrierId = branch.nextBarrierId();
   const own = { transactionType, gid, branchId, op, barrierId, reason: op };
   checkLengths(own);

@@ -1,6 +1,12 @@
 import Database from 'libsql';
 import { expect, it } from 'vitest';
-import { Branch, barrierSchema, FailureError, sqliteBarrier } from '../../../src/client/index.ts';
+import {
+  Branch,
+  barrierSchema,
+  branchFromQuery,
+  FailureError,
+  sqliteBarrier,
+} from '../../../src/client/index.ts';
 
 function bank() {
   const database = new Database(':memory:');
@@ -51,7 +57,7 @@ it('a handler that retries after a deadlock pays once, however often it is calle
 it.each([
   ['a deadlock fails the request, whose repeat pays all', DEADLOCK, true, ['a', 'b']],
   ['a refusal skips its item', new FailureError('no'), false, ['b']],
-  ['a violated constraint skips its item', { sqlState: '23000' }, false, ['b']],
+  ['a violated constraint fails it too, as it may be retried', { code: '23505' }, true, ['a', 'b']],
 ])('in a loop that swallows errors, %s', async (_, error, fails, items) => {
   const { errors, pay, paid, deliver } = bank();
   const handler = (branch: Branch) => {
@@ -67,4 +73,23 @@ it.each([
   if (fails) await expect(deliver(handler)).rejects.toThrow('must not be retried');
   await deliver(handler);
   expect(paid()).toEqual(items);
+});
+
+it.each([
+  ['branch_id=zurich&branch_id=01&gid=g&op=action&trans_type=saga', 'branch_id'],
+  [{ gid: ['group-5', 'g'], branch_id: '01', op: 'action', trans_type: 'msg' }, 'gid'],
+  ['op=debit&branch_id=01&gid=g&op=action&trans_type=saga', 'op'],
+])('a barrier rejects a branch that the URL of its step has overridden: %j', (query, name) => {
+  const { pay, paid } = bank();
+  expect(() => pay(branchFromQuery(query), 'a')).toThrow(`the query has ${name} twice`);
+  expect(paid()).toEqual([]);
+});
+
+it.each([
+  'gid=g&branch_id=01&gid=g&op=action&trans_type=saga',
+  'op=credit&branch_id=01&gid=g&op=action&trans_type=msg',
+])('a parameter that cannot confuse two calls is allowed: %s', (query) => {
+  const { pay, paid } = bank();
+  pay(branchFromQuery(query), 'a');
+  expect(paid()).toEqual(['a']);
 });
