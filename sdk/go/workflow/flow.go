@@ -128,10 +128,6 @@ func (f *Flow) wait(timer *Future[Void]) {
 // Timer starts a [Flow.Sleep], and does not wait for it.
 func (f *Flow) Timer(name string, d time.Duration) *Future[Void] {
 	return begin[Void](f, name, func() (*step, error) {
-		// A month without a unit would end at once. A computed duration of zero or less is meant to.
-		if d > 0 && d < time.Millisecond {
-			return nil, errors.New("its duration is below 1 ms, and a number without a unit counts nanoseconds")
-		}
 		return &step{op: opSleep, begin: &event{Type: opSleep, DurationMs: max(1, roundUp(d, time.Millisecond))}}, nil
 	})
 }

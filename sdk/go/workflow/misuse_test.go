@@ -69,8 +69,7 @@ func TestMisuseStopsTheWorkflowWithoutAnEffect(t *testing.T) {
 			return p.pay(f, "early")
 		}, "zero time"},
 		"a duration without a unit": {func(p *program, f flow) error {
-			f.Sleep("month", 30)
-			return p.pay(f, "early")
+			return f.Step("x", p.note("x"), workflow.Timeout(30))
 		}, "counts nanoseconds"},
 		"a wait on a channel": {func(p *program, f flow) error {
 			<-p.t.Context().Done()
