@@ -314,14 +314,26 @@ const CLASSES: Readonly<Record<DtmErrorCode, object>> = {
 };
 
 /**
- * A process may load several copies and versions of this package, each with its own classes. They
- * are told by their fields, which older versions have too, and which no minifier renames.
+ * A process may load several copies and versions of this package, each with its own classes. The
+ * fields tell which class it is. They alone prove nothing: a library's error may have them too, or
+ * copy them from a response, and a refusal lets a workflow pay in another way.
  */
 function codeOfAnyCopy(value: unknown): string | undefined {
   if (!isError(value)) return undefined;
   const { code, outcome } = value as Partial<DtmError>;
-  const isOurs = typeof code === 'string' && Object.hasOwn(CLASSES, code);
-  return isOurs && (outcome === 'none' || outcome === 'unknown') ? code : undefined;
+  const isKnown = typeof code === 'string' && Object.hasOwn(CLASSES, code);
+  const hasFields = isKnown && (outcome === 'none' || outcome === 'unknown');
+  return hasFields && isDtmErrorClass(Reflect.getPrototypeOf(value)?.constructor)
+    ? code
+    : undefined;
+}
+
+/** By the mark of `recognise`, which survives a minifier, or for older versions by the name. */
+function isDtmErrorClass(type: unknown): boolean {
+  // Function.prototype, of any realm, has a Symbol.hasInstance too, but no `prototype`.
+  if (typeof type !== 'function' || !Object.hasOwn(type, 'prototype')) return false;
+  if (Object.hasOwn(type, Symbol.hasInstance) || type.name.includes('DtmError')) return true;
+  return isDtmErrorClass(Object.getPrototypeOf(type));
 }
 
 recognise(DtmError, (value) => codeOfAnyCopy(value) !== undefined);

@@ -6,6 +6,7 @@ import { createContext, runInContext } from 'node:vm';
 import { build } from 'esbuild';
 import Database from 'libsql';
 import { describe, expect, it } from 'vitest';
+import { AnsweredFailure } from '../../../src/client/errors.ts';
 import * as own from '../../../src/client/index.ts';
 import { ExplorationError } from '../../../src/testing/index.ts';
 import { freePort } from '../../helpers/free-ports.ts';
@@ -84,13 +85,48 @@ describe.each([
   });
 });
 
+class SdkError extends Error {}
+class GatewayError extends SdkError {
+  readonly code = 'FAILURE';
+  readonly outcome = 'unknown';
+}
+const serialized = JSON.stringify(new own.StepRefusedError('a', { body: '' }));
+
 it.each([
+  new GatewayError('timed out'),
+  Object.assign(new Error('with the body of a response'), JSON.parse(serialized) as object),
+  Object.assign(new SdkError('with the body of a response'), JSON.parse(serialized) as object),
   Object.assign(new Error('of an SDK'), { code: 'REFUSED' }),
   Object.assign(new Error('of an SDK'), { code: 'toString', outcome: 'none' }),
   { code: 'FAILURE', outcome: 'none', message: 'parsed from JSON' },
   null,
 ])('%o is none of them', (value) => {
   expect(CLASSES.filter((name) => value instanceof classOf(own, name))).toEqual([]);
+});
+
+it("does not pay in another way after a library's error that looks like a refusal", async () => {
+  const at = await world();
+  let attempts = 0;
+  const charge = (): string => {
+    attempts += 1;
+    if (attempts === 1) throw new GatewayError('timed out');
+    return 'first card';
+  };
+  const handle = await begun(at, (flow) => flow.step('charge', charge).catch(() => 'second card'));
+  expect(await at.cluster.run(handle.result())).toBe('first card');
+});
+
+it("knows an application's subclass of another copy's class, whatever its name", () => {
+  class Declined extends other.FailureError {}
+  expect(own.httpAnswerOf(Object.assign(new Declined('no'), { name: 'Declined' })).status).toBe(
+    409,
+  );
+});
+
+it("knows the bytes of a service's failure that another copy has read", async () => {
+  const copy = await copyOf<{ AnsweredFailure: typeof AnsweredFailure }>('src/client/errors.ts');
+  expect(new copy.AnsweredFailure('no', Buffer.from('no'))).toBeInstanceOf(AnsweredFailure);
+  expect(new other.FailureError('no')).not.toBeInstanceOf(AnsweredFailure);
 });
 
 it("knows another test kit's error", async () => {
@@ -112,6 +148,8 @@ it("reads Node's errors, so a refused connection has done nothing", async () => 
 it("takes another realm's Promise.any of refusals for a refusal", () => {
   const all = new AggregateError([new own.FailureError('no'), new other.FailureError('no')]);
   expect(other.httpAnswerOf(all).status).toBe(409);
+  const batch = Object.assign(new Error('half done'), { errors: [new own.FailureError('no')] });
+  expect(other.httpAnswerOf(batch).status).toBe(500);
 });
 
 it("does not take another realm's promise for a local transaction that has committed", async () => {

@@ -28,10 +28,12 @@ async function shop() {
 }
 const refused = (flow: Flow, name = 'no') => flow.call(name, undoable('no'));
 
-/** As another copy of the package defines it. */
-class ForeignFailure extends Error {
-  readonly code = 'FAILURE';
+/** As an old copy of the package defines them. */
+class DtmError extends Error {
   readonly outcome = 'none';
+}
+class ForeignFailure extends DtmError {
+  readonly code = 'FAILURE';
 }
 
 async function pass(step: () => Promise<void>): Promise<void> {
