@@ -3,6 +3,7 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { gzipSync } from 'node:zlib';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { CONSOLE_PAGES } from '../../../../src/server/access/index.ts';
 import { registerConsole } from '../../../../src/server/http/console.ts';
@@ -27,6 +28,8 @@ function startingNode({ isBuilt = true } = {}) {
   const build = () => {
     mkdirSync(join(directory, 'assets'));
     for (const name of FILES) writeFileSync(join(directory, name), name);
+    // As in the npm package.
+    writeFileSync(join(directory, 'assets/packed.js.gz'), gzipSync('packed'));
   };
   if (isBuilt) build();
   const { app } = testApi({ open: false, flags: { ...STRICT, 'api.console': 'false' } }).api;
@@ -95,6 +98,18 @@ describe('the files of the console', () => {
       ]);
       expect(headers['cache-control']).toContain('immutable');
     }
+  });
+
+  it('are decompressed for a client without gzip, if the package has nothing else', async () => {
+    const { get } = startingNode();
+    const sent = async (accepted: string) => {
+      const { rawPayload, headers } = await get('/assets/packed.js', {
+        'accept-encoding': accepted,
+      });
+      return [rawPayload, headers['content-encoding']];
+    };
+    expect(await sent('br')).toEqual([Buffer.from('packed'), undefined]);
+    expect(await sent('br, gzip')).toEqual([gzipSync('packed'), 'gzip']);
   });
 
   it('say how they are built while they are missing, and are read once when they are there', async () => {
