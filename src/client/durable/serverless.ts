@@ -21,9 +21,24 @@ const HOST_VARIABLES = [
   'FUNCTIONS_WORKER_RUNTIME',
 ];
 
-/** The option `serverless`, with its default. */
-export function isServerless(given: unknown, env: NodeJS.ProcessEnv): boolean {
-  if (given === undefined) return HOST_VARIABLES.some((name) => (env[name] ?? '') !== '');
-  if (typeof given !== 'boolean') throw refused('serverless', 'true or false', given);
-  return given;
+let hasWarned = false;
+
+/**
+ * The option `serverless`. The variables do not decide it: they are also set on hosts that are always
+ * on, in builds and in tests, where a program may rely on running the workflows that it starts.
+ */
+export function isServerless(given: unknown): boolean {
+  if (given === undefined || typeof given === 'boolean') return given === true;
+  throw refused('serverless', 'true or false', given);
+}
+
+/** For a worker without the option. Once in a process. */
+export function warnOfServerlessHost(): void {
+  const variable = HOST_VARIABLES.find((name) => (process.env[name] ?? '') !== '');
+  if (variable === undefined || hasWarned) return;
+  hasWarned = true;
+  process.emitWarning(
+    `${variable} is set, so this host may freeze workflows once it has responded. Give the worker \`serverless: true\`, or \`serverless: false\` if the process always runs`,
+    'DtmServerlessWarning',
+  );
 }

@@ -16,7 +16,7 @@ export interface WorkflowStartOptions extends CallOptions {
 export interface RemoteStartOptions extends WorkflowStartOptions {
   /** That of the workers that run the workflow. */
   readonly callback: string;
-  /** Whether those are serverless. Default: whether this process is, as for a worker. */
+  /** Whether those are serverless. Default: false. */
   readonly serverless?: boolean;
 }
 

@@ -33,7 +33,7 @@ export async function startRemotely<Result, Declared extends Signals>(
   checkWorkflow(workflow);
   checkCallback(options.callback);
   const gid = checkGid(options.gid ?? newGid());
-  const serverless = isServerless(options.serverless, process.env);
+  const serverless = isServerless(options.serverless);
   const wire = new WorkflowWire(coordinator);
   const json = canonical(toJson(input));
   await startSuspended(wire, newRunId(), workflow, json, { ...options, gid, serverless });

@@ -13,7 +13,7 @@ import { fanOutWorkflow } from './children.ts';
 import { type Signals, type Workflow, workflowsByName } from './definition.ts';
 import { type Host, type LocalRun, WorkflowHandle } from './handle.ts';
 import { Run } from './run.ts';
-import { isServerless, SLICE_MS } from './serverless.ts';
+import { isServerless, SLICE_MS, warnOfServerlessHost } from './serverless.ts';
 import { startSuspended } from './start.ts';
 import {
   checkCallback,
@@ -32,7 +32,7 @@ export interface WorkerOptions {
   readonly workflows: readonly Workflow[];
   /**
    * For a host that freezes the process after a response: workflows run only inside callbacks.
-   * Default: true on AWS Lambda, Vercel, Cloud Run and Azure Functions.
+   * Default: false, with a warning on AWS Lambda, Vercel, Cloud Run and Azure Functions.
    */
   readonly serverless?: boolean;
   /** Whether the first `start` calls `verify`. Default: true, unless `serverless`. */
@@ -83,7 +83,8 @@ export class Worker {
       throw refused('formerCallbacks', `a list of at most ${FORMER_CALLBACKS_MAX} URLs`, former);
     if (!Array.isArray(workflows)) throw refused('workflows', 'a list of workflows', workflows);
     if (!(runsMax >= 1)) throw refused('runsMax', 'a number from 1', runsMax);
-    this.#isServerless = isServerless(options.serverless, process.env);
+    this.#isServerless = isServerless(options.serverless);
+    if (options.serverless === undefined) warnOfServerlessHost();
     this.#context = context;
     this.#options = options;
     this.#wire = new WorkflowWire(context.coordinator);

@@ -42,7 +42,7 @@ export async function serverlessHost(cwd: string, first: Deployment, env: NodeJS
     const port = await freePort();
     const child = spawn(process.execPath, deployment.args, {
       cwd,
-      env: { ...env, AWS_LAMBDA_FUNCTION_NAME: 'payouts', PORT: String(port), SELF: url },
+      env: { ...env, PORT: String(port), SELF: url },
       stdio: ['ignore', 'pipe', 'inherit'],
     });
     children.push(child);

@@ -1,8 +1,12 @@
 // A worker whose process runs only while it serves a request (serverless.ts SL1 to SL3).
 
-import { expect, it } from 'vitest';
-import { isServerless } from '../../../../src/client/durable/serverless.ts';
-import { defineWorkflow, fetchHandler, type Workflow } from '../../../../src/client/index.ts';
+import { expect, it, onTestFinished, vi } from 'vitest';
+import {
+  defineWorkflow,
+  FailureError,
+  fetchHandler,
+  type Workflow,
+} from '../../../../src/client/index.ts';
 import { explore } from '../../../../src/testing/index.ts';
 import { S, status, undoable, workflowOf, world } from './world.ts';
 
@@ -76,6 +80,54 @@ it('SL2: spreads a long run over short requests, without a pause or a repeat', a
   expect(Math.max(...at.durationsMs)).toBeLessThan(2_900);
 });
 
+it('SL2: spreads a long rollback in code too', async () => {
+  const names = Array.from({ length: 8 }, (_, count) => `s${count}`);
+  const undone: string[] = [];
+  const workflow = workflowOf(async (flow) => {
+    for (const name of names) {
+      const compensate = () => at.cluster.sleep(900).then(() => undone.push(name));
+      await flow.step(name, () => 1, { compensate });
+    }
+    throw new FailureError('no');
+  });
+  const at: Awaited<ReturnType<typeof host>> = await host(workflow);
+  await at.request((worker) => worker.start(workflow, undefined, { gid: 'g' }));
+  expect((await at.cluster.ended('g', { within: '8s' })).status).toBe('failed');
+  expect(undone).toEqual(names.toReversed());
+  expect(Math.max(...at.durationsMs)).toBeLessThan(2_900);
+});
+
+it('SL2: makes progress although a replay takes longer than a slice', async () => {
+  const workflow = workflowOf(async (flow) => {
+    await at.cluster.sleep(2_200);
+    await flow.call('a', undoable('a'));
+  });
+  const at: Awaited<ReturnType<typeof host>> = await host(workflow);
+  await at.request((worker) => worker.start(workflow, undefined, { gid: 'g' }));
+  expect((await at.cluster.ended('g', { within: '10s' })).status).toBe('succeed');
+});
+
+it('SL2: does not hold a request to poll for a child', async () => {
+  const child = defineWorkflow({ name: 'child', run: (flow) => flow.sleep('long', '1m') });
+  const workflow = workflowOf(async (flow) => {
+    await Promise.all(Array.from({ length: 110 }, (_, count) => flow.step(`s${count}`, () => 1)));
+    await flow.executeChild('child', child, undefined);
+  });
+  const at = await host(workflow, child);
+  await at.request((worker) => worker.start(workflow, undefined, { gid: 'g' }));
+  expect((await at.cluster.ended('g', { within: '61s' })).status).toBe('succeed');
+  expect(Math.max(...at.durationsMs)).toBeLessThan(500);
+});
+
+it('SL3: other workflows keep the short timeout of their calls', async () => {
+  const workflow = workflowOf(() => Promise.resolve());
+  const { cluster } = await world();
+  cluster.serve('http://program', () => cluster.sleep('1h').then(status(200)));
+  await cluster.run(cluster.client.startWorkflow(workflow, undefined, { gid: 'g', callback }));
+  await cluster.skip('1m');
+  expect(cluster.calls.length).toBeGreaterThan(1);
+});
+
 it.each(['worker', 'client'])(
   'SL3: the cluster waits for a slow step, also of a child, if a %s has started it',
   async (starter) => {
@@ -106,6 +158,16 @@ it('checks its callback when it is asked to', async () => {
   expect(at.callbacks()).toBeGreaterThan(0);
 });
 
+it('checks it at the first start only with verifyCallback', async () => {
+  const { cluster } = await world();
+  cluster.serve('http://program', status(404));
+  const workflow = workflowOf(() => Promise.resolve());
+  const options = { callback, workflows: [workflow], serverless: true };
+  await cluster.run(cluster.client.worker(options).start(workflow, undefined));
+  const checking = cluster.client.worker({ ...options, verifyCallback: true });
+  await expect(cluster.run(checking.start(workflow, undefined))).rejects.toThrow('cannot resume');
+});
+
 it('ends a workflow whatever fails', async () => {
   const workflow = workflowOf(async (flow) => {
     await flow.call('a', undoable('a'));
@@ -129,9 +191,48 @@ it('ends a workflow whatever fails', async () => {
   expect([...ends]).toEqual(expect.arrayContaining(['succeed', 'failed']));
 });
 
-it('is the default on the known hosts', () => {
-  expect(isServerless(undefined, { AWS_LAMBDA_FUNCTION_NAME: 'orders' })).toBe(true);
-  expect(isServerless(undefined, { VERCEL: '', HOME: '/' })).toBe(false);
-  expect(isServerless(false, { K_SERVICE: 'orders' })).toBe(false);
-  expect(() => isServerless('false', {})).toThrow('serverless must be true or false');
+it("only warns of a host's variable, so a worker goes on running what it starts", async () => {
+  const warn = vi.spyOn(process, 'emitWarning').mockReturnValue();
+  onTestFinished(() => {
+    warn.mockRestore();
+    vi.unstubAllEnvs();
+  });
+  const at = await world();
+  const workflow = workflowOf((flow) => flow.step('a', () => 1));
+  const worker = (options: { readonly serverless?: boolean } = {}) =>
+    at.cluster.client.worker({
+      callback,
+      workflows: [workflow],
+      verifyCallback: false,
+      ...options,
+    });
+  for (const name of [
+    'AWS_LAMBDA_FUNCTION_NAME',
+    'VERCEL',
+    'K_SERVICE',
+    'FUNCTIONS_WORKER_RUNTIME',
+  ])
+    vi.stubEnv(name, '');
+  worker();
+  vi.stubEnv('K_SERVICE', 'orders');
+  worker({ serverless: false });
+  worker({ serverless: true });
+  expect(warn).not.toHaveBeenCalled();
+
+  worker();
+  await at.cluster.run(worker().start(workflow, undefined, { gid: 'g' }));
+  expect((await at.cluster.ended('g', { within: '1s' })).status).toBe('succeed');
+  expect(at.callbacks()).toBe(0);
+  expect(warn.mock.calls).toEqual([
+    [expect.stringMatching(/^K_SERVICE is set.*serverless: true/), 'DtmServerlessWarning'],
+  ]);
+});
+
+it('takes only a boolean for the option', async () => {
+  const { cluster } = await world();
+  const options = { callback, serverless: 'false' as never };
+  const message = 'serverless must be true or false';
+  expect(() => cluster.client.worker({ ...options, workflows: [] })).toThrow(message);
+  const workflow = workflowOf(() => Promise.resolve());
+  await expect(cluster.client.startWorkflow(workflow, undefined, options)).rejects.toThrow(message);
 });
