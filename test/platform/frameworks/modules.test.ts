@@ -41,7 +41,9 @@ function written(file: string, source: string, folder = project): string {
   return file;
 }
 
-const node = (file: string, folder = project) => outcomeOf([process.execPath, file], folder);
+/** With the flag, `require` gets the CommonJS build, as it does under Jest. */
+const node = (file: string, folder = project) =>
+  outcomeOf([process.execPath, '--no-experimental-require-module', file], folder);
 
 describe.each(['assent', 'assent-client'])('the package %s', (name) => {
   it('passes publint', async () => {
@@ -112,6 +114,16 @@ describe.each(['cjs', 'mjs'])('a .%s file', (extension) => {
     expect(await node(written(file, code))).toBe('exit 0\nfalse true UNAVAILABLE\n');
     expect(await node(written(file, code, bare), bare)).toBe('exit 0\nfalse false USAGE\n');
   });
+});
+
+it.each(NODES)('import and require load one copy on %s', async (program) => {
+  const code = `import { createRequire } from 'node:module';
+    for (const name of ['assent/client', 'assent-client', 'assent/testing']) {
+      const [imported, required] = [await import(name), createRequire(import.meta.url)(name)];
+      console.log(Object.keys(imported).every((key) => imported[key] === required[key]));
+    }`;
+  const outcome = await outcomeOf([program, written('one.mjs', code)], project);
+  expect(outcome).toBe('exit 0\ntrue\ntrue\ntrue\n');
 });
 
 it("the four copies know each other's errors", async () => {
