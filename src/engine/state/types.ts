@@ -9,7 +9,10 @@ export interface MutableState {
   /** `isNew`: the key certainly does not exist, so nothing needs to be looked up. */
   put(key: Key, value: Uint8Array, isNew?: boolean): void;
   delete(key: Key): void;
-  /** Replaces the valueless index keys `prefix + name`: deletes `before`, adds `after`. */
+  /**
+   * Replaces the valueless index keys `prefix + name`: deletes `before`, adds `after`. Both lists must
+   * be complete, because the store coalesces the calls for one name.
+   */
   reindex(name: string, before: readonly string[], after: readonly string[]): void;
   /** Returns a function that rolls back to this point. Absent: no rollback is possible. */
   savepoint?(): () => void;

@@ -73,7 +73,7 @@ export function excessOfQueue(
 export function prepareWait(draft: WorkflowDraft, wait: string): string | undefined {
   const name = repeatableNameOf(wait);
   if (name === undefined) {
-    return takenDataOf(draft.transaction, identityOf(wait)) === undefined
+    return takenDataOf(draft.transaction, wait) === undefined
       ? undefined
       : `the signal ${wait} arrives only once, and an earlier run has taken it. Declare it as repeatable, or give it a key`;
   }
@@ -100,9 +100,15 @@ export function hashOf(payload: Payload = new Uint8Array()): string {
 }
 
 /** The hash of the data with which an earlier run has taken this signal. */
-export function takenDataOf({ definition }: Transaction, identity: string): string | undefined {
+export function takenDataOf(
+  { definition }: Transaction,
+  name: string,
+  id?: string,
+): string | undefined {
   const taken = definition.options.extensions?.continuation?.takenSignals;
-  return taken?.find(([one]) => one === identity)?.[1];
+  if (taken === undefined) return undefined;
+  const identity = identityOf(name, id);
+  return taken.find(([one]) => one === identity)?.[1];
 }
 
 /** SS2, for the next run. */

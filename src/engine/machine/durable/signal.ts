@@ -57,7 +57,10 @@ export function recordSignal(
   const bytes = encoder.encode(data);
   const earlier = draft.find(name, 'signal');
   const payload = stored.definition.payloads[draft.rows[earlier]?.payload ?? -1];
-  const taken = identity === undefined ? undefined : takenDataOf(stored, identity);
+  const isAnonymous = isRepeatable && signal.id === undefined;
+  const taken = isAnonymous
+    ? undefined
+    : takenDataOf(stored, repeatableNameOf(name) ?? name, isRepeatable ? signal.id : undefined);
   const isRepeat = payload === undefined ? taken === hashOf(bytes) : samePayload(payload, bytes);
   if (draft.hasSignal(name) || taken !== undefined) {
     const other = `the signal ${repeatableNameOf(name) ?? name} was sent before with ${isRepeatable ? 'this id and ' : ''}other data, which stands`;
@@ -94,8 +97,7 @@ function placeOf(
   readonly isRepeatable: boolean;
 } {
   const name = repeatableNameOf(given) ?? given;
-  if (name === given && !hasSlots(draft, name))
-    return { name, identity: identityOf(name), isRepeatable: false };
+  if (name === given && !hasSlots(draft, name)) return { name, isRepeatable: false };
   queueEarlySignal(draft, name);
   const identity = id === undefined ? undefined : identityOf(name, id);
   const first = draft.rows.find((_, row) => {
