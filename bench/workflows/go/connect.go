@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log"
 	"log/slog"
 	"net/http"
@@ -43,13 +44,14 @@ func connectAssent(endpoints []string) startOrder {
 
 // connectRestate uses bidirectional streams, so that the workflow is not replayed between steps.
 func connectRestate(servers []string) startOrder {
-	const name = "restateOrder"
-	handler, err := server.NewRestate().WithLogger(slog.DiscardHandler, true).Bind(restate.Reflect(restateOrder{})).Handler()
+	const name = "Orders"
+	handler, err := server.NewRestate().WithLogger(slog.DiscardHandler, true).Bind(restate.Reflect(Orders{})).Handler()
 	check(err)
 	registered, err := http.Post(servers[0]+"/deployments", "application/json", strings.NewReader(fmt.Sprintf(`{"uri":%q}`, serve(handler))))
 	check(err)
-	if registered.Body.Close(); registered.StatusCode >= 300 {
-		log.Fatalf("the registration got %s", registered.Status)
+	defer registered.Body.Close()
+	if body, _ := io.ReadAll(registered.Body); registered.StatusCode >= 300 {
+		log.Fatalf("the registration got %s: %s", registered.Status, body)
 	}
 	var nodes []*ingress.Client
 	for _, url := range servers[1:] {

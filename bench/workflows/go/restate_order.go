@@ -7,9 +7,9 @@ import (
 	restate "github.com/restatedev/sdk-go"
 )
 
-type restateOrder struct{}
+type Orders struct{}
 
-func (restateOrder) Run(ctx restate.WorkflowContext, order Order) (payment Payment, err error) {
+func (Orders) Run(ctx restate.WorkflowContext, order Order) (payment Payment, err error) {
 	call := func(effect string) (Payment, error) {
 		return restate.Run(ctx, func(restate.RunContext) (Payment, error) {
 			payment, err := post(effect, order)
@@ -37,6 +37,6 @@ func (restateOrder) Run(ctx restate.WorkflowContext, order Order) (payment Payme
 	return call("charge")
 }
 
-func (restateOrder) Approve(ctx restate.WorkflowSharedContext, approval Approval) error {
+func (Orders) Approve(ctx restate.WorkflowSharedContext, approval Approval) error {
 	return restate.Promise[Approval](ctx, "approval").Resolve(approval)
 }
