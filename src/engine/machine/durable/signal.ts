@@ -57,10 +57,7 @@ export function recordSignal(
   const bytes = encoder.encode(data);
   const earlier = draft.find(name, 'signal');
   const payload = stored.definition.payloads[draft.rows[earlier]?.payload ?? -1];
-  const isAnonymous = isRepeatable && signal.id === undefined;
-  const taken = isAnonymous
-    ? undefined
-    : takenDataOf(stored, repeatableNameOf(name) ?? name, isRepeatable ? signal.id : undefined);
+  const taken = takenEarlier(stored, name, signal);
   const isRepeat = payload === undefined ? taken === hashOf(bytes) : samePayload(payload, bytes);
   if (draft.hasSignal(name) || taken !== undefined) {
     const other = `the signal ${repeatableNameOf(name) ?? name} was sent before with ${isRepeatable ? 'this id and ' : ''}other data, which stands`;
@@ -75,6 +72,13 @@ export function recordSignal(
   if (excess !== undefined) return { result: error(excess) };
   const after = draft.isOpen(wait) ? woken(draft, stored, signal) : draft.transaction;
   return { result: success(after), after };
+}
+
+/** The hash of its data, if an earlier run has taken it. `name`: that of its row. */
+function takenEarlier(stored: Transaction, name: string, { id }: Signal): string | undefined {
+  const repeatable = repeatableNameOf(name);
+  if (repeatable === undefined) return takenDataOf(stored, name);
+  return id === undefined ? undefined : takenDataOf(stored, repeatable, id);
 }
 
 /** A live run finds the signal at its next checkpoint, and a failing program keeps its backoff. */
