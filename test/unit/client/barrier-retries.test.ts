@@ -23,7 +23,7 @@ function bank() {
         if (errors.length > 0) throw errors.shift();
         db.prepare('INSERT INTO paid VALUES (?)').run(item);
       }),
-    deliver(handler: (branch: Branch) => void) {
+    deliver: (handler: (branch: Branch) => void) => {
       const branch = new Branch({
         gid: 'g',
         transactionType: 'saga',
