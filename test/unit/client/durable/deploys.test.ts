@@ -124,7 +124,10 @@ describe('a rename in a loop', () => {
     const at = await subscribed(plan(used('charge')));
     const run = async (flow: Flow) => {
       for (let month = 1; month <= 5; month += 1) {
-        await flow.call(`invoice-${month}`, { ...undoable('charge', { month }), result: RECEIPT });
+        const step = { ...undoable('charge', { month }), result: RECEIPT };
+        // No placeholder gets past this, so only the source can tell.
+        if ((await flow.call(`invoice-${month}`, step)).receipt.id.length !== 7)
+          throw new Error('no receipt');
         await flow.sleep(`month-${month}`, '30d');
       }
     };
@@ -308,7 +311,11 @@ describe('flow.patched', () => {
     };
     const at = await subscribed(defineWorkflow({ name: 'plan', run: without }) as never);
     at.deploy(defineWorkflow({ name: 'plan', run: withPatch }));
-    expect(await at.after('61m')).toMatchObject({ status: 'running', calls: '' });
+    expect(await at.after('61m')).toMatchObject({
+      status: 'running',
+      error: containing('a patch has made the workflow strict'),
+      calls: '',
+    });
     at.deploy(defineWorkflow({ name: 'plan', run: without }));
     expect(await at.after('1h')).toMatchObject({ status: 'succeed', calls: '' });
   });
