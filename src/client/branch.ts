@@ -49,6 +49,11 @@ export class Branch {
     }
   }
 
+  /** How many barrier calls have started. @internal */
+  get barrierCount(): number {
+    return this.#barriers;
+  }
+
   nextBarrierId(): string {
     if (this.local?.takeFirstId() === true) {
       this.#barriers = Math.max(1, this.#barriers);

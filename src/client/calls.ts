@@ -41,7 +41,8 @@ export class Calls {
   /** These promises never reject. */
   readonly #open = new Map<Call, Promise<void>>();
   readonly #failed: FailedCall[] = [];
-  #misuse: UsageError | undefined;
+  #fatal: Error | undefined;
+  readonly #checks: (() => void)[] = [];
 
   /**
    * Starts a call that the enclosing function must await. With `mustSucceed`, catching its failure
@@ -75,8 +76,13 @@ export class Calls {
   }
 
   /** Whatever the function makes of this error, it is the function's outcome. */
-  failAtEnd(misuse: UsageError): void {
-    this.#misuse ??= misuse;
+  failAtEnd(error: Error): void {
+    this.#fatal ??= error;
+  }
+
+  /** `check` runs if the function returns, and may throw in its place. */
+  checkAtEnd(check: () => void): void {
+    this.#checks.push(check);
   }
 
   /** Runs the function and waits for its calls. Throws if it left one pending or unobserved. */
@@ -88,11 +94,11 @@ export class Calls {
     } catch (error) {
       // After the first failure of a Promise.all, the other calls must settle before a rollback.
       await this.#end();
-      throw this.#misuse ?? error;
+      throw this.#fatal ?? error;
     }
     const [open] = this.#open.keys();
     await this.#end();
-    if (this.#misuse !== undefined) throw this.#misuse;
+    if (this.#fatal !== undefined) throw this.#fatal;
     if (open !== undefined) {
       throw new UsageError(
         `an \`await\` is missing: the function returned before ${open.what} had ended`,
@@ -105,6 +111,7 @@ export class Calls {
       const message = `the function returned although ${what} had failed: ${messageOf(error)}`;
       throw new UsageError(`an \`await\` is missing: ${message}`, error);
     }
+    for (const check of this.#checks) check();
     const caught = this.#failed.find(({ mustSucceed }) => mustSucceed);
     if (caught === undefined) return value;
     throw new UsageError(

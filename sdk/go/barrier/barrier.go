@@ -26,7 +26,9 @@ var ErrDuplicate = errors.New("barrier: the message was committed or refused bef
 // A Barrier runs transactions of the type Tx. It is safe for concurrent use.
 type Barrier[Tx any] struct {
 	table table
-	begin func(context.Context) (Tx, session, error)
+	// database is comparable, and the same for all barriers on one pool.
+	database any
+	begin    func(context.Context) (Tx, session, error)
 	// invalid is the error of an option, which every call returns.
 	invalid error
 }
@@ -59,6 +61,9 @@ type numbered struct {
 // Nth returns the context for a branch's transaction number n, from 1 to 99. The default is 1. Each is
 // deduplicated on its own, and is compensated by the one with the same number.
 //
+// If a call was refused and another transaction follows, the refusal is stored, and every redelivery gets
+// it. After any other error, only a retry of the same transaction may follow.
+//
 // dtm's client and the TypeScript client count the calls instead, with the same numbers. Counting would
 // confuse two goroutines, or a retry, with another transaction.
 func Nth(ctx context.Context, n int) context.Context {
@@ -89,6 +94,20 @@ func (b *Barrier[Tx]) transact(ctx context.Context, work func(Tx, entry) error) 
 	committed := false
 	defer func() { end(committed) }()
 
+	key := core.BarrierKey{Database: b.database, Table: b.table.name, Number: number}
+	if err := settleFailed(ctx, scope, key); err != nil {
+		return err
+	}
+	err = b.run(ctx, own, work)
+	committed = err == nil
+	// A message's local transaction is never redelivered.
+	if own.op != opMsg {
+		scope.SetFailed(key, b.failure(own, err))
+	}
+	return err
+}
+
+func (b *Barrier[Tx]) run(ctx context.Context, own row, work func(Tx, entry) error) error {
 	tx, s, err := b.begin(ctx)
 	if err != nil {
 		return databaseError(err)
@@ -116,7 +135,6 @@ func (b *Barrier[Tx]) transact(ctx context.Context, work func(Tx, entry) error) 
 	if err := s.commit(ctx); err != nil {
 		return fmt.Errorf("%w: the commit failed: %w", assent.ErrOutcomeUnknown, databaseError(err))
 	}
-	committed = true
 	return nil
 }
 
@@ -131,6 +149,9 @@ func (b *Barrier[Tx]) enter(ctx context.Context, s session, own row) (skips bool
 	isFirst, err := b.table.insert(ctx, s, own)
 	if err == nil && !isFirst && own.op == opMsg {
 		return false, ErrDuplicate
+	}
+	if err == nil && !isFirst {
+		err = b.checkRefused(ctx, s, own)
 	}
 	return isEmpty || !isFirst, err
 }

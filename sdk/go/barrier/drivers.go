@@ -3,6 +3,7 @@ package barrier
 import (
 	"context"
 	"database/sql"
+	"reflect"
 	"strings"
 	"time"
 )
@@ -24,7 +25,7 @@ func WithTable(name string) Option { return func(o *options) { o.table = name } 
 // WithIsolation sets the level of the transactions. Default: the database's.
 func WithIsolation(level sql.IsolationLevel) Option { return func(o *options) { o.isolation = level } }
 
-func newBarrier[Tx any](isMySQL bool, given []Option, begin func(context.Context, sql.IsolationLevel) (Tx, session, error)) *Barrier[Tx] {
+func newBarrier[Tx any](database any, isMySQL bool, given []Option, begin func(context.Context, sql.IsolationLevel) (Tx, session, error)) *Barrier[Tx] {
 	o := options{table: defaultTable}
 	for _, option := range given {
 		option(&o)
@@ -32,6 +33,10 @@ func newBarrier[Tx any](isMySQL bool, given []Option, begin func(context.Context
 	b := &Barrier[Tx]{
 		table: table{o.table, isMySQL},
 		begin: func(ctx context.Context) (Tx, session, error) { return begin(ctx, o.isolation) },
+	}
+	b.database = b
+	if reflect.ValueOf(database).Comparable() {
+		b.database = database
 	}
 	// The name becomes a part of statements.
 	if !validTable.MatchString(o.table) {
@@ -62,12 +67,12 @@ func (s session) run(ctx context.Context, statements ...string) error {
 
 // Postgres returns a barrier on PostgreSQL, with any driver of database/sql.
 func Postgres(db *sql.DB, options ...Option) *Barrier[*sql.Tx] {
-	return newBarrier(false, options, beginSQL(db))
+	return newBarrier(db, false, options, beginSQL(db))
 }
 
 // MySQL returns a barrier on MySQL or MariaDB, with any driver of database/sql.
 func MySQL(db *sql.DB, options ...Option) *Barrier[*sql.Tx] {
-	return newBarrier(true, options, beginSQL(db))
+	return newBarrier(db, true, options, beginSQL(db))
 }
 
 func beginSQL(db *sql.DB) func(context.Context, sql.IsolationLevel) (*sql.Tx, session, error) {
@@ -110,7 +115,7 @@ type PGXTx[Tag, Row any] interface {
 // PGX returns a barrier on PostgreSQL, with pgx. The type parameters are inferred, so barrier.PGX(pool) is a
 // *Barrier[pgx.Tx], although this module does not depend on pgx.
 func PGX[Tx PGXTx[Tag, Row], Tag interface{ RowsAffected() int64 }, Row interface{ Scan(...any) error }](pool PGXPool[Tx], options ...Option) *Barrier[Tx] {
-	return newBarrier(false, options, func(ctx context.Context, level sql.IsolationLevel) (Tx, session, error) {
+	return newBarrier(pool, false, options, func(ctx context.Context, level sql.IsolationLevel) (Tx, session, error) {
 		tx, err := pool.Begin(ctx)
 		s := session{
 			exec: func(ctx context.Context, query string, args ...any) (int64, error) {

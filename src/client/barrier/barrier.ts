@@ -6,9 +6,10 @@ import {
   BARRIER_CALL,
   type BarrierResult,
   type BarrierRow,
-  followed,
+  type BarrierRows,
   type SkipReason,
 } from './rules.ts';
+import { runInSequence } from './sequence.ts';
 
 export interface Barrier<Connection> {
   /** Runs `business` at most once for this branch and op, in one transaction with the barrier. */
@@ -42,9 +43,7 @@ export interface ResultRows<Connection> {
 }
 
 /** An open transaction in which the rows of a call were inserted. */
-export interface Entered<Connection> {
-  readonly origin: BarrierRow | undefined;
-  readonly own: BarrierRow;
+export interface Entered<Connection> extends BarrierRows {
   /** Undefined: the handler must run. */
   readonly why: SkipReason | undefined;
   readonly rows: ResultRows<Connection>;
@@ -56,14 +55,18 @@ export abstract class TransactionalBarrier<Connection> implements Barrier<Connec
   /** Commits if `work` returns, and rolls back if it throws. */
   protected abstract transact<T>(
     branch: Branch,
+    rows: BarrierRows,
     work: (entered: Entered<Connection>) => Promise<T>,
   ): Promise<T>;
+
+  /** Inserts the `refusalRows`. Returns false if the call has taken effect, or was compensated. */
+  protected abstract storeRefusal(own: BarrierRow): Promise<boolean>;
 
   call<T>(
     branch: Branch,
     business: (connection: Connection) => Promise<T>,
   ): Promise<BarrierResult<T>> {
-    return this.#start(branch, business, async ({ why, rows }) =>
+    return this.#start(branch, async ({ why, rows }) =>
       why === undefined
         ? { kind: 'done', value: await business(rows.connection) }
         : { kind: 'skipped', why },
@@ -71,7 +74,7 @@ export abstract class TransactionalBarrier<Connection> implements Barrier<Connec
   }
 
   remember<T>(branch: Branch, business: (connection: Connection) => Promise<T>): Promise<T> {
-    return this.#start(branch, business, async ({ own, why, rows }) => {
+    return this.#start(branch, async ({ own, why, rows }) => {
       if (why !== undefined) return storedResult(own, await rows.readStored(own)) as T;
       const text = resultText(await business(rows.connection));
       await rows.storeResult(own, text);
@@ -84,7 +87,7 @@ export abstract class TransactionalBarrier<Connection> implements Barrier<Connec
     branch: Branch,
     business: (connection: Connection, result: Result) => Promise<unknown>,
   ): Promise<BarrierResult<unknown>> {
-    return this.#start(branch, business, async ({ origin, why, rows }) => {
+    return this.#start(branch, async ({ origin, why, rows }) => {
       const action = undoneRow(branch, origin);
       if (why !== undefined) return { kind: 'skipped', why };
       const result = storedResult(action, await rows.readStored(action)) as Result;
@@ -92,14 +95,15 @@ export abstract class TransactionalBarrier<Connection> implements Barrier<Connec
     });
   }
 
-  #start<T>(
-    branch: Branch,
-    business: unknown,
-    work: (entered: Entered<Connection>) => Promise<T>,
-  ): Promise<T> {
+  #start<T>(branch: Branch, work: (entered: Entered<Connection>) => Promise<T>): Promise<T> {
     return branch.calls.start(
       BARRIER_CALL,
-      async () => await followed(branch, this, business, () => this.transact(branch, work)),
+      async () =>
+        await runInSequence(branch, {
+          transact: (rows) => this.transact(branch, rows, work),
+          storeRefusal: (own) => this.storeRefusal(own),
+          checkBack: () => this.queryPrepared(branch),
+        }),
     );
   }
 }

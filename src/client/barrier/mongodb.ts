@@ -10,13 +10,16 @@ import { type Entered, type ResultRows, TransactionalBarrier } from './barrier.t
 import type { StoredRow } from './results.ts';
 import {
   type BarrierRow,
-  barrierRows,
+  type BarrierRows,
   checkBackResult,
   checkBackRow,
   decidesMessage,
   endedEarly,
+  REFUSED,
+  refusalRows,
   skipReason,
 } from './rules.ts';
+import { checkFoundRow } from './sequence.ts';
 import { checkTable, DEFAULT_TABLE } from './table.ts';
 
 /** The subset of mongodb's ClientSession that is used. */
@@ -120,18 +123,34 @@ export class MongoBarrier<Session extends MongoSession> extends TransactionalBar
     await this.#collection.createIndex(keys, { unique: true, name: 'uniq_barrier' });
   }
 
-  protected async transact<T>(
+  protected transact<T>(
     branch: Branch,
+    rows: BarrierRows,
     work: (entered: Entered<Session>) => Promise<T>,
   ): Promise<T> {
-    const { origin, own } = barrierRows(branch);
+    return this.#inTransaction((session) => this.#run(session, branch, rows, work));
+  }
+
+  protected storeRefusal(own: BarrierRow): Promise<boolean> {
+    const [refused, ...undoing] = refusalRows(own);
+    return this.#inTransaction(async (session) => {
+      if (!(await this.#insert(refused, session))) {
+        return (await this.#rowsIn(session).readStored(own))?.reason === REFUSED;
+      }
+      for (const row of undoing) await this.#insert(row, session);
+      return true;
+    });
+  }
+
+  /** If `work` throws, ending the session aborts the transaction. */
+  async #inTransaction<T>(work: (session: Session) => Promise<T>): Promise<T> {
     await this.#ensureIndex();
     const untilMs = performance.now() + RETRY_MS_MAX;
     return await retrying(isTransient, untilMs, async () => {
       const session = this.#client.startSession();
       try {
         session.startTransaction(TRANSACTION);
-        const result = await this.#run(session, { branch, origin, own }, work);
+        const result = await work(session);
         await commit(session, untilMs);
         return result;
       } finally {
@@ -168,14 +187,16 @@ export class MongoBarrier<Session extends MongoSession> extends TransactionalBar
 
   async #run<T>(
     session: Session,
-    { branch, origin, own }: { readonly branch: Branch } & ReturnType<typeof barrierRows>,
+    branch: Branch,
+    { origin, own }: BarrierRows,
     work: (entered: Entered<Session>) => Promise<T>,
   ): Promise<T> {
     try {
-      const { op } = branch;
+      const rows = this.#rowsIn(session);
       const originInserted = origin !== undefined && (await this.#insert(origin, session));
-      const why = skipReason(op, { origin: originInserted, own: await this.#insert(own, session) });
-      return await work({ origin, own, why, rows: this.#rowsIn(session) });
+      const inserted = { origin: originInserted, own: await this.#insert(own, session) };
+      if (!inserted.own) checkFoundRow(branch, own, (await rows.readStored(own))?.reason);
+      return await work({ origin, own, why: skipReason(branch.op, inserted), rows });
     } catch (error) {
       // Ending the session also aborts, and only the first error matters.
       const wasOpen = await session.abortTransaction().then(

@@ -16,15 +16,17 @@ import { ADJUST, CLAIM, EVICTS, POINTER, RESULT } from './redis-scripts.ts';
 import { keyInSlot, slotOf } from './redis-slots.ts';
 import { resultText, storedResult } from './results.ts';
 import {
+  ACTION_REFUSED,
   BARRIER_CALL,
   type BarrierResult,
   type BarrierRow,
-  barrierRows,
+  type BarrierRows,
   checkBackRow,
-  followed,
+  REFUSED,
   ROLLBACK,
   skipReason,
 } from './rules.ts';
+import { checkFoundRow, runInSequence } from './sequence.ts';
 
 const DAY_SECONDS = 86_400;
 const EXPIRY_SECONDS = 7 * DAY_SECONDS;
@@ -45,18 +47,21 @@ export interface RedisBarrierOptions {
   readonly allowEviction?: boolean;
 }
 
-interface Adjustment {
+interface Adjustment extends BarrierRows {
   readonly key: string;
   readonly amount: number;
   readonly storesResult: boolean;
-  readonly own: BarrierRow;
-  readonly origin: BarrierRow | undefined;
 }
 
 /** A step's name may have hyphens: step `b-c` of `a` must not get the key of step `c` of `a-b`. */
 function keyOf({ transactionType, gid, branchId, op, barrierId }: BarrierRow): string {
   const step = transactionType === 'workflow' ? branchId.replaceAll('-', '%2D') : branchId;
   return `${gid}-${step}-${op}-${barrierId}`;
+}
+
+/** dtm's clients know only `rollback` for a call that never ran, so this key tells a refusal from that. */
+function refusalKeyOf(row: BarrierRow): string {
+  return `${keyOf(row)}-${REFUSED}`;
 }
 
 function argumentsOf({ amount, storesResult }: Adjustment): readonly (string | number)[] {
@@ -95,9 +100,9 @@ export class RedisBarrier {
    * zero.
    */
   adjust(branch: Branch, key: string, amount: number): Promise<BarrierResult<number>> {
-    return this.#start(branch, `${amount} ${key}`, async () => {
-      return await this.#adjust({ key, amount, storesResult: false, ...barrierRows(branch) });
-    });
+    return this.#start(branch, (rows) =>
+      this.#adjust(branch, { key, amount, storesResult: false, ...rows }),
+    );
   }
 
   /**
@@ -105,9 +110,8 @@ export class RedisBarrier {
    * after its compensation throws a FailureError. An empty compensation returns undefined.
    */
   remember(branch: Branch, key: string, amount: number): Promise<number | undefined> {
-    return this.#start(branch, `${amount} ${key}`, async () => {
-      const rows = barrierRows(branch);
-      const adjusted = await this.#adjust({ key, amount, storesResult: true, ...rows });
+    return this.#start(branch, async (rows) => {
+      const adjusted = await this.#adjust(branch, { key, amount, storesResult: true, ...rows });
       if (adjusted.kind === 'done') return adjusted.value;
       const found = String(await this.#onServerOrCluster(() => this.#settle(keyOf(rows.own), '')));
       const number = found.startsWith(RESULT) ? Number(found.slice(RESULT.length)) : undefined;
@@ -116,8 +120,8 @@ export class RedisBarrier {
     });
   }
 
-  async #adjust(adjustment: Adjustment): Promise<BarrierResult<number>> {
-    const { key, amount, own } = adjustment;
+  async #adjust(branch: Branch, adjustment: Adjustment): Promise<BarrierResult<number>> {
+    const { key, amount, own, origin } = adjustment;
     if (!Number.isSafeInteger(amount)) throw new UsageError(`${amount} is not an integer amount`);
     const reply = await this.#onServerOrCluster(() =>
       this.#isCluster ? this.#adjustInCluster(adjustment) : this.#adjustAtOnce(adjustment),
@@ -125,7 +129,23 @@ export class RedisBarrier {
     if (reply === 'FAILURE') throw new FailureError(`the amount at ${key} does not suffice`);
     const inserted = { own: reply !== 'REPEATED', origin: reply === 'EMPTY' };
     const why = skipReason(own.op, inserted);
-    return why === undefined ? { kind: 'done', value: Number(reply) } : { kind: 'skipped', why };
+    if (why === undefined) return { kind: 'done', value: Number(reply) };
+    if (await this.#isRefused(own)) checkFoundRow(branch, own, REFUSED);
+    if (origin !== undefined && (await this.#isRefused(origin))) {
+      checkFoundRow(branch, own, ACTION_REFUSED);
+    }
+    return { kind: 'skipped', why };
+  }
+
+  /** The refusal's key comes first, and counts only once the call's own key says `rollback`. */
+  async #storeRefusal(own: BarrierRow): Promise<boolean> {
+    await this.#onServerOrCluster(() => this.#settle(refusalKeyOf(own), REFUSED));
+    return (await this.#onServerOrCluster(() => this.#settle(keyOf(own), ROLLBACK))) === null;
+  }
+
+  async #isRefused(row: BarrierRow): Promise<boolean> {
+    const read = (key: string) => this.#onServerOrCluster(() => this.#settle(key, ''));
+    return (await read(refusalKeyOf(row))) !== null && (await read(keyOf(row))) === ROLLBACK;
   }
 
   async queryPrepared(branch: Branch): Promise<void> {
@@ -136,10 +156,15 @@ export class RedisBarrier {
     }
   }
 
-  #start<T>(branch: Branch, work: string, transact: () => Promise<T>): Promise<T> {
+  #start<T>(branch: Branch, transact: (rows: BarrierRows) => Promise<T>): Promise<T> {
     return branch.calls.start(
       BARRIER_CALL,
-      async () => await followed(branch, this, work, transact),
+      async () =>
+        await runInSequence(branch, {
+          transact,
+          storeRefusal: (own) => this.#storeRefusal(own),
+          checkBack: () => this.queryPrepared(branch),
+        }),
     );
   }
 

@@ -8,17 +8,21 @@
 
 import type { Branch } from '../branch.ts';
 import { CommitUnknownError, DuplicateError, FailureError, UsageError } from '../errors.ts';
-import { withoutRetry } from './retries.ts';
 
 export const MSG_BRANCH = '00';
 export const MSG_OP = 'msg';
 export const FIRST_BARRIER = '01';
 export const ROLLBACK = 'rollback';
+/** The reason in the row of a call whose refusal is stored. */
+export const REFUSED = 'refused';
+/** The reason in the row of that call's compensation. */
+export const ACTION_REFUSED = 'action-refused';
 /** Marks the barrier's own transaction. */
 export const SAVEPOINT = 'assent_barrier';
 /** For error messages. */
 export const BARRIER_CALL = 'the call of a barrier';
 
+const UNDOING_OPS = ['cancel', 'compensate', 'rollback'];
 const ID_CHARS_MAX = 128;
 const WORD_CHARS_MAX = 45;
 
@@ -29,7 +33,7 @@ export interface BarrierRow {
   readonly branchId: string;
   readonly op: string;
   readonly barrierId: string;
-  /** The op that inserted it. */
+  /** The op that inserted it, unless it stores a refusal. */
   readonly reason: string;
 }
 
@@ -63,11 +67,14 @@ function checkLengths({ gid, branchId, op, transactionType }: BarrierRow): void 
   }
 }
 
-/** The rows of one barrier call, starting with that of the op which it undoes. */
-export function barrierRows(branch: Branch): {
+/** The rows of one barrier call. */
+export interface BarrierRows {
+  /** The row of the op that the call undoes. It is inserted first. */
   readonly origin: BarrierRow | undefined;
   readonly own: BarrierRow;
-} {
+}
+
+export function barrierRows(branch: Branch): BarrierRows {
   const { transactionType, gid, branchId, op } = branch;
   if (branch.ambiguous !== undefined) {
     throw new UsageError(
@@ -81,16 +88,16 @@ export function barrierRows(branch: Branch): {
   return { own, origin: originOp === undefined ? undefined : { ...own, op: originOp } };
 }
 
-/** Every transaction of a barrier runs in this, so that a message can follow its sender's. `work`: see retries.ts. */
-export function followed<T>(
-  branch: Branch,
-  barrier: { queryPrepared(branch: Branch): unknown },
-  work: unknown,
-  transact: () => T,
-): T {
-  const { local } = branch;
-  if (local === undefined) return withoutRetry(branch, work, transact);
-  return local.follow(transact, () => barrier.queryPrepared(branch));
+/**
+ * The rows that store a refusal: its own, and one for each op that could undo it. So clients that
+ * do not know these reasons skip the compensation too.
+ */
+export function refusalRows(own: BarrierRow): readonly [BarrierRow, ...BarrierRow[]] {
+  const undoing = UNDOING_OPS.filter((op) => originOf(op) === own.op);
+  return [
+    { ...own, reason: REFUSED },
+    ...undoing.map((op) => ({ ...own, op, reason: ACTION_REFUSED })),
+  ];
 }
 
 /** The handler, or a helper of it, has committed or rolled back. */

@@ -6,13 +6,16 @@ import { CommitUnknownError } from '../errors.ts';
 import { type Entered, type ResultRows, TransactionalBarrier } from './barrier.ts';
 import {
   type BarrierRow,
-  barrierRows,
+  type BarrierRows,
   checkBackResult,
   checkBackRow,
   decidesMessage,
   endedEarly,
+  REFUSED,
+  refusalRows,
   skipReason,
 } from './rules.ts';
+import { checkFoundRow } from './sequence.ts';
 
 /** One connection, for one transaction at a time. */
 export interface SqlSession<Connection> extends ResultRows<Connection> {
@@ -43,14 +46,17 @@ export class SqlBarrier<Connection> extends TransactionalBarrier<Connection> {
 
   protected async transact<T>(
     branch: Branch,
+    { origin, own }: BarrierRows,
     work: (entered: Entered<Connection>) => Promise<T>,
   ): Promise<T> {
-    const { origin, own } = barrierRows(branch);
     return await inTransaction(await this.#connect(), async (session) => {
       const originInserted = origin !== undefined && (await session.insert(origin));
       const inserted = { origin: originInserted, own: await session.insert(own) };
       if (origin !== undefined && !inserted.origin) await session.checkDuplicate?.(origin);
-      if (!inserted.own) await session.checkDuplicate?.(own);
+      if (!inserted.own) {
+        await session.checkDuplicate?.(own);
+        checkFoundRow(branch, own, await session.readReason(own));
+      }
       const why = skipReason(branch.op, inserted);
       if (why === undefined) await session.mark?.();
       try {
@@ -59,6 +65,15 @@ export class SqlBarrier<Connection> extends TransactionalBarrier<Connection> {
         if (!decidesMessage(branch, error)) throw error;
         throw (await session.isStillOpen().catch(() => false)) ? error : endedEarly(error);
       }
+    });
+  }
+
+  protected async storeRefusal(own: BarrierRow): Promise<boolean> {
+    const [refused, ...undoing] = refusalRows(own);
+    return await inTransaction(await this.#connect(), async (session) => {
+      if (!(await session.insert(refused))) return (await session.readReason(own)) === REFUSED;
+      for (const row of undoing) await session.insert(row);
+      return true;
     });
   }
 

@@ -15,16 +15,18 @@ import {
 import {
   type BarrierResult,
   type BarrierRow,
-  barrierRows,
+  type BarrierRows,
   checkBackResult,
   checkBackRow,
   decidesMessage,
   endedEarly,
-  followed,
+  REFUSED,
+  refusalRows,
   SAVEPOINT,
   type SkipReason,
   skipReason,
 } from './rules.ts';
+import { checkFoundRow, runInSequence } from './sequence.ts';
 import {
   type BarrierStatements,
   barrierStatements,
@@ -43,7 +45,7 @@ export interface SqliteStatement {
   get(...values: unknown[]): unknown;
 }
 
-type Work<T> = (why: SkipReason | undefined, rows: ReturnType<typeof barrierRows>) => T;
+type Work<T> = (why: SkipReason | undefined, rows: BarrierRows) => T;
 
 export class SqliteBarrier<Database extends SqliteDatabase> {
   readonly #database: Database;
@@ -58,7 +60,7 @@ export class SqliteBarrier<Database extends SqliteDatabase> {
 
   /** Runs `business` at most once for this branch and op, in one transaction with the barrier. */
   call<T>(branch: Branch, business: (database: Database) => T): BarrierResult<T> {
-    return this.#transact(branch, business, (why) =>
+    return this.#transact(branch, (why) =>
       why === undefined
         ? { kind: 'done', value: notWaiting(business(this.#database)) }
         : { kind: 'skipped', why },
@@ -71,7 +73,7 @@ export class SqliteBarrier<Database extends SqliteDatabase> {
    * returns undefined.
    */
   remember<T>(branch: Branch, business: (database: Database) => T): T {
-    return this.#transact(branch, business, (why, { own }) => {
+    return this.#transact(branch, (why, { own }) => {
       if (why !== undefined) return this.#storedResult(own) as T;
       const text = resultText(notWaiting(business(this.#database)));
       this.#prepareForResult(this.#statements.storeResult()).run(text, ...keyValues(own));
@@ -85,7 +87,7 @@ export class SqliteBarrier<Database extends SqliteDatabase> {
     branch: Branch,
     business: (database: Database, result: Result) => unknown,
   ): BarrierResult<unknown> {
-    return this.#transact(branch, business, (why, { origin }) => {
+    return this.#transact(branch, (why, { origin }) => {
       const action = undoneRow(branch, origin);
       if (why !== undefined) return { kind: 'skipped', why };
       const result = this.#storedResult(action) as Result;
@@ -93,19 +95,41 @@ export class SqliteBarrier<Database extends SqliteDatabase> {
     });
   }
 
-  #transact<T>(branch: Branch, business: unknown, work: Work<T>): T {
-    return followed(branch, this, business, () => this.#inTransaction(branch, work));
+  #transact<T>(branch: Branch, work: Work<T>): T {
+    return runInSequence(branch, {
+      transact: (rows) => this.#inTransaction(branch, rows, work),
+      storeRefusal: (own) => this.#storeRefusal(own),
+      checkBack: () => this.queryPrepared(branch),
+      isSynchronous: true,
+    });
   }
 
-  #inTransaction<T>(branch: Branch, work: Work<T>): T {
-    const { origin, own } = barrierRows(branch);
+  #begin(): void {
     if (this.#database.inTransaction) throw new UsageError('a transaction is open already');
     // Takes the write lock at once: two barriers cannot both read before either writes.
     this.#database.exec('BEGIN IMMEDIATE');
+  }
+
+  #storeRefusal(own: BarrierRow): boolean {
+    const [refused, ...undoing] = refusalRows(own);
+    this.#begin();
+    try {
+      if (!this.#insert(refused)) return this.#readReason(own) === REFUSED;
+      for (const row of undoing) this.#insert(row);
+      this.#database.exec('COMMIT');
+      return true;
+    } finally {
+      rollBack(this.#database);
+    }
+  }
+
+  #inTransaction<T>(branch: Branch, { origin, own }: BarrierRows, work: Work<T>): T {
+    this.#begin();
     try {
       this.#database.exec(`SAVEPOINT ${SAVEPOINT}`);
       const originInserted = origin !== undefined && this.#insert(origin);
       const inserted = { origin: originInserted, own: this.#insert(own) };
+      if (!inserted.own) checkFoundRow(branch, own, this.#readReason(own));
       const result = work(skipReason(branch.op, inserted), { origin, own });
       if (!this.#isStillOpen()) throw endedEarly();
       this.#database.exec('COMMIT');
@@ -146,8 +170,12 @@ export class SqliteBarrier<Database extends SqliteDatabase> {
   queryPrepared(branch: Branch): void {
     const row = checkBackRow(branch);
     this.#insert(row);
-    const found = this.#database.prepare(this.#statements.selectReason).get(...keyValues(row));
-    checkBackResult((found as Readonly<Record<string, unknown>> | undefined)?.['reason']);
+    checkBackResult(this.#readReason(row));
+  }
+
+  #readReason(row: BarrierRow): unknown {
+    const select = this.#database.prepare(this.#statements.selectReason);
+    return (select.get(...keyValues(row)) as StoredRow | undefined)?.reason;
   }
 
   #insert(row: BarrierRow): boolean {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"sync"
 )
 
@@ -20,7 +21,23 @@ type Scope struct {
 	tries     int
 	// barriers has the numbers that are running or have committed.
 	barriers map[int]bool
-	local    Local
+	// failed has the barrier calls that did not commit, and that a redelivery could still make.
+	failed map[BarrierKey]FailedBarrier
+	local  Local
+}
+
+// A BarrierKey identifies a barrier call's row within a branch.
+type BarrierKey struct {
+	Database any
+	Table    string
+	Number   int
+}
+
+// A FailedBarrier is a call that returned an error.
+type FailedBarrier struct {
+	Err error
+	// StoreRefusal keeps the call from ever taking effect. It is nil unless Err is a refusal.
+	StoreRefusal func(context.Context) error
 }
 
 // Local is what a message's sender needs to know about its barrier calls.
@@ -62,6 +79,27 @@ func (s *Scope) StartBarrier(number int, checkBack func(context.Context) error) 
 			s.local.Committed = s.local.Committed || committed && number == 1
 		})
 	}, nil
+}
+
+// SetFailed records the outcome of a barrier call. Nil forgets its failure.
+func (s *Scope) SetFailed(key BarrierKey, failed *FailedBarrier) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if failed == nil {
+		delete(s.failed, key)
+		return
+	}
+	if s.failed == nil {
+		s.failed = map[BarrierKey]FailedBarrier{}
+	}
+	s.failed[key] = *failed
+}
+
+// Failed returns a copy of what [Scope.SetFailed] has recorded.
+func (s *Scope) Failed() map[BarrierKey]FailedBarrier {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return maps.Clone(s.failed)
 }
 
 // StartTry numbers a TCC branch, from 1.

@@ -112,6 +112,39 @@ func testBarrier[Tx any](t *testing.T, b bank[Tx]) {
 		equal(t, b.balance(t.Name()), 11)
 	})
 
+	refuse := func(Tx) error { return assent.Fail("no funds") }
+
+	t.Run("does not make a refused call in the redelivery of its fallback", func(t *testing.T) {
+		first, second, undoing := delivery(t, "action"), delivery(t, "action"), delivery(t, "compensate")
+		is(t, b.Call(first, refuse), assent.ErrFailure)
+		is(t, b.Call(barrier.Nth(first, 2), b.book(t.Name(), 10)), nil)
+		is(t, b.Call(second, b.book(t.Name(), 1)), assent.ErrFailure)
+		is(t, b.Call(barrier.Nth(second, 2), b.book(t.Name(), 10)), nil)
+		equal(t, b.balance(t.Name()), 10)
+		is(t, b.Call(undoing, b.book(t.Name(), -1)), nil)
+		is(t, b.Call(barrier.Nth(undoing, 2), b.book(t.Name(), -10)), nil)
+		equal(t, b.balance(t.Name()), 0)
+	})
+
+	t.Run("makes no fallback for a call that a redelivery has made", func(t *testing.T) {
+		first := delivery(t, "action")
+		is(t, b.Call(first, refuse), assent.ErrFailure)
+		is(t, b.Call(delivery(t, "action"), b.book(t.Name(), 1)), nil)
+		err := b.Call(barrier.Nth(first, 2), b.book(t.Name(), 10))
+		equal(t, err != nil && !assent.IsFailure(err), true)
+		equal(t, b.balance(t.Name()), 1)
+	})
+
+	t.Run("lets only a retry follow an error", func(t *testing.T) {
+		first := delivery(t, "action")
+		is(t, b.Call(first, func(Tx) error { return io.EOF }), io.EOF)
+		is(t, b.Call(barrier.Nth(first, 2), b.book(t.Name(), 10)), assent.ErrUsage)
+		is(t, b.with().Call(first, refuse), assent.ErrFailure)
+		is(t, b.Call(first, b.book(t.Name(), 1)), nil)
+		is(t, b.Call(barrier.Nth(first, 2), b.book(t.Name(), 10)), nil)
+		equal(t, b.balance(t.Name()), 11)
+	})
+
 	t.Run("rolls back a refusal and a panic", func(t *testing.T) {
 		is(t, b.Call(delivery(t, "action"), func(tx Tx) error {
 			must(0, b.book(t.Name(), 1)(tx))

@@ -16,6 +16,7 @@ function bank() {
   const errors: unknown[] = [];
   return {
     errors,
+    barrier,
     paid: () => database.prepare('SELECT item FROM paid ORDER BY item').raw().all().flat(),
     /** Fails with the next of `errors`, if there is one. */
     pay: (branch: Branch, item: string) =>
@@ -54,6 +55,21 @@ it('a handler that retries after a deadlock pays once, however often it is calle
   expect(paid()).toEqual(['payment 3']);
 });
 
+it('BS1: a fallback after an unknown outcome is rejected, also with another function', async () => {
+  const { errors, pay, paid, deliver, barrier } = bank();
+  errors.push(DEADLOCK);
+  const handler = (branch: Branch) => {
+    try {
+      pay(branch, 'card');
+    } catch {
+      barrier.call(branch, (db) => db.exec("INSERT INTO paid VALUES ('wallet')"));
+    }
+  };
+  await expect(deliver(handler)).rejects.toThrow('followed by another after an error');
+  await deliver(handler);
+  expect(paid()).toEqual(['card']);
+});
+
 it.each([
   ['a deadlock fails the request, whose repeat pays all', DEADLOCK, true, ['a', 'b']],
   ['a refusal skips its item', new FailureError('no'), false, ['b']],
@@ -71,6 +87,7 @@ it.each([
   };
   errors.push(error);
   if (fails) await expect(deliver(handler)).rejects.toThrow('must not be retried');
+  await deliver(handler);
   await deliver(handler);
   expect(paid()).toEqual(items);
 });

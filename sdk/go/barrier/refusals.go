@@ -1,0 +1,83 @@
+package barrier
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"assent.example/assent"
+	"assent.example/assent/internal/core"
+)
+
+// The reasons in the rows of a stored refusal (docs/protocol.md §10.1).
+const (
+	reasonRefused       = "refused"
+	reasonActionRefused = "action-refused"
+)
+
+// settleFailed keeps the other failed calls of this request from taking effect in a redelivery, which would
+// do both a call and its fallback. A retry needs none of this: it has the same row.
+func settleFailed(ctx context.Context, scope *core.Scope, own core.BarrierKey) error {
+	failed := scope.Failed()
+	delete(failed, own)
+	for key, call := range failed {
+		if call.StoreRefusal == nil {
+			return usagef("transaction %d has failed, so only its retry may follow. Return its error, so that the request is repeated: %v", key.Number, call.Err)
+		}
+	}
+	for key, call := range failed {
+		if err := call.StoreRefusal(ctx); err != nil {
+			return fmt.Errorf("barrier: the refusal of transaction %d was not stored: %v", key.Number, err)
+		}
+		scope.SetFailed(key, nil)
+	}
+	return nil
+}
+
+func (b *Barrier[Tx]) failure(own row, err error) *core.FailedBarrier {
+	switch {
+	case err == nil:
+		return nil
+	case assent.IsFailure(err):
+		return &core.FailedBarrier{Err: err, StoreRefusal: func(ctx context.Context) error { return b.storeRefusal(ctx, own) }}
+	}
+	return &core.FailedBarrier{Err: err}
+}
+
+// storeRefusal also inserts the rows of the ops that undo the call, so that every client skips them.
+func (b *Barrier[Tx]) storeRefusal(ctx context.Context, own row) error {
+	return b.alone(ctx, func(s session) error {
+		r := own
+		r.reason = reasonRefused
+		isFirst, err := b.table.insert(ctx, s, r)
+		if err != nil {
+			return err
+		}
+		if !isFirst {
+			reason, err := b.table.read(ctx, s, own, "reason")
+			if err == nil && reason != reasonRefused {
+				return errors.New("another request has made or compensated the same call")
+			}
+			return err
+		}
+		for op, origin := range origins {
+			if origin != own.op {
+				continue
+			}
+			r.op, r.reason = op, reasonActionRefused
+			if _, err := b.table.insert(ctx, s, r); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// checkRefused returns a failure if the row that a call has found is its stored refusal.
+func (b *Barrier[Tx]) checkRefused(ctx context.Context, s session, own row) error {
+	reason, err := b.table.read(ctx, s, own, "reason")
+	if err == nil && reason == reasonRefused {
+		return assent.Fail("barrier call %s of the %s of branch %s of %s was refused in an earlier request", own.barrierID, own.op, own.branchID, own.gid)
+	}
+	return err
+}

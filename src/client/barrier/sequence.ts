@@ -1,0 +1,151 @@
+// Keeps the barrier calls of one request consistent with those of its repeats.
+//
+// Calls are numbered in order, and a failed call leaves no row. So a handler that goes on after a
+// failure, to a retry or a fallback, could do the failed call too when the request is repeated.
+// Reusing the number would be wrong for the next item of a loop.
+//
+// Invariant BS1: a call starts only if no earlier failed call of its request can still take effect.
+// A refusal is stored first. After any other error the request fails, and is repeated as a whole.
+
+import type { Branch } from '../branch.ts';
+import { FailureError, messageOf, UsageError } from '../errors.ts';
+import { isPromise } from '../realms.ts';
+import {
+  ACTION_REFUSED,
+  type BarrierRow,
+  type BarrierRows,
+  barrierRows,
+  REFUSED,
+} from './rules.ts';
+
+export interface BarrierCall<T> {
+  transact(rows: BarrierRows): T;
+  /** Keeps the call with this row from taking effect. Returns false if another request was first. */
+  storeRefusal(own: BarrierRow): boolean | Promise<boolean>;
+  checkBack(): unknown;
+  /** Set if `transact` returns no promise, so that the call cannot wait. */
+  readonly isSynchronous?: true;
+}
+
+interface Failures {
+  /** The first error that was not a refusal. */
+  error?: { readonly cause: unknown };
+  /** Each stores one refusal. */
+  readonly unstored: (() => boolean | Promise<boolean>)[];
+  /** Settles when the refusals that were taken from `unstored` are stored. */
+  storing?: Promise<void>;
+}
+
+const failuresByBranch = new WeakMap<Branch, Failures>();
+const storedRefusals = new WeakSet<object>();
+
+/** Every transaction of a barrier runs through this. */
+export function runInSequence<T>(branch: Branch, call: BarrierCall<T>): T {
+  // A message's local transaction is never redelivered, and its retry gets the same number.
+  if (branch.local !== undefined) {
+    return branch.local.follow(
+      () => call.transact(barrierRows(branch)),
+      () => call.checkBack(),
+    );
+  }
+  const failures = failuresByBranch.get(branch);
+  if (failures?.error !== undefined) throw failRequest(branch, afterError(failures.error.cause));
+  const rows = barrierRows(branch);
+  const record = (error: unknown): void => {
+    recordFailure(branch, error, () => call.storeRefusal(rows.own));
+  };
+  try {
+    const storing = failures && storeRefusals(branch, failures);
+    if (storing !== undefined && call.isSynchronous) throw failRequest(branch, cannotWait());
+    const result =
+      storing === undefined ? call.transact(rows) : (storing.then(() => call.transact(rows)) as T);
+    if (isPromise(result)) result.catch(record);
+    return result;
+  } catch (error) {
+    record(error);
+    throw error;
+  }
+}
+
+/** Acts on the reason of a row that a call has found in place of its own. */
+export function checkFoundRow(branch: Branch, own: BarrierRow, reason: unknown): void {
+  if (reason === REFUSED) throw storedRefusal(own);
+  if (reason === ACTION_REFUSED) requireNextCall(branch, own);
+}
+
+function storedRefusal({ op, barrierId, branchId, gid }: BarrierRow): FailureError {
+  const error = new FailureError(
+    `barrier call ${barrierId} of the ${op} of branch ${branchId} of ${gid} was refused in an earlier request`,
+  );
+  storedRefusals.add(error);
+  return error;
+}
+
+/**
+ * For a compensation whose action was refused and followed by another call. If the handler ends
+ * here, what that other call did is never undone.
+ */
+function requireNextCall(branch: Branch, { barrierId }: BarrierRow): void {
+  branch.calls.checkAtEnd(() => {
+    if (branch.barrierCount > Number(barrierId)) return;
+    throw new UsageError(
+      `the action went on to another barrier call after its call ${barrierId} was refused. The ${branch.op} must make one barrier call for each, in the same order`,
+    );
+  });
+}
+
+function recordFailure(branch: Branch, error: unknown, store: Failures['unstored'][number]): void {
+  const failures = failuresByBranch.get(branch) ?? { unstored: [] };
+  failuresByBranch.set(branch, failures);
+  if (!(error instanceof FailureError)) failures.error ??= { cause: error };
+  else if (!storedRefusals.has(error)) failures.unstored.push(store);
+}
+
+/** Undefined if nothing is left to wait for. */
+function storeRefusals(branch: Branch, failures: Failures): Promise<void> | undefined {
+  const fail = (error: unknown): never => {
+    const message = `the refusal of a barrier call was not stored: ${messageOf(error)}`;
+    throw failRequest(branch, new Error(message, { cause: error }));
+  };
+  for (const store of failures.unstored.splice(0)) {
+    try {
+      const stored = store();
+      if (typeof stored === 'boolean') checkStored(stored);
+      else waitFor(failures, stored.then(checkStored).catch(fail));
+    } catch (error) {
+      fail(error);
+    }
+  }
+  return failures.storing;
+}
+
+function waitFor(failures: Failures, stored: Promise<void>): void {
+  const storing = Promise.all([failures.storing, stored]).then(() => {
+    if (failures.storing === storing) delete failures.storing;
+  });
+  // A synchronous call does not wait for it.
+  storing.catch(() => undefined);
+  failures.storing = storing;
+}
+
+function checkStored(isStored: boolean): void {
+  if (!isStored) throw new Error('another request has made or compensated the same call');
+}
+
+function failRequest(branch: Branch, error: Error): Error {
+  branch.calls.failAtEnd(error);
+  return error;
+}
+
+function afterError(cause: unknown): UsageError {
+  return new UsageError(
+    `a barrier call must not be retried or followed by another after an error. Let the error through, so that the request is repeated, or throw a FailureError to refuse: ${messageOf(cause)}`,
+    cause,
+  );
+}
+
+function cannotWait(): Error {
+  return new Error(
+    'a SQLite barrier cannot wait until the refusal of an earlier call is stored. The repeated request goes on',
+  );
+}

@@ -1,0 +1,163 @@
+// A handler that goes on to another barrier call after a refusal, on every database (sequence.ts BS1).
+
+import { Cluster, Redis } from 'ioredis';
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { Branch, FailureError, redisBarrier } from '../../src/client/index.ts';
+import { type Skipped, startRedis, startRedisCluster } from './index.ts';
+import { BANKS, type Bank } from './lib/banks.ts';
+
+type Account = Pick<Bank, 'kind' | 'call' | 'fail' | 'balance' | 'close'>;
+
+async function onRedis(redis: Redis | Cluster, stop: () => Promise<void>): Promise<Account> {
+  const barrier = redisBarrier(redis);
+  await redis.set('account', 100);
+  return {
+    kind: 'open',
+    call: (branch, amount) => barrier.adjust(branch, 'account', amount),
+    fail: (branch) => barrier.adjust(branch, 'account', -1_000_000),
+    balance: async () => Number(await redis.get('account')),
+    close: async () => {
+      redis.disconnect();
+      await stop();
+    },
+  };
+}
+
+const STORES: readonly (readonly [string, () => Promise<Account | Skipped>])[] = [
+  ...BANKS,
+  [
+    'Redis',
+    async () => {
+      const server = await startRedis();
+      return server.kind === 'skipped'
+        ? server
+        : onRedis(new Redis(server.url), () => server.stop());
+    },
+  ],
+  [
+    'Redis Cluster',
+    async () => {
+      const servers = await startRedisCluster();
+      return servers.kind === 'skipped'
+        ? servers
+        : onRedis(new Cluster([...servers.nodes]), () => servers.stop());
+    },
+  ],
+];
+
+const REFUSAL = new FailureError('no funds');
+let gids = 0;
+const request = (op: string) =>
+  new Branch({ gid: `g${gids}`, transactionType: 'saga', branchId: '01', op });
+
+function deliver(op: string, handler: (branch: Branch) => Promise<unknown>): Promise<unknown> {
+  const branch = request(op);
+  return branch.calls.within(() => handler(branch));
+}
+
+describe.each(STORES)('a fallback on %s', (name, open) => {
+  let opened: Account | Skipped;
+  let bank: Account;
+  let before: number;
+  const moved = async () => (await bank.balance()) - before;
+  /** The first choice adds 1, and the fallback 10. */
+  const pay = (isRefused: boolean) => async (branch: Branch) => {
+    try {
+      await (isRefused ? bank.fail(branch, REFUSAL) : bank.call(branch, 1));
+      return 'first choice';
+    } catch (error) {
+      if (!(error instanceof FailureError)) throw error;
+      await bank.call(branch, 10);
+      return 'fallback';
+    }
+  };
+  const refund = async (branch: Branch) => {
+    await bank.call(branch, -1);
+    await bank.call(branch, -10);
+  };
+
+  beforeAll(async () => {
+    opened = await open();
+  });
+  afterAll(async () => {
+    if (opened.kind === 'open') await opened.close();
+  });
+  beforeEach(async ({ skip }) => {
+    if (opened.kind === 'skipped') return skip(`${name}: ${opened.reason}`);
+    gids += 1;
+    bank = opened;
+    before = await bank.balance();
+  });
+
+  it.each([
+    ['action', 'compensate'],
+    ['action', 'rollback'],
+    ['try', 'cancel'],
+  ])('is all that a repeated %s does, and all that the %s undoes', async (op, undo) => {
+    expect(await deliver(op, pay(true))).toBe('fallback');
+    expect(await deliver(op, pay(false))).toBe('fallback');
+    expect(await moved()).toBe(10);
+    await deliver(undo, refund);
+    await deliver(undo, refund);
+    expect(await moved()).toBe(0);
+  });
+
+  it('is all that a repeated compensation does', async () => {
+    await deliver('action', refund);
+    expect(await deliver('compensate', pay(true))).toBe('fallback');
+    expect(await deliver('compensate', pay(false))).toBe('fallback');
+    expect(await moved()).toBe(-11 + 10);
+  });
+
+  it.each([
+    ['a repeat has made the refused call', 'action', 1],
+    ['the refused call was compensated', 'compensate', 0],
+  ])('does not run if %s meanwhile', async (_, op, amount) => {
+    const slow = deliver('action', async (branch) => {
+      await bank.fail(branch, REFUSAL).catch(() => undefined);
+      await deliver(op, (other) => bank.call(other, 1));
+      await bank.call(branch, 10).catch(() => undefined);
+    });
+    await expect(slow).rejects.toThrow('another request has made or compensated the same call');
+    expect(await moved()).toBe(amount);
+  });
+
+  it('races with repeats that are not refused, and only one of the two pays', async () => {
+    await Promise.allSettled([true, false, true, false].map((is) => deliver('action', pay(is))));
+    const choice = await deliver('action', pay(false));
+    expect(await moved()).toBe(choice === 'fallback' ? 10 : 1);
+  });
+
+  it('fails a compensation that would not undo it', async () => {
+    await deliver('action', pay(true));
+    await expect(deliver('compensate', (branch) => bank.call(branch, -10))).rejects.toThrow(
+      'The compensate must make one barrier call for each',
+    );
+    await deliver('compensate', refund);
+    expect(await moved()).toBe(0);
+  });
+
+  it('is the only reason to store a refusal', async () => {
+    await expect(deliver('action', (branch) => bank.fail(branch, REFUSAL))).rejects.toThrow(
+      FailureError,
+    );
+    expect(await deliver('action', pay(false))).toBe('first choice');
+    expect(await moved()).toBe(1);
+  });
+});
+
+it('a fallback on SQLite after a refusal on Redis runs in the repeat', async ({ skip }) => {
+  const server = await startRedis();
+  if (server.kind === 'skipped') return skip(server.reason);
+  const redis = await onRedis(new Redis(server.url), () => server.stop());
+  const sqlite = await BANKS[0][1]();
+  const pay = (branch: Branch) => redis.fail(branch, REFUSAL).catch(() => sqlite.call(branch, 10));
+  try {
+    await expect(deliver('action', pay)).rejects.toThrow('The repeated request goes on');
+    await expect.poll(() => deliver('action', pay)).toMatchObject({ kind: 'done' });
+    expect(await sqlite.balance()).toBe(110);
+  } finally {
+    await redis.close();
+    await sqlite.close();
+  }
+});
