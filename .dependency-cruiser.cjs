@@ -1,5 +1,17 @@
 // The import rules. They hold for types too. docs/architecture.md explains the order.
 
+/** The parts of the state machine, in import order. */
+const STATE_MACHINE = [
+  'engine/commands',
+  'engine/descriptions',
+  'engine/execution',
+  'engine/wire',
+  'engine/repairs',
+  'engine/admin',
+  'engine/authorization',
+  'engine/machine',
+];
+
 /** A folder imports only folders that come before it. */
 const ORDER = [
   'base',
@@ -8,7 +20,7 @@ const ORDER = [
   'engine/transaction',
   'engine/patterns',
   'engine/state',
-  'engine/machine',
+  ...STATE_MACHINE,
   'engine/log',
   'engine/history',
   'engine/store',
@@ -28,8 +40,9 @@ const ORDER = [
   'server/tls',
   'server/http2',
   'server/threads',
-  'server/participants',
+  'server/network',
   'server/peer',
+  'server/participants',
   'server/egress',
   'server/access',
   'server/cluster',
@@ -44,7 +57,7 @@ const anyOf = (folders) => `^src/(${folders.join('|')})/`;
 /** What workers and nodes both do to a call. It is in the client, which can import nothing else. */
 const SHARED = '^src/client/(signature/(hmac|keys|token)[.]ts$|credentials/shared/)';
 const pure = [
-  anyOf(['raft/core', 'engine/transaction', 'engine/patterns', 'engine/state', 'engine/machine']),
+  anyOf(['raft/core', 'engine/transaction', 'engine/patterns', 'engine/state', ...STATE_MACHINE]),
   '^src/features/[^/]+/commands[.]ts$',
 ];
 
@@ -85,6 +98,13 @@ module.exports = {
       severity: 'error',
       from: { path: '^src/server/' },
       to: { path: '^src/features/', pathNot: '^src/features/index[.]ts$' },
+    },
+    {
+      // What both sides need is in server/network.
+      name: 'calls-to-services-know-no-peers',
+      severity: 'error',
+      from: { path: anyOf(['server/participants', 'server/egress']) },
+      to: { path: anyOf(['server/peer']) },
     },
     {
       name: 'engine-has-no-sockets',
@@ -128,10 +148,10 @@ module.exports = {
     {
       name: 'engine-parts-through-their-index',
       severity: 'error',
-      from: { path: '^src/(?:engine|server|features)/([^/]+)/' },
+      from: { path: '^src/((?:engine|server|features)/[^/]+)/' },
       to: {
         path: '^src/engine/[^/]+/',
-        pathNot: ['^src/engine/$1/', '^src/engine/[^/]+/index[.]ts$'],
+        pathNot: ['^src/$1/', '^src/engine/[^/]+/index[.]ts$'],
       },
     },
     {

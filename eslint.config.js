@@ -83,7 +83,7 @@ export default tseslint.config(
       'src/engine/transaction/**/*.ts',
       'src/engine/patterns/**/*.ts',
       'src/engine/state/**/*.ts',
-      'src/engine/machine/**/*.ts',
+      'src/engine/{commands,descriptions,execution,wire,repairs,admin,authorization,machine}/**/*.ts',
       'src/features/*/{commands,members,outbox}.ts',
     ],
     rules: deterministic,

@@ -9,7 +9,7 @@ import { pipeline } from 'node:stream/promises';
 import { parseArgs } from 'node:util';
 import { encodeBackup } from '../src/engine/backup/backup-file.ts';
 import { ChangedPairs } from '../src/engine/backup/changed-pairs.ts';
-import { transactionWriter } from '../src/engine/machine/index.ts';
+import { transactionWriter } from '../src/engine/execution/index.ts';
 import { startSearchIndex } from '../src/engine/state/index.ts';
 import { CLUSTER_VERSION_MAX } from '../src/raft/index.ts';
 import { assent } from '../test/helpers/command.ts';

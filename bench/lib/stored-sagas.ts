@@ -6,6 +6,8 @@ import { createWriteStream, mkdirSync, rmSync } from 'node:fs';
 import { pipeline } from 'node:stream/promises';
 import { encodeBackup } from '../../src/engine/backup/backup-file.ts';
 import { ChangedPairs } from '../../src/engine/backup/changed-pairs.ts';
+import { INTEGRITY_VERSION } from '../../src/engine/commands/index.ts';
+import { transactionWriter } from '../../src/engine/execution/index.ts';
 import type { HistoryFile } from '../../src/engine/history/history-file.ts';
 import {
   DEFAULT_HISTORY_CONFIG,
@@ -15,7 +17,7 @@ import {
 } from '../../src/engine/history/index.ts';
 import { writeRecords } from '../../src/engine/history/records.ts';
 import { NodeFiles } from '../../src/engine/log/index.ts';
-import { INTEGRITY_VERSION, Machine, transactionWriter } from '../../src/engine/machine/index.ts';
+import { Machine } from '../../src/engine/machine/index.ts';
 import {
   encodeWatermark,
   type MutableState,

@@ -1,7 +1,7 @@
 // Encoding and decoding of what crosses the log and the peer link.
 
 import type { Bench } from 'tinybench';
-import { decodeCommand, encodeCommand } from '../../src/engine/machine/index.ts';
+import { decodeCommand, encodeCommand } from '../../src/engine/wire/index.ts';
 import {
   decodeEntry,
   decodeMessage,

@@ -1,7 +1,7 @@
 // Three cores in memory: from a proposal to its commit on all of them, without disk and network.
 
 import type { Bench } from 'tinybench';
-import { encodeCommand } from '../../src/engine/machine/index.ts';
+import { encodeCommand } from '../../src/engine/wire/index.ts';
 import { RaftCore, type RaftEffect, type RaftEvent, raftNodeConfig } from '../../src/raft/index.ts';
 import { configurationOf, submitOf } from './samples.ts';
 

@@ -2,7 +2,8 @@
 
 import type { Logger } from '../../src/base/ports.ts';
 import { systemClock } from '../../src/base/system.ts';
-import { type Command, encodeCommand } from '../../src/engine/machine/index.ts';
+import type { Command } from '../../src/engine/commands/index.ts';
+import { encodeCommand } from '../../src/engine/wire/index.ts';
 import type { Configuration, Entry } from '../../src/raft/index.ts';
 
 const NODE_ID = 1;

@@ -4,8 +4,9 @@ import { mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Bench } from 'tinybench';
+import type { Command } from '../../src/engine/commands/index.ts';
 import { NodeFiles } from '../../src/engine/log/index.ts';
-import { type Command, Machine } from '../../src/engine/machine/index.ts';
+import { Machine } from '../../src/engine/machine/index.ts';
 import type { Key, MutableState } from '../../src/engine/state/index.ts';
 import {
   DEFAULT_STORE_CONFIG,

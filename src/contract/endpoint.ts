@@ -6,7 +6,7 @@
 
 import { z } from 'zod';
 
-/** RBAC permissions. engine/machine/admin/permissions.ts says which roles have them. */
+/** RBAC permissions. engine/commands/permissions.ts says which roles have them. */
 export type Permission =
   | 'status:read'
   | 'txn:read'

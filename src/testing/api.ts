@@ -3,12 +3,12 @@
 import { Socket } from 'node:net';
 import { parse } from 'node:querystring';
 import type { Clock } from '../base/ports.ts';
-import type { Actor } from '../engine/machine/index.ts';
+import type { Actor } from '../engine/commands/index.ts';
 import type { Coordinator } from '../engine/operations/index.ts';
 import { LiveSettings } from '../server/config/index.ts';
 import { dtmRoutes } from '../server/dtm/http/routes.ts';
-import { type Answer, errorAnswer, invalidAnswer } from '../server/http/answer.ts';
 import { Parameters } from '../server/http/request-body.ts';
+import { type Answer, errorAnswer, invalidAnswer } from '../server/http/response.ts';
 import type { Route } from '../server/http/route.ts';
 import { InvalidRequestError } from '../server/listener/errors.ts';
 import { bodyText } from '../server/listener/text.ts';

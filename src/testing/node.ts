@@ -4,8 +4,8 @@
 // crashed replica still writes goes to its own copy.
 
 import type { Clock } from '../base/ports.ts';
+import type { AppliedEntry } from '../engine/commands/index.ts';
 import { formatDirectory } from '../engine/log/index.ts';
-import type { AppliedEntry } from '../engine/machine/index.ts';
 import type { Coordinator } from '../engine/operations/index.ts';
 import { LocalReplica } from '../engine/replica/index.ts';
 import { isFinal, type Transaction } from '../engine/transaction/index.ts';

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { LocalCluster } from '../helpers/local-cluster.ts';
-import { newAuthority, PemFiles } from '../integration/lib/authority.ts';
+import { newAuthority, PemFiles } from '../integration/lib/ca.ts';
 import { button, confirm, confirmAndClose, MARKUP, shows } from './lib/changes.ts';
 import { open, stage } from './lib/harness.ts';
 import { seedsAt } from './lib/seed.ts';

@@ -4,7 +4,7 @@ import { cpSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { it } from 'vitest';
 import { ROOT } from '../helpers/pattern-pages.ts';
-import { newAuthority, PemFiles } from '../integration/lib/authority.ts';
+import { newAuthority, PemFiles } from '../integration/lib/ca.ts';
 import { clockAhead, Site } from './site.ts';
 
 /** Installs this build under another version, and returns its program. */

@@ -7,7 +7,7 @@ import { freePort } from '../helpers/free-ports.ts';
 import { trap } from '../helpers/guarded-callers.ts';
 import { nameServer } from '../helpers/name-server.ts';
 import { answering, OK } from '../helpers/scripted-server.ts';
-import { newAuthority, PemFiles } from '../integration/lib/authority.ts';
+import { newAuthority, PemFiles } from '../integration/lib/ca.ts';
 import { ERROR, FAILURE, ONGOING, Participant } from '../integration/lib/participant.ts';
 import { clockAhead, Site } from './site.ts';
 

@@ -1,6 +1,6 @@
 // An alert that has just opened, as docs/protocol.md §9 shows it.
 
-import type { Alert } from '../../src/engine/machine/index.ts';
+import type { Alert } from '../../src/engine/admin/index.ts';
 
 export const ALERT: Alert = {
   id: 'mjl4x2k0-1',

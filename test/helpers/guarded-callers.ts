@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { type AddressInfo, createServer, isIP, type LookupFunction, type Server } from 'node:net';
 import { onTestFinished, vi } from 'vitest';
-import { errorKindOf } from '../../src/engine/machine/index.ts';
+import { errorKindOf } from '../../src/engine/descriptions/index.ts';
 import type { CallOutcome } from '../../src/engine/targets/index.ts';
 import { LiveSettings } from '../../src/server/config/index.ts';
 import { Egress } from '../../src/server/egress/index.ts';

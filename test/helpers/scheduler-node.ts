@@ -3,6 +3,7 @@
 
 import { createRequire } from 'node:module';
 import type sortedBtree from 'sorted-btree';
+import type { TargetChange } from '../../src/engine/admin/index.ts';
 import {
   AlertManager,
   type AlertSender,
@@ -12,11 +13,9 @@ import {
   ADMIN_VERSION,
   type AppliedEntry,
   type Command,
-  Machine,
-  type MachineFeature,
   type OperationRequest,
-  type TargetChange,
-} from '../../src/engine/machine/index.ts';
+} from '../../src/engine/commands/index.ts';
+import { Machine, type MachineFeature } from '../../src/engine/machine/index.ts';
 import { Admin } from '../../src/engine/operations/index.ts';
 import { createPatterns, type Patterns } from '../../src/engine/patterns/index.ts';
 import { engineTasks } from '../../src/engine/replica/engine-tasks.ts';

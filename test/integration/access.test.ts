@@ -11,7 +11,7 @@ import { IdentityProvider } from '../helpers/identity-provider.ts';
 import { authorizerWith, bearer, STRICT, type Texts } from '../unit/server/access/authorizers.ts';
 import { ADMIN, grpcAt, loginAt, recordsAt, send, tokenAt } from '../unit/server/access/clients.ts';
 import { type RealCluster, type RealNode, startCluster, until } from '../unit/server/real-nodes.ts';
-import { newAuthority, PemFiles } from './lib/authority.ts';
+import { newAuthority, PemFiles } from './lib/ca.ts';
 
 const SUBMIT = grpcMethods('dtmgimp.proto', 'dtmgimp.Dtm')['Submit']!;
 

@@ -15,7 +15,7 @@ import { Keyring } from '../../src/server/tls/keyring.ts';
 import { ManualClock } from '../helpers/manual-clock.ts';
 import { certificatesWith, configWith, RecordingLog } from '../unit/server/fakes.ts';
 import { startCluster } from '../unit/server/real-nodes.ts';
-import { newAuthority, PemFiles } from './lib/authority.ts';
+import { newAuthority, PemFiles } from './lib/ca.ts';
 import { heardUntilClosed, trickleUntilClosed } from './lib/sockets.ts';
 
 const [own, other] = [newAuthority(), newAuthority()];

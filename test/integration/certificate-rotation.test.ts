@@ -11,7 +11,7 @@ import { ENDPOINTS } from '../../src/contract/index.ts';
 import { grpcMethods } from '../helpers/dtm-grpc.ts';
 import { freePorts } from '../helpers/free-ports.ts';
 import { type RealNode, startCluster, until } from '../unit/server/real-nodes.ts';
-import { newAuthority, PemFiles, type Pems } from './lib/authority.ts';
+import { newAuthority, PemFiles, type Pems } from './lib/ca.ts';
 import { Participant } from './lib/participant.ts';
 import { heardUntilClosed } from './lib/sockets.ts';
 

@@ -15,7 +15,7 @@ import { RECORDS_KEPT } from '../../src/cli/audit-chain.ts';
 import { checkFile } from '../../src/cli/audit-copies.ts';
 import { ENTER_SCREEN, LEAVE_SCREEN } from '../../src/cli/screen.ts';
 import type { AnswerOf } from '../../src/contract/index.ts';
-import { AUDIT_LOG } from '../../src/engine/machine/index.ts';
+import { AUDIT_LOG } from '../../src/engine/admin/index.ts';
 import { assent, launch } from '../helpers/command.ts';
 import { ROOT } from '../helpers/pattern-pages.ts';
 import { ADMIN_TOKEN } from '../unit/server/access/authorizers.ts';

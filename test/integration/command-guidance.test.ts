@@ -9,7 +9,7 @@ import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { assent, launch } from '../helpers/command.ts';
 import { ADMIN_TOKEN } from '../unit/server/access/authorizers.ts';
 import { type RealCluster, type RealNode, startCluster } from '../unit/server/real-nodes.ts';
-import { newAuthority } from './lib/authority.ts';
+import { newAuthority } from './lib/ca.ts';
 import { ScriptCluster } from './lib/script-cluster.ts';
 
 const service = createServer(({ url = '' }, response) => {

@@ -3,7 +3,7 @@
 import { expect, it } from 'vitest';
 import { introduce, lanes } from '../helpers/peer-fixture.ts';
 import { until } from '../unit/server/real-nodes.ts';
-import { newAuthority, type Pems } from './lib/authority.ts';
+import { newAuthority, type Pems } from './lib/ca.ts';
 import { limits, open } from './lib/tls-peers.ts';
 
 const NAMES = {

@@ -9,7 +9,7 @@ import { mutualTls, plainTcp, probe } from '../../src/server/peer/index.ts';
 import { lanes, snapshotOf } from '../helpers/peer-fixture.ts';
 import { certificatesWith } from '../unit/server/fakes.ts';
 import { startCluster, until } from '../unit/server/real-nodes.ts';
-import { PemFiles } from './lib/authority.ts';
+import { PemFiles } from './lib/ca.ts';
 import { heardUntilClosed, trickleUntilClosed } from './lib/sockets.ts';
 import { hello, host, limits, open, other, own, pair } from './lib/tls-peers.ts';
 

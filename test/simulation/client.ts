@@ -5,7 +5,7 @@
 //
 // Source: docs/architecture.md §Promises; docs/protocol.md §3, §5.4.
 
-import type { OperationRequest } from '../../src/engine/machine/index.ts';
+import type { OperationRequest } from '../../src/engine/commands/index.ts';
 import type {
   Coordinator,
   OperationOutcome,

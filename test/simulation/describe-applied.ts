@@ -1,6 +1,6 @@
 // Applied entries as text, for traces and to be compared.
 
-import type { AppliedEntry, OperationId } from '../../src/engine/machine/index.ts';
+import type { AppliedEntry, OperationId } from '../../src/engine/commands/index.ts';
 import type { OperationResult } from '../../src/engine/transaction/index.ts';
 
 export function operationKey(opId: OperationId): string {

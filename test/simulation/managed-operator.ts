@@ -6,7 +6,8 @@
 // Invariant: only one machine has its disk damaged or wiped, so a majority always survives.
 
 import { isDeepStrictEqual } from 'node:util';
-import { CLUSTER_ACTOR, declareMembers } from '../../src/engine/machine/index.ts';
+import { declareMembers } from '../../src/engine/admin/index.ts';
+import { CLUSTER_ACTOR } from '../../src/engine/commands/index.ts';
 import type { Finding } from '../../src/engine/members/index.ts';
 import type { LocalReplica } from '../../src/engine/replica/index.ts';
 import {

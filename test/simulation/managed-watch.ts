@@ -1,7 +1,7 @@
 // The check MANAGED: each change that a leader begins by itself is justified by the list that it
 // has applied at that moment, and by what the members have told it (members/plan.ts).
 
-import { AUDIT_LOG, type Declaration } from '../../src/engine/machine/index.ts';
+import { AUDIT_LOG, type Declaration } from '../../src/engine/admin/index.ts';
 import type { PlanTiming } from '../../src/engine/members/index.ts';
 import type { LocalReplica } from '../../src/engine/replica/index.ts';
 import { type Member, type MembersChange, membersOf } from '../../src/raft/index.ts';

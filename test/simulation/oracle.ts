@@ -7,7 +7,7 @@
 //
 // Sources: docs/architecture.md §Promises; docs/protocol.md §5, §10.1.
 
-import type { AppliedEntry, TransactionChange } from '../../src/engine/machine/index.ts';
+import type { AppliedEntry, TransactionChange } from '../../src/engine/commands/index.ts';
 import { isDurable } from '../../src/engine/patterns/index.ts';
 import type { BranchCall } from '../../src/engine/targets/index.ts';
 import {

@@ -6,12 +6,8 @@
 // state before it, and must come to the same; and in the end every node must hold this state, index keys
 // included. It also counts what each command reads (P8).
 
-import {
-  type AppliedEntry,
-  type CommandEntry,
-  encodeOutcomes,
-  Machine,
-} from '../../src/engine/machine/index.ts';
+import type { AppliedEntry, CommandEntry } from '../../src/engine/commands/index.ts';
+import { Machine } from '../../src/engine/machine/index.ts';
 import {
   DamagedRecordError,
   decodeHistoryRecord,
@@ -25,6 +21,7 @@ import {
   stateKey,
   watermarkOf,
 } from '../../src/engine/state/index.ts';
+import { encodeOutcomes } from '../../src/engine/wire/index.ts';
 import { moveIndexKeys } from '../helpers/index-keys.ts';
 import { describeApplied } from './describe-applied.ts';
 import { FEATURES } from './features.ts';

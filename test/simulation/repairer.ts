@@ -3,15 +3,9 @@
 // He tells no lies: he does the work of a branch before he marks it as done, and a corrected payload means the same as
 // the old one. So every promise must still hold, and the money must add up.
 
-import {
-  type Actor,
-  type AdminCommand,
-  type AppliedEntry,
-  planRepair,
-  type RepairRequest,
-  repairReport,
-  repairTransaction,
-} from '../../src/engine/machine/index.ts';
+import { type AdminCommand, repairTransaction } from '../../src/engine/admin/index.ts';
+import type { Actor, AppliedEntry, RepairRequest } from '../../src/engine/commands/index.ts';
+import { planRepair, repairReport } from '../../src/engine/repairs/index.ts';
 import type { BranchCall } from '../../src/engine/targets/index.ts';
 import { awaitsOperator } from '../../src/engine/transaction/index.ts';
 import { misuse } from './misuse.ts';

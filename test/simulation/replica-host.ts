@@ -5,8 +5,8 @@
 // code that ships; only its ports are simulated.
 
 import type { Logger } from '../../src/base/ports.ts';
+import type { AppliedEntry, CommandEntry } from '../../src/engine/commands/index.ts';
 import { type Files, formatDirectory, type Identity } from '../../src/engine/log/index.ts';
-import type { AppliedEntry, CommandEntry } from '../../src/engine/machine/index.ts';
 import type { Finding } from '../../src/engine/members/index.ts';
 import type { Coordinator } from '../../src/engine/operations/index.ts';
 import {

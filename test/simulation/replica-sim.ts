@@ -6,9 +6,9 @@
 //
 // Source: docs/testing.md §The simulator.
 
+import type { AppliedEntry } from '../../src/engine/commands/index.ts';
 import { initialConfiguration } from '../../src/engine/log/identity.ts';
 import type { Identity } from '../../src/engine/log/index.ts';
-import type { AppliedEntry } from '../../src/engine/machine/index.ts';
 import { CLUSTER_VERSION_MAX, type Member } from '../../src/raft/index.ts';
 import { OPENING_BALANCE } from './bank.ts';
 import { DAY_MS } from './client.ts';

@@ -1,6 +1,6 @@
 // What a level adds to a run of whole replicas: faults or operators of its own, each with the checks for them.
 
-import type { AppliedEntry } from '../../src/engine/machine/index.ts';
+import type { AppliedEntry } from '../../src/engine/commands/index.ts';
 import type { EngineFeature } from '../../src/engine/replica/index.ts';
 import type { BranchCall } from '../../src/engine/targets/index.ts';
 import type { LedgerEntry } from './bank.ts';

@@ -3,7 +3,7 @@
 import type { OutputOf } from '../../contract/command.ts';
 import { command } from '../definition.ts';
 import { Failure, usageFailure } from '../failure.ts';
-import type { Validity } from '../init/authority.ts';
+import type { Validity } from '../init/ca.ts';
 import { hostOf } from '../init/host-name.ts';
 import { choice, integer, list, many, optional, orElse, parsed, REASON } from '../parameters.ts';
 import type { Session } from '../session.ts';

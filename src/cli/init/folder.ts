@@ -19,7 +19,7 @@ import {
   namesIn,
   type Purpose,
   type Validity,
-} from './authority.ts';
+} from './ca.ts';
 import { createFolder, exists, type Files, replaceFiles, replaceInPlace } from './files.ts';
 import { addressOf, hostOf } from './host-name.ts';
 import { firstSettings, laterSettings } from './node-settings.ts';

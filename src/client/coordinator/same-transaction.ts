@@ -1,7 +1,7 @@
 // Compares a request with the coordinator's record, which uses the same field names. Pure.
 //
 // Source: docs/protocol.md §1.3, §1.5. An absent, empty, zero or false field is unspecified, as in
-// src/engine/machine/resubmit.ts.
+// src/engine/execution/resubmit.ts.
 
 import { isJsonObject } from '../transaction-record.ts';
 

@@ -1,6 +1,6 @@
 // The lifecycle of one alert: its messages when it opens, updates and resolves. Pure.
 
-import type { Alert } from '../machine/index.ts';
+import type { Alert } from '../admin/index.ts';
 import { spanText } from '../queries/index.ts';
 import { type Group, MANY } from './tally.ts';
 import type { AlertsConfig } from './types.ts';

@@ -11,7 +11,9 @@
 //       and live in the memory of the leader.
 
 import type { Cancel, Clock, Logger } from '../../base/ports.ts';
-import { ALERTS, type Alert, CLUSTER_ACTOR, isUnreached, recordAlerts } from '../machine/index.ts';
+import { ALERTS, type Alert, recordAlerts } from '../admin/index.ts';
+import { CLUSTER_ACTOR } from '../commands/index.ts';
+import { isUnreached } from '../descriptions/index.ts';
 import type { Admin, Questions } from '../operations/index.ts';
 import type { TargetThrottle } from '../targets/index.ts';
 import type { Transaction } from '../transaction/index.ts';

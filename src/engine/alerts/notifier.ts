@@ -2,7 +2,7 @@
 
 import { backoffMs } from '../../base/backoff.ts';
 import type { Cancel, Clock } from '../../base/ports.ts';
-import type { Alert } from '../machine/index.ts';
+import type { Alert } from '../admin/index.ts';
 import type { AlertOutcome, AlertSender, AlertStats, AlertsConfig } from './types.ts';
 
 /** Upper limit of the exponential backoff. */

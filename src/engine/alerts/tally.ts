@@ -3,7 +3,8 @@
 // Branch calls, check-backs and workflow callbacks all count; dtm alerts on branches only
 // (docs/protocol.md §12.36). It sees only what changes or the scheduler reads, so it adds no reads.
 
-import { type AlertExample, errorKindOf, isFailing } from '../machine/index.ts';
+import type { AlertExample } from '../admin/index.ts';
+import { errorKindOf, isFailing } from '../descriptions/index.ts';
 import {
   type BranchProgress,
   calledTargetOf,

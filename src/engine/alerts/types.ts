@@ -1,7 +1,7 @@
 // An alert tells an operator that calls of one target keep failing in the same way. This file has
 // types only.
 
-import type { Alert } from '../machine/index.ts';
+import type { Alert } from '../admin/index.ts';
 
 /** Delivers the newest message of an alert. The real one posts to a webhook. */
 export interface AlertSender {

@@ -1,7 +1,7 @@
 // Predicts the first action on an unfinished transaction after a quarantine, by asking its pattern
 // as a new leader would. The old cluster may have done otherwise (docs/operations/restore.md).
 
-import { isParked } from '../machine/index.ts';
+import { isParked } from '../execution/index.ts';
 import { createPatterns, type NextActions, NOTHING_KNOWN } from '../patterns/index.ts';
 import type { Transaction, TransactionStatus, TransactionType } from '../transaction/index.ts';
 

@@ -5,7 +5,7 @@
 import { Buffer } from 'node:buffer';
 import { crc32 } from 'node:zlib';
 import type { SnapshotMeta } from '../../raft/index.ts';
-import { transactionWriter } from '../machine/index.ts';
+import { transactionWriter } from '../execution/index.ts';
 import {
   encodeOrigin,
   encodeTopic,

@@ -8,18 +8,10 @@
 
 import { Buffer } from 'node:buffer';
 import type { TimeSlice } from '../../base/time-slice.ts';
-import {
-  type Asker,
-  holdInherited,
-  INTEGRITY_VERSION,
-  isHeld,
-  isUncertain,
-  mayBeUncommitted,
-  type OperationRequest,
-  repairTransaction,
-  unfinishedOf,
-  unparked,
-} from '../machine/index.ts';
+import { holdInherited, repairTransaction } from '../admin/index.ts';
+import { type Asker, INTEGRITY_VERSION, type OperationRequest } from '../commands/index.ts';
+import { unfinishedOf } from '../descriptions/index.ts';
+import { isHeld, isUncertain, mayBeUncommitted, unparked } from '../execution/index.ts';
 import type { OperationOutcome, Read, RefusalCode } from '../operations/index.ts';
 import { searchTransactions } from '../queries/index.ts';
 import type { LocalReplica } from '../replica/index.ts';

@@ -1,7 +1,7 @@
 // What a feature adds to the state machine. All of it is deterministic (machine.ts M1).
 
-import type { AdminCommand } from './admin/command.ts';
-import type { StatusListener } from './types.ts';
+import type { AdminCommand } from '../admin/index.ts';
+import type { StatusListener } from '../commands/index.ts';
 
 export interface MachineFeature {
   readonly commands?: readonly AdminCommand[];

@@ -9,6 +9,42 @@
 //       concerns one transaction only.
 
 import { asError } from '../../base/errors.ts';
+import type { AdminCommands } from '../admin/index.ts';
+import { hasArchive } from '../admin/index.ts';
+import { runIfAllowed } from '../authorization/index.ts';
+import type {
+  AppliedEntry,
+  AppliedOperation,
+  Command,
+  CommandEntry,
+  OperationId,
+  TransactionChange,
+} from '../commands/index.ts';
+import { PROVIDERS_VERSION } from '../commands/index.ts';
+import {
+  advance,
+  gidsOf,
+  guardPatterns,
+  type IsLarge,
+  isFromClient,
+  PatternFault,
+  park,
+  parkedUntilMs,
+  postpone,
+  purge,
+  QUARANTINED,
+  ReadBudget,
+  RememberedParts,
+  RunningTransactions,
+  recordAhead,
+  recordClockCheck,
+  recordTimeJump,
+  Sessions,
+  type TableBasis,
+  TopicTable,
+  TransactionTable,
+  timeJumpsOf,
+} from '../execution/index.ts';
 import { createPatterns, type Patterns } from '../patterns/index.ts';
 import {
   DamagedRecordError,
@@ -18,30 +54,8 @@ import {
   quarantineCopy,
 } from '../state/index.ts';
 import { ACCEPTED_BEFORE, error, type OperationResult } from '../transaction/index.ts';
-import type { AdminCommands } from './admin/command.ts';
-import { commandsByName } from './admin/commands.ts';
-import { hasArchive } from './admin/settings.ts';
-import { PROVIDERS_VERSION } from './admin/types.ts';
-import { advance, park, postpone, purge } from './advance.ts';
-import { runIfAllowed } from './authorization.ts';
+import { commandsByName } from './admin-commands.ts';
 import type { MachineFeature } from './feature.ts';
-import { gidsOf } from './operations.ts';
-import { guardPatterns, PatternFault, parkedUntilMs } from './parking.ts';
-import { ReadBudget } from './read-budget.ts';
-import { Sessions } from './sessions.ts';
-import { recordAhead, recordClockCheck, recordTimeJump, timeJumpsOf } from './time-jumps.ts';
-import { TopicTable } from './topics.ts';
-import { type IsLarge, RememberedParts } from './transaction-parts.ts';
-import { RunningTransactions, type TableBasis, TransactionTable } from './transaction-table.ts';
-import type {
-  AppliedEntry,
-  AppliedOperation,
-  Command,
-  CommandEntry,
-  OperationId,
-  TransactionChange,
-} from './types.ts';
-import { isFromClient, QUARANTINED } from './uncertain.ts';
 
 export interface MachineOptions {
   readonly features?: readonly MachineFeature[];

@@ -1,9 +1,10 @@
 // The leader's loop for the preferred zone: look at the voters, choose one (candidates.ts), record
-// the move (machine/admin/leader-moves.ts), and hand over. It lives for one term.
+// the move (admin/leader-moves.ts), and hand over. It lives for one term.
 
 import type { Cancel, Clock, Logger } from '../../base/ports.ts';
 import { isJoint, type LogIndex, type NodeId, type RaftNode } from '../../raft/index.ts';
-import { CLUSTER_ACTOR, delayOfMove, ROUTES_VERSION, recordLeaderMove } from '../machine/index.ts';
+import { delayOfMove, recordLeaderMove } from '../admin/index.ts';
+import { CLUSTER_ACTOR, ROUTES_VERSION } from '../commands/index.ts';
 import { type Admin, notFinalized, type Questions } from '../operations/index.ts';
 import {
   type Candidacy,

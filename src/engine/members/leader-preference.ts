@@ -3,7 +3,8 @@
 // on them.
 
 import type { BootId, NodeId } from '../../raft/index.ts';
-import { CLUSTER_ACTOR, holdLeader, ROUTES_VERSION } from '../machine/index.ts';
+import { holdLeader } from '../admin/index.ts';
+import { CLUSTER_ACTOR, ROUTES_VERSION } from '../commands/index.ts';
 import type { Candidacy } from './candidates.ts';
 import { LeaderMover, type LeaderMoverDeps, type PreferenceStatus } from './leader-mover.ts';
 

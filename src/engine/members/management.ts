@@ -3,15 +3,9 @@
 
 import type { Cancel } from '../../base/ports.ts';
 import { type Configuration, highestId, membersOf } from '../../raft/index.ts';
+import { DECLARATION, type Declaration, declarationOf, declareMembers } from '../admin/index.ts';
+import { CLUSTER_ACTOR, MANAGEMENT_VERSION } from '../commands/index.ts';
 import type { Identity } from '../log/index.ts';
-import {
-  CLUSTER_ACTOR,
-  DECLARATION,
-  type Declaration,
-  declarationOf,
-  declareMembers,
-  MANAGEMENT_VERSION,
-} from '../machine/index.ts';
 import type { Admin, Questions } from '../operations/index.ts';
 import { differencesOf, type Pending, problemOfList } from './declared.ts';
 import type { MembersConsensus } from './leader-steps.ts';

@@ -22,7 +22,7 @@ import {
   toleranceOf,
   VOTERS_MAX,
 } from '../../raft/index.ts';
-import type { Declaration } from '../machine/index.ts';
+import type { Declaration } from '../admin/index.ts';
 import { hasVoter, type Pending, type Seat, seatingOf } from './declared.ts';
 import type { Finding, MemberDescription, MembershipRequest } from './types.ts';
 

@@ -14,7 +14,8 @@ import {
   memberIds,
   type NodeId,
 } from '../../raft/index.ts';
-import { CLUSTER_ACTOR, type Declaration, recordMemberStep } from '../machine/index.ts';
+import { type Declaration, recordMemberStep } from '../admin/index.ts';
+import { CLUSTER_ACTOR } from '../commands/index.ts';
 import type { Admin } from '../operations/index.ts';
 import { type Pending, seatingOf } from './declared.ts';
 import type { Members } from './members.ts';

@@ -2,14 +2,14 @@
 
 import type { Cancel } from '../../base/ports.ts';
 import { clusterVersionOf } from '../../raft/index.ts';
+import type { AdminCommand } from '../admin/index.ts';
 import {
   type Actor,
   ADMIN_VERSION,
-  type AdminCommand,
   type AdminRefusal,
   type Asker,
   type OperationRequest,
-} from '../machine/index.ts';
+} from '../commands/index.ts';
 import type { ReadableState } from '../state/index.ts';
 import type { Store } from '../store/index.ts';
 import { type LocalCoordinator, notFinalized } from './coordinator.ts';

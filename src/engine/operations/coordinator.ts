@@ -8,7 +8,7 @@ import {
   AUTHORING_VERSION,
   type OperationRequest,
   PROVIDERS_VERSION,
-} from '../machine/index.ts';
+} from '../commands/index.ts';
 import { IncompleteTransactionError, type TopicPage } from '../state/index.ts';
 import { isHistoryDamaged, isStateLost, StoreError } from '../store/index.ts';
 import {

@@ -9,14 +9,9 @@ import { Buffer } from 'node:buffer';
 import { apart } from '../../base/bytes.ts';
 import type { Priority } from '../../base/priority.ts';
 import type { DropReason, NodeId, ProposeResult } from '../../raft/index.ts';
-import {
-  type ComparisonAnswer,
-  decodeAnswer,
-  decodeCommand,
-  encodeAnswer,
-  encodeCommand,
-} from '../machine/index.ts';
+import type { ComparisonAnswer } from '../commands/index.ts';
 import type { BranchResult } from '../transaction/index.ts';
+import { decodeAnswer, decodeCommand, encodeAnswer, encodeCommand } from '../wire/index.ts';
 import type { Consensus } from './types.ts';
 
 export type ForwardResult =

@@ -15,13 +15,9 @@ import type { Cancel, Clock } from '../../base/ports.ts';
 import type { Priority } from '../../base/priority.ts';
 import { SlotMap } from '../../base/slot-map.ts';
 import type { ProposeResult } from '../../raft/index.ts';
-import {
-  type AppliedEntry,
-  type Command,
-  encodeCommand,
-  type OperationRequest,
-} from '../machine/index.ts';
+import type { AppliedEntry, Command, OperationRequest } from '../commands/index.ts';
 import type { TransactionType } from '../transaction/index.ts';
+import { encodeCommand } from '../wire/index.ts';
 import { decodeForwardReply, encodeForward, type ForwardTransport } from './forwarding.ts';
 import type { Consensus, OperationOutcome, OperationsConfig, RefusalCode } from './types.ts';
 

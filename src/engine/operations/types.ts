@@ -2,7 +2,7 @@
 
 import type { Priority } from '../../base/priority.ts';
 import type { LogIndex, NodeId, ProposeResult, Term } from '../../raft/index.ts';
-import type { Command, OperationRequest } from '../machine/index.ts';
+import type { Command, OperationRequest } from '../commands/index.ts';
 import type { TopicPage } from '../state/index.ts';
 import type {
   OperationResult,

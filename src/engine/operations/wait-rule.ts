@@ -5,7 +5,7 @@
 // running call is not in the log, so it looks due, and the client keeps waiting. Nobody waits for a
 // delayed message. The client of a durable workflow waits only for its end.
 
-import { holdsUp } from '../machine/index.ts';
+import { holdsUp } from '../descriptions/index.ts';
 import { createPatterns, isDelayed, isDurable, type Knowledge } from '../patterns/index.ts';
 import { type Attempt, awaitsOperator, type Transaction } from '../transaction/index.ts';
 

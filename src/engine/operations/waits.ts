@@ -8,7 +8,7 @@
 import type { Cancel, Clock } from '../../base/ports.ts';
 import { SlotMap } from '../../base/slot-map.ts';
 import type { LogIndex, NodeId } from '../../raft/index.ts';
-import type { AppliedEntry, Command, TransactionChange } from '../machine/index.ts';
+import type { AppliedEntry, Command, TransactionChange } from '../commands/index.ts';
 import type { Transaction } from '../transaction/index.ts';
 import type { WaitOutcome } from './types.ts';
 import { isNotFinishedButIdle } from './wait-rule.ts';

@@ -1,4 +1,4 @@
-// The durable workflow. Its program runs the steps and sends checkpoints (machine/durable). The
+// The durable workflow. Its program runs the steps and sends checkpoints (execution/durable). The
 // cluster keeps the timers, calls the program back when it is needed, and rolls back.
 //
 // Invariants
@@ -146,7 +146,7 @@ export function dueJoins(transaction: Transaction, nowMs: number): readonly numb
   return joinsToTell(transaction, isCompensating(state) ? nextRow(transaction, nowMs) : undefined);
 }
 
-/** An `advance` without results does it (machine/durable/children.ts). */
+/** An `advance` without results does it (execution/durable/children.ts). */
 function hasFamilyWork(transaction: Transaction, nowMs: number): boolean {
   const { status, lineage } = transaction.state;
   if (lineage?.isOrphan === true && status === 'prepared') return true;

@@ -92,7 +92,7 @@ export function nextAborting(view: SagaView, nowMs: number): NextActions {
     if (isRolledBack(step)) continue;
     open += 1;
     // After a correction, the result of the action says which payload is to be undone
-    // (machine/repairs/late-results.ts).
+    // (execution/late-results.ts).
     const awaitsRecord = repairs !== undefined && isHeld(view, actionRow(step));
     const ownActionEnded = !view.knowledge.inflight.has(actionRow(step)) && !awaitsRecord;
     if (ownActionEnded && (followers[step] ?? []).every(isRolledBack)) {

@@ -12,7 +12,7 @@ import {
   pathOfRow,
   plannedActions,
   targetOfRow,
-} from '../machine/index.ts';
+} from '../descriptions/index.ts';
 import { createTimeOfListingKey, type StateReader } from '../state/index.ts';
 import { readListed } from '../store/index.ts';
 import { isFinal, TRANSACTION_STATUSES, type Transaction } from '../transaction/index.ts';

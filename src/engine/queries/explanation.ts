@@ -7,7 +7,6 @@
 
 import {
   awaitedRows,
-  isHeld as awaitsRelease,
   type IsHeld,
   isRunByProgram,
   type Obstacle,
@@ -15,7 +14,8 @@ import {
   pathOfRow,
   plannedActions,
   targetOfRow,
-} from '../machine/index.ts';
+} from '../descriptions/index.ts';
+import { isHeld as awaitsRelease } from '../execution/index.ts';
 import { committedSteps, isDurable, isRunning, openTimers } from '../patterns/index.ts';
 import { limitWords, type TransactionWait } from '../targets/index.ts';
 import {
@@ -158,7 +158,7 @@ function queuedWait(transaction: Transaction, { nowMs, waits }: Circumstances): 
   });
 }
 
-/** A step that its program runs is queued in the replicated state (machine/permits). */
+/** A step that its program runs is queued in the replicated state (execution/permits). */
 function permitWait(transaction: Transaction, nowMs: number): Wait | undefined {
   const { branches } = transaction.state;
   const rows = awaitedRows(transaction, nowMs);

@@ -5,7 +5,8 @@
 //   I1. While nobody asks, applying an entry decodes and remembers no transaction for this. Only
 //       the flow and the open workflows are counted, from the index keys.
 
-import { type AppliedEntry, allRulesOf, pauseOf, type TargetRecord } from '../machine/index.ts';
+import type { AppliedEntry } from '../commands/index.ts';
+import { allRulesOf, pauseOf, type TargetRecord } from '../execution/index.ts';
 import { gidOfBytes, statusOfIndexes } from '../state/index.ts';
 import { isFinal } from '../transaction/index.ts';
 import type { Circumstances, Hold } from './explanation.ts';

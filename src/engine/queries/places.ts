@@ -1,7 +1,7 @@
 // The candidates of a search, from the index that suits its filter. They are a superset of the
 // matches, in the order of search.ts SE1.
 
-import type { TransactionFilter } from '../machine/index.ts';
+import type { TransactionFilter } from '../descriptions/index.ts';
 import {
   gidPlaces,
   gidPrefixRanges,

@@ -8,7 +8,7 @@
 //        more follow.
 
 import type { TimeSlice } from '../../base/time-slice.ts';
-import { type IsHeld, matches, type TransactionFilter } from '../machine/index.ts';
+import { type IsHeld, matches, type TransactionFilter } from '../descriptions/index.ts';
 import type { Key, Place, StateReader } from '../state/index.ts';
 import { readListed } from '../store/index.ts';
 import { isFinal, type Transaction } from '../transaction/index.ts';

@@ -7,7 +7,7 @@
 //   SS2. Its reads are bounded. If a bound cuts it short, the count is called incomplete.
 
 import { TimeSlice } from '../../base/time-slice.ts';
-import { obstacleOf } from '../machine/index.ts';
+import { obstacleOf } from '../descriptions/index.ts';
 import { dueOfKey, dueRange, type Key, stuckOfKey, stuckRange } from '../state/index.ts';
 import { readListed } from '../store/index.ts';
 import type { BacklogSource } from './backlog.ts';

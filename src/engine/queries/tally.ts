@@ -1,6 +1,6 @@
 // A compact summary of each unfinished transaction, and the totals over all of them. Pure.
 
-import { type Obstacle, obstaclesOf, overdueAtMs, plannedActions } from '../machine/index.ts';
+import { type Obstacle, obstaclesOf, overdueAtMs, plannedActions } from '../descriptions/index.ts';
 import {
   isFinal,
   nameOfTransaction,

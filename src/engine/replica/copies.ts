@@ -21,7 +21,7 @@ import {
   type RaftNode,
   type Term,
 } from '../../raft/index.ts';
-import { sessionBootOf } from '../machine/index.ts';
+import { sessionBootOf } from '../execution/index.ts';
 import type { Consensus } from '../operations/index.ts';
 import { COPIES_VERSION, type CopiedState, originOf } from '../state/index.ts';
 import type { Store } from '../store/index.ts';

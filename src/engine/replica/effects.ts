@@ -2,7 +2,7 @@
 // its commands. Every node applies the same changes, and none re-executes the commands.
 //
 // Layout, big-endian:
-//   version u8 · count of changes u32 · the changes · the outcomes (machine/outcome-codec.ts) to the end
+//   version u8 · count of changes u32 · the changes · the outcomes (wire/outcome-codec.ts) to the end
 //   change = kind u8, then
 //     put, put of a new key:  key · value
 //     delete:                 key
@@ -12,13 +12,9 @@
 //   prefixes = count u8 · each prefix
 
 import { Buffer } from 'node:buffer';
-import {
-  type AppliedEntry,
-  decodeOutcomes,
-  encodeOutcomes,
-  type Outcomes,
-} from '../machine/index.ts';
+import type { AppliedEntry } from '../commands/index.ts';
 import { FormatError, type Key, type MutableState } from '../state/index.ts';
+import { decodeOutcomes, encodeOutcomes, type Outcomes } from '../wire/index.ts';
 
 /** One change of the state, as `MutableState` is asked for it. */
 export type Change =

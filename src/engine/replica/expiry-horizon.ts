@@ -1,7 +1,7 @@
 // Up to which key of the expiry index retention and the archive may delete transactions. The
-// deleting command checks each one again (machine/time-jumps.ts).
+// deleting command checks each one again (execution/time-jumps.ts).
 
-import { type Now, retentionTimeMs, timeJumpsOf } from '../machine/index.ts';
+import { type Now, retentionTimeMs, timeJumpsOf } from '../execution/index.ts';
 import { endedMsOfState, expiryRange, gidOfExpiryKey, stateKey } from '../state/index.ts';
 import type { Store } from '../store/index.ts';
 

@@ -2,7 +2,7 @@
 // worked out here, from the applied state alone: its time and its jumps belong together, and what has
 // expired by then is final (state/history.ts HR3).
 
-import { type Now, retentionTimeMs, timeJumpsOf } from '../machine/index.ts';
+import { type Now, retentionTimeMs, timeJumpsOf } from '../execution/index.ts';
 import { decodeHistoryRecord, historyExpiryRange, watermarkOf } from '../state/index.ts';
 import { isHistoryDamaged, type Store } from '../store/index.ts';
 

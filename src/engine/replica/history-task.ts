@@ -4,17 +4,15 @@
 import { asError } from '../../base/errors.ts';
 import type { Cancel } from '../../base/ports.ts';
 import {
-  CLUSTER_ACTOR,
   expireHistory,
-  HISTORY_VERSION,
   hasArchive,
-  hasDeferredHistory,
-  LARGE_HISTORY_VERSION,
   migrateHistory,
   migrationCursorOf,
   migrationVersionOf,
   restartHistoryMigration,
-} from '../machine/index.ts';
+} from '../admin/index.ts';
+import { CLUSTER_ACTOR, HISTORY_VERSION, LARGE_HISTORY_VERSION } from '../commands/index.ts';
+import { hasDeferredHistory } from '../execution/index.ts';
 import type { Admin } from '../operations/index.ts';
 import { expiryRange, gidOfExpiryKey, hasSearchIndex, watermarkOf } from '../state/index.ts';
 import type { Store } from '../store/index.ts';

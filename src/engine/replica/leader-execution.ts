@@ -12,7 +12,8 @@
 
 import type { Clock } from '../../base/ports.ts';
 import type { BuiltEntry, EntryBuilder, EntryPosition, Term } from '../../raft/index.ts';
-import type { AppliedEntry, Command, CommandEntry, Machine } from '../machine/index.ts';
+import type { AppliedEntry, Command, CommandEntry } from '../commands/index.ts';
+import type { Machine } from '../machine/index.ts';
 import {
   type CopiedState,
   IncompleteTransactionError,

@@ -1,8 +1,8 @@
 // Wires up the parts of a replica that change the members and the leader.
 
 import { CLUSTER_VERSION_MAX, type RaftNode } from '../../raft/index.ts';
+import type { Command } from '../commands/index.ts';
 import type { Identity, SegmentedLog } from '../log/index.ts';
-import type { Command } from '../machine/index.ts';
 import {
   type Finding,
   LeaderPreference,
@@ -12,7 +12,7 @@ import {
 } from '../members/index.ts';
 import type { Admin, LocalCoordinator, Questions } from '../operations/index.ts';
 import type { Store } from '../store/index.ts';
-import { diskStats } from './disk-room.ts';
+import { diskStats } from './disk-space.ts';
 import type { HandOver } from './hand-over.ts';
 import type { ReplicaConfig, ReplicaPorts } from './ports.ts';
 import type { StartCheck } from './start-check.ts';

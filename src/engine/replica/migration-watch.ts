@@ -3,12 +3,8 @@
 
 import { messageOf } from '../../base/errors.ts';
 import type { Logger } from '../../base/ports.ts';
-import {
-  HISTORY_MIGRATION,
-  LARGE_HISTORY_VERSION,
-  migrationCursorOf,
-  migrationVersionOf,
-} from '../machine/index.ts';
+import { HISTORY_MIGRATION, migrationCursorOf, migrationVersionOf } from '../admin/index.ts';
+import { LARGE_HISTORY_VERSION } from '../commands/index.ts';
 import type { Admin } from '../operations/index.ts';
 import { type ReadableState, transactionsRange } from '../state/index.ts';
 import { type Store, StoreError } from '../store/index.ts';

@@ -25,7 +25,7 @@ import {
   StoreError,
   type StorePorts,
 } from '../store/index.ts';
-import { hasRoomToFlush } from './disk-room.ts';
+import { hasRoomToFlush } from './disk-space.ts';
 import {
   COPY_MARK,
   clearMark,

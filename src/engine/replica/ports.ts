@@ -3,8 +3,9 @@
 import type { Logger, Random } from '../../base/ports.ts';
 import type { NodeId, RaftNodeConfig, RaftObserver, Transport } from '../../raft/index.ts';
 import type { AlertSender, AlertsConfig } from '../alerts/index.ts';
+import type { AppliedEntry, CommandEntry } from '../commands/index.ts';
 import type { Identity } from '../log/index.ts';
-import type { AppliedEntry, CommandEntry, MachineFeature } from '../machine/index.ts';
+import type { MachineFeature } from '../machine/index.ts';
 import type { Finding, PlanTiming, Zones } from '../members/index.ts';
 import type { CoordinatorConfig, ForwardTransport } from '../operations/index.ts';
 import type { SchedulerConfig, TransactionObserver } from '../scheduler/index.ts';

@@ -6,7 +6,7 @@
 //   C2. Whoever is told of an applied entry can already see its changes in the state.
 //   C3. Old log entries are deleted only when the state on disk contains them and a flush mark on
 //       disk says so. The last `trailingEntries` of them are kept for followers that are behind, if
-//       there is room (disk-room.ts).
+//       there is room (disk-space.ts).
 
 import type { Fatal, Logger } from '../../base/ports.ts';
 import {
@@ -18,16 +18,12 @@ import {
   type RoleChange,
   type Term,
 } from '../../raft/index.ts';
+import { hasArchive } from '../admin/index.ts';
 import { AlertManager } from '../alerts/index.ts';
+import { type Command, INTEGRITY_VERSION } from '../commands/index.ts';
+import { aheadUntilMsOf } from '../execution/index.ts';
 import type { Identity, SegmentedLog } from '../log/index.ts';
-import {
-  aheadUntilMsOf,
-  type Command,
-  hasArchive,
-  INTEGRITY_VERSION,
-  Machine,
-  sizeOfCommand,
-} from '../machine/index.ts';
+import { Machine } from '../machine/index.ts';
 import type { LeaderPreference, Management, Members } from '../members/index.ts';
 import {
   Admin,
@@ -59,8 +55,9 @@ import {
   StoreError,
 } from '../store/index.ts';
 import { Targets } from '../targets/index.ts';
+import { sizeOfCommand } from '../wire/index.ts';
 import type { Copies } from './copies.ts';
-import { keepRoom } from './disk-room.ts';
+import { keepRoom } from './disk-space.ts';
 import { requireNotDiverged, stopAsDiverged } from './diverged.ts';
 import { engineTasks } from './engine-tasks.ts';
 import { expiryHorizonMs } from './expiry-horizon.ts';

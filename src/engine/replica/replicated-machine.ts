@@ -16,7 +16,7 @@ import type {
   StateMachine,
   Term,
 } from '../../raft/index.ts';
-import type { AppliedEntry } from '../machine/index.ts';
+import type { AppliedEntry } from '../commands/index.ts';
 import { collectionOfKey, gidOfChangedKey, type Key, ORIGIN_KEY } from '../state/index.ts';
 import type { Store } from '../store/index.ts';
 import { applyEffects, makeChange } from './effects.ts';

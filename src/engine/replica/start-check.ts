@@ -23,7 +23,7 @@ import {
   type RaftNode,
   type Transport,
 } from '../../raft/index.ts';
-import { sessionBootOf } from '../machine/index.ts';
+import { sessionBootOf } from '../execution/index.ts';
 import type { Questions } from '../operations/index.ts';
 import type { Store } from '../store/index.ts';
 import { areQuorum, type Copies, type Copy, parseCopies } from './copies.ts';

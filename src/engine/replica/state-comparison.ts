@@ -21,7 +21,7 @@
 import { asError } from '../../base/errors.ts';
 import type { Cancel, Clock, Fatal, Logger } from '../../base/ports.ts';
 import { type Configuration, type LogIndex, memberIds, type NodeId } from '../../raft/index.ts';
-import type { AppliedEntry, Comparison, ComparisonAnswer } from '../machine/index.ts';
+import type { AppliedEntry, Comparison, ComparisonAnswer } from '../commands/index.ts';
 import type { Consensus } from '../operations/index.ts';
 import { HISTORY_INDEXES, type Key, type KeyRange, restOfKind } from '../state/index.ts';
 import { checksumOfRange, type Store, type StoreConfig, StoreError } from '../store/index.ts';

@@ -1,7 +1,7 @@
 // Builds the call of a row from the transaction's definition and its pattern.
 
 import { retryAfterMsOf } from '../../base/retry-after.ts';
-import { errorKindOf } from '../machine/index.ts';
+import { errorKindOf } from '../descriptions/index.ts';
 import {
   backoffOf,
   nextAttempt,
@@ -67,7 +67,7 @@ export function branchCall(
   return definition.options.extensions === undefined ? plain : extended(plain, transaction, row);
 }
 
-/** machine/principals.ts PR5. */
+/** execution/principals.ts PR5. */
 function principalsOf({ definition }: Transaction, row: number): BranchCall['principals'] {
   const { principals, subscribedBy } = definition.options;
   const by = subscribedBy?.find(([, rows]) => rows.includes(row))?.[0];

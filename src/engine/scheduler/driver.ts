@@ -14,7 +14,7 @@
 import { backoffMs } from '../../base/backoff.ts';
 import { asError } from '../../base/errors.ts';
 import { SlotMap } from '../../base/slot-map.ts';
-import { isParked, parkedUntilMs } from '../machine/index.ts';
+import { isParked, parkedUntilMs } from '../execution/index.ts';
 import {
   checkInputs,
   earlyByMs,

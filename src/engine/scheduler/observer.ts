@@ -1,6 +1,6 @@
 // How logs, metrics and traces follow transactions. An observer changes no state.
 
-import type { AppliedEntry } from '../machine/index.ts';
+import type { AppliedEntry } from '../commands/index.ts';
 import type { BranchCall } from '../targets/index.ts';
 import type { Transaction } from '../transaction/index.ts';
 import type { CallEnd } from './branch-call.ts';

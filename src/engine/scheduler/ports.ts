@@ -4,7 +4,7 @@
 import type { Clock, Fatal, Random } from '../../base/ports.ts';
 import type { ClockEvidence } from '../../raft/index.ts';
 import type { AlertManager } from '../alerts/index.ts';
-import type { Command } from '../machine/index.ts';
+import type { Command } from '../commands/index.ts';
 import type { Patterns } from '../patterns/index.ts';
 import type { IncompleteTransactionError } from '../state/index.ts';
 import type { ParticipantCaller, Targets } from '../targets/index.ts';

@@ -6,7 +6,7 @@
 // `started`: the state says what was called (docs/architecture.md §Transactions, "What may have
 // run").
 
-import type { Command } from '../machine/index.ts';
+import type { Command } from '../commands/index.ts';
 import { isSuperseded, type Knowledge, type NextActions } from '../patterns/index.ts';
 import type { Route } from '../targets/index.ts';
 import {

@@ -16,7 +16,7 @@
 import { asError } from '../../base/errors.ts';
 import { SlotMap } from '../../base/slot-map.ts';
 import { GidQueue } from '../../base/unique-queue.ts';
-import type { AppliedEntry } from '../machine/index.ts';
+import type { AppliedEntry } from '../commands/index.ts';
 import { isDurable } from '../patterns/index.ts';
 import { IncompleteTransactionError } from '../state/index.ts';
 import { TargetBacklog, TargetThrottle } from '../targets/index.ts';

@@ -5,7 +5,7 @@
 // Nodes of different versions compare it, so a change to the computation needs a new request
 // format.
 
-import type { Comparison } from '../machine/index.ts';
+import type { Comparison } from '../commands/index.ts';
 import type { Key } from '../state/index.ts';
 import { StateDigest } from './state-digest.ts';
 import type { Store } from './store.ts';

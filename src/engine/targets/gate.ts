@@ -1,7 +1,7 @@
 // An operator's pause and limits for a target or for a path prefix, with the counts that they limit.
 // Pure: the time is passed in.
 
-import type { CallRules } from '../machine/index.ts';
+import type { CallRules } from '../execution/index.ts';
 
 const NEVER = Number.POSITIVE_INFINITY;
 /** A rate may catch up by this much, because timers are late. */

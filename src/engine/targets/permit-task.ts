@@ -1,15 +1,10 @@
-// The leader's task that moves the queues of workflows at limited targets (machine/permits). All its
+// The leader's task that moves the queues of workflows at limited targets (execution/permits). All its
 // knowledge is replicated, so the next leader goes on where it stopped. Without a queue it does nothing.
 
 import type { Cancel, Clock } from '../../base/ports.ts';
-import {
-  CLUSTER_ACTOR,
-  inviteWorkflows,
-  PERMIT_ACCOUNTS,
-  PERMIT_QUEUES,
-  PermitLedger,
-  TARGETS,
-} from '../machine/index.ts';
+import { inviteWorkflows } from '../admin/index.ts';
+import { CLUSTER_ACTOR } from '../commands/index.ts';
+import { PERMIT_ACCOUNTS, PERMIT_QUEUES, PermitLedger, TARGETS } from '../execution/index.ts';
 import type { Admin } from '../operations/index.ts';
 
 interface PermitTaskPorts {

@@ -5,7 +5,8 @@
 // limit, the one with the fewest calls goes first, because a route that hangs keeps what it gets.
 
 import type { GidQueue } from '../../base/unique-queue.ts';
-import type { Reach, TargetRecord } from '../machine/index.ts';
+import type { Reach } from '../admin/index.ts';
+import type { TargetRecord } from '../execution/index.ts';
 import type { Gate } from './gate.ts';
 import { Health } from './health.ts';
 import type { RouteQueue, WaitLimit } from './route-queue.ts';

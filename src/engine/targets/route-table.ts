@@ -1,7 +1,7 @@
 // The routes of one target, with the gates that apply to each. Their number is bounded, whatever
 // paths clients choose.
 
-import type { TargetRecord } from '../machine/index.ts';
+import type { TargetRecord } from '../execution/index.ts';
 import { hasPrefix, RouteNames } from '../transaction/index.ts';
 import { Gate } from './gate.ts';
 import { RouteQueue } from './route-queue.ts';

@@ -2,15 +2,15 @@
 // records which targets are down.
 
 import type { Cancel, Clock } from '../../base/ports.ts';
+import { recordReaches } from '../admin/index.ts';
+import { CLUSTER_ACTOR } from '../commands/index.ts';
 import {
   allRulesOf,
   type CallRules,
-  CLUSTER_ACTOR,
-  recordReaches,
   TARGETS,
   type TargetRecord,
   targetAsOf,
-} from '../machine/index.ts';
+} from '../execution/index.ts';
 import type { Admin, Questions } from '../operations/index.ts';
 import type { ParticipantCaller, TargetAddresses } from './caller-port.ts';
 import {

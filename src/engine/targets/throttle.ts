@@ -11,7 +11,8 @@
 //       statistics, and nothing is held back for them.
 
 import type { Cancel, Clock } from '../../base/ports.ts';
-import { errorKindOf, isUnreached, plainTarget, type TargetRecord } from '../machine/index.ts';
+import { errorKindOf, isUnreached } from '../descriptions/index.ts';
+import { plainTarget, type TargetRecord } from '../execution/index.ts';
 import type { CallOutcome } from './caller-port.ts';
 import { type TransactionWait, transactionWaitAt } from './live.ts';
 import { type QueueLimits, type Route, TargetQueue } from './queue.ts';

@@ -1,6 +1,7 @@
 // Resolves the names that operators give to targets, and describes a target's status. Pure.
 
-import { type Alert, isInForce, type PathRules, type TargetRecord } from '../machine/index.ts';
+import type { Alert } from '../admin/index.ts';
+import { isInForce, type PathRules, type TargetRecord } from '../execution/index.ts';
 import { INVALID_TARGET, targetNameOf } from '../transaction/index.ts';
 import { Health } from './health.ts';
 import type { LiveTarget } from './live.ts';

@@ -1,4 +1,4 @@
-// Where a row that a program runs stands with the limits of its target (machine/permits).
+// Where a row that a program runs stands with the limits of its target (execution/permits).
 
 import type { BranchProgress } from './types.ts';
 

@@ -51,7 +51,7 @@ export interface TransactionOptions {
   readonly isImported?: true;
   /** Requires cluster version 9. */
   readonly extensions?: Extensions;
-  /** Who has written its calls (machine/principals.ts). Requires cluster version 12. */
+  /** Who has written its calls (execution/principals.ts). Requires cluster version 12. */
   readonly principals?: readonly string[];
   /** Who else has chosen the URLs of some rows, by subscribing them to a topic. Only with `principals`. */
   readonly subscribedBy?: readonly (readonly [principal: string, rows: readonly number[]])[];

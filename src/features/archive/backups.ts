@@ -6,7 +6,7 @@
 import { addAbortListener } from 'node:events';
 import { itemsOf } from '../../base/parse.ts';
 import { expiryOfPart, type Packing, packed, suffixOf } from '../../engine/backup/index.ts';
-import { MANAGEMENT_VERSION } from '../../engine/machine/index.ts';
+import { MANAGEMENT_VERSION } from '../../engine/commands/index.ts';
 import { clusterVersionOf } from '../../raft/index.ts';
 import type { ExportContext } from './context.ts';
 import { DestinationError, type StoredFile, stampOf } from './destination.ts';

@@ -10,17 +10,13 @@
 //       writes the state, and a gid that is used again has another time of creation. The history
 //       needs no such check: what has expired there is final (state/history.ts HR3).
 
+import { adminCommand, OTHER_TERM, raiseWatermark } from '../../engine/admin/index.ts';
 import {
-  type AdminContext,
   type AdminOutcome,
-  adminCommand,
   HISTORY_VERSION,
-  OTHER_TERM,
   PLATFORM_VERSION,
-  purge,
-  raiseWatermark,
-  timeJumpsOf,
-} from '../../engine/machine/index.ts';
+} from '../../engine/commands/index.ts';
+import { type AdminContext, purge, timeJumpsOf } from '../../engine/execution/index.ts';
 import { Catalog, type ReadableState } from '../../engine/state/index.ts';
 import { hashPayload } from '../../engine/transaction/index.ts';
 

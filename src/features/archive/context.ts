@@ -3,8 +3,9 @@
 
 import type { Clock, Logger } from '../../base/ports.ts';
 import { TimeSlice } from '../../base/time-slice.ts';
+import type { AdminCommand } from '../../engine/admin/index.ts';
 import type { BackupKey, Recovery } from '../../engine/backup/index.ts';
-import { type AdminCommand, CLUSTER_ACTOR } from '../../engine/machine/index.ts';
+import { CLUSTER_ACTOR } from '../../engine/commands/index.ts';
 import type { LocalReplica } from '../../engine/replica/index.ts';
 import { type ExportRecord, type ExportUse, exportRecordOf, recordExport } from './commands.ts';
 import { type Destination, folderOfCluster, type StoredFile } from './destination.ts';

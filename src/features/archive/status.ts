@@ -2,7 +2,7 @@
 // its state.
 
 import type { AnswerOf } from '../../contract/index.ts';
-import { PLATFORM_VERSION } from '../../engine/machine/index.ts';
+import { PLATFORM_VERSION } from '../../engine/commands/index.ts';
 import { firstExpiredMs, type LocalReplica } from '../../engine/replica/index.ts';
 import { historyExpiryRange } from '../../engine/state/index.ts';
 import { clusterVersionOf } from '../../raft/index.ts';

@@ -14,21 +14,20 @@
 //   J6. A job that was started with the members of its preview changes no others.
 
 import {
-  type AdminContext,
-  type AdminOutcome,
   adminCommand,
-  branchesText,
-  impossible,
-  lackOf,
-  load,
-  matches,
-  refuse,
   STEP_BYTES_MAX,
   saveRepaired,
   stateBytesOf,
-  type TransactionFilter,
-  unfinishedOf,
-} from '../../engine/machine/index.ts';
+} from '../../engine/admin/index.ts';
+import {
+  type AdminOutcome,
+  branchesText,
+  impossible,
+  lackOf,
+  refuse,
+} from '../../engine/commands/index.ts';
+import { matches, type TransactionFilter, unfinishedOf } from '../../engine/descriptions/index.ts';
+import { type AdminContext, load } from '../../engine/execution/index.ts';
 import {
   Catalog,
   Journal,

@@ -1,12 +1,7 @@
 // What a job does to one transaction. Its preview and its steps share this, so they cannot diverge.
 
-import {
-  type JobAction,
-  type Occasion,
-  planBulkRelease,
-  planRepair,
-  type ReleaseTerms,
-} from '../../engine/machine/index.ts';
+import type { JobAction, Occasion } from '../../engine/commands/index.ts';
+import { planBulkRelease, planRepair, type ReleaseTerms } from '../../engine/repairs/index.ts';
 import type { Transaction } from '../../engine/transaction/index.ts';
 
 export interface JobWork {

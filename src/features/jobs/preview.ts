@@ -2,7 +2,8 @@
 // can do that.
 
 import type { TimeSlice } from '../../base/time-slice.ts';
-import { type Occasion, unfinishedOf } from '../../engine/machine/index.ts';
+import type { Occasion } from '../../engine/commands/index.ts';
+import { unfinishedOf } from '../../engine/descriptions/index.ts';
 import { searchTransactions } from '../../engine/queries/index.ts';
 import type { StateReader } from '../../engine/state/index.ts';
 import { hashPayload, type TransactionState } from '../../engine/transaction/index.ts';

@@ -1,12 +1,9 @@
 // What a request for a bulk release must satisfy, and what its operator is told.
 
-import {
-  type JobAction,
-  lackOf,
-  type ReleaseTerms,
-  type TransactionFilter,
-} from '../../engine/machine/index.ts';
+import { type JobAction, lackOf } from '../../engine/commands/index.ts';
+import type { TransactionFilter } from '../../engine/descriptions/index.ts';
 import { notFinalized } from '../../engine/operations/index.ts';
+import type { ReleaseTerms } from '../../engine/repairs/index.ts';
 import { type Origin, originOf } from '../../engine/state/index.ts';
 import { LONG_WORKFLOWS_VERSION } from '../../engine/transaction/index.ts';
 import { ApiError, type Call } from '../../server/admin/call.ts';

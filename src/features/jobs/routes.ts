@@ -7,7 +7,7 @@ import {
   AUTHORING_VERSION,
   INTEGRITY_VERSION,
   ROUTES_VERSION,
-} from '../../engine/machine/index.ts';
+} from '../../engine/commands/index.ts';
 import { notFinalized } from '../../engine/operations/index.ts';
 import type { Origin, ReadableState } from '../../engine/state/index.ts';
 import { ApiError, type Call, type Handlers } from '../../server/admin/call.ts';

@@ -8,7 +8,7 @@
 import { asError } from '../../base/errors.ts';
 import type { Cancel, Logger } from '../../base/ports.ts';
 import { TimeSlice } from '../../base/time-slice.ts';
-import { CLUSTER_ACTOR } from '../../engine/machine/index.ts';
+import { CLUSTER_ACTOR } from '../../engine/commands/index.ts';
 import { searchTransactions } from '../../engine/queries/index.ts';
 import type { Leader, RunningTask } from '../../engine/replica/index.ts';
 import { isHistoryDamaged, StoreError } from '../../engine/store/index.ts';

@@ -9,15 +9,9 @@
 //   MG4. The id changes only by way of a reset, so a cluster migrates one store at a time.
 
 import type { AnswerOf, InputOf } from '../../contract/index.ts';
-import {
-  type AdminContext,
-  type AdminOutcome,
-  adminCommand,
-  IMPORT_VERSION,
-  refuse,
-  subscribersProblem,
-  uncallable,
-} from '../../engine/machine/index.ts';
+import { adminCommand } from '../../engine/admin/index.ts';
+import { type AdminOutcome, IMPORT_VERSION, refuse } from '../../engine/commands/index.ts';
+import { type AdminContext, subscribersProblem, uncallable } from '../../engine/execution/index.ts';
 import {
   type ImportedRecord,
   type ImportTerms,

@@ -1,7 +1,7 @@
 // Serves the import of dtm's records, and the phase of a cutover.
 
 import type { AnswerOf, CheckedInputOf } from '../../contract/index.ts';
-import { subscribersProblem } from '../../engine/machine/index.ts';
+import { subscribersProblem } from '../../engine/execution/index.ts';
 import { createPatterns, type ImportedRecord } from '../../engine/patterns/index.ts';
 import type { Transaction } from '../../engine/transaction/index.ts';
 import { ApiError, type Call, type Handlers } from '../../server/admin/call.ts';

@@ -4,7 +4,7 @@
 // The trace to which they belong is chosen at the end. Only then is it known whether the request
 // has created the transaction.
 
-import type { OperationRequest } from '../../engine/machine/index.ts';
+import type { OperationRequest } from '../../engine/commands/index.ts';
 import type {
   Coordinator,
   ListFilter,

@@ -4,7 +4,7 @@
 // anchor, which is built from stored data alone. A leader that is killed loses its unsent spans, so
 // each later leader that works on the transaction sends the anchor again.
 
-import type { AppliedEntry } from '../../engine/machine/index.ts';
+import type { AppliedEntry } from '../../engine/commands/index.ts';
 import type { EndedCall, TransactionObserver } from '../../engine/scheduler/index.ts';
 import type { BranchCall } from '../../engine/targets/index.ts';
 import {

@@ -3,14 +3,14 @@
 // Does not own: how events get into an outbox (webhooks/outbox.ts), and when they are sent
 // (delivery.ts).
 
+import { adminCommand } from '../../engine/admin/index.ts';
 import {
-  type AdminContext,
   type AdminOutcome,
-  adminCommand,
   MANAGEMENT_VERSION,
   PLATFORM_VERSION,
   refuse,
-} from '../../engine/machine/index.ts';
+} from '../../engine/commands/index.ts';
+import type { AdminContext } from '../../engine/execution/index.ts';
 import { Catalog, type ReadableState } from '../../engine/state/index.ts';
 import { shownUrl } from '../../engine/transaction/index.ts';
 import { DEAD_QUEUE, NEW_QUEUE, Outbox, WEBHOOKS, type Webhook } from './outbox.ts';

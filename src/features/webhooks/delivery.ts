@@ -10,7 +10,7 @@
 
 import { backoffMs } from '../../base/backoff.ts';
 import type { Cancel, Clock, Logger } from '../../base/ports.ts';
-import { CLUSTER_ACTOR } from '../../engine/machine/index.ts';
+import { CLUSTER_ACTOR } from '../../engine/commands/index.ts';
 import type { Admin } from '../../engine/operations/index.ts';
 import type { Rejection } from '../../server/egress/signed-poster.ts';
 import {

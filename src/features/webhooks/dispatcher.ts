@@ -5,7 +5,7 @@
 
 import { asError } from '../../base/errors.ts';
 import type { Cancel } from '../../base/ports.ts';
-import { CLUSTER_ACTOR } from '../../engine/machine/index.ts';
+import { CLUSTER_ACTOR } from '../../engine/commands/index.ts';
 import type { Leader, RunningTask } from '../../engine/replica/index.ts';
 import { ABANDONED_OUTBOXES, sweepOutbox } from './commands.ts';
 import { Delivery, type DeliveryPorts, type WebhookReceiver } from './delivery.ts';

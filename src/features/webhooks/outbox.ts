@@ -12,7 +12,7 @@
 //   OB3. An event for which there is no room is counted. Its transaction is never refused or held
 //        up.
 
-import type { StatusListener } from '../../engine/machine/index.ts';
+import type { StatusListener } from '../../engine/commands/index.ts';
 import {
   Catalog,
   type MutableState,

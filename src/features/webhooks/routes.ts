@@ -3,7 +3,7 @@
 
 import { randomBytes } from 'node:crypto';
 import type { CheckedInputOf } from '../../contract/index.ts';
-import { MANAGEMENT_VERSION, PLATFORM_VERSION } from '../../engine/machine/index.ts';
+import { MANAGEMENT_VERSION, PLATFORM_VERSION } from '../../engine/commands/index.ts';
 import { clusterVersionOf } from '../../raft/index.ts';
 import { ApiError, type Call, type Handlers } from '../../server/admin/call.ts';
 import { noted } from '../../server/admin/noted.ts';

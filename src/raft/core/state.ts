@@ -11,7 +11,7 @@
 
 import { assertThat } from './assert.ts';
 import type { LeaderState } from './leader-state.ts';
-import { Trail } from './log/trail.ts';
+import { Trail } from './log/term-index.ts';
 import { entryBytes, Window } from './log/window.ts';
 import { Writes } from './log/writes.ts';
 import { ConfigurationHistory } from './membership.ts';

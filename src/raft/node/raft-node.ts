@@ -29,6 +29,7 @@ import {
 import { Applier } from './applier.ts';
 import type { RaftNodeConfig } from './config.ts';
 import { DispatchLease } from './lease.ts';
+import { tellMessage } from './logged-messages.ts';
 import { RaftMembers } from './members.ts';
 import { Persister } from './persister.ts';
 import type { EntryBuilder, LogStorage, OpenedLog, StateMachine, Transport } from './ports.ts';
@@ -44,7 +45,6 @@ import {
   type RoleChange,
 } from './status.ts';
 import { DeadlineTimer } from './timers.ts';
-import { tellMessage } from './told-messages.ts';
 import { AppliedWaiters, Transfers } from './waiters.ts';
 
 export interface RaftNodeDeps<Command> {

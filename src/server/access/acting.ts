@@ -2,13 +2,13 @@
 // scope are hidden.
 
 import { newGid } from '../../base/gid.ts';
+import { objectionTo } from '../../engine/authorization/index.ts';
 import {
   type Actor,
   type Asker,
   isOwnGid,
   type OperationRequest,
-  objectionTo,
-} from '../../engine/machine/index.ts';
+} from '../../engine/commands/index.ts';
 import type { Coordinator } from '../../engine/operations/index.ts';
 import type { LocalReplica } from '../../engine/replica/index.ts';
 

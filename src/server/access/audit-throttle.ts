@@ -5,7 +5,7 @@
 import { networkOf } from '../../base/ip.ts';
 import type { Logger } from '../../base/ports.ts';
 import { Buckets } from '../../base/token-buckets.ts';
-import type { Actor, AuditEvent } from '../../engine/machine/index.ts';
+import type { Actor, AuditEvent } from '../../engine/commands/index.ts';
 
 export interface Sighting {
   readonly action: 'access.deny' | 'audit.omit' | 'login.begin' | 'login.end' | 'payload.read';

@@ -12,7 +12,8 @@
 import { networkOf } from '../../base/ip.ts';
 import { itemsOf } from '../../base/parse.ts';
 import { Buckets } from '../../base/token-buckets.ts';
-import { type Actor, lackOf, may, recordNote } from '../../engine/machine/index.ts';
+import { recordNote } from '../../engine/admin/index.ts';
+import { type Actor, lackOf, may } from '../../engine/commands/index.ts';
 import type { Coordinator } from '../../engine/operations/index.ts';
 import type { LocalReplica } from '../../engine/replica/index.ts';
 import type { Config, LiveSettings } from '../config/index.ts';

@@ -3,14 +3,8 @@
 import type { Socket } from 'node:net';
 import { type PeerCertificate, TLSSocket } from 'node:tls';
 import { itemsOf } from '../../base/parse.ts';
-import {
-  type Actor,
-  BOOTSTRAP_NAME,
-  LOGINS,
-  type Login,
-  type Role,
-  TOKENS,
-} from '../../engine/machine/index.ts';
+import { BOOTSTRAP_NAME, LOGINS, type Login, TOKENS } from '../../engine/authorization/index.ts';
+import type { Actor, Role } from '../../engine/commands/index.ts';
 import type { LocalReplica } from '../../engine/replica/index.ts';
 import { type Grant, grantsOf } from '../config/access-lists.ts';
 import type { Config } from '../config/index.ts';

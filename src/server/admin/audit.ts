@@ -1,7 +1,7 @@
 // Serves the audit log. The chain is checked by whoever reads it, because a node cannot vouch for
 // itself.
 
-import { AUDIT_LOG, type AuditRecord } from '../../engine/machine/index.ts';
+import { AUDIT_LOG, type AuditRecord } from '../../engine/admin/index.ts';
 import { requestSlice } from '../http/pacing.ts';
 import type { Handlers } from './call.ts';
 

@@ -9,8 +9,9 @@ import type {
   Permission,
   StreamName,
 } from '../../contract/index.ts';
+import { type AdminCommand, recordNote } from '../../engine/admin/index.ts';
 import type { Recovery } from '../../engine/backup/index.ts';
-import { type Actor, type AdminCommand, may, recordNote } from '../../engine/machine/index.ts';
+import { type Actor, may } from '../../engine/commands/index.ts';
 import type { Coordinator } from '../../engine/operations/index.ts';
 import type { LocalReplica } from '../../engine/replica/index.ts';
 import type { ReadableState } from '../../engine/state/index.ts';

@@ -3,7 +3,8 @@
 
 import type { X509Certificate } from 'node:crypto';
 import type { AnswerOf } from '../../contract/index.ts';
-import { INTEGRITY_VERSION, recordNote } from '../../engine/machine/index.ts';
+import { recordNote } from '../../engine/admin/index.ts';
+import { INTEGRITY_VERSION } from '../../engine/commands/index.ts';
 import { clusterVersionOf } from '../../raft/index.ts';
 import { isLoopback } from '../config/checks.ts';
 import { exposureWarnings } from '../config/index.ts';

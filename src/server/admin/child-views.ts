@@ -1,7 +1,7 @@
 // The children that hold a durable workflow up, and whether anything below them is stuck.
 
 import type { AnswerOf } from '../../contract/index.ts';
-import { obstacleOf } from '../../engine/machine/index.ts';
+import { obstacleOf } from '../../engine/descriptions/index.ts';
 import type { Circumstances } from '../../engine/queries/index.ts';
 import type { Transaction } from '../../engine/transaction/index.ts';
 import { activityOf } from './workflow-activity.ts';

@@ -4,7 +4,7 @@
 import type { AnswerOf } from '../../contract/index.ts';
 import { membersOf } from '../../raft/index.ts';
 import { ApiError, type Call, type Handlers } from './call.ts';
-import type { DebuggingName } from './debugging-answers.ts';
+import type { DebuggingName } from './debugging-handlers.ts';
 import { noted } from './noted.ts';
 
 /** The responses are large, and share their connections with the requests of clients. */

@@ -2,8 +2,8 @@
 
 import { ENDPOINTS, type Endpoint, type EndpointName } from '../../contract/index.ts';
 import type { TopicRequests } from '../dtm/index.ts';
-import { type Answer, errorAnswer, streamAnswer, valueAnswer } from '../http/answer.ts';
 import { PartedText } from '../http/long-json.ts';
+import { type Answer, errorAnswer, streamAnswer, valueAnswer } from '../http/response.ts';
 import type { Method, Route } from '../http/route.ts';
 import type { Stream } from '../http/stream.ts';
 import { ERROR_CODES, InvalidRequestError } from '../listener/errors.ts';

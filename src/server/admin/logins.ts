@@ -4,15 +4,13 @@ import { networkOf } from '../../base/ip.ts';
 import { Buckets } from '../../base/token-buckets.ts';
 import type { AnswerOf } from '../../contract/index.ts';
 import {
-  type Actor,
   LOGINS,
   type Login,
   logIn,
   logOut,
-  may,
-  PERMISSIONS,
   revokeLogin,
-} from '../../engine/machine/index.ts';
+} from '../../engine/authorization/index.ts';
+import { type Actor, may, PERMISSIONS } from '../../engine/commands/index.ts';
 import { actorAt, cookieOf, derived, hashOf, newSecret, secretOfCookie } from '../access/index.ts';
 import type { Refusal } from '../listener/access-control.ts';
 import { ApiError, type Call, type Handlers } from './call.ts';

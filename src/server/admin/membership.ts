@@ -2,7 +2,7 @@
 
 import { addressText } from '../../base/addresses.ts';
 import type { AnswerOf } from '../../contract/index.ts';
-import { declareMembers } from '../../engine/machine/index.ts';
+import { declareMembers } from '../../engine/admin/index.ts';
 import { problemOfList } from '../../engine/members/index.ts';
 import { ApiError, type Call, type Handlers } from './call.ts';
 import { peerAddress } from './cluster.ts';

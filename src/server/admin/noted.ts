@@ -1,7 +1,8 @@
 // Audits the start and the outcome of actions that are not admin commands. They are needed to
 // recover a broken cluster, so they proceed if auditing fails, and go to the node's log instead.
 
-import { type AuditEvent, recordNote } from '../../engine/machine/index.ts';
+import { recordNote } from '../../engine/admin/index.ts';
+import type { AuditEvent } from '../../engine/commands/index.ts';
 import { ApiError, type Call } from './call.ts';
 
 const WAIT_MS_MAX = 2_000;

@@ -2,7 +2,7 @@
 // its operator's preview.
 
 import { createHash } from 'node:crypto';
-import type { Actor } from '../../engine/machine/index.ts';
+import type { Actor } from '../../engine/commands/index.ts';
 
 const KEPT_MS = 15 * 60_000;
 

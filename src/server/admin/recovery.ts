@@ -1,8 +1,8 @@
 // Serves backups, shows a quarantine, and ends it (docs/operations/restore.md).
 
 import { itemsOf } from '../../base/parse.ts';
+import { releaseMoved } from '../../engine/admin/index.ts';
 import { type Backup, packed, type Recovery } from '../../engine/backup/index.ts';
-import { releaseMoved } from '../../engine/machine/index.ts';
 import type { OperationOutcome } from '../../engine/operations/index.ts';
 import { requestsOptionsOf } from '../dtm/input-defaults.ts';
 import { requestSlice } from '../http/pacing.ts';

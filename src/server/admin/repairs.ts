@@ -5,18 +5,22 @@ import type { AnswerOf, CheckedInputOf } from '../../contract/index.ts';
 import {
   denialOfPlan,
   discardTransaction,
+  objectionToDiscard,
+  repairTransaction,
+} from '../../engine/admin/index.ts';
+import {
   INTEGRITY_VERSION,
   type Occasion,
-  objectionToDiscard,
   PROVIDERS_VERSION,
+  type RepairRequest,
+} from '../../engine/commands/index.ts';
+import { findRemains } from '../../engine/queries/index.ts';
+import {
   planMismatch,
   planRepair,
   possibleRepairs,
-  type RepairRequest,
   repairReport,
-  repairTransaction,
-} from '../../engine/machine/index.ts';
-import { findRemains } from '../../engine/queries/index.ts';
+} from '../../engine/repairs/index.ts';
 import { readTransaction } from '../../engine/store/index.ts';
 import { shownUrl, type Transaction } from '../../engine/transaction/index.ts';
 import { checkCorrection, checkHeaderChanges, lostRegistration, shownValue } from '../dtm/index.ts';

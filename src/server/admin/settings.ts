@@ -3,17 +3,19 @@
 import { addressText } from '../../base/addresses.ts';
 import { itemsOf } from '../../base/parse.ts';
 import type { AnswerOf, CheckedInputOf } from '../../contract/index.ts';
-import { isWrongRecipient } from '../../engine/backup/index.ts';
 import {
   changeSettings,
+  SETTINGS_HISTORY,
+  type SettingValues,
+  settingChanges,
+} from '../../engine/admin/index.ts';
+import { isWrongRecipient } from '../../engine/backup/index.ts';
+import {
   lackForSettings,
   MANAGEMENT_VERSION,
   PLATFORM_VERSION,
   ROUTES_VERSION,
-  SETTINGS_HISTORY,
-  type SettingValues,
-  settingChanges,
-} from '../../engine/machine/index.ts';
+} from '../../engine/commands/index.ts';
 import type { LocalReplica } from '../../engine/replica/index.ts';
 import type { ReadableState } from '../../engine/state/index.ts';
 import { clusterVersionOf } from '../../raft/index.ts';

@@ -1,6 +1,6 @@
 // Sends an operator's signal to a durable workflow.
 
-import { signalWorkflow } from '../../engine/machine/index.ts';
+import { signalWorkflow } from '../../engine/admin/index.ts';
 import { signalOf } from '../dtm/index.ts';
 import { inputLimits } from '../dtm/input-defaults.ts';
 import type { Handlers } from './call.ts';

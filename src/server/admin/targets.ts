@@ -7,14 +7,12 @@ import {
   changedTarget,
   changeTarget,
   changeTargetPath,
-  PermitLedger,
-  plainTarget,
   type TargetChange,
-  type TargetRecord,
   TOO_MANY_PATHS,
-  type TransactionFilter,
   targetHistory,
-} from '../../engine/machine/index.ts';
+} from '../../engine/admin/index.ts';
+import type { TransactionFilter } from '../../engine/descriptions/index.ts';
+import { PermitLedger, plainTarget, type TargetRecord } from '../../engine/execution/index.ts';
 import { findTarget, HEALTHS, type LiveTarget, viewOfTarget } from '../../engine/targets/index.ts';
 import { INVALID_TARGET, PREFIX_FORM, prefixOf } from '../../engine/transaction/index.ts';
 import { shownValue } from '../dtm/index.ts';

@@ -9,7 +9,7 @@ import {
   shownToken,
   TOKENS,
   type Token,
-} from '../../engine/machine/index.ts';
+} from '../../engine/authorization/index.ts';
 import { hashOf, newSecret, TOKEN_PREFIX } from '../access/index.ts';
 import { gidComplaint, shownValue } from '../dtm/index.ts';
 import { ApiError, type Call, type Handlers } from './call.ts';

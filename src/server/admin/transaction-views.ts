@@ -9,7 +9,6 @@ import { isUtf8 } from 'node:buffer';
 import type { AnswerOf } from '../../contract/index.ts';
 import {
   awaitedRows,
-  isHeld as awaitsRelease,
   describeTransaction,
   errorKindOf,
   isFailing,
@@ -17,7 +16,8 @@ import {
   obstacleOf,
   obstaclesOf,
   targetOfRow,
-} from '../../engine/machine/index.ts';
+} from '../../engine/descriptions/index.ts';
+import { isHeld as awaitsRelease } from '../../engine/execution/index.ts';
 import {
   isDurable,
   isTimer,

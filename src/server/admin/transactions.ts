@@ -1,6 +1,6 @@
 // Lists transactions, shows one, and explains it.
 
-import { awaitedRows, targetOfRow } from '../../engine/machine/index.ts';
+import { awaitedRows, targetOfRow } from '../../engine/descriptions/index.ts';
 import {
   type Circumstances,
   countTransactions,

@@ -3,7 +3,7 @@
 import { isIP } from 'node:net';
 import ipaddr from 'ipaddr.js';
 import { itemsOf } from '../../base/parse.ts';
-import type { Role } from '../../engine/machine/index.ts';
+import type { Role } from '../../engine/commands/index.ts';
 import type { Config } from './schema.ts';
 
 type Security = Config['security'];

@@ -1,7 +1,7 @@
 // The JSON payload of the alert webhook: dtm's fields and more (docs/protocol.md §9).
 
+import type { Alert } from '../../engine/admin/index.ts';
 import type { AlertOutcome, AlertSender } from '../../engine/alerts/index.ts';
-import type { Alert } from '../../engine/machine/index.ts';
 import type { Config } from '../config/index.ts';
 import type { Egress } from '../egress/index.ts';
 import { type PosterOptions, SignedPoster } from '../egress/signed-poster.ts';

@@ -1,7 +1,7 @@
 // The URL and the payload with which an operator corrects or adds a branch, checked as those of a
 // new transaction are.
 
-import type { Correction } from '../../engine/machine/index.ts';
+import type { Correction } from '../../engine/commands/index.ts';
 import {
   isJsonPayload,
   type Registration,

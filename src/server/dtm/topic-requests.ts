@@ -2,11 +2,8 @@
 //
 // Source: docs/protocol.md §1.4, §6. dtm shows topics as values of the category `topics`.
 
-import {
-  type OperationRequest,
-  REMARK_BYTES_MAX,
-  SUBSCRIBER_URL_BYTES_MAX,
-} from '../../engine/machine/index.ts';
+import type { OperationRequest } from '../../engine/commands/index.ts';
+import { REMARK_BYTES_MAX, SUBSCRIBER_URL_BYTES_MAX } from '../../engine/execution/index.ts';
 import type { Coordinator, TopicFilter } from '../../engine/operations/index.ts';
 import type { TopicPage } from '../../engine/state/index.ts';
 import type { Egress } from '../egress/index.ts';

@@ -3,7 +3,8 @@
 //
 // Source: docs/protocol.md §1.4, §5.4.
 
-import { type OperationRequest, validateInput } from '../../engine/machine/index.ts';
+import type { OperationRequest } from '../../engine/commands/index.ts';
+import { validateInput } from '../../engine/execution/index.ts';
 import type { Coordinator, OperationOutcome } from '../../engine/operations/index.ts';
 import type {
   Transaction,

@@ -1,7 +1,7 @@
 // The response to `wait_result` (docs/protocol.md §5.4). Unlike in dtm, a delayed message is a
 // success (§12.21), a timeout is unknown (§12.42), and `detail` has the last error.
 
-import { errorKindOf, lastError } from '../../engine/machine/index.ts';
+import { errorKindOf, lastError } from '../../engine/descriptions/index.ts';
 import { unfinishedBecause, type WaitOutcome } from '../../engine/operations/index.ts';
 import type { Transaction } from '../../engine/transaction/index.ts';
 import {

@@ -1,6 +1,6 @@
 // Validates the requests on durable workflows (docs/workflow-protocol.md).
 
-import { canonicalJson } from '../../engine/machine/index.ts';
+import { canonicalJson } from '../../engine/admin/index.ts';
 import { SHORT_RESULT_BYTES_MAX, shadowedInput } from '../../engine/patterns/index.ts';
 import type {
   Checkpoint,

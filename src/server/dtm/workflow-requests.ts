@@ -1,7 +1,8 @@
 // The client requests on durable workflows. Each responds with the workflow as it then stands
 // (docs/workflow-protocol.md).
 
-import { NOT_DURABLE, type OperationRequest, validateInput } from '../../engine/machine/index.ts';
+import type { OperationRequest } from '../../engine/commands/index.ts';
+import { NOT_DURABLE, validateInput } from '../../engine/execution/index.ts';
 import type { Coordinator } from '../../engine/operations/index.ts';
 import { isDurable } from '../../engine/patterns/index.ts';
 import {

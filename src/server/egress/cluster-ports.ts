@@ -5,7 +5,7 @@ import { hostname, networkInterfaces } from 'node:os';
 import { parseAddress } from '../../base/addresses.ts';
 import { addressOf, isLoopbackAddress, isLoopbackName, plainHost } from '../config/egress-hosts.ts';
 import type { Config } from '../config/index.ts';
-import type { Listeners, Whereabouts } from '../peer/index.ts';
+import type { Listeners, Whereabouts } from '../network/members.ts';
 import type { MemberPorts } from './decision.ts';
 
 /** A greeting is short. */

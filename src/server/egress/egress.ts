@@ -7,7 +7,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { addressText } from '../../base/addresses.ts';
 import { itemsOf } from '../../base/parse.ts';
 import type { Cancel, Clock, Logger } from '../../base/ports.ts';
-import { IMPORT_VERSION, PLATFORM_VERSION } from '../../engine/machine/index.ts';
+import { IMPORT_VERSION, PLATFORM_VERSION } from '../../engine/commands/index.ts';
 import { EGRESS_REFUSAL, type EgressPolicy } from '../../engine/targets/index.ts';
 import {
   isHttpUrl,
@@ -19,15 +19,15 @@ import { addressOf, plainHost } from '../config/egress-hosts.ts';
 import { rulesOf } from '../config/egress-rules.ts';
 import { type LiveSettings, ownHostsOf, proxyChoiceOf } from '../config/index.ts';
 import type { Metrics } from '../metrics/index.ts';
+import type { Whereabouts } from '../network/members.ts';
 import { serviceNames, srvServiceOf } from '../participants/discovery/dns.ts';
 import { findPlaces, type NamePorts } from '../participants/discovery/places.ts';
 import { parseGrpcUrl } from '../participants/grpc/request.ts';
 import { LISTED_PROTOCOL, outsideContainer, parseCallUrl } from '../participants/http/call-url.ts';
 import { PacedReading } from '../participants/index.ts';
-import type { Whereabouts } from '../peer/index.ts';
-import { readAuthorities } from './authorities.ts';
 import { clusterPorts } from './cluster-ports.ts';
 import { type Place, type Policy, type Step, stepsFor } from './decision.ts';
+import { readAuthorities } from './trusted-cas.ts';
 
 export interface EgressParts {
   readonly settings: LiveSettings;

@@ -1,7 +1,7 @@
 // A unary method, as the gRPC server needs it.
 
 import type { Priority } from '../../base/priority.ts';
-import type { Actor } from '../../engine/machine/index.ts';
+import type { Actor } from '../../engine/commands/index.ts';
 import type { Coordinator } from '../../engine/operations/index.ts';
 import type { Reply } from '../listener/reply.ts';
 import type { Ticket } from '../listener/ticket.ts';

@@ -20,7 +20,6 @@ import { TOO_MANY_REQUESTS, UNLIMITED } from '../listener/ticket.ts';
 import { hasComeBack } from '../participants/index.ts';
 import type { IoThreads } from '../threads/index.ts';
 import type { PortTls } from '../tls/index.ts';
-import { type Answer, errorAnswer, overloadedAnswer, replyAnswer } from './answer.ts';
 import { closeCheaply, endInTurn } from './connection-ends.ts';
 import { DirectExchange, type Exchange, type Incoming, RoutedExchange } from './exchange.ts';
 import { FastPath } from './fast-path.ts';
@@ -29,6 +28,7 @@ import { answerClientError, clientErrorCode, registerUnknownRoutes } from './not
 import { type OperatorRoutesOptions, registerOperatorRoutes } from './operator-routes.ts';
 import { FedMessage, takeParser } from './parser-feed.ts';
 import { type HttpRequest, httpProtocol } from './protocol.ts';
+import { type Answer, errorAnswer, overloadedAnswer, replyAnswer } from './response.ts';
 import type { Route } from './route.ts';
 import { sendStream } from './stream.ts';
 import { Uploads } from './uploads.ts';

@@ -5,7 +5,7 @@ import type { Socket } from 'node:net';
 import type { FastifyInstance, HTTPMethods } from 'fastify';
 import { ERROR_CODES, type ErrorCode } from '../listener/errors.ts';
 import type { Metrics } from '../metrics/index.ts';
-import { errorAnswer } from './answer.ts';
+import { errorAnswer } from './response.ts';
 
 const REASON_PHRASES: Readonly<Record<number, string>> = {
   400: 'Bad Request',

@@ -3,9 +3,9 @@
 import type { Logger } from '../../base/ports.ts';
 import type { PermittedRequest, Protocol } from '../listener/pipeline.ts';
 import { bodyText } from '../listener/text.ts';
-import { type Answer, errorAnswer, replyAnswer } from './answer.ts';
 import type { Exchange } from './exchange.ts';
 import { type DiscardLimits, Parameters } from './request-body.ts';
+import { type Answer, errorAnswer, replyAnswer } from './response.ts';
 import type { ApiRequest, Route } from './route.ts';
 
 /** A request that is complete, and what was true when it became so. */

@@ -2,12 +2,12 @@
 // to a response. Nothing of the framework.
 
 import type { Priority } from '../../base/priority.ts';
-import type { Actor } from '../../engine/machine/index.ts';
+import type { Actor } from '../../engine/commands/index.ts';
 import type { Coordinator } from '../../engine/operations/index.ts';
 import type { Arrival } from '../listener/access-control.ts';
 import type { Ticket } from '../listener/ticket.ts';
-import type { Answer } from './answer.ts';
 import type { Parameters } from './request-body.ts';
+import type { Answer } from './response.ts';
 
 export interface ApiRequest {
   /** It acts in the name of the actor. */

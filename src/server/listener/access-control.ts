@@ -4,7 +4,7 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Endpoint } from '../../contract/index.ts';
-import type { Actor } from '../../engine/machine/index.ts';
+import type { Actor } from '../../engine/commands/index.ts';
 import type { Coordinator } from '../../engine/operations/index.ts';
 import type { ErrorCode } from './errors.ts';
 

@@ -7,7 +7,7 @@
 
 import { backoffMs } from '../../base/backoff.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
-import type { AppliedEntry } from '../../engine/machine/index.ts';
+import type { AppliedEntry } from '../../engine/commands/index.ts';
 import type { EndedCall, TransactionObserver } from '../../engine/scheduler/index.ts';
 import { shownUrl, type Transaction } from '../../engine/transaction/index.ts';
 

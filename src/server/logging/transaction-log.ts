@@ -4,12 +4,9 @@
 // client or a service wrote, only gid, branch id and the address without its query are told.
 
 import type { Clock, Logger } from '../../base/ports.ts';
-import {
-  type AppliedEntry,
-  errorKindOf,
-  gidsOf,
-  type OperationRequest,
-} from '../../engine/machine/index.ts';
+import type { AppliedEntry, OperationRequest } from '../../engine/commands/index.ts';
+import { errorKindOf } from '../../engine/descriptions/index.ts';
+import { gidsOf } from '../../engine/execution/index.ts';
 import type { Coordinator, OperationOutcome, WaitOutcome } from '../../engine/operations/index.ts';
 import { rollbackWords } from '../../engine/queries/index.ts';
 import type { LocalReplica } from '../../engine/replica/index.ts';

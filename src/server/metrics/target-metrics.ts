@@ -4,7 +4,7 @@
 // One that is no longer called gives up its place.
 
 import type { Registry } from 'prom-client';
-import { errorKindOf, isUnreached } from '../../engine/machine/index.ts';
+import { errorKindOf, isUnreached } from '../../engine/descriptions/index.ts';
 import type { CallOutcome } from '../../engine/targets/index.ts';
 import { targetNameOf } from '../../engine/transaction/index.ts';
 import { Tally, Timing } from './hot-path.ts';

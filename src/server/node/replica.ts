@@ -5,9 +5,9 @@
 import { addressText } from '../../base/addresses.ts';
 import type { Cancel, Clock, Logger } from '../../base/ports.ts';
 import { systemClock, systemRandom } from '../../base/system.ts';
+import { SETTINGS_HISTORY } from '../../engine/admin/index.ts';
 import { Recovery } from '../../engine/backup/index.ts';
 import { type Identity, identityOf, LogError, NodeFiles } from '../../engine/log/index.ts';
-import { SETTINGS_HISTORY } from '../../engine/machine/index.ts';
 import type { Coordinator } from '../../engine/operations/index.ts';
 import { LocalReplica, type ReplicaSelf } from '../../engine/replica/index.ts';
 import { LevelKvOpener } from '../../engine/store/index.ts';

@@ -10,6 +10,7 @@
 import { Buffer } from 'node:buffer';
 import { parseAddress } from '../../base/addresses.ts';
 import { type BootId, CLUSTER_VERSION_MAX, type Member, type NodeId } from '../../raft/index.ts';
+import type { Listeners } from '../network/members.ts';
 
 const MAGIC = 0x41534e54;
 const PROTOCOL_VERSION = 2;
@@ -29,15 +30,6 @@ export interface SelfIdentity {
   readonly address?: string | undefined;
   readonly origin?: number | undefined;
   readonly listeners?: Listeners | undefined;
-}
-
-/** Where a node listens, so that no peer calls it as a service. Unknown to version 0.5. */
-export interface Listeners {
-  /** The addresses of its machine. */
-  readonly hosts: readonly string[];
-  readonly httpPort: number;
-  readonly grpcPort: number;
-  readonly peerPort: number;
 }
 
 /** How the cluster began. A node needs this to read the log from its first entry. */

@@ -24,6 +24,7 @@ import type {
   TransportReceiver,
 } from '../../raft/index.ts';
 import { clientOf, FairShare } from '../listener/fair-share.ts';
+import type { Whereabouts } from '../network/members.ts';
 import { Bindings } from './binding.ts';
 import { plainTcp, type SocketFactory } from './dialer.ts';
 import { PeerError } from './errors.ts';
@@ -39,7 +40,7 @@ import {
 import { InboundConnection } from './inbound.ts';
 import { DEFAULT_PEER_LIMITS, type PeerLimits } from './limits.ts';
 import { NO_PEER_OBSERVER, Peer, type PeerObserver } from './peer.ts';
-import { type Contact, Roster, type RosterSettings, type Whereabouts } from './roster.ts';
+import { type Contact, Roster, type RosterSettings } from './roster.ts';
 import type { Secrets } from './sealing.ts';
 import { DEFAULT_TRUST, memberSecrets, type PeerTrust } from './secrets.ts';
 import { type SnapshotSending, sendSnapshot } from './snapshot-sender.ts';

@@ -18,7 +18,8 @@ import {
   type NodeId,
   wasRemoved,
 } from '../../raft/index.ts';
-import type { Founding, Listeners, Refusal, SelfIdentity } from './handshake.ts';
+import type { Listeners, Whereabouts } from '../network/members.ts';
+import type { Founding, Refusal, SelfIdentity } from './handshake.ts';
 
 export interface RosterSettings {
   readonly founding: Founding;
@@ -35,13 +36,6 @@ export interface Contact {
   readonly addresses: readonly [HostPort, ...HostPort[]];
   /** What it needs to format its directory. Undefined: it must not do so. */
   readonly founding: Founding | undefined;
-}
-
-/** All that is known of where a member is. */
-export interface Whereabouts {
-  /** Of its peer port. */
-  readonly addresses: readonly HostPort[];
-  readonly listeners: Listeners | undefined;
 }
 
 /** Twice as many as a cluster can have members. */

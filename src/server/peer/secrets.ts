@@ -5,7 +5,7 @@
 // go only by its certificate, or by where a connection comes from.
 
 import { itemsOf } from '../../base/parse.ts';
-import { INTEGRITY_VERSION } from '../../engine/machine/index.ts';
+import { INTEGRITY_VERSION } from '../../engine/commands/index.ts';
 import type { Config } from '../config/index.ts';
 import type { Founding } from './handshake.ts';
 import type { Secrets } from './sealing.ts';

@@ -18,7 +18,7 @@ import type { Fault } from './faults.ts';
 import { withSequel } from './faults.ts';
 import type { Means } from './fleet.ts';
 import { Fleet } from './fleet.ts';
-import { Patience } from './patience.ts';
+import { Patience } from './timeouts.ts';
 
 export interface RunOptions {
   readonly minutes: number;

@@ -14,8 +14,8 @@ import { isAtRest } from '../history/model.ts';
 import { outcomeOfAnswer, outcomeOfError } from '../history/outcomes.ts';
 import { ROUTER_ADDRESS } from '../kernel/network.ts';
 import type { Fleet } from './fleet.ts';
-import type { Patience } from './patience.ts';
-import { patienceMs, together } from './patience.ts';
+import type { Patience } from './timeouts.ts';
+import { patienceMs, together } from './timeouts.ts';
 
 /** The time between two new transactions. No shorter silence can be seen. */
 export const PACE_MS = { dense: 20, light: 100, resting: 250 };

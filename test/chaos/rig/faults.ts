@@ -15,7 +15,7 @@ import {
 } from './harms.ts';
 import type { Machine } from './machine.ts';
 import { addMember, removeMember, replaceMember, transferLeadership } from './operator.ts';
-import { together } from './patience.ts';
+import { together } from './timeouts.ts';
 
 export interface Fault {
   readonly name: string;

@@ -7,8 +7,8 @@ import { join } from 'node:path';
 import { Disk } from '../kernel/disk.ts';
 import type { Network } from '../kernel/network.ts';
 import { Machine } from './machine.ts';
-import type { Patience } from './patience.ts';
-import { together } from './patience.ts';
+import type { Patience } from './timeouts.ts';
+import { together } from './timeouts.ts';
 
 /** What the kernel allows here. */
 export interface Means {

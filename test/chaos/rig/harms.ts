@@ -5,8 +5,8 @@ import type { Fleet } from './fleet.ts';
 import { namesOf } from './fleet.ts';
 import type { Machine } from './machine.ts';
 import { FLOOR_BYTES } from './machine.ts';
-import type { Patience } from './patience.ts';
-import { together } from './patience.ts';
+import type { Patience } from './timeouts.ts';
+import { together } from './timeouts.ts';
 
 /** What one round of a run works with. */
 export interface Scene {

@@ -3,7 +3,7 @@
 import type { Scene } from './harms.ts';
 import { awaitExit, harmInPassing } from './harms.ts';
 import type { Machine } from './machine.ts';
-import { together } from './patience.ts';
+import { together } from './timeouts.ts';
 
 interface Wish {
   readonly method: 'POST' | 'DELETE';

@@ -10,7 +10,7 @@ import { Certificates } from '../../../src/server/tls/index.ts';
 import { introduce, lanes, PeerFixture } from '../../helpers/peer-fixture.ts';
 import { configWith, RecordingLog } from '../../unit/server/fakes.ts';
 import { until } from '../../unit/server/real-nodes.ts';
-import { newAuthority, PemFiles, type Pems } from './authority.ts';
+import { newAuthority, PemFiles, type Pems } from './ca.ts';
 
 export const [own, other] = [newAuthority(), newAuthority()];
 export const host = '127.0.0.1';

@@ -2,7 +2,7 @@
 // and cancel them, and hold the cluster to what it has told them.
 
 import type { WorkflowHandle } from '../../../src/client/index.ts';
-import type { AppliedEntry } from '../../../src/engine/machine/index.ts';
+import type { AppliedEntry } from '../../../src/engine/commands/index.ts';
 import type { BranchCall } from '../../../src/engine/targets/index.ts';
 import { commits, drawPlan, type Part } from '../../helpers/planned-workflow.ts';
 import { drawReplicaOptions, type ReplicaOptions } from '../options.ts';

@@ -1,7 +1,7 @@
 // The DURABLE invariant, checked on the committed changes and on the cluster's calls. Written from
 // docs/workflow-protocol.md, without the code that it judges.
 
-import type { AppliedEntry } from '../../../src/engine/machine/index.ts';
+import type { AppliedEntry } from '../../../src/engine/commands/index.ts';
 import type { BranchCall } from '../../../src/engine/targets/index.ts';
 import type { Transaction } from '../../../src/engine/transaction/index.ts';
 import { InvariantViolated } from '../violation.ts';

@@ -3,7 +3,7 @@
 //
 // Source: docs/long-workflows.md.
 
-import type { AppliedEntry } from '../../../src/engine/machine/index.ts';
+import type { AppliedEntry } from '../../../src/engine/commands/index.ts';
 import type { BranchCall } from '../../../src/engine/targets/index.ts';
 import {
   type End,

@@ -10,7 +10,7 @@ export const BORROWING_GUARD_MUTANTS: readonly GuardMutant[] = [
     testName: 'gets other headers only by force',
     edits: [
       {
-        file: 'engine/machine/repairs/header-risks.ts',
+        file: 'engine/repairs/header-risks.ts',
         replace: 'key.sinceMs !== undefined && changed.length > 0',
         by: 'false',
       },
@@ -19,11 +19,9 @@ export const BORROWING_GUARD_MUTANTS: readonly GuardMutant[] = [
   {
     name: 'operatorChoosesInputs',
     what: 'an operator records a response that later calls are made of (PR4)',
-    testFile: 'unit/engine/machine/principals.test.ts',
+    testFile: 'unit/engine/execution/principals.test.ts',
     testName: 'only an admin records the result',
-    edits: [
-      { file: 'engine/machine/admin/repairs.ts', replace: 'shapesCalls === true', by: 'false' },
-    ],
+    edits: [{ file: 'engine/admin/repairs.ts', replace: 'shapesCalls === true', by: 'false' }],
   },
   {
     name: 'workerCallsAnyRecord',

@@ -1,7 +1,7 @@
 // What a leader would have to believe to call participants before a decision is committed: used by the
 // mutants `callBeforeCommit` and `compensateBeforeDecision`.
 
-import type { Command } from '../../../src/engine/machine/index.ts';
+import type { Command } from '../../../src/engine/commands/index.ts';
 import type { Patterns } from '../../../src/engine/patterns/index.ts';
 import type { BranchResult, Decision, Transaction } from '../../../src/engine/transaction/index.ts';
 

@@ -3,9 +3,9 @@
 import type { GuardMutant } from './guards.ts';
 import type { Mutant } from './types.ts';
 
-const CHECKPOINT = 'engine/machine/durable/checkpoint.ts';
-const TIMERS = 'engine/machine/durable/timers.ts';
-const SIGNAL = 'engine/machine/durable/signal.ts';
+const CHECKPOINT = 'engine/execution/durable/checkpoint.ts';
+const TIMERS = 'engine/execution/durable/timers.ts';
+const SIGNAL = 'engine/execution/durable/signal.ts';
 const PATTERN = 'engine/patterns/durable.ts';
 const JOURNAL = 'engine/patterns/journal.ts';
 const DEPLOY_CHECK = 'client/durable/deploy-check.ts';
@@ -118,7 +118,7 @@ export const DURABLE_MUTANTS: readonly Mutant[] = [
 
 const COMMITS_TEST = 'unit/client/durable/commit-points.test.ts';
 const DEPLOYS_TEST = 'unit/client/durable/deploys.test.ts';
-const MACHINE_TEST = 'unit/engine/machine/durable.test.ts';
+const MACHINE_TEST = 'unit/engine/execution/durable.test.ts';
 const OUTAGES_TEST = 'unit/client/durable/outages.test.ts';
 
 /** Those that unit tests find (guards.test.ts). */

@@ -3,11 +3,11 @@
 import type { GuardMutant } from './guards.ts';
 import type { Edit, Mutant } from './types.ts';
 
-const CHECKPOINT = 'engine/machine/durable/checkpoint.ts';
-const CHILDREN = 'engine/machine/durable/children.ts';
-const REPORTS = 'engine/machine/durable/child-reports.ts';
-const CONTINUATION = 'engine/machine/durable/continuation.ts';
-const SLOTS = 'engine/machine/durable/signal-slots.ts';
+const CHECKPOINT = 'engine/execution/durable/checkpoint.ts';
+const CHILDREN = 'engine/execution/durable/children.ts';
+const REPORTS = 'engine/execution/durable/child-reports.ts';
+const CONTINUATION = 'engine/execution/durable/continuation.ts';
+const SLOTS = 'engine/execution/durable/signal-slots.ts';
 const JOINS = 'engine/patterns/children.ts';
 const PATTERN = 'engine/patterns/durable.ts';
 const JOURNAL = 'engine/patterns/journal.ts';
@@ -52,7 +52,7 @@ export const FAMILY_MUTANTS: readonly Mutant[] = [
     "draft.addDetails(row, { isTold: true });\n    if (wanted) draft.close(row, 'succeed');",
   ]),
   mutant('parentSucceedsBeforeChild', 2, 'a parent succeeds without making its children final', [
-    'engine/machine/durable/draft.ts',
+    'engine/execution/durable/draft.ts',
     ' && !hasOpenJoins(transaction);',
     ';',
   ]),
@@ -107,12 +107,12 @@ export const FAMILY_MUTANTS: readonly Mutant[] = [
     'true ? task.name :',
   ]),
   mutant('givenUpStepStands', 2, 'an optional step that was given up is never compensated', [
-    'engine/machine/durable/draft.ts',
+    'engine/execution/durable/draft.ts',
     "step?.status === 'failed' &&",
     "step?.status === 'failed' && !step.details?.isExhausted &&",
   ]),
   mutant('signalFillsTwoSlots', 2, 'a repeatable signal is delivered again when its request is', [
-    'engine/machine/durable/signal.ts',
+    'engine/execution/durable/signal.ts',
     'first?.branchId ?? freeSlot(draft, name, isRescue)',
     'freeSlot(draft, name, isRescue)',
   ]),

@@ -50,7 +50,7 @@ export const GUARD_MUTANTS: readonly GuardMutant[] = [
     testName: 'without its own release',
     edits: [
       {
-        file: 'engine/machine/operations.ts',
+        file: 'engine/execution/operations.ts',
         replace:
           '  if (stored !== undefined && isHeld(stored) && asker?.isRescue !== true) return HELD_BACK;\n',
         by: '',
@@ -64,7 +64,7 @@ export const GUARD_MUTANTS: readonly GuardMutant[] = [
     testName: 'refuses the bare submit of a tcc',
     edits: [
       {
-        file: 'engine/machine/operations.ts',
+        file: 'engine/execution/operations.ts',
         replace: 'hasWork || originOf(state) === undefined',
         by: 'true',
       },

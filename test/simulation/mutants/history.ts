@@ -49,7 +49,7 @@ export const HISTORY_MUTANTS: readonly Mutant[] = [
     knownSeed: 1,
     edits: [
       {
-        file: 'engine/machine/transaction-table.ts',
+        file: 'engine/execution/transaction-table.ts',
         replace: 'this.#records(gid) ?? this.#historyRecords(gid)',
         by: 'this.#records(gid)',
       },
@@ -62,7 +62,7 @@ export const HISTORY_MUTANTS: readonly Mutant[] = [
     knownSeed: 13,
     edits: [
       {
-        file: 'engine/machine/transaction-table.ts',
+        file: 'engine/execution/transaction-table.ts',
         replace: '    this.#enterHistory(before, after, records);\n',
         by: '    if (before !== undefined) this.remove(before);\n',
       },
@@ -141,8 +141,8 @@ export const HISTORY_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'engine/replica/history-horizon.ts',
-        replace: "import { type Now, retentionTimeMs, timeJumpsOf } from '../machine/index.ts';",
-        by: "import { type Now, retentionTimeMs } from '../machine/index.ts';\nconst timeJumpsOf = (_: unknown) => [];",
+        replace: "import { type Now, retentionTimeMs, timeJumpsOf } from '../execution/index.ts';",
+        by: "import { type Now, retentionTimeMs } from '../execution/index.ts';\nconst timeJumpsOf = (_: unknown) => [];",
       },
     ],
   },
@@ -158,7 +158,7 @@ export const HISTORY_MUTANTS: readonly Mutant[] = [
         by: '',
       },
       {
-        file: 'engine/machine/admin/history.ts',
+        file: 'engine/admin/history.ts',
         replace: 'hasArchive(context.state) ? 0 : untilMs',
         by: 'untilMs',
       },

@@ -93,7 +93,7 @@ export const INTEGRITY_MUTANTS: readonly Mutant[] = [
     knownSeed: 3,
     edits: [
       {
-        file: 'engine/machine/read-budget.ts',
+        file: 'engine/execution/read-budget.ts',
         replace: 'this.#bytes >= COMMAND_BYTES_MAX',
         by: 'false',
       },

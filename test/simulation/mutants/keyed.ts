@@ -3,7 +3,7 @@
 import type { GuardMutant } from './guards.ts';
 
 const LEADER_TEST = 'unit/engine/scheduler/keyed-calls.test.ts';
-const WORKER_TEST = 'unit/engine/machine/keyed-workflows.test.ts';
+const WORKER_TEST = 'unit/engine/execution/keyed-workflows.test.ts';
 const GATE = 'engine/scheduler/keyed-calls.ts';
 const PATTERN = 'engine/patterns/keyed-steps.ts';
 
@@ -22,7 +22,7 @@ export const KEYED_GUARD_MUTANTS: readonly GuardMutant[] = [
     testName: 'doubts the call of a lost run',
     edits: [
       {
-        file: 'engine/machine/durable/checkpoint.ts',
+        file: 'engine/execution/durable/checkpoint.ts',
         replace: 'event.isUnsent && key?.sender === SENDER.worker',
         by: 'event.isUnsent && key !== undefined',
       },
@@ -33,7 +33,7 @@ export const KEYED_GUARD_MUTANTS: readonly GuardMutant[] = [
     what: 'a leader declares unsent what an earlier one may have sent (IK1)',
     testFile: LEADER_TEST,
     testName: 'still doubts it',
-    edits: [{ file: 'engine/machine/keys.ts', replace: 'key.sender === term', by: 'term > 0' }],
+    edits: [{ file: 'engine/execution/keys.ts', replace: 'key.sender === term', by: 'term > 0' }],
   },
   {
     name: 'compensateBeforeResolving',
@@ -74,7 +74,7 @@ export const KEYED_GUARD_MUTANTS: readonly GuardMutant[] = [
     testName: 'a run gets no key',
     edits: [
       {
-        file: 'engine/machine/durable/keyed.ts',
+        file: 'engine/execution/durable/keyed.ts',
         replace: 'mayBeForgotten(key, moment, isFirstCall) ||',
         by: '',
       },
@@ -116,7 +116,7 @@ export const KEYED_GUARD_MUTANTS: readonly GuardMutant[] = [
     testName: "after a run's 422, 60000 ms",
     edits: [
       {
-        file: 'engine/machine/durable/checkpoint.ts',
+        file: 'engine/execution/durable/checkpoint.ts',
         replace: "if (status === 'succeed' || !mayBeOvertaken(draft, row)) draft.end(",
         by: 'draft.end(',
       },
@@ -129,7 +129,7 @@ export const KEYED_GUARD_MUTANTS: readonly GuardMutant[] = [
     testName: 'the lifetime counts from the backup',
     edits: [
       {
-        file: 'engine/machine/keys.ts',
+        file: 'engine/execution/keys.ts',
         replace: 'withRestoredKeys(state, transaction), timeMs',
         by: 'transaction, timeMs',
       },

@@ -27,7 +27,7 @@ export const PAYMENT_MUTANTS: readonly Mutant[] = [
     by: '',
   }),
   mutant('trustsFormerLeadersSilence', "a leader takes its predecessor's call for unsent", 2, {
-    file: 'engine/machine/keys.ts',
+    file: 'engine/execution/keys.ts',
     replace: '{ ...key, sinceMs: timeMs, term, sender: term }',
     by: '{ ...key, sinceMs: timeMs, term, sender: term + 1 }',
   }),
@@ -87,13 +87,13 @@ export const PAYMENT_MUTANTS: readonly Mutant[] = [
       by: 'const called = row;',
     },
     {
-      file: 'engine/machine/durable/keyed.ts',
+      file: 'engine/execution/durable/keyed.ts',
       replace: '[calledInsteadOf(transaction, row)]',
       by: '[row]',
     },
   ),
   mutant('trustsRunsLastAttempt', 'a refused connection counts for the earlier attempts too', 25, {
-    file: 'engine/machine/durable/checkpoint.ts',
+    file: 'engine/execution/durable/checkpoint.ts',
     replace: 'event.isUnsent && key?.sender === SENDER.worker',
     by: 'event.isUnsent && key !== undefined',
   }),
@@ -107,7 +107,7 @@ export const PAYMENT_MUTANTS: readonly Mutant[] = [
     'a run repeats a call after the lifetime of its key',
     4,
     {
-      file: 'engine/machine/durable/keyed.ts',
+      file: 'engine/execution/durable/keyed.ts',
       replace: 'mayBeForgotten(key, moment, isFirstCall) ||',
       by: '',
     },
@@ -118,7 +118,7 @@ export const PAYMENT_MUTANTS: readonly Mutant[] = [
     },
   ),
   mutant('runRenewsKey', 'the lifetime of a key starts again with each run', 10, {
-    file: 'engine/machine/durable/checkpoint.ts',
+    file: 'engine/execution/durable/checkpoint.ts',
     replace: 'draft.change(row, inDoubt(progress));',
     by: 'draft.change(row, inDoubt({ ...progress, key: { ...progress.key, sinceMs: at.timeMs } }));',
   }),
@@ -127,7 +127,7 @@ export const PAYMENT_MUTANTS: readonly Mutant[] = [
     'a workflow that succeeds refunds the card that was declined',
     1,
     {
-      file: 'engine/machine/durable/draft.ts',
+      file: 'engine/execution/durable/draft.ts',
       replace: "step?.status === 'failed' && step.key === undefined",
       by: "step?.status === 'failed'",
     },

@@ -23,7 +23,7 @@ export const REPAIR_MUTANTS: readonly Mutant[] = [
     knownSeed: 6,
     edits: [
       {
-        file: 'engine/machine/admin/repairs.ts',
+        file: 'engine/admin/repairs.ts',
         replace: '  if (mismatch !== undefined) return mismatch;\n',
         by: '',
       },
@@ -36,7 +36,7 @@ export const REPAIR_MUTANTS: readonly Mutant[] = [
     knownSeed: 16,
     edits: [
       {
-        file: 'engine/machine/operations.ts',
+        file: 'engine/execution/operations.ts',
         replace: "!== 'prepared' || differsIn !== undefined)",
         by: "!== 'prepared')",
       },
@@ -49,7 +49,7 @@ export const REPAIR_MUTANTS: readonly Mutant[] = [
     knownSeed: 15,
     edits: [
       {
-        file: 'engine/machine/creation.ts',
+        file: 'engine/execution/creation.ts',
         replace: '  if (inVain !== undefined) return inVain;\n',
         by: '',
       },

@@ -23,7 +23,7 @@ export const RESULT_MUTANTS: readonly Mutant[] = [
     knownSeed: 1,
     edits: [
       {
-        file: 'engine/machine/advance.ts',
+        file: 'engine/execution/advance.ts',
         replace:
           "dropsValues: state.status === 'aborting' && result.term !== term && !progress.key,",
         by: 'dropsValues: term < 0,',

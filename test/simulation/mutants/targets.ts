@@ -49,7 +49,7 @@ export const TARGET_MUTANTS: readonly Mutant[] = [
     knownSeed: 1,
     edits: [
       {
-        file: 'engine/machine/creation.ts',
+        file: 'engine/execution/creation.ts',
         replace: ' ?? overloaded(context, created.definition)',
         by: '',
       },

@@ -142,12 +142,12 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     knownSeed: 4,
     edits: [
       {
-        file: 'engine/machine/operations.ts',
+        file: 'engine/execution/operations.ts',
         replace: '      return refused ?? tryAgain(context, stored);\n',
         by: '      return refused ?? create(context, input, defaults, true, stored);\n',
       },
       {
-        file: 'engine/machine/operations.ts',
+        file: 'engine/execution/operations.ts',
         replace: 'return refusalOfRepeat(input, stored) ?? success(stored);',
         by: 'return refusalOfRepeat(input, stored) ?? create(context, input, defaults, true, stored);',
       },
@@ -311,12 +311,12 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     knownSeed: 1,
     edits: [
       {
-        file: 'engine/machine/topics.ts',
+        file: 'engine/execution/topics.ts',
         replace: 'subscribers.set(name, topics.load(name)?.subscribers ?? []);',
         by: 'subscribers.set(name, topics.stale(name));',
       },
       {
-        file: 'engine/machine/topics.ts',
+        file: 'engine/execution/topics.ts',
         replace: '  subscribersOf(name: string)',
         by: `  stale(name) {
     const { subscribers = [], updateTimeMs } = this.load(name) ?? {};

@@ -19,7 +19,7 @@ export const VARIATIONS: readonly Variation[] = [
     name: 'limitTargets',
     edits: [
       {
-        file: 'engine/machine/admin/targets.ts',
+        file: 'engine/execution/target-records.ts',
         replace: 'callsPerSecond: null, concurrency: null,',
         by: 'callsPerSecond: 20, concurrency: 2,',
       },

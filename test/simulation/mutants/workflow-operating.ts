@@ -2,9 +2,9 @@
 
 import type { GuardMutant } from './guards.ts';
 
-const ADMISSION = 'engine/machine/permits/admission.ts';
-const LEDGER = 'engine/machine/permits/ledger.ts';
-const MACHINE_TEST = 'unit/engine/machine/workflow-operating.test.ts';
+const ADMISSION = 'engine/execution/permits/admission.ts';
+const LEDGER = 'engine/execution/permits/ledger.ts';
+const MACHINE_TEST = 'unit/engine/execution/workflow-operating.test.ts';
 const RESOLUTIONS_TEST = 'unit/client/durable/resolutions.test.ts';
 
 function mutant(
@@ -40,7 +40,7 @@ export const WORKFLOW_OPERATING_MUTANTS: readonly GuardMutant[] = [
     'a lost run counts as an attempt of a step that was only queued',
     [MACHINE_TEST, 'no attempt of its queued step'],
     [
-      'engine/machine/durable/lost-runs.ts',
+      'engine/execution/durable/lost-runs.ts',
       'progress !== undefined && lacksPermit(progress)',
       'false',
     ],
@@ -49,18 +49,18 @@ export const WORKFLOW_OPERATING_MUTANTS: readonly GuardMutant[] = [
     'outcomeUnderLease',
     "an operator's result is appended ahead of those that a live run has seen",
     [RESOLUTIONS_TEST, 'agree on the winner of a race'],
-    ['engine/machine/repairs/steps.ts', 'leaseHolder(stored) === undefined', 'true'],
+    ['engine/repairs/steps.ts', 'leaseHolder(stored) === undefined', 'true'],
   ),
   mutant(
     'outcomeOvertakesAttempt',
     "an operator's result ends a step whose attempt is in flight",
     [RESOLUTIONS_TEST, 'an attempt in flight that brings a result'],
-    ['engine/machine/durable/resolutions.ts', 'isOpen && mayBeRunning === true', 'false'],
+    ['engine/execution/durable/resolutions.ts', 'isOpen && mayBeRunning === true', 'false'],
   ),
   mutant(
     'expiredRunFollowsOutcome',
     "a run with an expired lease records results behind an operator's",
     [MACHINE_TEST, 'expired lease records nothing'],
-    ['engine/machine/repairs/keyed.ts', '{ ...lease, run: NO_RUN }', 'lease'],
+    ['engine/repairs/keyed.ts', '{ ...lease, run: NO_RUN }', 'lease'],
   ),
 ];

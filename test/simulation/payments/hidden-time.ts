@@ -1,7 +1,7 @@
 // The one fault of clocks that no leader can notice (docs/protocol.md §15.3): around a change of leader, a clock is
 // set back by less than the time since the last entry. It then shows a plausible time, and the gap looks shorter.
 
-import type { AppliedEntry } from '../../../src/engine/machine/index.ts';
+import type { AppliedEntry } from '../../../src/engine/commands/index.ts';
 import { CLOCK_AGREEMENT_MS, SMALL_STEP_BACK_MS } from '../../../src/raft/index.ts';
 import type { ScenarioWorld } from '../scenario.ts';
 import { EPOCH_MS } from '../sim-clock.ts';

@@ -1,6 +1,7 @@
 // Asks the provider about each call whose transaction is stuck and names its key, and records the answer.
 
-import { type Actor, repairTransaction } from '../../../src/engine/machine/index.ts';
+import { repairTransaction } from '../../../src/engine/admin/index.ts';
+import type { Actor } from '../../../src/engine/commands/index.ts';
 import { keyTextOf, lastAttempt } from '../../../src/engine/transaction/index.ts';
 import type { Prng } from '../prng.ts';
 import type { ScenarioWorld } from '../scenario.ts';

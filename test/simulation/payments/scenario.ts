@@ -1,7 +1,7 @@
 // Sagas, messages and typed workflows whose steps have idempotency keys (engine/patterns/keyed-steps.ts). The oracle
 // checks their ledger. When the faults are over, each must end, or be stuck and name the key for the operator.
 
-import type { AppliedEntry } from '../../../src/engine/machine/index.ts';
+import type { AppliedEntry } from '../../../src/engine/commands/index.ts';
 import type { BranchCall } from '../../../src/engine/targets/index.ts';
 import { DurableWatch } from '../durable/watch.ts';
 import { drawReplicaOptions, type ReplicaOptions } from '../options.ts';

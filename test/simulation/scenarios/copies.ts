@@ -2,11 +2,8 @@
 // usual faults. No node can know whether the copies are the latest, so nothing may happen before an
 // operator says so. They are the latest here, so all other promises hold too.
 
-import {
-  type AppliedEntry,
-  CLUSTER_ACTOR,
-  releaseMoved,
-} from '../../../src/engine/machine/index.ts';
+import { releaseMoved } from '../../../src/engine/admin/index.ts';
+import { type AppliedEntry, CLUSTER_ACTOR } from '../../../src/engine/commands/index.ts';
 import { originOf } from '../../../src/engine/state/index.ts';
 import type { BranchCall } from '../../../src/engine/targets/index.ts';
 import { drawReplicaOptions, type ReplicaOptions } from '../options.ts';

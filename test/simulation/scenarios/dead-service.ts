@@ -1,8 +1,8 @@
 // A service is dead while a client keeps sending it sagas. It comes back only when an alert has named it and its backlog
 // has been capped. Then every alert must end.
 
+import { ALERTS, type Alert } from '../../../src/engine/admin/index.ts';
 import type { AlertSender } from '../../../src/engine/alerts/index.ts';
-import { ALERTS, type Alert } from '../../../src/engine/machine/index.ts';
 import { targetNameOf } from '../../../src/engine/transaction/index.ts';
 import { encodeMovement } from '../bank.ts';
 import { inputOf } from '../plans.ts';

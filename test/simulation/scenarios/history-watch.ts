@@ -1,9 +1,9 @@
 // Checks that finished transactions can be read and listed at any time, that none stays live, and
 // that merges keep the number of files within its bound.
 
+import { migrationCursorOf } from '../../../src/engine/admin/index.ts';
+import { expiresMs } from '../../../src/engine/execution/transaction-table.ts';
 import type { HistoryConfig } from '../../../src/engine/history/index.ts';
-import { migrationCursorOf } from '../../../src/engine/machine/index.ts';
-import { expiresMs } from '../../../src/engine/machine/transaction-table.ts';
 import { searchTransactions } from '../../../src/engine/queries/index.ts';
 import {
   historyKey,

@@ -1,15 +1,12 @@
 // An operator pauses and resumes services and paths. A node that has applied a pause writes no request there.
 
 import {
-  allRulesOf,
-  CLUSTER_ACTOR,
   changeTarget,
   changeTargetPath,
-  pauseOf,
-  TARGETS,
   type TargetChange,
-  targetAsOf,
-} from '../../../src/engine/machine/index.ts';
+} from '../../../src/engine/admin/index.ts';
+import { CLUSTER_ACTOR } from '../../../src/engine/commands/index.ts';
+import { allRulesOf, pauseOf, TARGETS, targetAsOf } from '../../../src/engine/execution/index.ts';
 import type { BranchCall } from '../../../src/engine/targets/index.ts';
 import { calledPathOf, targetNameOf } from '../../../src/engine/transaction/index.ts';
 import type { Prng } from '../prng.ts';

@@ -1,6 +1,6 @@
 // Two processes compete for the lease of one workflow, and now and then one of them stalls (workflow-lease.ts L1 and workflow-lease.ts L2).
 
-import type { AppliedEntry } from '../../../src/engine/machine/index.ts';
+import type { AppliedEntry } from '../../../src/engine/commands/index.ts';
 import type { WorkflowLease } from '../../../src/engine/transaction/index.ts';
 import { inputOf } from '../plans.ts';
 import type { Prng } from '../prng.ts';

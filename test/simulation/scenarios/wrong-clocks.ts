@@ -4,7 +4,7 @@
 // It stays within what cluster-time.ts and time-jumps.ts promise: wrong clocks are corrected before the probation of an
 // outage is over, and stay right until a leader has seen that.
 
-import type { AppliedEntry } from '../../../src/engine/machine/index.ts';
+import type { AppliedEntry } from '../../../src/engine/commands/index.ts';
 import type { BranchCall } from '../../../src/engine/targets/index.ts';
 import { DAY_MS } from '../client.ts';
 import type { Prng } from '../prng.ts';

@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { DtmClient } from '../../../src/client/index.ts';
 import { deadUrl, refusal, SUCCESS, startServer, stopServers } from './lib/fake-dtm.ts';
-import { ONE_ROUND, PATIENT } from './lib/patience.ts';
+import { ONE_ROUND, PATIENT } from './lib/timeouts.ts';
 
 afterEach(stopServers);
 

@@ -8,7 +8,7 @@ import { DtmClient, UsageError } from '../../../src/client/index.ts';
 import { freePort } from '../../helpers/free-ports.ts';
 import { startGrpcService } from '../../helpers/grpc-service.ts';
 import { EMPTY_REPLY, FakeGrpcDtm, type GrpcReply } from './lib/fake-grpc-dtm.ts';
-import { ONE_ROUND, PATIENT } from './lib/patience.ts';
+import { ONE_ROUND, PATIENT } from './lib/timeouts.ts';
 
 const closers: (() => void)[] = [];
 afterEach(() => {

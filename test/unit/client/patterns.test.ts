@@ -3,7 +3,7 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { branchFromQuery, DtmClient, FailureError } from '../../../src/client/index.ts';
 import { type FakeServer, refusal, SUCCESS, startServer, stopServers } from './lib/fake-dtm.ts';
-import { ONE_ROUND } from './lib/patience.ts';
+import { ONE_ROUND } from './lib/timeouts.ts';
 
 let dtm: FakeServer;
 let service: FakeServer;

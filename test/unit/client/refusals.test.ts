@@ -11,7 +11,7 @@ import {
   startServer,
   stopServers,
 } from './lib/fake-dtm.ts';
-import { PATIENT } from './lib/patience.ts';
+import { PATIENT } from './lib/timeouts.ts';
 
 afterEach(stopServers);
 

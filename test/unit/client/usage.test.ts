@@ -7,7 +7,7 @@ import { Agent, getGlobalDispatcher, setGlobalDispatcher } from 'undici';
 import { afterEach, describe, expect, it } from 'vitest';
 import { DtmClient, RefusedError, UsageError } from '../../../src/client/index.ts';
 import { deadUrl, startServer, stopServers } from './lib/fake-dtm.ts';
-import { ONE_ROUND } from './lib/patience.ts';
+import { ONE_ROUND } from './lib/timeouts.ts';
 
 afterEach(stopServers);
 

@@ -10,7 +10,7 @@ import { DtmClient, FailureError, type WorkflowRun } from '../../../src/client/i
 import { type GrpcTestService, startGrpcService } from '../../helpers/grpc-service.ts';
 import { type FakeServer, SUCCESS, startServer, stopServers } from './lib/fake-dtm.ts';
 import { EMPTY_REPLY, FakeGrpcDtm } from './lib/fake-grpc-dtm.ts';
-import { PATIENT } from './lib/patience.ts';
+import { PATIENT } from './lib/timeouts.ts';
 
 interface RecordedStep {
   readonly branchId: string;

@@ -5,7 +5,7 @@ import { lookup as systemLookup } from 'node:dns';
 import type { LookupFunction } from 'node:net';
 import type { InjectOptions } from 'fastify';
 import { systemClock } from '../../../src/base/system.ts';
-import type { OperationRequest } from '../../../src/engine/machine/index.ts';
+import type { OperationRequest } from '../../../src/engine/commands/index.ts';
 import type {
   Coordinator,
   ListFilter,

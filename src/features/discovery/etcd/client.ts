@@ -5,7 +5,7 @@
 import type { OwnRegistry } from '../../../server/config/index.ts';
 import { type Fields, INSTANCES_MAX, RegistryError, textOf } from '../registry.ts';
 import { SIGN_IN_TIMEOUT_MS, Transport, type TransportParts } from '../transport.ts';
-import { type Entry, entriesOf, hasCode, readAnswer } from './answers.ts';
+import { type Entry, entriesOf, hasCode, readAnswer } from './responses.ts';
 
 export type ClientParts = TransportParts & Pick<OwnRegistry, 'account'>;
 

@@ -9,7 +9,7 @@ import { itemsOf } from '../../../base/parse.ts';
 import type { Framework } from '../../../engine/transaction/index.ts';
 import type { Instance } from '../../../server/participants/discovery/directory.ts';
 import { distinct, fieldsOf, grpcAddressIn, instanceAt, USUAL_WEIGHT } from '../registry.ts';
-import { type Entry, fieldsIn } from './answers.ts';
+import { type Entry, fieldsIn } from './responses.ts';
 
 interface Layout {
   /** The keys of all instances begin with it. */

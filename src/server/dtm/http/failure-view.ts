@@ -31,7 +31,7 @@ export function failureView(stored: Stored): FailureView {
   };
 }
 
-/** `data`: the report of a failed child (engine/machine/durable/child-reports.ts). */
+/** `data`: the report of a failed child (engine/execution/durable/child-reports.ts). */
 export function withFailureView(data: string): string {
   const report = JSON.parse(data) as Stored;
   return JSON.stringify({ ...report, failure: failureView(report) });

@@ -15,8 +15,8 @@
 import type { Coordinator } from '../../../engine/operations/index.ts';
 import { type JsonLimits, topLevelMembers } from '../../../engine/transaction/index.ts';
 import { type Authorizer, newGidFor, ruleOf } from '../../access/index.ts';
-import type { Answer } from '../../http/answer.ts';
 import { jsonText, jsonTextWithoutReservedWords } from '../../http/json-text.ts';
+import type { Answer } from '../../http/response.ts';
 import type { ApiRequest, Route } from '../../http/route.ts';
 import { CrowdedError } from '../../listener/admission.ts';
 import { InvalidRequestError } from '../../listener/errors.ts';

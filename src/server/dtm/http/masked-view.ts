@@ -1,7 +1,7 @@
 // The view of a transaction on dtm's routes for actors who may not read payloads. The visible keys
 // are an allowlist, so a new key is hidden by default.
 
-import { type Actor, may } from '../../../engine/machine/index.ts';
+import { type Actor, may } from '../../../engine/commands/index.ts';
 import { shownUrl } from '../../../engine/transaction/index.ts';
 import { jsonText } from '../../http/json-text.ts';
 import { LongValue, type View } from '../../http/long-json.ts';

@@ -2,13 +2,13 @@
 //
 // Source: docs/protocol.md §1.4.
 
-import { type Actor, may } from '../../../engine/machine/index.ts';
+import { type Actor, may } from '../../../engine/commands/index.ts';
 import type { ListFilter } from '../../../engine/operations/index.ts';
 import type { TransactionStatus } from '../../../engine/transaction/index.ts';
 import type { Authorizer } from '../../access/index.ts';
-import { type Answer, replyAnswer, textAnswer, valueAnswer } from '../../http/answer.ts';
 import { FewAtATime } from '../../http/pacing.ts';
 import type { Parameters } from '../../http/request-body.ts';
+import { type Answer, replyAnswer, textAnswer, valueAnswer } from '../../http/response.ts';
 import { type ApiRequest, type Route, route } from '../../http/route.ts';
 import { InvalidRequestError } from '../../listener/errors.ts';
 import { readReply } from '../../listener/reply.ts';

@@ -3,14 +3,14 @@
 //
 // Source: docs/protocol.md §1.4, §1.5, §6.
 
-import type { Actor } from '../../../engine/machine/index.ts';
+import type { Actor } from '../../../engine/commands/index.ts';
 import { positionAfterTopic, type Topic, type TopicPage } from '../../../engine/state/index.ts';
 import { shownUrl } from '../../../engine/transaction/index.ts';
-import { type Answer, replyAnswer, textAnswer, valueAnswer } from '../../http/answer.ts';
 import { jsonText } from '../../http/json-text.ts';
 import { LongValue, PartedText, type View, viewText } from '../../http/long-json.ts';
 import { requestSlice } from '../../http/pacing.ts';
 import type { Parameters } from '../../http/request-body.ts';
+import { type Answer, replyAnswer, textAnswer, valueAnswer } from '../../http/response.ts';
 import { type ApiRequest, type Route, route } from '../../http/route.ts';
 import type { TopicRequests } from '../index.ts';
 import { seesPayloads } from './masked-view.ts';

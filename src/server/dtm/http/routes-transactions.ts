@@ -10,7 +10,7 @@ import {
   textAnswer,
   unreadableAnswer,
   valueAnswer,
-} from '../../http/answer.ts';
+} from '../../http/response.ts';
 import {
   type ApiRequest,
   type Route,

@@ -2,8 +2,8 @@
 
 import { randomUUID } from 'node:crypto';
 import type { Checkpoint, Transaction } from '../../../engine/transaction/index.ts';
-import { type Answer, replyAnswer, valueAnswer } from '../../http/answer.ts';
 import { caseOfWorkflow } from '../../http/cases.ts';
+import { type Answer, replyAnswer, valueAnswer } from '../../http/response.ts';
 import { type ApiRequest, type Route, route, waitingRoute } from '../../http/route.ts';
 import type { Reply } from '../../listener/reply.ts';
 import { parseJson } from '../json-body.ts';

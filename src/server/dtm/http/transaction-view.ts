@@ -6,7 +6,7 @@
 // it is not empty, never null: C# clients fail on null (docs/protocol.md §1.5, §11.26–28, §11.40).
 // So what is too long for a response can be left out.
 
-import { describeTransaction, lastError, rowError } from '../../../engine/machine/index.ts';
+import { describeTransaction, lastError, rowError } from '../../../engine/descriptions/index.ts';
 import {
   lastAttempt,
   payloadBytes,

@@ -1,7 +1,7 @@
 // A durable workflow as its client reads it (docs/workflow-protocol.md). Times are relative to its last
 // change, so that the client needs no synchronised clock.
 
-import { describeTransaction, lastError } from '../../../engine/machine/index.ts';
+import { describeTransaction, lastError } from '../../../engine/descriptions/index.ts';
 import {
   callbackOf,
   calledInsteadOf,

@@ -1,6 +1,6 @@
 // What is in progress on a node, so that time does not leap over it.
 
-import type { AppliedEntry } from '../../../engine/machine/index.ts';
+import type { AppliedEntry } from '../../../engine/commands/index.ts';
 import type { LocalReplica } from '../../../engine/replica/index.ts';
 import type { EndedCall, TransactionObserver } from '../../../engine/scheduler/index.ts';
 import type { BranchCall } from '../../../engine/targets/index.ts';

@@ -16,12 +16,12 @@ import type {
   TargetStatus,
 } from '../../../engine/targets/index.ts';
 import { targetNameOf, transportOf, truncateText } from '../../../engine/transaction/index.ts';
-import type { Done } from '../answering.ts';
 import { unknownOutcome } from '../call-error.ts';
 import type { ParticipantsConfig } from '../config.ts';
 import type { Grant, GrantedCall } from '../grant.ts';
 import { GrpcUrlCache } from '../grpc/request.ts';
 import { CallUrlCache } from '../http/call-url.ts';
+import type { Done } from '../report-once.ts';
 import type { Credential } from './credential.ts';
 import type { CredentialStore } from './store.ts';
 

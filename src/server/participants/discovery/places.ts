@@ -13,7 +13,7 @@ import type { Directory, Instance } from './directory.ts';
 import type { Place } from './endpoint.ts';
 
 export interface NamePorts {
-  /** The same for all callers (names.ts). */
+  /** The same for all callers (name-lookups.ts). */
   readonly lookup: LookupFunction;
   readonly directories?: readonly Directory[];
   /** Undefined: it is dialled directly. */

@@ -14,12 +14,12 @@ import {
   NOT_SENT,
 } from '../../../engine/targets/index.ts';
 import type { Headers } from '../../http2/index.ts';
-import type { Done } from '../answering.ts';
 import { brokenOff, noAnswerWithin, requestName, unknownOutcome } from '../call-error.ts';
 import type { Deadline, Deadlines } from '../deadlines.ts';
 import type { Endpoint, Verdict } from '../discovery/endpoint.ts';
 import type { AnswerKind } from '../http/form.ts';
 import { EXTENSION_MS, EXTENSIONS_MAX } from '../http/tls-threads.ts';
+import type { Done } from '../report-once.ts';
 import type { QueuedCall, Target } from '../target.ts';
 import type { NotSent, Reach } from '../target-table.ts';
 import type { ChannelCall, GrpcChannel } from './channel.ts';

@@ -15,13 +15,13 @@ import type {
 } from '../../../engine/targets/index.ts';
 import { targetNameOf } from '../../../engine/transaction/index.ts';
 import type { Credentials, WriteGate } from '../../threads/index.ts';
-import { Answering, type Done } from '../answering.ts';
 import { unknownOutcome } from '../call-error.ts';
 import type { ParticipantsConfig } from '../config.ts';
 import { Deadlines } from '../deadlines.ts';
 import type { EndpointPorts } from '../discovery/endpoints.ts';
 import type { ClientIdentity, GrantedCall, Sign } from '../grant.ts';
 import { ThreadConnections } from '../http/thread-connections.ts';
+import { Answering, type Done } from '../report-once.ts';
 import { QUEUE_FULL, TargetTable } from '../target-table.ts';
 import { GrpcCall, type GrpcCallOwner } from './call.ts';
 import { GrpcChannel } from './channel.ts';

@@ -35,13 +35,13 @@ import type { Endpoints } from '../discovery/endpoints.ts';
 import type { Grant, GrantedCall, Sign } from '../grant.ts';
 import type { Connections, QueuedCall, Target } from '../target.ts';
 import { type NotSent, QUEUE_FULL, type Reach } from '../target-table.ts';
-import type { AnswerDecoder } from './answer-coding.ts';
-import { type AnswerMemory, AnswerText, type Said } from './answer-text.ts';
 import { virtualHostIn, withHeaders, withSignature } from './call-headers.ts';
 import { LISTED_PROTOCOL } from './call-url.ts';
 import { type HttpBody, type HttpForm, type HttpRequest, readByRule } from './form.ts';
 import { isAnswerToCall, type Redirection } from './gateway-pages.ts';
 import type { RequestController, ResponseHandler } from './plain-connection.ts';
+import type { AnswerDecoder } from './response-coding.ts';
+import { type AnswerMemory, AnswerText, type Said } from './response-text.ts';
 
 /** One connection per call in flight, so a request never waits behind another. */
 export interface HttpConnections extends Connections {

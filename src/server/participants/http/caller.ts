@@ -12,7 +12,6 @@ import type {
   TargetStatus,
 } from '../../../engine/targets/index.ts';
 import type { IoThreads, WriteGate } from '../../threads/index.ts';
-import { Answering, type Done } from '../answering.ts';
 import { unknownOutcome } from '../call-error.ts';
 import type { ParticipantsConfig } from '../config.ts';
 import { Deadlines } from '../deadlines.ts';
@@ -20,9 +19,8 @@ import type { EndpointPorts } from '../discovery/endpoints.ts';
 import { FairTurns } from '../fair-turns.ts';
 import type { ClientIdentity, Grant, GrantedCall, Sign } from '../grant.ts';
 import { markedForRedirect } from '../own-calls.ts';
+import { Answering, type Done } from '../report-once.ts';
 import { QUEUE_FULL, TargetTable } from '../target-table.ts';
-import { AnswerDecoder } from './answer-coding.ts';
-import { AnswerMemory } from './answer-text.ts';
 import {
   HttpCall,
   type HttpCallOwner,
@@ -41,6 +39,8 @@ import { authorizationOf, type CallUrl, CallUrlCache, DAPR_APP_KEY } from './cal
 import { ConnectionBudget } from './connection-budget.ts';
 import { branchForm, type HttpForm } from './form.ts';
 import { PlainHttpPool } from './plain-pool.ts';
+import { AnswerDecoder } from './response-coding.ts';
+import { AnswerMemory } from './response-text.ts';
 import { ReusePolicy } from './reuse-policy.ts';
 import { HttpSpread } from './spread.ts';
 import { ThreadConnections } from './thread-connections.ts';

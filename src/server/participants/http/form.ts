@@ -12,9 +12,9 @@ import {
   statusByRule,
   verdictByField,
 } from '../../../engine/transaction/index.ts';
-import type { Said } from './answer-text.ts';
 import { branchQuery, type CallUrl } from './call-url.ts';
 import { isHtmlPage, wordInError } from './gateway-pages.ts';
+import type { Said } from './response-text.ts';
 
 export interface HttpRequest {
   readonly path: string;

@@ -4,11 +4,11 @@
 import { isObject, jsonOrUndefined } from '../../../base/parse.ts';
 import type { Random } from '../../../base/ports.ts';
 import type { BranchCall, ParticipantCaller, TargetStatus } from '../../../engine/targets/index.ts';
-import type { Done } from '../answering.ts';
-import type { Said } from './answer-text.ts';
+import type { Done } from '../report-once.ts';
 import type { HttpCaller } from './caller.ts';
 import { type AnswerKind, type HttpForm, readHttpAnswer } from './form.ts';
 import { jsonRpcParams } from './json-rpc-params.ts';
+import type { Said } from './response-text.ts';
 
 // Like those of dtm: 22 digits and letters that are not easily confused.
 const ID_ALPHABET = '23456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz';

@@ -3,13 +3,9 @@
 // While the cluster has an archive, a transaction is deleted only after a complete file has it. A backup is
 // deleted only when enough newer ones exist.
 
+import { changeSettings, hasArchive } from '../../../../src/engine/admin/index.ts';
 import { Recovery } from '../../../../src/engine/backup/index.ts';
-import {
-  type AppliedEntry,
-  CLUSTER_ACTOR,
-  changeSettings,
-  hasArchive,
-} from '../../../../src/engine/machine/index.ts';
+import { type AppliedEntry, CLUSTER_ACTOR } from '../../../../src/engine/commands/index.ts';
 import type { EngineFeature } from '../../../../src/engine/replica/index.ts';
 import {
   type Destination,

@@ -1,7 +1,7 @@
 // The operator who repairs transactions (repairer.ts) also starts and stops jobs, with the same random stream.
 
-import type { AdminInput } from '../../../../src/engine/machine/admin/command.ts';
-import type { AppliedEntry } from '../../../../src/engine/machine/index.ts';
+import type { AdminInput } from '../../../../src/engine/admin/command.ts';
+import type { AppliedEntry } from '../../../../src/engine/commands/index.ts';
 import type { EngineFeature } from '../../../../src/engine/replica/index.ts';
 import {
   ENDED_JOBS,

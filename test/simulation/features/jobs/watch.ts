@@ -1,7 +1,7 @@
 // Checks jobs by the changes of transactions, and not by their own cursors: each transaction is touched once, none
 // that came later, and none is forgotten.
 
-import type { AppliedEntry } from '../../../../src/engine/machine/index.ts';
+import type { AppliedEntry } from '../../../../src/engine/commands/index.ts';
 import type { TransactionState } from '../../../../src/engine/transaction/index.ts';
 import type { Job } from '../../../../src/features/jobs/commands.ts';
 import { InvariantViolated } from '../../violation.ts';

@@ -2,7 +2,7 @@
 //
 // It judges by the changes of transactions, and not by the outbox: each committed change of status arrives, and nothing else does.
 
-import { type AppliedEntry, CLUSTER_ACTOR } from '../../../../src/engine/machine/index.ts';
+import { type AppliedEntry, CLUSTER_ACTOR } from '../../../../src/engine/commands/index.ts';
 import type { EngineFeature } from '../../../../src/engine/replica/index.ts';
 import {
   addWebhook,

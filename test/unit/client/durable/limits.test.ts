@@ -1,4 +1,4 @@
-// An operator's limits and pauses, for the steps that programs run (engine/machine/permits).
+// An operator's limits and pauses, for the steps that programs run (engine/execution/permits).
 // test/integration/workflow-limits.test.ts has real processes and failovers.
 
 import { describe, expect, it } from 'vitest';

@@ -1,12 +1,9 @@
 // What an operator does and sees in a world (world.ts), whose cluster has no admin API.
 
 import assert from 'node:assert/strict';
-import {
-  CLUSTER_ACTOR,
-  type Obstacle,
-  obstacleOf,
-  type TargetChange,
-} from '../../../../src/engine/machine/index.ts';
+import type { TargetChange } from '../../../../src/engine/admin/index.ts';
+import { CLUSTER_ACTOR } from '../../../../src/engine/commands/index.ts';
+import { type Obstacle, obstacleOf } from '../../../../src/engine/descriptions/index.ts';
 import { type Coordinator, LocalCoordinator } from '../../../../src/engine/operations/index.ts';
 import type { Transaction } from '../../../../src/engine/transaction/index.ts';
 import { MemoryCluster } from '../../../../src/testing/cluster.ts';

@@ -1,15 +1,14 @@
 // Alerts on a leader with a manual clock: one for each target and kind of error, whatever becomes of leaders.
 
 import { describe, expect, it } from 'vitest';
-import type { AlertOutcome } from '../../../../src/engine/alerts/index.ts';
 import {
   ALERTS,
   type Alert,
-  CLUSTER_ACTOR,
-  type OperationRequest,
   recordAlerts,
   targetHistory,
-} from '../../../../src/engine/machine/index.ts';
+} from '../../../../src/engine/admin/index.ts';
+import type { AlertOutcome } from '../../../../src/engine/alerts/index.ts';
+import { CLUSTER_ACTOR, type OperationRequest } from '../../../../src/engine/commands/index.ts';
 import type { TransactionInput } from '../../../../src/engine/transaction/index.ts';
 import { ALERT } from '../../../helpers/alert.ts';
 import { NODE_DEFAULTS, SchedulerNode, saga } from '../../../helpers/scheduler-node.ts';

@@ -1,15 +1,14 @@
 // A whole replica on a restored directory, with a clock that the test moves.
 
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { AUDIT_LOG, repairTransaction } from '../../../../src/engine/admin/index.ts';
 import { bootstrapCluster, Recovery } from '../../../../src/engine/backup/index.ts';
 import {
-  AUDIT_LOG,
   CLUSTER_ACTOR,
   INTEGRITY_VERSION,
   type OperationRequest,
   type RepairRequest,
-  repairTransaction,
-} from '../../../../src/engine/machine/index.ts';
+} from '../../../../src/engine/commands/index.ts';
 import type { LocalReplica } from '../../../../src/engine/replica/index.ts';
 import { ManualClock } from '../../../helpers/manual-clock.ts';
 import {

@@ -1,14 +1,11 @@
 // A machine on a plain map, driven through the codec.
 
-import {
-  type AppliedEntry,
-  type Command,
-  decodeCommand,
-  encodeCommand,
-  Machine,
-  type MachineOptions,
-  type OperationRequest,
-} from '../../../../src/engine/machine/index.ts';
+import type {
+  AppliedEntry,
+  Command,
+  OperationRequest,
+} from '../../../../src/engine/commands/index.ts';
+import { Machine, type MachineOptions } from '../../../../src/engine/machine/index.ts';
 import { type Key, type MutableState, readingOf } from '../../../../src/engine/state/index.ts';
 import type {
   BranchResult,
@@ -19,6 +16,7 @@ import type {
   TransactionInput,
   TransactionStatus,
 } from '../../../../src/engine/transaction/index.ts';
+import { decodeCommand, encodeCommand } from '../../../../src/engine/wire/index.ts';
 import { moveIndexKeys } from '../../../helpers/index-keys.ts';
 
 export const DAY_MS = 86_400_000;

@@ -1,6 +1,6 @@
 // A machine that can be given the commands of the history.
 
-import { CLUSTER_ACTOR } from '../../../../src/engine/machine/index.ts';
+import { CLUSTER_ACTOR } from '../../../../src/engine/commands/index.ts';
 import {
   expiryRange,
   gidOfExpiryKey,

@@ -6,8 +6,7 @@ import type {
   Command,
   OperationId,
   OperationRequest,
-} from '../../../../src/engine/machine/index.ts';
-import { decodeCommand } from '../../../../src/engine/machine/index.ts';
+} from '../../../../src/engine/commands/index.ts';
 import {
   decodeForward,
   decodeForwardReply,
@@ -22,6 +21,7 @@ import type {
   OperationOutcome,
 } from '../../../../src/engine/operations/types.ts';
 import type { TransactionInput } from '../../../../src/engine/transaction/index.ts';
+import { decodeCommand } from '../../../../src/engine/wire/index.ts';
 import type { ProposeResult } from '../../../../src/raft/index.ts';
 import { ManualClock } from '../../../helpers/manual-clock.ts';
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { AppliedEntry, Command } from '../../../../src/engine/machine/index.ts';
+import type { AppliedEntry, Command } from '../../../../src/engine/commands/index.ts';
 import { RemoteWaits } from '../../../../src/engine/operations/index.ts';
 import type { Transaction, TransactionStatus } from '../../../../src/engine/transaction/index.ts';
 

@@ -1,7 +1,7 @@
 // Who waits for a transaction on a node that has not executed its commands.
 
 import { expect, it } from 'vitest';
-import type { AppliedEntry } from '../../../../src/engine/machine/index.ts';
+import type { AppliedEntry } from '../../../../src/engine/commands/index.ts';
 import { Waits } from '../../../../src/engine/operations/waits.ts';
 import type { Transaction } from '../../../../src/engine/transaction/index.ts';
 import { ManualClock } from '../../../helpers/manual-clock.ts';

@@ -1,7 +1,7 @@
 // A leader in miniature: drives one saga with the real `next` and the real machine through random
 // answers, delays, lost and late commits and takeovers, and checks at every call what must hold.
 
-import type { Command } from '../../../../src/engine/machine/index.ts';
+import type { Command } from '../../../../src/engine/commands/index.ts';
 import {
   createPatterns,
   type Knowledge,

@@ -1,13 +1,10 @@
 // A step's result in a later payload (engine/patterns/saga-results.ts).
 
 import { expect, it } from 'vitest';
-import {
-  decodeCommand,
-  encodeCommand,
-  validateInput,
-} from '../../../../src/engine/machine/index.ts';
+import { validateInput } from '../../../../src/engine/execution/index.ts';
 import type { BranchCall } from '../../../../src/engine/targets/index.ts';
 import type { StepOptions, TransactionInput } from '../../../../src/engine/transaction/index.ts';
+import { decodeCommand, encodeCommand } from '../../../../src/engine/wire/index.ts';
 import { NODE_DEFAULTS, type Plan, saga } from '../../../helpers/scheduler-node.ts';
 import { OperatedNode } from '../repairs/operated-node.ts';
 

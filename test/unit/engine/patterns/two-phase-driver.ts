@@ -2,7 +2,7 @@
 // XA transaction with the real `next` and the real machine through random answers, repeats, lost and
 // late commits and takeovers, and checks at every call what must hold.
 
-import type { Command, OperationRequest } from '../../../../src/engine/machine/index.ts';
+import type { Command, OperationRequest } from '../../../../src/engine/commands/index.ts';
 import {
   createPatterns,
   type Knowledge,

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { errorKindOf, obstacleOf } from '../../../../src/engine/machine/index.ts';
+import { errorKindOf, obstacleOf } from '../../../../src/engine/descriptions/index.ts';
 import { rowOrderOf } from '../../../../src/engine/patterns/index.ts';
 import { explain, type Hold } from '../../../../src/engine/queries/explanation.ts';
 import type { Registration, TransactionInput } from '../../../../src/engine/transaction/index.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { TransactionFilter } from '../../../../src/engine/machine/index.ts';
+import type { TransactionFilter } from '../../../../src/engine/descriptions/index.ts';
 import { Flow } from '../../../../src/engine/queries/flow.ts';
 import {
   countTransactions,

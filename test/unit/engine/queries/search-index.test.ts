@@ -3,12 +3,9 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { takeCensus } from '../../../../src/engine/backup/census.ts';
 import { bootstrapCluster, Recovery } from '../../../../src/engine/backup/index.ts';
+import { CLUSTER_ACTOR } from '../../../../src/engine/commands/index.ts';
+import { matches, type TransactionFilter } from '../../../../src/engine/descriptions/index.ts';
 import { byKey, indexPairsOf, type Pair } from '../../../../src/engine/history/index.ts';
-import {
-  CLUSTER_ACTOR,
-  matches,
-  type TransactionFilter,
-} from '../../../../src/engine/machine/index.ts';
 import { searchTransactions } from '../../../../src/engine/queries/index.ts';
 import { findRemains } from '../../../../src/engine/queries/remains.ts';
 import { getUnexpired } from '../../../../src/engine/state/history.ts';

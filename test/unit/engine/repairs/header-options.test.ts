@@ -1,7 +1,7 @@
 // The timeouts of single steps, and the limit of retries that parks.
 
 import { expect, it } from 'vitest';
-import { validateInput } from '../../../../src/engine/machine/index.ts';
+import { validateInput } from '../../../../src/engine/execution/index.ts';
 import { isNotFinishedButIdle } from '../../../../src/engine/operations/wait-rule.ts';
 import { saga } from '../../../helpers/scheduler-node.ts';
 import { failingAt } from './operated-node.ts';

@@ -1,11 +1,8 @@
 // An operator resolves or corrects the keyed rows of sagas and messages.
 
 import { describe, expect, it } from 'vitest';
-import {
-  planRepair,
-  type RepairRequest,
-  repairReport,
-} from '../../../../src/engine/machine/index.ts';
+import type { RepairRequest } from '../../../../src/engine/commands/index.ts';
+import { planRepair, repairReport } from '../../../../src/engine/repairs/index.ts';
 import type { WorkflowEvent } from '../../../../src/engine/transaction/index.ts';
 import { bareInput, DAY_MS, DEFAULTS } from '../machine/fixtures.ts';
 import { KEYED, keyedInput, keyedStep } from '../machine/keyed-fixtures.ts';

@@ -1,12 +1,11 @@
 // A leader without a cluster, to which an operator gives admin commands.
 
-import {
-  type Actor,
-  type AdminCommand,
-  type OperationRequest,
-  type RepairRequest,
-  repairTransaction,
-} from '../../../../src/engine/machine/index.ts';
+import { type AdminCommand, repairTransaction } from '../../../../src/engine/admin/index.ts';
+import type {
+  Actor,
+  OperationRequest,
+  RepairRequest,
+} from '../../../../src/engine/commands/index.ts';
 import { type NodeOptions, SchedulerNode } from '../../../helpers/scheduler-node.ts';
 
 export class OperatedNode extends SchedulerNode {

@@ -1,6 +1,7 @@
 // An operator at a bare state machine, where nothing is called unless the test records it.
 
-import type { AdminCommand, Occasion } from '../../../../src/engine/machine/index.ts';
+import type { AdminCommand } from '../../../../src/engine/admin/index.ts';
+import type { Occasion } from '../../../../src/engine/commands/index.ts';
 import type { Replica } from '../machine/fixtures.ts';
 
 /** The last step has no compensation. */

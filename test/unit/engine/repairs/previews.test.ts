@@ -1,12 +1,9 @@
 // A repair does what its operator was shown, or nothing.
 
 import { describe, expect, it } from 'vitest';
-import {
-  planRepair,
-  type RepairRequest,
-  repairReport,
-  repairTransaction,
-} from '../../../../src/engine/machine/index.ts';
+import { repairTransaction } from '../../../../src/engine/admin/index.ts';
+import type { RepairRequest } from '../../../../src/engine/commands/index.ts';
+import { planRepair, repairReport } from '../../../../src/engine/repairs/index.ts';
 import { bytes, Replica, result, sagaInput } from '../machine/fixtures.ts';
 import { occasionOf, propose, STEPS } from './operated-replica.ts';
 

@@ -2,8 +2,8 @@
 
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { decodeCommand, encodeCommand } from '../../../../src/engine/machine/index.ts';
 import { encodeOrigin, ORIGIN_KEY } from '../../../../src/engine/state/index.ts';
+import { decodeCommand, encodeCommand } from '../../../../src/engine/wire/index.ts';
 import { NODE_DEFAULTS as defaults, saga } from '../../../helpers/scheduler-node.ts';
 import { failingAt, OperatedNode } from './operated-node.ts';
 

@@ -1,8 +1,9 @@
 // A quorum of the data directories is rolled back, so commits are really lost.
 
 import { describe, expect, it } from 'vitest';
+import { releaseMoved } from '../../../../src/engine/admin/index.ts';
 import { Recovery } from '../../../../src/engine/backup/index.ts';
-import { CLUSTER_ACTOR, releaseMoved } from '../../../../src/engine/machine/index.ts';
+import { CLUSTER_ACTOR } from '../../../../src/engine/commands/index.ts';
 import {
   areQuorum,
   Copies,

@@ -2,13 +2,12 @@
 
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import {
-  type AppliedEntry,
-  type Command,
-  Machine,
-  type MachineOptions,
-  type OperationRequest,
-} from '../../../../src/engine/machine/index.ts';
+import type {
+  AppliedEntry,
+  Command,
+  OperationRequest,
+} from '../../../../src/engine/commands/index.ts';
+import { Machine, type MachineOptions } from '../../../../src/engine/machine/index.ts';
 import { LeaderExecution } from '../../../../src/engine/replica/leader-execution.ts';
 import { ReplicatedMachine } from '../../../../src/engine/replica/replicated-machine.ts';
 import type { Store } from '../../../../src/engine/store/index.ts';

@@ -1,7 +1,7 @@
 // The watermark passes no record whose retention only seems to be over, because the time has jumped.
 
 import { expect, it } from 'vitest';
-import { recordTimeJump } from '../../../../src/engine/machine/time-jumps.ts';
+import { recordTimeJump } from '../../../../src/engine/execution/time-jumps.ts';
 import { firstExpiredMs, historyHorizonMs } from '../../../../src/engine/replica/index.ts';
 import { encodeHistoryRecord, historyKey } from '../../../../src/engine/state/index.ts';
 import type { Transaction } from '../../../../src/engine/transaction/index.ts';

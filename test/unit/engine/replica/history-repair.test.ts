@@ -2,8 +2,8 @@
 // (history.ts HF5, repair.ts HP1, repair.ts HP2, history-peers.ts HS1, history-peers.ts HS2).
 
 import { describe, expect, it } from 'vitest';
+import { recordTimeJump } from '../../../../src/engine/execution/time-jumps.ts';
 import type { Pair } from '../../../../src/engine/history/index.ts';
-import { recordTimeJump } from '../../../../src/engine/machine/time-jumps.ts';
 import type { Questions } from '../../../../src/engine/operations/index.ts';
 import { HistoryPeers } from '../../../../src/engine/replica/history-peers.ts';
 import { firstExpiredMs, historyHorizonMs } from '../../../../src/engine/replica/index.ts';

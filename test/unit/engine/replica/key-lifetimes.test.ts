@@ -1,7 +1,7 @@
 // Whole replicas with wrong clocks, and a call of unknown outcome whose key lives for a minute (keyed-steps.ts IK4).
 
 import { expect, it } from 'vitest';
-import { obstacleOf } from '../../../../src/engine/machine/index.ts';
+import { obstacleOf } from '../../../../src/engine/descriptions/index.ts';
 import { readTransaction } from '../../../../src/engine/store/index.ts';
 import { bareInput, DAY_MS, DEFAULTS } from '../machine/fixtures.ts';
 import { HOUR_MS, keyedInput, keyedStep } from '../machine/keyed-fixtures.ts';

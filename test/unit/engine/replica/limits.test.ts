@@ -1,18 +1,15 @@
 // Conditions that would stop every leader in turn, or fill every disk: each has a bound, or a way out.
 
 import { describe, expect, it } from 'vitest';
+import { changeTarget, discardTransaction } from '../../../../src/engine/admin/index.ts';
 import { takeCensus } from '../../../../src/engine/backup/index.ts';
-import {
-  CLUSTER_ACTOR,
-  changeTarget,
-  discardTransaction,
-} from '../../../../src/engine/machine/index.ts';
+import { CLUSTER_ACTOR } from '../../../../src/engine/commands/index.ts';
 import { findRemains } from '../../../../src/engine/queries/index.ts';
 import { definitionKey, payloadKey, stateKey } from '../../../../src/engine/state/index.ts';
 import { progressKey } from '../../../../src/engine/state/keyspace.ts';
 import { DEFAULT_STORE_CONFIG } from '../../../../src/engine/store/index.ts';
 import { InvariantViolated } from '../../../simulation/violation.ts';
-import { expectBoundedPurge } from '../machine/bounded-purge.ts';
+import { expectBoundedPurge } from '../execution/bounded-purge.ts';
 import { DEFAULTS, Replica, sagaInput } from '../machine/fixtures.ts';
 import { applyEntry, StoreFixture } from '../store/harness.ts';
 import { Cluster } from './simulated-cluster.ts';

@@ -1,7 +1,8 @@
 // Leadership moves to the preferred zone, and stays put when that would flap or cost availability.
 
 import { expect, it, vi } from 'vitest';
-import { CLUSTER_ACTOR, recordLeaderMove } from '../../../../src/engine/machine/index.ts';
+import { recordLeaderMove } from '../../../../src/engine/admin/index.ts';
+import { CLUSTER_ACTOR } from '../../../../src/engine/commands/index.ts';
 import { Cluster } from './simulated-cluster.ts';
 
 const MINUTE_MS = 60_000;

@@ -1,7 +1,7 @@
 // One node's part in the comparison. Whole clusters are in differing-states.test.ts.
 
 import { describe, expect, it } from 'vitest';
-import type { Comparison } from '../../../../src/engine/machine/index.ts';
+import type { Comparison } from '../../../../src/engine/commands/index.ts';
 import { StateComparison } from '../../../../src/engine/replica/state-comparison.ts';
 import { DEFAULT_STORE_CONFIG } from '../../../../src/engine/store/index.ts';
 import { ManualClock } from '../../../helpers/manual-clock.ts';

@@ -1,11 +1,8 @@
 // Settings, tokens and pauses are kept in memory by watchers, which must not miss what comes in a snapshot.
 
 import { expect, it } from 'vitest';
-import {
-  CLUSTER_ACTOR,
-  changeSettings,
-  SETTINGS_HISTORY,
-} from '../../../../src/engine/machine/index.ts';
+import { changeSettings, SETTINGS_HISTORY } from '../../../../src/engine/admin/index.ts';
+import { CLUSTER_ACTOR } from '../../../../src/engine/commands/index.ts';
 import { DEFAULTS, sagaInput } from '../machine/fixtures.ts';
 import { Cluster } from './simulated-cluster.ts';
 

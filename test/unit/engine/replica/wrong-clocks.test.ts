@@ -6,7 +6,7 @@ import {
   recordTimeJump,
   retentionTimeMs,
   timeJumpsOf,
-} from '../../../../src/engine/machine/time-jumps.ts';
+} from '../../../../src/engine/execution/time-jumps.ts';
 import { DAY_MS, DEFAULTS, MemoryState, sagaInput } from '../machine/fixtures.ts';
 import { Cluster } from './simulated-cluster.ts';
 

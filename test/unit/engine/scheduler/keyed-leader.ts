@@ -1,6 +1,6 @@
 // A leader that calls a provider whose responses the test chooses.
 
-import { obstacleOf } from '../../../../src/engine/machine/index.ts';
+import { obstacleOf } from '../../../../src/engine/descriptions/index.ts';
 import type { BranchCall } from '../../../../src/engine/targets/index.ts';
 import type { TransactionInput } from '../../../../src/engine/transaction/index.ts';
 import type { NodeOptions, Plan } from '../../../helpers/scheduler-node.ts';

@@ -5,7 +5,7 @@
 
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import type { AppliedEntry, Command } from '../../../../src/engine/machine/index.ts';
+import type { AppliedEntry, Command } from '../../../../src/engine/commands/index.ts';
 import type { BranchCall } from '../../../../src/engine/targets/index.ts';
 import type { TransactionInput } from '../../../../src/engine/transaction/index.ts';
 import { seededRandom } from '../../../helpers/scheduler-clock.ts';

@@ -2,7 +2,7 @@
 // prepared one (docs/protocol.md §1.3, §5.3, §5.5, §5.6).
 
 import { describe, expect, it } from 'vitest';
-import type { OperationRequest } from '../../../../src/engine/machine/index.ts';
+import type { OperationRequest } from '../../../../src/engine/commands/index.ts';
 import type {
   TransactionInput,
   TransactionOptions,

@@ -1,7 +1,7 @@
 // A fault that one transaction meets while it is driven stops neither the leader nor anybody else.
 
 import { describe, expect, it } from 'vitest';
-import type { OperationRequest } from '../../../../src/engine/machine/index.ts';
+import type { OperationRequest } from '../../../../src/engine/commands/index.ts';
 import {
   createPatterns,
   type Pattern,

@@ -1,11 +1,8 @@
 // Random sagas, answers, changes of leader, pauses and limits of targets, lost leases and refused proposals:
 // nothing runs before it is recorded (P2), everything ends (P4), and what ran in a saga that failed is compensated.
 
-import {
-  CLUSTER_ACTOR,
-  changeTarget,
-  type TargetChange,
-} from '../../../../src/engine/machine/index.ts';
+import { changeTarget, type TargetChange } from '../../../../src/engine/admin/index.ts';
+import { CLUSTER_ACTOR } from '../../../../src/engine/commands/index.ts';
 import type { SchedulerConfig } from '../../../../src/engine/scheduler/index.ts';
 import type { BranchCall } from '../../../../src/engine/targets/index.ts';
 import { targetNameOf } from '../../../../src/engine/transaction/index.ts';

@@ -1,7 +1,7 @@
 // TCC and XA through the real scheduler and machine: calls, timeouts, takeovers, waits.
 
 import { describe, expect, it } from 'vitest';
-import type { OperationRequest } from '../../../../src/engine/machine/index.ts';
+import type { OperationRequest } from '../../../../src/engine/commands/index.ts';
 import { unfinishedBecause } from '../../../../src/engine/operations/index.ts';
 import { isNotFinishedButIdle } from '../../../../src/engine/operations/wait-rule.ts';
 import { StateTransactionSource } from '../../../../src/engine/scheduler/index.ts';

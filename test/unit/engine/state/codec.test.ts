@@ -2,15 +2,12 @@
 
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import {
-  type Command,
-  decodeCommand,
-  encodeCommand,
-} from '../../../../src/engine/machine/index.ts';
+import type { Command } from '../../../../src/engine/commands/index.ts';
 import { createPatterns } from '../../../../src/engine/patterns/index.ts';
 import { decodeTransaction, FormatError } from '../../../../src/engine/state/index.ts';
 import { encodeDefinition, encodeState } from '../../../../src/engine/state/record-codec.ts';
 import type { BranchResult, Transaction } from '../../../../src/engine/transaction/index.ts';
+import { decodeCommand, encodeCommand } from '../../../../src/engine/wire/index.ts';
 import { DEFAULTS, START_MS, sagaInput } from '../machine/fixtures.ts';
 
 const text = fc.string({ unit: 'grapheme', maxLength: 80 });

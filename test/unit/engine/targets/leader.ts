@@ -1,6 +1,6 @@
 // The real scheduler on a manual clock, with sagas of one step.
 
-import { targetHistory } from '../../../../src/engine/machine/index.ts';
+import { targetHistory } from '../../../../src/engine/admin/index.ts';
 import type { TransactionInput } from '../../../../src/engine/transaction/index.ts';
 import {
   NODE_DEFAULTS,

@@ -1,7 +1,7 @@
 // The counts of a target's queue between an invitation and the look at its transaction.
 
 import { expect, it } from 'vitest';
-import { plainTarget } from '../../../../src/engine/machine/index.ts';
+import { plainTarget } from '../../../../src/engine/execution/index.ts';
 import { TargetQueue } from '../../../../src/engine/targets/queue.ts';
 
 /** `a` and `b` wait for a path that allows one call, and `a` is invited. */

@@ -1,7 +1,8 @@
 // Which record of a target goes when operators have filled the catalog.
 
 import { expect, it } from 'vitest';
-import { changeTarget, TARGETS } from '../../../../src/engine/machine/index.ts';
+import { changeTarget } from '../../../../src/engine/admin/index.ts';
+import { TARGETS } from '../../../../src/engine/execution/index.ts';
 import { OperatedNode } from '../repairs/operated-node.ts';
 
 it('a new pause takes the place of a resumed target, and never that of a pause or a limit', () => {

@@ -2,7 +2,7 @@
 
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { matches } from '../../../../src/engine/machine/index.ts';
+import { matches } from '../../../../src/engine/descriptions/index.ts';
 import { explain } from '../../../../src/engine/queries/index.ts';
 import { sketchOf, tallyOf } from '../../../../src/engine/queries/tally.ts';
 import { liveRoutesOf } from '../../../../src/engine/targets/live.ts';

@@ -1,7 +1,9 @@
 // Pauses, limits and the release of a backlog, in the real scheduler on a manual clock.
 
 import { describe, expect, it } from 'vitest';
-import { CLUSTER_ACTOR, recordReaches, TARGETS } from '../../../../src/engine/machine/index.ts';
+import { recordReaches } from '../../../../src/engine/admin/index.ts';
+import { CLUSTER_ACTOR } from '../../../../src/engine/commands/index.ts';
+import { TARGETS } from '../../../../src/engine/execution/index.ts';
 import { Leader, PAUSE, RESUME, S1 } from './leader.ts';
 
 const ELSEWHERE = { steps: [{ action: 'http://other/act', compensate: '' }] };

@@ -2,9 +2,10 @@
 
 import { buffer } from 'node:stream/consumers';
 import { expect, it } from 'vitest';
+import type { AdminCommand } from '../../../../src/engine/admin/index.ts';
+import { CLUSTER_ACTOR } from '../../../../src/engine/commands/index.ts';
+import { recordTimeJump } from '../../../../src/engine/execution/time-jumps.ts';
 import { byKey, indexPairsOf, type Pair } from '../../../../src/engine/history/index.ts';
-import { type AdminCommand, CLUSTER_ACTOR } from '../../../../src/engine/machine/index.ts';
-import { recordTimeJump } from '../../../../src/engine/machine/time-jumps.ts';
 import { getUnexpired } from '../../../../src/engine/state/history.ts';
 import {
   isHistoryKey,

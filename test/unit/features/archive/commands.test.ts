@@ -1,11 +1,11 @@
 // With an archive, a transaction is deleted only as it was archived.
 
 import { expect, it } from 'vitest';
-import { type Actor, CLUSTER_ACTOR } from '../../../../src/engine/machine/index.ts';
+import { type Actor, CLUSTER_ACTOR } from '../../../../src/engine/commands/index.ts';
 import { stateKey } from '../../../../src/engine/state/index.ts';
 import { hashPayload } from '../../../../src/engine/transaction/index.ts';
 import { ARCHIVE_MACHINE } from '../../../../src/features/archive/engine.ts';
-import { expectBoundedPurge } from '../../engine/machine/bounded-purge.ts';
+import { expectBoundedPurge } from '../../engine/execution/bounded-purge.ts';
 import { DAY_MS, Replica, result, sagaInput } from '../../engine/machine/fixtures.ts';
 
 const ARCHIVE_ON = { basedOn: 0, values: { 'archive.destination': '/a' } };

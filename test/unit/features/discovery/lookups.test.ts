@@ -8,7 +8,7 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { Authority, createAuthority } from '../../../../src/cli/init/authority.ts';
+import { Authority, createAuthority } from '../../../../src/cli/init/ca.ts';
 import { testDiscovery, webServer } from './parts.ts';
 
 it('Consul is asked for the passing instances of the tag and the datacenter', async () => {

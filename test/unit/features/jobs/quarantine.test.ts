@@ -1,8 +1,9 @@
 // Operators repair a restored cluster before they release it.
 
 import { expect, it, onTestFinished, vi } from 'vitest';
+import { repairTransaction } from '../../../../src/engine/admin/index.ts';
 import { bootstrapCluster } from '../../../../src/engine/backup/index.ts';
-import { CLUSTER_ACTOR, repairTransaction } from '../../../../src/engine/machine/index.ts';
+import { CLUSTER_ACTOR } from '../../../../src/engine/commands/index.ts';
 import { startJob } from '../../../../src/features/jobs/commands.ts';
 import { JOBS_ENGINE } from '../../../../src/features/jobs/engine.ts';
 import { ManualClock } from '../../../helpers/manual-clock.ts';

@@ -2,15 +2,14 @@
 
 import { describe, expect, it } from 'vitest';
 import { REQUEST_PACE, TimeSlice } from '../../../../src/base/time-slice.ts';
+import { holdInherited, repairTransaction } from '../../../../src/engine/admin/index.ts';
+import { CLUSTER_ACTOR } from '../../../../src/engine/commands/index.ts';
+import { isUncertain } from '../../../../src/engine/execution/index.ts';
 import {
-  CLUSTER_ACTOR,
-  holdInherited,
-  isUncertain,
   planBulkRelease,
   planRepair,
   type ReleaseTerms,
-  repairTransaction,
-} from '../../../../src/engine/machine/index.ts';
+} from '../../../../src/engine/repairs/index.ts';
 import { encodeOrigin, ORIGIN_KEY, originOf } from '../../../../src/engine/state/index.ts';
 import {
   LONG_WORKFLOWS_VERSION,

@@ -1,7 +1,7 @@
 // What dtm has stored becomes a transaction that goes on where dtm has left it.
 
 import { describe, expect, it } from 'vitest';
-import { CLUSTER_ACTOR } from '../../../../src/engine/machine/index.ts';
+import { CLUSTER_ACTOR } from '../../../../src/engine/commands/index.ts';
 import type { ImportedRecord, ImportedRow } from '../../../../src/engine/patterns/imported.ts';
 import { createPatterns, NOTHING_KNOWN } from '../../../../src/engine/patterns/index.ts';
 import { COMMANDS } from '../../../../src/features/migration/commands.ts';

@@ -1,7 +1,9 @@
 // Outboxes and their delivery, on the real machine and a clock that the test moves.
 
 import { describe, expect, it } from 'vitest';
-import { type AdminCommand, CLUSTER_ACTOR, Machine } from '../../../../src/engine/machine/index.ts';
+import type { AdminCommand } from '../../../../src/engine/admin/index.ts';
+import { CLUSTER_ACTOR } from '../../../../src/engine/commands/index.ts';
+import { Machine } from '../../../../src/engine/machine/index.ts';
 import { LeaderTasks } from '../../../../src/engine/replica/leader-tasks.ts';
 import {
   addWebhook,

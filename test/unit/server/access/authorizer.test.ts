@@ -2,7 +2,7 @@
 
 import { describe, expect, it } from 'vitest';
 import { Recent } from '../../../../src/base/token-buckets.ts';
-import type { Actor, AuditEvent } from '../../../../src/engine/machine/index.ts';
+import type { Actor, AuditEvent } from '../../../../src/engine/commands/index.ts';
 import { shownUrl } from '../../../../src/engine/transaction/index.ts';
 import { AuditThrottle } from '../../../../src/server/access/audit-throttle.ts';
 import { ruleOf } from '../../../../src/server/access/index.ts';

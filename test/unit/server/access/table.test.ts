@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs';
 import { Server } from '@grpc/grpc-js';
 import type { FastifyInstance } from 'fastify';
 import { describe, expect, it, vi } from 'vitest';
-import { may, PERMISSIONS } from '../../../../src/engine/machine/index.ts';
+import { may, PERMISSIONS } from '../../../../src/engine/commands/index.ts';
 import { CONSOLE_PAGES, RULES, ruleOf } from '../../../../src/server/access/index.ts';
 import { type JsonRpcOptions, procedures } from '../../../../src/server/dtm/http/json-rpc.ts';
 import { DtmService } from '../../../../src/server/grpc/dtm-service.ts';

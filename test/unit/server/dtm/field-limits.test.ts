@@ -5,7 +5,7 @@
 import { describe, expect, it } from 'vitest';
 import { barrierRows } from '../../../../src/client/barrier/rules.ts';
 import { Branch } from '../../../../src/client/index.ts';
-import type { OperationRequest } from '../../../../src/engine/machine/index.ts';
+import type { OperationRequest } from '../../../../src/engine/commands/index.ts';
 import { applied, saga, type TestApi, testApi } from '../fakes.ts';
 
 /** A value of a field, as long or large or deep as it says. */

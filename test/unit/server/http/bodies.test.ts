@@ -2,7 +2,7 @@
 
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { OperationRequest } from '../../../../src/engine/machine/index.ts';
+import type { OperationRequest } from '../../../../src/engine/commands/index.ts';
 import type { TransactionInput } from '../../../../src/engine/transaction/index.ts';
 import { processorMs } from '../../../helpers/processor-time.ts';
 import { saga, type TestApi, testApi } from '../fakes.ts';

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { createServer, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { expect, it, onTestFinished } from 'vitest';
-import { NameLookups } from '../../../../src/server/participants/discovery/names.ts';
+import { NameLookups } from '../../../../src/server/network/name-lookups.ts';
 import {
   DEFAULT_PARTICIPANTS_CONFIG,
   HttpCaller,

@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
-import { Authority, createAuthority } from '../../../../src/cli/init/authority.ts';
+import { Authority, createAuthority } from '../../../../src/cli/init/ca.ts';
 import { proxyChoiceOf } from '../../../../src/server/config/index.ts';
 import { guardedRequest } from '../../../../src/server/egress/index.ts';
 import { answerOk, startGrpcService } from '../../../helpers/grpc-service.ts';

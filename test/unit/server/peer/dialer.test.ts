@@ -2,8 +2,8 @@ import { once } from 'node:events';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { expect, it } from 'vitest';
 import { systemClock } from '../../../../src/base/system.ts';
-import { NameLookups } from '../../../../src/server/participants/discovery/names.ts';
-import { cachedLookup } from '../../../../src/server/peer/cached-lookup.ts';
+import { cachedLookup } from '../../../../src/server/network/cached-lookup.ts';
+import { NameLookups } from '../../../../src/server/network/name-lookups.ts';
 import { type DialFailure, dial, plainTcp } from '../../../../src/server/peer/dialer.ts';
 import { DEFAULT_PEER_LIMITS, peerLimitsFor } from '../../../../src/server/peer/limits.ts';
 

@@ -2,7 +2,7 @@
 // docs/protocol.md.
 
 import { describe, expect, it } from 'vitest';
-import type { OperationRequest } from '../../../../../src/engine/machine/index.ts';
+import type { OperationRequest } from '../../../../../src/engine/commands/index.ts';
 import type { Transaction } from '../../../../../src/engine/transaction/index.ts';
 import { applied, testApi, transaction } from '../../fakes.ts';
 

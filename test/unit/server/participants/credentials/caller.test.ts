@@ -4,7 +4,7 @@ import { createServer } from 'node:https';
 import { TLSSocket } from 'node:tls';
 import { ServerCredentials, status } from '@grpc/grpc-js';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { errorKindOf } from '../../../../../src/engine/machine/index.ts';
+import { errorKindOf } from '../../../../../src/engine/descriptions/index.ts';
 import { answerOk, answerStatus, startGrpcService } from '../../../../helpers/grpc-service.ts';
 import { pemOf, served } from '../../../../helpers/guarded-callers.ts';
 import { IDENTITY } from '../../../../helpers/secure-callers.ts';

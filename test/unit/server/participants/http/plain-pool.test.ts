@@ -10,11 +10,11 @@ import { fileURLToPath } from 'node:url';
 import fc from 'fast-check';
 import { Pool } from 'undici';
 import { afterEach, describe, expect, it, onTestFinished } from 'vitest';
+import { NameLookups } from '../../../../../src/server/network/name-lookups.ts';
 import {
   DEFAULT_PARTICIPANTS_CONFIG,
   type ParticipantsConfig,
 } from '../../../../../src/server/participants/config.ts';
-import { NameLookups } from '../../../../../src/server/participants/discovery/names.ts';
 import { FairTurns } from '../../../../../src/server/participants/fair-turns.ts';
 import type {
   DispatchedCall,

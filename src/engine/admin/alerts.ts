@@ -1,0 +1,71 @@
+// The replicated alerts, open and recently resolved. engine/alerts decides what is recorded.
+
+import type { AdminOutcome } from '../commands/index.ts';
+import type { AdminContext } from '../execution/index.ts';
+import { Catalog } from '../state/index.ts';
+import type { TransactionStatus } from '../transaction/index.ts';
+import { adminCommand } from './command.ts';
+import { addTargetEvent, OTHER_TERM } from './targets.ts';
+
+/** One of the failing calls, as in dtm's alerts. Only the webhook sees it. */
+export interface AlertExample {
+  readonly gid: string;
+  readonly url: string;
+  readonly status: TransactionStatus;
+  readonly detail: string;
+  readonly retryCount: number;
+}
+
+export interface Alert {
+  readonly id: string;
+  /** Grows with every change. */
+  readonly revision: number;
+  readonly target: string;
+  readonly errorKind: string;
+  readonly summary: string;
+  readonly count: number;
+  readonly countMax: number;
+  readonly oldestMs: number;
+  readonly gids: readonly string[];
+  readonly example: AlertExample;
+  readonly openedMs: number;
+  readonly updatedMs: number;
+  readonly endedMs: number | null;
+  /** The newest message for the webhook, and the count that it tells. */
+  readonly message: {
+    readonly event: 'open' | 'update' | 'end';
+    readonly sequence: number;
+    readonly timeMs: number;
+    readonly count: number;
+  };
+  readonly delivery: 'pending' | 'delivered' | 'failed' | 'noWebHook';
+}
+
+/** It has room for more than can be open. */
+export const ALERTS = new Catalog<Alert>('alerts', 500);
+
+export const recordAlerts = adminCommand({
+  name: 'recordAlerts',
+  needs: 'cluster:admin',
+  run(
+    context: AdminContext,
+    { term, alerts }: { readonly term: number; readonly alerts: readonly Alert[] },
+  ): AdminOutcome<null> {
+    if (term !== context.term) return OTHER_TERM;
+    const { state } = context;
+    for (const alert of alerts) {
+      const { id, target, endedMs, summary } = alert;
+      const before = ALERTS.get(state, id);
+      if (before !== undefined && before.revision >= alert.revision) continue;
+      if (!ALERTS.put(state, id, alert)) {
+        const ended = ALERTS.names(state).find((old) => ALERTS.get(state, old)?.endedMs !== null);
+        if (ended !== undefined) ALERTS.delete(state, ended);
+        ALERTS.put(state, id, alert);
+      }
+      if (target !== '' && before?.endedMs !== endedMs) {
+        addTargetEvent(context, target, endedMs === null ? 'failing' : 'recovered', summary);
+      }
+    }
+    return { kind: 'done', answer: null };
+  },
+});

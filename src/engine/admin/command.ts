@@ -1,0 +1,29 @@
+// An admin command is a replicated change of anything but dtm's transactions and topics. It is sent
+// as an operation, so it runs exactly once across leader changes. Input and response are JSON, and
+// the receiving node has validated the input.
+
+import type { Permission } from '../../contract/index.ts';
+import type { AdminOutcome } from '../commands/index.ts';
+import type { AdminContext } from '../execution/index.ts';
+
+export interface AdminCommand<Input = never, Answer = unknown> {
+  /** Nodes of different versions exchange it, so it never changes. */
+  readonly name: string;
+  /** The leader checks it again. Null: no permission is needed. */
+  readonly needs: Permission | null;
+  /** The first cluster version in which it may be proposed. Default: `ADMIN_VERSION`. */
+  readonly since?: number;
+  /** Deterministic and synchronous. It must write nothing before it refuses. */
+  readonly run: (context: AdminContext, input: Input) => AdminOutcome<Answer>;
+}
+
+export type AdminCommands = ReadonlyMap<string, AdminCommand>;
+
+export type AdminInput<Command extends AdminCommand> = Parameters<Command['run']>[1];
+
+/** Infers the types of input and answer from `run`. */
+export function adminCommand<Input, Answer>(
+  command: AdminCommand<Input, Answer>,
+): AdminCommand<Input, Answer> {
+  return command;
+}

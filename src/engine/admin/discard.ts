@@ -1,0 +1,63 @@
+// Removes the remains of a transaction that lacks records, as after restoring corrupt data. Its
+// index keys cannot be derived, so the receiving node has searched for them (queries/remains.ts).
+
+import { type AdminOutcome, refuse } from '../commands/index.ts';
+import type { AdminContext } from '../execution/index.ts';
+import {
+  DamagedRecordError,
+  definitionKey,
+  gidBytes,
+  IncompleteTransactionError,
+  isIndexKey,
+  type Key,
+  readNow,
+  recordKeysOf,
+  stateKey,
+} from '../state/index.ts';
+import { adminCommand } from './command.ts';
+
+export interface Remains {
+  readonly gid: string;
+  /** Its index keys and parts. */
+  readonly keys: readonly Key[];
+}
+
+/** Answers with the number of keys that it has removed. */
+export const discardTransaction = adminCommand({
+  name: 'discardTransaction',
+  needs: 'cluster:admin',
+  run({ state }: AdminContext, remains: Remains): AdminOutcome<number> {
+    const objection = objectionToDiscard(state, remains);
+    if (objection !== undefined) return objection;
+    const { gid, keys } = remains;
+    const name = gidBytes(gid);
+    const prefixes = keys.filter(isIndexKey).map((key) => key.slice(0, -name.length));
+    const parts = keys.filter(
+      (key) => !isIndexKey(key) && recordKeysOf(key)?.[1] === stateKey(gid),
+    );
+    for (const key of [definitionKey(gid), stateKey(gid), ...parts]) state.delete(key);
+    if (prefixes.length > 0) state.reindex(name, prefixes, []);
+    const auditEvent = { action: 'txn.discard', subject: gid, before: { keyCount: keys.length } };
+    return { kind: 'done', answer: keys.length, auditEvent };
+  },
+});
+
+export function objectionToDiscard(
+  state: Pick<AdminContext['state'], 'get'>,
+  { gid, keys }: Remains,
+): AdminOutcome<never> | undefined {
+  const shown = JSON.stringify(gid);
+  try {
+    if (readNow(state, gid, 'withPayloads') !== undefined) {
+      return refuse(
+        'NOT_POSSIBLE',
+        `transaction ${shown} is intact; only one that lacks records can be discarded`,
+      );
+    }
+  } catch (error) {
+    if (error instanceof DamagedRecordError) return refuse('NOT_POSSIBLE', error.message);
+    if (error instanceof IncompleteTransactionError) return undefined;
+    throw error;
+  }
+  return keys.length > 0 ? undefined : refuse('NO_SUCH_THING', `there is no transaction ${shown}`);
+}

@@ -1,0 +1,111 @@
+// The commands of the history: its watermark, and the migration of what ended before it began.
+
+import { type AdminOutcome, HISTORY_VERSION, LARGE_HISTORY_VERSION } from '../commands/index.ts';
+import type { AdminContext } from '../execution/index.ts';
+import { clearDeferredHistory, deferredExpiryMs } from '../execution/index.ts';
+import {
+  Catalog,
+  encodeWatermark,
+  expiryIndex,
+  IncompleteTransactionError,
+  type ReadableState,
+  startSearchIndex,
+  WATERMARK_KEY,
+  watermarkOf,
+} from '../state/index.ts';
+import { LONG_WORKFLOWS_VERSION } from '../transaction/index.ts';
+import { adminCommand } from './command.ts';
+import { hasArchive } from './settings.ts';
+
+interface Migration {
+  /** The last key of the expiry index that was looked at. Null: all were. */
+  readonly after: string | null;
+  /** The cluster version for which it was restarted. Absent: it has passed over large ones. */
+  readonly version?: number | undefined;
+}
+
+export const HISTORY_MIGRATION = new Catalog<Migration>('history', 1);
+
+export function migrationCursorOf(state: ReadableState): string | null {
+  return (HISTORY_MIGRATION.get(state, 'migration') ?? { after: '' }).after;
+}
+
+export function migrationVersionOf(state: ReadableState): number | undefined {
+  return HISTORY_MIGRATION.get(state, 'migration')?.version;
+}
+
+/** The proposer has checked the records against the jumps of time (replica/history-horizon.ts). */
+export function raiseWatermark({ state, timeMs }: AdminContext, untilMs: number): void {
+  const watermarkMs = Math.floor(Math.min(untilMs, timeMs));
+  if (watermarkMs > (watermarkOf(state) ?? -1))
+    state.put(WATERMARK_KEY, encodeWatermark(watermarkMs));
+}
+
+/**
+ * The first one starts the history, and the first whose cluster version allows it starts the search
+ * index. With an archive, only the archive raises the watermark further.
+ */
+export const expireHistory = adminCommand({
+  name: 'expireHistory',
+  needs: 'cluster:admin',
+  since: HISTORY_VERSION,
+  run(context: AdminContext, { untilMs }: { readonly untilMs: number }): AdminOutcome<null> {
+    raiseWatermark(context, hasArchive(context.state) ? 0 : untilMs);
+    if ((context.clusterVersion ?? 0) >= LONG_WORKFLOWS_VERSION)
+      startSearchIndex(context.state, context.timeMs);
+    return { kind: 'done', answer: null };
+  },
+});
+
+/** No earlier than necessary, because live copies stay in the expiry index and would be read again. */
+function restartCursorOf(state: ReadableState): string | null {
+  if (migrationVersionOf(state) === undefined) return '';
+  const [cursor, expiresMs] = [migrationCursorOf(state), deferredExpiryMs(state)];
+  if (expiresMs === undefined) return cursor;
+  const first = expiryIndex(expiresMs);
+  return cursor !== null && cursor < first ? cursor : first;
+}
+
+/** Goes back for the large transactions that have ended before this command. */
+export const restartHistoryMigration = adminCommand({
+  name: 'restartHistoryMigration',
+  needs: 'cluster:admin',
+  since: LARGE_HISTORY_VERSION,
+  run({ state }: AdminContext): AdminOutcome<null> {
+    const after = restartCursorOf(state);
+    clearDeferredHistory(state);
+    HISTORY_MIGRATION.put(state, 'migration', { after, version: LARGE_HISTORY_VERSION });
+    return { kind: 'done', answer: null };
+  },
+});
+
+/** A key of the expiry index, and its gid. */
+type Candidate = readonly [key: string, gid: string];
+
+interface Step extends Pick<Migration, 'version'> {
+  readonly candidates: readonly Candidate[];
+}
+
+/** Without candidates it ends the migration. It stops early at the read budget. */
+export const migrateHistory = adminCommand({
+  name: 'migrateHistory',
+  needs: 'cluster:admin',
+  since: HISTORY_VERSION,
+  run({ state, table }: AdminContext, { candidates, version }: Step): AdminOutcome<null> {
+    // One from before the restart would move the cursor past large transactions.
+    if (version !== migrationVersionOf(state)) return { kind: 'done', answer: null };
+    let after: string | null = null;
+    for (const [key, gid] of candidates) {
+      try {
+        table.migrate(gid);
+      } catch (error) {
+        // It stays live, which is safe, and must not hold up the others.
+        if (!(error instanceof IncompleteTransactionError)) throw error;
+      }
+      after = key;
+      if (table.hasReadEnough) break;
+    }
+    HISTORY_MIGRATION.put(state, 'migration', { after, version });
+    return { kind: 'done', answer: null };
+  },
+});

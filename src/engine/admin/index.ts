@@ -1,0 +1,53 @@
+// Admin commands, and the audit log that they write.
+
+export { ALERTS, type Alert, type AlertExample, recordAlerts } from './alerts.ts';
+export { AUDIT_LOG, type AuditRecord, audit, canonicalJson, recordNote } from './audit.ts';
+export { type AdminCommand, type AdminCommands, adminCommand } from './command.ts';
+export { discardTransaction, objectionToDiscard } from './discard.ts';
+export {
+  expireHistory,
+  HISTORY_MIGRATION,
+  migrateHistory,
+  migrationCursorOf,
+  migrationVersionOf,
+  raiseWatermark,
+  restartHistoryMigration,
+} from './history.ts';
+export { inviteWorkflows } from './invitations.ts';
+export { delayOfMove, holdLeader, recordLeaderMove } from './leader-moves.ts';
+export {
+  DECLARATION,
+  type Declaration,
+  declarationOf,
+  declareMembers,
+  recordMemberStep,
+} from './membership.ts';
+export { releaseMoved } from './quarantine.ts';
+export {
+  denialOfPlan,
+  holdInherited,
+  repairTransaction,
+  STEP_BYTES_MAX,
+  saveRepaired,
+  stateBytesOf,
+} from './repairs.ts';
+export { runAdminCommand } from './run.ts';
+export {
+  changeSettings,
+  hasArchive,
+  SETTINGS_HISTORY,
+  type SettingValues,
+  settingChanges,
+} from './settings.ts';
+export { signalWorkflow } from './signals.ts';
+export {
+  changedTarget,
+  changeTarget,
+  changeTargetPath,
+  OTHER_TERM,
+  type Reach,
+  recordReaches,
+  type TargetChange,
+  TOO_MANY_PATHS,
+  targetHistory,
+} from './targets.ts';

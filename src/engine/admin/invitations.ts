@@ -1,0 +1,80 @@
+// Wakes the workflows whose turn has come at a limited target, and no more than it has room for. The
+// leader proposes this whenever a queue can move (targets/permit-task.ts).
+
+import type { AdminOutcome } from '../commands/index.ts';
+import {
+  type AdminContext,
+  gidAt,
+  lengthOf,
+  load,
+  PermitLedger,
+  type Queue,
+  rowsOfWorker,
+  setThrottle,
+  shift,
+  throttleOf,
+  WorkflowDraft,
+} from '../execution/index.ts';
+import { isProgramFailing, leaseHolder } from '../patterns/index.ts';
+import { IncompleteTransactionError } from '../state/index.ts';
+import { isFinal, LONG_WORKFLOWS_VERSION, type Transaction } from '../transaction/index.ts';
+import { adminCommand } from './command.ts';
+
+/** Workflows that one command looks at, for each target. */
+const LOOKS_MAX = 64;
+
+export const inviteWorkflows = adminCommand({
+  name: 'inviteWorkflows',
+  needs: 'cluster:admin',
+  since: LONG_WORKFLOWS_VERSION,
+  run(
+    context: AdminContext,
+    { targets }: { readonly targets: readonly string[] },
+  ): AdminOutcome<null> {
+    const { state, table } = context;
+    for (const target of targets) {
+      const ledger = new PermitLedger(state, target, context);
+      for (let looks = 0; looks < LOOKS_MAX && !table.hasReadEnough; looks += 1) {
+        const queue = ledger.nextQueue();
+        if (queue === undefined) break;
+        inviteFirst(context, ledger, queue);
+      }
+      ledger.save(state);
+    }
+    return { kind: 'done', answer: null };
+  },
+});
+
+/** An entry is dropped if its workflow has ended, or no longer waits there. */
+function inviteFirst(context: AdminContext, ledger: PermitLedger, queue: Queue): void {
+  const { state, table, timeMs } = context;
+  const { id, prefixes, first } = queue;
+  const gid = gidAt(state, queue, first) ?? '';
+  const share = Math.ceil(ledger.room(prefixes, 'inviter') / lengthOf(queue));
+  shift(state, queue);
+  const stored = loadIfWhole(context, gid);
+  if (stored === undefined || isFinal(stored.state.status)) return;
+  const draft = new WorkflowDraft(stored, context);
+  const rows = rowsOfWorker(stored).filter((one) => throttleOf(draft, one)?.queue === id);
+  const row = rows.find((one) => throttleOf(draft, one)?.ticket?.seq === first);
+  if (row === undefined) return;
+  const invited = Math.min(rows.length, share);
+  const { sinceMs } = throttleOf(draft, row) ?? {};
+  setThrottle(draft, row, { sinceMs, queue: id, invited }, timeMs);
+  // A failing program keeps its backoff, and a live run finds its turn at its next checkpoint.
+  const isSuspended = leaseHolder(stored) === undefined && !isProgramFailing(stored);
+  if (isSuspended && stored.state.status === 'prepared') draft.planCallback(timeMs);
+  table.save(stored, draft.transaction);
+  if (stored.state.parked === undefined && !isProgramFailing(stored))
+    ledger.calledBack(gid, queue, invited);
+}
+
+/** One damaged workflow must not block the queue. */
+function loadIfWhole(context: AdminContext, gid: string): Transaction | undefined {
+  try {
+    return load(context, gid);
+  } catch (error) {
+    if (error instanceof IncompleteTransactionError) return undefined;
+    throw error;
+  }
+}

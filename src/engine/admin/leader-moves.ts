@@ -1,0 +1,86 @@
+// When the leader may move to the preferred zone (engine/members/leader-preference.ts). It is
+// replicated, because every move changes who decides on the next.
+//
+// Invariants
+//   LM1. Two moves to one zone are a pause apart, which doubles while moves keep being needed. So
+//        whatever drives leadership out of the zone again, it cannot flap.
+//   LM2. A leader that an operator has chosen is not moved for `HOLD_MS`.
+
+import { type AdminOutcome, ROUTES_VERSION, refuse } from '../commands/index.ts';
+import type { AdminContext } from '../execution/index.ts';
+import { Catalog, type ReadableState } from '../state/index.ts';
+import { adminCommand } from './command.ts';
+
+const MINUTE_MS = 60_000;
+const HOLD_MS = 10 * MINUTE_MS;
+const PAUSE_MS_MIN = MINUTE_MS;
+const PAUSE_MS_MAX = 60 * MINUTE_MS;
+/** If no move is needed for so long after a pause, the next pause is the shortest again. */
+const QUIET_MS = 10 * MINUTE_MS;
+
+interface LeaderMoves {
+  readonly hold?: { readonly leaderId: number; readonly untilMs: number };
+  readonly pause?: { readonly zone: string; readonly ms: number; readonly untilMs: number };
+}
+
+interface Move {
+  readonly leaderId: number;
+  readonly zone: string;
+}
+
+const MOVES = new Catalog<LeaderMoves>('leaderMoves', 1);
+const NAME = 'last';
+
+/** Why this leader may not move yet, or undefined. */
+export function delayOfMove(
+  state: ReadableState,
+  { leaderId, zone }: Move,
+  nowMs: number,
+): string | undefined {
+  const { hold, pause } = MOVES.get(state, NAME) ?? {};
+  const stays = (untilMs: number): string => `stays for ${Math.ceil((untilMs - nowMs) / 1_000)} s`;
+  if (hold?.leaderId === leaderId && nowMs < hold.untilMs)
+    return `an operator has chosen this leader, so it ${stays(hold.untilMs)}`;
+  if (pause?.zone === zone && nowMs < pause.untilMs)
+    return `a move to that zone was begun recently, so this leader ${stays(pause.untilMs)}`;
+  return undefined;
+}
+
+/** Committed before the transfer begins, so that a failed one counts too. */
+export const recordLeaderMove = adminCommand({
+  name: 'recordLeaderMove',
+  needs: 'cluster:operate',
+  since: ROUTES_VERSION,
+  run({ state, timeMs }: AdminContext, move: Move & { readonly to: number }): AdminOutcome<null> {
+    const { leaderId, to, zone } = move;
+    const delay = delayOfMove(state, move, timeMs);
+    if (delay !== undefined) return refuse('NOT_POSSIBLE', delay);
+    const moves = MOVES.get(state, NAME);
+    const last = moves?.pause;
+    const isRepeated = last?.zone === zone && timeMs < last.untilMs + QUIET_MS;
+    const ms = isRepeated ? Math.min(2 * last.ms, PAUSE_MS_MAX) : PAUSE_MS_MIN;
+    MOVES.put(state, NAME, { ...moves, pause: { zone, ms, untilMs: timeMs + ms } });
+    return {
+      kind: 'done',
+      answer: null,
+      auditEvent: {
+        action: 'raft.transfer-leader',
+        subject: 'cluster',
+        before: { leaderId },
+        after: { to, zone },
+        outcome: 'begun',
+      },
+    };
+  },
+});
+
+export const holdLeader = adminCommand({
+  name: 'holdLeader',
+  needs: 'cluster:operate',
+  since: ROUTES_VERSION,
+  run({ state, timeMs }: AdminContext, { leaderId }: Pick<Move, 'leaderId'>): AdminOutcome<null> {
+    const hold = { leaderId, untilMs: timeMs + HOLD_MS };
+    MOVES.put(state, NAME, { ...MOVES.get(state, NAME), hold });
+    return { kind: 'done', answer: null };
+  },
+});

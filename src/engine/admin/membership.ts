@@ -1,0 +1,102 @@
+// The declared members: the addresses that are to have a voter each (engine/members/plan.ts).
+//
+// Invariants
+//   DM1. Every change raises the generation, and a step is recorded only for the current one.
+//   DM2. A declaration counts only in the cluster that made it. A restored cluster would otherwise
+//        take over the empty nodes of the original.
+
+import { type AdminOutcome, MANAGEMENT_VERSION, refuse } from '../commands/index.ts';
+import type { AdminContext } from '../execution/index.ts';
+import { Catalog, type ReadableState } from '../state/index.ts';
+import { adminCommand } from './command.ts';
+
+/** The last time that an empty node was found at the address of a member. */
+export interface Replacement {
+  readonly address: string;
+  /** Of the empty node. */
+  readonly birthId: string;
+  readonly timeMs: number;
+}
+
+export interface Declaration {
+  readonly clusterId: string;
+  /** 0: nothing was ever declared. */
+  readonly generation: number;
+  /** Empty: management is off. */
+  readonly addresses: readonly string[];
+  /** At most one for each of `addresses`. */
+  readonly replacements: readonly Replacement[];
+}
+
+export const DECLARATION = new Catalog<Declaration>('membership', 1);
+const NAME = 'declared';
+
+export function declarationOf(state: ReadableState, clusterId: string): Declaration {
+  const stored = DECLARATION.get(state, NAME);
+  if (stored?.clusterId === clusterId) return stored;
+  return { clusterId, generation: 0, addresses: [], replacements: [] };
+}
+
+function outdated({ generation }: Declaration): AdminOutcome<never> {
+  const message = `the declared members have changed meanwhile, and now have generation ${generation}`;
+  return refuse('NOT_POSSIBLE', message);
+}
+
+interface DeclareInput extends Pick<Declaration, 'clusterId' | 'addresses'> {
+  /** Only if this is still the current one. */
+  readonly generation?: number | undefined;
+}
+
+export const declareMembers = adminCommand({
+  name: 'declareMembers',
+  needs: 'cluster:admin',
+  since: MANAGEMENT_VERSION,
+  run({ state }: AdminContext, input: DeclareInput): AdminOutcome<null> {
+    const { clusterId, addresses } = input;
+    const old = declarationOf(state, clusterId);
+    const isSame = addresses.toSorted().join() === old.addresses.toSorted().join();
+    // Turning it off is recorded even at first, so that `cluster.manage` does not turn it on.
+    if (isSame && old.generation > 0) return { kind: 'done', answer: null };
+    if ((input.generation ?? old.generation) !== old.generation) return outdated(old);
+    DECLARATION.put(state, NAME, {
+      clusterId,
+      generation: old.generation + 1,
+      addresses,
+      replacements: old.replacements.filter(({ address }) => addresses.includes(address)),
+    });
+    const action = addresses.length > 0 ? 'member.apply' : 'member.unmanage';
+    const auditEvent = { action, subject: 'cluster', before: old.addresses, after: addresses };
+    return { kind: 'done', answer: null, auditEvent };
+  },
+});
+
+interface StepInput extends Pick<Declaration, 'clusterId' | 'generation'> {
+  readonly action: string;
+  readonly address: string;
+  readonly reason: string;
+  /** The birth id of the empty node that takes the place of a member. */
+  readonly replacedBy?: string | undefined;
+}
+
+/** Committed before a step begins, so that no step is missing from the audit log. */
+export const recordMemberStep = adminCommand({
+  name: 'recordMemberStep',
+  needs: 'cluster:admin',
+  since: MANAGEMENT_VERSION,
+  run({ state, timeMs }: AdminContext, input: StepInput): AdminOutcome<null> {
+    const { action, address, reason, generation, replacedBy: birthId } = input;
+    const declaration = declarationOf(state, input.clusterId);
+    if (generation !== declaration.generation) return outdated(declaration);
+    if (birthId !== undefined) {
+      const others = declaration.replacements.filter((one) => one.address !== address);
+      const replacements = [...others, { address, birthId, timeMs }];
+      DECLARATION.put(state, NAME, { ...declaration, replacements });
+    }
+    const after = { generation, reason };
+    return {
+      kind: 'done',
+      answer: null,
+      auditEvent: { action, subject: address, after, outcome: 'begun' },
+    };
+  },
+});

@@ -1,0 +1,152 @@
+// The admin commands that repair one transaction, and that hold inherited ones. What a repair does
+// is in engine/repairs.
+
+import type { Permission } from '../../contract/index.ts';
+import type { Planned, RepairRequest } from '../commands/index.ts';
+import { type Actor, type AdminOutcome, lackOf, refuse } from '../commands/index.ts';
+import {
+  type AdminContext,
+  held,
+  isHeld,
+  isUncertain,
+  load,
+  mayBeUncommitted,
+} from '../execution/index.ts';
+import { withReplayPlanned } from '../patterns/index.ts';
+import {
+  changedNames,
+  planMismatch,
+  planRepair,
+  type RepairReport,
+  repairReport,
+} from '../repairs/index.ts';
+import { originOf } from '../state/index.ts';
+import { calledTargetOf, isFinal, type Transaction } from '../transaction/index.ts';
+import { adminCommand } from './command.ts';
+
+const FURTHER_NEEDS: Partial<Record<RepairRequest['action'], Permission>> = {
+  'edit-branch': 'payload:read',
+  'edit-headers': 'payload:read',
+  'add-branch': 'cluster:admin',
+  reverse: 'cluster:admin',
+  release: 'cluster:admin',
+};
+
+/** A command ends early when it has read or written about this much (P8). */
+export const STEP_BYTES_MAX = 256 * 1024;
+const ITEM_BYTES = 64;
+
+export const repairTransaction = adminCommand({
+  name: 'repairTransaction',
+  needs: 'txn:operate',
+  run(
+    context: AdminContext,
+    request: RepairRequest & { readonly gid: string; readonly planHash?: string | undefined },
+  ): AdminOutcome<RepairReport> {
+    const { state, timeMs, aheadMs, behindMs, actor, reason, clusterVersion } = context;
+    const { gid, action } = request;
+    const lack = lackOf(actor, FURTHER_NEEDS[action] ?? 'txn:operate');
+    if (lack !== undefined) return refuse('FORBIDDEN', lack);
+    const stored = load(context, gid);
+    if (stored === undefined)
+      return refuse('NO_SUCH_THING', `there is no transaction ${JSON.stringify(gid)}`);
+    const occasion = { state, timeMs, aheadMs, behindMs, by: actor.name, reason, clusterVersion };
+    const plan = planRepair(stored, request, occasion);
+    if (plan.kind === 'refused') return plan;
+    const denial = denialOfPlan(actor, plan);
+    if (denial !== undefined) return refuse('FORBIDDEN', denial);
+    const answer = repairReport(stored, request, plan, occasion);
+    const mismatch = planMismatch(answer, request.planHash);
+    if (mismatch !== undefined) return mismatch;
+    if (!answer.changed) return { kind: 'done', answer };
+    saveRepaired(context, stored, plan.after);
+    const { compensated, notUndone } = answer;
+    const auditEvent = {
+      action: `txn.${action}`,
+      subject: gid,
+      before: audited(stored, plan.row),
+      after: {
+        ...audited(plan.after, plan.row),
+        ...auditedRequest(request),
+        ...(compensated.count + notUndone.count > 0 ? { compensated, notUndone } : {}),
+      },
+    };
+    return { kind: 'done', answer, auditEvent };
+  },
+});
+
+/** Choosing the inputs of a call is an edit of it (principals.ts PR4). */
+export function denialOfPlan(actor: Actor, { shapesCalls }: Planned): string | undefined {
+  const denial = shapesCalls === true ? lackOf(actor, 'payload:read') : undefined;
+  return denial && `later calls take their inputs from the response, so ${denial}`;
+}
+
+/** Answers with the number of gids that it has looked at (uncertain.ts U1). */
+export const holdInherited = adminCommand({
+  name: 'holdInherited',
+  needs: 'cluster:admin',
+  run(context: AdminContext, { gids }: { readonly gids: readonly string[] }): AdminOutcome<number> {
+    const { state, table, timeMs } = context;
+    const origin = originOf(state);
+    let count = 0;
+    let bytes = 0;
+    for (const gid of gids) {
+      if (bytes >= STEP_BYTES_MAX) break;
+      count += 1;
+      const stored = load(context, gid);
+      if (stored === undefined) continue;
+      bytes += stateBytesOf(stored) + stored.definition.customData.length;
+      if (isUncertain(origin, stored) && !isHeld(stored))
+        table.save(stored, held(stored, mayBeUncommitted(origin, stored), timeMs));
+    }
+    return { kind: 'done', answer: count };
+  },
+});
+
+/** It is due at once, because the scheduler would not otherwise evaluate a prepared one. */
+export function saveRepaired(
+  { table, opId, timeMs, clusterVersion }: AdminContext,
+  stored: Transaction,
+  after: Transaction,
+): void {
+  table.save(
+    stored,
+    withReplayPlanned(stored, after, { timeMs, clusterVersion }),
+    isFinal(after.state.status) || isHeld(after) ? { opId } : { opId, dueMs: timeMs },
+  );
+}
+
+function auditedRequest(request: RepairRequest): object {
+  if (request.action === 'add-branch') return { branchId: request.branchId };
+  if (request.action === 'resolve-branch')
+    return request.outcome === undefined ? {} : { outcome: request.outcome };
+  const forced = 'force' in request && request.force === true ? { force: true } : {};
+  if (request.action !== 'edit-headers') return forced;
+  const { branchId, op, headers } = request;
+  return { branchId, op, ...changedNames(headers), ...forced };
+}
+
+/** Any part of a URL but its target can be secret, and a hash can reveal a short payload. */
+function audited({ definition, state }: Transaction, row = -1): object {
+  const branch = definition.branches[row];
+  if (branch === undefined) return { status: state.status };
+  return {
+    branchId: branch.branchId,
+    op: branch.op,
+    status: state.branches[row]?.status,
+    target: calledTargetOf(definition.protocol, branch.url),
+    payloadBytes: definition.payloads[branch.payload ?? -1]?.length ?? 0,
+  };
+}
+
+/** About what a repair writes again, at most. */
+export function stateBytesOf({ state }: Transaction): number {
+  let bytes = state.rollbackReason.length;
+  for (const { by, reason } of state.repairs ?? []) bytes += ITEM_BYTES + by.length + reason.length;
+  for (const { firstAttempts, lastAttempts } of state.branches) {
+    bytes += ITEM_BYTES;
+    for (const { detail } of [...firstAttempts, ...lastAttempts])
+      bytes += ITEM_BYTES + detail.length;
+  }
+  return bytes;
+}

@@ -1,0 +1,55 @@
+// An operator's signal for a durable workflow, which is audited.
+
+import { type AdminOutcome, AUTHORING_VERSION, refuse } from '../commands/index.ts';
+import {
+  type AdminContext,
+  carryOut,
+  isUncertain,
+  load,
+  NOT_DURABLE,
+  recordSignal,
+  repeatableNameOf,
+} from '../execution/index.ts';
+import { isDurable, openTimers } from '../patterns/index.ts';
+import { originOf } from '../state/index.ts';
+import { withoutFailure } from '../transaction/index.ts';
+import { adminCommand } from './command.ts';
+
+interface Input {
+  readonly gid: string;
+  readonly name: string;
+  readonly data: string;
+  readonly rowsMax: number;
+}
+
+export const signalWorkflow = adminCommand({
+  name: 'signalWorkflow',
+  needs: 'txn:operate',
+  since: AUTHORING_VERSION,
+  run(
+    context: AdminContext,
+    { gid, name, data, rowsMax }: Input,
+  ): AdminOutcome<{ readonly changed: boolean; readonly awaited: boolean }> {
+    const stored = load(context, gid);
+    if (stored === undefined)
+      return refuse('NO_SUCH_THING', `there is no transaction ${JSON.stringify(gid)}`);
+    if (!isDurable(stored)) return refuse('NOT_POSSIBLE', NOT_DURABLE);
+    const { state, timeMs, term } = context;
+    const isRescue = isUncertain(originOf(state), stored);
+    const recorded = recordSignal(stored, { name, data }, { timeMs, term, rowsMax, isRescue });
+    const result = carryOut(context, stored, recorded);
+    if (result.kind !== 'success') return refuse('NOT_POSSIBLE', withoutFailure(result.message));
+    const changed = recorded.after !== undefined;
+    const awaited = openTimers(stored).some(
+      (timer) => timer.op === 'wait' && (repeatableNameOf(timer.name) ?? timer.name) === name,
+    );
+    const answer = { changed, awaited };
+    if (!changed) return { kind: 'done', answer };
+    // The data is a payload, which stays out of the audit log.
+    return {
+      kind: 'done',
+      answer,
+      auditEvent: { action: 'txn.signal', subject: gid, after: { name } },
+    };
+  },
+});

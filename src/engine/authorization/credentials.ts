@@ -1,0 +1,142 @@
+// Replicated tokens and browser sessions, as hashes only. The receiving node generates the secret
+// and sets its expiry by its own clock, because cluster time can lag far behind after a restore.
+
+import { adminCommand } from '../admin/index.ts';
+import { type Actor, type AdminOutcome, type Role, refuse } from '../commands/index.ts';
+import type { AdminContext } from '../execution/index.ts';
+import { Catalog, type ReadableState } from '../state/index.ts';
+
+interface Secret {
+  /** SHA-256, in hex. */
+  readonly hash: string;
+  readonly expiresAtMs: number | null;
+}
+
+export interface Token {
+  readonly name: string;
+  readonly role: Role;
+  readonly gidPrefix: string | null;
+  readonly createdAtMs: number;
+  readonly createdBy: string;
+  readonly rotatedAtMs: number | null;
+  /** The present one, and after a rotation the one before it. */
+  readonly secrets: readonly [Secret, ...Secret[]];
+}
+
+/** It is the actor that its cookie proves. */
+export type Login = Actor & {
+  readonly loginHash: string;
+  readonly expiresAtMs: number;
+  readonly grounds?: Grounds | undefined;
+};
+
+/** The identity provider's claims. Each node derives the roles from its current settings. */
+export interface Grounds {
+  readonly issuer: string;
+  readonly claim: string;
+  /** Those that gave a role at the login. */
+  readonly values: readonly string[];
+}
+
+export const TOKENS = new Catalog<Token>('tokens', 1_000);
+export const LOGINS = new Catalog<Login>('logins', 500);
+
+/** The name of the token in security.adminToken. Only a node with that setting can check it. */
+export const BOOTSTRAP_NAME = 'bootstrap';
+
+/** So that one actor cannot evict the sessions of all others. */
+const LOGINS_PER_ACTOR_MAX = 20;
+
+/** Whether the token and the login still hold by which the actor was recognized. */
+export function stands(state: ReadableState, actor: Actor, nowMs: number): boolean {
+  const { name, secretHash, loginHash } = actor;
+  if (loginHash !== undefined && (LOGINS.get(state, loginHash)?.expiresAtMs ?? 0) <= nowMs)
+    return false;
+  if (secretHash === undefined || name === BOOTSTRAP_NAME) return true;
+  const secret = TOKENS.get(state, name)?.secrets.find(({ hash }) => hash === secretHash);
+  return secret !== undefined && (secret.expiresAtMs === null || nowMs < secret.expiresAtMs);
+}
+
+/** Without its hashes. */
+export function shownToken({ secrets: [present, previous], ...fields }: Token) {
+  return {
+    ...fields,
+    expiresAtMs: present.expiresAtMs,
+    previousExpiresAtMs: previous?.expiresAtMs ?? null,
+  };
+}
+
+interface TokenChange {
+  readonly name: string;
+  /** The hash of the present secret, as the node has read it. Null: there was no such token. */
+  readonly basedOn: string | null;
+  /** Null revokes it. */
+  readonly token: Token | null;
+}
+
+export const changeToken = adminCommand({
+  name: 'changeToken',
+  needs: 'security:admin',
+  run({ state }: AdminContext, { name, basedOn, token }: TokenChange): AdminOutcome<null> {
+    const before = TOKENS.get(state, name);
+    // A stolen token must not be able to escape revocation by being rotated continuously.
+    if (token === null) TOKENS.delete(state, name);
+    else if ((before?.secrets[0].hash ?? null) !== basedOn) {
+      return refuse('NOT_POSSIBLE', `somebody else has changed the token ${name} meanwhile`);
+    } else if (!TOKENS.put(state, name, token)) {
+      return refuse(
+        'NOT_POSSIBLE',
+        `there can be at most ${TOKENS.countMax} tokens; revoke one first`,
+      );
+    }
+    const verb = before === undefined ? 'create' : 'rotate';
+    const auditEvent = {
+      action: `token.${token === null ? 'revoke' : verb}`,
+      subject: name,
+      before: before && shownToken(before),
+      after: token && shownToken(token),
+    };
+    return { kind: 'done', answer: null, auditEvent };
+  },
+});
+
+/** No audit event: any user can log in and out at will, so the server rate-limits these. */
+export const logIn = adminCommand({
+  name: 'logIn',
+  needs: null,
+  run(
+    { state, actor, timeMs, aheadMs = 0 }: AdminContext,
+    { loginHash, expiresAtMs, grounds }: Pick<Login, 'loginHash' | 'expiresAtMs' | 'grounds'>,
+  ): AdminOutcome<null> {
+    const all = LOGINS.all(state);
+    const own = all.filter(({ method, name }) => method === actor.method && name === actor.name);
+    const expired = all.find((login) => login.expiresAtMs <= timeMs - aheadMs);
+    const oldest = all.length >= LOGINS.countMax ? all[0] : undefined;
+    const ended = own.length >= LOGINS_PER_ACTOR_MAX ? own[0] : (expired ?? oldest);
+    if (ended !== undefined) LOGINS.delete(state, ended.loginHash);
+    LOGINS.put(state, loginHash, { ...actor, loginHash, expiresAtMs, grounds });
+    return { kind: 'done', answer: null };
+  },
+});
+
+export const revokeLogin = adminCommand({
+  name: 'revokeLogin',
+  needs: 'security:admin',
+  run({ state }: AdminContext, { loginHash }: Pick<Login, 'loginHash'>): AdminOutcome<null> {
+    const login = LOGINS.get(state, loginHash);
+    if (login === undefined) return refuse('NO_SUCH_THING', 'the login has ended already');
+    LOGINS.delete(state, loginHash);
+    const { method, name, address } = login;
+    const auditEvent = { action: 'login.revoke', subject: name, before: { method, address } };
+    return { kind: 'done', answer: null, auditEvent };
+  },
+});
+
+export const logOut = adminCommand<null, null>({
+  name: 'logOut',
+  needs: null,
+  run({ state, actor }) {
+    if (actor.loginHash !== undefined) LOGINS.delete(state, actor.loginHash);
+    return { kind: 'done', answer: null };
+  },
+});

@@ -1,0 +1,15 @@
+// The leader's check of who may run a command, and the tokens and logins that it checks against.
+
+export { objectionTo, runIfAllowed } from './authorization.ts';
+export {
+  BOOTSTRAP_NAME,
+  changeToken,
+  LOGINS,
+  type Login,
+  logIn,
+  logOut,
+  revokeLogin,
+  shownToken,
+  TOKENS,
+  type Token,
+} from './credentials.ts';

@@ -1,0 +1,260 @@
+// The commands and their outcomes.
+
+import type { CopiedState, Key, MutableState } from '../state/index.ts';
+import type {
+  AbortRequest,
+  BranchResult,
+  Checkpoint,
+  Decision,
+  KeyChanges,
+  OperationResult,
+  RegisterRequest,
+  Signal,
+  Transaction,
+  TransactionDefaults,
+  TransactionInput,
+  TransactionStatus,
+} from '../transaction/index.ts';
+import type { Actor, Asker } from './admin.ts';
+
+/** The receiving node, its boot, and a counter. */
+export interface OperationId {
+  readonly nodeId: number;
+  readonly bootId: number;
+  readonly seq: number;
+}
+
+/** An admin command with its input (admin/command.ts). `directive` is its name on the wire. */
+export interface AdminRequest {
+  readonly kind: 'directive';
+  readonly name: string;
+  /** JSON. */
+  readonly input: string;
+  readonly actor: Actor;
+  readonly reason: string;
+}
+
+/** Creates a durable workflow, with the first checkpoint of `run`. Requires cluster version 9. */
+export interface StartWorkflow {
+  readonly kind: 'startWorkflow';
+  readonly transaction: TransactionInput;
+  readonly defaults: TransactionDefaults;
+  readonly run: string;
+  readonly events: Checkpoint['events'];
+}
+
+/** Requires cluster version 9. */
+export interface ChangeWorkflow {
+  readonly kind: 'changeWorkflow';
+  readonly gid: string;
+  readonly change: { readonly checkpoint: Checkpoint } | { readonly signal: Signal };
+  readonly rowsMax: number | undefined;
+}
+
+export type OperationRequest = BareRequest & {
+  /** Absent for anonymous clients, and until the cluster supports admin commands. */
+  readonly asker?: Asker;
+};
+
+export type DtmOperation = Exclude<OperationRequest, AdminRequest>;
+
+type BareRequest =
+  | AdminRequest
+  | {
+      readonly kind: 'prepare' | 'submit';
+      readonly transaction: TransactionInput;
+      readonly defaults: TransactionDefaults;
+    }
+  | AbortRequest
+  | {
+      readonly kind: 'forceStop';
+      readonly gid: string;
+      readonly by: string;
+      readonly reason: string;
+      /** If true, a repeated request is answered as dtm answers it, and not as P6 promises. */
+      readonly strict?: boolean;
+    }
+  | RegisterRequest
+  | StartWorkflow
+  | ChangeWorkflow
+  /** Creates a workflow, or finds it in any status: the caller then reads its progress. */
+  | {
+      readonly kind: 'prepareWorkflow';
+      readonly transaction: TransactionInput;
+      readonly defaults: TransactionDefaults;
+    }
+  | {
+      readonly kind: 'subscribe';
+      readonly topic: string;
+      readonly url: string;
+      readonly remark: string;
+    }
+  | { readonly kind: 'unsubscribe'; readonly topic: string; readonly url: string }
+  | { readonly kind: 'deleteTopic'; readonly topic: string }
+  /** Only ever sent in a restored cluster, so no node of 0.3 or 0.4 meets it. */
+  | { readonly kind: 'releaseQuarantine' }
+  /** Sets `next_cron_time` to now for each gid that exists. Others are not counted. */
+  | {
+      readonly kind: 'resetNextCronTime';
+      readonly gids: readonly string[];
+      /** True: a gid that is unknown makes the whole operation an error. */
+      readonly mustExist: boolean;
+    };
+
+export type Command =
+  /** Opens a node's operation session; ends its older ones. */
+  | { readonly kind: 'openSession'; readonly nodeId: number; readonly bootId: number }
+  | {
+      readonly kind: 'operation';
+      readonly opId: OperationId;
+      /** Results of this session below this sequence may be forgotten. */
+      readonly lowestOpenSeq: number;
+      readonly request: OperationRequest;
+    }
+  /**
+   * From the leader itself: records results of calls, with or without a decision. The decision
+   * counts only while the transaction has the status `expectStatus`, and each result only while its
+   * row is open. After a forced stop, results are still recorded, but no decision (P3).
+   */
+  | {
+      readonly kind: 'advance';
+      readonly gid: string;
+      readonly expectStatus: TransactionStatus;
+      readonly results: readonly BranchResult[];
+      readonly decision: Decision | undefined;
+      /** Adds to `retryCount` (saga retry_limit). */
+      readonly retries: number;
+      /** Requires cluster version 12. */
+      readonly keys?: KeyChanges;
+    }
+  /** Processing the transaction caused an error. It is not retried before `untilMs`. */
+  | {
+      readonly kind: 'park';
+      readonly gid: string;
+      readonly reason: string;
+      readonly untilMs: number;
+    }
+  /** A target refuses calls until `untilMs`. Moves only the due time, only in `expectStatus`. */
+  | {
+      readonly kind: 'postpone';
+      readonly gid: string;
+      readonly expectStatus: TransactionStatus;
+      readonly untilMs: number;
+    }
+  /** Deletes those of `gids` that have ended and whose retention is over. */
+  | { readonly kind: 'purge'; readonly gids: readonly string[] }
+  /** Changes nothing. Every replica answers when it has applied the entry. */
+  | { readonly kind: 'compare'; readonly comparison: Comparison };
+
+/** The leader asks for a checksum of the state (replica/state-comparison.ts). */
+export interface Comparison {
+  /** The bounds travel with the question, because the nodes may have different settings. */
+  readonly range: {
+    readonly gte: Key;
+    readonly lt: Key;
+    readonly limit: number;
+    readonly bytesMax: number;
+  };
+  /** This start of this node gave a wrong answer to the question at `index`. */
+  readonly rebuild:
+    | { readonly nodeId: number; readonly bootId: number; readonly index: number }
+    | undefined;
+}
+
+export interface ComparisonAnswer {
+  /** Of the entry that asked. */
+  readonly index: number;
+  readonly bootId: number;
+  readonly checksum: bigint;
+}
+
+/** How one command has changed a transaction, for those who listen: scheduler, waits, metrics. */
+export interface TransactionChange {
+  readonly gid: string;
+  readonly before: TransactionStatus | undefined;
+  /** Undefined: purged. */
+  readonly after: Transaction | undefined;
+  /** Present when the command was an operation on this transaction. */
+  readonly opId: OperationId | undefined;
+}
+
+export interface AppliedOperation {
+  readonly opId: OperationId;
+  readonly result: OperationResult;
+}
+
+/** A jump of cluster time (time-jumps.ts). */
+export interface TimeJump {
+  /** Cluster time just after it. */
+  readonly toMs: number;
+  readonly byMs: number;
+  /** Present if it makes up for an outage. */
+  readonly outage?: { readonly sinceMs: number; readonly countsFromMs: number };
+}
+
+/** What the wall clocks say about cluster time. */
+export interface ClockCheck {
+  readonly isConfirmed: boolean;
+  readonly wasAhead: boolean;
+  /** The end of a probation that begins now. */
+  readonly countsFromMs: number;
+}
+
+/** Commands as a leader executes them: those of one entry, at its position in the log. */
+export interface CommandEntry {
+  readonly index: number;
+  readonly term: number;
+  readonly timeMs: number;
+  /** How far `timeMs` is ahead of the wall clocks. */
+  readonly aheadMs?: number;
+  /** When cluster time was last ahead of them. Absent: never in this term. */
+  readonly aheadUntilMs?: number | undefined;
+  /** How far `timeMs` is behind them, or behind the leader's own. */
+  readonly behindMs?: number;
+  /** The one that the leader has applied. Absent: no rule that depends on it is in force. */
+  readonly clusterVersion?: number | undefined;
+  /** The targets that have as many unfinished transactions as they may. Absent: none. */
+  readonly fullTargets?: ReadonlySet<string> | undefined;
+  /** Present in a leader's first entry, on a change, and while cluster time is far ahead. */
+  readonly clockCheck?: ClockCheck | undefined;
+  /** To be recorded before the commands run. */
+  readonly timeJump?: TimeJump | undefined;
+  /** A quarantine to begin before the commands run. */
+  readonly copied?: CopiedState | undefined;
+  /** Clients' operations are refused. The node that sent one may not have known that yet. */
+  readonly isQuarantined?: boolean | undefined;
+  readonly commands: readonly Command[];
+}
+
+/** What those who listen are told of an applied entry, in the order of its commands. */
+export interface AppliedEntry {
+  readonly index: number;
+  readonly term: number;
+  readonly timeMs: number;
+  /** Empty if another node executed the commands: see `changedGids`. */
+  readonly changes: readonly TransactionChange[];
+  /** The changed transactions, if the entry does not say how they changed. */
+  readonly changedGids: readonly string[];
+  readonly operations: readonly AppliedOperation[];
+  /** Commands of sessions that are not open. They were not executed. */
+  readonly refusedOperations: readonly OperationId[];
+  /** Sessions that `openSession` commands of this entry opened. */
+  readonly sessionsOpened: readonly { readonly nodeId: number; readonly bootId: number }[];
+  /** What the first `compare` command of this entry asks. */
+  readonly comparison: Comparison | undefined;
+  /** Commands that threw an error, for the log file of the node that has executed them. */
+  readonly faults: readonly { readonly gid: string; readonly fault: Error }[];
+}
+
+/** Runs inside the command that changes a status, so its writes commit atomically with it. */
+export interface StatusListener {
+  /** On the hot path. `before` is undefined for a new transaction. */
+  statusChanged(
+    state: MutableState,
+    before: TransactionStatus | undefined,
+    after: Transaction,
+    timeMs: number,
+  ): void;
+  /** Drops what it has cached of the state: an admin command has run, or the leader has changed. */
+  forget(): void;
+}

@@ -1,0 +1,94 @@
+// The filter by which operators select transactions, for lists and for jobs.
+
+import {
+  hasPrefix,
+  isFinal,
+  labelsOf,
+  nameOfTransaction,
+  type Transaction,
+  type TransactionStatus,
+  type TransactionType,
+} from '../transaction/index.ts';
+import { awaitedRows, type IsHeld, obstaclesOf, pathOfRow, targetOfRow } from './blockers.ts';
+
+/** All that is given must hold. It can be written as JSON. */
+export interface TransactionFilter {
+  readonly statuses?: readonly TransactionStatus[] | undefined;
+  readonly type?: TransactionType | undefined;
+  readonly gidPrefix?: string | undefined;
+  readonly name?: string | undefined;
+  /** Each is `key=value`, or `key` for any value. */
+  readonly labels?: readonly string[] | undefined;
+  /** An unfinished transaction waits for a call to it. A finished one has called it. */
+  readonly target?: string | undefined;
+  /** The path of that call has this prefix. Only with `target`. */
+  readonly path?: string | undefined;
+  /** It is stuck with this kind of error, and on `target` if that is given. */
+  readonly errorKind?: string | undefined;
+  readonly stuck?: boolean | undefined;
+  /** One of its rows was called so often. */
+  readonly attemptsMin?: number | undefined;
+  /** Both are inclusive. */
+  readonly createdFromMs?: number | undefined;
+  readonly createdToMs?: number | undefined;
+}
+
+export function matches(
+  filter: TransactionFilter,
+  transaction: Transaction,
+  nowMs: number,
+  isHeld?: IsHeld,
+): boolean {
+  if (!matchesState(filter, transaction) || !matchesNames(filter, transaction)) return false;
+  const { target, path = '/', errorKind, stuck } = filter;
+  if (stuck === false && obstaclesOf(transaction, nowMs, isHeld).length > 0) return false;
+  if (stuck === true || errorKind !== undefined) {
+    return obstaclesOf(transaction, nowMs, isHeld).some(
+      (one) =>
+        one.target === (target ?? one.target) &&
+        hasPrefix(one.path, path) &&
+        one.errorKind === (errorKind ?? one.errorKind),
+    );
+  }
+  if (target === undefined) return true;
+  const { status, branches } = transaction.state;
+  const rows = isFinal(status)
+    ? branches.flatMap(({ attemptCount }, row) => (attemptCount > 0 ? [row] : []))
+    : awaitedRows(transaction, nowMs);
+  return rows.some(
+    (row) =>
+      targetOfRow(transaction, row) === target && hasPrefix(pathOfRow(transaction, row), path),
+  );
+}
+
+function matchesNames(
+  { name, labels = [] }: TransactionFilter,
+  { definition }: Transaction,
+): boolean {
+  const own = labelsOf(definition);
+  const hasLabel = (label: string): boolean => {
+    const [key = ''] = label.split('=', 1);
+    return Object.hasOwn(own, key) && (label === key || label === `${key}=${own[key]}`);
+  };
+  return labels.every(hasLabel) && (name === undefined || name === nameOfTransaction(definition));
+}
+
+function matchesState(filter: TransactionFilter, { state }: Transaction): boolean {
+  const { statuses, type = state.type, gidPrefix = '', attemptsMin = 0 } = filter;
+  // The index has whole milliseconds.
+  const createdMs = Math.floor(state.createTimeMs);
+  return (
+    statuses?.includes(state.status) !== false &&
+    type === state.type &&
+    state.gid.startsWith(gidPrefix) &&
+    createdMs >= (filter.createdFromMs ?? createdMs) &&
+    createdMs <= (filter.createdToMs ?? createdMs) &&
+    (attemptsMin === 0 || state.branches.some(({ attemptCount }) => attemptCount >= attemptsMin))
+  );
+}
+
+/** A search of unfinished transactions goes by creation time, and skips finished ones for free. */
+export function unfinishedOf(filter: TransactionFilter): TransactionFilter {
+  const { statuses = ['prepared', 'submitted', 'aborting'] } = filter;
+  return { ...filter, statuses: statuses.filter((status) => !isFinal(status)) };
+}

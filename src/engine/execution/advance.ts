@@ -1,0 +1,220 @@
+// The leader's own commands: record call results with the resulting decision, park or postpone a
+// transaction, and delete expired ones.
+//
+// Invariants
+//   A1. A result is recorded as long as its row is open, whatever has become of the transaction:
+//       also after a forced stop (docs/protocol.md §12.25), and when the result comes late from an
+//       earlier leader.
+//   A2. A decision takes effect only if the transaction still has the status that the leader
+//       expected, and if the recorded rows justify it. A row that was once marked for compensation
+//       stays marked (docs/protocol.md §12.20).
+//   A3. If the result of an action arrives while the transaction is rolled back, the row that
+//       compensates it is marked as well.
+//   A4. A transaction is deleted only when it has ended and its retention time is over.
+//   A5. If the code of the pattern throws an error, the transaction is parked. What was recorded
+//       before the error is kept.
+
+import type { Command, TimeJump } from '../commands/index.ts';
+import {
+  isDurable,
+  isSuperseded,
+  type Pattern,
+  type Patterns,
+  rowEnd,
+  withReplayPlanned,
+} from '../patterns/index.ts';
+import { endedMs, type MutableState, withLostActions } from '../state/index.ts';
+import {
+  type BranchProgress,
+  type BranchResult,
+  type Decision,
+  draftOf,
+  isFinal,
+  REASON_BYTES_MAX,
+  type Transaction,
+  truncateText,
+} from '../transaction/index.ts';
+import { recordResult } from './branch-progress.ts';
+import { tellChildren } from './durable/children.ts';
+import { withAnnounced, withKeysInDoubt, withUnsent } from './keys.ts';
+import { withLateResults } from './late-results.ts';
+import { isParked, PatternFault, unparked, withParked } from './parking.ts';
+import { withRetryLimit } from './retry-limit.ts';
+import { retentionTimeMs } from './time-jumps.ts';
+import { expiresMs, type TransactionTable } from './transaction-table.ts';
+
+export interface AdvanceContext {
+  readonly state: MutableState;
+  readonly table: TransactionTable;
+  readonly patterns: Patterns;
+  readonly timeMs: number;
+  readonly aheadMs?: number;
+  readonly term: number;
+  readonly clusterVersion?: number | undefined;
+}
+
+type AdvanceCommand = Extract<Command, { readonly kind: 'advance' }>;
+type PostponeCommand = Extract<Command, { readonly kind: 'postpone' }>;
+type ParkCommand = Extract<Command, { readonly kind: 'park' }>;
+
+/** Returns the fault of the pattern, if it had one (A5). */
+export function advance(
+  context: AdvanceContext,
+  command: AdvanceCommand,
+): PatternFault | undefined {
+  const { table, timeMs } = context;
+  const stored = table.load(command.gid);
+  // It was deleted meanwhile: there is nothing to record.
+  if (stored === undefined) return undefined;
+  const pattern = context.patterns[stored.definition.type];
+  if (pattern === undefined) throw new Error(`${stored.definition.type} has no pattern`);
+  let after = stored;
+  try {
+    const { keys } = command;
+    const known = keys === undefined ? stored : withUnsent(stored, keys, context.term);
+    after = recordResults(known, command.results, pattern, context);
+    after = withLateResults(known, after, command.results);
+    const decision =
+      command.decision !== undefined && after.state.status === command.expectStatus
+        ? pattern.checkDecision(
+            after,
+            withLostActions(context.state, after, command.decision),
+            timeMs,
+          )
+        : undefined;
+    if (decision !== undefined)
+      after = withReplayPlanned(after, decide(after, decision, timeMs), context);
+    if (keys !== undefined && after.state.status === command.expectStatus)
+      after = withAnnounced(after, keys, context);
+    if (command.retries > 0 && after !== stored) {
+      const { definition, state } = after;
+      const retryCount = state.retryCount + command.retries;
+      after = { definition, state: { ...state, retryCount } };
+    }
+    if (after === stored) {
+      if (isDurable(stored)) tellChildren(context, stored);
+      return undefined;
+    }
+    const next = isParked(stored, timeMs) ? after : unparked(after);
+    table.save(stored, withRetryLimit(stored, next, command.results));
+    return undefined;
+  } catch (error) {
+    if (!(error instanceof PatternFault)) throw error;
+    // The leader retries what could not be recorded. That is no reason to park it for longer.
+    const isStill = isParked(stored, timeMs) && after.state.status === stored.state.status;
+    const parked = isStill ? after : withParked(after, { reason: error.reason, timeMs });
+    if (parked !== stored) table.save(stored, parked);
+    return error;
+  }
+}
+
+function recordResults(
+  stored: Transaction,
+  results: readonly BranchResult[],
+  pattern: Pattern,
+  { timeMs, term }: AdvanceContext,
+): Transaction {
+  const { definition, state } = stored;
+  const branches = [...state.branches];
+  let intervalMs = state.intervalMs;
+  let changed = false;
+  for (const result of results) {
+    const op = definition.branches[result.row]?.op;
+    const progress = branches[result.row];
+    if (op === undefined || progress === undefined) continue;
+    if (isSuperseded(stored, result)) continue;
+    const how = {
+      timeMs,
+      rowCount: branches.length,
+      ended: rowEnd(pattern, op, result.outcome),
+      // Progress during the callback postpones the next one beyond the leader's plan.
+      leasedUntilMs: op === 'callback' ? progress.retryAtMs : undefined,
+      dropsValues: state.status === 'aborting' && result.term !== term && !progress.key,
+    };
+    const next = recordResult(progress, result, how);
+    if (next === undefined) continue;
+    changed = true;
+    branches[result.row] = next;
+    intervalMs = next.status === 'prepared' ? next.intervalMs : definition.baseIntervalMs;
+    if (state.status === 'aborting') want(branches, pattern.compensationOf(stored, result.row));
+  }
+  if (!changed) return stored;
+  const draft = draftOf(state);
+  draft.branches = branches;
+  draft.intervalMs = intervalMs;
+  draft.updateTimeMs = timeMs;
+  return { definition, state: draft };
+}
+
+function want(branches: BranchProgress[], row: number | undefined): void {
+  const progress = row === undefined ? undefined : branches[row];
+  if (row === undefined || progress === undefined || progress.wanted) return;
+  branches[row] = { ...progress, wanted: true };
+}
+
+export function decide(
+  { definition, state }: Transaction,
+  decision: Decision,
+  timeMs: number,
+): Transaction {
+  const draft = draftOf(state);
+  draft.status = decision.to;
+  draft.updateTimeMs = timeMs;
+  switch (decision.to) {
+    case 'submitted':
+      break;
+    case 'succeed':
+      draft.finishTimeMs = timeMs;
+      break;
+    case 'failed':
+      draft.rollbackTimeMs = timeMs;
+      if (decision.reason !== '') draft.rollbackReason = bounded(decision.reason);
+      // Only the client can undo the steps of dtm's workflow, so an expired one shows them as not undone.
+      if (definition.type === 'workflow' && state.status === 'prepared')
+        draft.forced = { by: 'expiry', reason: draft.rollbackReason };
+      break;
+    case 'aborting': {
+      const branches = [...state.branches];
+      for (const row of decision.compensate) want(branches, row);
+      draft.branches = branches;
+      draft.rollbackReason = bounded(decision.reason);
+    }
+  }
+  return { definition, state: draft };
+}
+
+export function park(context: AdvanceContext, command: ParkCommand): void {
+  const { table, timeMs } = context;
+  const stored = table.load(command.gid);
+  if (stored === undefined || isFinal(stored.state.status)) return;
+  const { reason, untilMs } = command;
+  // The leader before this one, or the retry limit, may have parked it already.
+  const after = isParked(stored, timeMs)
+    ? withKeysInDoubt(stored)
+    : withParked(stored, { reason, untilMs, timeMs });
+  if (after !== stored) table.save(stored, after);
+}
+
+/** Nothing changes but the time at which it is due. */
+export function postpone({ table, timeMs }: AdvanceContext, command: PostponeCommand): void {
+  const stored = table.load(command.gid);
+  const { expectStatus, untilMs } = command;
+  if (stored?.state.status !== expectStatus || isFinal(expectStatus) || isParked(stored, timeMs)) {
+    return;
+  }
+  table.save(stored, stored, { dueMs: untilMs });
+}
+
+/** Deletes what is over (A4). All parts of a transaction go at once. */
+export function purge(context: AdvanceContext, gid: string, jumps: readonly TimeJump[]): void {
+  const { table } = context;
+  const stored = table.loadToRemove(gid);
+  const expiry = stored === undefined ? undefined : expiresMs(stored);
+  if (stored === undefined || expiry === undefined) return;
+  if (expiry > retentionTimeMs(jumps, endedMs(stored.state), context)) return;
+  table.remove(stored);
+}
+
+function bounded(reason: string): string {
+  return truncateText(reason, REASON_BYTES_MAX);
+}

@@ -1,0 +1,214 @@
+// The context of an operation, and the validation and creation of a client's transaction.
+
+import type { Actor, OperationId } from '../commands/index.ts';
+import { type Answer, createPatterns, type Pattern, type Patterns } from '../patterns/index.ts';
+import { gidProblem, type MutableState } from '../state/index.ts';
+import {
+  calledTargetOf,
+  error,
+  headerOptionsProblem,
+  isJsonPayload,
+  metadataProblem,
+  type OperationResult,
+  stepOptionsOf,
+  success,
+  TRANSACTION_TYPES,
+  type Transaction,
+  type TransactionDefaults,
+  type TransactionDefinition,
+  type TransactionInput,
+  type TransactionTrace,
+  transportOf,
+  workflowNameIn,
+} from '../transaction/index.ts';
+import { firstPrincipals, subscribedRows } from './principals.ts';
+import { authorsOfRows, publishProblem, subscribersFor, type TopicTable } from './topics.ts';
+import type { TransactionTable } from './transaction-table.ts';
+
+export interface OperationContext {
+  readonly state: MutableState;
+  readonly table: TransactionTable;
+  readonly topics: TopicTable;
+  readonly patterns: Patterns;
+  readonly timeMs: number;
+  /** How far `timeMs` is ahead of the wall clocks. It is subtracted for clients' dates. */
+  readonly aheadMs?: number;
+  /** How far it is behind them. It is added to the age of idempotency keys. */
+  readonly behindMs?: number;
+  readonly term: number;
+  /** Of the entry in the log. */
+  readonly index: number;
+  readonly opId: OperationId;
+  readonly clusterVersion?: number | undefined;
+  readonly fullTargets?: ReadonlySet<string> | undefined;
+  /** Who asks for one of dtm's operations. Absent: not known. */
+  readonly actor?: Actor | undefined;
+}
+
+export interface AdminContext extends OperationContext {
+  readonly actor: Actor;
+  readonly reason: string;
+}
+
+/** Nothing can be stored under a gid that is not allowed. */
+export function load(context: OperationContext, gid: string): Transaction | undefined {
+  return gidProblem(gid) === undefined ? context.table.load(gid) : undefined;
+}
+
+// ------------------------------------------------------------------------------------------------
+// Admission checks (docs/protocol.md §12.13). They run on arrival, for an early error, and again on
+// execution: a transaction that can never finish must not enter the state.
+
+const PATTERNS = createPatterns();
+
+/** Says what is wrong with a new transaction, or undefined. */
+export function validateInput(
+  input: TransactionInput,
+  patterns: Patterns = PATTERNS,
+): OperationResult | undefined {
+  const problem = gidProblem(input.gid);
+  if (problem !== undefined) return error(problem);
+  if (!TRANSACTION_TYPES.includes(input.type)) {
+    // The type is part of the result, which sessions remember, so its length is limited.
+    return error(`unknown trans type: '${input.type}'`);
+  }
+  const pattern = patterns[input.type];
+  if (pattern === undefined) {
+    return error(`trans type '${input.type}' is not supported yet`);
+  }
+  const name = input.options.extensions?.name;
+  if (
+    input.type === 'workflow' &&
+    name !== undefined &&
+    name !== workflowNameIn(input.customData ?? '')
+  ) {
+    return error('name must be absent, or the one in custom_data, which names a workflow');
+  }
+  const unfit = headerOptionsProblem(input);
+  return unfit === undefined ? pattern.validate(input) : error(`branch_headers: ${unfit}`);
+}
+
+/**
+ * Rejects rows that could never succeed. The receiving node cannot: it knows neither a topic's
+ * subscribers nor the prepared protocol.
+ */
+export function uncallable(
+  transaction: Transaction,
+  pattern: Pattern,
+): OperationResult | undefined {
+  const { protocol, branches, payloads, options } = transaction.definition;
+  if (protocol === 'http') return undefined;
+  const ofHeaders = metadataProblem(options.branchHeaders);
+  const ofSteps = options.extensions && grpcProblemOfSteps(transaction.definition);
+  if (ofSteps !== undefined) return error(ofSteps);
+  if (protocol === 'grpc' && ofHeaders === undefined) return undefined;
+  // All subscribers of a topic share one payload, which is parsed once.
+  const parsed = new Set<unknown>();
+  for (const [row, { url, branchId, payload: at = -1 }] of branches.entries()) {
+    const transport = url === '' ? undefined : transportOf(protocol, url);
+    if (transport === 'grpc' && ofHeaders !== undefined) return error(ofHeaders);
+    if (transport !== 'json-rpc') continue;
+    const payload = pattern.callOf?.(transaction, row).payload ?? payloads[at];
+    // One that is stored apart was checked when it came.
+    if (!(payload instanceof Uint8Array) || parsed.has(payload)) continue;
+    if (!isJsonPayload(payload))
+      return error(`branch ${branchId} is called by JSON-RPC, so its payload must be JSON`);
+    parsed.add(payload);
+  }
+  return undefined;
+}
+
+function grpcProblemOfSteps(definition: TransactionDefinition): string | undefined {
+  for (const [row, { url, branchId, op }] of definition.branches.entries()) {
+    const step = stepOptionsOf(definition, row);
+    if (step === undefined || url === '' || transportOf(definition.protocol, url) !== 'grpc')
+      continue;
+    const problem = metadataProblem(step.headers ?? {}, `the headers of branch ${branchId}`);
+    if (problem !== undefined) return problem;
+    if (op === 'action' && step.outcome !== undefined)
+      return `branch ${branchId} is called by gRPC, but an outcome rule reads responses of HTTP`;
+  }
+  return undefined;
+}
+
+/** Refuses new rows for a target that has too many unfinished transactions (P8). */
+export function overloaded(
+  { fullTargets }: OperationContext,
+  { protocol, branches }: TransactionDefinition,
+  firstRow = 0,
+): OperationResult | undefined {
+  if (fullTargets === undefined) return undefined;
+  const full = branches
+    .slice(firstRow)
+    .map(({ url }) => calledTargetOf(protocol, url))
+    .find((target) => fullTargets.has(target));
+  if (full === undefined) return undefined;
+  const message = `too many unfinished transactions wait for ${full} (targets.unfinishedMax, targets.unfinishedBytesMax); nothing was changed`;
+  return { kind: 'error', code: 'OVERLOADED', message };
+}
+
+// ------------------------------------------------------------------------------------------------
+// Makes a new transaction of what a client sent.
+
+export function create(
+  context: OperationContext,
+  input: TransactionInput,
+  defaults: TransactionDefaults,
+  submitted: boolean,
+  replaced?: Transaction,
+): OperationResult {
+  const created = admitted(context, input, defaults, submitted);
+  if ('kind' in created) return created;
+  return success(context.table.save(replaced, created, { opId: context.opId }));
+}
+
+/** The new transaction, not yet saved, or why it is refused. */
+export function admitted(
+  context: OperationContext,
+  input: TransactionInput,
+  defaults: TransactionDefaults,
+  submitted: boolean,
+): Transaction | OperationResult {
+  const { topics } = context;
+  // Read before calling the pattern, so that a storage error is not blamed on it.
+  const subscribers = subscribersFor(topics, input);
+  const refused =
+    validateInput(input, context.patterns) ?? publishProblem(subscribers, input, defaults.rowsMax);
+  if (refused !== undefined) return refused;
+  const pattern = context.patterns[input.type];
+  if (pattern === undefined) throw new Error(`${input.type} was validated without a pattern`);
+  const principals = firstPrincipals(context);
+  const created = pattern.create(input, defaults, {
+    timeMs: context.timeMs,
+    term: context.term,
+    submitted,
+    subscribersOf: (topic) => subscribers.get(topic)?.map(({ url }) => url),
+    principals,
+    subscribedBy: principals && subscribedRows(authorsOfRows(subscribers, input)),
+  });
+  const inVain = uncallable(created, pattern) ?? overloaded(context, created.definition);
+  if (inVain !== undefined) return inVain;
+  return input.trace === undefined ? created : traced(created, input.trace, context.term);
+}
+
+function traced(
+  { definition, state }: Transaction,
+  { context, anchor }: TransactionTrace,
+  term: number,
+): Transaction {
+  const trace = { context, anchor: anchor && { ...anchor, term } };
+  return { definition: { trace, ...definition }, state };
+}
+
+/** Saves what the pattern made of the transaction, and answers what it says. */
+export function carryOut(
+  context: OperationContext,
+  stored: Transaction | undefined,
+  { result, after, dueMs }: Answer,
+): OperationResult {
+  if (after !== undefined && after !== stored) {
+    const { opId, table } = context;
+    table.save(stored, after, dueMs === undefined ? { opId } : { opId, dueMs });
+  }
+  return result;
+}

@@ -1,0 +1,110 @@
+// What the change of a durable workflow means for its parent and its children. It is saved by the
+// same command, because a transaction that has ended is never looked at again.
+
+import { bytesOfBase64 } from '../../commands/index.ts';
+import {
+  committedSteps,
+  REGISTERED_BYTES_MAX,
+  SHORT_RESULT_BYTES_MAX,
+} from '../../patterns/index.ts';
+import { isFinal, stepNameOf, type Transaction } from '../../transaction/index.ts';
+import { WorkflowDraft } from './draft.ts';
+
+/** In the form in which clients record a result that was too large (docs/workflow-protocol.md). */
+const UNRECORDED = '!unrecorded: the results of a workflow have at most 4 MiB together';
+const REASON_CHARS_MAX = 1_024;
+const COMMITTED_NAMED_MAX = 20;
+
+type Load = (gid: string) => Transaction | undefined;
+type Change = readonly [before: Transaction, after: Transaction];
+
+/** Each one must be saved before the next is taken. */
+export function* changesOfRelatives(
+  before: Transaction | undefined,
+  after: Transaction,
+  load: Load,
+  timeMs: number,
+): Generator<Change> {
+  const { status, lineage, forced } = after.state;
+  const hasEnded = isFinal(status) && !(before !== undefined && isFinal(before.state.status));
+  const hasReturned = lineage?.hasReturned !== before?.state.lineage?.hasReturned;
+  if (lineage?.parent !== undefined && (hasEnded || hasReturned)) {
+    const parent = load(lineage.parent.gid);
+    if (parent !== undefined && !isFinal(parent.state.status) && awaits(parent, after))
+      yield [parent, withReport(parent, after, timeMs)];
+  }
+  if (hasEnded && forced !== undefined) yield* orphansOf(after, load);
+}
+
+function* orphansOf(after: Transaction, load: Load): Generator<Change> {
+  for (const [row, { op }] of after.definition.branches.entries()) {
+    const join = op === 'join' ? after.state.branches[row] : undefined;
+    const child = join?.status === 'prepared' ? load(join.details?.child ?? '') : undefined;
+    if (child?.state.status !== 'prepared') continue;
+    const { definition, state } = child;
+    if (state.lineage?.parent?.gid === after.state.gid)
+      yield [
+        child,
+        { definition, state: { ...state, lineage: { ...state.lineage, isOrphan: true } } },
+      ];
+  }
+}
+
+function awaits({ definition, state }: Transaction, child: Transaction): boolean {
+  const branchId = child.state.lineage?.parent?.branchId;
+  return definition.branches.some(
+    (one, row) =>
+      one.op === 'join' && one.branchId === branchId && state.branches[row]?.status === 'prepared',
+  );
+}
+
+function withReport(parent: Transaction, child: Transaction, timeMs: number): Transaction {
+  const draft = new WorkflowDraft(parent, { timeMs, term: 0 });
+  const { gid, status, lineage, result } = child.state;
+  const rowOf = (op: 'child' | 'join'): number =>
+    draft.rows.findIndex(
+      (one, row) =>
+        one.op === op &&
+        draft.progressOf(row)?.details?.child === gid &&
+        one.branchId === lineage?.parent?.branchId,
+    );
+  const step = rowOf('child');
+  if (isFinal(status)) draft.close(rowOf('join'), 'succeed');
+  // What the child leaves behind also outlasts a rollback of its parent.
+  if (status === 'failed' && leavesSteps(child)) draft.change(step, { isCommitted: true });
+  if (draft.isOpen(step) && draft.progressOf(step)?.details?.report === undefined) {
+    const isFailed = status === 'failed';
+    const data = isFailed ? failureOf(child) : bounded(draft, bytesOfBase64(result));
+    const payload = draft.addPayload(data);
+    draft.addDetails(step, {
+      report: { status: isFailed ? 'failed' : 'succeed', atMs: timeMs, payload },
+    });
+  }
+  return draft.transaction;
+}
+
+function leavesSteps(child: Transaction): boolean {
+  const { forced, lineage } = child.state;
+  return (
+    forced !== undefined || lineage?.generation !== undefined || committedSteps(child).length > 0
+  );
+}
+
+function bounded(draft: WorkflowDraft, result: Uint8Array): Uint8Array | string {
+  const fits =
+    result.length <= SHORT_RESULT_BYTES_MAX || draft.bytes + result.length <= REGISTERED_BYTES_MAX;
+  return fits ? result : UNRECORDED;
+}
+
+/** With the fields of a failed workflow's view. */
+function failureOf(child: Transaction): string {
+  const { gid, rollbackReason, forced, lineage } = child.state;
+  const committed = committedSteps(child).slice(-COMMITTED_NAMED_MAX).map(stepNameOf);
+  return JSON.stringify({
+    gid,
+    reason: rollbackReason.slice(0, REASON_CHARS_MAX),
+    forced: forced === undefined ? undefined : true,
+    committed: committed.length === 0 ? undefined : committed,
+    generation: lineage?.generation,
+  });
+}

@@ -1,0 +1,188 @@
+// Starts the children of a durable workflow, and tells them how it has ended (patterns/children.ts).
+// child-reports.ts has the other direction.
+//
+// Invariants
+//   CS1. A child is created by the command that records its step. So it starts exactly once.
+//   CS2. A gid that is taken is an error, because the parent would adopt another's transaction.
+//   CS3. A child's idempotency keys follow from its parent's, so they are the same after a restore.
+
+import { isOwnGid } from '../../commands/index.ts';
+import {
+  asDurable,
+  dueJoins,
+  OWN_CALL_ROW,
+  rollingBack,
+  withReplayPlanned,
+} from '../../patterns/index.ts';
+import {
+  error,
+  isFinal,
+  keyTextOf,
+  type OperationResult,
+  type Transaction,
+  type WorkflowEvent,
+} from '../../transaction/index.ts';
+import { admitted, load, type OperationContext } from '../creation.ts';
+import { forceStopped } from '../force-stop.ts';
+import { restoredStartOf } from '../keys.ts';
+import { isParked } from '../parking.ts';
+import { held, isHeld, mayBeUncommitted } from '../uncertain.ts';
+import { WorkflowDraft } from './draft.ts';
+
+/** Bounds a recursion. */
+const DEPTH_MAX = 10;
+/** Each one reads and writes its parent again. */
+const TOLD_AT_ONCE_MAX = 32;
+
+type ChildEvent = WorkflowEvent & { readonly type: 'child' };
+type Context = Pick<OperationContext, 'table' | 'timeMs' | 'term' | 'clusterVersion'>;
+
+/** The children whose steps are the rows from `firstRow` on, not yet saved, or why one is refused. */
+export function newChildren(
+  context: OperationContext,
+  parent: Transaction,
+  firstRow: number,
+  events: readonly WorkflowEvent[],
+): readonly Transaction[] | OperationResult {
+  const children = new Map<string, Transaction>();
+  let draft: WorkflowDraft | undefined;
+  for (const event of events) {
+    // checkpoint.ts CP2.
+    if (event.type === 'fail') break;
+    if (event.type !== 'child') continue;
+    draft ??= new WorkflowDraft(parent, context);
+    const row = draft.find(event.name, 'child');
+    if (row < firstRow) continue;
+    const { gid } = event.start;
+    const problem = children.has(gid) ? takenText(gid) : problemOf(context, parent, gid);
+    const child = problem === undefined ? newChild(context, parent, row, event) : error(problem);
+    if ('kind' in child)
+      return error(`step ${event.name}: ${child.kind === 'success' ? '' : child.message}`);
+    children.set(gid, child);
+  }
+  return [...children.values()];
+}
+
+function problemOf(
+  context: OperationContext,
+  parent: Transaction,
+  gid: string,
+): string | undefined {
+  const { actor } = context;
+  if (actor !== undefined && !isOwnGid(actor, gid))
+    return `${actor.name} may only use gids that begin with ${JSON.stringify(actor.gidPrefix)}`;
+  if (depthOf(parent) >= DEPTH_MAX) return `child workflows nest at most ${DEPTH_MAX} deep`;
+  const isTaken = gid === parent.definition.gid || load(context, gid) !== undefined;
+  return isTaken ? takenText(gid) : undefined;
+}
+
+/** CS2. */
+function takenText(gid: string): string {
+  return `the gid ${gid} of the child belongs to another transaction`;
+}
+
+function depthOf({ state }: Transaction): number {
+  return state.lineage?.parent?.depth ?? 0;
+}
+
+function newChild(
+  context: OperationContext,
+  parent: Transaction,
+  row: number,
+  { start }: ChildEvent,
+): Transaction | OperationResult {
+  const { timeMs, aheadMs = 0 } = context;
+  const { gid, branches, options, baseIntervalMs, ...limits } = parent.definition;
+  const extensions = { ...start.options.extensions, keySeed: keyTextOf(parent, row) };
+  const input = {
+    ...start,
+    type: 'workflow',
+    protocol: 'http',
+    steps: undefined,
+    payloads: undefined,
+    rollbackReason: undefined,
+    queryPrepared: start.queryPrepared ?? branches[OWN_CALL_ROW]?.url,
+    options: { ...start.options, extensions },
+  } as const;
+  const defaults = {
+    ...limits,
+    retryIntervalMs: baseIntervalMs,
+    timeoutToFailMs: 0,
+    strictResubmit: false,
+  };
+  // A full target must not fail the checkpoint, which also has the results of other steps.
+  const anonymous = { ...context, fullTargets: undefined, actor: undefined };
+  const created = admitted(anonymous, input, defaults, false);
+  if ('kind' in created) return created;
+  const draft = new WorkflowDraft(asDurable(created), context);
+  draft.planCallback(timeMs);
+  draft.state.lineage = {
+    parent: { gid, branchId: branches[row]?.branchId ?? '', depth: depthOf(parent) + 1 },
+    startMs: timeMs - aheadMs,
+    restored: restoredStartOf(context.state, parent, row),
+  };
+  const { definition, state } = draft.transaction;
+  // Whoever has written the parent's calls may have chosen the child's input.
+  const { principals } = options;
+  if (principals === undefined) return { definition, state };
+  return { definition: { ...definition, options: { ...definition.options, principals } }, state };
+}
+
+// ------------------------------------------------------------------------------------------------
+
+/** Does a bounded part of what the pattern has asked an `advance` for. */
+export function tellChildren(context: Context, stored: Transaction): void {
+  const { table, timeMs } = context;
+  if (isParked(stored, timeMs)) return;
+  if (stored.state.lineage?.isOrphan === true && stored.state.status === 'prepared') {
+    table.save(stored, withoutParent(context, stored));
+    return;
+  }
+  const rows = dueJoins(stored, timeMs).slice(0, TOLD_AT_ONCE_MAX);
+  if (rows.length === 0) return;
+  const draft = new WorkflowDraft(stored, context);
+  const changes: (readonly [Transaction, Transaction])[] = [];
+  for (const row of rows) {
+    const { wanted, details } = draft.progressOf(row) ?? {};
+    const child = table.load(details?.child ?? '');
+    draft.addDetails(row, { isTold: true });
+    // An operator has discarded it.
+    if (child?.state.lineage?.parent?.gid !== stored.state.gid || isFinal(child.state.status))
+      draft.close(row, 'succeed');
+    else if (child.state.status === 'prepared') {
+      const after = wanted ? cancelled(context, child, stored) : released(context, child);
+      // This spares the child a report of its own, which would save the parent again.
+      if (after.state.status === 'succeed') draft.close(row, 'succeed');
+      changes.push([child, after]);
+    }
+    if (table.hasReadEnough) break;
+  }
+  // First, because a child that ends changes its parent again.
+  table.save(stored, draft.transaction);
+  for (const [child, after] of changes) table.save(child, stillHeld(child, after, timeMs));
+}
+
+function cancelled(context: Context, child: Transaction, parent: Transaction): Transaction {
+  const reason = `cancelled: its parent ${parent.state.gid} is being rolled back`;
+  return withReplayPlanned(child, rollingBack(child, reason, context.timeMs), context);
+}
+
+function released(context: Context, child: Transaction): Transaction {
+  const draft = new WorkflowDraft(child, context);
+  draft.succeed();
+  return draft.transaction;
+}
+
+/** A force stop undoes nothing and calls nothing more, also in the children. */
+function withoutParent(context: Context, child: Transaction): Transaction {
+  const { hasReturned, parent } = child.state.lineage ?? {};
+  if (hasReturned === true) return released(context, child);
+  return forceStopped(child, { by: `its parent ${parent?.gid}`, reason: '' }, context.timeMs);
+}
+
+/** uncertain.ts U2. One that had returned could only follow its parent, for which an operator has decided. */
+function stillHeld(before: Transaction, after: Transaction, timeMs: number): Transaction {
+  if (!isHeld(before) || before.state.lineage?.hasReturned === true) return after;
+  if (isFinal(after.state.status)) return after;
+  return held(after, mayBeUncommitted(undefined, before), timeMs);
+}

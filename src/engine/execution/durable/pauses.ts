@@ -1,0 +1,42 @@
+// An operator's pause of a target also holds the steps that programs run. Such a step gets a retry
+// time without an attempt, so its run suspends, and the check is repeated when it resumes.
+
+import { pathOfRow } from '../../descriptions/index.ts';
+import type { Transaction } from '../../transaction/index.ts';
+import type { RuledRow } from '../permits/admission.ts';
+import { setThrottle, throttleOf } from '../permits/rows.ts';
+import { pauseOf } from '../target-records.ts';
+import { type Moment, WorkflowDraft } from './draft.ts';
+
+/** A share of the wait so far, so that a long pause costs few callbacks. */
+const RECHECK_SHARE = 0.25;
+const RECHECK_MS_MIN = 2_000;
+const RECHECK_MS_MAX = 5 * 60_000;
+/** It may be due by the time of the response. */
+const DUE_SOON_MS = 1_000;
+
+export function withPausesApplied(
+  transaction: Transaction,
+  rows: readonly RuledRow[],
+  at: Moment,
+): Transaction {
+  const { definition, state } = transaction;
+  const { timeMs } = at;
+  let draft: WorkflowDraft | undefined;
+  for (const { row, record } of rows) {
+    const progress = state.branches[row];
+    if (progress === undefined || (progress.retryAtMs ?? 0) > timeMs + DUE_SOON_MS) continue;
+    const pause = pauseOf(record, pathOfRow(transaction, row));
+    if (pause === undefined) continue;
+    const heldMs = timeMs - Math.max(pause.sinceMs, progress.createTimeMs);
+    const waitMs = Math.min(RECHECK_MS_MAX, Math.max(RECHECK_MS_MIN, heldMs * RECHECK_SHARE));
+    const retryAtMs = Math.min(timeMs + Math.round(waitMs), pause.untilMs ?? Number.MAX_VALUE);
+    draft ??= new WorkflowDraft(transaction, at);
+    // A keyed compensation keeps a retry time before its first attempt only as one that waits.
+    const isKeyedUndo = progress.key !== undefined && definition.branches[row]?.op === 'rollback';
+    if (isKeyedUndo && progress.attemptCount === 0 && throttleOf(draft, row)?.run === undefined)
+      setThrottle(draft, row, { sinceMs: timeMs }, retryAtMs);
+    else draft.change(row, { retryAtMs });
+  }
+  return draft?.transaction ?? transaction;
+}

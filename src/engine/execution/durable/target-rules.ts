@@ -1,0 +1,56 @@
+// An operator's pauses and limits also hold the steps that programs run. The cluster cannot delay
+// those calls, so it decides at each checkpoint which rows it shows as due.
+
+import { targetOfRow } from '../../descriptions/index.ts';
+import { leaseHolder } from '../../patterns/index.ts';
+import { LONG_WORKFLOWS_VERSION, type Transaction } from '../../transaction/index.ts';
+import type { OperationContext } from '../creation.ts';
+import { type RuledRow, withLimitsApplied } from '../permits/admission.ts';
+import { TARGETS, type TargetRecord, targetAsOf } from '../target-records.ts';
+import { rowsOfWorker } from './keyed.ts';
+import { withPausesApplied } from './pauses.ts';
+
+/** `run`: the one that has sent the request. */
+export function withTargetRulesApplied(
+  context: OperationContext,
+  transaction: Transaction,
+  run: string | undefined,
+): Transaction {
+  const { state, clusterVersion = 0 } = context;
+  const hasLimits = clusterVersion >= LONG_WORKFLOWS_VERSION;
+  const holder = leaseHolder(transaction);
+  const isRuled = holder !== undefined && (hasLimits || transaction.state.status === 'prepared');
+  // A step that an operator has resolved does not start again.
+  const runnable = (isRuled ? rowsOfWorker(transaction) : []).filter(
+    (row) => transaction.state.branches[row]?.details?.resolution === undefined,
+  );
+  const ruled = ruledRows(context, transaction, runnable);
+  if (ruled.length === 0 && transaction.state.branches.every(({ details }) => !details?.throttle))
+    return transaction;
+  const limited =
+    hasLimits && (holder === undefined || holder === run)
+      ? withLimitsApplied(state, transaction, { runnable, ruled }, context)
+      : transaction;
+  return withPausesApplied(limited, ruled, context);
+}
+
+/** The rows of a fan-out share a target, whose record is read once. */
+function ruledRows(
+  { state, timeMs }: OperationContext,
+  transaction: Transaction,
+  rows: readonly number[],
+): readonly RuledRow[] {
+  const ruled: RuledRow[] = [];
+  let lastTarget: string | undefined;
+  let record: TargetRecord | undefined;
+  for (const row of rows) {
+    const target = targetOfRow(transaction, row);
+    if (target !== lastTarget) {
+      const stored = TARGETS.get(state, target);
+      record = stored && targetAsOf(stored, timeMs);
+      lastTarget = target;
+    }
+    if (record !== undefined) ruled.push({ row, record });
+  }
+  return ruled;
+}

@@ -1,0 +1,29 @@
+// A force stop ends a transaction at once, and undoes nothing.
+
+import { type Occasion, signed } from '../commands/index.ts';
+import { REASON_BYTES_MAX, type Transaction, truncateText } from '../transaction/index.ts';
+
+/** The one exception of P3. Who did it, and why, is recorded. */
+export function forceStopped(
+  { definition, state }: Transaction,
+  { by, reason }: Pick<Occasion, 'by' | 'reason'>,
+  timeMs: number,
+): Transaction {
+  const forced = {
+    by: truncateText(by, REASON_BYTES_MAX),
+    reason: truncateText(reason, REASON_BYTES_MAX),
+  };
+  // An earlier rollback reason says more than the forced stop (docs/protocol.md §12.15).
+  const stopped = truncateText(signed('force stopped', forced), REASON_BYTES_MAX);
+  return {
+    definition,
+    state: {
+      ...state,
+      status: 'failed',
+      updateTimeMs: timeMs,
+      rollbackTimeMs: timeMs,
+      rollbackReason: state.rollbackReason === '' ? stopped : state.rollbackReason,
+      forced,
+    },
+  };
+}

@@ -1,0 +1,67 @@
+// Executes commands on transactions, topics and sessions.
+
+export { advance, decide, park, postpone, purge } from './advance.ts';
+export { recordResult } from './branch-progress.ts';
+export {
+  type AdminContext,
+  carryOut,
+  load,
+  type OperationContext,
+  uncallable,
+  validateInput,
+} from './creation.ts';
+export { clearDeferredHistory, deferredExpiryMs, hasDeferredHistory } from './deferred-history.ts';
+export { WorkflowDraft } from './durable/draft.ts';
+export { rowsOfWorker } from './durable/keyed.ts';
+export { NOT_DURABLE } from './durable/operations.ts';
+export { resolveStep } from './durable/resolutions.ts';
+export { recordSignal } from './durable/signal.ts';
+export { repeatableNameOf } from './durable/signal-slots.ts';
+export { forceStopped } from './force-stop.ts';
+export { transactionWriter } from './import.ts';
+export { withReleaseTime } from './keys.ts';
+export { withPayloadAt } from './late-results.ts';
+export { gidsOf, runOperation } from './operations.ts';
+export { guardPatterns, isParked, PatternFault, parkedUntilMs, unparked } from './parking.ts';
+export { PERMIT_ACCOUNTS, PERMIT_QUEUES, PermitLedger } from './permits/ledger.ts';
+export { gidAt, lengthOf, type Queue, shift } from './permits/queue.ts';
+export { setThrottle, throttleOf } from './permits/rows.ts';
+export { ReadBudget } from './read-budget.ts';
+export { decodeResult, encodeResult, Sessions, sessionBootOf } from './sessions.ts';
+export {
+  allRulesOf,
+  type CallRules,
+  isInForce,
+  type PathRules,
+  pauseOf,
+  plainTarget,
+  TARGETS,
+  type TargetLimits,
+  type TargetRecord,
+  targetAsOf,
+} from './target-records.ts';
+export {
+  aheadUntilMsOf,
+  type Now,
+  recordAhead,
+  recordClockCheck,
+  recordTimeJump,
+  retentionTimeMs,
+  timeJumpsOf,
+} from './time-jumps.ts';
+export {
+  REMARK_BYTES_MAX,
+  SUBSCRIBER_URL_BYTES_MAX,
+  subscribersProblem,
+  TopicTable,
+} from './topics.ts';
+export { type IsLarge, RememberedParts } from './transaction-parts.ts';
+export { RunningTransactions, type TableBasis, TransactionTable } from './transaction-table.ts';
+export {
+  held,
+  isFromClient,
+  isHeld,
+  isUncertain,
+  mayBeUncommitted,
+  QUARANTINED,
+} from './uncertain.ts';

@@ -1,0 +1,66 @@
+// The result of a call that started before its row was edited. It is recorded as usual. A success
+// used the old payload, so the row and its compensation revert to it. If the row stays open, the
+// edited call is made at once.
+
+import type {
+  BranchResult,
+  Repair,
+  Transaction,
+  TransactionDefinition,
+  TransactionState,
+} from '../transaction/index.ts';
+
+/** The first correction of the row of which its call did not know. */
+export function missedCorrection(
+  { repairs }: TransactionState,
+  result: BranchResult,
+): Repair | undefined {
+  return repairs?.find(
+    ({ action, row, seq }) =>
+      action === 'edit-branch' && row === result.row && seq > (result.repairSeq ?? 0),
+  );
+}
+
+/** `recorded`: what has become of `stored` by the results. */
+export function withLateResults(
+  stored: Transaction,
+  recorded: Transaction,
+  results: readonly BranchResult[],
+): Transaction {
+  if (stored.state.repairs === undefined || recorded === stored) return recorded;
+  let { definition, state } = recorded;
+  for (const result of results) {
+    const { row } = result;
+    const missed = missedCorrection(state, result);
+    const progress = state.branches[row];
+    if (missed === undefined || progress === undefined || progress === stored.state.branches[row])
+      continue;
+    if (progress.status === 'prepared') {
+      state = {
+        ...state,
+        branches: state.branches.with(row, { ...progress, retryAtMs: state.updateTimeMs }),
+      };
+    } else if (progress.status === 'succeed') {
+      definition = withPayloadAt({ definition, state }, row, missed.payloadBefore);
+    }
+  }
+  return { definition, state };
+}
+
+/**
+ * A compensation follows its action's payload (rows.ts E2), unless it was edited separately or has
+ * ended: its row then shows what was sent.
+ */
+export function withPayloadAt(
+  { definition, state }: Transaction,
+  row: number,
+  payload: number | undefined,
+): TransactionDefinition {
+  const own = definition.branches[row];
+  const branches = definition.branches.map((branch, at) => {
+    const isOpenUndo = branch.op === 'compensate' && state.branches[at]?.status === 'prepared';
+    const follows = at === row - 1 && isOpenUndo && branch.payload === own?.payload;
+    return at === row || follows ? { ...branch, payload } : branch;
+  });
+  return { ...definition, branches };
+}

@@ -1,0 +1,386 @@
+// Client operations on transactions, with dtm's exact response texts (docs/protocol.md §1.4).
+//
+// They are idempotent (P6). A conflicting request gets dtm's 409 with the stored reason. With
+// `strict`, a repeated submit or abort gets the same response as from dtm.
+
+import type { DtmOperation, OperationRequest } from '../commands/index.ts';
+import {
+  endWorkflow,
+  hasPlannedAttempt,
+  isDurable,
+  retryNow,
+  startWorkflow,
+  withReplayPlanned,
+} from '../patterns/index.ts';
+import { originOf, releaseQuarantine } from '../state/index.ts';
+import {
+  ACCEPTED_BEFORE,
+  draftOf,
+  error,
+  failure,
+  isFinal,
+  type OperationResult,
+  type Protocol,
+  type RegisterRequest,
+  success,
+  type Transaction,
+  type TransactionDefaults,
+  type TransactionDefinition,
+  type TransactionInput,
+  textProblem,
+  transportOf,
+  unknownGid,
+  urlProblem,
+  withoutFailure,
+  withRows,
+} from '../transaction/index.ts';
+import {
+  carryOut,
+  create,
+  load,
+  type OperationContext,
+  overloaded,
+  uncallable,
+  validateInput,
+} from './creation.ts';
+import { changeDurable, startDurable } from './durable/operations.ts';
+import { forceStopped } from './force-stop.ts';
+import { authored, joinedPrincipals, subscribingPrincipal } from './principals.ts';
+import { differingSchedule, differingWork, mergeSubmit } from './resubmit.ts';
+import { runTopicOperation } from './topics.ts';
+import { HELD_BACK, isHeld } from './uncertain.ts';
+
+export const BRANCH_ID_BYTES_MAX = 1024;
+
+type Request<K extends OperationRequest['kind']> = Extract<OperationRequest, { readonly kind: K }>;
+
+export function runOperation(context: OperationContext, request: DtmOperation): OperationResult {
+  switch (request.kind) {
+    case 'prepare':
+      return prepare(context, request.transaction, request.defaults);
+    case 'submit':
+      return submit(context, request);
+    case 'abort':
+      return abort(context, request);
+    case 'forceStop':
+      return forceStop(context, request);
+    case 'registerBranch':
+      return registerBranch(context, request);
+    case 'prepareWorkflow':
+      return prepareWorkflow(context, request);
+    case 'startWorkflow':
+      return startDurable(context, request);
+    case 'changeWorkflow':
+      return changeDurable(context, request);
+    case 'subscribe':
+    case 'unsubscribe':
+    case 'deleteTopic':
+      return runTopicOperation(context.topics, request, subscribingPrincipal(context));
+    case 'resetNextCronTime':
+      return resetNextCronTime(context, request);
+    case 'releaseQuarantine':
+      return releaseQuarantine(context.state);
+  }
+}
+
+/** The transactions that an operation is about. */
+export function gidsOf(request: OperationRequest): readonly string[] {
+  switch (request.kind) {
+    case 'prepare':
+    case 'submit':
+    case 'prepareWorkflow':
+    case 'startWorkflow':
+      return [request.transaction.gid];
+    case 'changeWorkflow':
+    case 'abort':
+    case 'forceStop':
+    case 'registerBranch':
+      return [request.gid];
+    case 'resetNextCronTime':
+      return request.gids;
+    case 'subscribe':
+    case 'unsubscribe':
+    case 'deleteTopic':
+    case 'releaseQuarantine':
+    case 'directive':
+      return [];
+  }
+}
+
+function prepare(
+  context: OperationContext,
+  input: TransactionInput,
+  defaults: TransactionDefaults,
+): OperationResult {
+  const stored = load(context, input.gid);
+  if (stored === undefined) return create(context, input, defaults, false);
+  if (isHeld(stored)) return HELD_BACK;
+  const differsIn = differingWork(input, stored.definition);
+  if (stored.state.status !== 'prepared' || differsIn !== undefined) {
+    return cannotPrepare(stored, differsIn);
+  }
+  return otherSchedule(input, stored) ?? success(stored);
+}
+
+function cannotPrepare({ state }: Transaction, differsIn: string | undefined): OperationResult {
+  return failure(`current status '${state.status}', cannot prepare.`, differsIn);
+}
+
+/** Not a success, as the request is ignored. Not a failure, as its work may be done (P7). */
+function otherSchedule(input: TransactionInput, stored: Transaction): OperationResult | undefined {
+  const field = differingSchedule(input, stored);
+  if (field === undefined) return undefined;
+  const message = `this transaction was accepted before with another ${field}, which stands. Its status is ${stored.state.status}. Do not send it again under a new gid`;
+  return { kind: 'error', code: ACCEPTED_BEFORE, message };
+}
+
+function submit(
+  context: OperationContext,
+  {
+    transaction: input,
+    defaults,
+    asker,
+  }: Extract<OperationRequest, { readonly kind: 'prepare' | 'submit' }>,
+): OperationResult {
+  const stored = load(context, input.gid);
+  if (stored !== undefined && isHeld(stored) && asker?.isRescue !== true) return HELD_BACK;
+  const strict = defaults.strictResubmit;
+  if (input.type === 'workflow' || stored?.definition.type === 'workflow') {
+    const { timeMs } = context;
+    return carryOut(context, stored, endWorkflow(stored, input, { timeMs, strict }));
+  }
+  if (stored === undefined)
+    return lostPrepare(context, input) ?? create(context, input, defaults, true);
+  switch (stored.state.status) {
+    case 'prepared':
+      return submitPrepared(context, stored, input, defaults, asker?.isRescue === true);
+    case 'submitted': {
+      // The rows are the stored ones, never generated again (docs/protocol.md §12.1).
+      const refused = strict ? undefined : refusalOfRepeat(input, stored);
+      return refused ?? tryAgain(context, stored);
+    }
+    case 'succeed':
+      if (strict) return cannotSubmit(stored, strict);
+      return refusalOfRepeat(input, stored) ?? success(stored);
+    case 'aborting':
+    case 'failed':
+      return cannotSubmit(stored, strict, differingWork(input, stored.definition));
+  }
+}
+
+/** It would succeed as a no-op, although a restore may have lost the prepare. */
+function lostPrepare(
+  { state }: OperationContext,
+  { gid, type, steps = [] }: TransactionInput,
+): OperationResult | undefined {
+  const hasWork = steps.length > 0 && (type === 'saga' || type === 'msg');
+  return hasWork || originOf(state) === undefined
+    ? undefined
+    : error(
+        `no TransGlobal with gid: ${gid} found. The submit has no steps, and this cluster was restored, so what was prepared may be lost`,
+      );
+}
+
+function refusalOfRepeat(
+  input: TransactionInput,
+  stored: Transaction,
+): OperationResult | undefined {
+  const differsIn = differingWork(input, stored.definition);
+  return differsIn === undefined
+    ? otherSchedule(input, stored)
+    : cannotSubmit(stored, false, differsIn);
+}
+
+/** The submit's fields override those of the prepare (docs/protocol.md §5.3). */
+function submitPrepared(
+  context: OperationContext,
+  stored: Transaction,
+  input: TransactionInput,
+  defaults: TransactionDefaults,
+  isRescue: boolean,
+): OperationResult {
+  const { definition, state } = stored;
+  const strict = defaults.strictResubmit;
+  // The submit must state the prepared type, also with `strict` (docs/protocol.md §12.12).
+  // Otherwise a 200 could be followed by other steps than the request's, or none (P1).
+  const differsIn = differingWork(input, definition);
+  if (differsIn === 'trans_type' || (!strict && differsIn !== undefined)) {
+    return cannotSubmit(stored, strict, differsIn);
+  }
+  const merged = mergeSubmit(definition, input, state.rollbackReason);
+  const refused =
+    validateInput(merged, context.patterns) ?? protocolProblem(definition, input.protocol);
+  const pattern = context.patterns[merged.type];
+  if (refused !== undefined || pattern === undefined) return refused ?? cannotSubmit(stored, true);
+  const principals = isRescue
+    ? definition.options.principals
+    : joinedPrincipals(definition, context);
+  const { subscribedBy } = definition.options;
+  const { term } = context;
+  const at = { timeMs: state.createTimeMs, term, submitted: true, principals, subscribedBy };
+  // A resumed import must still find it (features/migration/commands.ts MG2).
+  const { retentionMs } = definition.options.isImported ? definition : defaults;
+  const limits = retentionMs === defaults.retentionMs ? defaults : { ...defaults, retentionMs };
+  const created = pattern.create(merged, limits, at);
+  // The prepared and registered rows are kept, never regenerated (docs/protocol.md §1.4).
+  const { branches, payloads, trace } = definition;
+  const submitted = withRows(created.definition, branches, payloads);
+  const draft = draftOf(created.state);
+  const { intervalMs } = draft;
+  draft.repairs = state.repairs;
+  draft.updateTimeMs = context.timeMs;
+  draft.branches = state.branches.map((progress) =>
+    progress.intervalMs === intervalMs ? progress : { ...progress, intervalMs },
+  );
+  const after = {
+    definition: trace === undefined ? submitted : { trace, ...submitted },
+    state: draft,
+  };
+  return (
+    uncallable(after, pattern) ?? success(context.table.save(stored, after, { opId: context.opId }))
+  );
+}
+
+/** The rows were validated for the prepared protocol. With another, they might never succeed. */
+function protocolProblem(
+  { branches, protocol: stored }: TransactionDefinition,
+  given: Protocol | undefined,
+): OperationResult | undefined {
+  if (given === undefined || given === stored) return undefined;
+  for (const { url } of branches) {
+    const problem = urlProblem(given, url);
+    if (problem !== undefined) return error(`protocol: ${problem}`);
+    // Whether the data is JSON was never asked.
+    if (
+      url !== '' &&
+      given === 'json-rpc' &&
+      transportOf(given, url) !== transportOf(stored, url)
+    ) {
+      return error(`protocol: ${url} was given to be called by ${stored}, and not by JSON-RPC`);
+    }
+  }
+  return undefined;
+}
+
+/** Makes planned attempts due now. Running calls are left alone. */
+function tryAgain(context: OperationContext, stored: Transaction): OperationResult {
+  const { timeMs: dueMs } = context;
+  const result = success(stored);
+  return hasPlannedAttempt(stored, dueMs)
+    ? carryOut(context, stored, { result, after: retryNow(stored, dueMs), dueMs })
+    : result;
+}
+
+/** dtm's checks, in its order (docs/protocol.md §1.4). Sagas and dtm's workflows cannot be aborted. */
+function abort(context: OperationContext, request: Request<'abort'>): OperationResult {
+  const stored = load(context, request.gid);
+  if (stored === undefined) return unknownGid(request.gid);
+  if (isHeld(stored) && request.asker?.isRescue !== true) return HELD_BACK;
+  const { definition, state } = stored;
+  // The client of another transaction must not drop a message whose sender may have committed.
+  const isOther = request.type !== '' && request.type !== definition.type;
+  const answer = isOther
+    ? undefined
+    : context.patterns[definition.type]?.abort?.(stored, request, context.timeMs);
+  if (answer === undefined)
+    return failure(
+      `trans type: '${definition.type}' current status '${state.status}', cannot abort.`,
+    );
+  const after = withReplayPlanned(stored, answer.after ?? stored, context);
+  return carryOut(context, stored, { ...answer, after });
+}
+
+/** The type must match. Branch ids are opaque: clients pad and nest them as they like. */
+function registerBranch(context: OperationContext, request: RegisterRequest): OperationResult {
+  const { branchId, gid, registration } = request;
+  const problem =
+    branchId === ''
+      ? 'branch_id is empty'
+      : textProblem('branch_id', branchId, BRANCH_ID_BYTES_MAX);
+  if (problem !== undefined) return error(problem);
+  const stored = load(context, gid);
+  if (stored !== undefined && isHeld(stored)) return HELD_BACK;
+  const pattern =
+    stored?.definition.type === registration.kind ? context.patterns[registration.kind] : undefined;
+  const answer =
+    stored === undefined
+      ? undefined
+      : pattern?.register?.(stored, request, context.timeMs, context.clusterVersion);
+  if (answer === undefined) return failure(`no trans with gid: ${gid} status: prepared found`);
+  // The steps of a workflow only record what its client has done, and are never called.
+  const isCounted = context.fullTargets !== undefined && registration.kind !== 'workflow';
+  const counted = isCounted ? answer.after?.definition : undefined;
+  const refusal = counted && overloaded(context, counted, stored?.definition.branches.length);
+  return refusal ?? carryOut(context, stored, authored(context, stored, answer));
+}
+
+/** Also returns an existing workflow in any status, whose progress the client replays. */
+function prepareWorkflow(
+  context: OperationContext,
+  { transaction: input, defaults }: Request<'prepareWorkflow'>,
+): OperationResult {
+  const stored = load(context, input.gid);
+  if (stored !== undefined) {
+    if (isHeld(stored)) return HELD_BACK;
+    const differsIn = isDurable(stored) ? 'trans_type' : differingWork(input, stored.definition);
+    if (differsIn !== undefined) return cannotPrepare(stored, differsIn);
+    return carryOut(context, stored, startWorkflow(stored, input.workflowRun, context));
+  }
+  return input.type === 'workflow'
+    ? create(context, input, defaults, false)
+    : error(`trans type '${input.type}' cannot be prepared as a workflow`);
+}
+
+/** Ends a transaction at once (the one exception to P3), and records who did it and why. */
+function forceStop(context: OperationContext, request: Request<'forceStop'>): OperationResult {
+  const stored = load(context, request.gid);
+  if (stored === undefined) return unknownGid(request.gid);
+  const { state } = stored;
+  if (isFinal(state.status)) {
+    if (state.forced !== undefined && request.strict !== true) return success(stored);
+    return failure(`global transaction force stop error. status: ${state.status}. error:`);
+  }
+  const after = forceStopped(stored, request, context.timeMs);
+  return success(context.table.save(stored, after, { opId: context.opId }));
+}
+
+/** Finished transactions are counted but not changed (docs/protocol.md §12.6). */
+function resetNextCronTime(
+  context: OperationContext,
+  request: Request<'resetNextCronTime'>,
+): OperationResult {
+  let first: Transaction | undefined;
+  let count = 0;
+  const found: Transaction[] = [];
+  for (const gid of request.gids) {
+    const stored = load(context, gid);
+    if (stored === undefined) {
+      if (request.mustExist) return unknownGid(gid);
+      continue;
+    }
+    first ??= stored;
+    count += 1;
+    if (!isFinal(stored.state.status) && !isHeld(stored)) found.push(stored);
+  }
+  const { opId, table, timeMs: dueMs } = context;
+  for (const stored of found) table.save(stored, retryNow(stored, dueMs), { opId, dueMs });
+  return {
+    kind: 'success',
+    gid: first?.definition.gid ?? '',
+    status: first?.state.status ?? 'prepared',
+    count,
+    waitResult: first?.definition.options.waitResult ?? false,
+  };
+}
+
+/** dtm's text, with its spelling mistake, followed by the stored reason if there is one. */
+function cannotSubmit(
+  { state }: Transaction,
+  strict: boolean,
+  differsIn?: string,
+): OperationResult {
+  const text = `current status '${state.status}', cannot sumbmit.`;
+  if (strict) return failure(text);
+  const reason = withoutFailure(state.rollbackReason);
+  return failure(reason === '' ? text : `${text} ${reason}`, differsIn);
+}

@@ -1,0 +1,208 @@
+// Applies an operator's rate and concurrency limits to the rows that a run is about to start.
+//
+// Invariants
+//   PA1. At a limited target, a run is told that a row is due only while the row has a permit for
+//        this run and this attempt.
+//   PA2. Permits go only to the run that asks, which starts their rows on the response.
+//   PA3. A workflow that finds no room takes a place in a queue, and costs nothing until its turn
+//        (invitations.ts). Nobody passes a queue, and after its turn a workflow goes to the back.
+//   PA4. Of its rows, those that have waited longest go first. So one that the function no longer
+//        reaches cannot take every turn.
+
+import { pathOfRow, targetOfRow } from '../../descriptions/index.ts';
+import {
+  isProgramFailing,
+  leasedUntilMs,
+  leaseHolder,
+  OWN_CALL_ROW,
+} from '../../patterns/index.ts';
+import type { MutableState } from '../../state/index.ts';
+import { awaitsPermit, type Throttle, type Transaction } from '../../transaction/index.ts';
+import { type Moment, WorkflowDraft } from '../durable/draft.ts';
+import { pauseOf, type TargetRecord } from '../target-records.ts';
+import { limitedPrefixesOf, PermitLedger } from './ledger.ts';
+import { gidAt, lengthOf, push, type Queue, shift } from './queue.ts';
+import { callsService, setThrottle, throttleOf } from './rows.ts';
+
+/** A row that the holder of the lease may run, at a target that has a record. */
+export interface RuledRow {
+  readonly row: number;
+  readonly record: TargetRecord;
+}
+
+interface Visit {
+  readonly state: MutableState;
+  readonly draft: WorkflowDraft;
+  readonly ledger: PermitLedger;
+  readonly gid: string;
+  readonly run: string;
+  readonly untilMs: number;
+}
+
+/** A run cannot be called back while it is live, so near the front of a queue it polls briefly. */
+const POLL = { placesMax: 4, msMin: 25, msMax: 500 };
+/** An invitation comes earlier, unless the queue has lost the workflow. */
+const QUEUED_MS = 3_600_000;
+/** For a workflow that has found all queues full: a share of its wait so far. */
+const UNQUEUED = { share: 0.25, msMin: 2_000, msMax: 5 * 60_000 };
+
+/** After a request of the run that holds the lease, or has just given it up (PA2). */
+export function withLimitsApplied(
+  state: MutableState,
+  transaction: Transaction,
+  {
+    runnable,
+    ruled,
+  }: { readonly runnable: readonly number[]; readonly ruled: readonly RuledRow[] },
+  at: Moment,
+): Transaction {
+  const rows = new Set<number>();
+  for (const { row, record } of ruled)
+    if (limitedPrefixesOf(record).length > 0 && callsService(transaction, row)) rows.add(row);
+  transaction.state.branches.forEach(({ details }, row) => {
+    if (details?.throttle !== undefined) rows.add(row);
+  });
+  if (rows.size === 0) return transaction;
+  const draft = new WorkflowDraft(transaction, at);
+  const { gid } = transaction.definition;
+  const [run = '', untilMs] = [leaseHolder(transaction), leasedUntilMs(transaction)];
+  const mayRun = new Set(runnable);
+  for (const [target, atTarget] of groupedBy([...rows], (row) => targetOfRow(transaction, row))) {
+    const visit = { state, draft, ledger: new PermitLedger(state, target, at), gid, run, untilMs };
+    visit.ledger.release(gid);
+    if (run !== '') visit.ledger.endInvitations(gid);
+    const idle = atTarget.filter((row) => !keepsPermit(visit, row) && mayRun.has(row));
+    admit(visit, idle);
+    visit.ledger.save(state);
+  }
+  if (run === '') planTurn(draft, rows);
+  return draft.transaction;
+}
+
+function groupedBy<Key>(rows: readonly number[], keyOf: (row: number) => Key): Map<Key, number[]> {
+  const groups = new Map<Key, number[]>();
+  for (const row of rows) {
+    const key = keyOf(row);
+    const group = groups.get(key) ?? [];
+    group.push(row);
+    groups.set(key, group);
+  }
+  return groups;
+}
+
+function prefixesOf({ draft, ledger }: Visit, row: number): readonly string[] {
+  const { transaction } = draft;
+  if (!callsService(transaction, row)) return [];
+  return limitedPrefixesOf(ledger.record, pathOfRow(transaction, row));
+}
+
+/** Renews the permit of an attempt that may be running, and clears what is outdated. */
+function keepsPermit(visit: Visit, row: number): boolean {
+  const { draft, ledger, gid, run, untilMs } = visit;
+  const throttle = draft.isOpen(row) ? throttleOf(draft, row) : undefined;
+  const keeps = throttle?.run === run;
+  if (keeps) ledger.hold(gid, prefixesOf(visit, row), 1, untilMs);
+  else if (throttle === undefined || throttle.run !== undefined)
+    setThrottle(draft, row, undefined, draft.progressOf(row)?.retryAtMs);
+  return keeps;
+}
+
+function admit(visit: Visit, rows: readonly number[]): void {
+  const { draft, ledger } = visit;
+  const { timeMs } = draft.at;
+  const { transaction } = draft;
+  const due: number[] = [];
+  for (const row of rows) {
+    const isWaiting = throttleOf(draft, row)?.sinceMs !== undefined;
+    const retryAtMs = isWaiting ? undefined : draft.progressOf(row)?.retryAtMs;
+    const isPaused = pauseOf(ledger.record, pathOfRow(transaction, row)) !== undefined;
+    if (prefixesOf(visit, row).length === 0) setThrottle(draft, row, undefined, retryAtMs);
+    else if (isPaused || (retryAtMs ?? 0) > timeMs) setThrottle(draft, row, {}, retryAtMs);
+    else due.push(row);
+  }
+  // PA4.
+  const sinceMs = (row: number): number => throttleOf(draft, row)?.sinceMs ?? timeMs + 1;
+  due.sort((a, b) => sinceMs(a) - sinceMs(b));
+  const program = targetOfRow(transaction, OWN_CALL_ROW) + pathOfRow(transaction, OWN_CALL_ROW);
+  for (const [key, same] of groupedBy(due, (row) => JSON.stringify(prefixesOf(visit, row))))
+    takeTurn(visit, ledger.queueOf(program, JSON.parse(key) as readonly string[]), same);
+}
+
+/** PA3. `rows`: those that are due, and have the limits of this queue. */
+function takeTurn(visit: Visit, queue: Queue, rows: readonly number[]): void {
+  const { state, draft, ledger, gid, run, untilMs } = visit;
+  const { prefixes } = queue;
+  const throttles = rows.map((row) => throttleOf(draft, row) ?? {});
+  const invited = throttles.reduce((sum, one) => sum + (one.invited ?? 0), 0);
+  let ticket = throttles.find(
+    (one) => one.queue === queue.id && one.ticket && gidAt(state, queue, one.ticket.seq) === gid,
+  )?.ticket;
+  if (invited > 0) queue.probeAtMs = undefined;
+  let count = Math.min(rows.length, invited, ledger.room(prefixes, 'invited'));
+  ledger.start(gid, prefixes, count, untilMs);
+  const isFirst = lengthOf(queue) === 0 || ticket?.seq === queue.first;
+  if (isFirst && !ledger.mustYield(queue)) {
+    const share = Math.ceil(ledger.room(prefixes, 'newcomer') / Math.max(1, lengthOf(queue)));
+    const more = Math.min(rows.length - count, share);
+    ledger.start(gid, prefixes, more, untilMs);
+    count += more;
+    if (more > 0 && ticket !== undefined) {
+      shift(state, queue);
+      ticket = undefined;
+    }
+  }
+  for (const row of rows.slice(0, count)) setThrottle(draft, row, { run }, undefined);
+  if (count < rows.length)
+    wait(visit, queue, rows.slice(count), { ticket, owed: Math.max(0, invited - count) });
+}
+
+/** `owed`: the permits for which it was invited, and has not got. */
+function wait(
+  { state, draft, ledger, gid }: Visit,
+  queue: Queue,
+  rows: readonly number[],
+  { ticket, owed }: Pick<Throttle, 'ticket'> & { readonly owed: number },
+): void {
+  const { timeMs } = draft.at;
+  const { id, prefixes } = queue;
+  const set = (row: number, place: Pick<Throttle, 'ticket' | 'invited'>, inMs?: number): void => {
+    const { sinceMs = timeMs } = throttleOf(draft, row) ?? {};
+    const { retryAtMs = 0 } = draft.progressOf(row) ?? {};
+    const lateMs = retryAtMs > timeMs + QUEUED_MS / 2 ? retryAtMs : timeMs + QUEUED_MS;
+    const lookMs = inMs === undefined ? lateMs : timeMs + Math.ceil(inMs);
+    setThrottle(draft, row, { sinceMs, queue: id, ...place }, lookMs);
+  };
+  const [first = -1, ...others] = rows;
+  for (const row of others) set(row, {});
+  const paceMs = Math.max(1, ledger.paceMs(prefixes));
+  const invited = Math.min(owed, rows.length, ledger.slots(prefixes, 'invited'));
+  if (invited > 0 && paceMs <= POLL.msMax) {
+    // It has come ahead of the rate.
+    ledger.invite(gid, queue, invited, paceMs);
+    set(first, { invited }, paceMs);
+    return;
+  }
+  const end = owed > 0 ? 'front' : 'back';
+  const seq =
+    ticket?.seq ?? (ledger.mayGrow(state, queue) ? push(state, queue, gid, end) : undefined);
+  if (seq === undefined) {
+    const shareMs = UNQUEUED.share * (timeMs - (throttleOf(draft, first)?.sinceMs ?? timeMs));
+    set(first, {}, Math.min(UNQUEUED.msMax, Math.max(UNQUEUED.msMin, shareMs)));
+    return;
+  }
+  const { atMs = timeMs } = ticket ?? {};
+  const pollMs = Math.max(POLL.msMin, timeMs - atMs, paceMs);
+  const polls = seq - queue.first < POLL.placesMax && pollMs <= POLL.msMax;
+  set(first, { ticket: { seq, atMs } }, polls ? pollMs : undefined);
+}
+
+/** A run that suspends may not have heard of its invitation. */
+function planTurn(draft: WorkflowDraft, rows: ReadonlySet<number>): void {
+  if (draft.state.status !== 'prepared' || isProgramFailing(draft.transaction)) return;
+  for (const row of rows) {
+    const progress = draft.progressOf(row);
+    if (progress?.retryAtMs === undefined || !awaitsPermit(progress)) continue;
+    const plannedMs = draft.progressOf(OWN_CALL_ROW)?.retryAtMs ?? Number.POSITIVE_INFINITY;
+    if (progress.retryAtMs < plannedMs) draft.planCallback(progress.retryAtMs);
+  }
+}

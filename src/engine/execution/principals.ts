@@ -1,0 +1,88 @@
+// Records who has written the calls of a transaction. Signatures name them all, and credentials are
+// used only if all may use them.
+//
+// Invariants
+//   PR1. Principals come from the actor that the leader has checked, never from a request's fields.
+//   PR2. Whoever adds or changes a call, or submits a prepared one, becomes a principal.
+//   PR3. A transaction whose creator is not known never gets any, so nobody can adopt it.
+//   PR4. A repair adds none. Only an admin can change a call, or record a response that calls
+//        take inputs from, and an admin can issue any token.
+//   PR5. Whoever has subscribed a URL to a topic is a principal of the calls to it, and of no others.
+//        An admin is none, as in PR4.
+
+import { type Actor, PROVIDERS_VERSION } from '../commands/index.ts';
+import type { Answer } from '../patterns/index.ts';
+import type {
+  Transaction,
+  TransactionDefinition,
+  TransactionOptions,
+} from '../transaction/index.ts';
+
+export const PRINCIPALS_MAX = 16;
+/** Stands for all beyond the limit. Like the next one, it is not a valid name of a token. */
+const TOO_MANY = ':too-many';
+const ANONYMOUS = ':anonymous';
+const ADMIN = ':admin';
+
+export interface Authored {
+  readonly actor?: Actor | undefined;
+  readonly clusterVersion?: number | undefined;
+}
+
+/** Other kinds of identity get a prefix, so that none can take the name of a token. */
+function principalOf(actor: Actor | undefined): string {
+  if (actor === undefined || actor.method === 'anonymous') return ANONYMOUS;
+  return actor.method === 'token' ? actor.name : `${actor.method}:${actor.name}`;
+}
+
+export function firstPrincipals({ actor, clusterVersion = 0 }: Authored): string[] | undefined {
+  if (clusterVersion < PROVIDERS_VERSION) return undefined;
+  const principal = principalOf(actor);
+  return principal === ANONYMOUS ? undefined : [principal];
+}
+
+/** What a topic records with a new subscriber. Undefined: not known. */
+export function subscribingPrincipal(context: Authored): string | undefined {
+  const [principal] = firstPrincipals(context) ?? [];
+  return principal !== undefined && context.actor?.roles.includes('admin') ? ADMIN : principal;
+}
+
+/** PR5. `authors`: rows, each with its `subscribingPrincipal`. */
+export function subscribedRows(
+  authors: readonly (readonly [row: number, by: string | undefined])[],
+): TransactionOptions['subscribedBy'] {
+  if (authors.every(([, by]) => by === ADMIN)) return undefined;
+  const rowsBy = new Map<string, number[]>();
+  for (const [row, by = ANONYMOUS] of authors) {
+    const rows = rowsBy.get(by) ?? [];
+    rows.push(row);
+    if (by !== ADMIN) rowsBy.set(by, rows);
+  }
+  return [...rowsBy];
+}
+
+/** The same array if it has the actor already. */
+export function joinedPrincipals(
+  { options: { principals } }: TransactionDefinition,
+  { actor }: Authored,
+): readonly string[] | undefined {
+  const principal = principalOf(actor);
+  if (principals === undefined || principals.includes(principal)) return principals;
+  if (principals.length > PRINCIPALS_MAX) return principals;
+  return [...principals, principals.length === PRINCIPALS_MAX ? TOO_MANY : principal];
+}
+
+/** Makes the actor a principal if the answer changes the definition, which a repeat does not. */
+export function authored(
+  context: Authored,
+  stored: Transaction | undefined,
+  answer: Answer,
+): Answer {
+  const { after } = answer;
+  if (after === undefined || after.definition === stored?.definition) return answer;
+  const { definition, state } = after;
+  const principals = joinedPrincipals(definition, context);
+  if (principals === undefined || principals === definition.options.principals) return answer;
+  const options = { ...definition.options, principals };
+  return { ...answer, after: { definition: { ...definition, options }, state } };
+}

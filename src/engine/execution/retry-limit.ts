@@ -1,0 +1,52 @@
+// Parks a transaction at its retry limit until an operator retries it, which resets the budget
+// (transaction/header-options.ts). Each row counts its recorded calls, so the count survives a
+// leader change. No result is lost, so parking.ts K1 does not apply.
+
+import { holdsUp } from '../descriptions/index.ts';
+import {
+  awaitsOperator,
+  type BranchResult,
+  headerOptionsOf,
+  isFinal,
+  type Transaction,
+  UNTIL_RETRIED_MS,
+} from '../transaction/index.ts';
+import { missedCorrection } from './late-results.ts';
+import { unparked } from './parking.ts';
+
+/** `after`: what has become of `stored` by the results. */
+export function withRetryLimit(
+  stored: Transaction,
+  after: Transaction,
+  results: readonly BranchResult[],
+): Transaction {
+  const { definition, state } = after;
+  const limit = headerOptionsOf(definition.options.branchHeaders).parkAfterRetries;
+  if (limit === undefined || isFinal(state.status)) return after;
+  const failedCalls = (row: number): number => {
+    const progress = state.branches[row];
+    return progress !== undefined && holdsUp(state.status, definition.branches[row], progress)
+      ? progress.attemptCount
+      : 0;
+  };
+  if (awaitsOperator(state)) {
+    // Calls in flight can still bring the missing success, or a failure that rolls back.
+    const isRefused =
+      state.type === 'saga' &&
+      state.status === 'submitted' &&
+      state.branches.some(({ status }) => status === 'failed');
+    return isRefused || state.branches.every((_, row) => failedCalls(row) <= limit)
+      ? unparked(after)
+      : after;
+  }
+  const last = results.find((result) => {
+    const count = failedCalls(result.row);
+    const isNew = count > (stored.state.branches[result.row]?.attemptCount ?? 0);
+    return isNew && count % (limit + 1) === 0 && missedCorrection(state, result) === undefined;
+  });
+  const branch = definition.branches[last?.row ?? -1];
+  if (branch === undefined) return after;
+  const reason = `the ${branch.op} of branch ${branch.branchId} has reached its retry limit of ${limit}`;
+  const parked = { reason, atMs: state.updateTimeMs, untilMs: UNTIL_RETRIED_MS, count: 1 };
+  return { definition, state: { ...state, parked } };
+}

@@ -1,0 +1,268 @@
+// Client sessions for deduplication: an operation takes effect once, however often it is executed.
+// Tracks which boot of each node may send operations, and the results that it may still need.
+//
+// Invariants
+//   O1. A command of a session that is not open is not executed.
+//   O2. Each node numbers its operations, and says with each of them which is the lowest number
+//       that it still waits for. An operation with a lower number is not executed, and its result
+//       is not given again: the node has the response, or no longer waits for it.
+//   O3. Every other operation is executed at most once. Its result is kept until O2 makes it
+//       useless, and is not dropped for lack of time or space.
+//
+// The results of 16 operations share one key. With one key for all, every operation would rewrite
+// all open results. With one key for each, every operation would cost a write and a deletion.
+
+import type { OperationId } from '../commands/index.ts';
+import {
+  allocateBytes,
+  type Key,
+  type MutableState,
+  packVersioned,
+  sessionKey,
+  sessionResultsKey,
+  unpackVersioned,
+  wordOf,
+} from '../state/index.ts';
+import { type OperationResult, TRANSACTION_STATUSES } from '../transaction/index.ts';
+
+const SESSION_VERSION = 1;
+const CHUNK_SEQS = 16;
+const CHUNK_VERSION = 1;
+const NO_RESULTS = new Uint8Array([CHUNK_VERSION]);
+/** Position in the chunk, then the length of the result in two bytes. */
+const RESULT_HEADER_BYTES = 3;
+/** A node never has more open operations than this. If it has, they are refused (P8). */
+const OPEN_SEQS_MAX = 1 << 20;
+
+interface Session {
+  readonly bootId: number;
+  readonly lowestOpenSeq: number;
+  readonly highestSeq: number;
+}
+
+/** The stored bytes of a chunk, and the results that this entry adds to them. */
+interface Chunk {
+  readonly first: OperationId;
+  readonly stored: Uint8Array;
+  readonly added: { readonly position: number; readonly encoded: Uint8Array }[];
+}
+
+export type Admission =
+  | { readonly kind: 'run' }
+  | { readonly kind: 'repeat'; readonly result: OperationResult }
+  | { readonly kind: 'closed' }
+  | { readonly kind: 'refused' };
+
+/** Sessions while one entry is executed: each is read once and written once, at `flush`. */
+export class Sessions {
+  readonly #state: MutableState;
+  readonly #open = new Map<number, Session | undefined>();
+  readonly #chunks = new Map<Key, Chunk>();
+  /** The last that was added to. Building and hashing a key costs more than adding a result. */
+  #last: Chunk | undefined;
+  readonly #changed = new Set<number>();
+
+  constructor(state: MutableState) {
+    this.#state = state;
+  }
+
+  /** Opens a node's session and ends its older ones. False: a newer one is open. */
+  open(nodeId: number, bootId: number): boolean {
+    const session = this.#session(nodeId);
+    if (session !== undefined && session.bootId >= bootId) {
+      return session.bootId === bootId;
+    }
+    if (session !== undefined) {
+      this.#forget(nodeId, session, session.highestSeq + CHUNK_SEQS);
+    }
+    this.#set(nodeId, { bootId, lowestOpenSeq: 0, highestSeq: 0 });
+    return true;
+  }
+
+  /** Whether an operation may be executed, and its result if it already was. */
+  admit(opId: OperationId, lowestOpenSeq: number): Admission {
+    const { nodeId, bootId, seq } = opId;
+    const session = this.#session(nodeId);
+    if (session?.bootId !== bootId) return { kind: 'refused' };
+    const lowest = Math.max(session.lowestOpenSeq, lowestOpenSeq);
+    if (lowest > session.lowestOpenSeq) {
+      this.#forget(nodeId, session, lowest);
+      this.#set(nodeId, { bootId, lowestOpenSeq: lowest, highestSeq: session.highestSeq });
+    }
+    if (seq < lowest) return { kind: 'closed' };
+    if (seq - lowest > OPEN_SEQS_MAX) return { kind: 'refused' };
+    // No operation that high was executed, so there is no result to be read.
+    if (seq > session.highestSeq) return { kind: 'run' };
+    const result = findResult(this.#read(chunkKey(opId)), seq % CHUNK_SEQS);
+    return result === undefined ? { kind: 'run' } : { kind: 'repeat', result };
+  }
+
+  /** Remembers the result of an operation that `admit` let run. */
+  remember(opId: OperationId, result: OperationResult): void {
+    const { nodeId, bootId, seq } = opId;
+    const session = this.#session(nodeId);
+    if (session === undefined) throw new Error(`node ${nodeId} has no session`);
+    const { added } = this.#chunkToChange(opId, session);
+    added.push({ position: seq % CHUNK_SEQS, encoded: encodeResult(result) });
+    if (seq <= session.highestSeq) return;
+    this.#set(nodeId, { bootId, lowestOpenSeq: session.lowestOpenSeq, highestSeq: seq });
+  }
+
+  /** Writes what changed, in the order in which it was first touched. */
+  flush(): void {
+    for (const nodeId of this.#changed) {
+      const session = this.#session(nodeId);
+      if (session === undefined) continue;
+      const { bootId, lowestOpenSeq, highestSeq } = session;
+      this.#state.put(
+        sessionKey(nodeId),
+        packVersioned(SESSION_VERSION, [bootId, lowestOpenSeq, highestSeq]),
+      );
+    }
+    for (const [key, chunk] of this.#chunks) this.#state.put(key, bytesOf(chunk));
+  }
+
+  #session(nodeId: number): Session | undefined {
+    if (this.#open.has(nodeId)) return this.#open.get(nodeId);
+    const session = readSession(this.#state, nodeId);
+    this.#open.set(nodeId, session);
+    return session;
+  }
+
+  #set(nodeId: number, session: Session): void {
+    this.#open.set(nodeId, session);
+    this.#changed.add(nodeId);
+  }
+
+  #read(key: Key): Uint8Array {
+    const chunk = this.#chunks.get(key);
+    return chunk === undefined ? (this.#state.get(key) ?? NO_RESULTS) : bytesOf(chunk);
+  }
+
+  #chunkToChange(opId: OperationId, { highestSeq }: Session): Chunk {
+    if (this.#last !== undefined && sharesChunk(this.#last.first, opId)) return this.#last;
+    const key = chunkKey(opId);
+    this.#last = this.#chunks.get(key);
+    if (this.#last === undefined) {
+      const isNew = chunkOf(opId.seq) > chunkOf(highestSeq);
+      this.#last = { first: opId, stored: isNew ? NO_RESULTS : this.#read(key), added: [] };
+      this.#chunks.set(key, this.#last);
+    }
+    return this.#last;
+  }
+
+  /** Deletes the chunks whose sequences are all below `belowSeq`. */
+  #forget(nodeId: number, session: Session, belowSeq: number): void {
+    const first = Math.floor(session.lowestOpenSeq / CHUNK_SEQS);
+    const end = Math.floor(Math.min(belowSeq, session.highestSeq + CHUNK_SEQS) / CHUNK_SEQS);
+    for (let chunk = first; chunk < end; chunk += 1) {
+      const key = sessionResultsKey(nodeId, session.bootId, chunk);
+      if (this.#chunks.delete(key)) this.#last = undefined;
+      this.#state.delete(key);
+    }
+  }
+}
+
+/** The boot id of the last start of a node that has opened a session. 0: none has. */
+export function sessionBootOf(state: Pick<MutableState, 'get'>, nodeId: number): number {
+  return readSession(state, nodeId)?.bootId ?? 0;
+}
+
+function readSession(state: Pick<MutableState, 'get'>, nodeId: number): Session | undefined {
+  const bytes = state.get(sessionKey(nodeId));
+  if (bytes === undefined) return undefined;
+  const fields = unpackVersioned('session', SESSION_VERSION, bytes);
+  const [bootId, lowestOpenSeq, highestSeq] = fields as readonly [number, number, number];
+  return { bootId, lowestOpenSeq, highestSeq };
+}
+
+function chunkOf(seq: number): number {
+  return Math.floor(seq / CHUNK_SEQS);
+}
+
+function chunkKey({ nodeId, bootId, seq }: OperationId): Key {
+  return sessionResultsKey(nodeId, bootId, chunkOf(seq));
+}
+
+function sharesChunk(one: OperationId, other: OperationId): boolean {
+  const isSameSession = one.nodeId === other.nodeId && one.bootId === other.bootId;
+  return isSameSession && chunkOf(one.seq) === chunkOf(other.seq);
+}
+
+function bytesOf({ stored, added }: Chunk): Uint8Array {
+  let length = stored.length;
+  for (const { encoded } of added) length += RESULT_HEADER_BYTES + encoded.length;
+  const bytes = allocateBytes(length);
+  bytes.set(stored);
+  bytes[0] = CHUNK_VERSION;
+  let at = stored.length;
+  for (const { position, encoded } of added) {
+    bytes[at] = position;
+    bytes[at + 1] = encoded.length >> 8;
+    bytes[at + 2] = encoded.length & 0xff;
+    bytes.set(encoded, at + RESULT_HEADER_BYTES);
+    at += RESULT_HEADER_BYTES + encoded.length;
+  }
+  return bytes;
+}
+
+function findResult(chunk: Uint8Array, position: number): OperationResult | undefined {
+  let at = 1;
+  while (at + RESULT_HEADER_BYTES <= chunk.length) {
+    const length = ((chunk[at + 1] ?? 0) << 8) | (chunk[at + 2] ?? 0);
+    const start = at + RESULT_HEADER_BYTES;
+    if (chunk[at] === position) return decodeResult(chunk.subarray(start, start + length));
+    at = start + length;
+  }
+  return undefined;
+}
+
+// ------------------------------------------------------------------------------------------------
+// What an operation session remembers of an operation: its result, as stored and given again.
+
+const RESULT_VERSION = 1;
+const RESULT_KINDS = [
+  'success',
+  'failure',
+  'error',
+] as const satisfies readonly OperationResult['kind'][];
+
+export function encodeResult(result: OperationResult): Uint8Array {
+  const kind = RESULT_KINDS.indexOf(result.kind);
+  if (result.kind === 'error') {
+    const more = result.code === undefined ? [] : [result.code];
+    return packVersioned(RESULT_VERSION, [kind, result.message, ...more]);
+  }
+  if (result.kind === 'failure') {
+    const { message, differsIn } = result;
+    const more = differsIn === undefined ? [] : [differsIn];
+    return packVersioned(RESULT_VERSION, [kind, message, ...more]);
+  }
+  const status = TRANSACTION_STATUSES.indexOf(result.status);
+  const fields = [kind, result.gid, status, result.count, result.waitResult];
+  if (result.answer !== undefined) fields.push(result.answer);
+  return packVersioned(RESULT_VERSION, fields);
+}
+
+export function decodeResult(bytes: Uint8Array): OperationResult {
+  const fields = unpackVersioned('operation result', RESULT_VERSION, bytes);
+  const kind = wordOf(RESULT_KINDS, fields[0]);
+  if (kind === 'error') {
+    const [, message, code] = fields as readonly [number, string, string?];
+    return code === undefined ? { kind, message } : { kind, message, code };
+  }
+  if (kind === 'failure') {
+    const [, message, differsIn] = fields as readonly [number, string, string?];
+    return differsIn === undefined ? { kind, message } : { kind, message, differsIn };
+  }
+  const [, gid, status, count, waitResult, answer] = fields as readonly [
+    number,
+    string,
+    number,
+    number,
+    boolean,
+    string?,
+  ];
+  const result = { kind, gid, status: wordOf(TRANSACTION_STATUSES, status), count, waitResult };
+  return answer === undefined ? result : { ...result, answer };
+}

@@ -1,0 +1,232 @@
+// Topics: named lists of subscribers, to which messages are sent (docs/protocol.md §6).
+//
+// Invariants
+//   O1. A change counts from the next command on. No node keeps a copy of a topic that would have
+//       to be refreshed, and a topic that is created again is a new one (docs/protocol.md §12.10).
+//   O2. The version starts at 1 and grows with every subscribe and unsubscribe. The URLs of a topic
+//       differ from each other, and are kept in the order of their subscription.
+//   O3. Names, URLs, remarks and the number of subscribers are limited, and so are all subscribers
+//       of one message together (P8).
+
+import type { OperationRequest } from '../commands/index.ts';
+import { MSG_ROWS_MAX, OWN_CALL_ROW, topicOf } from '../patterns/index.ts';
+import {
+  decodeTopic,
+  encodeTopic,
+  type MutableState,
+  type Topic,
+  topicKey,
+  topicProblem,
+} from '../state/index.ts';
+import {
+  error,
+  isCallableByHttp,
+  isMetadataText,
+  isOnlyHttp,
+  type OperationResult,
+  type StepInput,
+  type TransactionInput,
+  textProblem,
+} from '../transaction/index.ts';
+
+export const SUBSCRIBERS_MAX = 1000;
+export const SUBSCRIBER_URL_BYTES_MAX = 4096;
+export const REMARK_BYTES_MAX = 1024;
+/** The length of all subscriber URLs of one message together, in characters (UTF-16 units). */
+export const EXPANDED_URL_UNITS_MAX = 4 * 1024 * 1024;
+
+type TopicRequest = Extract<
+  OperationRequest,
+  { readonly kind: 'subscribe' | 'unsubscribe' | 'deleteTopic' }
+>;
+
+/** Topics while one entry is executed. */
+export class TopicTable {
+  readonly #state: MutableState;
+  readonly #timeMs: number;
+
+  constructor(state: MutableState, timeMs: number) {
+    this.#state = state;
+    this.#timeMs = timeMs;
+  }
+
+  /** No topic can be stored under a name that is not allowed. */
+  load(name: string): Topic | undefined {
+    if (topicProblem(name) !== undefined) return undefined;
+    const bytes = this.#state.get(topicKey(name));
+    return bytes === undefined ? undefined : decodeTopic(name, bytes);
+  }
+
+  subscribersOf(name: string): readonly string[] | undefined {
+    return this.load(name)?.subscribers.map(({ url }) => url);
+  }
+
+  /** Writes the topic with its next version. */
+  save(name: string, before: Topic | undefined, subscribers: Topic['subscribers']): void {
+    const topic: Topic = {
+      name,
+      version: (before?.version ?? 0) + 1,
+      createTimeMs: before?.createTimeMs ?? this.#timeMs,
+      updateTimeMs: this.#timeMs,
+      subscribers,
+    };
+    this.#state.put(topicKey(name), encodeTopic(topic), before === undefined);
+  }
+
+  delete(name: string): void {
+    this.#state.delete(topicKey(name));
+  }
+}
+
+/** `by`: who asks, as it is recorded with a subscriber. */
+export function runTopicOperation(
+  topics: TopicTable,
+  request: TopicRequest,
+  by?: string,
+): OperationResult {
+  switch (request.kind) {
+    case 'subscribe':
+      return subscribe(topics, request, by);
+    case 'unsubscribe':
+      return unsubscribe(topics, request);
+    case 'deleteTopic':
+      if (topics.load(request.topic) === undefined) return error('storage: NotFound');
+      topics.delete(request.topic);
+      return DONE;
+  }
+}
+
+function subscribe(
+  topics: TopicTable,
+  request: Extract<TopicRequest, { readonly kind: 'subscribe' }>,
+  by: string | undefined,
+): OperationResult {
+  const { topic: name, url, remark } = request;
+  const problem = subscriptionProblem(name, url) ?? remarkProblem(remark);
+  if (problem !== undefined) return error(problem);
+  const topic = topics.load(name);
+  const subscribers = topic?.subscribers ?? [];
+  if (subscribers.some((subscriber) => subscriber.url === url)) return error('this url exists');
+  if (subscribers.length >= SUBSCRIBERS_MAX) {
+    return error(`a topic has at most ${SUBSCRIBERS_MAX} subscribers`);
+  }
+  topics.save(name, topic, [
+    ...subscribers,
+    by === undefined ? { url, remark } : { url, remark, by },
+  ]);
+  return DONE;
+}
+
+/** When the last subscriber is gone, the topic stays, empty. */
+function unsubscribe(
+  topics: TopicTable,
+  request: Extract<TopicRequest, { readonly kind: 'unsubscribe' }>,
+): OperationResult {
+  const { topic: name, url } = request;
+  const problem = subscriptionProblem(name, url);
+  if (problem !== undefined) return error(problem);
+  const topic = topics.load(name);
+  if (topic === undefined) return error('no such a topic');
+  if (topic.subscribers.length === 0) return error('this topic is empty');
+  const left = topic.subscribers.filter((subscriber) => subscriber.url !== url);
+  // With dtm's blank at the end (docs/protocol.md §11.39).
+  if (left.length === topic.subscribers.length) return error('no such an url ');
+  topics.save(name, topic, left);
+  return DONE;
+}
+
+function subscriptionProblem(name: string, url: string): string | undefined {
+  if (name === '') return 'empty topic';
+  if (url === '') return 'empty url';
+  return topicProblem(name) ?? textProblem('url', url, SUBSCRIBER_URL_BYTES_MAX);
+}
+
+/** Why a topic cannot have exactly these subscribers (O2, O3). */
+export function subscribersProblem(name: string, all: Topic['subscribers']): string | undefined {
+  if (all.length > SUBSCRIBERS_MAX) return `a topic has at most ${SUBSCRIBERS_MAX} subscribers`;
+  if (new Set(all.map(({ url }) => url)).size < all.length) return 'this url exists';
+  const problems = all.map(
+    ({ url, remark }) => subscriptionProblem(name, url) ?? remarkProblem(remark),
+  );
+  return name === '' ? 'empty topic' : (topicProblem(name) ?? problems.find(Boolean));
+}
+
+function remarkProblem(remark: string): string | undefined {
+  return textProblem('remark', remark, REMARK_BYTES_MAX);
+}
+
+// ------------------------------------------------------------------------------- publishing
+
+/** The subscribers of the topics that a message's steps name. */
+export type Subscribers = ReadonlyMap<string, Topic['subscribers']>;
+const NO_SUBSCRIBERS: Subscribers = new Map();
+
+export function subscribersFor(topics: TopicTable, input: TransactionInput): Subscribers {
+  if (input.type !== 'msg') return NO_SUBSCRIBERS;
+  const subscribers = new Map<string, Topic['subscribers']>();
+  for (const step of input.steps ?? []) {
+    const name = topicOf(step);
+    if (name === undefined || subscribers.has(name)) continue;
+    subscribers.set(name, topics.load(name)?.subscribers ?? []);
+  }
+  return subscribers;
+}
+
+/** Why a message cannot be sent to the topics that it names, or undefined. */
+export function publishProblem(
+  subscribers: Subscribers,
+  input: TransactionInput,
+  rowsMax = MSG_ROWS_MAX,
+): OperationResult | undefined {
+  if (input.type !== 'msg') return undefined;
+  const byHttpOnly = (input.protocol ?? 'http') === 'http';
+  let rows = 0;
+  let units = 0;
+  for (const step of input.steps ?? []) {
+    const urls = urlsOf(subscribers, step);
+    if (urls.length === 0) return error('topic not found');
+    const isTopic = topicOf(step) !== undefined;
+    // dtm would retry such a URL forever (docs/protocol.md §12.13). It may be meant for gRPC.
+    const odd = byHttpOnly && isTopic ? urls.find((url) => !isCallableByHttp(url)) : undefined;
+    if (odd !== undefined) return error(`steps: the subscriber ${odd} is not called by HTTP`);
+    // The request was checked only against its own URLs (docs/protocol.md §12.33).
+    if (isTopic && !byHttpOnly && !isMetadataText(input.gid) && !urls.every(isOnlyHttp)) {
+      return error('gid: a subscriber is called by gRPC, which cannot send it');
+    }
+    rows += urls.length;
+    if (isTopic) for (const url of urls) units += url.length;
+    // A short request can name the largest topic many times, so counting stops at the limit.
+    if (rows > rowsMax) return error(`steps: their subscribers are more than ${rowsMax}`);
+    if (units > EXPANDED_URL_UNITS_MAX) {
+      return error(`steps: the URLs of their subscribers exceed ${EXPANDED_URL_UNITS_MAX} bytes`);
+    }
+  }
+  return undefined;
+}
+
+function urlsOf(subscribers: Subscribers, step: StepInput): readonly string[] {
+  const name = topicOf(step);
+  return name === undefined ? [step.action] : (subscribers.get(name) ?? []).map(({ url }) => url);
+}
+
+/** Who has subscribed the URL of each row that comes from a topic. Undefined: not known. */
+export function authorsOfRows(
+  subscribers: Subscribers,
+  { steps = [] }: TransactionInput,
+): readonly (readonly [row: number, by: string | undefined])[] {
+  if (subscribers.size === 0) return [];
+  const rows = steps.flatMap((step): readonly (Topic['subscribers'][number] | undefined)[] => {
+    const name = topicOf(step);
+    return name === undefined ? [undefined] : (subscribers.get(name) ?? []);
+  });
+  return rows.flatMap((one, at) => (one ? [[OWN_CALL_ROW + 1 + at, one.by] as const] : []));
+}
+
+/** Topics have neither gid nor status. */
+const DONE: OperationResult = {
+  kind: 'success',
+  gid: '',
+  status: 'prepared',
+  count: 1,
+  waitResult: false,
+};

@@ -1,0 +1,506 @@
+// Transactions while one entry is executed: they are read from their records, saved with their
+// index keys, and reported as changes.
+//
+// Invariants
+//   T1. The index keys of a transaction follow from its content. Saving it replaces the old keys by
+//       the new ones, so no old key is left.
+//   T2. The definition is written only when it changes.
+//   T3. Decoded transactions are cached. One is used only while the state still returns the same
+//       byte arrays (the same objects) that belong to it. So the cache saves time and never changes
+//       a result.
+//   T4. A large transaction is stored in parts (transaction-parts.ts) while it is live. Every other
+//       one is stored in two records.
+//   T5. A transaction moves into the history when it ends, as one record with all its payloads, in
+//       the entry that deletes its live keys. If it changes afterwards, it gets live keys again,
+//       and keeps them (state/history.ts HR1). A very large one moves later (deferred-history.ts).
+
+import { SlotMap } from '../../base/slot-map.ts';
+import type {
+  CommandEntry,
+  OperationId,
+  StatusListener,
+  TransactionChange,
+} from '../commands/index.ts';
+import { LARGE_HISTORY_VERSION } from '../commands/index.ts';
+import { holdsUp } from '../descriptions/index.ts';
+import type { Patterns } from '../patterns/index.ts';
+import {
+  decodeTransaction,
+  definitionKey,
+  dueIndex,
+  type ErrorClass,
+  encodeDefinition,
+  encodeHistoryRecord,
+  encodeState,
+  endedMs,
+  expiryIndex,
+  gidBytes,
+  historyKey,
+  historyListingIndex,
+  historyRecordOf,
+  IncompleteTransactionError,
+  isInParts,
+  type Key,
+  listingIndex,
+  type MutableState,
+  NO_TERMS,
+  SEARCH_START_KEY,
+  SHARED_BLOCK_BYTES,
+  searchStartMs,
+  sharedBlockNumber,
+  stateKey,
+  stuckIndex,
+  targetOf,
+  termIndex,
+  termsOf,
+  watermarkOf,
+} from '../state/index.ts';
+import {
+  draftOf,
+  isFinal,
+  lastAttempt,
+  type Transaction,
+  type TransactionDefinition,
+} from '../transaction/index.ts';
+import { isDeferred, markDeferredHistory } from './deferred-history.ts';
+import { changesOfRelatives } from './durable/child-reports.ts';
+import { withKeysSettled } from './keys.ts';
+import { settled } from './parking.ts';
+import type { ReadBudget } from './read-budget.ts';
+import { type IsLarge, type RememberedParts, TransactionParts } from './transaction-parts.ts';
+
+/** What the tables of all entries share. */
+export interface TableBasis {
+  readonly patterns: Patterns;
+  readonly isLarge: IsLarge;
+  readonly remembered: RememberedParts;
+  readonly running: RunningTransactions;
+  readonly statusListeners: readonly StatusListener[];
+  readonly budget: ReadBudget;
+}
+
+interface SavedBy {
+  readonly opId?: OperationId;
+  readonly dueMs?: number;
+  /** It has ended elsewhere, so it is no event for webhooks and metrics. */
+  readonly isHistorical?: boolean;
+}
+
+interface Records {
+  readonly definition: Uint8Array;
+  readonly state: Uint8Array;
+}
+
+/** Built once per transaction: a concatenated string is flattened and hashed on each lookup. */
+interface RecordKeys {
+  readonly gid: string;
+  readonly definition: Key;
+  readonly state: Key;
+}
+
+interface Remembered extends Records {
+  readonly keys: RecordKeys;
+  readonly transaction: Transaction;
+  /** The shared block that was in use when they were written (format.ts). */
+  readonly blockNumber: number;
+}
+
+/** Enough for some 5,000 small transactions. The others are decoded when a command needs them. */
+const REMEMBERED_BYTES_MAX = 32 * 1024 * 1024;
+/** Approximate memory of an entry besides its records: objects and GC headroom. */
+const REMEMBERED_OVERHEAD_BYTES = 6 * 1024;
+/** One record keeps its whole block in memory, so those of older blocks are forgotten. */
+const REMEMBERED_BLOCKS_MAX = REMEMBERED_BYTES_MAX / SHARED_BLOCK_BYTES;
+
+/** Unfinished transactions, so that their records need not be decoded for each result. */
+export class RunningTransactions {
+  readonly #byGid = new SlotMap<string, Remembered>();
+  #bytes = 0;
+  #blockNumber = 0;
+
+  get(gid: string): Remembered | undefined {
+    return this.#byGid.get(gid);
+  }
+
+  set(gid: string, remembered: Remembered): void {
+    this.delete(gid);
+    this.#byGid.set(gid, remembered);
+    this.#bytes += sizeOf(remembered);
+    const { blockNumber } = remembered;
+    if (this.#bytes <= REMEMBERED_BYTES_MAX && blockNumber === this.#blockNumber) return;
+    this.#blockNumber = blockNumber;
+    for (const longest of this.#byGid.keys()) {
+      const age = blockNumber - (this.#byGid.get(longest)?.blockNumber ?? 0);
+      if (this.#bytes <= REMEMBERED_BYTES_MAX && age < REMEMBERED_BLOCKS_MAX) return;
+      this.delete(longest);
+    }
+  }
+
+  delete(gid: string): void {
+    const known = this.#byGid.get(gid);
+    if (known === undefined) return;
+    this.#byGid.delete(gid);
+    this.#bytes -= sizeOf(known);
+  }
+
+  clear(): void {
+    this.#byGid.clear();
+    this.#bytes = 0;
+  }
+}
+
+function sizeOf({ definition, state }: Records): number {
+  return definition.length + state.length + REMEMBERED_OVERHEAD_BYTES;
+}
+
+export class TransactionTable {
+  readonly #changes: TransactionChange[];
+  readonly #state: MutableState;
+  readonly #basis: TableBasis;
+  readonly #parts: TransactionParts;
+  readonly #timeMs: number;
+  readonly #hasLargeHistory: boolean;
+  #lastKeys: RecordKeys | undefined;
+  /** Only true is remembered: a command of this entry may start the history. */
+  #hasHistory = false;
+  #searchStartMs: number | undefined;
+
+  /** Adds to `changes`. */
+  constructor(
+    state: MutableState,
+    basis: TableBasis,
+    { timeMs, clusterVersion = 0 }: Pick<CommandEntry, 'timeMs' | 'clusterVersion'>,
+    changes: TransactionChange[],
+  ) {
+    this.#changes = changes;
+    this.#state = state;
+    this.#basis = basis;
+    this.#parts = new TransactionParts(state, basis.remembered, basis.budget);
+    this.#timeMs = timeMs;
+    this.#hasLargeHistory = clusterVersion >= LARGE_HISTORY_VERSION;
+  }
+
+  /** A command that goes through many transactions ends when this is true. */
+  get hasReadEnough(): boolean {
+    return this.#basis.budget.isSpent;
+  }
+
+  load(gid: string): Transaction | undefined {
+    const stored = this.#records(gid) ?? this.#historyRecords(gid);
+    if (stored === undefined) return undefined;
+    const { definition, state } = stored;
+    if (isInParts(state)) return this.#parts.load(gid, definition, state);
+    const known = this.#basis.running.get(gid);
+    return known?.state === state && known.definition === definition
+      ? known.transaction
+      : decodeTransaction(definition, state);
+  }
+
+  /** The bytes of its state, which change with every change of the transaction. */
+  readState(gid: string): Uint8Array | undefined {
+    const bytes = this.#state.get(stateKey(gid));
+    this.#basis.budget.spend(1, bytes?.length);
+    return bytes;
+  }
+
+  /**
+   * What `remove` needs to know; the rows of a large transaction are left out. Undefined while the
+   * history has it: removing a live copy would bring its older version back.
+   */
+  loadToRemove(gid: string): Transaction | undefined {
+    const stored = this.#records(gid);
+    if (stored === undefined || this.#historyRecords(gid) !== undefined) return undefined;
+    const { definition, state } = stored;
+    return isInParts(state)
+      ? this.#parts.loadHeads(gid, definition, state)
+      : decodeTransaction(definition, state);
+  }
+
+  #keysOf(gid: string): RecordKeys {
+    if (this.#lastKeys?.gid !== gid) {
+      const known = this.#basis.running.get(gid)?.keys;
+      this.#lastKeys = known ?? { gid, definition: definitionKey(gid), state: stateKey(gid) };
+    }
+    return this.#lastKeys;
+  }
+
+  #records(gid: string): Records | undefined {
+    const keys = this.#keysOf(gid);
+    const definition = this.#state.get(keys.definition);
+    const state = this.#state.get(keys.state);
+    this.#basis.budget.spend(2, (definition?.length ?? 0) + (state?.length ?? 0));
+    if (definition === undefined && state === undefined) return undefined;
+    // A transaction that has lost one of them must not count as new: it would run again.
+    if (definition === undefined || state === undefined) {
+      throw new IncompleteTransactionError(gid, 'one of its two records');
+    }
+    return { definition, state };
+  }
+
+  #historyRecords(gid: string): Records | undefined {
+    const record = historyRecordOf(this.#state, gid);
+    if (record !== undefined)
+      this.#basis.budget.spend(1, record.definition.length + record.state.length);
+    return record;
+  }
+
+  /** Moves one that ended before the history could take it. Nothing else changes for it. */
+  migrate(gid: string): void {
+    const stored = this.#records(gid);
+    if (stored === undefined) return;
+    const { definition, state } = stored;
+    if (isInParts(state) && !this.#hasLargeHistory) return;
+    if (this.#historyRecords(gid) !== undefined) return;
+    if (isInParts(state)) {
+      const large = this.#parts.load(gid, definition, state);
+      if (this.#mayEnterHistory(large)) this.#enterHistoryWhole(large, large);
+      return;
+    }
+    const small = decodeTransaction(definition, state);
+    if (this.#mayEnterHistory(small)) this.#enterHistory(small, small, stored);
+  }
+
+  /**
+   * Replaces `before` and its index keys, and reports the change. The pattern sets the due time
+   * unless the command does. If it throws, nothing is written.
+   */
+  save(before: Transaction | undefined, after: Transaction, by: SavedBy = {}): Transaction {
+    const decided = withKeysSettled(this.#state, settled(before, after), this.#timeMs);
+    const dueMs = by.dueMs ?? this.#dueMs(decided);
+    const saved = dueMs === decided.state.dueMs ? decided : withDue(decided, dueMs);
+    const stored = this.#store(before, saved);
+    if (by.isHistorical === true) return stored;
+    if (before?.state.status !== saved.state.status) {
+      for (const listener of this.#basis.statusListeners)
+        listener.statusChanged(this.#state, before?.state.status, saved, this.#timeMs);
+    }
+    // Listeners get the payloads that came with the command, even if these are stored apart.
+    this.#report(before, saved, by.opId);
+    if (saved.state.type === 'workflow') {
+      const load = (gid: string): Transaction | undefined => this.load(gid);
+      for (const [old, changed] of changesOfRelatives(before, saved, load, this.#timeMs))
+        this.save(old, changed);
+    }
+    return stored;
+  }
+
+  /** As `save`, for a version with other rows and all its payloads (durable/continuation.ts). */
+  replace(before: Transaction | undefined, after: Transaction, by: SavedBy): Transaction {
+    this.#basis.budget.spend(this.#parts.remove(after.definition.gid));
+    return this.save(before, after, by);
+  }
+
+  /** With the bytes of the payloads that are stored apart. */
+  withPayloads(definition: TransactionDefinition): TransactionDefinition {
+    const whole = this.#parts.withPayloads(definition);
+    if (whole === undefined) throw new IncompleteTransactionError(definition.gid, 'a payload');
+    return whole;
+  }
+
+  #store(before: Transaction | undefined, after: Transaction): Transaction {
+    const { gid } = after.definition;
+    const wasOver = before !== undefined && isFinal(before.state.status);
+    if (wasOver && this.#state.get(this.#keysOf(gid).state) === undefined) {
+      this.#state.reindex(gidBytes(gid), historyIndexesOf(before), this.#indexesOf(after));
+      return this.#write(undefined, after);
+    }
+    const leaves = !wasOver && this.#mayEnterHistory(after);
+    if (leaves && !this.#isInParts(before, after)) {
+      const isChanged = before?.definition !== after.definition;
+      const unchanged = isChanged ? undefined : this.#state.get(this.#keysOf(gid).definition);
+      const definition = unchanged ?? encodeDefinition(after.definition);
+      this.#enterHistory(before, after, { definition, state: encodeState(after.state) });
+      return after;
+    }
+    if (leaves && this.#hasLargeHistory) {
+      if (isDeferred(after)) markDeferredHistory(this.#state, expiresMs(after) ?? 0);
+      else {
+        const whole = this.#enterHistoryWhole(before, after);
+        if (whole !== undefined) return whole;
+      }
+    }
+    const stored = this.#write(before, after);
+    this.#writeIndexes(before, after);
+    return stored;
+  }
+
+  /** HR3. */
+  #mayEnterHistory(transaction: Transaction): boolean {
+    if ((expiresMs(transaction) ?? 0) <= this.#timeMs) return false;
+    this.#hasHistory ||= watermarkOf(this.#state) !== undefined;
+    return this.#hasHistory;
+  }
+
+  /** For a large one. Undefined: it lacks a payload, and stays live for an operator to discard. */
+  #enterHistoryWhole(before: Transaction | undefined, after: Transaction): Transaction | undefined {
+    const definition = this.#parts.withPayloads(after.definition);
+    if (definition === undefined) return undefined;
+    this.#basis.budget.spend(this.#parts.remove(definition.gid));
+    const records = { definition: encodeDefinition(definition), state: encodeState(after.state) };
+    this.#enterHistory(before, after, records);
+    return { definition, state: after.state };
+  }
+
+  #enterHistory(before: Transaction | undefined, after: Transaction, records: Records): void {
+    const keys = this.#keysOf(after.definition.gid);
+    if (before !== undefined) {
+      this.#state.delete(keys.definition);
+      this.#state.delete(keys.state);
+    }
+    const content = {
+      endedMs: endedMs(after.state),
+      expiresMs: expiresMs(after) ?? 0,
+      definition: records.definition,
+      state: records.state,
+    };
+    const record = encodeHistoryRecord(after, content, this.#termsOf(after));
+    this.#state.put(historyKey(keys.gid), record, true);
+    const present = before === undefined ? [] : this.#indexesOf(before);
+    this.#state.reindex(gidBytes(keys.gid), present, historyIndexesOf(after));
+    this.#basis.running.delete(keys.gid);
+  }
+
+  #isInParts(before: Transaction | undefined, { definition }: Transaction): boolean {
+    const isChanged = before?.definition !== definition;
+    return this.#parts.has(definition.gid) || (isChanged && this.#basis.isLarge(definition));
+  }
+
+  #write(before: Transaction | undefined, after: Transaction): Transaction {
+    if (this.#isInParts(before, after)) return this.#parts.save(before, after);
+    const { definition, state } = after;
+    const isNew = before === undefined;
+    const isChanged = before?.definition !== definition;
+    const keys = this.#keysOf(definition.gid);
+    if (isChanged) this.#state.put(keys.definition, encodeDefinition(definition), isNew);
+    const stateBytes = encodeState(state);
+    this.#state.put(keys.state, stateBytes, isNew);
+    this.#remember(after, keys, stateBytes);
+    return after;
+  }
+
+  #remember(transaction: Transaction, keys: RecordKeys, state: Uint8Array): void {
+    const { running } = this.#basis;
+    const isOver = isFinal(transaction.state.status);
+    const definition = isOver ? undefined : this.#state.get(keys.definition);
+    if (definition === undefined) {
+      running.delete(keys.gid);
+      return;
+    }
+    const blockNumber = sharedBlockNumber();
+    running.set(keys.gid, { keys, definition, state, transaction, blockNumber });
+  }
+
+  remove(transaction: Transaction): void {
+    const { gid } = transaction.definition;
+    this.#state.delete(definitionKey(gid));
+    this.#state.delete(stateKey(gid));
+    this.#basis.budget.spend(this.#parts.remove(gid));
+    this.#writeIndexes(transaction, undefined);
+    this.#report(transaction, undefined, undefined);
+  }
+
+  #dueMs(transaction: Transaction): number | undefined {
+    const { status, parked } = transaction.state;
+    if (isFinal(status)) return undefined;
+    if (parked !== undefined) return parked.untilMs;
+    const pattern = this.#basis.patterns[transaction.definition.type];
+    if (pattern === undefined) throw new Error(`${transaction.definition.type} has no pattern`);
+    return pattern.dueMs(transaction, this.#timeMs);
+  }
+
+  #writeIndexes(before: Transaction | undefined, after: Transaction | undefined): void {
+    const wanted = after === undefined ? [] : this.#indexesOf(after);
+    const present = before === undefined ? [] : this.#indexesOf(before);
+    const isSame =
+      wanted.length === present.length && wanted.every((prefix, at) => prefix === present[at]);
+    const gid = after?.definition.gid ?? before?.definition.gid ?? '';
+    if (!isSame) this.#state.reindex(gidBytes(gid), present, wanted);
+  }
+
+  #indexesOf(transaction: Transaction): readonly string[] {
+    const prefixes = indexesOf(transaction);
+    const terms = this.#termsOf(transaction);
+    if (terms.length === 0) return prefixes;
+    const { status, createTimeMs } = transaction.state;
+    return prefixes.concat(terms.map((term) => termIndex(term, status, createTimeMs)));
+  }
+
+  /** state/terms.ts TI1. */
+  #termsOf({ definition, state }: Transaction): readonly string[] {
+    const terms = termsOf(definition);
+    if (terms.length === 0) return terms;
+    // A start that a later command of this entry writes is after the entry's time.
+    this.#searchStartMs ??= searchStartMs(this.#state.get(SEARCH_START_KEY));
+    return state.createTimeMs >= this.#searchStartMs ? terms : NO_TERMS;
+  }
+
+  #report(
+    before: Transaction | undefined,
+    after: Transaction | undefined,
+    opId: OperationId | undefined,
+  ): void {
+    const gid = after?.definition.gid ?? before?.definition.gid ?? '';
+    this.#changes.push({ gid, before: before?.state.status, after, opId });
+  }
+}
+
+function withDue({ definition, state }: Transaction, dueMs: number | undefined): Transaction {
+  const draft = draftOf(state);
+  draft.dueMs = dueMs;
+  return { definition, state: draft };
+}
+
+/** When a finished transaction may be forgotten; undefined while it is unfinished. */
+export function expiresMs({ definition, state }: Transaction): number | undefined {
+  if (!isFinal(state.status)) return undefined;
+  return endedMs(state) + definition.retentionMs;
+}
+
+function historyIndexesOf({ definition, state }: Transaction): readonly string[] {
+  return [historyListingIndex(listingIndex(state.status, definition.type, state.createTimeMs))];
+}
+
+/** The distinct prefixes of a transaction's index keys (T1), but for its terms. Each key ends with the gid. */
+function indexesOf(transaction: Transaction): readonly string[] {
+  const { definition, state } = transaction;
+  const listing = listingIndex(state.status, definition.type, state.createTimeMs);
+  const expiry = expiresMs(transaction);
+  if (expiry !== undefined) return [listing, expiryIndex(expiry)];
+  if (state.dueMs === undefined) {
+    throw new Error(`unfinished transaction ${definition.gid} has no due time`);
+  }
+  const prefixes = [listing, dueIndex(state.dueMs)];
+  const wasCalled = state.branches.some(({ attemptCount }) => attemptCount > 0);
+  return wasCalled ? prefixes.concat(stuckIndexes(transaction)) : prefixes;
+}
+
+// ------------------------------------------------------------------------------------------------
+// The place of a transaction in the index that says what is stuck on which target.
+
+/** A transaction that is stuck on very many targets is listed under the first few only. */
+const STUCK_KEYS_MAX = 4;
+
+/** One for each target and class of error, in the order of the rows. */
+function stuckIndexes({ definition, state }: Transaction): readonly string[] {
+  const found: { readonly target: string; readonly errorClass: ErrorClass }[] = [];
+  for (let row = 0; row < state.branches.length; row += 1) {
+    const branch = definition.branches[row];
+    const progress = state.branches[row];
+    if (branch === undefined || progress === undefined) continue;
+    if (!holdsUp(state.status, branch, progress)) continue;
+    const errorClass = lastAttempt(progress)?.outcome;
+    if (errorClass === undefined || errorClass === 'success') continue;
+    const { url } = branch;
+    // Most rows share a known target, and this is cheaper than parsing their URLs.
+    if (found.some((one) => one.errorClass === errorClass && isAt(url, one.target))) continue;
+    const target = targetOf(url);
+    if (found.some((one) => one.errorClass === errorClass && one.target === target)) continue;
+    found.push({ target, errorClass });
+    if (found.length === STUCK_KEYS_MAX) break;
+  }
+  return found.map(({ target, errorClass }) => stuckIndex(target, errorClass));
+}
+
+function isAt(url: string, target: string): boolean {
+  return url.startsWith(target) && url.charAt(target.length) === '/';
+}

@@ -1,0 +1,75 @@
+// Transactions that a restored cluster has inherited unfinished. The old cluster may have taken
+// them further, or another way, so each needs a release. A job can release those that slept
+// (repairs/sleepers.ts).
+//
+// Invariants
+//   U1. Before a quarantine ends, every unfinished transaction is either released or held
+//       (backup/recovery.ts).
+//   U2. A held transaction is parked without an end: it makes no call and does not time out.
+//       Clients cannot change it, and no retry wakes it. Only an operator's release, or a decision
+//       for its gid, does. A child workflow that had returned follows its parent.
+
+import type { OperationRequest } from '../commands/index.ts';
+import type { Origin } from '../state/index.ts';
+import {
+  isFinal,
+  type OperationResult,
+  type Transaction,
+  UNTIL_RETRIED_MS,
+} from '../transaction/index.ts';
+
+/** These texts are stored, and tell a hold from any other parking. */
+const HELD = 'it comes from restored data, and waits for its release';
+const HELD_UNCOMMITTED = `${HELD}; its last change may not have been committed`;
+
+export function isHeld({ state: { parked } }: Transaction): boolean {
+  return parked !== undefined && (parked.reason === HELD || parked.reason === HELD_UNCOMMITTED);
+}
+
+/** Whether it still needs its release. */
+export function isUncertain(origin: Origin | undefined, transaction: Transaction): boolean {
+  if (isHeld(transaction)) return true;
+  const { status, repairs = [] } = transaction.state;
+  if (origin?.isQuarantined !== true || isFinal(status)) return false;
+  return !repairs.some(
+    ({ action, atMs }) => (action === 'release' || action === 'abort') && atMs > origin.timeMs,
+  );
+}
+
+/** Whether a recovery has kept a change of it that the old cluster may never have committed. */
+export function mayBeUncommitted(origin: Origin | undefined, { state }: Transaction): boolean {
+  const gids = origin?.uncommitted ?? [];
+  return state.parked?.reason === HELD_UNCOMMITTED || gids === 'all' || gids.includes(state.gid);
+}
+
+export function held(
+  transaction: Transaction,
+  isUncommitted: boolean,
+  timeMs: number,
+): Transaction {
+  const reason = isUncommitted ? HELD_UNCOMMITTED : HELD;
+  const parked = { reason, atMs: timeMs, untilMs: UNTIL_RETRIED_MS, count: 1 };
+  return { definition: transaction.definition, state: { ...transaction.state, parked } };
+}
+
+/** Whether a quarantine forbids it. */
+export function isFromClient(request: OperationRequest): boolean {
+  const { kind } = request;
+  if (kind === 'directive' || kind === 'forceStop' || kind === 'releaseQuarantine') return false;
+  return request.asker?.isRescue !== true;
+}
+
+export const QUARANTINED: OperationResult = {
+  kind: 'error',
+  code: 'QUARANTINED',
+  message:
+    'this cluster runs on copied data, and changes nothing until an operator releases its quarantine; see GET /v1/quarantine',
+};
+
+/** What a client is told about a held transaction (U2). */
+export const HELD_BACK: OperationResult = {
+  kind: 'error',
+  code: 'QUARANTINED',
+  message:
+    'this transaction comes from restored data, and does not change until an operator releases it; see GET /v1/quarantine',
+};

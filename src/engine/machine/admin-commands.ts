@@ -1,0 +1,61 @@
+// The engine's own admin commands. Features bring theirs (machine.ts).
+
+import type { AdminCommand, AdminCommands } from '../admin/index.ts';
+import {
+  changeSettings,
+  changeTarget,
+  changeTargetPath,
+  declareMembers,
+  discardTransaction,
+  expireHistory,
+  holdInherited,
+  holdLeader,
+  inviteWorkflows,
+  migrateHistory,
+  recordAlerts,
+  recordLeaderMove,
+  recordMemberStep,
+  recordNote,
+  recordReaches,
+  releaseMoved,
+  repairTransaction,
+  restartHistoryMigration,
+  signalWorkflow,
+} from '../admin/index.ts';
+import { changeToken, logIn, logOut, revokeLogin } from '../authorization/index.ts';
+
+const OWN: readonly AdminCommand[] = [
+  changeSettings,
+  changeToken,
+  logIn,
+  logOut,
+  revokeLogin,
+  changeTarget,
+  changeTargetPath,
+  recordNote,
+  repairTransaction,
+  discardTransaction,
+  holdInherited,
+  releaseMoved,
+  recordAlerts,
+  recordReaches,
+  expireHistory,
+  migrateHistory,
+  restartHistoryMigration,
+  declareMembers,
+  recordMemberStep,
+  recordLeaderMove,
+  holdLeader,
+  signalWorkflow,
+  inviteWorkflows,
+];
+
+/** @throws if two commands have the same name. */
+export function commandsByName(ofFeatures: readonly AdminCommand[]): AdminCommands {
+  const commands = new Map<string, AdminCommand>();
+  for (const command of [...OWN, ...ofFeatures]) {
+    if (commands.has(command.name)) throw new Error(`two admin commands are named ${command.name}`);
+    commands.set(command.name, command);
+  }
+  return commands;
+}

@@ -1,0 +1,42 @@
+// Whether a call may already have taken effect. Then a barrier ignores a corrected payload, and a
+// compensation would undo something else than was done.
+
+import type { Occasion } from '../commands/index.ts';
+import { errorKindOf, isUnreached } from '../descriptions/index.ts';
+import { compensationsOfAnyLeader, isDelayed } from '../patterns/index.ts';
+import { isFromOldCluster } from '../state/index.ts';
+import type { Attempt, Transaction } from '../transaction/index.ts';
+
+/** The request was never sent, or was rejected. 408 and 499 only mean a timeout. */
+const REJECTED =
+  /^(?:egress_denied|invalid_call|no_access_token|refused|http_4(?!08|99)\d\d|grpc_(?:invalid_argument|unimplemented|unauthenticated|permission_denied))$/;
+
+function wasInVain(attempt: Attempt): boolean {
+  const kind = errorKindOf(attempt);
+  return isUnreached(kind) || REJECTED.test(kind ?? '');
+}
+
+export function mayHaveTakenEffect(
+  stored: Transaction,
+  row: number,
+  { state, timeMs }: Occasion,
+): boolean {
+  const progress = stored.state.branches[row];
+  if (progress === undefined || isFromOldCluster(state, stored)) return true;
+  if (progress.attemptCount === 0) return mayHaveStarted(stored, row, timeMs);
+  const kept = [...progress.firstAttempts, ...progress.lastAttempts];
+  // With a retry limit, the next call comes before its planned time.
+  const rests = (progress.retryAtMs ?? 0) > timeMs && stored.definition.options.retryLimit === 0;
+  const mayBeRunning = !rests && stored.state.parked === undefined;
+  return mayBeRunning || kept.length < progress.attemptCount || !kept.every(wasInVain);
+}
+
+/** A call that is on its way is not on record. */
+function mayHaveStarted(stored: Transaction, row: number, timeMs: number): boolean {
+  const { type, status } = stored.state;
+  if (type !== 'saga' || status !== 'submitted') return !isDelayed(stored, timeMs);
+  return (
+    stored.definition.branches[row]?.op === 'action' &&
+    compensationsOfAnyLeader(stored).includes(row - 1)
+  );
+}

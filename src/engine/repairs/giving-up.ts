@@ -1,0 +1,145 @@
+// Abort and force stop. An abort undoes what the transaction has done, and a force stop does not.
+//
+// Invariants
+//   G1. An abort of a saga compensates every step that any leader may have started, or may start
+//       until the abort is applied. A command cannot know of calls. But every scheduler acts on a
+//       state that is not ahead of the one on which the command is executed, and goes at most two
+//       steps beyond it (patterns/saga-compensation.ts S3).
+//   G2. A TCC, an XA transaction or a message that was submitted is never turned round (P3).
+//   G3. A job aborts nothing whose outcome may have been decided elsewhere. That takes an operator
+//       who has looked at it.
+
+import {
+  branchesText,
+  hasEnded,
+  impossible,
+  type Occasion,
+  type Plan,
+  signed,
+  unchanged,
+} from '../commands/index.ts';
+import { notUndone } from '../descriptions/index.ts';
+import { decide, forceStopped } from '../execution/index.ts';
+import {
+  committedSteps,
+  compensationsOfAnyLeader,
+  createPatterns,
+  isDurable,
+  returnedText,
+} from '../patterns/index.ts';
+import { isFromOldCluster, withLostActions } from '../state/index.ts';
+import { type Decision, isFinal, type Transaction } from '../transaction/index.ts';
+
+const PATTERNS = createPatterns();
+
+export function planAbort(stored: Transaction, occasion: Occasion): Plan {
+  const { type, status, forced } = stored.state;
+  if (status === 'aborting') return unchanged(stored, 'it is being rolled back already');
+  if (status === 'failed' && forced === undefined)
+    return unchanged(stored, 'it was rolled back already');
+  if (isFinal(status)) return hasEnded(stored);
+  if (type === 'workflow' && !isDurable(stored))
+    return impossible('only the client of a workflow can undo its steps');
+  if (status === 'prepared' && stored.state.lineage?.hasReturned === true)
+    return impossible(returnedText(stored));
+  const after = aborted(stored, occasion);
+  if (after === undefined) {
+    return impossible(
+      `this ${type} was submitted, and some branches may have committed, so it can only go forward; retry it, or correct or resolve its branch`,
+    );
+  }
+  const doubt = doubtOf(stored, occasion);
+  if (doubt !== undefined && occasion.jobId !== undefined) {
+    return impossible(`${doubt}; find that out, and abort it on its own`);
+  }
+  const wanted = wantedRows(after);
+  const compensated = wanted
+    .filter(({ op, url }) => url !== '' || op === 'join')
+    .map(({ branchId }) => branchId);
+  const left = isDurable(stored)
+    ? notUndone(stored).filter((name) => !compensated.includes(name))
+    : wanted.filter(({ url }) => url === '').map(({ branchId }) => branchId);
+  const inCode = isDurable(stored)
+    ? wanted.filter(({ op }) => op === 'rollback').map(({ branchId }) => branchId)
+    : [];
+  const committed = committedSteps(stored);
+  const summary = isFinal(after.state.status)
+    ? `The ${type} fails at once, and none of its steps is called.`
+    : `The ${type} is rolled back. What ran or may have run is undone in ${branchesText(compensated)}.`;
+  const warnings = [
+    ...(doubt === undefined ? [] : [`Find out first whether this is right: ${doubt}.`]),
+    ...(left.length === 0
+      ? []
+      : [`What ran in ${branchesText(left)} is NOT undone, because there is no URL for that.`]),
+    ...(committed.length === 0
+      ? []
+      : [`What ran in ${branchesText(committed)} is NOT undone, because it was committed.`]),
+    ...(inCode.length === 0
+      ? []
+      : [`Only its program can undo ${branchesText(inCode)}, so it must be up.`]),
+  ];
+  return { kind: 'planned', after, summary, warnings, compensated, notUndone: left };
+}
+
+/** Undefined: its pattern does not allow it (G2). */
+function aborted(stored: Transaction, occasion: Occasion): Transaction | undefined {
+  const { gid, type, status } = stored.state;
+  const { state, timeMs } = occasion;
+  const reason = signed('aborted', occasion);
+  if (type !== 'saga') {
+    return PATTERNS[type]?.abort?.(
+      stored,
+      { kind: 'abort', gid, type, rollbackReason: reason },
+      timeMs,
+    )?.after;
+  }
+  if (status === 'prepared' && !isFromOldCluster(state, stored)) {
+    return decide(stored, { to: 'failed', reason }, timeMs);
+  }
+  const decision: Decision = {
+    to: 'aborting',
+    reason,
+    compensate: compensationsOfAnyLeader(stored),
+  };
+  return decide(stored, withLostActions(state, stored, decision), timeMs);
+}
+
+/** G3. */
+function doubtOf(stored: Transaction, { state }: Occasion): string | undefined {
+  if (stored.state.type === 'msg')
+    return 'the sender may have committed its own change, and then the message must be delivered';
+  return isFromOldCluster(state, stored)
+    ? 'the cluster from which this one was restored may have completed it'
+    : undefined;
+}
+
+function wantedRows({ definition, state }: Transaction) {
+  return definition.branches.filter((_, row) => state.branches[row]?.wanted);
+}
+
+export function planForceStop(stored: Transaction, occasion: Occasion): Plan {
+  const { type, status, forced } = stored.state;
+  if (forced !== undefined) return unchanged(stored, 'it was stopped already');
+  if (isFinal(status)) return hasEnded(stored);
+  const left = leftBehind(stored, occasion);
+  const summary = `The ${type} ends as failed at once. No further call is made, and nothing is undone.`;
+  const warnings =
+    left.length === 0 ? [] : [`What ran or may have run in ${branchesText(left)} is NOT undone.`];
+  if (type === 'tcc' || type === 'xa')
+    warnings.push('Branches that are still open keep their reservations and locks.');
+  if (type === 'msg') warnings.push('Whoever has not got the message yet never gets it.');
+  const after = forceStopped(stored, occasion, occasion.timeMs);
+  return { kind: 'planned', after, summary, warnings, notUndone: left };
+}
+
+/** Calls that are not on record count too. For a message, any receiver may have got one. */
+function leftBehind(stored: Transaction, occasion: Occasion): readonly string[] {
+  const { type, status } = stored.state;
+  if (type === 'msg' && status === 'submitted') {
+    return stored.definition.branches
+      .filter(({ op }) => op === 'action')
+      .map(({ branchId }) => branchId);
+  }
+  const isUndecidedSaga = type === 'saga' && status !== 'aborting';
+  return notUndone(isUndecidedSaga ? (aborted(stored, occasion) ?? stored) : stored);
+}

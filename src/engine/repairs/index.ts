@@ -1,0 +1,11 @@
+// Plans an operator's repair of a transaction. Nothing here writes.
+
+export { changedNames } from './headers.ts';
+export {
+  planMismatch,
+  planRepair,
+  possibleRepairs,
+  type RepairReport,
+  repairReport,
+} from './repair.ts';
+export { planBulkRelease, type ReleaseTerms } from './sleepers.ts';

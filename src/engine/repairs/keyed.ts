@@ -1,0 +1,210 @@
+// An operator records what became of a call with an idempotency key, after asking the provider.
+
+import {
+  impossible,
+  type Occasion,
+  type Plan,
+  type Planned,
+  type Refused,
+  type Resolution,
+  signed,
+} from '../commands/index.ts';
+import { isRunByProgram, pathOfRow, targetOfRow } from '../descriptions/index.ts';
+import { pauseOf, recordResult, TARGETS, targetAsOf, WorkflowDraft } from '../execution/index.ts';
+import {
+  isDurable,
+  isResolving,
+  leasedUntilMs,
+  leaseHolder,
+  replaced,
+  retryNow,
+  valuesNeededOf,
+} from '../patterns/index.ts';
+import { originOf } from '../state/index.ts';
+import {
+  callTimeoutMs,
+  type IdempotencyKey,
+  isFinal,
+  isReadableJson,
+  keyExpiresMs,
+  keyTextOf,
+  SENDER,
+  type Transaction,
+} from '../transaction/index.ts';
+import { hasStepOutcomes, openStepRows } from './steps.ts';
+
+/** No run can have this id. */
+const NO_RUN = '(revoked)';
+const ASK_FIRST = 'Ask the provider first. A wrong outcome loses money, or moves it twice.';
+
+/** The open keyed rows that a provider may have heard of. */
+export function rowsInDoubt({ definition, state }: Transaction): readonly number[] {
+  if (isFinal(state.status)) return [];
+  return state.branches.flatMap(({ key, status, wanted, attemptCount }, row) => {
+    const isNeeded = definition.branches[row]?.op === 'action' || wanted;
+    const mayBeSent = key?.sinceMs !== undefined || attemptCount > 0;
+    return key !== undefined && status === 'prepared' && isNeeded && mayBeSent ? [row] : [];
+  });
+}
+
+export function planKeyedOutcome(
+  stored: Transaction,
+  { row, name, key }: { readonly row: number; readonly name: string; readonly key: IdempotencyKey },
+  resolution: Resolution,
+  occasion: Occasion,
+): Plan {
+  const { outcome = 'succeeded', response } = resolution;
+  const { timeMs } = occasion;
+  const refused = outcomeRefusal(stored, { row, name }, resolution, occasion);
+  if (refused !== undefined) return refused;
+  const planned = (after: Transaction, summary: string): Planned => ({
+    kind: 'planned',
+    after: retryNow(withProgramWoken(after, timeMs), timeMs),
+    summary: `The ${name}, with the key ${keyTextOf(stored, row)}, ${summary}`,
+    warnings: [ASK_FIRST],
+    row,
+  });
+  if (outcome === 'not-done') {
+    const next = isResolving(stored, row)
+      ? 'is neither repeated nor compensated.'
+      : 'is sent with a new key.';
+    return planned(withNewKey(stored, row, key, occasion), `had no effect, and ${next}`);
+  }
+  const isAction = stored.definition.branches[row]?.op === 'action';
+  if (outcome === 'refused') {
+    if (!isAction || stored.state.type === 'msg')
+      return impossible(`the ${name} cannot be refused; use not-done to send it with a new key`);
+    const detail = signed('marked as refused', occasion);
+    const after = ended(
+      stored,
+      row,
+      'failed',
+      { detail, data: JSON.stringify({ body: detail }) },
+      timeMs,
+    );
+    return planned(after, 'counts as refused, and is not compensated.');
+  }
+  const values = valuesNeededOf(stored, row, response ?? '');
+  const isResult = isAction && isDurable(stored);
+  if ((isResult || typeof values === 'string') && !isReadableJson(response ?? ''))
+    return impossible(`the ${name} needs the provider's response, as JSON in response`);
+  if (typeof values === 'string')
+    return impossible(`the ${name} needs another response: ${values}`);
+  const result = { detail: signed('marked as done', occasion), data: response ?? '', values };
+  const plan = planned(ended(stored, row, 'succeed', result, timeMs), 'counts as a success.');
+  return { ...plan, shapesCalls: isResult || values !== undefined };
+}
+
+function outcomeRefusal(
+  stored: Transaction,
+  { row, name }: { readonly row: number; readonly name: string },
+  { outcome = 'succeeded', response }: Resolution,
+  occasion: Occasion,
+): Refused | undefined {
+  const isDecided = outcome !== 'not-done' && hasStepOutcomes(occasion);
+  if (!rowsInDoubt(stored).includes(row) && !(isDecided && openStepRows(stored).includes(row)))
+    return impossible(`the ${name} has ended, or was never sent`);
+  if (occasion.timeMs < leasedUntilMs(stored))
+    return impossible('its program is running it, and may get the outcome; try again shortly');
+  if (outcome === 'succeeded') return undefined;
+  return response === undefined
+    ? refusalWhileSent(stored, row, name, occasion)
+    : impossible(`the ${name} takes a response only if it has succeeded`);
+}
+
+/** The provider cannot have told that a call had no effect while one is on its way. */
+export function refusalWhileSent(
+  stored: Transaction,
+  row: number,
+  name: string,
+  occasion: Occasion,
+): Refused | undefined {
+  return mayBeOnItsWay(stored, row, occasion)
+    ? impossible(
+        `a call of the ${name} may be on its way. Pause its target ("assent target pause"), wait for the call to end, and ask the provider again`,
+      )
+    : undefined;
+}
+
+function mayBeOnItsWay(stored: Transaction, row: number, { state, timeMs }: Occasion): boolean {
+  const { key, retryAtMs = 0 } = stored.state.branches[row] ?? {};
+  if (key?.sinceMs === undefined || key.sender === SENDER.oldCluster) return false;
+  // A program sends only under its lease.
+  if (isRunByProgram(stored, row) || stored.state.parked !== undefined) return false;
+  if (originOf(state)?.isQuarantined === true) return false;
+  // With a retry limit, the next call comes before its planned time.
+  const isHurried = stored.state.status === 'submitted' && stored.definition.options.retryLimit > 0;
+  if (retryAtMs > timeMs && !isHurried) return false;
+  const record = TARGETS.get(state, targetOfRow(stored, row));
+  const pause = record && pauseOf(targetAsOf(record, timeMs), pathOfRow(stored, row));
+  const lastSentMs = Math.min(keyExpiresMs(key), pause?.sinceMs ?? timeMs);
+  return timeMs < lastSentMs + callTimeoutMs(stored.definition, row);
+}
+
+/** The old key may have a stored error, or be forgotten. */
+function withNewKey(
+  { definition, state }: Transaction,
+  row: number,
+  old: IdempotencyKey,
+  occasion: Occasion,
+): Transaction {
+  const checkedForMs =
+    old.sender === SENDER.oldCluster ? originOf(occasion.state)?.timeMs : undefined;
+  const key = { ...replaced(old, { definition, state }), checkedForMs };
+  const branches = state.branches.map((progress, at) =>
+    at === row
+      ? { ...progress, key, updateTimeMs: occasion.timeMs, intervalMs: definition.baseIntervalMs }
+      : progress,
+  );
+  return { definition, state: { ...state, branches } };
+}
+
+function ended(
+  stored: Transaction,
+  row: number,
+  status: 'succeed' | 'failed',
+  {
+    detail,
+    data,
+    values,
+  }: {
+    readonly detail: string;
+    readonly data: string;
+    readonly values?: Readonly<Record<string, string>> | undefined;
+  },
+  timeMs: number,
+): Transaction {
+  // No leader has this term, so the result of no real call is taken for this one.
+  const draft = new WorkflowDraft(stored, { timeMs, term: 0 });
+  const progress = draft.progressOf(row);
+  if (progress === undefined) return stored;
+  const result = {
+    ...(values && { values }),
+    row,
+    attempt: progress.attemptCount + 1,
+    term: 0,
+    atMs: timeMs,
+    durationMs: 0,
+    outcome: status === 'succeed' ? 'success' : 'failure',
+    detail,
+    retryAtMs: undefined,
+    intervalMs: stored.definition.baseIntervalMs,
+  } as const;
+  const how = { timeMs, rowCount: draft.rows.length, ended: status };
+  draft.change(row, recordResult(progress, result, how) ?? {});
+  if (!isDurable(stored) || draft.rows[row]?.op !== 'action') return draft.transaction;
+  draft.end(row, status, data);
+  // An expired lease is still its run's, whose function may have seen later results (checkpoint.ts CP3).
+  const { lease } = stored.state;
+  if (lease !== undefined && leaseHolder(stored) !== undefined)
+    draft.state.lease = { ...lease, run: NO_RUN };
+  return draft.transaction;
+}
+
+/** A suspended workflow has planned its callback for the retry of the step. */
+function withProgramWoken(transaction: Transaction, timeMs: number): Transaction {
+  if (!isDurable(transaction) || transaction.state.status !== 'prepared') return transaction;
+  const draft = new WorkflowDraft(transaction, { timeMs, term: 0 });
+  draft.planCallback(timeMs);
+  return draft.transaction;
+}

@@ -1,0 +1,253 @@
+// Plans any repair of one transaction, notes it in the transaction, and says which repairs are
+// possible.
+
+import {
+  branchesText,
+  hasEnded,
+  impossible,
+  namedBranches,
+  type Occasion,
+  type Plan,
+  type Planned,
+  type Refused,
+  type RepairRequest,
+  unchanged,
+} from '../commands/index.ts';
+import { awaitedRows, pathOfRow, targetOfRow } from '../descriptions/index.ts';
+import {
+  held,
+  isHeld,
+  isUncertain,
+  mayBeUncommitted,
+  pauseOf,
+  TARGETS,
+  targetAsOf,
+  unparked,
+} from '../execution/index.ts';
+import { retryNow } from '../patterns/index.ts';
+import { originOf } from '../state/index.ts';
+import {
+  hashPayload,
+  isFinal,
+  type Repair,
+  type Transaction,
+  truncateText,
+} from '../transaction/index.ts';
+import { planAbort, planForceStop } from './giving-up.ts';
+import { planHeaders } from './headers.ts';
+import { planAddBranch, planRelease, planReverse } from './restored.ts';
+import { editableRows, planEdit, planResolve, resolvableRows } from './rows.ts';
+import { hasStepOutcomes, openStepRows } from './steps.ts';
+
+/** Every change rewrites the repairs, so they are few and short. The audit log has all. */
+const REPAIRS_KEPT = 8;
+const TEXT_BYTES_MAX = 512;
+const POSSIBLE_ROWS_MAX = 100;
+
+export function planRepair(stored: Transaction, request: RepairRequest, occasion: Occasion): Plan {
+  const plan = planOf(stored, request, occasion);
+  if (plan.kind === 'refused' || plan.after === stored) return plan;
+  const earlier = stored.state.repairs ?? [];
+  const repair: Repair = {
+    seq: (earlier.at(-1)?.seq ?? 0) + 1,
+    action: request.action,
+    atMs: occasion.timeMs,
+    by: truncateText(occasion.by, TEXT_BYTES_MAX),
+    reason: truncateText(occasion.reason, TEXT_BYTES_MAX),
+    jobId: occasion.jobId,
+    row: plan.row,
+    payloadBefore: stored.definition.branches[plan.row ?? -1]?.payload,
+  };
+  // Corrections are needed for as long as a result can arrive (late-results.ts).
+  const repairs = [...earlier, repair].filter(
+    ({ action, seq }) => action === 'edit-branch' || seq > repair.seq - REPAIRS_KEPT,
+  );
+  const { definition, state } = plan.after;
+  return { ...plan, after: { definition, state: { ...state, repairs } } };
+}
+
+/** A hold ends only with a release, or with a decision for this gid (uncertain.ts U2). */
+function planOf(stored: Transaction, request: RepairRequest, occasion: Occasion): Plan {
+  const plan = planOfAction(stored, request, occasion);
+  if (plan.kind === 'refused' || plan.after === stored || !isHeld(stored)) return plan;
+  const { action } = request;
+  if (action === 'release' || action === 'abort' || isFinal(plan.after.state.status))
+    return { ...plan, after: unparked(plan.after) };
+  const after = held(plan.after, mayBeUncommitted(undefined, stored), occasion.timeMs);
+  return { ...plan, after };
+}
+
+function planOfAction(stored: Transaction, request: RepairRequest, occasion: Occasion): Plan {
+  switch (request.action) {
+    case 'release':
+      return planRelease(stored, occasion);
+    case 'reverse':
+      return planReverse(stored, occasion);
+    case 'add-branch':
+      return planAddBranch(stored, request, occasion);
+    case 'retry':
+      return planRetry(stored, occasion);
+    case 'abort':
+      return planAbort(stored, occasion);
+    case 'force-stop':
+      return planForceStop(stored, occasion);
+    case 'edit-branch':
+      return planEdit(stored, request, occasion);
+    case 'edit-headers':
+      return planHeaders(stored, request, occasion);
+    case 'resolve-branch':
+      return planResolve(stored, request, occasion);
+  }
+}
+
+/** Why retrying these rows has no effect yet. Names only the first blocking target. */
+function holdText(
+  stored: Transaction,
+  rows: readonly number[],
+  { state, timeMs }: Occasion,
+): string | undefined {
+  for (const row of rows) {
+    const target = targetOfRow(stored, row);
+    const record = TARGETS.get(state, target);
+    if (record === undefined) continue;
+    const pause = pauseOf(targetAsOf(record, timeMs), pathOfRow(stored, row));
+    if (pause !== undefined)
+      return `${target}${pause.path ?? ''} is paused, and is not called before the pause ends ("assent target resume${pause.path === undefined ? '' : ' --path'}")`;
+    if (record.downSinceMs !== null)
+      return `the circuit of ${target} is open, so calls wait until it answers a probe. The next probe usually comes within seconds`;
+  }
+  return undefined;
+}
+
+function planRetry(stored: Transaction, occasion: Occasion): Plan {
+  const { timeMs } = occasion;
+  const { definition, state } = stored;
+  if (isFinal(state.status)) return hasEnded(stored);
+  if (isHeld(stored))
+    return impossible(
+      'it comes from restored data, and needs a release of its own ("assent txn release")',
+    );
+  const after = retryNow(stored, timeMs);
+  // The rules of a parked transaction may throw, so they are not asked.
+  if (state.parked !== undefined)
+    return { kind: 'planned', after, summary: 'Its parking ends, and it is tried again now.' };
+  const rows = awaitedRows(after, timeMs);
+  const branchIds = rows.map((row) => definition.branches[row]?.branchId ?? '');
+  if (branchIds.length === 0) return unchanged(stored, 'it does not wait for a call');
+  const hold = holdText(stored, rows, occasion);
+  const summary =
+    hold === undefined
+      ? `It is tried again now, in ${branchesText(branchIds)}. A call that is running is not repeated.`
+      : `It is due now, in ${branchesText(branchIds)}, but ${hold}.`;
+  const isLimited =
+    state.type === 'saga' && state.status === 'submitted' && definition.options.retryLimit > 0;
+  const warnings = isLimited
+    ? ['The call counts towards retry_limit, at which the saga is rolled back.']
+    : [];
+  return { kind: 'planned', after, summary, warnings };
+}
+
+const encoder = new TextEncoder();
+
+/** Hashes what the operator confirms, without the summary, which has volatile target states. */
+function hashOf({ state }: Transaction, request: RepairRequest, plan: Planned): string {
+  const {
+    action,
+    branchId,
+    op,
+    url,
+    payloadBase64,
+    registration,
+    outcome,
+  }: Partial<Record<string, unknown>> = { ...request };
+  const lastEdit = state.repairs?.findLast((one) => one.action === 'edit-branch')?.seq;
+  const { key, attemptCount } = state.branches[plan.row ?? -1] ?? {};
+  const agreed = [
+    [state.gid, state.createTimeMs, state.status, lastEdit],
+    [action, branchId, op, url, payloadBase64, registration],
+    [plan.after.state.status, plan.compensated, plan.notUndone, plan.warnings],
+    // What the provider has said holds only until the next attempt, and only for that key.
+    ...(key === undefined ? [] : [[outcome, key.generation, attemptCount]]),
+    // Only here, so that older nodes compute the same hash for other repairs.
+    ...(request.action === 'edit-headers' ? [request.headers] : []),
+    ...(plan.agreed ?? []),
+  ];
+  return hashPayload(encoder.encode(JSON.stringify(agreed)));
+}
+
+/** `planHash`: of the preview. A repeat of what was done already changes nothing, and passes. */
+export function planMismatch(
+  report: RepairReport,
+  planHash: string | undefined,
+): Refused | undefined {
+  if (planHash === undefined || planHash === report.planHash || !report.changed) return undefined;
+  const now = [report.summary, ...report.warnings].join(' ');
+  return impossible(
+    `the transaction has changed since the dry run, or planHash is not from its dry run, so nothing was done; make a new dry run. This would happen now: ${now}`,
+  );
+}
+
+export type RepairReport = ReturnType<typeof repairReport>;
+
+/** A plan as an operator gets it. It has no payload and no URL, and its length is bounded. */
+export function repairReport(
+  stored: Transaction,
+  request: RepairRequest,
+  plan: Planned,
+  { state }: Occasion,
+) {
+  const counted = (ids: readonly string[] = []) => ({
+    count: ids.length,
+    branchIds: namedBranches(ids),
+  });
+  const { status } = plan.after.state;
+  const waits = !isFinal(status) && originOf(state)?.isQuarantined === true;
+  const hold = waits ? ' No service is called before the quarantine is released.' : '';
+  return {
+    planHash: hashOf(stored, request, plan),
+    changed: plan.after !== stored,
+    statusBefore: stored.state.status,
+    statusAfter: status,
+    summary:
+      plan.summary + (isHeld(plan.after) ? ' No service is called before it is released.' : hold),
+    warnings: plan.warnings ?? [],
+    compensated: counted(plan.compensated),
+    notUndone: counted(plan.notUndone),
+  };
+}
+
+/** For each repair, whether it would change the transaction now. */
+export function possibleRepairs(stored: Transaction, occasion: Occasion) {
+  const ofRestored = isUncertain(originOf(occasion.state), stored)
+    ? (['release', 'reverse'] as const)
+    : [];
+  const ofWhole = (['retry', 'abort', 'force-stop', ...ofRestored] as const).map((action) => {
+    const plan = planOf(stored, { action }, occasion);
+    const possible = plan.kind === 'planned' && plan.after !== stored;
+    const text = plan.kind === 'refused' ? plan.message : plan.summary;
+    return { action, possible, whyNot: possible ? null : text, branches: [] };
+  });
+  const ofRows = (action: Repair['action'], rows: readonly number[], whyNot: string) => ({
+    action,
+    possible: rows.length > 0,
+    whyNot: rows.length > 0 ? null : whyNot,
+    branches: rows
+      .slice(0, POSSIBLE_ROWS_MAX)
+      .flatMap((row) => stored.definition.branches[row] ?? [])
+      .map(({ branchId, op }) => ({ branchId, op })),
+  });
+  const ended = isFinal(stored.state.status) ? hasEnded(stored).message : null;
+  return [
+    ...ofWhole,
+    { action: 'edit-headers' as const, possible: ended === null, whyNot: ended, branches: [] },
+    ofRows('edit-branch', editableRows(stored), 'no call is to be made in its present status'),
+    ofRows(
+      'resolve-branch',
+      [
+        ...resolvableRows(stored, occasion.timeMs),
+        ...(hasStepOutcomes(occasion) ? openStepRows(stored) : []),
+      ],
+      'it does not wait for the success of a call',
+    ),
+  ];
+}

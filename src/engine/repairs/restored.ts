@@ -1,0 +1,184 @@
+// Repairs of what a restored cluster has inherited: a lost branch is added, an uncommitted decision
+// is reversed, and the transaction is released (execution/uncertain.ts).
+//
+// Invariants
+//   V1. Only a decision that a recovery has kept without knowing its fate can be reversed. A call
+//       on record that obeys the decision proves that it was committed (P2), and then it is final
+//       (P3).
+
+import {
+  bytesOfBase64,
+  hasEnded,
+  impossible,
+  type LostBranch,
+  type Occasion,
+  type Plan,
+  type Refused,
+  signed,
+  unchanged,
+} from '../commands/index.ts';
+import {
+  decide,
+  isHeld,
+  isUncertain,
+  mayBeUncommitted,
+  unparked,
+  withReleaseTime,
+} from '../execution/index.ts';
+import {
+  createPatterns,
+  isDurable,
+  isOwnCall,
+  isSkipped,
+  twoPhaseOf,
+  withoutRollback,
+} from '../patterns/index.ts';
+import { originOf } from '../state/index.ts';
+import {
+  type BranchOp,
+  isFinal,
+  LONG_WORKFLOWS_VERSION,
+  type Registration,
+  type Transaction,
+} from '../transaction/index.ts';
+
+const PATTERNS = createPatterns();
+/** Clocks may differ by this much, and the old cluster has stopped for longer. */
+const LAG_MS_MAX = 2_000;
+
+export function planRelease(stored: Transaction, occasion: Occasion): Plan {
+  const { timeMs, behindMs = 0, clusterVersion = 0 } = occasion;
+  const origin = originOf(occasion.state);
+  if (!isUncertain(origin, stored)) return unchanged(stored, 'it does not wait for a release');
+  // The repair has cluster time, which would hide how far the old cluster can have got (keys.ts).
+  const isLate = origin !== undefined && isDurable(stored) && behindMs > LAG_MS_MAX;
+  if (isLate && clusterVersion < LONG_WORKFLOWS_VERSION)
+    return impossible(
+      'cluster time is behind the clocks, so the age of its idempotency keys would be wrong. Release it when that has caught up, usually within 15 minutes',
+    );
+  const { type, status } = stored.state;
+  // The majority may have run steps of which the survivor knew nothing when it decided.
+  const undoesAll = type === 'saga' && status === 'aborting' && mayBeUncommitted(origin, stored);
+  const { definition, state: released } = unparked(
+    isLate ? withReleaseTime(stored, origin, timeMs + behindMs) : stored,
+  );
+  const branches = released.branches.map((progress, row) =>
+    undoesAll && definition.branches[row]?.op === 'compensate'
+      ? { ...progress, wanted: true }
+      : progress,
+  );
+  return {
+    kind: 'planned',
+    after: { definition, state: { ...released, branches } },
+    summary: `The ${type} goes on as ${status}, and its timeout counts.`,
+    warnings: ['Compare it with the services first: the old cluster may have gone another way.'],
+  };
+}
+
+function refusalUnlessInherited(stored: Transaction, { state }: Occasion): Refused | undefined {
+  if (isFinal(stored.state.status)) return hasEnded(stored);
+  return isHeld(stored) || originOf(state)?.isQuarantined === true
+    ? undefined
+    : impossible('this is only for a transaction from restored data, before its release');
+}
+
+export function planAddBranch(stored: Transaction, lost: LostBranch, occasion: Occasion): Plan {
+  const refused = refusalUnlessInherited(stored, occasion);
+  if (refused !== undefined) return refused;
+  const { gid, type, status } = stored.state;
+  const { branchId, registration, payloadBase64 = '' } = lost;
+  const undecided = {
+    definition: stored.definition,
+    state: { ...stored.state, status: 'prepared' },
+  } as const;
+  const request = {
+    kind: 'registerBranch',
+    gid,
+    branchId,
+    registration,
+    payload: bytesOfBase64(payloadBase64),
+  } as const;
+  const answer = fits(registration, stored)
+    ? PATTERNS[type]?.register?.(undecided, request, occasion.timeMs)
+    : undefined;
+  if (answer === undefined)
+    return impossible(`a branch of type ${registration.kind} cannot be added to this ${type}`);
+  if (answer.result.kind !== 'success')
+    return impossible(answer.result.message.replace(/ FAILURE$/, ''));
+  if (answer.after === undefined) return unchanged(stored, `it has branch ${branchId} already`);
+  const { definition, state } = answer.after;
+  const added = { definition, state: { ...state, status } };
+  const after = status === 'aborting' ? rolledBack(added, state.rollbackReason, occasion) : added;
+  return {
+    kind: 'planned',
+    after,
+    summary: `Branch ${branchId} is added, and ends like the other branches.`,
+  };
+}
+
+function fits({ kind }: Registration, { state }: Transaction): boolean {
+  return kind !== 'workflow' && kind === state.type;
+}
+
+export function planReverse(stored: Transaction, occasion: Occasion): Plan {
+  // A request that is repeated must not reverse it back.
+  if (stored.state.repairs?.some(({ action }) => action === 'reverse') === true)
+    return unchanged(stored, 'its decision was reversed already');
+  const refused = refusalUnlessInherited(stored, occasion);
+  if (refused !== undefined) return refused;
+  const { type, status } = stored.state;
+  if (type === 'workflow') return impossible('the rollback of a workflow cannot be reversed');
+  const isDecided = type === 'saga' ? status === 'aborting' : status !== 'prepared';
+  if (!isDecided) return impossible(`this ${type} is ${status}, so it has no decision to reverse`);
+  if (!mayBeUncommitted(originOf(occasion.state), stored) || hasObeyed(stored))
+    return impossible('its decision was committed, and is final');
+  const reason = signed('reversed', occasion);
+  const after =
+    status === 'aborting'
+      ? goingForward(stored, occasion)
+      : type === 'msg'
+        ? decide(stored, { to: 'failed', reason }, occasion.timeMs)
+        : rolledBack(stored, reason, occasion);
+  return {
+    kind: 'planned',
+    after,
+    summary: `The ${type} becomes ${after.state.status} in the place of ${status}.`,
+    warnings: ['The services must show that the old cluster went that way.'],
+  };
+}
+
+/** V1. */
+function hasObeyed({ definition, state }: Transaction): boolean {
+  const undoes = (op: BranchOp) => op === 'compensate' || op === twoPhaseOf(state.type)?.backward;
+  return definition.branches.some(
+    (branch, row) =>
+      !isOwnCall(branch) &&
+      undoes(branch.op) === (state.status === 'aborting') &&
+      (state.branches[row]?.attemptCount ?? 0) > 0,
+  );
+}
+
+function rolledBack(stored: Transaction, reason: string, { timeMs }: Occasion): Transaction {
+  const backward = twoPhaseOf(stored.state.type)?.backward;
+  const compensate = stored.definition.branches.flatMap(({ op }, row) =>
+    op === backward ? [row] : [],
+  );
+  return decide(stored, { to: 'aborting', reason, compensate }, timeMs);
+}
+
+/** A step's failure came with the decision, so it is reverted too, and the step is retried. */
+function goingForward({ definition, state }: Transaction, { timeMs }: Occasion): Transaction {
+  const branches = state.branches.map((progress) =>
+    progress.status === 'failed' || isSkipped(progress)
+      ? {
+          ...withoutRollback(progress),
+          wanted: false,
+          status: 'prepared' as const,
+          finishTimeMs: undefined,
+          updateTimeMs: timeMs,
+        }
+      : { ...withoutRollback(progress), wanted: false },
+  );
+  const forward = { status: 'submitted', rollbackReason: '', updateTimeMs: timeMs } as const;
+  return { definition, state: { ...state, ...forward, branches } };
+}

@@ -1,0 +1,367 @@
+// Repairs of one row: its URL or payload is corrected, or it is marked as done.
+//
+// Invariants
+//   E1. The steps and payloads that the client sent never change. A corrected payload is added
+//       behind them, and the row points to it. So a repeated submit still finds what it sent (P6),
+//       and no payload in anybody's memory goes stale.
+//   E2. The compensation of a saga's step gets the corrected payload of its action, because it must
+//       undo what that did. No other row that shares the payload is concerned.
+//   E3. Only a row whose turn has come can be marked as done. So no step starts before those that
+//       it waits for.
+//   E4. A payload that may have taken effect is replaced only by force.
+
+import {
+  branchesText,
+  bytesOfBase64,
+  type Correction,
+  hasEnded,
+  impossible,
+  type NamedRow,
+  type Occasion,
+  type Plan,
+  type Refused,
+  type Resolution,
+  signed,
+  unchanged,
+} from '../commands/index.ts';
+import { awaitedRows, isRunByProgram } from '../descriptions/index.ts';
+import { isHeld, recordResult, unparked, withPayloadAt } from '../execution/index.ts';
+import {
+  canTakeInputs,
+  isDurable,
+  isOwnCall,
+  nextCompensation,
+  replaced,
+  retryNow,
+  takesResults,
+  twoPhaseOf,
+  valuesIn,
+} from '../patterns/index.ts';
+import {
+  type BranchDefinition,
+  calledTargetOf,
+  type IdempotencyKey,
+  isFinal,
+  placeholdersIn,
+  samePayload,
+  stepOptionsOf,
+  type Transaction,
+  transportOf,
+} from '../transaction/index.ts';
+import { mayHaveTakenEffect } from './effects.ts';
+import { planKeyedOutcome, refusalWhileSent, rowsInDoubt } from './keyed.ts';
+import { planStepOutcome } from './steps.ts';
+
+/** Every correction stays in the transaction, with its payload (P8). */
+const CORRECTIONS_MAX = 32;
+const PAYLOAD_BYTES_MAX = 8 * 1024 * 1024;
+
+interface Found {
+  readonly kind: 'found';
+  readonly row: number;
+  readonly branch: BranchDefinition;
+  readonly name: string;
+}
+
+function find(
+  { definition: { branches } }: Transaction,
+  { branchId, op }: NamedRow,
+): Found | Refused {
+  const row = branches.findIndex((one) => one.branchId === branchId && one.op === op);
+  const branch = branches[row];
+  if (branch !== undefined)
+    return { kind: 'found', row, branch, name: `${op} of branch ${branchId}` };
+  const some = branches.slice(0, 6).map((one) => `${one.branchId} ${one.op}`);
+  const given = JSON.stringify(`${branchId} ${op}`);
+  const known = some.length === 0 ? 'it has none' : `among its calls are ${some.join(', ')}`;
+  return {
+    kind: 'refused',
+    code: 'NO_SUCH_THING',
+    message: `the transaction has no call with the branchId and op ${given}; ${known}`,
+  };
+}
+
+/** The rows that may still be called. Before the decision, the client may re-register them. */
+export function editableRows(transaction: Transaction): readonly number[] {
+  const { definition, state } = transaction;
+  const { status, type } = state;
+  return definition.branches.flatMap((branch, row) => {
+    const progress = state.branches[row];
+    if (isFinal(status) || progress?.status !== 'prepared' || branch.url === '') return [];
+    if (status === 'prepared') return isOwnCall(branch) ? [row] : [];
+    if (branch.op === 'resume') return [row];
+    if (status === 'aborting' || type === 'workflow')
+      return progress.wanted && !isRunByProgram(transaction, row) ? [row] : [];
+    return isOwnCall(branch) || branch.op === twoPhaseOf(type)?.backward ? [] : [row];
+  });
+}
+
+/** E3. No response to the callback of a workflow ends it. */
+export function resolvableRows(transaction: Transaction, nowMs: number): readonly number[] {
+  const isUnkeyed = (row: number): boolean => transaction.state.branches[row]?.key === undefined;
+  return [...rowsInTurn(transaction, nowMs).filter(isUnkeyed), ...rowsInDoubt(transaction)];
+}
+
+function rowsInTurn(transaction: Transaction, nowMs: number): readonly number[] {
+  const { type, createTimeMs } = transaction.state;
+  if (type === 'workflow') {
+    // steps.ts has the steps. Only the next compensation can be marked as done.
+    const row = nextCompensation(transaction);
+    return row === undefined || isFinal(transaction.state.status) ? [] : [row];
+  }
+  // In a quarantine, the time of a saga is often up although the old cluster has completed it.
+  const driven = isHeld(transaction) ? unparked(transaction) : transaction;
+  return awaitedRows(driven, type === 'saga' ? createTimeMs : nowMs);
+}
+
+export function planEdit(stored: Transaction, correction: Correction, occasion: Occasion): Plan {
+  const { timeMs } = occasion;
+  const found = find(stored, correction);
+  if (found.kind === 'refused') return found;
+  const { row, branch, name } = found;
+  const { url = branch.url } = correction;
+  const payload = newPayload(stored, branch, correction);
+  if (url === branch.url && payload === undefined)
+    return unchanged(stored, `the ${name} is so already`);
+  const refused = editRefusal(stored, found, url) ?? payloadRefusal(stored, found, payload);
+  if (refused !== undefined) return refused;
+  const isRisky = payload !== undefined && correction.force !== true;
+  const risk = isRisky ? riskOfNewPayload(stored, found, occasion) : undefined;
+  if (risk !== undefined) return impossible(risk);
+  const running = payload && refusalWhileSent(stored, row, name, occasion);
+  if (running !== undefined) return running;
+  const { key } = stored.state.branches[row] ?? {};
+  let { definition } = stored;
+  definition = { ...definition, branches: definition.branches.with(row, { ...branch, url }) };
+  const sentences: string[] = [];
+  const warnings: string[] = [];
+  if (url !== branch.url) {
+    sentences.push(
+      `The ${name} gets another URL, at ${calledTargetOf(definition.protocol, url)}. All other calls keep theirs.`,
+    );
+    warnings.push(
+      'A call to the old URL may have taken effect. Unless both URLs share a barrier, the work can be done twice.',
+    );
+  }
+  if (payload !== undefined) {
+    const { payloads, branches } = definition;
+    definition = withPayloadAt(
+      { definition: { ...definition, payloads: [...payloads, payload] }, state: stored.state },
+      row,
+      payloads.length,
+    );
+    const also =
+      definition.branches[row - 1] === branches[row - 1] ? '' : ', and so does its compensation';
+    sentences.push(`The ${name} gets a new payload of ${payload.length} bytes${also}.`);
+    warnings.push(
+      'A call with the old payload may have taken effect. Then the barrier ignores the new one, and a compensation would undo something else than was done.',
+    );
+  }
+  const rekeyed = key && { key: editedKey(stored, key, branch, payload !== undefined) };
+  // A row's progress tells a reader that its part is newer than the head (reading.ts).
+  const branches = stored.state.branches.map((progress, at) =>
+    at === row
+      ? { ...progress, ...rekeyed, updateTimeMs: timeMs, intervalMs: definition.baseIntervalMs }
+      : progress,
+  );
+  const after = retryNow({ definition, state: { ...stored.state, branches } }, timeMs);
+  const summary = `${sentences.join(' ')} The transaction is tried again now.`;
+  return { kind: 'planned', after, summary, warnings, row };
+}
+
+function editedKey(
+  stored: Transaction,
+  key: IdempotencyKey,
+  { url }: BranchDefinition,
+  hasNewPayload: boolean,
+): IdempotencyKey {
+  const { inputs, urlInputs = placeholdersIn(url) } = key.call;
+  // Unlike a saga, a workflow keeps no original URL, whose inputs must not move to the body.
+  const kept = inputs === undefined ? key : { ...key, call: { ...key.call, urlInputs } };
+  // A provider rejects a key that comes with another payload.
+  return hasNewPayload ? replaced(kept, stored) : kept;
+}
+
+/** E4. */
+function riskOfNewPayload(
+  stored: Transaction,
+  { row, name }: Found,
+  occasion: Occasion,
+): string | undefined {
+  const { key } = stored.state.branches[row] ?? {};
+  if (key?.sinceMs !== undefined)
+    return `the provider may have the key of the ${name} with the old payload. Ask it, and use force if that call had no effect: the new payload is sent with a new key`;
+  return key === undefined && mayHaveTakenEffect(stored, row, occasion)
+    ? `a call of the ${name} with the old payload may have taken effect, or is running. A compensation would then undo something else than was done. Look into the barrier table of the service, and use force if the call is not there`
+    : undefined;
+}
+
+/** Undefined: none is given, or the row has it already. */
+function newPayload(
+  { definition }: Transaction,
+  branch: BranchDefinition,
+  { payloadBase64 }: Correction,
+): Uint8Array | undefined {
+  if (payloadBase64 === undefined) return undefined;
+  const given = bytesOfBase64(payloadBase64);
+  return samePayload(definition.payloads[branch.payload ?? -1] ?? new Uint8Array(), given)
+    ? undefined
+    : given;
+}
+
+function editRefusal(
+  stored: Transaction,
+  { row, branch, name }: Found,
+  url: string,
+): Refused | undefined {
+  const { definition, state } = stored;
+  if (isFinal(state.status)) return hasEnded(stored);
+  if (!editableRows(stored).includes(row)) {
+    return impossible(
+      `the ${name} has ended, has no URL, or is not called while the transaction is ${state.status}`,
+    );
+  }
+  // The gid, the headers and the payload were checked for this way of calling only.
+  const transport = transportOf(definition.protocol, branch.url);
+  if (url === '' || transportOf(definition.protocol, url) !== transport) {
+    return {
+      kind: 'refused',
+      code: 'BAD_REQUEST',
+      message: `url must be one that is called by ${transport}, like the old one`,
+    };
+  }
+  const count = state.repairs?.filter(({ action }) => action === 'edit-branch').length ?? 0;
+  return count < CORRECTIONS_MAX
+    ? undefined
+    : impossible(`a transaction can be corrected at most ${CORRECTIONS_MAX} times`);
+}
+
+function payloadRefusal(
+  { definition, state }: Transaction,
+  { row, branch, name }: Found,
+  payload: Uint8Array | undefined,
+): Refused | undefined {
+  if (payload === undefined) return undefined;
+  if (isOwnCall(branch) || twoPhaseOf(definition.type)?.sendsPayload === false) {
+    return impossible(`the ${name} has no payload of its own`);
+  }
+  // The compensation of an action gets the payload too (E2).
+  if (takesResults(definition, row - (row % 2)) && !canTakeInputs(payload)) {
+    return impossible(
+      `the payload must be a JSON object, because branch ${branch.branchId} has inputs`,
+    );
+  }
+  const isShared =
+    definition.type === 'saga' &&
+    branch.op === 'action' &&
+    stepOptionsOf(definition, row)?.compensatePayload === undefined;
+  const needsFields = (isShared ? [row, row - 1] : [row]).some((at) => {
+    const call = state.branches[at]?.key?.call;
+    return call?.encoding === 'form' || call?.inputs !== undefined;
+  });
+  if (needsFields && !canTakeInputs(payload))
+    return impossible('the payload must be a JSON object, to be a form or to take inputs');
+  const bytes = definition.payloads.reduce((sum, { length }) => sum + length, payload.length);
+  return bytes <= PAYLOAD_BYTES_MAX
+    ? undefined
+    : impossible(
+        `the old and the corrected payloads of a transaction must be at most ${PAYLOAD_BYTES_MAX} bytes together, got ${bytes}`,
+      );
+}
+
+const CORRECTED_WARNING =
+  'It counts as done with its corrected payload, and a compensation gets that one, even if a call with the old payload still succeeds.';
+
+/** A hint for an operator who has named the wrong row. */
+function awaitedText(stored: Transaction, nowMs: number): string {
+  const awaited = resolvableRows(stored, nowMs).flatMap(
+    (row) => stored.definition.branches[row] ?? [],
+  );
+  const [first] = awaited;
+  if (first === undefined) return '';
+  const branchIds = awaited.filter(({ op }) => op === first.op).map(({ branchId }) => branchId);
+  return `; what is awaited is the ${first.op} of ${branchesText(branchIds)}`;
+}
+
+function responseProblem(
+  { response }: Resolution,
+  values: ReturnType<typeof valuesIn>,
+): string | undefined {
+  if (typeof values === 'string') {
+    return response === undefined
+      ? 'has a response that other calls take values from, so give it as JSON in response'
+      : `needs another response: ${values}`;
+  }
+  return values === undefined && response !== undefined
+    ? 'takes no response, because no other call uses it'
+    : undefined;
+}
+
+export function planResolve(stored: Transaction, named: Resolution, occasion: Occasion): Plan {
+  const found = find(stored, named);
+  if (found.kind === 'refused') return found;
+  const { row, name } = found;
+  const { state } = stored;
+  const { timeMs } = occasion;
+  const progress = state.branches[row];
+  if (progress?.status === 'succeed')
+    return unchanged(stored, `the ${name} has succeeded already${awaitedText(stored, timeMs)}`);
+  if (isFinal(state.status)) return hasEnded(stored);
+  if (progress?.key !== undefined)
+    return planKeyedOutcome(stored, { row, name, key: progress.key }, named, occasion);
+  if (isDurable(stored) && found.branch.op === 'action')
+    return planStepOutcome(stored, found, named, occasion);
+  if ((named.outcome ?? 'succeeded') !== 'succeeded')
+    return impossible(`the ${name} has no idempotency key, so it can only be marked as succeeded`);
+  return planDone(stored, found, named, occasion);
+}
+
+function planDone(stored: Transaction, found: Found, named: Resolution, occasion: Occasion): Plan {
+  const { row, name } = found;
+  const { definition, state } = stored;
+  const { timeMs } = occasion;
+  const progress = state.branches[row];
+  const values = valuesIn(definition, row, named.response ?? '');
+  const result = {
+    ...(typeof values === 'object' ? { values } : {}),
+    row,
+    attempt: (progress?.attemptCount ?? 0) + 1,
+    // No leader has this term, so the result of no real call is taken for this one.
+    term: 0,
+    atMs: timeMs,
+    durationMs: 0,
+    outcome: 'success',
+    detail: signed('marked as done', occasion),
+    retryAtMs: undefined,
+    intervalMs: definition.baseIntervalMs,
+  } as const;
+  const done =
+    progress &&
+    recordResult(progress, result, { timeMs, rowCount: state.branches.length, ended: 'succeed' });
+  if (done === undefined || !resolvableRows(stored, timeMs).includes(row)) {
+    return impossible(
+      `the transaction does not wait for a success of the ${name} now${awaitedText(stored, timeMs)}`,
+    );
+  }
+  const unfit = responseProblem(named, values);
+  if (unfit !== undefined) return impossible(`the ${name} ${unfit}`);
+  const after = retryNow(
+    { definition, state: { ...state, branches: state.branches.with(row, done) } },
+    timeMs,
+  );
+  const summary = `The ${name} counts as a success and is not called again. The transaction goes on.`;
+  const warning =
+    named.op === 'msg'
+      ? 'The message is delivered, so its sender must have committed its own change.'
+      : 'Its work must have been done in another way, and be noted in the barrier of the service. Otherwise a call that is on its way can still take effect, and a compensation finds nothing to undo.';
+  const isCorrected = state.repairs?.some(
+    (one) =>
+      one.action === 'edit-branch' && one.row === row && one.payloadBefore !== found.branch.payload,
+  );
+  const warnings = isCorrected === true ? [warning, CORRECTED_WARNING] : [warning];
+  const notUndone = state.status === 'aborting' ? [named.branchId] : [];
+  // Without principals, its calls get only what is open to everybody.
+  const isTrusted = named.hasCallSecrets === true && definition.options.principals !== undefined;
+  const shapesCalls = values !== undefined && isTrusted;
+  return { kind: 'planned', after, summary, warnings, notUndone, row, shapesCalls };
+}

@@ -1,0 +1,137 @@
+// An operator records the outcome of a step of a durable workflow. For a step with an idempotency
+// key, keyed.ts does that.
+
+import {
+  impossible,
+  type Occasion,
+  type Plan,
+  type Resolution,
+  signed,
+} from '../commands/index.ts';
+import { resolveStep, WorkflowDraft } from '../execution/index.ts';
+import { isDurable, leaseHolder } from '../patterns/index.ts';
+import {
+  type BranchProgress,
+  isFinal,
+  isReadableJson,
+  LONG_WORKFLOWS_VERSION,
+  lastAttempt,
+  type StepResolution,
+  type Transaction,
+} from '../transaction/index.ts';
+
+/** Each is stored with its response until a checkpoint takes it (P8). */
+const PENDING_MAX = 16;
+
+const MAY_STILL_ARRIVE =
+  'An earlier attempt may still reach the service. If one is running and brings a result, that stands instead.';
+const MUST_FIT =
+  'The function gets the response as the result of the step. One that does not fit its schema stops the workflow, and cannot be replaced.';
+const NEEDS_BARRIER =
+  'Its work must have been done, and be noted in the barrier of the service, or a compensation finds nothing to undo.';
+
+export function hasStepOutcomes({ clusterVersion = 0 }: Occasion): boolean {
+  return clusterVersion >= LONG_WORKFLOWS_VERSION;
+}
+
+/** The steps that can still be given a result. Of those with a key, only the ones never sent. */
+export function openStepRows(transaction: Transaction): readonly number[] {
+  const { definition, state } = transaction;
+  if (!isDurable(transaction) || isFinal(state.status)) return [];
+  const isSettled = (op: string, row: number): boolean =>
+    op === 'result' ||
+    ((op === 'compensate' || op === 'rollback') && state.branches[row]?.status !== 'prepared');
+  const settled = new Set(
+    definition.branches.flatMap(({ op, branchId }, row) => (isSettled(op, row) ? [branchId] : [])),
+  );
+  return definition.branches.flatMap(({ op, branchId }, row) => {
+    const { status, key, attemptCount } = state.branches[row] ?? {};
+    const isOpen = op === 'action' && status === 'prepared' && !settled.has(branchId);
+    const isUnsent =
+      key?.sinceMs === undefined && attemptCount === 0 && state.status === 'prepared';
+    return isOpen && (key === undefined || isUnsent) ? [row] : [];
+  });
+}
+
+export function planStepOutcome(
+  stored: Transaction,
+  { row, name }: { readonly row: number; readonly name: string },
+  given: Resolution,
+  occasion: Occasion,
+): Plan {
+  const { timeMs, aheadMs = 0 } = occasion;
+  if (!hasStepOutcomes(occasion))
+    return impossible(
+      `the outcome of a step without an idempotency key needs cluster version ${LONG_WORKFLOWS_VERSION}; finalize the upgrade first`,
+    );
+  const progress = stored.state.branches[row];
+  if (progress === undefined || !openStepRows(stored).includes(row))
+    return impossible(`the ${name} has ended, or has been compensated`);
+  const resolution = resolutionOf(given, occasion);
+  if (typeof resolution === 'string') return impossible(`the ${name} ${resolution}`);
+  const draft = new WorkflowDraft(stored, { timeMs, aheadMs, term: 0 });
+  resolveStep(draft, row, resolution);
+  // The row of a result is allowed beyond the limit, as that of a timer is.
+  const excess = draft.excess(draft.rows.length);
+  if (excess !== undefined) return impossible(excess);
+  const isSuccess = resolution.status === 'succeed';
+  const plan = {
+    kind: 'planned',
+    summary: `The ${name} ${effectText(stored, row, isSuccess)}`,
+    warnings: isSuccess ? [NEEDS_BARRIER, MUST_FIT, MAY_STILL_ARRIVE] : [MAY_STILL_ARRIVE],
+    row,
+    shapesCalls: isSuccess,
+    agreed: [resolution.status, given.response],
+  } as const;
+  if (leaseHolder(stored) === undefined) {
+    if (draft.state.status === 'prepared') draft.planCallback(timeMs);
+    return { ...plan, after: draft.transaction };
+  }
+  // resolutions.ts RS1.
+  const pending = stored.state.branches.filter(({ details }) => details?.resolution !== undefined);
+  if (pending.length >= PENDING_MAX && !pending.includes(progress))
+    return impossible(`${PENDING_MAX} outcomes wait for its program already; try again shortly`);
+  const later = new WorkflowDraft(stored, draft.at);
+  const isIdle = progress.details?.resolution?.isIdle ?? isInBackoff(progress, timeMs);
+  later.change(row, { details: { ...progress.details, resolution: { ...resolution, isIdle } } });
+  const when = isIdle
+    ? 'at its next checkpoint'
+    : 'once no attempt of the step is running, unless that attempt brings a result';
+  const summary = `${plan.summary} Its program is running, so this takes effect ${when}.`;
+  return { ...plan, summary, after: later.transaction };
+}
+
+/** Or what is wrong with the request. */
+function resolutionOf(
+  { outcome = 'succeeded', response }: Resolution,
+  occasion: Occasion,
+): StepResolution | string {
+  if (outcome === 'not-done')
+    return 'has no idempotency key to replace; use "assent txn retry" to run it again';
+  if (outcome === 'refused') {
+    const detail = signed('marked as refused', occasion);
+    return response === undefined
+      ? { status: 'failed', data: JSON.stringify({ body: detail }), detail }
+      : 'takes a response only if it has succeeded';
+  }
+  // The cluster cannot tell whether the function uses it.
+  return response !== undefined && isReadableJson(response)
+    ? { status: 'succeed', data: response, detail: signed('marked as done', occasion) }
+    : 'needs its result, as JSON in response; give null if it has none';
+}
+
+function effectText({ definition, state }: Transaction, row: number, isSuccess: boolean): string {
+  const counts = `counts as ${isSuccess ? 'a success' : 'refused'}, and is not run again.`;
+  if (state.status !== 'prepared') return `${counts} The rollback goes on.`;
+  if (isSuccess) return `${counts} The workflow goes on with this result.`;
+  const { branchId } = definition.branches[row] ?? {};
+  const hasUndo = definition.branches.some((one, at) => one.branchId === branchId && at !== row);
+  const undo = hasUndo ? 'The step is compensated either way.' : 'The step has no compensation.';
+  return `${counts} Unless the function catches the refusal, the workflow is rolled back. ${undo}`;
+}
+
+/** A retry by an operator or a pause changes the row's time, and then an attempt may be running. */
+function isInBackoff(progress: BranchProgress, timeMs: number): boolean {
+  const { retryAtMs = 0 } = progress;
+  return retryAtMs > timeMs && lastAttempt(progress)?.retryAtMs === retryAtMs;
+}

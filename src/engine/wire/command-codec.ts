@@ -1,0 +1,454 @@
+// The wire format of commands that are forwarded to the leader.
+
+import type { Actor, Asker, Command, OperationRequest } from '../commands/index.ts';
+import {
+  absent,
+  codeOf,
+  FormatError,
+  hasResponseFields,
+  packDefaults,
+  packInput,
+  packResponse,
+  packVersioned,
+  unpackDefaults,
+  unpackInput,
+  unpackVersioned,
+  withResponse,
+  wordOf,
+} from '../state/index.ts';
+import {
+  type BranchResult,
+  type Decision,
+  extensionsLength,
+  OUTCOMES,
+  type Registration,
+  TRANSACTION_STATUSES,
+  valuesLength,
+} from '../transaction/index.ts';
+import { packComparison, unpackComparison } from './comparison-codec.ts';
+import { packDurable, sizeOfDurable, unpackDurable } from './request-codec.ts';
+
+const COMMAND_VERSION = 1;
+
+const COMMAND_KINDS = [
+  'openSession',
+  'operation',
+  'advance',
+  'purge',
+  // It never leaves the leader. In notifications, its number marks the responses
+  // (comparison-codec.ts).
+  'compare',
+  'park',
+  'postpone',
+] as const satisfies readonly Command['kind'][];
+
+const REQUEST_KINDS = [
+  'prepare',
+  'submit',
+  'abort',
+  'forceStop',
+  'resetNextCronTime',
+  'registerBranch',
+  'prepareWorkflow',
+  'subscribe',
+  'unsubscribe',
+  'deleteTopic',
+  'releaseQuarantine',
+  'directive',
+  'startWorkflow',
+  'changeWorkflow',
+] as const satisfies readonly OperationRequest['kind'][];
+
+const REGISTRATIONS = ['tcc', 'xa', 'workflow'] as const satisfies readonly Registration['kind'][];
+
+const DECISIONS = [
+  'aborting',
+  'submitted',
+  'succeed',
+  'failed',
+] as const satisfies readonly Decision['to'][];
+
+export function encodeCommand(command: Command): Uint8Array {
+  return packVersioned(COMMAND_VERSION, [
+    codeOf(COMMAND_KINDS, command.kind),
+    ...commandFields(command),
+  ]);
+}
+
+function commandFields(command: Command): readonly unknown[] {
+  switch (command.kind) {
+    case 'openSession':
+      return [command.nodeId, command.bootId];
+    case 'operation': {
+      const { nodeId, bootId, seq } = command.opId;
+      const { asker } = command.request;
+      const fields = [nodeId, bootId, seq, command.lowestOpenSeq, packRequest(command.request)];
+      return asker === undefined ? fields : [...fields, JSON.stringify(asker)];
+    }
+    case 'advance':
+      return [
+        command.gid,
+        codeOf(TRANSACTION_STATUSES, command.expectStatus),
+        command.results.map(packResult),
+        command.decision === undefined ? null : packDecision(command.decision),
+        command.retries,
+        ...(command.keys === undefined ? [] : [command.keys.announced, command.keys.unsent]),
+      ];
+    case 'park':
+      return [command.gid, command.reason, command.untilMs];
+    case 'postpone':
+      return [command.gid, codeOf(TRANSACTION_STATUSES, command.expectStatus), command.untilMs];
+    case 'purge':
+      return [command.gids];
+    case 'compare':
+      return packComparison(command.comparison);
+  }
+}
+
+/** Estimates the encoded size, counting everything whose size clients control. */
+export function sizeOfCommand(command: Command): number {
+  switch (command.kind) {
+    case 'operation':
+      return COMMAND_BYTES + sizeOfRequest(command.request);
+    case 'advance':
+      return command.results.reduce(
+        (sum, { detail, values }) => sum + RESULT_BYTES + detail.length + valuesLength(values),
+        COMMAND_BYTES,
+      );
+    case 'purge':
+      return command.gids.reduce((sum, gid) => sum + gid.length, COMMAND_BYTES);
+    case 'openSession':
+    case 'park':
+    case 'postpone':
+    case 'compare':
+      return COMMAND_BYTES;
+  }
+}
+
+const COMMAND_BYTES = 100;
+const RESULT_BYTES = 40;
+
+function sizeOfRequest(request: OperationRequest): number {
+  switch (request.kind) {
+    case 'prepare':
+    case 'submit':
+    case 'prepareWorkflow': {
+      const { payloads = [], steps = [], customData = '' } = request.transaction;
+      let size = customData.length + extensionsLength(request.transaction.options);
+      for (const payload of payloads) size += payload.length;
+      for (const { action, compensate } of steps) size += action.length + compensate.length;
+      return size;
+    }
+    case 'startWorkflow':
+    case 'changeWorkflow':
+      return sizeOfDurable(request);
+    case 'registerBranch':
+      return request.payload.length + request.branchId.length;
+    case 'resetNextCronTime':
+      return request.gids.reduce((sum, gid) => sum + gid.length, 0);
+    case 'directive':
+      return request.input.length;
+    case 'abort':
+    case 'forceStop':
+    case 'subscribe':
+    case 'unsubscribe':
+    case 'deleteTopic':
+    case 'releaseQuarantine':
+      return 0;
+  }
+}
+
+/** @throws {FormatError} The command is of another version of Assent, or damaged. */
+export function decodeCommand(bytes: Uint8Array): Command {
+  const fields = unpackVersioned('command', COMMAND_VERSION, bytes);
+  const kind = wordOf(COMMAND_KINDS, fields[0]);
+  try {
+    return readCommand(kind, fields);
+  } catch (error) {
+    if (error instanceof FormatError) throw error;
+    throw new FormatError('DAMAGED_VALUE', `command ${kind} cannot be read`, error);
+  }
+}
+
+type OperationFields = readonly [
+  number,
+  number,
+  number,
+  number,
+  number,
+  readonly unknown[],
+  string?,
+];
+type AdvanceFields = readonly [
+  number,
+  string,
+  number,
+  readonly (readonly unknown[])[],
+  readonly unknown[] | null,
+  number,
+  (readonly number[])?,
+  (readonly number[])?,
+];
+
+function readCommand(kind: Command['kind'], fields: readonly unknown[]): Command {
+  switch (kind) {
+    case 'openSession': {
+      const [, nodeId, bootId] = fields as readonly [number, number, number];
+      return { kind, nodeId, bootId };
+    }
+    case 'operation': {
+      const [, nodeId, bootId, seq, lowestOpenSeq, packed, asker] = fields as OperationFields;
+      const opId = { nodeId, bootId, seq };
+      const bare = unpackRequest(packed);
+      const request = asker === undefined ? bare : { asker: JSON.parse(asker) as Asker, ...bare };
+      return { kind, opId, lowestOpenSeq, request };
+    }
+    case 'advance': {
+      const [, gid, status, results, decision, retries, announced, unsent] =
+        fields as AdvanceFields;
+      return {
+        kind,
+        gid,
+        expectStatus: wordOf(TRANSACTION_STATUSES, status),
+        results: results.map(unpackResult),
+        decision: decision === null ? undefined : unpackDecision(decision),
+        retries,
+        ...(announced && unsent && { keys: { announced, unsent } }),
+      };
+    }
+    case 'park': {
+      const [, gid, reason, untilMs] = fields as readonly [number, string, string, number];
+      return { kind, gid, reason, untilMs };
+    }
+    case 'postpone': {
+      const [, gid, status, untilMs] = fields as readonly [number, string, number, number];
+      return { kind, gid, expectStatus: wordOf(TRANSACTION_STATUSES, status), untilMs };
+    }
+    case 'purge':
+      return { kind, gids: fields[1] as readonly string[] };
+    case 'compare':
+      return { kind, comparison: unpackComparison(fields.slice(1)) };
+  }
+}
+
+function packRequest(request: OperationRequest): readonly unknown[] {
+  const kind = codeOf(REQUEST_KINDS, request.kind);
+  switch (request.kind) {
+    case 'prepare':
+    case 'submit':
+    case 'prepareWorkflow': {
+      const { workflowRun } = request.transaction;
+      const fields = [kind, packInput(request.transaction), packDefaults(request.defaults)];
+      return workflowRun === undefined ? fields : [...fields, workflowRun];
+    }
+    case 'startWorkflow':
+    case 'changeWorkflow':
+      return [kind, ...packDurable(request)];
+    case 'abort':
+      return [kind, request.gid, request.type, request.rollbackReason, request.strict];
+    case 'forceStop':
+      return [kind, request.gid, request.by, request.reason, request.strict];
+    case 'registerBranch': {
+      const { gid, branchId, registration, payload, rowsMax } = request;
+      const fields = [kind, gid, branchId, packRegistration(registration), payload];
+      return rowsMax === undefined ? fields : [...fields, rowsMax];
+    }
+    case 'subscribe':
+      return [kind, request.topic, request.url, request.remark];
+    case 'unsubscribe':
+      return [kind, request.topic, request.url];
+    case 'deleteTopic':
+      return [kind, request.topic];
+    case 'releaseQuarantine':
+      return [kind];
+    case 'directive':
+      return [kind, request.name, request.input, JSON.stringify(request.actor), request.reason];
+    case 'resetNextCronTime':
+      return [kind, request.gids, request.mustExist];
+  }
+}
+
+type InputFields = readonly [number, unknown[], unknown[], string?];
+type RegisterFields = readonly [number, string, string, readonly unknown[], Uint8Array, number?];
+type TextFields = readonly [number, string, string, string, boolean | null];
+
+function unpackRequest(fields: readonly unknown[]): OperationRequest {
+  const kind = wordOf(REQUEST_KINDS, fields[0]);
+  switch (kind) {
+    case 'prepare':
+    case 'submit':
+    case 'prepareWorkflow': {
+      const [, input, defaults, workflowRun] = fields as InputFields;
+      const given = unpackInput(input);
+      const transaction = workflowRun === undefined ? given : { workflowRun, ...given };
+      return { kind, transaction, defaults: unpackDefaults(defaults) };
+    }
+    case 'startWorkflow':
+    case 'changeWorkflow':
+      return unpackDurable(kind, fields.slice(1));
+    case 'abort': {
+      const [, gid, type, rollbackReason, strict] = fields as TextFields;
+      return { kind, gid, type, rollbackReason, ...(strict === null ? {} : { strict }) };
+    }
+    case 'forceStop': {
+      const [, gid, by, reason, strict] = fields as TextFields;
+      return { kind, gid, by, reason, ...(strict === null ? {} : { strict }) };
+    }
+    case 'registerBranch': {
+      const [, gid, branchId, registration, payload, rowsMax] = fields as RegisterFields;
+      const bound = rowsMax === undefined ? {} : { rowsMax };
+      return {
+        kind,
+        gid,
+        branchId,
+        registration: unpackRegistration(registration),
+        payload,
+        ...bound,
+      };
+    }
+    case 'subscribe': {
+      const [, topic, url, remark] = fields as readonly [number, string, string, string];
+      return { kind, topic, url, remark };
+    }
+    case 'unsubscribe': {
+      const [, topic, url] = fields as readonly [number, string, string];
+      return { kind, topic, url };
+    }
+    case 'deleteTopic':
+      return { kind, topic: fields[1] as string };
+    case 'releaseQuarantine':
+      return { kind };
+    case 'directive': {
+      const [, name, input, actor, reason] = fields as readonly [
+        number,
+        string,
+        string,
+        string,
+        string,
+      ];
+      return { kind, name, input, actor: JSON.parse(actor) as Actor, reason };
+    }
+    case 'resetNextCronTime': {
+      const [, gids, mustExist] = fields as readonly [number, readonly string[], boolean];
+      return { kind, gids, mustExist };
+    }
+  }
+}
+
+function packRegistration(registration: Registration): readonly unknown[] {
+  const kind = codeOf(REGISTRATIONS, registration.kind);
+  switch (registration.kind) {
+    case 'tcc':
+      return [kind, registration.confirm, registration.cancel];
+    case 'xa':
+      return [kind, registration.url];
+    case 'workflow': {
+      const { op, status, run } = registration;
+      return run === undefined ? [kind, op, status] : [kind, op, status, run];
+    }
+  }
+}
+
+function unpackRegistration(fields: readonly unknown[]): Registration {
+  const kind = wordOf(REGISTRATIONS, fields[0]);
+  const [, first, second, run] = fields as readonly [number, string, string, string?];
+  switch (kind) {
+    case 'tcc':
+      return { kind, confirm: first, cancel: second };
+    case 'xa':
+      return { kind, url: first };
+    case 'workflow':
+      return { kind, op: first, status: second, ...(run === undefined ? {} : { run }) };
+  }
+}
+
+function packResult(result: BranchResult): readonly unknown[] {
+  return [
+    result.row,
+    result.attempt,
+    result.term,
+    result.atMs,
+    result.durationMs,
+    codeOf(OUTCOMES, result.outcome),
+    result.detail,
+    result.retryAtMs,
+    result.intervalMs,
+    ...rareResultFields(result),
+  ];
+}
+
+/** The first is reserved: up to 0.5 it meant that an alert was delivered. Do not reuse it. */
+function rareResultFields(result: BranchResult): readonly unknown[] {
+  const { repairSeq, generation } = result;
+  if (generation !== undefined) return [null, repairSeq ?? 0, ...packResponse(result), generation];
+  // An older leader would take nil for a number, and 0 means no repair to every version.
+  if (hasResponseFields(result)) return [null, repairSeq ?? 0, ...packResponse(result)];
+  return repairSeq === undefined ? [] : [null, repairSeq];
+}
+
+/** Before those of the response. */
+const RESULT_FIELDS = 11;
+
+type ResultFields = readonly [
+  number,
+  number,
+  number,
+  number,
+  number,
+  number,
+  string,
+  number | null,
+  number,
+  (boolean | null)?,
+  number?,
+  unknown?,
+  unknown?,
+  number?,
+];
+
+function unpackResult(fields: readonly unknown[]): BranchResult {
+  const [row, attempt, term, atMs, durationMs, outcome, detail, retryAtMs, intervalMs] =
+    fields as ResultFields;
+  const repairSeq = (fields as ResultFields)[10] ?? 0;
+  const generation = (fields as ResultFields)[13];
+  const bare = {
+    row,
+    attempt,
+    term,
+    atMs,
+    durationMs,
+    outcome: wordOf(OUTCOMES, outcome),
+    detail,
+    retryAtMs: absent(retryAtMs),
+    intervalMs,
+    ...(repairSeq === 0 ? {} : { repairSeq }),
+    ...(generation === undefined ? {} : { generation }),
+  };
+  return withResponse(bare, fields, RESULT_FIELDS);
+}
+
+function packDecision(decision: Decision): readonly unknown[] {
+  const to = codeOf(DECISIONS, decision.to);
+  switch (decision.to) {
+    case 'aborting':
+      return [to, decision.reason, decision.compensate];
+    case 'failed':
+      return [to, decision.reason];
+    case 'submitted':
+    case 'succeed':
+      return [to];
+  }
+}
+
+function unpackDecision(fields: readonly unknown[]): Decision {
+  const to = wordOf(DECISIONS, fields[0]);
+  switch (to) {
+    case 'aborting':
+      return { to, reason: fields[1] as string, compensate: fields[2] as readonly number[] };
+    case 'failed':
+      return { to, reason: fields[1] as string };
+    case 'submitted':
+    case 'succeed':
+      return { to };
+  }
+}

@@ -1,0 +1,81 @@
+// Keys survive every form in which a transaction or a command is stored.
+
+import { expect, it } from 'vitest';
+import type { Command } from '../../../../src/engine/commands/index.ts';
+import {
+  decodeTransaction,
+  encodeDefinition,
+  encodeState,
+} from '../../../../src/engine/state/index.ts';
+import { type IdempotencyKey, SENDER } from '../../../../src/engine/transaction/index.ts';
+import { decodeCommand, encodeCommand } from '../../../../src/engine/wire/index.ts';
+import { Replica, result, START_MS } from '../machine/fixtures.ts';
+import { WithHistory } from '../machine/history-fixtures.ts';
+import { KEYED, keyedInput } from '../machine/keyed-fixtures.ts';
+
+const ADVANCE = {
+  kind: 'advance',
+  gid: 'g',
+  expectStatus: 'submitted',
+  results: [],
+  decision: undefined,
+  retries: 0,
+} as const satisfies Command;
+const ANNOUNCE = { ...ADVANCE, keys: { announced: [1], unsent: [] } };
+
+it.each([ADVANCE, ANNOUNCE, { ...ADVANCE, keys: { announced: [], unsent: [3, 70_001] } }])(
+  'an advance keeps its keys, or has none: %j',
+  (command) => {
+    expect(decodeCommand(encodeCommand(command))).toStrictEqual(command);
+  },
+);
+
+it('a row keeps every field of its key', () => {
+  const key: Required<IdempotencyKey> = {
+    call: { header: 'K', lookup: { url: 'http://s0/ü' }, inputs: { id: '/id' }, refusedBy: [402] },
+    generation: 2,
+    repairSeq: 3,
+    sinceMs: START_MS,
+    term: 4,
+    behindMs: 5,
+    sender: SENDER.oldCluster,
+    closedMs: START_MS + 1,
+    isSkipped: true,
+    originMs: START_MS + 2,
+    checkedForMs: START_MS + 3,
+  };
+  const node = new Replica();
+  node.submit(keyedInput([{}]));
+  const { definition, state } = node.get('g');
+  const branches = state.branches.with(1, { ...state.branches[1]!, key });
+  const read = decodeTransaction(encodeDefinition(definition), encodeState({ ...state, branches }));
+  expect(read.state.branches).toStrictEqual(branches);
+});
+
+it.each([1, 300])('a saga of %i steps keeps its keys, also in the history', (count) => {
+  const node = Object.assign(new WithHistory(), { clusterVersion: 12 }).expire(0);
+  node.submit(keyedInput(Array.from({ length: count }, () => KEYED)));
+  node.apply(ANNOUNCE);
+  const keys = () => node.get('g').state.branches.map(({ key }) => key);
+  expect(keys()[1]).toEqual({
+    call: KEYED.provider,
+    generation: 0,
+    term: 1,
+    sender: 1,
+    sinceMs: START_MS,
+  });
+  const decision = { to: 'aborting', reason: '', compensate: [0] } as const;
+  node.advance('g', 'submitted', [result(1, 'failure')], decision);
+  const before = keys();
+  expect(before.filter((key) => key?.isSkipped)).toHaveLength(count);
+  node.advance('g', 'aborting', [], { to: 'failed', reason: '' });
+  expect([node.placeOf('g'), keys()]).toEqual(['history', before]);
+});
+
+it('a fault puts the keys of a transaction in doubt, also if it is parked already', () => {
+  const node = new Replica();
+  node.submit(keyedInput([KEYED]));
+  const park = { kind: 'park', gid: 'g', reason: 'fault', untilMs: START_MS + 60_000 } as const;
+  node.apply(park, ANNOUNCE, park);
+  expect(node.get('g').state.branches[1]?.key?.sender).toBe(SENDER.anybody);
+});

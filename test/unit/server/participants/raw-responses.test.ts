@@ -1,0 +1,52 @@
+// Whatever dtm reads is read, over HTTP and HTTPS (docs/protocol.md §4.4).
+
+import { describe, expect, it } from 'vitest';
+import { sendHttp } from '../../../../src/client/coordinator/http-request.ts';
+import { RAW_ANSWERS } from '../../../helpers/raw-responses.ts';
+import { branchCall, callOnce } from '../../../helpers/scheduler-http.ts';
+import { rawService, response, SCHEMES, secureCallers } from '../../../helpers/secure-callers.ts';
+
+describe.each(SCHEMES)('over %s', (scheme) => {
+  it('every answer of the corpus has its outcome, and none is called missing', async () => {
+    const { origin } = await rawService(scheme, (socket, path) => {
+      const { text, ends } = RAW_ANSWERS[Number(path.slice(1))]!;
+      if (ends) socket.end(text, 'latin1');
+      else socket.write(text, 'latin1');
+    });
+    const { http } = await secureCallers();
+    const wrong: unknown[] = [];
+    for (const [number, { name, kind }] of RAW_ANSWERS.entries()) {
+      const call = branchCall(`${origin}/${number}`);
+      let outcome = await callOnce(http, call);
+      // The service was closing the connection of the previous call. The scheduler retries that too.
+      if (outcome.kind === 'notSent' && RAW_ANSWERS[number - 1]?.ends)
+        outcome = await callOnce(http, call);
+      if (outcome.kind !== kind || /no answer/.test(JSON.stringify(outcome)))
+        wrong.push({ name, outcome });
+    }
+    expect(wrong).toEqual([]);
+  });
+
+  it.each([
+    ['a clean answer', response(200), 1],
+    ['a length twice', response(200, '', 'Content-Length: 0\r\n'), 2],
+    ['a length beside chunks', response(200, '0\r\n\r\n', 'Transfer-Encoding: chunked\r\n'), 2],
+    ['a folded header', response(200, '', 'X: a\r\n b\r\n'), 2],
+    ['lines without CR', response(200).replaceAll('\r', ''), 2],
+  ])('two calls with %s take as many connections as is safe', async (_name, text, count) => {
+    const { origin, connections } = await rawService(scheme, (socket) => socket.write(text));
+    const { http } = await secureCallers({ watchMs: 0, keepAliveMs: 60_000 });
+    await callOnce(http, branchCall(origin));
+    expect((await callOnce(http, branchCall(origin))).kind).toBe('success');
+    expect(connections).toHaveLength(count);
+  });
+});
+
+it('the client takes no packed refusal for a success', async () => {
+  const { text } = RAW_ANSWERS.find(
+    ({ name }) => name === 'gzip as a transfer coding: 200 that refuses',
+  )!;
+  const { port } = await rawService('http', (socket) => socket.end(text, 'latin1'));
+  const answer = sendHttp({ method: 'GET', url: `http://127.0.0.1:${port}/` });
+  await expect(answer).rejects.toThrow('in a form that cannot be read');
+});
