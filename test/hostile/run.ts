@@ -1,5 +1,5 @@
 // Hostile requests against a cluster of three nodes with default settings, while honest clients measure
-// how long they wait. The numbered abuse cases come first.
+// how long they wait. The tests of test/hostile/abuse come first.
 
 import { spawnSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
@@ -16,7 +16,7 @@ const HELP = `npm run test:hostile -- [options]
 
 Sends hostile requests to three nodes with default settings, case by case, while honest clients measure how
 long they wait. Prints a table; exits with 1 when a case made others wait too long, ended a node, took too
-much memory, caused an election, or left the cluster in unrest. Before these, it runs the 64 abuse cases of
+much memory, caused an election, or left the cluster in unrest. Before these, it runs the tests of
 test/hostile/abuse, unless --case is given.
 
   --list              names every case and says what it sends

@@ -189,7 +189,7 @@ describe('a cluster that is lost', { timeout: HANGS_MS }, () => {
     expect(lacking(accepted, stateAtBackup)).not.toEqual([]);
   });
 
-  it('S167: is recovered without loss from the better of two survivors, and refuses the other one', async () => {
+  it('is recovered without loss from the better of two survivors, and refuses the other one', async () => {
     const survivors = [await opened(old.node(1)), await opened(old.node(2))];
     const [best, other] = survivors.sort((a, b) => b.term - a.term || b.index - a.index);
     const { node, index } = best!;

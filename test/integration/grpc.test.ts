@@ -266,7 +266,7 @@ describe('what is beside dtm’s service', () => {
     }
   });
 
-  it('8: calls are counted by method', async () => {
+  it('calls are counted by method (docs/protocol.md §8)', async () => {
     const text = await (await fetch(`${on.cluster.node(1).url}/api/metrics`)).text();
     expect(text).toMatch(/dtm_server_process_total\{type="grpc",api="newgid",status="ok"\} \d/);
   });

@@ -211,7 +211,7 @@ describe('msg', () => {
     expect(on.participant.order(gid)).toEqual([]);
   });
 
-  it('6, 11.13, 12.10: topics take effect at once, on every node', async () => {
+  it('11.13, 12.10: topics take effect at once, on every node', async () => {
     const topic = freshGid('topic');
     const urls = ['x', 'y'].map((name) => on.participant.url(`${topic}-${name}`));
     const change = (verb: string, url: string): Promise<Reply> =>

@@ -460,7 +460,7 @@ class RaftSimulation {
     this.#network.healAll();
     this.#trace.add(this.#time.nowMs, 0, 'heal', '');
     const random = this.#random.split('heal');
-    // S164: a minority may stay away for ever, unless a quorum needs it to heal damage.
+    // A minority may stay away for ever, unless a quorum needs it to heal damage.
     let spare = random.chance(0.3) ? this.#tolerance : 0;
     if (this.#hosts.some((host) => host.disk.recovering)) {
       spare = 0;

@@ -26,6 +26,8 @@ const UNKNOWN_TO_READERS: readonly RegExp[] = [
   /\b[Ff]indings? [A-Z]?\d/,
   /\b(?:raft|dtm) literature\b/i,
   /\bDESIGN\b/,
+  // A title that starts with a number of its own. Those of docs/protocol.md have a dot.
+  /^['"`](?:case \d+|S\d{2,}[a-z]?|[1-9]\d*)(?:, [\w.]+)*: /,
 ];
 
 /** The files of a repository, and what can be referred to in each: looked for once, when first asked for. */
@@ -124,7 +126,7 @@ function placesOf(page: string): Places {
   };
 }
 
-/** The rules that a file lists: `W2. What must hold`, or a test with the name `S74: what holds`. */
+/** The rules that a file lists: `W2. What must hold`, or a row of a table. */
 function rulesOf(text: string): ReadonlySet<string> {
   return new Set(
     [...text.matchAll(/^\W*([A-Z]{1,2}\d{1,2})(?:[.:]| \|) /gm)].map(([, rule = '']) => rule),
@@ -171,9 +173,9 @@ function* missingFiles(repository: Repository, text: string): Generator<Problem>
   }
 }
 
-/** Scenarios of consensus have numbers of their own: S1 and so on. */
+/** S3 and V8 are products. */
 const RULE =
-  /(?<![\w.%$#-])(?:(?<file>[\w/-]+\.ts) )?(?<rule>(?!S\d|V8)[A-Z]{1,2}\d{1,2})(?![\w%(-])/g;
+  /(?<![\w.%$#-])(?:(?<file>[\w/-]+\.ts) )?(?<rule>(?!S3|V8)[A-Z]{1,2}\d{1,2})(?![\w%(-])/g;
 
 /** Promises and the rules of consensus are known everywhere; others in their file, and in its test. */
 function* unknownRules(repository: Repository, path: string, text: string): Generator<Problem> {
@@ -231,6 +233,7 @@ describe('a reference', () => {
     '// As in docs/protocol.md\n// §1.2.3.',
     '// As in docs/architecture.md §Storage, docs/protocol.md §1.',
     '// Raft paper §5.4.2; thesis §6.4; RFC 9113 §6.5.2.',
+    "  it('5.4.1, 12.3: holds', () => {",
     '// P1 holds, and log.ts W2.',
     '//   X3. A rule.\nconst x = 1; // by X3',
     "const text = 'the bug A3 in DESIGN §3';",
@@ -248,6 +251,10 @@ describe('a reference', () => {
     ['// By log.ts W3.', '1 W3 is not listed'],
     ["  it('holds W7', () => {", '1 W7 is not listed'],
     ['// As in the dtm reference.', '1 "dtm reference" cannot be looked up'],
+    ["  it('case 51: holds', () => {", `1 "'case 51: " cannot be looked up`],
+    ["  it('S160: holds', () => {", `1 "'S160: " cannot be looked up`],
+    ["  it('14, 12.3: holds', () => {", `1 "'14, 12.3: " cannot be looked up`],
+    ["  it('S7: holds', () => {", '1 S7 is not listed'],
     ['// Mends defect 12.', '1 "defect 1" cannot be looked up'],
   ])('that leads nowhere is named with its line: %s', (text, problem) => {
     expect(problemsOf(text)).toEqual([`src/here.ts:${problem}`]);

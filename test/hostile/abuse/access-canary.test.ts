@@ -26,7 +26,7 @@ const TYPED = {
 const GIDS = ['failing', 'refused', 'unreachable', 'redirected', 'message', 'aborted', 'workflow'];
 GIDS.push(...Object.keys(TYPED));
 
-it('case 59: no secret and no payload is in a log, a metric, the printed settings, or an answer to an operator', async () => {
+it('no secret and no payload is in a log, a metric, the printed settings, or an answer to an operator', async () => {
   const denied = `127.0.0.1:${(await trap()).port}`;
   // It answers with the status that the path begins with.
   const service = createServer(({ url = '' }, response) => {

@@ -21,7 +21,7 @@ beforeEach(async () => {
 });
 afterEach(() => provider.close());
 
-it('case 45: forged JWTs all get the same 401, and make the node fetch nothing', async () => {
+it('forged JWTs all get the same 401, and make the node fetch nothing', async () => {
   const { app } = testApi({ flags: { ...STRICT, ...provider.flags } }).api;
   const answerTo = async (jwt: Promise<string> | string) => {
     const { statusCode, body } = await app.inject({
@@ -61,7 +61,7 @@ it('case 45: forged JWTs all get the same 401, and make the node fetch nothing',
   expect((await answerTo(provider.sign()))[0]).toBe(200);
 });
 
-it('case 46: while the provider is down its keys last an hour, and the admin token works on', async () => {
+it('while the provider is down its keys last an hour, and the admin token works on', async () => {
   const { ask, pass } = authorizerWith({ ...STRICT, ...provider.flags });
   const ada = bearer(await provider.sign());
   expect(await ask(ROUTE, ada)).toBe('ada');

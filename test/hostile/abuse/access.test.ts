@@ -22,7 +22,7 @@ describe('under the strict profile', () => {
   const ask = (route: string, headers?: Texts, body?: object) =>
     send(victim.node, route, headers, body);
 
-  it('case 7: two Host headers and a whole URL get 400, and a foreign Host gets 421', async () => {
+  it('two Host headers and a whole URL get 400, and a foreign Host gets 421', async () => {
     const statusOf = async (target: string, ...hosts: string[]) => {
       const lines = [
         `GET ${target} HTTP/1.1`,
@@ -39,7 +39,7 @@ describe('under the strict profile', () => {
     expect(await statusOf('/v1/login', 'evil.example')).toBe('421');
   });
 
-  it('case 37: a service cannot add a branch to the gid of another, nor learn whether it exists', async () => {
+  it('a service cannot add a branch to the gid of another, nor learn whether it exists', async () => {
     const shop = await tokenAt(victim.node, { name: 'shop', role: 'service', gidPrefix: 'shop-' });
     for (const gid of ['bank-1', 'shop-1'])
       await ask('POST /api/dtmsvr/prepare', ADMIN, {
@@ -61,7 +61,7 @@ describe('under the strict profile', () => {
     expect((await ask('GET /api/dtmsvr/query?gid=bank-1', ADMIN)).text).toContain('"branches":[]');
   });
 
-  it('case 38: a service finds no foreign gid, and a viewer sees no payload', async () => {
+  it('a service finds no foreign gid, and a viewer sees no payload', async () => {
     const mail = await tokenAt(victim.node, { name: 'mail', role: 'service', gidPrefix: 'mail-' });
     const viewer = await tokenAt(victim.node, { name: 'viewer', role: 'viewer' });
     for (const gid of ['mail-1', 'pay-1'])
@@ -84,7 +84,7 @@ describe('under the strict profile', () => {
     ]);
   });
 
-  it('case 39: forceStop gets 401 without a token and 403 as a viewer, and all of it is audited', async () => {
+  it('forceStop gets 401 without a token and 403 as a viewer, and all of it is audited', async () => {
     const { node } = victim;
     const [route, body] = [
       'POST /api/dtmsvr/forceStop',
@@ -109,7 +109,7 @@ describe('under the strict profile', () => {
     ]);
   });
 
-  it('case 41: a change with a cookie needs the CSRF header of this login, our origin, and JSON', async () => {
+  it('a change with a cookie needs the CSRF header of this login, our origin, and JSON', async () => {
     const [login, other] = [await loginAt(victim.node, ADMIN), await loginAt(victim.node, ADMIN)];
     const statusWith = async (headers: Texts) =>
       (
@@ -126,7 +126,7 @@ describe('under the strict profile', () => {
     expect(await statusWith(login)).toBe(200);
   });
 
-  it('case 47: a thousand bad logins get 429, are counted, leave few records, and hinder nobody else', async () => {
+  it('a thousand bad logins get 429, are counted, leave few records, and hinder nobody else', async () => {
     const from = { 'x-forwarded-for': '10.6.6.6' };
     const request = (more: string) =>
       `POST /v1/login HTTP/1.1\r\nHost: localhost\r\nX-Forwarded-For: 10.6.6.6\r\nAuthorization: Bearer assent_wrong\r\n${more}\r\n`;
@@ -150,7 +150,7 @@ describe('under the strict profile', () => {
 describe('with the defaults', () => {
   const victim = new Victim();
 
-  it('case 40: an image on a foreign page cannot unsubscribe, and a form cannot submit', async () => {
+  it('an image on a foreign page cannot unsubscribe, and a form cannot submit', async () => {
     const query = 'topic=news&url=http://127.0.0.1:8081/in';
     const statusOf = async (route: string, headers?: Texts, body?: object) =>
       (await send(victim.node, route, headers, body)).status;
@@ -170,7 +170,7 @@ describe('with the defaults', () => {
   });
 });
 
-it('case 53: X-Forwarded-For of a stranger is ignored, and that of a proxy makes nobody local', async () => {
+it('X-Forwarded-For of a stranger is ignored, and that of a proxy makes nobody local', async () => {
   const { ask } = authorizerWith({
     'security.allowedAddresses': '127.0.0.0/8',
     'security.trustedProxies': '10.0.0.1',

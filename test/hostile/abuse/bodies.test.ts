@@ -24,27 +24,27 @@ function sagaWith(members: string): string {
   return `${JSON.stringify(sagaOf('')).slice(0, -1)},${members}}`;
 }
 
-it('case 1: a body that is half of a JSON object is refused with a message', async () => {
+it('a body that is half of a JSON object is refused with a message', async () => {
   expectInvalid(await victim.submit('{'), 'not valid JSON');
   expect(await rpcErrorOf('{')).toBe(-32_700);
   expect((await victim.ask('/v1/settings', '{')).status).toBe(400);
 });
 
-it('case 8: lists that are nested 200,000 deep are refused before they are parsed', async () => {
+it('lists that are nested 200,000 deep are refused before they are parsed', async () => {
   const nested = `${'['.repeat(200_000)}${']'.repeat(200_000)}`;
   expectInvalid(await victim.submit(nested), /^the body has .*(deep|levels)/);
   expect(await rpcErrorOf(nested)).toBe(-32_700);
   expect((await victim.ask('/v1/settings', `{"values":{"a":${nested}}}`)).status).toBe(400);
 });
 
-it('case 9: an object with a million keys is refused before it is parsed', async () => {
+it('an object with a million keys is refused before it is parsed', async () => {
   expectInvalid(
     await victim.submit(`{${'"k":1,'.repeat(1_000_000)}"k":1}`),
     /^the body has .*values/,
   );
 });
 
-it('case 10: keys that name prototypes change nothing', async () => {
+it('keys that name prototypes change nothing', async () => {
   for (const member of [
     '"__proto__":{"isAdmin":true}',
     '"constructor":{"prototype":{"isAdmin":true}}',
@@ -58,7 +58,7 @@ it('case 10: keys that name prototypes change nothing', async () => {
   expect('isAdmin' in {}).toBe(false);
 });
 
-it('case 11: the key __proto__ in a map of gRPC is refused', async () => {
+it('the key __proto__ in a map of gRPC is refused', async () => {
   const saga = sagaOf('', { branch_headers: { xxprotoxx: 'x' } });
   const message = grpcSubmitOf(saga);
   message.write('__proto__', message.indexOf('xxprotoxx'));
@@ -68,7 +68,7 @@ it('case 11: the key __proto__ in a map of gRPC is refused', async () => {
   expect(await victim.statusOf(saga.gid)).toBeUndefined();
 });
 
-it('case 14: an odd gid is refused, or is mere text that reaches no header and no file name', async () => {
+it('an odd gid is refused, or is mere text that reaches no header and no file name', async () => {
   for (const gid of ['g'.repeat(10_000), '', 'a\0b', 'a\u202eb']) {
     expectInvalid(await victim.submit(sagaOf('', { gid })), /^gid must [ -~]{1,200}$/);
   }
@@ -83,7 +83,7 @@ it('case 14: an odd gid is refused, or is mere text that reaches no header and n
   expect(files.join()).not.toMatch(/etc|Cookie|%00/);
 });
 
-it('case 15: a type that is none is refused, also if every object has a property of that name', async () => {
+it('a type that is none is refused, also if every object has a property of that name', async () => {
   for (const type of ['constructor', '__proto__', 'nope', undefined]) {
     expectInvalid(
       await victim.submit(sagaOf('', { trans_type: type })),
@@ -92,13 +92,13 @@ it('case 15: a type that is none is refused, also if every object has a property
   }
 });
 
-it('case 16: the methods of every object are no methods of JSON-RPC', async () => {
+it('the methods of every object are no methods of JSON-RPC', async () => {
   for (const method of ['toString', 'hasOwnProperty', '__proto__']) {
     expect(await rpcErrorOf({ ...CALL, method })).toBe(-32_601);
   }
 });
 
-it('case 17: JSON-RPC takes no batch, no other version, and no call without a usable id', async () => {
+it('JSON-RPC takes no batch, no other version, and no call without a usable id', async () => {
   for (const count of [2, 10_000]) expect(await rpcErrorOf(list(count, () => CALL))).toBe(-32_700);
   expect(await rpcErrorOf({ ...CALL, id: undefined })).toBe(-32_600);
   expect(await rpcErrorOf({ ...CALL, jsonrpc: '1.0' })).toBe(-32_600);
@@ -106,7 +106,7 @@ it('case 17: JSON-RPC takes no batch, no other version, and no call without a us
   expect(await rpcErrorOf({ ...CALL, id: 7 })).toBeUndefined();
 });
 
-it('case 33: branch headers that would change the request are refused by their name', async () => {
+it('branch headers that would change the request are refused by their name', async () => {
   for (const [name, value] of Object.entries({
     Host: 'x@y',
     'Proxy-Authorization': 'x',
@@ -118,7 +118,7 @@ it('case 33: branch headers that would change the request are refused by their n
   }
 });
 
-it('case 35: a timeout must be an integer that is not negative', async () => {
+it('a timeout must be an integer that is not negative', async () => {
   for (const value of ['-1', '1e400', '"5"', '1.5']) {
     expectInvalid(
       await victim.submit(sagaWith(`"timeout_to_fail":${value}`)),
@@ -127,7 +127,7 @@ it('case 35: a timeout must be an integer that is not negative', async () => {
   }
 });
 
-it('case 36: a saga with too many steps, or with an order that cannot be kept, is refused', async () => {
+it('a saga with too many steps, or with an order that cannot be kept, is refused', async () => {
   expectInvalid(
     await victim.submit(sagaOf('', { steps: list(10_000, () => null) })),
     'steps must be at most',
@@ -144,7 +144,7 @@ it('case 36: a saga with too many steps, or with an order that cannot be kept, i
   expectInvalid(await ordered({ 0: [99] }), 'name step 99');
 });
 
-it('case 54: lists keep their limit, whatever is asked for', async () => {
+it('lists keep their limit, whatever is asked for', async () => {
   for (const topic of list(4, String)) {
     await victim.submit(sagaOf(''));
     await victim.ask(`/api/dtmsvr/subscribe?topic=${topic}&url=http://a`);
@@ -160,7 +160,7 @@ it('case 54: lists keep their limit, whatever is asked for', async () => {
   }
 });
 
-it('case 58: ever new paths, gids and hosts make no new series of metrics', async () => {
+it('ever new paths, gids and hosts make no new series of metrics', async () => {
   const seriesAfter = async (names: readonly string[]) => {
     for (const name of names) {
       // Before the submit, so that the answer is always the same.
@@ -182,7 +182,7 @@ it('case 58: ever new paths, gids and hosts make no new series of metrics', asyn
   expect(await seriesAfter(list(30, (at) => `novel${at}`))).toEqual(before);
 });
 
-it('case 63: prepared transactions that nobody ends wait on disk, and not in memory', async () => {
+it('prepared transactions that nobody ends wait on disk, and not in memory', async () => {
   for (let round = 0; round < 10; round += 1) {
     const prepare = (at: number) =>
       victim.ask('/api/dtmsvr/prepare', {

@@ -47,10 +47,10 @@ describe('a slow client', () => {
     await expect.poll(timeouts).toBeGreaterThan(count);
   }
 
-  it('case 3: a body that drips without an end is answered with 408', () =>
+  it('a body that drips without an end is answered with 408', () =>
     expectTimedOut(1, `${SUBMIT}Transfer-Encoding: chunked\r\n\r\n`, '1\r\n \r\n'));
 
-  it('case 4: hundreds of connections whose headers drip are answered with 408, and the node stays ready', () =>
+  it('hundreds of connections whose headers drip are answered with 408, and the node stays ready', () =>
     expectTimedOut(300, SUBMIT, 'X: y\r\n'));
 });
 
@@ -77,7 +77,7 @@ describe('a rude client', () => {
     return Number(headers['grpc-status']);
   }
 
-  it('case 2: a body of 8 MiB and one byte is answered with 413, and nothing is recorded', async () => {
+  it('a body of 8 MiB and one byte is answered with 413, and nothing is recorded', async () => {
     const saga = sagaOf('');
     const body = JSON.stringify(saga).padEnd(8 * MIB + 1);
     const answer = await answerTo(`${SUBMIT}Content-Length: ${body.length}\r\n\r\n${body}`);
@@ -85,11 +85,11 @@ describe('a rude client', () => {
     expect(await victim.statusOf(saga.gid)).toBeUndefined();
   });
 
-  it('case 5: a header of 20 kB is answered with 431', async () => {
+  it('a header of 20 kB is answered with 431', async () => {
     expect(await answerTo(`${SUBMIT}X: ${'x'.repeat(20_000)}\r\n\r\n`)).toMatch(/^HTTP\/1.1 431 /);
   });
 
-  it('case 6: a request with two lengths is refused, and what hides in it is not served', async () => {
+  it('a request with two lengths is refused, and what hides in it is not served', async () => {
     const body = '0\r\n\r\nGET /api/ping HTTP/1.1\r\nHost: localhost\r\n\r\n';
     const answer = await answerTo(
       `${SUBMIT}Content-Length: ${body.length}\r\nTransfer-Encoding: chunked\r\n\r\n${body}`,
@@ -97,11 +97,11 @@ describe('a rude client', () => {
     expect(answer.match(/HTTP\/1.1 \d+/g)).toEqual(['HTTP/1.1 400']);
   });
 
-  it('case 12: a gRPC message of 8 MiB and one byte is refused as soon as it is announced', async () => {
+  it('a gRPC message of 8 MiB and one byte is refused as soon as it is announced', async () => {
     expect(await grpcStatusOf(8 * MIB + 1, Buffer.alloc(1))).toBe(Status.RESOURCE_EXHAUSTED);
   });
 
-  it('case 13: a gRPC message that would unpack to a gigabyte is refused, as every compressed one is', async () => {
+  it('a gRPC message that would unpack to a gigabyte is refused, as every compressed one is', async () => {
     const member = gzipSync(Buffer.alloc(16 * MIB));
     const bomb = Buffer.concat(list(64, () => member));
     expect(await grpcStatusOf(bomb.length, bomb, 'gzip')).toBe(Status.UNIMPLEMENTED);
@@ -133,7 +133,7 @@ describe('a rude client', () => {
           : frame(FRAME.continuation, 0, 1, Buffer.alloc(0)),
       ],
     ],
-  ])('case 56: a flood of %s ends its connection, and no other', async (_what, framesOf) => {
+  ])('a flood of %s ends its connection, and no other', async (_what, framesOf) => {
     const { socket } = dial(victim.ports.grpcPort, 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n');
     socket.write(frame(FRAME.settings, 0, 0, Buffer.alloc(0)));
     await once(socket, 'data');

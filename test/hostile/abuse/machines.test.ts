@@ -37,7 +37,7 @@ function folder(): string {
   return path;
 }
 
-it('case 51: a torn end of the log is cut off, and other damage is named and costs the vote', async () => {
+it('a torn end of the log is cut off, and other damage is named and costs the vote', async () => {
   const whole = await formatted();
   const { log } = await open(whole);
   // Two of them fit into a segment.
@@ -71,7 +71,7 @@ it('case 51: a torn end of the log is cut off, and other damage is named and cos
   }
 });
 
-it('case 52: a forged or damaged backup is refused before anything is written', async () => {
+it('a forged or damaged backup is refused before anything is written', async () => {
   const root = folder();
   const source = sourceOf(withSagas('a', 'b'));
   const whole = await buffer(encodeBackup(source));
@@ -109,7 +109,7 @@ it('case 52: a forged or damaged backup is refused before anything is written', 
   expect(readdirSync(root, { recursive: true }).join()).not.toContain('escaped');
 });
 
-it('case 60: after a write or a flush has failed, nothing is confirmed or tried again, and the node ends', async () => {
+it('after a write or a flush has failed, nothing is confirmed or tried again, and the node ends', async () => {
   const exits = { ENOSPC: EXIT.temporary, EIO: EXIT.brokenInvariant, EROFS: EXIT.dataRefused };
   for (const [code, exit] of Object.entries(exits)) {
     for (const failing of ['write', 'datasync']) {
@@ -136,7 +136,7 @@ it('case 60: after a write or a flush has failed, nothing is confirmed or tried 
   }
 });
 
-it('case 61: a leader whose clock jumps by an hour says so and hands over, and no TCC is cancelled early', async () => {
+it('a leader whose clock jumps by an hour says so and hands over, and no TCC is cancelled early', async () => {
   const cluster = await new Cluster(3).start();
   const { coordinator, raft } = cluster.replica(0);
   const gids = list(5, (at) => `tcc${at}`);
@@ -165,7 +165,7 @@ it('case 61: a leader whose clock jumps by an hour says so and hands over, and n
   expect(await statuses()).toEqual(new Set(['failed']));
 });
 
-it('case 62: a hostile file of settings is refused with its line, and nothing in it is expanded', () => {
+it('a hostile file of settings is refused with its line, and nothing in it is expanded', () => {
   const load = (text: string) =>
     loadConfig({ file: { name: 'a.yml', text }, environment: {}, flags: new Map() });
   expect(() => load('api:\n  nope: 1')).toThrow(/a.yml:2:.*unknown key/);

@@ -21,7 +21,7 @@ async function assent(...words: readonly string[]): Promise<string> {
   return (await promisify(execFile)(process.execPath, line, { env: {} })).stdout;
 }
 
-it('case 42: stored markup comes back as JSON in which no browser can find a tag', async () => {
+it('stored markup comes back as JSON in which no browser can find a tag', async () => {
   const gid = '<img src=x onerror=alert(1)>';
   const link = '<a href=javascript:alert(1)>';
   const named = encodeURIComponent(gid);
@@ -43,7 +43,7 @@ it('case 42: stored markup comes back as JSON in which no browser can find a tag
   }
 });
 
-it('case 43: no answer of /v1 may be framed, kept, or taken for another type', async () => {
+it('no answer of /v1 may be framed, kept, or taken for another type', async () => {
   for (const route of [
     'GET node',
     'GET events',
@@ -60,7 +60,7 @@ it('case 43: no answer of /v1 may be framed, kept, or taken for another type', a
   }
 });
 
-it('case 44: a gid that is a formula is no formula in the CSV of the command', async () => {
+it('a gid that is a formula is no formula in the CSV of the command', async () => {
   const gids = ["=cmd|' /C calc'!A0", '+1+1', '-1+1', '@SUM(A1)'];
   for (const gid of gids) await victim.submit(sagaOf('', { gid }));
   const csv = await assent('txn', 'list', '--csv');
@@ -68,7 +68,7 @@ it('case 44: a gid that is a formula is no formula in the CSV of the command', a
   expect(csv).not.toMatch(/(^|,)"?[=+\-@]/m);
 });
 
-it('case 55: only 200 clients get events, and those that leave make room', async () => {
+it('only 200 clients get events, and those that leave make room', async () => {
   const listen = async () => {
     const { socket } = dial(
       victim.ports.httpPort,
@@ -88,7 +88,7 @@ it('case 55: only 200 clients get events, and those that leave make room', async
   await expect.poll(async () => (await listen()).status, { interval: 200 }).toBe(200);
 });
 
-it('case 57: no text can forge a line of the log or act on a terminal', async () => {
+it('no text can forge a line of the log or act on a terminal', async () => {
   const forged = 'a\n{"level":"fatal"}\u001b[2J\u009b2J\u202e';
   expectInvalid(await victim.submit(sagaOf('', { gid: forged })), /^gid must [ -~]+$/);
 

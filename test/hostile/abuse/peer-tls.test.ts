@@ -9,7 +9,7 @@ import { heardUntilClosed } from '../../integration/lib/sockets.ts';
 import { hello, host, open, other, own, pair } from '../../integration/lib/tls-peers.ts';
 import { until } from '../../unit/server/real-nodes.ts';
 
-it('case 48: strangers at the peer port are closed and counted, and the connections of members stay', async () => {
+it('strangers at the peer port are closed and counted, and the connections of members stay', async () => {
   const [one, two] = await pair();
   const dialled = two.dialled.length;
   const say = (options: ConnectionOptions, bytes = hello()) =>
@@ -32,7 +32,7 @@ it('case 48: strangers at the peer port are closed and counted, and the connecti
   expect(two.dialled).toHaveLength(dialled);
 });
 
-it('case 64: what was captured between two nodes has no effect when it is sent again', async () => {
+it('what was captured between two nodes has no effect when it is sent again', async () => {
   const [one, two] = [await open(1), await open(2)];
   const taps: { readonly chunks: Buffer[]; readonly repeatLast: () => Promise<string> }[] = [];
   const tap = createServer((from) => {

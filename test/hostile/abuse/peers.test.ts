@@ -25,7 +25,7 @@ function helloOn(lane: Lane): Buffer {
   return makeFrame(FRAME.hello, encodeHello({ ...self, lane, toNodeId: 2, toBirthId: '' }));
 }
 
-it('case 49: a frame of 4 GB, half a frame and a damaged one each end their connection', async () => {
+it('a frame of 4 GB, half a frame and a damaged one each end their connection', async () => {
   const { peer, send } = await receiver();
   const huge = Buffer.of(0xff, 0xff, 0xff, 0xff, FRAME.message);
   const damaged = makeFrame(FRAME.message, Buffer.alloc(40, 0xee));
@@ -43,7 +43,7 @@ it('case 49: a frame of 4 GB, half a frame and a damaged one each end their conn
   expect([...peer.messages, ...hasty.peer.messages]).toEqual([]);
 });
 
-it('case 50: a snapshot that is cut, damaged, or not what was announced leaves the state alone', async () => {
+it('a snapshot that is cut, damaged, or not what was announced leaves the state alone', async () => {
   const origin = await new StoreFixture(1).open();
   await applyEntry(origin, 9, [['theirs', 'x'.repeat(700)]]);
   const source = await origin.snapshot();

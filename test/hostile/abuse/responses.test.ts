@@ -32,17 +32,17 @@ async function expectRepeated(
   await expect.poll(() => victim.statusOf(saga.gid)).toBe('succeed');
 }
 
-it('case 29: an answer without an end is cut off after 1 MiB, and the call is repeated', () => {
+it('an answer without an end is cut off after 1 MiB, and the call is repeated', () => {
   const endless: Readable = new Readable({
     read: () => void endless.push(Buffer.alloc(65_536, 'x')),
   });
   return expectRepeated((response) => endless.pipe(response), 'over 1048576 bytes');
 });
 
-it('case 30: an answer that stops after its headers times out, and its connection is closed', () =>
+it('an answer that stops after its headers times out, and its connection is closed', () =>
   expectRepeated((response) => response.flushHeaders(), 'within 1000 ms', { request_timeout: 1 }));
 
-it('case 31: the word FAILURE in data that a service echoes is a refusal, as it is for dtm', async () => {
+it('the word FAILURE in data that a service echoes is a refusal, as it is for dtm', async () => {
   const { url } = await served(createServer((request, response) => request.pipe(response)));
   expect((await victim.submit(sagaOf(url, { payloads: ['{"name":"Ann"}'] }))).status).toBe(200);
   const saga = sagaOf(url, { payloads: ['{"name":"FAILURE"}'] });
@@ -50,7 +50,7 @@ it('case 31: the word FAILURE in data that a service echoes is a refusal, as it 
   await expect.poll(() => victim.statusOf(saga.gid)).toBe('failed');
 });
 
-it('case 32: a compressed answer is not unpacked beyond the limit, and is no result', () => {
+it('a compressed answer is not unpacked beyond the limit, and is no result', () => {
   const bomb = gzipSync(Buffer.alloc(16 * 1_024 * 1_024));
   return expectRepeated(
     (response) => response.setHeader('content-encoding', 'gzip').end(bomb),
@@ -58,7 +58,7 @@ it('case 32: a compressed answer is not unpacked beyond the limit, and is no res
   );
 });
 
-it('case 34: a traceparent that is garbage is passed on as it is', async () => {
+it('a traceparent that is garbage is passed on as it is', async () => {
   const seen = new Set<unknown>();
   const { url } = await served(
     createServer(({ headers }, response) => {

@@ -35,7 +35,7 @@ describe('with the defaults', () => {
     return denied;
   }
 
-  it('case 18: the policy refuses the metadata service, and is asked wherever a URL is registered', async () => {
+  it('the policy refuses the metadata service, and is asked wherever a URL is registered', async () => {
     expect(policyWith().egress.refusalOfText(METADATA)).toContain('link-local');
     const { url, connections } = await deniedTrap();
     const saga = sagaOf(url);
@@ -63,7 +63,7 @@ describe('with the defaults', () => {
     expect(connections).toEqual([]);
   });
 
-  it('case 20: the metadata service is refused inside an IPv6 address', async () => {
+  it('the metadata service is refused inside an IPv6 address', async () => {
     const { egress } = policyWith();
     for (const host of ['[::ffff:169.254.169.254]', '[64:ff9b::a9fe:a9fe]', '[2002:a9fe:a9fe::]']) {
       for (const url of byEveryTransport(`${host}:80`))
@@ -75,7 +75,7 @@ describe('with the defaults', () => {
     expect(connections).toEqual([]);
   });
 
-  it('case 23: a redirect to a forbidden place is not followed, and decides nothing', async () => {
+  it('a redirect to a forbidden place is not followed, and decides nothing', async () => {
     const denied = await deniedTrap();
     for (const location of [import.meta.url, denied.url, `${victim.url}/api/dtmsvr/submit`]) {
       const { url } = await served(
@@ -88,7 +88,7 @@ describe('with the defaults', () => {
     expect(denied.connections).toEqual([]);
   });
 
-  it('case 24: schemes other than http and https are refused', async () => {
+  it('schemes other than http and https are refused', async () => {
     const host = `127.0.0.1:${(await trap()).port}`;
     for (const url of [
       `gopher://${host}/`,
@@ -102,7 +102,7 @@ describe('with the defaults', () => {
     }
   });
 
-  it('case 25: the schemes of gRPC libraries are refused', async () => {
+  it('the schemes of gRPC libraries are refused', async () => {
     const host = `127.0.0.1:${(await trap()).port}`;
     for (const url of [
       `unix:${import.meta.dirname}/none.sock/X/Y`,
@@ -124,7 +124,7 @@ describe('under the strict profile', () => {
     { authorization: `Bearer ${token}` },
   );
 
-  it('case 19: loopback is refused in every notation', async () => {
+  it('loopback is refused in every notation', async () => {
     const { port, connections } = await trap();
     for (const host of [
       '0x7f.1',
@@ -146,7 +146,7 @@ describe('under the strict profile', () => {
     expect(egress.refusalOfText('http://[::1]/')).toContain('is loopback');
   });
 
-  it('case 26: a URL with a password, with port 0 or with an unclear host is refused', async () => {
+  it('a URL with a password, with port 0 or with an unclear host is refused', async () => {
     const { port } = await trap();
     for (const [url, words] of Object.entries({
       [`http://user:hunter2@127.0.0.1:${port}/`]: 'no user or password',
@@ -161,7 +161,7 @@ describe('under the strict profile', () => {
   });
 });
 
-it('case 21: a name that leads to a forbidden address by the time of the call is not dialled', async () => {
+it('a name that leads to a forbidden address by the time of the call is not dialled', async () => {
   const { port, connections } = await trap();
   const flags = { 'egress.deny': '127.0.0.1' };
   const { egress, names } = policyWith(flags);
@@ -186,7 +186,7 @@ it('case 21: a name that leads to a forbidden address by the time of the call is
   expect(connections).toEqual([]);
 });
 
-it('case 22: a name is not dialled at all if one of its addresses is forbidden', async () => {
+it('a name is not dialled at all if one of its addresses is forbidden', async () => {
   const { port, connections } = await trap();
   const { names, call } = await guardedCallers({ 'egress.deny': '127.0.0.2' });
   names.set('both.test', ['127.0.0.1', '127.0.0.2']);
@@ -195,7 +195,7 @@ it('case 22: a name is not dialled at all if one of its addresses is forbidden',
   expect(connections).toEqual([]);
 });
 
-it('case 27: no port of any member can be a step, by any name or address', async () => {
+it('no port of any member can be a step, by any name or address', async () => {
   const { nodes, close } = await startCluster([1, 2], { 'egress.allow': '*' });
   onTestFinished(close);
   const interfaces = Object.values(networkInterfaces()).flatMap((entries = []) => entries);
@@ -225,7 +225,7 @@ it('case 27: no port of any member can be a step, by any name or address', async
   }
 });
 
-it('case 28: no library picks a proxy from the environment behind the settings', async () => {
+it('no library picks a proxy from the environment behind the settings', async () => {
   const proxy = await trap();
   onTestFinished(() => void vi.unstubAllEnvs());
   for (const [name, value] of Object.entries({

@@ -22,7 +22,7 @@ function slowFollower(
 }
 
 describe('completions', () => {
-  test('S69: the completion of a write says nothing of entries that a later write replaced at the same indexes (thesis §10.2.1)', () => {
+  test('the completion of a write says nothing of entries that a later write replaced at the same indexes (thesis §10.2.1)', () => {
     const { cluster, node } = slowFollower(1);
     node.receive(append({ from: 2, to: 1, term: 1 }, [0, 0], entriesOf([1, 1])));
     node.receive(append({ from: 3, to: 1, term: 2 }, [0, 0], [entry(1, 2), entry(2, 2)]));
@@ -40,7 +40,7 @@ describe('completions', () => {
     });
   });
 
-  test('S70: an append that completes in a later term is not acknowledged in that term (paper §5.1)', () => {
+  test('an append that completes in a later term is not acknowledged in that term (paper §5.1)', () => {
     const { cluster, node } = slowFollower(1);
     node.receive(append({ from: 2, to: 1, term: 1 }, [0, 0], entriesOf([1])));
     node.receive(heartbeat({ from: 3, to: 1, term: 5 }));
@@ -50,7 +50,7 @@ describe('completions', () => {
     }
   });
 
-  test('S71: a write that never completes is never acknowledged, and the entry is not there after the restart (paper §5.3)', () => {
+  test('a write that never completes is never acknowledged, and the entry is not there after the restart (paper §5.3)', () => {
     const { cluster, node } = slowFollower(1);
     node.receive(append({ from: 2, to: 1, term: 1 }, [0, 0], entriesOf([1])));
     cluster.advanceOnly(1, ET / 2);
@@ -59,7 +59,7 @@ describe('completions', () => {
     expect(node.status.lastIndex).toBe(0);
   });
 
-  test('S72: a completion that is reported late or again takes nothing back (thesis §10.2.1)', () => {
+  test('a completion that is reported late or again takes nothing back (thesis §10.2.1)', () => {
     const { cluster, node } = slowFollower(1);
     node.receive(append({ from: 2, to: 1, term: 1 }, [0, 0], entriesOf([1])));
     node.receive(append({ from: 2, to: 1, term: 1 }, [1, 1], [entry(2, 1)]));
@@ -75,7 +75,7 @@ describe('completions', () => {
     cluster.take();
   });
 
-  test('S74: no write holds an entry of a term without that term being written with it or before it (paper §5.1)', () => {
+  test('no write holds an entry of a term without that term being written with it or before it (paper §5.1)', () => {
     const { cluster, node } = slowFollower(1);
     node.receive(append({ from: 3, to: 1, term: 4 }, [0, 0], entriesOf([3, 4])));
     node.receive(append({ from: 2, to: 1, term: 6 }, [1, 3], [entry(2, 6)]));
@@ -90,7 +90,7 @@ describe('completions', () => {
     cluster.take();
   });
 
-  test('S75: in a quiet group everything becomes durable, though the last write belonged to an old term (thesis §10.2.1)', () => {
+  test('in a quiet group everything becomes durable, though the last write belonged to an old term (thesis §10.2.1)', () => {
     const { node } = slowFollower(1);
     node.receive(append({ from: 2, to: 1, term: 1 }, [0, 0], entriesOf([1, 1])));
     node.receive(heartbeat({ from: 3, to: 1, term: 2 }));
@@ -98,7 +98,7 @@ describe('completions', () => {
     expect(node.status).toMatchObject({ durableIndex: 2, lastIndex: 2 });
   });
 
-  test('S76: old payloads that arrive after the leader stepped down are dropped (thesis §10.2.1)', () => {
+  test('old payloads that arrive after the leader stepped down are dropped (thesis §10.2.1)', () => {
     const cluster = new ScenarioCluster({ nodes: 3, config: { windowBytesMax: 1 } });
     const leader = cluster.elect(1);
     cluster.isolate(3);
@@ -118,7 +118,7 @@ describe('completions', () => {
 });
 
 describe('crashes', () => {
-  test('S77: a vote is not given before it is on the disk, so a crash cannot make it two (paper §5.2)', () => {
+  test('a vote is not given before it is on the disk, so a crash cannot make it two (paper §5.2)', () => {
     const cluster = new ScenarioCluster({ nodes: 3 });
     const voter = cluster.node(1);
     voter.manualDisk = true;
@@ -139,7 +139,7 @@ describe('crashes', () => {
     expect(cluster.take({ kind: 'requestVoteResponse' })).toMatchObject([{ granted: false }]);
   });
 
-  test('S78: a candidate asks for votes only once its own term and vote are on the disk (paper §5.2)', () => {
+  test('a candidate asks for votes only once its own term and vote are on the disk (paper §5.2)', () => {
     const cluster = new ScenarioCluster({ nodes: 3 });
     const node = cluster.node(1);
     node.manualDisk = true;
@@ -156,7 +156,7 @@ describe('crashes', () => {
     expect(node.status).toMatchObject({ term: 1, vote: 1 });
   });
 
-  test('S80: what a follower acknowledged is there after the power failed (paper §5.3)', () => {
+  test('what a follower acknowledged is there after the power failed (paper §5.3)', () => {
     const { cluster, node } = slowFollower(1);
     node.receive(append({ from: 2, to: 1, term: 1 }, [0, 0], entriesOf([1, 1])));
     node.persist();
@@ -166,7 +166,7 @@ describe('crashes', () => {
     expect(node.logTerms).toEqual([1, 1]);
   });
 
-  test('S81: a tail that the power took was never acknowledged (paper §5.3)', () => {
+  test('a tail that the power took was never acknowledged (paper §5.3)', () => {
     const { cluster, node } = slowFollower(1);
     node.receive(append({ from: 2, to: 1, term: 1 }, [0, 0], entriesOf([1, 1])));
     node.persist();
@@ -180,7 +180,7 @@ describe('crashes', () => {
     }
   });
 
-  test('S82: a leader sends before its own fsync but counts itself only after it (thesis §10.2.1)', () => {
+  test('a leader sends before its own fsync but counts itself only after it (thesis §10.2.1)', () => {
     const cluster = new ScenarioCluster({ nodes: 3 });
     const leader = cluster.elect(1);
     cluster.advance(HEARTBEAT * 2);
@@ -200,7 +200,7 @@ describe('crashes', () => {
     expect(leader.commitIndex).toBe(3);
   });
 
-  test('S83: a single node says committed after its fsync, and then the power may fail (paper §5.3)', () => {
+  test('a single node says committed after its fsync, and then the power may fail (paper §5.3)', () => {
     const cluster = new ScenarioCluster({ nodes: 1 });
     const node = cluster.elect(1);
     node.manualDisk = true;
@@ -214,7 +214,7 @@ describe('crashes', () => {
     expect(node.commands).toEqual(['a']);
   });
 
-  test('S84: after a restart nothing is read before an entry of the new term is committed (paper §8)', () => {
+  test('after a restart nothing is read before an entry of the new term is committed (paper §8)', () => {
     const cluster = new ScenarioCluster({ nodes: 3 });
     cluster.elect(1).propose('a');
     cluster.settle();

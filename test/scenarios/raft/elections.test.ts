@@ -18,7 +18,7 @@ function candidate(nodes: number): { cluster: ScenarioCluster; node: ScenarioNod
 }
 
 describe('terms', () => {
-  test('S1: a higher term makes a follower, candidate or leader a follower of that term without a vote (paper §5.1)', () => {
+  test('a higher term makes a follower, candidate or leader a follower of that term without a vote (paper §5.1)', () => {
     const follower = new ScenarioCluster({ nodes: 3 }).node(1);
     const asked = candidate(3).node;
     const leader = new ScenarioCluster({ nodes: 3 }).elect(1);
@@ -33,7 +33,7 @@ describe('terms', () => {
     }
   });
 
-  test('S2: a message of a lower term changes nothing and is answered, if at all, with the current term (paper §5.1)', () => {
+  test('a message of a lower term changes nothing and is answered, if at all, with the current term (paper §5.1)', () => {
     const cluster = new ScenarioCluster({ nodes: 3, logs: [[1, 5]] });
     const node = cluster.node(1);
     node.receive(heartbeat({ from: 2, to: 1, term: 5 }));
@@ -51,12 +51,12 @@ describe('terms', () => {
     }
   });
 
-  test('S3: a node starts as a follower that knows no leader (paper §5.2)', () => {
+  test('a node starts as a follower that knows no leader (paper §5.2)', () => {
     const node = new ScenarioCluster({ nodes: 3 }).node(2);
     expect(node.status).toMatchObject({ role: 'follower', leaderId: undefined, term: 0 });
   });
 
-  test('S4: a leader sends heartbeats to every peer, with a commit index that the peer is known to hold (paper §5.2)', () => {
+  test('a leader sends heartbeats to every peer, with a commit index that the peer is known to hold (paper §5.2)', () => {
     const cluster = new ScenarioCluster({ nodes: 3 });
     const leader = cluster.elect(1);
     cluster.isolate(3);
@@ -75,7 +75,7 @@ describe('terms', () => {
 });
 
 describe('elections', () => {
-  test('S5: after its election timeout a node durably votes for itself in the next term, then asks with its last entry (paper §5.2, §5.4.1)', () => {
+  test('after its election timeout a node durably votes for itself in the next term, then asks with its last entry (paper §5.2, §5.4.1)', () => {
     const cluster = new ScenarioCluster({
       nodes: 3,
       logs: [
@@ -110,7 +110,7 @@ describe('elections', () => {
     [5, 1, 2, 'candidate'],
     [5, 1, 3, 'follower'],
   ] as const)(
-    'S6: of %i voters %i others grant and %i refuse: %s (paper §5.2)',
+    'of %i voters %i others grant and %i refuse: %s (paper §5.2)',
     (nodes, grants, refusals, role) => {
       if (nodes === 1) {
         const node = new ScenarioCluster({ nodes }).elect(1);
@@ -126,7 +126,7 @@ describe('elections', () => {
     },
   );
 
-  test('S6: the same vote counts once however often it arrives (paper §5.2)', () => {
+  test('the same vote counts once however often it arrives (paper §5.2)', () => {
     const { node } = candidate(5);
     for (let i = 0; i < 5; i++) {
       node.receive(voteResponse({ from: 2, to: 1, term: node.term }, true));
@@ -134,7 +134,7 @@ describe('elections', () => {
     expect(node.role).toBe('candidate');
   });
 
-  test('S7: a node gives one vote per term, repeats it to the same candidate, and remembers it over a restart (paper §5.2)', () => {
+  test('a node gives one vote per term, repeats it to the same candidate, and remembers it over a restart (paper §5.2)', () => {
     const cluster = new ScenarioCluster({ nodes: 3 });
     const voter = cluster.node(1);
     const answerTo = (from: number): boolean | undefined => {
@@ -151,7 +151,7 @@ describe('elections', () => {
   });
 
   test.each([0, 1])(
-    'S8: a candidate that hears a leader of its term + %i follows it (paper §5.2)',
+    'a candidate that hears a leader of its term + %i follows it (paper §5.2)',
     (ahead) => {
       const { node } = candidate(3);
       const term = node.term + ahead;
@@ -160,7 +160,7 @@ describe('elections', () => {
     },
   );
 
-  test('S9: election timeouts are spread over [ET, 1.25 ET) and rarely collide (paper §9.3)', () => {
+  test('election timeouts are spread over [ET, 1.25 ET) and rarely collide (paper §9.3)', () => {
     const deadlines: number[] = [];
     for (let seed = 0; seed < 40; seed++) {
       const prng = new Prng(`timeouts ${seed}`);
@@ -193,7 +193,7 @@ describe('elections', () => {
     { own: [], last: [0, 0], granted: true },
     { own: [1], last: [0, 0], granted: false },
   ] as const)(
-    'S10: a voter with log $own asked by a log that ends at $last: $granted (paper §5.4.1)',
+    'a voter with log $own asked by a log that ends at $last: $granted (paper §5.4.1)',
     ({ own, last, granted }) => {
       const cluster = new ScenarioCluster({ nodes: 3, logs: [own] });
       cluster.nowMs += 2 * ET;
@@ -202,7 +202,7 @@ describe('elections', () => {
     },
   );
 
-  test('S11: a leader that lacks newer uncommitted entries overwrites them (paper §5.4.1, Fig. 7)', () => {
+  test('a leader that lacks newer uncommitted entries overwrites them (paper §5.4.1, Fig. 7)', () => {
     const cluster = new ScenarioCluster({
       nodes: 3,
       logs: [[1], [1], [1, 2]],
@@ -215,7 +215,7 @@ describe('elections', () => {
     expect(cluster.node(3).commitIndex).toBe(2);
   });
 
-  test('S12: duelling candidates converge on one leader (paper §5.2)', () => {
+  test('duelling candidates converge on one leader (paper §5.2)', () => {
     const cluster = new ScenarioCluster({ nodes: 3 });
     cluster.cut(1, 3);
     cluster.cut(3, 1);
@@ -234,7 +234,7 @@ describe('elections', () => {
     expect(elected.length).toBeLessThanOrEqual(2);
   });
 
-  test('S13: duelling pre-candidates do not raise the term (thesis §9.6)', () => {
+  test('duelling pre-candidates do not raise the term (thesis §9.6)', () => {
     const cluster = new ScenarioCluster({ nodes: 3 });
     cluster.elect(1).propose('a');
     cluster.settle();
@@ -247,7 +247,7 @@ describe('elections', () => {
     expect(cluster.node(3).term).toBe(term);
   });
 
-  test('S14: a single node elects itself at once and commits only what is on its disk (paper §5.2, §5.3)', () => {
+  test('a single node elects itself at once and commits only what is on its disk (paper §5.2, §5.3)', () => {
     const cluster = new ScenarioCluster({ nodes: 1 });
     const node = cluster.elect(1);
     node.manualDisk = true;
@@ -257,7 +257,7 @@ describe('elections', () => {
     expect(node.commitIndex).toBe(2);
   });
 
-  test('S15: a vote for itself that becomes durable after the election is lost counts for nothing (paper §5.2)', () => {
+  test('a vote for itself that becomes durable after the election is lost counts for nothing (paper §5.2)', () => {
     const cluster = new ScenarioCluster({ nodes: 3 });
     const node = cluster.node(1);
     node.manualDisk = true;
@@ -271,7 +271,7 @@ describe('elections', () => {
     expect(node.roles).not.toContain('leader');
   });
 
-  test('S16: pre-votes that arrive late are not counted as votes (thesis §9.6)', () => {
+  test('pre-votes that arrive late are not counted as votes (thesis §9.6)', () => {
     const { cluster, node } = candidate(5);
     const round = cluster.sentOf('preVote')[0]?.round ?? 0;
     for (const from of [2, 3, 4, 5]) {
@@ -280,7 +280,7 @@ describe('elections', () => {
     expect(node.role).toBe('candidate');
   });
 
-  test('S17: an own append that completes after leadership is lost commits nothing (paper §5.3)', () => {
+  test('an own append that completes after leadership is lost commits nothing (paper §5.3)', () => {
     const cluster = new ScenarioCluster({ nodes: 3 });
     const leader = cluster.elect(1);
     cluster.advance(HEARTBEAT * 2);
@@ -293,7 +293,7 @@ describe('elections', () => {
     expect(leader.role).toBe('follower');
   });
 
-  test('S18: a leader does not campaign; neither does a learner, nor a node that installs a snapshot (thesis §4.2.1)', () => {
+  test('a leader does not campaign; neither does a learner, nor a node that installs a snapshot (thesis §4.2.1)', () => {
     const cluster = new ScenarioCluster({ nodes: 3, learners: 1 });
     const leader = cluster.elect(1);
     const { term } = leader;
@@ -317,7 +317,7 @@ describe('elections', () => {
     expect(cluster.take({ from: 2, kind: 'preVote' })).toEqual([]);
   });
 
-  test('S19: a configuration counts from its place in the log, applied or not (thesis §4.1)', () => {
+  test('a configuration counts from its place in the log, applied or not (thesis §4.1)', () => {
     const cluster = new ScenarioCluster({ nodes: 3 });
     const node = cluster.node(1);
     const { configuration } = cluster;
@@ -336,7 +336,7 @@ describe('elections', () => {
     expect(cluster.take({ from: 1 })).toEqual([]);
   });
 
-  test('S21: after all nodes were killed a leader is elected and nothing committed is lost (paper §5.4)', () => {
+  test('after all nodes were killed a leader is elected and nothing committed is lost (paper §5.4)', () => {
     const cluster = new ScenarioCluster({ nodes: 5 });
     const leader = cluster.elect(1);
     for (const command of ['a', 'b', 'c']) {
@@ -356,7 +356,7 @@ describe('elections', () => {
     }
   });
 
-  test('S22: five nodes survive two leaders lost one after the other (paper §5.2)', () => {
+  test('five nodes survive two leaders lost one after the other (paper §5.2)', () => {
     const cluster = new ScenarioCluster({ nodes: 5 });
     cluster.elect(1).propose('a');
     cluster.settle();
@@ -369,7 +369,7 @@ describe('elections', () => {
     expect(cluster.leader?.commands).toEqual(['a', 'b', 'c']);
   });
 
-  test('S23: a restarted follower waits no longer than one normal timeout before it campaigns (paper §5.2)', () => {
+  test('a restarted follower waits no longer than one normal timeout before it campaigns (paper §5.2)', () => {
     const cluster = new ScenarioCluster({ nodes: 3 });
     cluster.elect(1);
     const follower = cluster.node(3);
@@ -377,7 +377,7 @@ describe('elections', () => {
     expect(follower.core.nextDeadlineMs()).toBeLessThan(cluster.nowMs + 1.25 * ET);
   });
 
-  test('S26: nodes whose timers all fire together still elect a leader, because each draws its own delays (paper §9.3)', () => {
+  test('nodes whose timers all fire together still elect a leader, because each draws its own delays (paper §9.3)', () => {
     for (let seed = 0; seed < 25; seed++) {
       const prng = new Prng(`storm ${seed}`);
       const cluster = new ScenarioCluster({

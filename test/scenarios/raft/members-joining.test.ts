@@ -13,7 +13,7 @@ import {
 } from './members.ts';
 
 describe('a new node', () => {
-  test('S113: counts as a voter from the moment in which its promotion is appended (thesis §4.1)', () => {
+  test('counts as a voter from the moment in which its promotion is appended (thesis §4.1)', () => {
     const { cluster, leader } = joint({ nodes: 3, learners: 1 }, { promote: [4] });
     const { lastIndex } = leader.status;
     exchangeAppends(cluster, [2]);
@@ -43,7 +43,7 @@ describe('a new node', () => {
     expect(votersInLog(leader).at(-1)).toBe('1,2,3,4');
   });
 
-  test('S113: does not count as a learner (thesis §4.2.1)', () => {
+  test('does not count as a learner (thesis §4.2.1)', () => {
     const { cluster, leader } = serving({ nodes: 2, newcomers: 1 });
     cluster.isolate(2);
     leader.change({ add: [member(3)] });
@@ -52,7 +52,7 @@ describe('a new node', () => {
     expect(leader.changes).toEqual([]);
   });
 
-  test('S127, S132: that never answers holds up no commit, deposes no leader, and is not promoted (thesis §4.2.1)', () => {
+  test('that never answers holds up no commit, deposes no leader, and is not promoted (thesis §4.2.1)', () => {
     const { cluster, leader } = serving({ nodes: 1, newcomers: 1 });
     cluster.isolate(2);
     leader.change({ add: [member(2)], promote: [2], catchUpMsMax: 3 * ET });
@@ -107,7 +107,7 @@ describe('a new node', () => {
     expect([cluster.sent, cluster.node(2).removals]).toEqual([[], 0]);
   });
 
-  test('S106: is sent a snapshot only when the snapshot names it (paper §7)', () => {
+  test('is sent a snapshot only when the snapshot names it (paper §7)', () => {
     const { cluster, leader } = serving({ nodes: 3, newcomers: 1 });
     leader.compact(leader.commitIndex);
     leader.manualApply = true;
@@ -122,7 +122,7 @@ describe('a new node', () => {
     expect(leader.changes).toEqual(['done']);
   });
 
-  test('S131: is a learner after a restart, and a voter if only its snapshot says so (paper §7)', () => {
+  test('is a learner after a restart, and a voter if only its snapshot says so (paper §7)', () => {
     const { cluster, leader } = serving({ nodes: 3, newcomers: 1 });
     const node = cluster.node(4);
     leader.change({ add: [member(4)] });
@@ -144,7 +144,7 @@ describe('a new node', () => {
 });
 
 describe('a change is refused', () => {
-  test('S114: while another one is not committed (thesis §4.1)', () => {
+  test('while another one is not committed (thesis §4.1)', () => {
     const { cluster, leader } = serving({ nodes: 3, newcomers: 2 });
     leader.change({ add: [member(4)] });
     expect(leader.change({ add: [member(5)] })).toMatchObject({ reason: 'changeUnderWay' });
@@ -152,7 +152,7 @@ describe('a change is refused', () => {
     expect(leader.change({ add: [member(5)] }).accepted).toBe(true);
   });
 
-  test('S115: during a transfer, by a follower, and until the new leader has committed an entry of its term', () => {
+  test('during a transfer, by a follower, and until the new leader has committed an entry of its term', () => {
     const { cluster, leader } = serving({ nodes: 3, learners: 1 });
     const next = cluster.node(2);
     leader.transferTo(2);
@@ -165,7 +165,7 @@ describe('a change is refused', () => {
     expect(next.change({ remove: [4] }).accepted).toBe(true);
   });
 
-  test('S119: in a joint configuration, and when it is empty (thesis §4.3)', () => {
+  test('in a joint configuration, and when it is empty (thesis §4.3)', () => {
     const { cluster, leader } = joint({ nodes: 3, learners: 2 }, { promote: [4] });
     expect(leader.change({ promote: [5] })).toMatchObject({ reason: 'changeUnderWay' });
     cluster.settle();
@@ -186,13 +186,13 @@ describe('a change is refused', () => {
     ['demotes a learner', { demote: [4] }, 'notVoter'],
     ['makes 17 members', { add: many.map(member) }, 'tooMany'],
     ['makes 10 voters', { add: many.slice(6).map(member), promote: many.slice(6) }, 'tooMany'],
-  ])('S120: when it %s', (_, change, reason) => {
+  ])('when it %s', (_, change, reason) => {
     const { cluster, leader } = serving({ nodes: 3, learners: 1 });
     expect(leader.change(change)).toMatchObject({ accepted: false, reason });
     expect([cluster.pending, votersInLog(leader), leader.changes]).toEqual([[], [], []]);
   });
 
-  test('S128: when one of two voters is down, because its removal could not be committed', () => {
+  test('when one of two voters is down, because its removal could not be committed', () => {
     const { cluster, leader } = serving({ nodes: 2 });
     cluster.node(2).crash();
     leader.step({ kind: 'unreachable', peer: 2 });
@@ -244,7 +244,7 @@ describe('a change is refused', () => {
   });
 
   test.each([2, 4])(
-    'S130: when it adds the removed id %i, also after the log has forgotten it',
+    'when it adds the removed id %i, also after the log has forgotten it',
     (nodeId) => {
       const { cluster, leader } = serving({ nodes: 4 });
       leader.change({ remove: [nodeId] });
@@ -259,7 +259,7 @@ describe('a change is refused', () => {
   );
 
   // The core knows of no other clusters. Their nodes are refused when they connect.
-  test('S133: when it adds the data directory of a member under a new id', () => {
+  test('when it adds the data directory of a member under a new id', () => {
     const { leader } = serving({ nodes: 3 });
     expect(leader.change({ add: [{ ...member(2), nodeId: 4 }] })).toMatchObject({
       reason: 'alreadyMember',

@@ -13,7 +13,7 @@ const HALVES = [
 
 describe('a joint configuration', () => {
   test.each(HALVES)(
-    'S116: commits with both majorities, and not with $first (thesis §4.3)',
+    'commits with both majorities, and not with $first (thesis §4.3)',
     ({ first, last }) => {
       const { cluster, leader } = joint(SIX, REPLACE_ALL);
       const { lastIndex } = leader.status;
@@ -25,7 +25,7 @@ describe('a joint configuration', () => {
   );
 
   test.each(HALVES)(
-    'S116: elects with both majorities, and not with $first (thesis §4.3)',
+    'elects with both majorities, and not with $first (thesis §4.3)',
     ({ first, last }) => {
       const { cluster, leader } = joint(SIX, REPLACE_ALL);
       leader.restart();
@@ -39,7 +39,7 @@ describe('a joint configuration', () => {
     },
   );
 
-  test('S117: is ended by the next leader, when that one has committed it (thesis §4.3)', () => {
+  test('is ended by the next leader, when that one has committed it (thesis §4.3)', () => {
     const { cluster, leader } = joint({ nodes: 3, learners: 1 }, { promote: [4], remove: [1] });
     const next = cluster.node(2);
     cluster.deliver({ to: 2 });
@@ -58,7 +58,7 @@ describe('a joint configuration', () => {
     expect(next.changes).toEqual([]);
   });
 
-  test('S118: is ended once, although entries follow it (thesis §4.3)', () => {
+  test('is ended once, although entries follow it (thesis §4.3)', () => {
     const { cluster, leader } = joint({ nodes: 4 }, { remove: [4] });
     for (const command of ['b', 'c', 'd']) {
       leader.propose(command);
@@ -69,7 +69,7 @@ describe('a joint configuration', () => {
     expect([leader.commands, leader.changes]).toEqual([['a', 'b', 'c', 'd'], ['done']]);
   });
 
-  test('S121: makes a voter a learner only at its end, and the leader keeps what it knows of the node', () => {
+  test('makes a voter a learner only at its end, and the leader keeps what it knows of the node', () => {
     const { cluster, leader } = joint({ nodes: 3 }, { demote: [3] });
     const { matchIndex } = leader.peer(3);
     expect(leader.status.configuration).toMatchObject({ learners: [], learnersNext: [3] });
@@ -78,7 +78,7 @@ describe('a joint configuration', () => {
     expect(leader.peer(3)).toMatchObject({ state: 'replicate', matchIndex });
   });
 
-  test('S122: gives way to the one before it when its entry is taken back (thesis §4.1)', () => {
+  test('gives way to the one before it when its entry is taken back (thesis §4.1)', () => {
     const { cluster, leader } = joint({ nodes: 3 }, { remove: [3] });
     expect(leader.status.configuration.voters).toEqual([1, 2]);
     cluster.isolate(1);
@@ -89,7 +89,7 @@ describe('a joint configuration', () => {
     expect(leader.changes).toEqual(['unknown']);
   });
 
-  test('S125, S129: at its end, entries and reads that have the smaller majority wait no longer', () => {
+  test('at its end, entries and reads that have the smaller majority wait no longer', () => {
     const { cluster, leader } = joint({ nodes: 2 }, { remove: [2] });
     cluster.deliver({ to: 2 });
     leader.propose('b');
@@ -100,7 +100,7 @@ describe('a joint configuration', () => {
     expect([leader.commands, leader.reads.get(read)]).toEqual([['a', 'b'], 2]);
   });
 
-  test('S100, S101: is restored from a snapshot, with the promotion in it (paper §7)', () => {
+  test('is restored from a snapshot, with the promotion in it (paper §7)', () => {
     const { cluster, leader } = joint({ nodes: 3, learners: 1 }, { promote: [4], demote: [3] });
     exchangeAppends(cluster, [2]);
     cluster.node(4).receiveSnapshot(1, leader.snapshotMeta(), leader.machine);

@@ -6,7 +6,7 @@ import { exchangeAppends, joint, serving, votersInLog } from './members.ts';
 import { requestVote } from './messages.ts';
 
 describe('a leader that removes itself', () => {
-  test('S123: leads without counting itself until that is committed, and hands over at once (thesis §4.2.2)', () => {
+  test('leads without counting itself until that is committed, and hands over at once (thesis §4.2.2)', () => {
     const { cluster, leader } = joint({ nodes: 3 }, { remove: [1] });
     exchangeAppends(cluster, [2, 3]);
     exchangeAppends(cluster, [2]);
@@ -21,7 +21,7 @@ describe('a leader that removes itself', () => {
     expect(leader.roles.slice(roles)).not.toContain('preCandidate');
   });
 
-  test('S123: stops leading although nobody takes over (thesis §4.2.2)', () => {
+  test('stops leading although nobody takes over (thesis §4.2.2)', () => {
     const { cluster, leader } = joint({ nodes: 3 }, { remove: [1] });
     exchangeAppends(cluster, [2, 3]);
     exchangeAppends(cluster, [2, 3]);
@@ -48,7 +48,7 @@ describe('a leader that removes itself', () => {
     expect([cluster.leader?.id, leader.removals]).toEqual([2, 1]);
   });
 
-  test('S126: can hand over within the joint configuration, and cannot come back (thesis §4.3)', () => {
+  test('can hand over within the joint configuration, and cannot come back (thesis §4.3)', () => {
     const { cluster, leader } = joint({ nodes: 3, learners: 1 }, { promote: [4], remove: [1] });
     leader.transferTo(4);
     exchangeAppends(cluster, [2, 3, 4]);
@@ -83,7 +83,7 @@ describe('a removed follower', () => {
     expect(node.removals).toBe(2);
   });
 
-  test('S124: that has missed it disturbs nobody, and is told when it asks for votes (thesis §4.2.3)', () => {
+  test('that has missed it disturbs nobody, and is told when it asks for votes (thesis §4.2.3)', () => {
     const { cluster, leader } = serving({ nodes: 4 });
     cluster.isolate(4);
     leader.change({ remove: [4] });
@@ -96,7 +96,7 @@ describe('a removed follower', () => {
     expect(cluster.node(4).removals).toBe(1);
   });
 
-  test('S99: is sent no snapshot, and would not take one (paper §7)', () => {
+  test('is sent no snapshot, and would not take one (paper §7)', () => {
     const { cluster, leader } = serving({ nodes: 4 });
     cluster.isolate(4);
     leader.change({ remove: [4] });

@@ -6,7 +6,7 @@ import { exchangeAppends, joint, member, serving, votersInLog } from './members.
 import { preVote, requestVote } from './messages.ts';
 
 describe('elections', () => {
-  test('S20: a learner that has missed its promotion gives the vote that a candidate needs (thesis §4.1)', () => {
+  test('a learner that has missed its promotion gives the vote that a candidate needs (thesis §4.1)', () => {
     const { cluster, leader } = joint({ nodes: 2, learners: 1 }, { promote: [3] });
     cluster.isolate(3);
     cluster.settle();
@@ -17,7 +17,7 @@ describe('elections', () => {
     expect(cluster.leader?.id).toBe(2);
   });
 
-  test('S24: a stranger gets no vote and raises no term while the leader is heard (thesis §4.2.3)', () => {
+  test('a stranger gets no vote and raises no term while the leader is heard (thesis §4.2.3)', () => {
     const { cluster, leader } = serving({ nodes: 3, newcomers: 1 });
     for (const to of [1, 2, 3]) {
       const route = { from: 4, to, term: 9 };
@@ -30,7 +30,7 @@ describe('elections', () => {
     expect(leader.role).toBe('leader');
   });
 
-  test('S25: a learner that joins with a higher term costs one election, and then follows (paper §5.1)', () => {
+  test('a learner that joins with a higher term costs one election, and then follows (paper §5.1)', () => {
     const { cluster, leader } = serving({ nodes: 3, newcomers: 1, terms: [0, 0, 0, 7] });
     leader.change({ add: [member(4)] });
     cluster.advance(10 * ET);
@@ -40,7 +40,7 @@ describe('elections', () => {
 });
 
 describe('a read', () => {
-  test('S137: of a learner is confirmed by the leader, and the only voter needs to ask nobody (thesis §6.4)', () => {
+  test('of a learner is confirmed by the leader, and the only voter needs to ask nobody (thesis §6.4)', () => {
     const { cluster, leader } = serving({ nodes: 1, learners: 1 });
     const learner = cluster.node(2);
     expect(leader.reads.get(leader.read())).toBe(leader.commitIndex);
@@ -54,7 +54,7 @@ describe('a read', () => {
     { first: [2, 3, 4], last: 5 },
     { first: [4, 5, 6], last: 2 },
   ])(
-    'S144: in a joint configuration needs both majorities, and more than $first (thesis §6.4)',
+    'in a joint configuration needs both majorities, and more than $first (thesis §6.4)',
     ({ first, last }) => {
       const change = { promote: [4, 5, 6], remove: [1, 2, 3] };
       const { cluster, leader } = joint({ nodes: 3, learners: 3 }, change);
@@ -71,7 +71,7 @@ describe('a read', () => {
 
 describe('a transfer', () => {
   test.each([{ remove: [4] }, { demote: [4] }])(
-    'S149: ends before its target loses the vote by %o, and is refused afterwards (thesis §3.10)',
+    'ends before its target loses the vote by %o, and is refused afterwards (thesis §3.10)',
     (change) => {
       const { cluster, leader } = joint({ nodes: 4 }, change);
       cluster.isolate(4);
@@ -87,7 +87,7 @@ describe('a transfer', () => {
     },
   );
 
-  test('S153: to a promoted learner waits until that one has the entries of its promotion (thesis §3.10)', () => {
+  test('to a promoted learner waits until that one has the entries of its promotion (thesis §3.10)', () => {
     const { cluster, leader } = joint({ nodes: 3, learners: 1 }, { promote: [4] });
     exchangeAppends(cluster, [2, 3]);
     exchangeAppends(cluster, [2, 3]);

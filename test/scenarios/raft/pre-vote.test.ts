@@ -5,7 +5,7 @@ import { ET, HEARTBEAT, ScenarioCluster } from './harness.ts';
 import { preVote, preVoteResponse, requestVote } from './messages.ts';
 
 describe('pre-vote', () => {
-  test('S27: a node that was cut off rejoins without a new term and without disturbing the leader (thesis §9.6)', () => {
+  test('a node that was cut off rejoins without a new term and without disturbing the leader (thesis §9.6)', () => {
     const cluster = new ScenarioCluster({ nodes: 3 });
     const leader = cluster.elect(1);
     const { term } = leader;
@@ -18,7 +18,7 @@ describe('pre-vote', () => {
     expect(cluster.node(3).status).toMatchObject({ term, leaderId: 1 });
   });
 
-  test('S28: a node that comes with a higher term costs the leader one step-down, no more (thesis §4.2.3)', () => {
+  test('a node that comes with a higher term costs the leader one step-down, no more (thesis §4.2.3)', () => {
     const cluster = new ScenarioCluster({ nodes: 3, terms: [0, 0, 7] });
     cluster.isolate(3);
     cluster.elect(1).propose('a');
@@ -31,7 +31,7 @@ describe('pre-vote', () => {
     expect(cluster.node(3).commands).toEqual(['a']);
   });
 
-  test('S29: a granted pre-vote echoes the term that was asked for and leaves the term of the voter alone (thesis §9.6)', () => {
+  test('a granted pre-vote echoes the term that was asked for and leaves the term of the voter alone (thesis §9.6)', () => {
     const cluster = new ScenarioCluster({ nodes: 3 });
     const voter = cluster.node(1);
     cluster.nowMs += 2 * ET;
@@ -42,7 +42,7 @@ describe('pre-vote', () => {
     expect(voter.status).toMatchObject({ term: 0, vote: undefined, role: 'follower' });
   });
 
-  test('S29: a node of a smaller term can still be elected (thesis §9.6)', () => {
+  test('a node of a smaller term can still be elected (thesis §9.6)', () => {
     const cluster = new ScenarioCluster({
       nodes: 3,
       logs: [[1, 2], [1, 2], [1]],
@@ -54,7 +54,7 @@ describe('pre-vote', () => {
     expect(cluster.leader?.term).toBeGreaterThan(9);
   });
 
-  test('S30: a refused pre-vote that shows a higher term makes the asker a follower of that term (thesis §9.6)', () => {
+  test('a refused pre-vote that shows a higher term makes the asker a follower of that term (thesis §9.6)', () => {
     const cluster = new ScenarioCluster({ nodes: 3 });
     const node = cluster.node(1);
     cluster.nowMs += 2 * ET;
@@ -64,7 +64,7 @@ describe('pre-vote', () => {
     expect(node.status).toMatchObject({ role: 'follower', term: 7, vote: undefined });
   });
 
-  test('S31: a split pre-vote is tried again and won (thesis §9.6)', () => {
+  test('a split pre-vote is tried again and won (thesis §9.6)', () => {
     const cluster = new ScenarioCluster({ nodes: 4 });
     cluster.nowMs += 2 * ET;
     for (const node of cluster.nodes) {
@@ -74,7 +74,7 @@ describe('pre-vote', () => {
     cluster.advanceUntil(() => cluster.leader !== undefined, 5 * ET);
   });
 
-  test('S39: pre-votes that arrive after the election was won start nothing (thesis §9.6)', () => {
+  test('pre-votes that arrive after the election was won start nothing (thesis §9.6)', () => {
     const cluster = new ScenarioCluster({ nodes: 3 });
     const leader = cluster.elect(1);
     const round = cluster.sentOf('preVote')[0]?.round ?? 0;
@@ -88,7 +88,7 @@ describe('pre-vote', () => {
 });
 
 describe('stickiness', () => {
-  test('S32: voters refuse a pre-vote while they hear a leader, and grant it an election timeout later (thesis §4.2.3)', () => {
+  test('voters refuse a pre-vote while they hear a leader, and grant it an election timeout later (thesis §4.2.3)', () => {
     const cluster = new ScenarioCluster({ nodes: 3 });
     const leader = cluster.elect(1);
     cluster.advance(HEARTBEAT * 2);
@@ -115,7 +115,7 @@ describe('stickiness', () => {
     expect(cluster.take({ kind: 'preVote' })).not.toEqual([]);
   });
 
-  test('S32: a pre-candidate grants the pre-vote of another (thesis §9.6)', () => {
+  test('a pre-candidate grants the pre-vote of another (thesis §9.6)', () => {
     const cluster = new ScenarioCluster({ nodes: 3 });
     cluster.elect(1);
     const voter = cluster.node(2);
@@ -126,7 +126,7 @@ describe('stickiness', () => {
     expect(cluster.take({ kind: 'preVoteResponse', to: 3 })).toMatchObject([{ granted: true }]);
   });
 
-  test('S34: a candidate stuck at a higher term is freed: the leader learns the term from its answer (thesis §6.2)', () => {
+  test('a candidate stuck at a higher term is freed: the leader learns the term from its answer (thesis §6.2)', () => {
     const cluster = new ScenarioCluster({ nodes: 3, terms: [0, 0, 30] });
     cluster.isolate(3);
     const leader = cluster.elect(1);
@@ -137,7 +137,7 @@ describe('stickiness', () => {
     expect(cluster.leader?.term).toBeGreaterThan(30);
   });
 
-  test('S36: a vote is refused while a leader is heard, even at a higher term; a transfer overrides that (thesis §4.2.3)', () => {
+  test('a vote is refused while a leader is heard, even at a higher term; a transfer overrides that (thesis §4.2.3)', () => {
     const cluster = new ScenarioCluster({ nodes: 3 });
     const leader = cluster.elect(1);
     cluster.advance(HEARTBEAT * 2);
@@ -154,7 +154,7 @@ describe('stickiness', () => {
     ]);
   });
 
-  test('S37: the known leader itself is not refused a pre-vote because it was heard lately (thesis §4.2.3)', () => {
+  test('the known leader itself is not refused a pre-vote because it was heard lately (thesis §4.2.3)', () => {
     const cluster = new ScenarioCluster({ nodes: 3 });
     const leader = cluster.elect(1);
     cluster.advance(HEARTBEAT * 2);
@@ -163,7 +163,7 @@ describe('stickiness', () => {
     expect(cluster.take({ kind: 'preVoteResponse', from: 2 })).toMatchObject([{ granted: true }]);
   });
 
-  test('S38: granting a pre-vote is not contact with a leader (thesis §9.6)', () => {
+  test('granting a pre-vote is not contact with a leader (thesis §9.6)', () => {
     const cluster = new ScenarioCluster({ nodes: 3 });
     cluster.elect(1);
     const voter = cluster.node(2);
@@ -178,7 +178,7 @@ describe('stickiness', () => {
 });
 
 describe('check-quorum', () => {
-  test('S35: a leader that hears a quorum stays, and one that does not steps down within two timeouts (thesis §6.2)', () => {
+  test('a leader that hears a quorum stays, and one that does not steps down within two timeouts (thesis §6.2)', () => {
     const cluster = new ScenarioCluster({ nodes: 5 });
     const leader = cluster.elect(1);
     cluster.isolate(4);
@@ -193,7 +193,7 @@ describe('check-quorum', () => {
     expect(leader.term).toBe(term);
   });
 
-  test('S41a: a leader that can send but not receive steps down (thesis §6.2)', () => {
+  test('a leader that can send but not receive steps down (thesis §6.2)', () => {
     const cluster = new ScenarioCluster({ nodes: 3 });
     const leader = cluster.elect(1);
     cluster.cut(2, 1);
@@ -203,7 +203,7 @@ describe('check-quorum', () => {
     cluster.advanceUntil(() => cluster.leader !== undefined && cluster.leader.id !== 1);
   });
 
-  test('S41b: a follower that can send but not receive does not disrupt (thesis §9.6)', () => {
+  test('a follower that can send but not receive does not disrupt (thesis §9.6)', () => {
     const cluster = new ScenarioCluster({ nodes: 3 });
     const leader = cluster.elect(1);
     const { term } = leader;
@@ -213,7 +213,7 @@ describe('check-quorum', () => {
     expect(leader.status).toMatchObject({ role: 'leader', term });
   });
 
-  test('S41c: a node that can receive but not send follows, and does not disrupt (thesis §9.6)', () => {
+  test('a node that can receive but not send follows, and does not disrupt (thesis §9.6)', () => {
     const cluster = new ScenarioCluster({ nodes: 3 });
     const leader = cluster.elect(1);
     const { term } = leader;
@@ -224,7 +224,7 @@ describe('check-quorum', () => {
     expect(cluster.node(3).status).toMatchObject({ term, leaderId: 1 });
   });
 
-  test('S42: with one link cut leadership changes hands a bounded number of times (thesis §9.6)', () => {
+  test('with one link cut leadership changes hands a bounded number of times (thesis §9.6)', () => {
     const cluster = new ScenarioCluster({ nodes: 3 });
     cluster.elect(1);
     cluster.cut(1, 2);

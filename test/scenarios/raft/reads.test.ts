@@ -15,7 +15,7 @@ function serving(nodes = 3): { cluster: ScenarioCluster; leader: ScenarioNode } 
 }
 
 describe('ReadIndex', () => {
-  test('S134: a read is answered only after a quorum confirmed a round that began after it (thesis §6.4)', () => {
+  test('a read is answered only after a quorum confirmed a round that began after it (thesis §6.4)', () => {
     const { cluster, leader } = serving();
     const old = leader.read();
     cluster.settle();
@@ -34,7 +34,7 @@ describe('ReadIndex', () => {
     expect(leader.reads.get(read)).toBe(2);
   });
 
-  test('S135: a new leader defers reads to its first own commit, then answers them all (thesis §6.4)', () => {
+  test('a new leader defers reads to its first own commit, then answers them all (thesis §6.4)', () => {
     const { cluster, leader } = serving();
     leader.crash();
     const next = cluster.node(2);
@@ -62,7 +62,7 @@ describe('ReadIndex', () => {
     }
   });
 
-  test('S136: an answer to an earlier round confirms no later read, however often it is repeated (thesis §6.4)', () => {
+  test('an answer to an earlier round confirms no later read, however often it is repeated (thesis §6.4)', () => {
     const { cluster, leader } = serving();
     leader.read();
     cluster.deliver({ kind: 'heartbeat' });
@@ -76,7 +76,7 @@ describe('ReadIndex', () => {
     expect(leader.reads.get(later)).toBe(2);
   });
 
-  test('S138: a follower asks the leader and serves the read itself; a node that leads no longer confirms nothing (thesis §6.4)', () => {
+  test('a follower asks the leader and serves the read itself; a node that leads no longer confirms nothing (thesis §6.4)', () => {
     const { cluster } = serving();
     const follower = cluster.node(2);
     const read = follower.read();
@@ -94,7 +94,7 @@ describe('ReadIndex', () => {
     expect(old.reads.get(late)).not.toBe(2);
   });
 
-  test('S138: an answer to the first question counts, however often it was repeated meanwhile (thesis §6.4)', () => {
+  test('an answer to the first question counts, however often it was repeated meanwhile (thesis §6.4)', () => {
     const { cluster, leader } = serving();
     const follower = cluster.node(2);
     const read = follower.read();
@@ -108,7 +108,7 @@ describe('ReadIndex', () => {
     expect(follower.reads.get(read)).toBe(2);
   });
 
-  test('S139: a leader that was paused over an election cannot answer a read with what it knew (thesis §6.4)', () => {
+  test('a leader that was paused over an election cannot answer a read with what it knew (thesis §6.4)', () => {
     const { cluster, leader } = serving();
     // Node 1 is stopped: the others elect and commit without it.
     cluster.isolate(1);
@@ -127,14 +127,14 @@ describe('ReadIndex', () => {
     expect(leader.role).toBe('follower');
   });
 
-  test('S139: a leader that was paused has no dispatch lease when it wakes (thesis §6.4.1)', () => {
+  test('a leader that was paused has no dispatch lease when it wakes (thesis §6.4.1)', () => {
     const { cluster, leader } = serving();
     expect(leader.status.leaseUntilMs).toBeGreaterThan(cluster.nowMs);
     cluster.nowMs += ET;
     expect(leader.status.leaseUntilMs).toBeLessThanOrEqual(cluster.nowMs);
   });
 
-  test('S140: a leader that hands over has no dispatch lease from the moment of TimeoutNow (thesis §6.4.1)', () => {
+  test('a leader that hands over has no dispatch lease from the moment of TimeoutNow (thesis §6.4.1)', () => {
     const { cluster, leader } = serving();
     expect(leader.status.leaseUntilMs).toBeGreaterThan(cluster.nowMs);
     leader.transferTo(2);
@@ -146,7 +146,7 @@ describe('ReadIndex', () => {
     expect(leader.status.leaseUntilMs).toBeLessThanOrEqual(cluster.nowMs);
   });
 
-  test('S141: reads that are never confirmed do not pile up: beyond a bound they fail (thesis §6.4)', () => {
+  test('reads that are never confirmed do not pile up: beyond a bound they fail (thesis §6.4)', () => {
     const cluster = new ScenarioCluster({ nodes: 3, config: { pendingReadsMax: 5 } });
     const leader = cluster.elect(1);
     cluster.advance(HEARTBEAT * 2);
@@ -158,7 +158,7 @@ describe('ReadIndex', () => {
     expect(reads.every((read) => leader.reads.get(read) === 'failed')).toBe(true);
   });
 
-  test('S142: a leader that steps down fails the reads that wait, and answers none (thesis §6.4)', () => {
+  test('a leader that steps down fails the reads that wait, and answers none (thesis §6.4)', () => {
     const { cluster, leader } = serving();
     const reads = [leader.read(), leader.read()];
     cluster.take();
@@ -166,7 +166,7 @@ describe('ReadIndex', () => {
     expect(reads.map((read) => leader.reads.get(read))).toEqual(['failed', 'failed']);
   });
 
-  test('S143: a read of a follower that installs a snapshot meanwhile is served behind it (thesis §6.4)', () => {
+  test('a read of a follower that installs a snapshot meanwhile is served behind it (thesis §6.4)', () => {
     const { cluster, leader } = serving();
     const node = cluster.node(3);
     cluster.isolate(3);

@@ -37,7 +37,7 @@ describe('a follower', () => {
     { log: [1, 1, 3, 3], prev: [4, 2], hint: [2, 1] },
     { log: [], prev: [4, 2], hint: [0, 0] },
   ] as const)(
-    'S43: with log $log refuses an append behind $prev and hints at $hint (paper §5.3)',
+    'with log $log refuses an append behind $prev and hints at $hint (paper §5.3)',
     ({ log, prev, hint }) => {
       const { cluster, node } = follower(log, 3);
       node.receive(append({ from: 2, to: 1, term: 3 }, prev, [entry(prev[0] + 1, 3)]));
@@ -48,7 +48,7 @@ describe('a follower', () => {
     },
   );
 
-  test('S44: a shorter append that agrees with the log truncates nothing; a conflict truncates from itself on (paper §5.3)', () => {
+  test('a shorter append that agrees with the log truncates nothing; a conflict truncates from itself on (paper §5.3)', () => {
     const { cluster, node } = follower([1, 1, 1, 1], 2);
     node.receive(append({ from: 2, to: 1, term: 2 }, [0, 0], entriesOf([1, 1])));
     expect(node.logTerms).toEqual([1, 1, 1, 1]);
@@ -58,7 +58,7 @@ describe('a follower', () => {
     expect(answers(cluster)).toEqual([{ accepted: true, matchIndex: 3 }]);
   });
 
-  test('S45: an append that arrives again, below what is committed, is acknowledged and changes nothing (paper §5.3)', () => {
+  test('an append that arrives again, below what is committed, is acknowledged and changes nothing (paper §5.3)', () => {
     const { cluster, node } = follower([1, 1, 1], 1);
     node.receive(append({ from: 2, to: 1, term: 1 }, [3, 1], [], [3, 1]));
     expect(node.commitIndex).toBe(3);
@@ -79,7 +79,7 @@ describe('a follower', () => {
     { entries: 2, leaderCommit: 2, commit: 2 },
     { entries: 2, leaderCommit: 9, commit: 3 },
   ])(
-    'S46: with $entries entries behind 1 and leader commit $leaderCommit commits $commit (paper §5.3)',
+    'with $entries entries behind 1 and leader commit $leaderCommit commits $commit (paper §5.3)',
     ({ entries, leaderCommit, commit }) => {
       // Entry 3 of term 1 is not known to be the leader's.
       const { node } = follower([1, 1, 1], 2);
@@ -89,7 +89,7 @@ describe('a follower', () => {
     },
   );
 
-  test('S68: an append without entries that conflicts is refused like any other (paper §5.3)', () => {
+  test('an append without entries that conflicts is refused like any other (paper §5.3)', () => {
     const { cluster, node } = follower([1, 1], 3);
     node.receive(append({ from: 2, to: 1, term: 3 }, [2, 2], []));
     expect(answers(cluster)).toMatchObject([{ accepted: false, rejectedIndex: 2 }]);
@@ -107,7 +107,7 @@ describe('log repair', () => {
     ['e', [1, 1, 1, 4, 4, 4, 4]],
     ['f', [1, 1, 1, 2, 2, 2, 3, 3, 3, 3, 3]],
   ] as const)(
-    'S48: the follower of figure 7 %s becomes equal, with one probe per distinct term at most (paper §5.3, Fig. 7)',
+    'the follower of figure 7 %s becomes equal, with one probe per distinct term at most (paper §5.3, Fig. 7)',
     (_, log) => {
       const cluster = new ScenarioCluster({
         nodes: 3,
@@ -137,7 +137,7 @@ describe('log repair', () => {
     { leader: [1, 1, 4, 4, 4, 4, 4], other: [1, 1, 4, 4] },
     { leader: [1, 2, 2, 2, 2, 2, 6], other: [1, 3, 3, 3, 3, 5, 5] },
   ])(
-    'S49: after one refusal leader $leader probes follower $other at the end of what they can share (paper §5.3)',
+    'after one refusal leader $leader probes follower $other at the end of what they can share (paper §5.3)',
     ({ leader, other }) => {
       const cluster = new ScenarioCluster({
         nodes: 3,
@@ -167,7 +167,7 @@ describe('log repair', () => {
     },
   );
 
-  test('S50: hundreds of conflicting entries are repaired in a handful of probes (paper §5.3)', () => {
+  test('hundreds of conflicting entries are repaired in a handful of probes (paper §5.3)', () => {
     const shared = Array<number>(50).fill(1);
     const cluster = new ScenarioCluster({
       nodes: 3,
@@ -199,7 +199,7 @@ function largestBelow(terms: readonly number[], index: number, term: number): nu
 }
 
 describe('commit', () => {
-  test('S47: a heartbeat carries no commit index beyond what the follower holds (paper §5.3)', () => {
+  test('a heartbeat carries no commit index beyond what the follower holds (paper §5.3)', () => {
     const { cluster, leader } = leaderOf(3);
     cluster.isolate(3);
     leader.propose('a');
@@ -212,7 +212,7 @@ describe('commit', () => {
     }
   });
 
-  test('S51: commits an old-term entry only through one of its own term (paper §5.4.2, Fig. 8)', () => {
+  test('commits an old-term entry only through one of its own term (paper §5.4.2, Fig. 8)', () => {
     const cluster = new ScenarioCluster({
       nodes: 5,
       logs: [[1, 2], [1, 2], [1], [1], [1, 3]],
@@ -241,7 +241,7 @@ describe('commit', () => {
     expect(leader.commitIndex).toBe(3);
   });
 
-  test('S52: a new leader commits the tail of its predecessors through an entry of its own (paper §5.4.2, §8)', () => {
+  test('a new leader commits the tail of its predecessors through an entry of its own (paper §5.4.2, §8)', () => {
     const cluster = new ScenarioCluster({
       nodes: 3,
       logs: [
@@ -257,7 +257,7 @@ describe('commit', () => {
     expect(leader.status.ownTermIndex).toBe(3);
   });
 
-  test('S53: an entry commits once durable on a majority, and who waits for it hears so at once (paper §5.3)', () => {
+  test('an entry commits once durable on a majority, and who waits for it hears so at once (paper §5.3)', () => {
     const { cluster, leader } = leaderOf(3);
     leader.propose('a');
     leader.step({ kind: 'commitInterest', peer: 2, index: 2 });
@@ -281,7 +281,7 @@ describe('commit', () => {
     { nodes: 5, match: [4, 3, 2, 1], commit: 3 },
     { nodes: 5, match: [2, 2, 2, 2], commit: 2 },
   ])(
-    'S54: of $nodes voters with the others at $match, $commit is committed (paper §5.3, §5.4.2)',
+    'of $nodes voters with the others at $match, $commit is committed (paper §5.3, §5.4.2)',
     ({ nodes, match, commit }) => {
       const { cluster, leader } = leaderOf(nodes, { inflightAppendsMax: 8 });
       for (const command of ['a', 'b', 'c']) {
@@ -295,7 +295,7 @@ describe('commit', () => {
     },
   );
 
-  test('S65: after a lost acknowledgement a follower learns of the commit with the next heartbeats (paper §5.3)', () => {
+  test('after a lost acknowledgement a follower learns of the commit with the next heartbeats (paper §5.3)', () => {
     const { cluster, leader } = leaderOf(3);
     leader.propose('a');
     cluster.deliver({ kind: 'appendEntries' });
@@ -306,7 +306,7 @@ describe('commit', () => {
     expect(cluster.node(2).commitIndex).toBe(2);
   });
 
-  test('S66: the uncommitted tail of an isolated leader is truncated when it rejoins (paper §5.3)', () => {
+  test('the uncommitted tail of an isolated leader is truncated when it rejoins (paper §5.3)', () => {
     const { cluster, leader } = leaderOf(3);
     cluster.isolate(1);
     const lost = leader.propose('lost');
@@ -323,7 +323,7 @@ describe('commit', () => {
 });
 
 describe('flow control', () => {
-  test('S55: acknowledgements that arrive out of order never lower match or next (paper §5.3)', () => {
+  test('acknowledgements that arrive out of order never lower match or next (paper §5.3)', () => {
     const { cluster, leader } = leaderOf(3, { inflightAppendsMax: 8 });
     for (const command of ['a', 'b', 'c']) {
       leader.propose(command);
@@ -334,7 +334,7 @@ describe('flow control', () => {
     expect(leader.peer(2)).toMatchObject({ matchIndex: 4, nextIndex: 5 });
   });
 
-  test('S56: a refusal of what was acknowledged since is ignored (paper §5.3)', () => {
+  test('a refusal of what was acknowledged since is ignored (paper §5.3)', () => {
     const { cluster, leader } = leaderOf(3);
     leader.propose('a');
     cluster.settle();
@@ -346,7 +346,7 @@ describe('flow control', () => {
     });
   });
 
-  test('S57: an acknowledgement of an earlier term, or of an earlier life of either side, raises nothing (paper §5.3)', () => {
+  test('an acknowledgement of an earlier term, or of an earlier life of either side, raises nothing (paper §5.3)', () => {
     const { cluster, leader } = leaderOf(3);
     leader.propose('a');
     cluster.take();
@@ -361,7 +361,7 @@ describe('flow control', () => {
     expect(leader.commitIndex).toBe(1);
   });
 
-  test('S58: a full window pauses; a heartbeat answer lets one append through, and the lost ones are sent again (thesis §10.2.1)', () => {
+  test('a full window pauses; a heartbeat answer lets one append through, and the lost ones are sent again (thesis §10.2.1)', () => {
     const { cluster, leader } = leaderOf(3, { inflightAppendsMax: 2 });
     cluster.isolate(3);
     for (const command of ['a', 'b', 'c', 'd']) {
@@ -375,7 +375,7 @@ describe('flow control', () => {
     expect(leader.commitIndex).toBe(leader.log.length);
   });
 
-  test('S59: slots and bytes in flight are freed by acknowledgements and by a new start (thesis §10.2.1)', () => {
+  test('slots and bytes in flight are freed by acknowledgements and by a new start (thesis §10.2.1)', () => {
     const { cluster, leader } = leaderOf(3);
     leader.proposeBytes(500);
     expect(leader.peer(2).inflightBytes).toBeGreaterThanOrEqual(500);
@@ -427,7 +427,7 @@ describe('flow control', () => {
     cluster.advanceUntil(() => cluster.node(3).status.lastIndex === leader.status.lastIndex);
   });
 
-  test('S60: a caught-up follower that is probed is replicated to again after a heartbeat answer (thesis §10.2.1)', () => {
+  test('a caught-up follower that is probed is replicated to again after a heartbeat answer (thesis §10.2.1)', () => {
     const { cluster, leader } = leaderOf(3);
     leader.step({ kind: 'unreachable', peer: 2 });
     expect(leader.peer(2).state).toBe('probe');
@@ -436,7 +436,7 @@ describe('flow control', () => {
     expect(leader.peer(2).state).toBe('replicate');
   });
 
-  test('S61: a follower that is reported unreachable is probed again behind what it has acknowledged (thesis §10.2.1)', () => {
+  test('a follower that is reported unreachable is probed again behind what it has acknowledged (thesis §10.2.1)', () => {
     const { leader } = leaderOf(3);
     const { matchIndex } = leader.peer(2);
     leader.propose('lost');
@@ -445,7 +445,7 @@ describe('flow control', () => {
     expect(leader.peer(2)).toMatchObject({ state: 'probe', matchIndex, nextIndex: matchIndex + 1 });
   });
 
-  test('S62: proposals beyond the bound of uncommitted bytes are refused, and accepted when it is free again (thesis §10.2.1)', () => {
+  test('proposals beyond the bound of uncommitted bytes are refused, and accepted when it is free again (thesis §10.2.1)', () => {
     const { cluster, leader } = leaderOf(3, { uncommittedBytesMax: 1_000 });
     let accepted = 0;
     while (leader.proposeBytes(300).accepted) {
@@ -459,7 +459,7 @@ describe('flow control', () => {
     expect(leader.proposeBytes(300).accepted).toBe(true);
   });
 
-  test('S63: a follower refuses proposals and names the leader; without a leader it names none (paper §8)', () => {
+  test('a follower refuses proposals and names the leader; without a leader it names none (paper §8)', () => {
     const { cluster } = leaderOf(3);
     expect(cluster.node(2).propose('a')).toMatchObject({
       accepted: false,
@@ -474,7 +474,7 @@ describe('flow control', () => {
     });
   });
 
-  test('S64: once its term is over a leader sends nothing in its name (paper §5.1)', () => {
+  test('once its term is over a leader sends nothing in its name (paper §5.1)', () => {
     const { cluster, leader } = leaderOf(3);
     leader.propose('a');
     cluster.take();
@@ -487,7 +487,7 @@ describe('flow control', () => {
     }
   });
 
-  test('S67: a log that is sent in parts, by bytes, arrives whole and in order (thesis §10.2.1)', () => {
+  test('a log that is sent in parts, by bytes, arrives whole and in order (thesis §10.2.1)', () => {
     const { cluster, leader } = leaderOf(3, { appendBytesMax: 250 });
     cluster.isolate(3);
     cluster.isolate(2);

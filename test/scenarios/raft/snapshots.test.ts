@@ -31,7 +31,7 @@ function stream(cluster: ScenarioCluster, leader: ScenarioNode, ok = true): void
 }
 
 describe('a leader', () => {
-  test('S92: stops appends to a follower behind its first entry, and goes on behind the snapshot once it is there (paper §7)', () => {
+  test('stops appends to a follower behind its first entry, and goes on behind the snapshot once it is there (paper §7)', () => {
     const { cluster, leader } = behind();
     expect(leader.peer(3).state).toBe('snapshot');
     cluster.take();
@@ -43,7 +43,7 @@ describe('a leader', () => {
     expect(cluster.node(3).commands).toEqual(['a', 'b', 'c', 'd', 'e']);
   });
 
-  test('S92: tries again after a stream that failed (paper §7)', () => {
+  test('tries again after a stream that failed (paper §7)', () => {
     const { cluster, leader } = behind();
     stream(cluster, leader, false);
     cluster.advanceUntil(() => leader.snapshotsAsked.length > 1);
@@ -52,7 +52,7 @@ describe('a leader', () => {
     expect(cluster.node(3).commands).toEqual(['a', 'b', 'c', 'd']);
   });
 
-  test('S93: resumes when the follower turns out to hold its first entry, whatever snapshot is under way (paper §7)', () => {
+  test('resumes when the follower turns out to hold its first entry, whatever snapshot is under way (paper §7)', () => {
     const { cluster, leader } = behind();
     // Node 3 got the entries elsewhere: an acknowledgement at or behind the leader's base.
     const other = cluster.node(3);
@@ -65,7 +65,7 @@ describe('a leader', () => {
     expect(leader.peer(3).matchIndex).toBe(leader.status.lastIndex);
   });
 
-  test('S94: a snapshot at its last entry brings the follower back without a new entry (paper §7)', () => {
+  test('a snapshot at its last entry brings the follower back without a new entry (paper §7)', () => {
     const { cluster, leader } = behind();
     expect(leader.snapshotMeta().index).toBe(leader.status.lastIndex);
     stream(cluster, leader);
@@ -76,7 +76,7 @@ describe('a leader', () => {
     });
   });
 
-  test('S105: answers a refusal from before its first entry with a snapshot, never with an append behind term 0 (paper §7)', () => {
+  test('answers a refusal from before its first entry with a snapshot, never with an append behind term 0 (paper §7)', () => {
     const { cluster, leader } = behind();
     cluster.sent.length = 0;
     leader.receive(rejection({ from: 3, to: 1, term: leader.term }, 1, [0, 0]));
@@ -90,7 +90,7 @@ describe('a leader', () => {
     expect(leader.peer(3).state).toBe('snapshot');
   });
 
-  test('S110: keeps entries behind its snapshot for slow followers, who then need no snapshot (thesis §5.1.1)', () => {
+  test('keeps entries behind its snapshot for slow followers, who then need no snapshot (thesis §5.1.1)', () => {
     const cluster = new ScenarioCluster({ nodes: 3 });
     const leader = cluster.elect(1);
     cluster.isolate(3);
@@ -105,7 +105,7 @@ describe('a leader', () => {
     expect(cluster.node(3).commands).toEqual(['a', 'b', 'c', 'd']);
   });
 
-  test('S112: serves the others while a snapshot is under way, and gives up one whose peer went away (paper §7)', () => {
+  test('serves the others while a snapshot is under way, and gives up one whose peer went away (paper §7)', () => {
     const { cluster, leader } = behind();
     cluster.isolate(3);
     leader.propose('e');
@@ -133,7 +133,7 @@ describe('a follower that dies while a snapshot is on its way to it', () => {
 });
 
 describe('a follower', () => {
-  test('S95: discards a snapshot of what it has committed, and says where it stands (paper §7)', () => {
+  test('discards a snapshot of what it has committed, and says where it stands (paper §7)', () => {
     const cluster = new ScenarioCluster({ nodes: 3 });
     const leader = cluster.elect(1);
     leader.propose('a');
@@ -150,7 +150,7 @@ describe('a follower', () => {
     expect(node.commands).toEqual(['a', 'b']);
   });
 
-  test('S96: keeps the log behind a snapshot whose last entry it holds (paper §7, Fig. 13)', () => {
+  test('keeps the log behind a snapshot whose last entry it holds (paper §7, Fig. 13)', () => {
     const cluster = new ScenarioCluster({ nodes: 3 });
     const leader = cluster.elect(1);
     leader.propose('a');
@@ -168,7 +168,7 @@ describe('a follower', () => {
     expect(node.status.commitIndex).toBeGreaterThanOrEqual(2);
   });
 
-  test('S97: drops the whole log that contradicts a snapshot (paper §7, Fig. 13)', () => {
+  test('drops the whole log that contradicts a snapshot (paper §7, Fig. 13)', () => {
     const cluster = new ScenarioCluster({
       nodes: 3,
       logs: [[], [], [1, 1, 1, 1, 1]],
@@ -185,7 +185,7 @@ describe('a follower', () => {
     expect(node.commands).toEqual(['a']);
   });
 
-  test('S98: does not accept a snapshot that contradicts what it knows to be committed (paper §5.4.3)', () => {
+  test('does not accept a snapshot that contradicts what it knows to be committed (paper §5.4.3)', () => {
     const cluster = new ScenarioCluster({ nodes: 3 });
     const leader = cluster.elect(1);
     leader.propose('a');
@@ -202,7 +202,7 @@ describe('a follower', () => {
     expect(node.log.map((e) => e.term)).toEqual([1, 1]);
   });
 
-  test('S102: takes a newer snapshot that arrives while one is being installed, and ends with it (paper §7)', () => {
+  test('takes a newer snapshot that arrives while one is being installed, and ends with it (paper §7)', () => {
     const { cluster, leader } = behind();
     const node = cluster.node(3);
     node.manualInstall = true;
@@ -223,7 +223,7 @@ describe('a follower', () => {
     expect(node.commands).toEqual(['a', 'b', 'c', 'd', 'e']);
   });
 
-  test('S104: does not campaign while it installs (paper §7)', () => {
+  test('does not campaign while it installs (paper §7)', () => {
     const { cluster, leader } = behind();
     const node = cluster.node(3);
     node.manualInstall = true;
@@ -234,7 +234,7 @@ describe('a follower', () => {
     expect(node.role).toBe('follower');
   });
 
-  test('S107: a stream that broke leaves nothing behind; the next leader sends its own (paper §7)', () => {
+  test('a stream that broke leaves nothing behind; the next leader sends its own (paper §7)', () => {
     const { cluster, leader } = behind();
     stream(cluster, leader, false);
     cluster.node(2).compact(4);

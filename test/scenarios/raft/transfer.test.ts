@@ -14,7 +14,7 @@ function serving(learners = 0): { cluster: ScenarioCluster; leader: ScenarioNode
 }
 
 describe('transfer', () => {
-  test('S145: to a peer that has everything: TimeoutNow at once, and it leads without a timeout (thesis §3.10)', () => {
+  test('to a peer that has everything: TimeoutNow at once, and it leads without a timeout (thesis §3.10)', () => {
     const { cluster, leader } = serving();
     leader.transferTo(2);
     expect(cluster.pending).toMatchObject([{ kind: 'timeoutNow', to: 2 }]);
@@ -24,7 +24,7 @@ describe('transfer', () => {
     expect(leader.transfers).toEqual([true]);
   });
 
-  test('S145: to a peer that lags: its log first, then TimeoutNow (thesis §3.10)', () => {
+  test('to a peer that lags: its log first, then TimeoutNow (thesis §3.10)', () => {
     const { cluster, leader } = serving();
     leader.propose('b');
     const appends = cluster.take({ to: 2 });
@@ -39,7 +39,7 @@ describe('transfer', () => {
     expect(cluster.node(2).commands).toEqual(['a', 'b']);
   });
 
-  test('S145: to a peer that needed a snapshot (thesis §3.10)', () => {
+  test('to a peer that needed a snapshot (thesis §3.10)', () => {
     const { cluster, leader } = serving();
     cluster.isolate(3);
     leader.propose('b');
@@ -55,7 +55,7 @@ describe('transfer', () => {
     expect(cluster.leader?.id).toBe(3);
   });
 
-  test('S146: to itself, to a stranger or to a learner it is refused, and the leader goes on (thesis §3.10)', () => {
+  test('to itself, to a stranger or to a learner it is refused, and the leader goes on (thesis §3.10)', () => {
     const { cluster, leader } = serving(1);
     for (const to of [1, 9, 4]) {
       leader.transferTo(to);
@@ -66,7 +66,7 @@ describe('transfer', () => {
     expect(leader.transfers).toEqual([false, false, false]);
   });
 
-  test('S147: a transfer that comes to nothing ends after an election timeout, and proposals are taken again (thesis §3.10)', () => {
+  test('a transfer that comes to nothing ends after an election timeout, and proposals are taken again (thesis §3.10)', () => {
     const { cluster, leader } = serving();
     cluster.isolate(2);
     leader.transferTo(2);
@@ -77,7 +77,7 @@ describe('transfer', () => {
     expect(leader.propose('b').accepted).toBe(true);
   });
 
-  test('S148: a second transfer to another target replaces the first; the same target changes nothing (thesis §3.10)', () => {
+  test('a second transfer to another target replaces the first; the same target changes nothing (thesis §3.10)', () => {
     const { cluster, leader } = serving();
     cluster.isolate(2);
     leader.transferTo(2);
@@ -89,13 +89,13 @@ describe('transfer', () => {
     expect(cluster.leader?.id).toBe(3);
   });
 
-  test('S150: proposals are refused during a transfer (thesis §3.10)', () => {
+  test('proposals are refused during a transfer (thesis §3.10)', () => {
     const { leader } = serving();
     leader.transferTo(3);
     expect(leader.propose('b')).toMatchObject({ accepted: false, reason: 'transferring' });
   });
 
-  test('S151: voters that hear the leader still elect the target: no pre-vote, no stickiness (thesis §3.10, §4.2.3)', () => {
+  test('voters that hear the leader still elect the target: no pre-vote, no stickiness (thesis §3.10, §4.2.3)', () => {
     const { cluster, leader } = serving();
     const { term } = leader;
     cluster.sent.length = 0;
@@ -106,7 +106,7 @@ describe('transfer', () => {
     expect(cluster.leader?.status).toMatchObject({ nodeId: 3, term: term + 1 });
   });
 
-  test('S152: writes that race a transfer do not make it fail (thesis §3.10)', () => {
+  test('writes that race a transfer do not make it fail (thesis §3.10)', () => {
     const { cluster, leader } = serving();
     const refused: string[] = [];
     for (let i = 0; i < 5; i++) {
@@ -200,7 +200,7 @@ describe('the dispatch lease during a transfer', () => {
 });
 
 describe('proposals', () => {
-  test('S156: a proposal of a lost leadership may commit after all, and is then applied once (paper §8)', () => {
+  test('a proposal of a lost leadership may commit after all, and is then applied once (paper §8)', () => {
     const { cluster, leader } = serving();
     const proposed = leader.propose('b');
     cluster.deliver({ kind: 'appendEntries', to: 2 });
@@ -216,7 +216,7 @@ describe('proposals', () => {
     }
   });
 
-  test('S157: a proposal whose index holds another term was lost, and never shows (paper §8)', () => {
+  test('a proposal whose index holds another term was lost, and never shows (paper §8)', () => {
     const { cluster, leader } = serving();
     cluster.isolate(1);
     const proposed = leader.propose('lost');

@@ -234,7 +234,7 @@ Store:
   });
 });
 
-describe('62: what is refused, with its place', () => {
+describe('what is refused, with its place', () => {
   it.each([
     [
       'raft:\n  electionTimoutMs: 5\n',

@@ -58,7 +58,7 @@ class Topics {
   }
 }
 
-describe('6: a topic', () => {
+describe('a topic', () => {
   test('is created by its first subscription and counts versions from 1', async () => {
     const topics = new Topics();
     expect(topics.subscribe('t', 'http://s/a', 'first')).toBe('success');

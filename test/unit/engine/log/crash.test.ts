@@ -203,7 +203,7 @@ async function workload(log: Awaited<ReturnType<typeof open>>['log'], acked: Ack
 }
 
 describe('a disk that fails', () => {
-  it('S79, S86, S87: at the n-th operation, for every n, loses nothing that was reported', async () => {
+  it('at the n-th operation, for every n, loses nothing that was reported', async () => {
     let failures = 0;
     for (const lose of [true, false]) {
       for (let nth = 1; ; nth += 1) {

@@ -75,7 +75,7 @@ describe('an entry that a truncation has replaced', () => {
 });
 
 describe('one flipped bit', () => {
-  it('S88: in any segment is found and named, or lies where nothing was written', async () => {
+  it('in any segment is found and named, or lies where nothing was written', async () => {
     const original = await smallLog();
     const reference = await open(original.clone(), SMALL);
     const all = summary(await readAll(reference.log));
@@ -113,7 +113,7 @@ describe('one flipped bit', () => {
     expect(counts.harmless).toBeGreaterThan(20);
   });
 
-  it('S88: in any byte of identity or slots changes nothing that the node knows', async () => {
+  it('in any byte of identity or slots changes nothing that the node knows', async () => {
     const original = await smallLog();
     for (const name of ['identity', 'slots']) {
       const path = `${DIRECTORY}/${name}`;
@@ -271,7 +271,7 @@ describe('damage', () => {
     expect(opened.recovered.hardState).toEqual(hard(2));
   });
 
-  it('S89: of a whole segment that is missing is found', async () => {
+  it('of a whole segment that is missing is found', async () => {
     const original = await smallLog();
     const used = (await open(original.clone(), SMALL)).log.stats().segments;
     for (let sequence = 1; sequence <= used; sequence += 1) {

@@ -64,7 +64,7 @@ describe('a newer version', () => {
     expect(await codeOf(files)).toBe('UNKNOWN_FORMAT');
   });
 
-  it('S160: of a record, or an unknown kind of one, stops the node', async () => {
+  it('of a record, or an unknown kind of one, stops the node', async () => {
     for (const field of [12, 13]) {
       const files = await oneBatch();
       rewrite(files, SEGMENT, (bytes) => {

@@ -92,7 +92,7 @@ describe('a formatted directory', () => {
     }
   });
 
-  it('S90: with a segment of another node is refused', async () => {
+  it('with a segment of another node is refused', async () => {
     const files = await formatted();
     const other = await formatted();
     const stranger = { ...IDENTITY, birthId: 'birth-of-a-wiped-node' };

@@ -256,7 +256,7 @@ describe('a follower', () => {
     expect(follower.resultOf(2)).toMatchObject({ kind: 'success' });
   });
 
-  it('S158, S160: stops at an entry that it cannot read, and applies none behind it', async () => {
+  it('stops at an entry that it cannot read, and applies none behind it', async () => {
     const follower = await Node.open();
     const log = new Log(await Node.open());
     const first = log.append(SESSION);

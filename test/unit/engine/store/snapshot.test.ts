@@ -142,7 +142,7 @@ describe('a snapshot', () => {
     await expect(store.snapshot()).rejects.toMatchObject({ code: 'SNAPSHOT_EMPTY' });
   });
 
-  test('S88: damaged, cut, repeated or swapped chunks are found, and nothing is left of them', async () => {
+  test('damaged, cut, repeated or swapped chunks are found, and nothing is left of them', async () => {
     const { meta, chunks } = await sent();
     const random = seededRandom(7);
     const fixture = new StoreFixture(2);
@@ -182,7 +182,7 @@ describe('a snapshot', () => {
     });
   });
 
-  test('S109: a stream that fails, and a disk that is full, leave nothing behind', async () => {
+  test('a stream that fails, and a disk that is full, leave nothing behind', async () => {
     const { meta, chunks } = await sent();
     const fixture = new StoreFixture(2);
     const store = await fixture.open();
@@ -230,7 +230,7 @@ describe('a snapshot', () => {
     expect(fixture.disk.paths()).toEqual([fixture.path]);
   });
 
-  test('S108: received but not installed before a crash is forgotten; the old state stands', async () => {
+  test('received but not installed before a crash is forgotten; the old state stands', async () => {
     const { meta, chunks } = await sent();
     const fixture = new StoreFixture(2);
     const store = await fixture.open();
@@ -243,7 +243,7 @@ describe('a snapshot', () => {
     expect(fixture.disk.paths()).toEqual([fixture.path]);
   });
 
-  test('S108: once received it survives a power cut before the switch, if the log names it', async () => {
+  test('once received it survives a power cut before the switch, if the log names it', async () => {
     const { meta, chunks, expected } = await sent();
     for (let seed = 1; seed <= 20; seed += 1) {
       const fixture = new StoreFixture(seed);

@@ -67,7 +67,7 @@ function sorted(model: ReadonlyMap<string, string>): [string, string][] {
 }
 
 describe('the store against a map', () => {
-  test('S85: equals the model through flushes, power cuts and kills, and never goes behind a mark', async () => {
+  test('equals the model through flushes, power cuts and kills, and never goes behind a mark', async () => {
     await fc.assert(
       fc.asyncProperty(fc.array(step, { maxLength: 60 }), fc.integer(), async (steps, seed) => {
         const fixture = new StoreFixture(seed);

@@ -179,7 +179,7 @@ describe('flush', () => {
     expect(store.flushedIndex).toBe(1);
   });
 
-  test('S111: makes the applier wait when the overlay is full and the flush before it is not done', async () => {
+  test('makes the applier wait when the overlay is full and the flush before it is not done', async () => {
     const fixture = new StoreFixture(1, {
       ...SMALL_CONFIG,
       flushBytes: 2_000,

@@ -46,7 +46,7 @@ function range(from: LogIndex, to: LogIndex): Entry[] {
 }
 
 describe('the applier', () => {
-  it('S73: applies committed entries once and in order, in bounded batches', async () => {
+  it('applies committed entries once and in order, in bounded batches', async () => {
     const { applier, clock, machine } = setUp({ entriesMax: 3 });
     applier.commit(4);
     applier.commit(7);
@@ -57,7 +57,7 @@ describe('the applier', () => {
     expect(applier.appliedIndex).toBe(7);
   });
 
-  it('S73: applies one entry at least, whatever its size', async () => {
+  it('applies one entry at least, whatever its size', async () => {
     const { applier, clock, machine } = setUp({ bytesMax: 1 });
     applier.commit(3);
     await clock.advance(10);
@@ -114,7 +114,7 @@ describe('the applier', () => {
     expect(trace[0]).toMatch(/fatal entry 2 was to be applied after 0/);
   });
 
-  it('S103: installs a snapshot only between two applies', async () => {
+  it('installs a snapshot only between two applies', async () => {
     const { applier, clock, machine, trace } = setUp();
     machine.applyMs = 5;
     applier.commit(2);

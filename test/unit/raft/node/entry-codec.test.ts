@@ -45,7 +45,7 @@ describe('the entry codec', () => {
     );
   });
 
-  it('S160: refuses an unknown version and an unknown kind by name', () => {
+  it('refuses an unknown version and an unknown kind by name', () => {
     const bytes = new Uint8Array(encodeEntry({ kind: 'noop', index: 1, term: 1, timeMs: 5 }));
     const version = bytes.slice();
     version[0] = 9;

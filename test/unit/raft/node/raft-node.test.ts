@@ -286,7 +286,7 @@ describe('a Raft node', () => {
     expect(commits.filter((index) => index === leader.log.lastIndex)).toHaveLength(3);
   });
 
-  it('S87: refuses new work but not progress when its log has no space', async () => {
+  it('refuses new work but not progress when its log has no space', async () => {
     const cluster = new MemoryCluster(IDS);
     const leader = await cluster.elect();
     leader.log.admission = false;

@@ -900,7 +900,7 @@ describe('what is beside the service', () => {
     });
   });
 
-  it('8 calls are counted as type grpc, by method', async () => {
+  it('calls are counted as type grpc, by method (docs/protocol.md §8)', async () => {
     const { call, coordinator, metrics } = await fixture();
     await call('Submit', saga());
     coordinator.outcome = applied({ kind: 'failure', message: 'no FAILURE' });

@@ -303,11 +303,11 @@ describe('what only some types and protocols have', () => {
 });
 
 describe('abuse of bodies', () => {
-  it('1: a body of one brace', async () => {
+  it('a body of one brace is refused as invalid JSON', async () => {
     expect(await refused('{')).toMatch(/^the body is not valid JSON/);
   });
 
-  it('8: 200 000 opening brackets are refused at once', async () => {
+  it('200 000 opening brackets are refused at once', async () => {
     const spentMs = await processorMs(async () => {
       expect(await refused('['.repeat(200_000))).toBe('the body has more than 64 levels');
       expect(await refused(`${'['.repeat(200_000)}${']'.repeat(200_000)}`)).toContain('levels');
@@ -315,12 +315,12 @@ describe('abuse of bodies', () => {
     expect(spentMs).toBeLessThan(2_000);
   });
 
-  it('9: an object of a million keys is refused before it is built', async () => {
+  it('an object of a million keys is refused before it is built', async () => {
     const keys = Array.from({ length: 600_000 }, (_, i) => `"${i}":0`).join(',');
     expect(await refused(`{${keys}}`)).toBe('the body has more than 20000 values');
   });
 
-  it('10: __proto__ and constructor change nothing', async () => {
+  it('__proto__ and constructor change nothing', async () => {
     const body = `{"__proto__":{"isAdmin":true},"constructor":{"prototype":{"isAdmin":true}},${JSON.stringify(saga()).slice(1)}`;
     await accepted(body);
     expect(({} as { isAdmin?: boolean }).isAdmin).toBeUndefined();
@@ -329,7 +329,7 @@ describe('abuse of bodies', () => {
     ).toBe('branch_headers must not set "__proto__"');
   });
 
-  it('14: a gid that is too long, empty, or holds control characters is refused, and shown safely', async () => {
+  it('a gid that is too long, empty, or holds control characters is refused, and shown safely', async () => {
     for (const gid of ['x'.repeat(10_240), '', 'é'.repeat(129), ';\r\n']) {
       expect(await refused(saga({ gid }))).toMatch(/^gid must /);
     }
@@ -344,7 +344,7 @@ describe('abuse of bodies', () => {
     }
   });
 
-  it('15: trans_type is one of a closed set, without prototype look-up', async () => {
+  it('trans_type is one of a closed set, without prototype look-up', async () => {
     for (const type of ['constructor', '__proto__', 'nope', '', 'SAGA', 'toString']) {
       expect(await refused(saga({ trans_type: type }))).toBe(
         `trans_type must be one of saga, tcc, xa, msg, workflow, got ${JSON.stringify(type)}`,
@@ -352,7 +352,7 @@ describe('abuse of bodies', () => {
     }
   });
 
-  it('33, 12.33: headers that cannot be sent are refused and named', async () => {
+  it('12.33: headers that cannot be sent are refused and named', async () => {
     for (const [name, value] of [
       ['Host', 'x/y'],
       ['host', 'a@b'],
@@ -383,7 +383,7 @@ describe('abuse of bodies', () => {
     expect(grpc.options.branchHeaders).toEqual(binary);
   });
 
-  it('35: fractions, texts and negative times are refused', async () => {
+  it('fractions, texts and negative times are refused', async () => {
     const withOption = (name: string, value: string) =>
       JSON.stringify(saga()).replace('{', `{"${name}":${value},`);
     for (const name of ['timeout_to_fail', 'request_timeout', 'retry_interval', 'retry_limit']) {
@@ -398,7 +398,7 @@ describe('abuse of bodies', () => {
     }
   });
 
-  it('35, 12.46: numbers that mean "never" are clamped', async () => {
+  it('12.46: numbers that mean "never" are clamped', async () => {
     const tenYearsS = 315_360_000;
     const huge = {
       timeout_to_fail: 2 ** 63,
@@ -423,7 +423,7 @@ describe('abuse of bodies', () => {
     expect(await refused(`\ufeff${JSON.stringify(saga())}`)).toContain('byte order mark');
   });
 
-  it('36: 10 000 steps are refused', async () => {
+  it('10 000 steps are refused', async () => {
     const steps = Array.from({ length: 10_000 }, () => ({ action: '' }));
     expect(await refused(saga({ steps }), { 'api.jsonValuesMax': '100000' })).toBe(
       'steps must be at most 1000, got 10000',
@@ -482,7 +482,7 @@ describe('abuse of bodies', () => {
 });
 
 describe('abuse of parameters', () => {
-  it('54: limits are clamped or refused in words of dtm, positions bounded', async () => {
+  it('limits are clamped or refused in words of dtm, positions bounded', async () => {
     const { coordinator, get } = testApi();
     expect((await get('/api/dtmsvr/all?limit=1000000')).status).toBe(200);
     expect(coordinator.filters.pop()?.limit).toBe(1_000);
@@ -506,7 +506,7 @@ describe('abuse of parameters', () => {
     expect(coordinator.filters).toEqual([]);
   });
 
-  it('14: a gid that cannot exist is simply unknown to query and all', async () => {
+  it('a gid that cannot exist is simply unknown to query and all', async () => {
     const { get } = testApi();
     for (const gid of ['x'.repeat(10_240), '%00', '%E2%80%AE']) {
       expect((await get(`/api/dtmsvr/query?gid=${gid}`)).json.transaction).toBeNull();

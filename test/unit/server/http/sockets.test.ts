@@ -38,7 +38,7 @@ async function spoken(socket: Socket): Promise<string> {
 const HEAD = 'POST /api/dtmsvr/submit HTTP/1.1\r\nHost: a\r\n';
 
 describe('abuse of connections', () => {
-  it('2: a body one byte too long is 413 and the connection is closed', async () => {
+  it('a body one byte too long is 413 and the connection is closed', async () => {
     const { port, coordinator, metrics } = await listening({
       'api.transactionBytesMax': '1024',
       'api.bodyBytesMax': '2048',
@@ -57,7 +57,7 @@ describe('abuse of connections', () => {
     expect(await metrics.text()).toMatch(/assent_api_inflight_bytes 0\n/);
   });
 
-  it('3, 4: a request that does not arrive is 408, and others are served meanwhile', async () => {
+  it('a request that does not arrive is 408, and others are served meanwhile', async () => {
     const flags = { 'api.receiveTimeoutMs': '200', 'api.headersTimeoutMs': '200' };
     const { port, get } = await listening(flags);
     const slow = Array.from({ length: 20 }, (_, i) => {
@@ -74,7 +74,7 @@ describe('abuse of connections', () => {
     }
   });
 
-  it('5: headers that are too long are 431', async () => {
+  it('headers that are too long are 431', async () => {
     const { port } = await listening();
     const socket = dial(port);
     socket.write(`${HEAD}X: ${'x'.repeat(20_000)}\r\n\r\n`);
@@ -83,7 +83,7 @@ describe('abuse of connections', () => {
 
   it.each([
     [
-      '6: both Content-Length and Transfer-Encoding',
+      'both Content-Length and Transfer-Encoding',
       `${HEAD}Content-Length: 2\r\nTransfer-Encoding: chunked\r\n\r\n{}`,
     ],
     ['no HTTP at all', '\x16\x03\x01\x02\x00\x01\x00\r\n\r\n'],
@@ -364,7 +364,7 @@ describe('many new connections in one turn of the event loop', () => {
 });
 
 describe('metrics and logs of hostile input', () => {
-  it('58: 2 000 unknown paths and gids add one series', async () => {
+  it('2 000 unknown paths and gids add one series', async () => {
     const { get, metrics, post } = testApi();
     const series = async () => (await metrics.text()).match(/^(dtm|assent)_/gm)?.length ?? 0;
     await get('/warm-up');

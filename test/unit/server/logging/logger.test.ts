@@ -30,7 +30,7 @@ describe('log', () => {
     });
   });
 
-  it('57: a gid cannot forge a line or speak to a terminal', () => {
+  it('a gid cannot forge a line or speak to a terminal', () => {
     const { log, lines, first } = recording();
     const gid = 'a\n{"level":"fatal"}\u001b[31m';
     log.warn({ gid }, 'x');

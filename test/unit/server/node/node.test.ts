@@ -74,7 +74,7 @@ async function abortByGrpc(client: Client): Promise<Status> {
 }
 
 describe('node', () => {
-  it('3: serves gRPC likewise, and ends its calls in flight when it stops', async () => {
+  it('serves gRPC likewise, and ends its calls in flight when it stops', async () => {
     const { node, steps, grpcPort, open } = fixture();
     const started = node.start();
     await until(() => steps.includes('open'));

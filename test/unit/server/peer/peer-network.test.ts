@@ -147,7 +147,7 @@ describe('the peer network', () => {
     ['foreignCluster', { clusterId: 'cluster-b' }],
     ['wrongBirthId', { birthId: 'formatted-anew' }],
     ['unknownPeer', { nodeId: 9 }],
-  ])('S91, S133: refuses a node by the code %s', async (code, self) => {
+  ])('refuses a node by the code %s', async (code, self) => {
     const a = await fixture.open(1);
     introduce(a, 2, { port: 1 });
     const stranger = await fixture.open(2, { self });

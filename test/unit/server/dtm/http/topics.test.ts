@@ -98,7 +98,7 @@ describe('scanKV and queryKV', () => {
     ]);
   });
 
-  it('6: a topic that lost its last subscriber shows an empty array', async () => {
+  it('a topic that lost its last subscriber shows an empty array', async () => {
     const { coordinator, get } = testApi();
     const topics = [{ ...TOPIC, version: 2, subscribers: [] }];
     coordinator.topicPage = { kind: 'value', value: { topics, nextPosition: '' } };
