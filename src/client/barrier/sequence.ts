@@ -4,8 +4,9 @@
 // failure, to a retry or a fallback, could do the failed call too when the request is repeated.
 // Reusing the number would be wrong for the next item of a loop.
 //
-// Invariant BS1: a call starts only if no earlier failed call of its request can still take effect.
-// A refusal is stored first. After any other error the request fails, and is repeated as a whole.
+// Invariants
+//   BS1. A call starts only if no earlier failed call of its request can still take effect. A refusal
+//        is stored first. After any other error the request fails, and is repeated as a whole.
 
 import type { Branch } from '../branch.ts';
 import { FailureError, messageOf, UsageError } from '../errors.ts';
