@@ -63,7 +63,6 @@ class Bank {
     });
   }
 
-  // excerpt: participant
   /** A FailureError becomes ABORTED. Any other error becomes UNKNOWN, and is retried. */
   #handler(statement: string) {
     return grpcBranchHandler(async (branch, { amount }: Transfer) => {
@@ -78,7 +77,6 @@ class Bank {
       return {};
     });
   }
-  // excerpt end
 
   async open(): Promise<this> {
     const port = await new Promise<number>((resolve, reject) => {

@@ -55,7 +55,6 @@ const a = openAccount(100);
 const b = openAccount(0);
 const audited: number[] = [];
 
-// excerpt: participants
 const ROUTES: Readonly<Record<string, (branch: Branch, amount: number) => void>> = {
   // Bank A's check-back. "No" is final: the barrier blocks a later commit.
   '/a/committed': (branch) => {
@@ -80,7 +79,6 @@ const ROUTES: Readonly<Record<string, (branch: Branch, amount: number) => void>>
     console.log(`   auditor: notes ${amount}`);
   },
 };
-// excerpt end
 
 const server = createServer((request, response) => {
   const url = new URL(request.url ?? '/', 'http://services');
@@ -149,7 +147,6 @@ function commitLate(branch: Branch, amount: number): void {
   }
 }
 
-// excerpt: topic
 async function publish(amount: number): Promise<string> {
   const topic = `paid-${newGid()}`;
   await client.subscribe({ topic, url: `${services}/b/in` });
@@ -161,7 +158,6 @@ async function publish(amount: number): Promise<string> {
   await client.deleteTopic(topic);
   return status;
 }
-// excerpt end
 
 /** The final status, which every accepted transaction reaches. */
 async function ended(gid: string): Promise<string> {

@@ -33,14 +33,12 @@ const { values } = given(() =>
 const client = given(() => new DtmClient({ endpoints: values.url }));
 await expectCluster(client, values.url);
 
-// excerpt: statements
 const STATEMENTS: Readonly<Record<string, string>> = {
   '/out': 'UPDATE account SET balance = balance - :amount WHERE balance >= :amount',
   '/outUndo': 'UPDATE account SET balance = balance + :amount',
   '/in': 'UPDATE account SET balance = balance + :amount WHERE :amount <= 50',
   '/inUndo': 'UPDATE account SET balance = balance - :amount',
 };
-// excerpt end
 
 class Bank {
   readonly #name: string;
@@ -61,7 +59,6 @@ class Bank {
     return this;
   }
 
-  // excerpt: participant
   async #serve(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const url = new URL(request.url ?? '/', 'http://bank');
     const answer = await serveBranch(url, async (branch) => {
@@ -85,7 +82,6 @@ class Bank {
     }
     response.writeHead(answer.status, answer.headers).end(answer.body);
   }
-  // excerpt end
 
   get url(): string {
     return `http://127.0.0.1:${(this.#server.address() as AddressInfo).port}`;

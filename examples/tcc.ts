@@ -67,7 +67,6 @@ class Bank {
     return this;
   }
 
-  // excerpt: participant
   async #serve(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const url = new URL(request.url ?? '/', 'http://bank');
     const answer = await serveBranch(url, async (branch) => {
@@ -88,7 +87,6 @@ class Bank {
     if (answer.status === 409) this.#log('refused');
     response.writeHead(answer.status, answer.headers).end(answer.body);
   }
-  // excerpt end
 
   get url(): string {
     return `http://127.0.0.1:${(this.#server.address() as AddressInfo).port}`;

@@ -58,7 +58,6 @@ class Bank {
     return (row as { readonly balance: number }).balance;
   }
 
-  // excerpt: participant
   async serve(path: string, request: IncomingMessage): Promise<BranchHttpAnswer> {
     return await serveBranch(request.url ?? '', async (branch) => {
       const { amount } = (await json(request)) as { readonly amount: number };
@@ -72,7 +71,6 @@ class Bank {
       console.log(`   ${this.#name}: ${branch.op} ${amount}: ${result.kind}`);
     });
   }
-  // excerpt end
 }
 
 const a = new Bank('A', 100);

@@ -66,7 +66,6 @@ interface Bank {
   close(): Promise<void>;
 }
 
-// excerpt: databases
 async function openBank(url: string, table: string, balance: number): Promise<Bank> {
   const bank = url.startsWith('mysql') ? mysqlBank(url, table) : postgresBank(url, table);
   const dialect = url.startsWith('mysql') ? 'mysql' : 'postgres';
@@ -96,7 +95,6 @@ function mysqlBank(url: string, table: string): Bank {
     close: () => pool.end(),
   };
 }
-// excerpt end
 
 /** The balance as `connection` sees it. pg returns {rows}, mysql2 [rows, fields]. */
 async function balanceOf(connection: Connection, { table }: Bank): Promise<number> {

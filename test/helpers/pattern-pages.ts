@@ -6,6 +6,8 @@ import { join } from 'node:path';
 
 export const ROOT = join(import.meta.dirname, '../..');
 const PAGES = join(ROOT, 'docs/patterns');
+/** It shows what each example prints. Relative to docs/patterns, like the other pages. */
+export const EXAMPLES_PAGE = '../../examples/README.md';
 
 export interface Block {
   readonly page: string;

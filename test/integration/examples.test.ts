@@ -9,11 +9,17 @@ import { text } from 'node:stream/consumers';
 import { describe, expect, it } from 'vitest';
 import { startMariaDb, startPostgreSql } from '../databases/index.ts';
 import { until } from '../helpers/local-cluster.ts';
-import { blocksOf, pages, ROOT, withoutPortsAndTimes } from '../helpers/pattern-pages.ts';
+import {
+  blocksOf,
+  EXAMPLES_PAGE,
+  pages,
+  ROOT,
+  withoutPortsAndTimes,
+} from '../helpers/pattern-pages.ts';
 import { threeNodes } from './lib/fixture.ts';
 
 const on = threeNodes();
-const blocks = pages().flatMap(blocksOf);
+const blocks = [...pages(), EXAMPLES_PAGE].flatMap(blocksOf);
 
 interface Ended {
   readonly code: number | null;

@@ -22,7 +22,7 @@ function linksIn(page: string): readonly string[] {
 }
 
 it.each(PAGES)('%s has commands of a checkout only for a local cluster', (page) => {
-  const blocks = read(page).matchAll(/((?:.+\n)+)\n+ *```sh\n(.*\n)+? *```/g);
+  const blocks = read(page).matchAll(/^((?:.+\n)+)\n+ *```sh\n(.*\n)+? *```/gm);
   const unmarked = [...blocks]
     .map(([whole, before = '']) => ({ before, commands: whole.slice(before.length) }))
     .filter(({ commands }) => /(?<![\w-])cluster\/|\bdist\/|\bnpm (?:run|ci|pack)\b/.test(commands))

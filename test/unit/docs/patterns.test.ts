@@ -3,12 +3,19 @@
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { blocksOf, excerptOf, pages, pageText, ROOT } from '../../helpers/pattern-pages.ts';
+import {
+  blocksOf,
+  EXAMPLES_PAGE,
+  excerptOf,
+  pages,
+  pageText,
+  ROOT,
+} from '../../helpers/pattern-pages.ts';
 
 const MARKED = new Map([
   ['ts', /^excerpt: /],
   ['sh', /^run$/],
-  ['text', /^(prints|output: .*)$/],
+  ['text', /^prints$/],
 ]);
 
 describe.each(pages())('docs/patterns/%s', (page) => {
@@ -42,8 +49,8 @@ describe.each(pages())('docs/patterns/%s', (page) => {
   });
 });
 
-it('every example is run by a page that shows its output', () => {
-  const outputs = pages().flatMap((page) => blocksOf(page).map(({ comment }) => comment));
+it('examples/README.md shows the output of every example', () => {
+  const outputs = blocksOf(EXAMPLES_PAGE).map(({ comment }) => comment);
   const examples = readdirSync(join(ROOT, 'examples')).filter((name) => name.endsWith('.ts'));
   for (const name of examples) expect(outputs).toContain(`output: examples/${name}`);
 });
