@@ -100,8 +100,7 @@ it('bash completes commands, options and values', async () => {
 
 describe('docs/cli.md', () => {
   const path = join(ROOT, 'docs/cli.md');
-  const MARK =
-    '<!-- The rest is generated from the definitions: npx vitest run --project unit cli/definitions --update -->\n';
+  const MARK = '<!-- The rest is written by npm run docs -->\n';
   const [written = ''] = readFileSync(path, 'utf8').split(MARK);
   const SHARED: Readonly<Record<string, Parameters>> = {
     Global: GLOBAL_OPTIONS,

@@ -1,9 +1,8 @@
-import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { DTM_KEYS, dtmEnvironmentName } from '../../../src/server/config/dtm-keys.ts';
 import { SETTINGS } from '../../../src/server/config/schema.ts';
 import { environmentName } from '../../../src/server/config/sources.ts';
-import { dtmKeysTable, printConfig, settingsTable } from '../../../src/server/config/text.ts';
+import { printConfig } from '../../../src/server/config/text.ts';
 import { transactionDefaults } from '../../../src/server/dtm/input-defaults.ts';
 import { load, problems } from '../../helpers/load-config.ts';
 
@@ -347,12 +346,6 @@ describe('text', () => {
     const loaded = load({ flags: { 'cluster.peers': '1=a:1,2=b:2', 'node.dataDir': '/a "b"' } });
     const again = load({ yaml: printConfig(loaded) });
     expect(again.config).toEqual(loaded.config);
-  });
-
-  it('docs/configuration.md holds the table of settings and of dtm keys', () => {
-    const page = readFileSync(new URL('../../../docs/configuration.md', import.meta.url), 'utf8');
-    expect(page).toContain(settingsTable());
-    expect(page).toContain(dtmKeysTable());
   });
 
   it('what travels with a command comes from the configuration', () => {

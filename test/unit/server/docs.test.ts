@@ -1,5 +1,5 @@
-// The lists of the documentation against the code. Settings, metrics and error codes are compared where
-// their tables are tested (config, metrics, api/parts); here what has no table in the code.
+// The lists of the documentation against the code. These have no table in the code, so
+// they are not generated (test/unit/docs/generated.test.ts).
 
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';

@@ -1,4 +1,3 @@
-import { readFileSync } from 'node:fs';
 import { getHeapStatistics } from 'node:v8';
 import { describe, expect, it } from 'vitest';
 import { heapLimitBytes } from '../../../src/server/metrics/heap-limit.ts';
@@ -13,22 +12,6 @@ async function own(metrics: Metrics) {
 }
 
 describe('metrics', () => {
-  it('docs/metrics.md lists every metric of the registry, and no other', async () => {
-    const { metrics } = testApi();
-    metrics.observeGrpc({
-      requests: () => 0,
-      waiting: () => 0,
-      bytes: () => 0,
-      connections: () => 0,
-    });
-    const page = readFileSync(new URL('../../../docs/metrics.md', import.meta.url), 'utf8');
-    const listed = [...page.matchAll(/^\| `((?:dtm|assent)_\w+)` \| (\w+) \|/gm)].map(
-      ([, name, type]) => `${name} ${type}`,
-    );
-    const registered = (await own(metrics)).map(({ name, type }) => `${name} ${String(type)}`);
-    expect(listed.sort()).toEqual(registered.sort());
-  });
-
   it("exports dtm's six names with dtm's labels", async () => {
     const { metrics, post, get } = testApi();
     metrics.transactionProcessed('saga', true, 20);

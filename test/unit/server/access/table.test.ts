@@ -1,11 +1,9 @@
-// The table of access has exactly the routes that the servers serve, and docs/security.md has exactly its roles.
+// The table of access has exactly the routes that the servers serve.
 
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
-import { readFileSync } from 'node:fs';
 import { Server } from '@grpc/grpc-js';
 import type { FastifyInstance } from 'fastify';
 import { describe, expect, it, vi } from 'vitest';
-import { may, PERMISSIONS } from '../../../../src/engine/machine/index.ts';
 import { CONSOLE_PAGES, RULES, ruleOf } from '../../../../src/server/access/index.ts';
 import { type JsonRpcOptions, procedures } from '../../../../src/server/dtm/http/json-rpc.ts';
 import { DtmService } from '../../../../src/server/grpc/dtm-service.ts';
@@ -102,18 +100,5 @@ describe('the table of access', () => {
         .map(({ name }) => name)
         .filter((name) => !/\/v1\/log(in|out)|NewGid|Reflection/.test(name)),
     ).toEqual([]);
-  });
-
-  it('gives the roles what docs/security.md says', () => {
-    const page = readFileSync(new URL('../../../../docs/security.md', import.meta.url), 'utf8');
-    const roles = ['service', 'viewer', 'operator', 'admin'] as const;
-    const rows = PERMISSIONS.map((permission) => {
-      const marks = roles.map((role) =>
-        may({ method: 'jwt', name: '', roles: [role], address: '' }, permission) ? 'yes' : '-',
-      );
-      return `| \`${permission}\` | ${marks.join(' | ')} |`;
-    });
-    expect(page).toContain(`| permission | ${roles.join(' | ')} |`);
-    expect(page.match(/^\| `\w+:\w+` \|( (yes|-) \|){4}/gm)).toEqual(rows);
   });
 });

@@ -1,11 +1,10 @@
-import { readFileSync } from 'node:fs';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { base57, newGid } from '../../../../src/base/gid.ts';
 import { scanJson, topLevelMembers } from '../../../../src/engine/transaction/index.ts';
 import { timeFormatOf } from '../../../../src/server/dtm/http/transaction-view.ts';
 import { jsonText, jsonTextWithoutReservedWords } from '../../../../src/server/http/json-text.ts';
-import { ERROR_CODES, errorsTable } from '../../../../src/server/listener/errors.ts';
+import { ERROR_CODES } from '../../../../src/server/listener/errors.ts';
 
 describe('error codes', () => {
   it('P7: none uses 409, 425, gRPC 9 or 10, or a reserved word', () => {
@@ -24,11 +23,6 @@ describe('error codes', () => {
       'NOT_SETTLED',
       'INTERNAL',
     ]);
-  });
-
-  it('docs/errors.md holds the table', () => {
-    const page = readFileSync(new URL('../../../../docs/errors.md', import.meta.url), 'utf8');
-    expect(page).toContain(errorsTable());
   });
 });
 

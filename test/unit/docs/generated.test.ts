@@ -1,0 +1,134 @@
+// The tables of the manual that come from the source. `npm run docs` rewrites them.
+
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, it } from 'vitest';
+import { DEV_ENDPOINTS, ENDPOINTS } from '../../../src/contract/index.ts';
+import { may, PERMISSIONS } from '../../../src/engine/machine/index.ts';
+import { CONSOLE_PAGES, DEV_RULES, RULES } from '../../../src/server/access/index.ts';
+import { DEPRECATED_KEYS } from '../../../src/server/config/deprecated-keys.ts';
+import { dtmKeysTable, settingsTable } from '../../../src/server/config/text.ts';
+import { errorsTable } from '../../../src/server/listener/errors.ts';
+import { allMetrics } from '../../helpers/all-metrics.ts';
+import { ROOT } from '../../helpers/pattern-pages.ts';
+
+type Row = readonly string[];
+/** By the name in their marks. */
+type Tables = Readonly<Record<string, string>>;
+
+const code = (text: string): string => `\`${text}\``;
+
+function table(head: Row, rows: readonly Row[]): string {
+  const line = (cells: Row) =>
+    `| ${cells.map((cell) => cell.replaceAll('|', '\\|')).join(' | ')} |`;
+  return [line(head), `|${'---|'.repeat(head.length)}`, ...rows.map(line)].join('\n');
+}
+
+function routeTables(): Tables {
+  const rules = { ...RULES, ...DEV_RULES };
+  const endpoints = { ...ENDPOINTS, ...DEV_ENDPOINTS };
+  const rowOf = (route: string): Row => {
+    const { needs, isOpen } = rules[route]!;
+    return [code(route), code(needs), isOpen ? 'yes' : ''];
+  };
+  const consoleRoutes = [...CONSOLE_PAGES, '/assets/{name}'].map((path) => `GET ${path}`);
+  const others = Object.keys(rules).filter(
+    (route) => !(route in endpoints) && !consoleRoutes.includes(route),
+  );
+  return {
+    'admin-routes': table(
+      ['route', 'needs', 'open', 'purpose'],
+      Object.entries(endpoints).map(([route, { summary }]) => [...rowOf(route), summary]),
+    ),
+    'other-routes': table(['route', 'needs', 'open'], others.map(rowOf)),
+  };
+}
+
+function rolesTable(): string {
+  const roles = ['service', 'viewer', 'operator', 'admin'] as const;
+  const rows = PERMISSIONS.map((permission) => [
+    code(permission),
+    ...roles.map((role) =>
+      may({ method: 'jwt', name: '', roles: [role], address: '' }, permission) ? 'yes' : '-',
+    ),
+    PERMISSION_MEANINGS[permission],
+  ]);
+  return table(['permission', ...roles, 'allows'], rows);
+}
+
+const PERMISSION_MEANINGS: Readonly<Record<(typeof PERMISSIONS)[number], string>> = {
+  'status:read': 'view nodes, settings, metrics, and archive and backup status',
+  'txn:read': 'view transactions, targets, topics, jobs, webhooks, log levels and events',
+  'txn:query': "dtm's `query`, `newGid` and `version`",
+  'txn:write':
+    'prepare, submit, abort, and register branches; run, signal and query typed workflows',
+  'txn:operate':
+    'retry, abort and stop transactions, pause targets, test and pause webhooks, handle dead letters',
+  'topic:write': 'subscribe, unsubscribe, and delete topics',
+  'cluster:operate': 'transfer leadership, reload certificates, collect debug bundles',
+  'settings:write': 'change log levels, and settings that do not need `security:admin`',
+  'audit:read': "read the audit log and the nodes' recent log lines",
+  'payload:read': 'view payloads, edit steps and headers, record a response that later calls use',
+  'backup:read': 'take backups',
+  'cluster:admin': 'change members, finalize an upgrade, end a quarantine',
+  'security:admin':
+    'manage tokens, logins, webhooks, and the security, egress, archive and backup settings',
+};
+
+/** A metric goes into the first table whose pattern matches. */
+const METRIC_TABLES: Readonly<Record<string, RegExp>> = {
+  dtm: /^dtm_/,
+  transactions: /^assent_transactions_/,
+  api: /^assent_(?:api|grpc|build|heap|node|log_lines)_/,
+  raft: /^assent_raft_/,
+  log: /^assent_log_/,
+  store: /^assent_(?:store_|history_|quarantined)/,
+  scheduler: /^assent_(?:scheduler|discovery|second|egress)_/,
+  webhooks: /^assent_webhook_/,
+  targets: /^assent_(?:targets?|alerts)_/,
+  exports: /^assent_(?:export|safekeeping)_/,
+  peers: /^assent_(?:peer|tls|etcd|tracing)_/,
+};
+
+function metricTables(): Tables {
+  const rows = new Map(Object.keys(METRIC_TABLES).map((key): [string, Row[]] => [key, []]));
+  for (const { name, type, labelNames, help } of allMetrics()) {
+    const [key] = Object.entries(METRIC_TABLES).find(([, pattern]) => pattern.test(name)) ?? [];
+    if (key === undefined) throw new Error(`METRIC_TABLES has no table for ${name}`);
+    rows.get(key)!.push([code(name), type, labelNames.join(', '), help]);
+  }
+  const head = ['name', 'type', 'labels', 'meaning'];
+  return Object.fromEntries([...rows].map(([key, own]) => [key, table(head, own)]));
+}
+
+const PAGES: Readonly<Record<string, () => Tables>> = {
+  'access.md': () => ({ roles: rolesTable() }),
+  'configuration.md': () => ({
+    settings: settingsTable(),
+    deprecated: table(
+      ['name', 'advice'],
+      [...DEPRECATED_KEYS].map(([name, { advice }]) => [code(name), advice]),
+    ),
+    'dtm-keys': dtmKeysTable(),
+  }),
+  'errors.md': () => ({ errors: errorsTable() }),
+  'metrics.md': metricTables,
+  'routes.md': routeTables,
+};
+
+it.each(Object.entries(PAGES))('docs/%s has the tables of the source', async (name, tables) => {
+  const path = join(ROOT, 'docs', name);
+  let page = readFileSync(path, 'utf8');
+  for (const [key, text] of Object.entries(tables())) {
+    const marks = new RegExp(
+      `(<!-- ${key}: written by npm run docs -->).*?(<!-- ${key}: end)`,
+      's',
+    );
+    expect(page).toMatch(marks);
+    page = page.replace(
+      marks,
+      (_all, begin: string, end: string) => `${begin}\n\n${text}\n\n${end}`,
+    );
+  }
+  await expect(page, 'run `npm run docs`').toMatchFileSnapshot(path);
+});
