@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { DEV_ENDPOINTS, ENDPOINTS } from '../../../src/contract/index.ts';
-import { may, PERMISSIONS } from '../../../src/engine/machine/index.ts';
+import { may, PERMISSIONS } from '../../../src/engine/commands/index.ts';
 import { CONSOLE_PAGES, DEV_RULES, RULES } from '../../../src/server/access/index.ts';
 import { DEPRECATED_KEYS } from '../../../src/server/config/deprecated-keys.ts';
 import { dtmKeysTable, settingsTable } from '../../../src/server/config/text.ts';
