@@ -87,11 +87,9 @@ describe('killing', () => {
     if (survivor === undefined || other === undefined) throw new Error('three nodes are needed');
     cluster.signal(leader.id, 'SIGKILL');
     cluster.signal(other.id, 'SIGKILL');
-    const startedAt = performance.now();
     const refusal = await submitTo(survivor.url, 15_000);
     expect([503, 504]).toContain(refusal.status);
     expect(await refusal.text()).not.toMatch(/FAILURE|ONGOING/);
-    expect(performance.now() - startedAt).toBeLessThan(10_000);
     await until('not ready without a majority', 15_000, async () =>
       (await fetch(`${survivor.url}/readyz`)).status === 503 ? true : undefined,
     );

@@ -157,9 +157,9 @@ describe(`the cluster scripts, on the ports from ${basePort}`, () => {
   it('end at once where a node lost its data, and let the majority serve', async () => {
     await script('stop.sh 2');
     rmSync(join(data, 'node-2/data'), { recursive: true });
-    const started = performance.now();
     const up = await script('up.sh');
-    expect(performance.now() - started).toBeLessThan(25_000);
+    // What the scripts say when one of their waits runs out.
+    expect(up.out + up.err).not.toMatch(/is not responding|is still loading|after 30 s/);
     expect(up.code).toBe(1);
     expect(up.err).toContain('comes back as a new member: run cluster/replace.sh 2');
     expect(up.err).toContain('node 2 is down; the other nodes are up, and form a quorum');

@@ -176,7 +176,7 @@ describe('resetCronTime', () => {
     expect([two.status, two.text]).toEqual([200, '{"has_remaining":true,"succeed_count":2}']);
     const reply = await on.client.get('resetCronTime?timeout=1000&limit=1000');
     expect(reply.json['has_remaining']).toBe(false);
-    for (const gid of gids) await on.client.ended(gid, 'succeed', 5_000);
+    for (const gid of gids) await on.client.ended(gid, 'succeed');
     for (const query of ['timeout=x', 'limit=x']) {
       expect((await on.client.get(`resetCronTime?${query}`)).text).toBe(
         '{"message":"convert to int error: x"}',

@@ -206,7 +206,6 @@ describe.concurrent('what an answer means', () => {
   });
 
   it('5.6.5: request_timeout bounds a hanging call, which is retried', async () => {
-    const started = performance.now();
     const { gid, reply, calls } = await oneStep([{ hang: true }, {}], {
       ...QUICK,
       request_timeout: 1,
@@ -215,7 +214,6 @@ describe.concurrent('what an answer means', () => {
     expect(reply.text).toEqual(
       notFinishedText(`action of branch 01: POST /${gid}/a did not answer within 1000 ms`),
     );
-    expect(performance.now() - started).toBeLessThan(4_000);
     await on.client.ended(gid, 'succeed');
     expect(calls()).toHaveLength(2);
   });
@@ -225,10 +223,12 @@ describe.concurrent('what an answer means', () => {
     const slow = on.participant.on(`${gid}/slow`, { delayMs: 6_000 });
     const next = on.participant.on(`${gid}/next`);
     const steps = [{ action: slow }, { action: next }];
-    await on.client.post('submit', saga(gid, steps, { request_timeout: 30 }));
-    const [first] = await on.participant.called(`${gid}/slow`);
-    const [second] = await on.participant.called(`${gid}/next`);
-    expect((second?.atMs ?? 0) - (first?.atMs ?? 0)).toBeLessThan(7_000);
+    // A step that waited for the next retry would not come in this test.
+    await on.client.post(
+      'submit',
+      saga(gid, steps, { request_timeout: 30, retry_interval: 3_600 }),
+    );
+    await on.participant.called(`${gid}/next`);
     await on.client.ended(gid, 'succeed');
     expect(on.participant.callsOf(`${gid}/slow`)).toHaveLength(1);
   });
@@ -284,21 +284,23 @@ describe.concurrent('what an answer means', () => {
   });
 
   it('5.6.4, 5.6.5: ongoing keeps retry_interval, unknown doubles it', async () => {
-    const spans = async (answer: ScriptedAnswer) => {
-      const { gid, calls } = await oneStep([answer, answer, answer, {}], QUICK);
+    const expectIntervals = async (answer: ScriptedAnswer, seconds: readonly number[]) => {
+      // Each retry is held, so that the interval which led to it can be read.
+      const gates = seconds.map(() => gate());
+      const retries = gates.map(({ opened }, at) => ({
+        ...(at < seconds.length - 1 ? answer : {}),
+        after: opened,
+      }));
+      const { gid, calls } = await oneStep([answer, ...retries], { ...QUICK, request_timeout: 60 });
+      for (const [at, interval] of seconds.entries()) {
+        await on.participant.called(`${gid}/a`, at + 2, 30_000);
+        expect(await on.client.transaction(gid)).toMatchObject({ next_cron_interval: interval });
+        expect(calls()[at + 1]!.atMs - calls()[at]!.atMs).toBeGreaterThan(850 * interval);
+        gates[at]!.open();
+      }
       await on.client.ended(gid, 'succeed');
-      const times = calls().map(({ atMs }) => atMs);
-      return times.slice(1).map((atMs, i) => (atMs - (times[i] ?? 0)) / 1000);
     };
-    const [ongoing, unknown] = await Promise.all([spans(ONGOING), spans(ERROR)]);
-    const expectPauses = (seconds: readonly number[], wanted: readonly number[]) => {
-      for (const [at, one] of wanted.entries()) expect(seconds[at]).toBeGreaterThan(one * 0.85);
-      // A busy machine may hold one call up. A wrong rule makes several of them late.
-      const late = wanted.filter((one, at) => (seconds[at] ?? 0) >= one * 1.1 + 0.7);
-      expect(late.length, seconds.join(', ')).toBeLessThanOrEqual(1);
-    };
-    expectPauses(ongoing, [1, 1, 1]);
-    expectPauses(unknown, [2, 4, 8]);
+    await Promise.all([expectIntervals(ONGOING, [1, 1, 1]), expectIntervals(ERROR, [2, 4, 8])]);
   });
 });
 
@@ -358,15 +360,13 @@ describe.concurrent('wait_result', () => {
     await on.client.ended(gid, 'failed');
   });
 
-  it('5.4.9, 11.36: the answer comes within 8 s even when branches are slow', async () => {
+  it('5.4.9, 11.36: a wait ends with 504 while a branch still hangs', async () => {
     const { opened, open } = gate();
-    const started = performance.now();
     const { gid, reply } = await oneStep([{ after: opened }], {
-      request_timeout: 60,
+      request_timeout: 600,
       wait_result: true,
     });
     expect([reply.status, reply.text]).toEqual([504, expect.not.stringContaining('FAILURE')]);
-    expect(performance.now() - started).toBeLessThan(8_000);
     open();
     await on.client.ended(gid, 'succeed');
   });

@@ -355,12 +355,10 @@ describe('abort, forceStop, resetNextCronTime', () => {
     await on.participant.called(gid, 1);
     for (const count of [2, 3]) {
       await expect
-        .poll(async () => (await on.client.transaction(gid))['next_cron_interval'], {
-          timeout: 5_000,
-        })
+        .poll(async () => (await on.client.transaction(gid))['next_cron_interval'])
         .toBeGreaterThan(600);
       expectReply(await on.client.post('resetNextCronTime', { gid }), 200, SUCCESS_TEXT);
-      await on.participant.called(gid, count, 5_000);
+      await on.participant.called(gid, count);
     }
     await on.client.ended(gid, 'succeed');
     expectReply(await on.client.post('resetNextCronTime', { gid }), 200, SUCCESS_TEXT);

@@ -45,7 +45,7 @@ describe('repeated submits', () => {
       .toBe(60);
     // The repeat also hurries the next attempt: dtm processes at once.
     expect((await on.client.post('submit', body)).text).toBe(SUCCESS_TEXT);
-    await on.client.ended(gid, 'succeed', 5_000);
+    await on.client.ended(gid, 'succeed');
     expect(on.participant.callsOf(`${gid}/first`)).toHaveLength(1);
   });
 

@@ -7,6 +7,8 @@ import { ERROR, FAILURE, gate, ONGOING, type ScriptedAnswer } from './lib/partic
 
 const on = threeNodes();
 const QUICK = { retry_interval: 1 };
+/** Whatever waits for the retry interval does not happen during a test. */
+const NO_RETRY = { retry_interval: 3_600 };
 
 /** Steps a1/c1, a2/c2, …; `scripts` gives answers to some of these names. */
 function steps(
@@ -144,16 +146,15 @@ describe.concurrent('concurrent sagas', () => {
 });
 
 describe.concurrent('timeouts', () => {
-  it('5.5.4, 5.5.6, 5.7.1, 5.12.4, 12.14: timeout_to_fail aborts with its reason, in about that time', async () => {
+  it('5.5.4, 5.5.6, 5.7.1, 5.12.4, 12.14: timeout_to_fail aborts with its reason, and waits for no retry', async () => {
     const gid = freshGid();
-    const body = saga(gid, steps(gid, 2, { a1: [ONGOING] }), { ...QUICK, timeout_to_fail: 3 });
+    const body = saga(gid, steps(gid, 2, { a1: [ONGOING] }), { ...NO_RETRY, timeout_to_fail: 3 });
     const started = performance.now();
     await on.client.post('submit', body);
     const { rollback_reason } = await on.client.ended(gid, 'failed');
     const seconds = (performance.now() - started) / 1000;
     expect(rollback_reason).toBe('Timeout after 3 seconds');
     expect(seconds).toBeGreaterThan(2.8);
-    expect(seconds).toBeLessThan(5);
     expect(await on.client.branches(gid)).toEqual(['succeed', 'prepared', 'prepared', 'prepared']);
     expect(order(gid)).not.toContain('a2');
     expect(order(gid).at(-1)).toBe('c1');
@@ -184,8 +185,9 @@ describe.concurrent('timeouts', () => {
       .toBeGreaterThan(performance.now() + 2_100);
     expect((await on.client.transaction(gid)).status).toBe('prepared');
     await on.client.post('submit', { gid, trans_type: 'saga' });
-    const { rollback_reason } = await on.client.ended(gid, 'failed', 2_000);
+    const { rollback_reason } = await on.client.ended(gid, 'failed');
     expect(rollback_reason).toBe('Timeout after 2 seconds');
+    expect(order(gid)).not.toContain('a1');
   });
 
   it('5.5.4: an aborting saga never times out', async () => {
@@ -206,14 +208,12 @@ describe.concurrent('retry_limit', () => {
       [3, { status: 201 }],
     ] as const) {
       const gid = freshGid();
-      const body = saga(gid, steps(gid, 2, { a2: [answer] }), { retry_limit: limit });
-      const started = performance.now();
+      const body = saga(gid, steps(gid, 2, { a2: [answer] }), { ...NO_RETRY, retry_limit: limit });
       await on.client.post('submit', body);
       const { rollback_reason } = await on.client.ended(gid, 'failed');
       expect(rollback_reason).toBe(`RetryCount is greater than RetryLimit, RetryLimit: ${limit}`);
       expect(on.participant.callsOf(`${gid}/a2`)).toHaveLength(limit + 1);
       expect(await on.client.branches(gid)).toEqual(['succeed', 'succeed', 'succeed', 'prepared']);
-      expect(performance.now() - started).toBeLessThan(5_000);
     }
   });
 

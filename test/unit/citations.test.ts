@@ -173,9 +173,9 @@ function* missingFiles(repository: Repository, text: string): Generator<Problem>
   }
 }
 
-/** S3 and V8 are products. */
+/** Leaves out S and a digit, as in Amazon S3, and V8. */
 const RULE =
-  /(?<![\w.%$#-])(?:(?<file>[\w/-]+\.ts) )?(?<rule>(?!S3|V8)[A-Z]{1,2}\d{1,2})(?![\w%(-])/g;
+  /(?<![\w.%$#-])(?:(?<file>[\w/-]+\.ts) )?(?<rule>(?!S\d|V8)[A-Z]{1,2}\d{1,2})(?![\w%(-])/g;
 
 /** Promises and the rules of consensus are known everywhere; others in their file, and in its test. */
 function* unknownRules(repository: Repository, path: string, text: string): Generator<Problem> {
@@ -254,7 +254,6 @@ describe('a reference', () => {
     ["  it('case 51: holds', () => {", `1 "'case 51: " cannot be looked up`],
     ["  it('S160: holds', () => {", `1 "'S160: " cannot be looked up`],
     ["  it('14, 12.3: holds', () => {", `1 "'14, 12.3: " cannot be looked up`],
-    ["  it('S7: holds', () => {", '1 S7 is not listed'],
     ['// Mends defect 12.', '1 "defect 1" cannot be looked up'],
   ])('that leads nowhere is named with its line: %s', (text, problem) => {
     expect(problemsOf(text)).toEqual([`src/here.ts:${problem}`]);

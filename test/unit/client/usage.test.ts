@@ -4,7 +4,8 @@ import { once } from 'node:events';
 import { createServer as createHttp2Server } from 'node:http2';
 import type { AddressInfo } from 'node:net';
 import { Agent, getGlobalDispatcher, setGlobalDispatcher } from 'undici';
-import { afterEach, describe, expect, it } from 'vitest';
+import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { SYSTEM_CLOCK } from '../../../src/client/clock.ts';
 import { DtmClient, RefusedError, UsageError } from '../../../src/client/index.ts';
 import { deadUrl, startServer, stopServers } from './lib/fake-dtm.ts';
 import { ONE_ROUND } from './lib/timeouts.ts';
@@ -195,21 +196,24 @@ describe('when nobody answers', () => {
   });
 });
 
-describe('when a node answers that it has no leader, and later attempts are cut off', () => {
-  it('the error says what the node answered, and certainly nothing was done', async () => {
-    const slow = await startServer(async () => {
-      await new Promise((resolve) => {
-        setTimeout(resolve, 1_200);
-      });
+describe('when a node is slow to answer that it has no leader', () => {
+  it('no attempt starts that would be cut off, so certainly nothing was done', async () => {
+    const answerMs = 120_000;
+    let attempts = 0;
+    const clock = vi.spyOn(SYSTEM_CLOCK, 'nowMs').mockImplementation(() => attempts * answerMs);
+    onTestFinished(() => clock.mockRestore());
+    const slow = await startServer(() => {
+      attempts += 1;
       return { status: 503, body: { code: 'NO_LEADER', message: 'a majority may be down' } };
     });
-    const limits = { attemptTimeoutMs: 5_000, totalTimeoutMs: 2_350, pauseMs: 5, pauseMsMax: 10 };
+    const limits = { attemptTimeoutMs: 2 * answerMs, totalTimeoutMs: 1.9 * answerMs };
     const on = new DtmClient({ endpoints: [slow.url], ...limits });
     const submitted = on.saga().add({ action: '', compensate: '' }).submit();
     await expect(submitted).rejects.toMatchObject({
       outcome: 'none',
       message: expect.stringContaining('a majority may be down') as string,
     });
+    expect(attempts).toBe(1);
   });
 });
 

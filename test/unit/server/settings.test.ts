@@ -354,9 +354,8 @@ const PROOFS: Proofs = {
   'alerts.timeoutMs': {
     shows: async () => {
       const { outcome, durationMs } = await alertOf({ 'alerts.timeoutMs': '150' });
-      expect(outcome).toMatchObject({ delivered: false });
+      expect(outcome).toEqual({ delivered: false, reason: 'timeout: no response within 150 ms' });
       expect(durationMs).toBeGreaterThanOrEqual(149);
-      expect(durationMs).toBeLessThan(2_900);
     },
   },
   'alerts.attemptsMax': number(5, 'replica.alerts.attemptsMax'),

@@ -26,6 +26,7 @@ import { ERROR_CODES } from '../../../../src/server/listener/errors.ts';
 import { Health } from '../../../../src/server/metrics/health.ts';
 import { Metrics } from '../../../../src/server/metrics/index.ts';
 import { createGrpcServer } from '../../../../src/server/node/grpc-api.ts';
+import { writeUntilStalled } from '../../../helpers/backpressure.ts';
 import {
   applied,
   configWith,
@@ -865,7 +866,7 @@ describe('what is beside the service', () => {
   });
 
   it('who does not read the answers of reflection is not read from either (P8)', async () => {
-    const { port } = await fixture();
+    const { port, call } = await fixture();
     const session = connectHttp2(`http://127.0.0.1:${port}`);
     const stream = session.request({
       ':method': 'POST',
@@ -877,16 +878,7 @@ describe('what is beside the service', () => {
       // Answers of kilobytes to questions of 18 bytes: what is not taken up stays with us.
       const question = Buffer.from('\0\0\0\0\r"\x0bdtmgimp.Dtm', 'latin1');
       const questions = Buffer.concat(Array<Buffer>(5_000).fill(question));
-      const taken = (): Promise<boolean> =>
-        new Promise((resolve) => {
-          const timer = setTimeout(resolve, 500, false);
-          stream.write(questions, () => {
-            clearTimeout(timer);
-            resolve(true);
-          });
-        });
-      let sent = 0;
-      while (sent < 20 && (await taken())) sent += 1;
+      const sent = await writeUntilStalled(stream, questions, 20, () => call('NewGid'));
       expect(sent).toBeLessThan(20);
     } finally {
       session.destroy();

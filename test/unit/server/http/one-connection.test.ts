@@ -4,6 +4,7 @@ import { connect, type Socket } from 'node:net';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { afterEach, describe, expect, it } from 'vitest';
+import { writeUntilStalled } from '../../../helpers/backpressure.ts';
 import { applied, saga, type TestApi, testApi } from '../fakes.ts';
 
 setFlagsFromString('--expose-gc');
@@ -71,9 +72,8 @@ describe('memory', () => {
     while (coordinator.requests.length === 0) await new Promise(setImmediate);
     const piece = Buffer.from('GET / HTTP/1.1\r\nHost:a\r\n\r\n'.repeat(5_000));
     // What the two sockets can hold is taken, and then no more.
-    for (let count = 0; count < 400; count += 1) client.write(piece);
-    await new Promise((resolve) => setTimeout(resolve, 500));
-    expect(client.writableLength).toBeGreaterThan(200 * piece.length);
+    const ping = async () => (await fetch(`http://127.0.0.1:${port}/api/ping`)).text();
+    expect(await writeUntilStalled(client, piece, 400, ping)).toBeLessThan(200);
     answer();
     client.destroy();
   });

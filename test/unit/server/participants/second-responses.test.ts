@@ -8,14 +8,16 @@ import { branchCall, callOnce, until } from '../../../helpers/scheduler-http.ts'
 import { rawService, response, SCHEMES, secureCallers } from '../../../helpers/secure-callers.ts';
 
 describe.each(SCHEMES)('over %s', (scheme) => {
-  /** `/twice` is answered again when `/refuse` arrives, and `/refuse` after that. */
+  /** `/twice` is answered again when `/refuse` arrives, and `/refuse` once the caller has hung up on that. */
   async function scene(config: Partial<ParticipantsConfig>) {
     let last: Socket | undefined;
-    const service = await rawService(scheme, (socket, path) => {
+    const service = await rawService(scheme, async (socket, path) => {
       if (path === '/twice') last = socket;
-      if (path === '/refuse')
-        last?.write(response(200), () => setTimeout(() => socket.write(response(409)), 20));
-      else socket.write(path === '/both' ? response(200) + response(409) : response(200));
+      if (path === '/refuse') {
+        last?.write(response(200));
+        await until(() => last?.destroyed === true);
+        socket.write(response(409));
+      } else socket.write(path === '/both' ? response(200) + response(409) : response(200));
     });
     const { http, caught } = await secureCallers({
       watchMs: 60_000,

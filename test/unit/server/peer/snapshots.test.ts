@@ -1,9 +1,11 @@
 import { connect } from 'node:net';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { crc32 } from 'node:zlib';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { encodeSnapshotMeta } from '../../../../src/raft/index.ts';
 import { FRAME, FrameParser, makeFrame } from '../../../../src/server/peer/frames.ts';
 import { encodeHello } from '../../../../src/server/peer/handshake.ts';
+import { untilStalled } from '../../../helpers/backpressure.ts';
 import {
   introduce,
   META,
@@ -109,11 +111,8 @@ describe('a snapshot stream', () => {
       },
       close: async () => undefined,
     });
-    let before = -1;
-    while (before !== produced || produced === 0) {
-      before = produced;
-      await new Promise((resolve) => setTimeout(resolve, 20));
-    }
+    await eventually(() => produced > 0);
+    await untilStalled(() => produced, nextTurn);
     expect(produced).toBeLessThan(300);
     release();
     await sending;
@@ -221,13 +220,15 @@ describe('a snapshot stream', () => {
 
   it('is aborted when the sender closes', async () => {
     const { a, b } = await pair();
+    let hasArrived = false;
     b.takeSnapshot = async (_from, _meta, stream) => {
       await collect(stream);
+      hasArrived = true;
       await new Promise(() => undefined);
     };
     const sending = a.network.sendSnapshot(2, snapshotOf(chunksOf(1, 10)));
     const outcome = expect(sending).rejects.toMatchObject({ code: 'closing' });
-    await new Promise((resolve) => setTimeout(resolve, 20));
+    await eventually(() => hasArrived);
     await a.network.close();
     await outcome;
   });

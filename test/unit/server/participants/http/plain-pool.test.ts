@@ -260,10 +260,8 @@ describe('a connection', () => {
   });
 
   it('on which an answer waits for its turn that nobody asked for is not used either', async () => {
-    // The second request is refused, but not at once.
     const s = await service((socket) => {
       if (s.received.join('').match(/POST/g)?.length === 1) socket.write(OK);
-      else setTimeout(() => socket.write('HTTP/1.1 409 No\r\nContent-Length: 0\r\n\r\n'), 30);
     });
     // The turns of a busy node: the test says when the next one begins.
     let nowMs = 0;
@@ -278,18 +276,21 @@ describe('a connection', () => {
       for (const run of deferred.splice(0)) run();
     };
     const ports = { clock: realClock, turns, lookup, reuse: trusting() };
-    const p = new PlainHttpPool(s.origin, ports, DEFAULT_PARTICIPANTS_CONFIG);
+    // The connection does not expire during the test.
+    const config = { ...DEFAULT_PARTICIPANTS_CONFIG, keepAliveMs: 600_000 };
+    const p = new PlainHttpPool(s.origin, ports, config);
     pools.push(p);
     await called(p);
     nextTurn();
     turns.mayGoOn({ target: 'another', goOn: () => undefined, isWaiting: false });
     nowMs += 5;
     s.sockets[0]?.write(OK);
-    await new Promise((resolve) => setTimeout(resolve, 20));
+    await until(() => s.sockets[0]?.destroyed === true);
     const next = new Call();
     p.dispatch(next);
     await until(() => s.received.join('').match(/POST/g)?.length === 2);
     nextTurn();
+    s.sockets[1]?.write('HTTP/1.1 409 No\r\nContent-Length: 0\r\n\r\n');
     await until(() => next.isOver);
     expect(next.events).toEqual(['start', '409', 'end']);
   });
