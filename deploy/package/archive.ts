@@ -18,7 +18,8 @@ import {
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { DRIVERS, ROOT } from './bundle.ts';
-import { BUNDLED_LICENSES, licenseSection, licensesText } from './licenses.ts';
+import { bundledLicensesText, licenseSection, licensesText, packagesListedIn } from './licenses.ts';
+import { type Component, npmComponent, SBOM, sbomText } from './sbom.ts';
 
 const PLATFORM = `linux-${process.arch}`;
 /** Each with the packages that find its binary. */
@@ -30,10 +31,30 @@ const NATIVE_PACKAGES = [
   'node-gyp-build-optional-packages',
   'detect-libc',
 ];
+const LEVELDB_VERSION = '1.20';
 const LEVEL_LICENSES = {
-  LevelDB: 'classic-level/deps/leveldb/leveldb-1.20/LICENSE',
+  LevelDB: `classic-level/deps/leveldb/leveldb-${LEVELDB_VERSION}/LICENSE`,
   Snappy: 'classic-level/deps/snappy/snappy/COPYING',
 };
+/** The binaries that are no npm packages. Snappy's exact release is not known. */
+const NATIVE_COMPONENTS: readonly Component[] = [
+  {
+    type: 'application',
+    name: 'node',
+    version: process.versions.node,
+    purl: `pkg:generic/node@${process.versions.node}`,
+    cpe: `cpe:2.3:a:nodejs:node.js:${process.versions.node}:*:*:*:*:*:*:*`,
+    license: 'MIT',
+  },
+  {
+    type: 'library',
+    name: 'leveldb',
+    version: LEVELDB_VERSION,
+    purl: `pkg:github/google/leveldb@v${LEVELDB_VERSION}`,
+    license: 'BSD-3-Clause',
+  },
+  { type: 'library', name: 'snappy', purl: 'pkg:github/google/snappy', license: 'BSD-3-Clause' },
+];
 /** Every Linux with glibc has these. */
 const SYSTEM_LIBRARY =
   /^(?:linux-vdso|ld-linux|lib(?:c|m|dl|rt|pthread|atomic|gcc_s|stdc\+\+)\.so)/;
@@ -125,13 +146,11 @@ export function makeArchive(tarballs: Tarballs, to: string): string {
     output('tar', '-xzf', tarballs.assent, '-C', folder, '--strip-components=1');
     rmSync(join(folder, 'npm-shrinkwrap.json'));
     copyFileSync(tarballs.client, join(folder, basename(tarballs.client)));
-    const licenses = [
-      addNode(folder),
-      addPackages(folder),
-      ...[BUNDLED_LICENSES, 'dist/console/THIRD-PARTY-LICENSES.txt'].map((path) =>
-        readFileSync(join(folder, path), 'utf8'),
-      ),
-    ].join('');
+    const ofNode = addNode(folder);
+    const ofPackages = addPackages(folder) + bundledLicensesText(folder);
+    const components = packagesListedIn(ofPackages).map(npmComponent);
+    writeFileSync(join(folder, SBOM), sbomText([...components, ...NATIVE_COMPONENTS]));
+    const licenses = ofNode + ofPackages;
     const list = [...new Set(licenses.match(/(?<=^## )(?:\S+ - \d\S*|\w+) \(.*\)$/gm))].join('\n');
     const head = `# Software of others in this archive\n\n${list}\n\n`;
     writeFileSync(join(folder, 'THIRD-PARTY-LICENSES.txt'), head + licenses);

@@ -3,8 +3,19 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 
-export const BUNDLED_LICENSES = 'dist/THIRD-PARTY-LICENSES.txt';
+export interface NpmPackage {
+  readonly name: string;
+  readonly version: string;
+  /** An SPDX identifier or expression. */
+  readonly license: string | undefined;
+}
 
+export const BUNDLED_LICENSES = 'dist/THIRD-PARTY-LICENSES.txt';
+/** Vite writes it, with the same headings. */
+const CONSOLE_LICENSES = 'dist/console/THIRD-PARTY-LICENSES.txt';
+
+const NO_IDENTIFIER = 'see below';
+const HEADING = /^## (\S+) - (\d+\.\d+\.\d\S*)(?: \((.+)\))?$/gm;
 const LEGAL_FILE = /^(?:licen[cs]e|copying|notice)/i;
 
 export function licenseSection(title: string, text: string): string {
@@ -21,11 +32,27 @@ function sectionOf(folder: string): string {
   if (typeof license !== 'string' && texts.length === 0) {
     throw new Error(`${name} ${version} states no licence, and cannot be shipped`);
   }
-  const title = `${name} - ${version} (${typeof license === 'string' ? license : 'see below'})`;
+  const title = `${name} - ${version} (${typeof license === 'string' ? license : NO_IDENTIFIER})`;
   return licenseSection(title, texts.join('\n') || 'The package has no licence file.');
 }
 
 /** `folders`: of packages. */
 export function licensesText(folders: readonly string[]): string {
   return [...new Set(folders.map(sectionOf))].sort().join('');
+}
+
+/** The licences of all bundled packages, from the build in the folder `root`. */
+export function bundledLicensesText(root: string): string {
+  return [BUNDLED_LICENSES, CONSOLE_LICENSES]
+    .map((path) => readFileSync(join(root, path), 'utf8'))
+    .join('');
+}
+
+/** The packages that have a section in a text of licences. */
+export function packagesListedIn(text: string): readonly NpmPackage[] {
+  return [...text.matchAll(HEADING)].map(([, name = '', version = '', license]) => ({
+    name,
+    version,
+    license: license === NO_IDENTIFIER ? undefined : license,
+  }));
 }

@@ -4,4 +4,4 @@
 set -euo pipefail
 folder="${1:?usage: test/platform/install-tools.sh FOLDER}"
 micromamba create --yes --quiet --prefix "$folder" --override-channels --channel conda-forge \
-  'kubernetes-helm=4' 'kubernetes-server=1.34' 'kubernetes-client=1.34' 'docker-compose=5' minio-server rclone consul
+  'kubernetes-helm=4' 'kubernetes-server=1.34' 'kubernetes-client=1.34' 'docker-compose=5' minio-server rclone consul syft
