@@ -120,4 +120,9 @@ export default tseslint.config(
       '@typescript-eslint/no-non-null-assertion': 'off',
     },
   },
+  {
+    // Counts every line. Split a longer file by topic.
+    files: ['test/**/*.ts'],
+    rules: { 'max-lines': ['error', { max: 500 }] },
+  },
 );

@@ -25,7 +25,7 @@ const ADAPTERS = [
   'test/unit/server/{grpc,network,participants,peer}/**/*.test.ts',
   'test/unit/server/access/table.test.ts',
   'test/unit/server/dtm/{alert-payload,field-limits}.test.ts',
-  'test/unit/server/http/{bodies,connection-ends,console,large-responses,long-bodies}.test.ts',
+  'test/unit/server/http/{bodies,connection-ends,console,hostile-bodies,large-responses,long-bodies}.test.ts',
   'test/unit/server/http/{one-connection,refused-bodies,sockets}.test.ts',
   'test/unit/server/logging/logger.test.ts',
   'test/unit/server/node/{dev,node,replica}.test.ts',
@@ -36,7 +36,7 @@ const ADAPTERS = [
 const WITH_THREADS = [
   'test/unit/server/http/{fast-path.adapter,raw-targets.adapter,one-connection,refused-bodies,sockets}.test.ts',
   'test/unit/server/participants/{noisy-services,raw-responses,second-responses}.test.ts',
-  'test/unit/server/participants/http/{caller,plain-pool}.test.ts',
+  'test/unit/server/participants/http/{caller,plain-calls,plain-pool,targets}.test.ts',
   'test/unit/server/participants/credentials/{caller,signing}.test.ts',
 ];
 
@@ -44,14 +44,15 @@ const WITH_THREADS = [
 const WITH_LIBRARIES = [
   'test/unit/server/access/table.test.ts',
   'test/unit/server/dtm/{field-limits.test.ts,http/*.test.ts}',
-  'test/unit/server/grpc/{empty-frames,grpc-server,specification,tls,transfer,unary-call}.test.ts',
-  'test/unit/server/http/{bodies,connection-ends,large-responses,long-bodies,one-connection}.test.ts',
-  'test/unit/server/http/{raw-targets.adapter,refused-bodies,sockets}.test.ts',
+  'test/unit/server/grpc/{bounds,empty-frames,grpc-server,other-services}.test.ts',
+  'test/unit/server/grpc/{specification,tls,transfer,unary-call}.test.ts',
+  'test/unit/server/http/{bodies,connection-ends,hostile-bodies,large-responses,long-bodies}.test.ts',
+  'test/unit/server/http/{one-connection,raw-targets.adapter,refused-bodies,sockets}.test.ts',
   'test/unit/server/listener/waiting.adapter.test.ts',
   'test/hostile/abuse/{access,connections}.test.ts',
 ];
 const INTEGRATION_WITH_LIBRARIES = [
-  'test/integration/{access,api-tls,grpc,grpc-parity,patterns,replies,saga}.test.ts',
+  'test/integration/{access,api-tls,grpc,grpc-parity,patterns,replies,request-bodies,saga}.test.ts',
 ];
 const LIBRARIES = { ASSENT_API__STACK: 'libraries' };
 

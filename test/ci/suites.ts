@@ -140,7 +140,7 @@ export const SUITES: readonly Suite[] = [
   integration(
     'protocol',
     110,
-    'saga patterns resubmit outcomes replies grpc grpc-parity extensions queries listing statements-survival dtm-chart',
+    'saga patterns resubmit outcomes replies request-bodies grpc grpc-parity extensions queries listing statements-survival dtm-chart',
   ),
   integration(
     'client',
@@ -170,7 +170,9 @@ export const SUITES: readonly Suite[] = [
     needs: ['build', 'debian'],
     node: 24,
   },
-  integration('storage', 150, 'damage copies replica-storage backup bulk-release', { node: 24 }),
+  integration('storage', 150, 'damage copies replica-storage replica-rebuild backup bulk-release', {
+    node: 24,
+  }),
   integration('members', 110, 'managed-members member-routes lifecycle', { node: 24 }),
   integration(
     'access',

@@ -19,7 +19,7 @@
 //
 // Two logs at most are at risk: rotation waits until the older one's table is on disk.
 
-import { createSortedMap, type SortedMap } from '../../src/engine/store/overlay.ts';
+import { createSortedMap } from '../../src/engine/store/overlay.ts';
 import type {
   Directories,
   KvErrorCode,
@@ -30,8 +30,23 @@ import type {
   KvSnapshot,
   OrderedKv,
 } from '../../src/engine/store/ports.ts';
-
-type Tree = SortedMap<Uint8Array>;
+import {
+  applyTo,
+  collect,
+  copyOperation,
+  type Directory,
+  fold,
+  foldOldest,
+  fromText,
+  newWal,
+  recordsUpTo,
+  recover,
+  type Tree,
+  toText,
+  visible,
+  type Wal,
+  type WalRecord,
+} from './memory-kv-directory.ts';
 
 export interface MemoryKvOptions {
   /** Uniform in [0, 1); decides every loss. */
@@ -44,33 +59,6 @@ export interface MemoryKvOptions {
   /** A log is rotated when it holds this many bytes, and at random with the probability below. */
   readonly writeBufferBytes?: number;
   readonly rotateProbability?: number;
-}
-
-interface WalRecord {
-  readonly operations: readonly KvOperation[];
-  readonly bytes: number;
-  synced: boolean;
-  acknowledged: boolean;
-  /** Written behind a torn fragment (L2) or inside a damaged block (L5): gone at the next open. */
-  doomed: boolean;
-}
-
-interface Wal {
-  readonly records: WalRecord[];
-  bytes: number;
-  torn: boolean;
-}
-
-interface Directory {
-  /** Tables: safe from everything but a flipped bit in a value. */
-  base: Tree;
-  /** Oldest first; at most two. */
-  wals: Wal[];
-  /** What the last write of each key replaced (L11). */
-  readonly previous: Map<string, Uint8Array>;
-  /** The name survives a power cut. */
-  nameDurable: boolean;
-  open: boolean;
 }
 
 export class KvFault extends Error {
@@ -470,84 +458,6 @@ class MemoryKv implements OrderedKv {
 
 function noDescriptors(): KvFault {
   return new KvFault('KV_NO_RESOURCES', 'too many open files');
-}
-
-function recordsUpTo(wal: Wal, record: WalRecord): readonly WalRecord[] {
-  return wal.records.slice(0, wal.records.indexOf(record) + 1);
-}
-
-function newWal(): Wal {
-  return { records: [], bytes: 0, torn: false };
-}
-
-/** What opening finds becomes a table (L6); what is doomed is silently not found. */
-function recover(directory: Directory): void {
-  const base = directory.base.clone();
-  for (const wal of directory.wals) {
-    for (const record of wal.records) if (!record.doomed) applyTo(base, record.operations);
-  }
-  directory.base = base;
-  directory.wals = [newWal()];
-}
-
-/** The memtable becomes a table: also what was doomed in the log, if it was acknowledged. */
-function foldOldest(directory: Directory): void {
-  const oldest = directory.wals.shift();
-  for (const record of oldest?.records ?? []) applyTo(directory.base, record.operations);
-}
-
-/** Everything acknowledged becomes a table; what is in flight stays in its log. */
-function fold(directory: Directory): void {
-  directory.base = visible(directory);
-  for (const wal of directory.wals) {
-    const inFlight = wal.records.filter((record) => !record.acknowledged);
-    wal.records.splice(0, wal.records.length, ...inFlight);
-  }
-}
-
-function visible(directory: Directory): Tree {
-  const tree = directory.base.clone();
-  for (const wal of directory.wals) {
-    for (const record of wal.records) if (record.acknowledged) applyTo(tree, record.operations);
-  }
-  return tree;
-}
-
-function applyTo(tree: Tree, operations: readonly KvOperation[]): void {
-  for (const operation of operations) {
-    if (operation.type === 'put') tree.set(toText(operation.key), operation.value);
-    else tree.delete(toText(operation.key));
-  }
-}
-
-function copyOperation(operation: KvOperation): KvOperation {
-  return operation.type === 'put'
-    ? { type: 'put', key: new Uint8Array(operation.key), value: new Uint8Array(operation.value) }
-    : { type: 'del', key: new Uint8Array(operation.key) };
-}
-
-function collect(tree: Tree, range: KvRange): readonly KvPair[] {
-  const from = toText(range.gte);
-  const to = toText(range.lt);
-  const pairs: KvPair[] = [];
-  let bytes = 0;
-  const entries =
-    range.reverse === true ? tree.entriesReversed(to, undefined, true) : tree.entries(from);
-  for (const [key, value] of entries) {
-    if (range.reverse === true ? key < from : key >= to) break;
-    if (pairs.length >= range.limit || bytes >= (range.bytesMax ?? Infinity)) break;
-    pairs.push([fromText(key), new Uint8Array(value)]);
-    bytes += key.length + value.length;
-  }
-  return pairs;
-}
-
-function toText(key: Uint8Array): string {
-  return Buffer.from(key.buffer, key.byteOffset, key.byteLength).toString('latin1');
-}
-
-function fromText(key: string): Uint8Array {
-  return new Uint8Array(Buffer.from(key, 'latin1'));
 }
 
 /** A real copy: `slice` of a Buffer shares its bytes. */

@@ -132,4 +132,29 @@ export class RaftDisk {
       appliedIndex: this.flushed.appliedIndex,
     };
   }
+
+  read(from: number, to: number, bytesMax: number): readonly Entry[] {
+    const result: Entry[] = [];
+    let bytes = 0;
+    for (const entry of this.entries) {
+      if (entry.index >= from && entry.index < to) {
+        if (result.length > 0 && bytes > bytesMax) {
+          break;
+        }
+        bytes += entrySize(entry);
+        result.push(entry);
+      }
+    }
+    return result[0]?.index === from ? result : [];
+  }
+}
+
+function entrySize(entry: Entry): number {
+  let bytes = 16;
+  if (entry.kind === 'commands') {
+    for (const command of entry.commands) {
+      bytes += command.length;
+    }
+  }
+  return bytes;
 }

@@ -19,12 +19,13 @@ import {
 } from '../../src/raft/core/index.ts';
 import { offerOf } from '../helpers/entry-offer.ts';
 import { describeMessage, laneOf } from './describe-message.ts';
-import type { DiskOptions } from './options.ts';
 import type { Prng } from './prng.ts';
 import type { RaftCheckers } from './raft-checkers.ts';
 import { configurationAt, type RaftDisk } from './raft-disk.ts';
 import { applyEntry, type MachineState } from './raft-machine.ts';
 import { describeConfiguration } from './raft-member-checkers.ts';
+import type { DiskOptions } from './raft-options.ts';
+import { PendingRequests, type ProposalFate } from './raft-requests.ts';
 import type { SimProcess } from './sim-clock.ts';
 import type { SimNetwork } from './sim-network.ts';
 import type { Trace } from './trace.ts';
@@ -44,14 +45,7 @@ export interface HostWorld {
   removed(host: RaftHost): void;
 }
 
-export type ProposalFate = 'committed' | 'lost' | 'unknown';
-
 type InstallEffect = Extract<RaftEffect, { kind: 'installSnapshot' }>;
-
-interface Waiter {
-  readonly term: number;
-  readonly done: (fate: ProposalFate) => void;
-}
 
 export class RaftHost {
   readonly process: SimProcess;
@@ -70,9 +64,7 @@ export class RaftHost {
   #applying = false;
   #cancelTimer: (() => void) | undefined;
   #timerAtMs = Number.POSITIVE_INFINITY;
-  #waiters = new Map<number, Waiter>();
-  #reads = new Map<number, (index: number | undefined) => void>();
-  #nextReadId = 1;
+  readonly #requests = new PendingRequests();
   #received: { meta: SnapshotMeta; machine: MachineState; done: (ok: boolean) => void }[] = [];
   #installing = false;
 
@@ -138,12 +130,7 @@ export class RaftHost {
     this.#timerAtMs = Number.POSITIVE_INFINITY;
     this.#queue = [];
     this.#writing = undefined;
-    const waiters = [...this.#waiters.values()];
-    this.#waiters.clear();
-    for (const waiter of waiters) {
-      waiter.done('unknown');
-    }
-    this.#reads.clear();
+    this.#requests.abandonAll();
     if (powerCut) {
       this.#world.network.hostDown(this.nodeId);
     } else {
@@ -165,8 +152,7 @@ export class RaftHost {
     }
     const result = this.core.propose(offerOf(command), this.now);
     if (result.accepted) {
-      this.#waiters.get(result.index)?.done('lost');
-      this.#waiters.set(result.index, { term: result.term, done });
+      this.#requests.addProposal(result.index, result.term, done);
     }
     this.#carryOut();
     return result.accepted ? result.index : undefined;
@@ -185,9 +171,7 @@ export class RaftHost {
   }
 
   read(done: (index: number | undefined) => void): void {
-    const readId = this.#nextReadId++;
-    this.#reads.set(readId, done);
-    this.step({ kind: 'readIndex', readId });
+    this.step({ kind: 'readIndex', readId: this.#requests.addRead(done) });
   }
 
   compact(trailingMax: number): void {
@@ -266,7 +250,7 @@ export class RaftHost {
           this.step({
             kind: 'fetched',
             fetchId: effect.fetchId,
-            entries: this.#readDisk(effect.from, effect.to, effect.bytesMax),
+            entries: this.disk.read(effect.from, effect.to, effect.bytesMax),
           });
         });
         return;
@@ -290,10 +274,10 @@ export class RaftHost {
         this.#world.removed(this);
         return;
       case 'readReady':
-        this.#settleReads(effect.readIds, effect.index);
+        this.#requests.settleReads(effect.readIds, effect.index);
         return;
       case 'readFailed':
-        this.#settleReads(effect.readIds, undefined);
+        this.#requests.settleReads(effect.readIds, undefined);
         return;
       case 'role':
         this.#trace('role', `${effect.role} term=${effect.term} leader=${effect.leaderId ?? '-'}`);
@@ -376,21 +360,6 @@ export class RaftHost {
     }
   }
 
-  #readDisk(from: number, to: number, bytesMax: number): readonly Entry[] {
-    const result: Entry[] = [];
-    let bytes = 0;
-    for (const entry of this.disk.entries) {
-      if (entry.index >= from && entry.index < to) {
-        if (result.length > 0 && bytes > bytesMax) {
-          break;
-        }
-        bytes += entrySize(entry);
-        result.push(entry);
-      }
-    }
-    return result[0]?.index === from ? result : [];
-  }
-
   #startApply(): void {
     if (this.#applying || this.#installing || this.machine.appliedIndex >= this.commitIndex) {
       return;
@@ -406,28 +375,12 @@ export class RaftHost {
         }
         this.machine = applyEntry(this.machine, entry);
         this.#world.checkers.applied(this, entry, this.machine);
-        this.#settleWaiter(index, entry.term);
+        this.#requests.settleProposal(index, entry.term);
       }
       this.#applying = false;
       this.step({ kind: 'applied', index: this.machine.appliedIndex });
       this.#startApply();
     });
-  }
-
-  #settleWaiter(index: number, term: number): void {
-    const waiter = this.#waiters.get(index);
-    if (waiter !== undefined) {
-      this.#waiters.delete(index);
-      waiter.done(waiter.term === term ? 'committed' : 'lost');
-    }
-  }
-
-  #settleReads(readIds: readonly number[], index: number | undefined): void {
-    for (const readId of readIds) {
-      const done = this.#reads.get(readId);
-      this.#reads.delete(readId);
-      done?.(index);
-    }
   }
 
   /**
@@ -509,12 +462,7 @@ export class RaftHost {
       this.machine = machine;
       this.commitIndex = Math.max(this.commitIndex, meta.index);
       this.#world.checkers.installed(this, meta, machine);
-      for (const [index, waiter] of [...this.#waiters]) {
-        if (index <= meta.index) {
-          this.#waiters.delete(index);
-          waiter.done('unknown');
-        }
-      }
+      this.#requests.abandonProposalsUpTo(meta.index);
       this.#installing = false;
       this.step({ kind: 'snapshotInstalled', meta });
       this.#startWrite();
@@ -522,14 +470,4 @@ export class RaftHost {
     };
     this.process.afterTrue(this.#diskDelayMs(), attempt);
   }
-}
-
-function entrySize(entry: Entry): number {
-  let bytes = 16;
-  if (entry.kind === 'commands') {
-    for (const command of entry.commands) {
-      bytes += command.length;
-    }
-  }
-  return bytes;
 }

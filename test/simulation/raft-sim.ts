@@ -6,14 +6,15 @@
 // Sources: docs/testing.md §The simulator; TigerBeetle's safety-then-liveness phases.
 
 import type { Configuration } from '../../src/raft/core/index.ts';
-import { describeOptions, drawRaftOptions, type RaftOptions } from './options.ts';
-import { type Partition, randomPartition } from './partitions.ts';
+import { describeOptions } from './options.ts';
 import { Prng } from './prng.ts';
 import { RaftCheckers } from './raft-checkers.ts';
 import { RaftDisk } from './raft-disk.ts';
+import { RaftFaults } from './raft-faults.ts';
 import { RaftHost } from './raft-host.ts';
 import { EMPTY_MACHINE, encodeCommand } from './raft-machine.ts';
 import { drawChange } from './raft-operator.ts';
+import { drawRaftOptions, type RaftOptions } from './raft-options.ts';
 import type { RunRequest, RunResult } from './run-result.ts';
 import { SimProcess } from './sim-clock.ts';
 import { SimNetwork } from './sim-network.ts';
@@ -41,9 +42,7 @@ class RaftSimulation {
   readonly #memberRandom: Prng;
   readonly #fates = new Map<string, Fate>();
   #nextCommand = 1;
-  #faults = true;
-  /** Until then nothing is proposed. */
-  #quietUntilMs = 0;
+  readonly #faults: RaftFaults;
   readonly stats = {
     committed: 0,
     reads: 0,
@@ -63,6 +62,15 @@ class RaftSimulation {
       this.#random.split('network'),
       this.#options.network,
     );
+    this.#faults = new RaftFaults({
+      options: this.#options,
+      time: this.#time,
+      trace,
+      network: this.#network,
+      hosts: this.#hosts,
+      stats: this.stats,
+      leader: () => this.#leader(),
+    });
     const ids = Array.from(
       { length: this.#options.nodes + this.#options.learners },
       (_, i) => i + 1,
@@ -99,7 +107,7 @@ class RaftSimulation {
     for (const host of this.#hosts) {
       host.start();
     }
-    this.#injectFaults();
+    this.#faults.inject(this.#random.split('faults'));
     this.#offerWork();
     this.#changeMembers();
     this.#time.runUntil(this.#options.durationMs);
@@ -138,7 +146,7 @@ class RaftSimulation {
         disk: this.#options.disk,
         applyMeanMs: this.#options.applyMeanMs,
         host: (id) => this.#hosts[id - 1],
-        appendedConfiguration: (by) => this.#maybeStrike(by),
+        appendedConfiguration: (by) => this.#faults.maybeStrike(by, this.#memberRandom),
         removed: (removed) => this.#maybeStop(removed),
       },
       process,
@@ -164,7 +172,7 @@ class RaftSimulation {
       return;
     }
     const random = this.#memberRandom;
-    this.#every(members.changeMeanMs, random, () => {
+    this.#faults.every(members.changeMeanMs, random, () => {
       const host = random.chance(0.8) ? this.#leader() : random.pick(this.#hosts);
       if (host?.core === undefined || host.process.paused) {
         return;
@@ -180,211 +188,11 @@ class RaftSimulation {
     });
   }
 
-  /** A change is over in milliseconds, so faults at random times would seldom meet one. */
-  #maybeStrike(host: RaftHost): void {
-    const random = this.#memberRandom;
-    const { cutOffProbability, strikeProbability } = this.#options.members!;
-    const mayCutOff = cutOffProbability > 0 && this.#faults && host === this.#leader();
-    if (mayCutOff && random.chance(cutOffProbability)) {
-      const cuts = this.#hosts.map((other) => [host.nodeId, other.nodeId] as const);
-      this.#cut({ kind: 'cutOff', cuts }, 2 * this.#options.config.electionTimeoutMs);
-    }
-    if (!random.chance(strikeProbability)) {
-      return;
-    }
-    this.#time.after(random.pick([0, 1, 3]) * this.#options.network.latencyMeanMs, () => {
-      if (!this.#faults) {
-        return;
-      }
-      const leader = this.#leader() ?? host;
-      random.pick([
-        () => this.#kill(random.pick([host, leader]), random.chance(0.5), random),
-        () => this.#partition(random),
-        () => this.#partition(random),
-        () => leader.process.paused || leader.step({ kind: 'transferLeadership', to: undefined }),
-      ])();
-    });
-  }
-
   /** Most removed nodes stop for good. The others run on, and must do no harm. */
   #maybeStop(host: RaftHost): void {
     if (this.#memberRandom.chance(0.7)) {
       host.process.afterTrue(0, () => host.kill(false));
     }
-  }
-
-  /** How many nodes may fail in every configuration of this run. */
-  get #tolerance(): number {
-    const { nodes, members } = this.#options;
-    return Math.floor((Math.min(nodes, members?.votersMin ?? nodes) - 1) / 2);
-  }
-
-  // ------------------------------------------------------------------------------------ faults
-
-  #every(meanMs: number | undefined, random: Prng, run: () => void): void {
-    if (meanMs === undefined) {
-      return;
-    }
-    const next = (): void => {
-      this.#time.after(random.exponential(meanMs), () => {
-        if (this.#faults) {
-          run();
-          next();
-        }
-      });
-    };
-    next();
-  }
-
-  #injectFaults(): void {
-    const { config, faults } = this.#options;
-    const random = this.#random.split('faults');
-    const victim = (): RaftHost =>
-      random.chance(0.5) ? (this.#leader() ?? random.pick(this.#hosts)) : random.pick(this.#hosts);
-    this.#every(faults.killMeanMs, random, () => this.#kill(victim(), false, random));
-    this.#every(faults.powerCutMeanMs, random, () => this.#kill(victim(), true, random));
-    this.#every(faults.allKilledMeanMs, random, () => {
-      for (const host of this.#hosts) {
-        this.#kill(host, random.chance(0.7), random);
-      }
-    });
-    this.#every(faults.pauseMeanMs, random, () =>
-      this.#pause(victim(), () => random.between(10, faults.pauseMaxMs)),
-    );
-    this.#every(faults.partitionMeanMs, random, () => this.#partition(random));
-    this.#every(faults.wallJumpMeanMs, random, () => {
-      random.pick(this.#hosts).process.wallOffsetMs = Math.round(
-        random.between(-faults.wallJumpMaxMs, faults.wallJumpMaxMs),
-      );
-    });
-    const transfers = random.split('transfers');
-    this.#every(faults.transferMeanMs, random, () => {
-      const to = random.chance(0.3) ? undefined : random.pick(this.#hosts).nodeId;
-      const leader = this.#leader();
-      leader?.step({ kind: 'transferLeadership', to });
-      const target = leader?.core?.status(leader.now).transferTo;
-      // TimeoutNow lies unread until the transfer has just expired.
-      if (target !== undefined && transfers.chance(0.3)) {
-        const timeouts = transfers.between(1, 1.4);
-        this.#pause(this.#hosts[target - 1]!, () => timeouts * config.electionTimeoutMs);
-      }
-    });
-    const rivals = random.split('rivals');
-    if (rivals.chance(0.2)) this.#every(8_000, rivals, () => this.#makeRival(rivals));
-    this.#every(200, random, () => {
-      for (const host of this.#hosts) {
-        if (random.chance(0.5)) {
-          host.flush();
-        }
-        const entries = host.disk.lastIndex - host.disk.base.index;
-        if (entries > this.#options.compactEveryEntries && !host.process.paused) {
-          host.compact(this.#options.trailingEntries);
-        }
-      }
-    });
-  }
-
-  #kill(host: RaftHost, powerCut: boolean, random: Prng): void {
-    if (!host.process.alive) {
-      return;
-    }
-    this.stats.kills++;
-    host.kill(powerCut);
-    const life = host.process.life;
-    this.#time.after(random.between(0, this.#options.faults.downMaxMs), () => {
-      if (!host.process.alive && host.process.life === life) {
-        this.#maybeDamage(host, random);
-        host.start();
-      }
-    });
-  }
-
-  /** Damage is confined to fewer nodes than could hold every copy of a committed entry. */
-  #maybeDamage(host: RaftHost, random: Prng): void {
-    const damaged = this.#hosts.filter((other) => other.disk.recovering).length;
-    const bound = this.#tolerance;
-    const first = Math.max(host.disk.base.index, host.disk.flushed.appliedIndex) + 1;
-    const { disk } = host;
-    if (
-      !random.chance(this.#options.faults.damageProbability) ||
-      (!disk.recovering && damaged >= bound) ||
-      disk.lastIndex < first
-    ) {
-      return;
-    }
-    this.stats.damaged++;
-    const index = Math.max(first, disk.lastIndex - random.int(8));
-    this.#trace.add(this.#time.nowMs, host.nodeId, 'damage', `from=${index}`);
-    disk.damage(index);
-  }
-
-  #pause(host: RaftHost, durationMs: () => number): void {
-    if (!host.process.alive || host.process.paused) {
-      return;
-    }
-    this.stats.pauses++;
-    const life = host.process.life;
-    this.#trace.add(this.#time.nowMs, host.nodeId, 'pause', '');
-    host.process.pause();
-    this.#time.after(durationMs(), () => {
-      if (host.process.life === life) {
-        this.#trace.add(this.#time.nowMs, host.nodeId, 'resume', '');
-        host.process.resume();
-      }
-    });
-  }
-
-  /**
-   * A follower loses its link to the leader while nobody proposes anything. So its log stays complete, and only stickiness keeps it
-   * from being elected during the leader's lease. Sometimes it also reads a TimeoutNow after that transfer has expired.
-   */
-  #makeRival(random: Prng): void {
-    const leader = this.#leader();
-    const rival = random.pick(this.#hosts);
-    if (leader === undefined || rival === leader) return;
-    const { electionTimeoutMs } = this.#options.config;
-    const after = (timeouts: number, run: () => void): void => {
-      this.#time.after(timeouts * electionTimeoutMs, () => {
-        if (this.#faults) run();
-      });
-    };
-    const links = [
-      [leader.nodeId, rival.nodeId],
-      [rival.nodeId, leader.nodeId],
-    ] as const;
-    this.#trace.add(this.#time.nowMs, rival.nodeId, 'rival', `of n${leader.nodeId}`);
-    this.#quietUntilMs = this.#time.nowMs + 2 * electionTimeoutMs;
-    after(0.2, () => {
-      if (random.chance(0.5) || this.#leader() !== leader) return;
-      leader.step({ kind: 'transferLeadership', to: rival.nodeId });
-      this.#pause(rival, () => 1.3 * electionTimeoutMs);
-    });
-    after(0.3, () => this.#cut({ kind: 'link', cuts: links }, 1.7 * electionTimeoutMs));
-  }
-
-  #partition(random: Prng): void {
-    const ids = this.#hosts.map((host) => host.nodeId);
-    const partition = randomPartition(random, ids, this.#leader()?.nodeId);
-    this.#cut(partition, random.between(50, this.#options.faults.partitionMaxMs));
-  }
-
-  #cut({ kind, cuts }: Partition, durationMs: number): void {
-    this.stats.partitions++;
-    this.#trace.add(
-      this.#time.nowMs,
-      0,
-      'partition',
-      `${kind} ${cuts.map((c) => c.join('>')).join(' ')}`,
-    );
-    for (const [from, to] of cuts) {
-      this.#network.cut(from, to);
-    }
-    this.#time.after(durationMs, () => {
-      for (const [from, to] of cuts) {
-        this.#network.heal(from, to);
-      }
-      this.#trace.add(this.#time.nowMs, 0, 'mend', kind);
-    });
   }
 
   // ---------------------------------------------------------------------------------- workload
@@ -404,14 +212,16 @@ class RaftSimulation {
 
   #offerWork(): void {
     const random = this.#random.split('workload');
-    this.#every(this.#options.proposeMeanMs, random, () => {
-      if (this.#time.nowMs < this.#quietUntilMs) return;
+    this.#faults.every(this.#options.proposeMeanMs, random, () => {
+      if (this.#time.nowMs < this.#faults.quietUntilMs) return;
       const host = random.chance(0.8)
         ? (this.#leader() ?? random.pick(this.#hosts))
         : random.pick(this.#hosts);
       this.#propose(host, random);
     });
-    this.#every(this.#options.readMeanMs, random, () => this.#read(random.pick(this.#hosts)));
+    this.#faults.every(this.#options.readMeanMs, random, () =>
+      this.#read(random.pick(this.#hosts)),
+    );
   }
 
   #propose(host: RaftHost, random: Prng): void {
@@ -455,13 +265,13 @@ class RaftSimulation {
   // ---------------------------------------------------------------------------------- liveness
 
   #heal(): void {
-    this.#faults = false;
+    this.#faults.isActive = false;
     this.#network.faulty = false;
     this.#network.healAll();
     this.#trace.add(this.#time.nowMs, 0, 'heal', '');
     const random = this.#random.split('heal');
     // A minority may stay away for ever, unless a quorum needs it to heal damage.
-    let spare = random.chance(0.3) ? this.#tolerance : 0;
+    let spare = random.chance(0.3) ? this.#faults.tolerance : 0;
     if (this.#hosts.some((host) => host.disk.recovering)) {
       spare = 0;
     }

@@ -8,42 +8,37 @@
 
 import type { AppliedEntry } from '../../src/engine/commands/index.ts';
 import { initialConfiguration } from '../../src/engine/log/identity.ts';
-import type { Identity } from '../../src/engine/log/index.ts';
 import { CLUSTER_VERSION_MAX, type Member } from '../../src/raft/index.ts';
 import { OPENING_BALANCE } from './bank.ts';
 import { DAY_MS } from './client.ts';
 import { ClusterOperator, type Operator, type OperatorWorld } from './cluster-operator.ts';
 import { describeMessage } from './describe-message.ts';
-import { DurableWorkflows } from './durable/scenario.ts';
 import { compareStates } from './equal-states.ts';
-import { Families } from './family/scenario.ts';
 import type { LevelDefinition } from './feature.ts';
 import { FEATURES } from './features.ts';
+import { OWN_SCENARIOS } from './level-scenarios.ts';
 import { ManagedOperator } from './managed-operator.ts';
 import { describeOptions, type RepairOptions, type ReplicaOptions } from './options.ts';
 import { Oracle } from './oracle.ts';
-import { Payments } from './payments/scenario.ts';
 import { Prng } from './prng.ts';
 import { Promises } from './promises.ts';
 import { ReferenceState } from './reference-state.ts';
 import { Repairer } from './repairer.ts';
+import { foundersOf, identityOf } from './replica-bootstrap.ts';
 import { ReplicaFaults } from './replica-faults.ts';
-import { addressOf, ReplicaHost } from './replica-host.ts';
+import { ReplicaHost } from './replica-host.ts';
 import type { Level, RunRequest, RunResult } from './run-result.ts';
-import type { Scenario, ScenarioWorld } from './scenario.ts';
+import type { Scenario } from './scenario.ts';
 import { Backups } from './scenarios/backups.ts';
-import { CopiedQuorum } from './scenarios/copies.ts';
 import { DeadService } from './scenarios/dead-service.ts';
 import { HistoryDamage } from './scenarios/history-damage.ts';
 import { HistoryWatch } from './scenarios/history-watch.ts';
 import { Pauses } from './scenarios/pauses.ts';
 import { Restores } from './scenarios/restores.ts';
 import { RivalRuns } from './scenarios/rival-runs.ts';
-import { SagaResults } from './scenarios/saga-results.ts';
 import { StaleReads } from './scenarios/stale-reads.ts';
 import { UnreadableDisks } from './scenarios/unreadable-disks.ts';
 import { WrongClocks } from './scenarios/wrong-clocks.ts';
-import { PreferredZones } from './scenarios/zones.ts';
 import { SimProcess } from './sim-clock.ts';
 import { SimNetwork } from './sim-network.ts';
 import { Participants } from './sim-participants.ts';
@@ -59,16 +54,6 @@ const LIVENESS_MS = 240_000;
  */
 const WRONG_CLOCKS_DELAY_MS = 15 * 60_000;
 type ReplicaLevel = Required<Pick<LevelDefinition, 'name' | 'drawOptions'>>;
-
-const OWN_SCENARIOS: Partial<Record<Level, new (world: ScenarioWorld, random: Prng) => Scenario>> =
-  {
-    durable: DurableWorkflows,
-    family: Families,
-    copies: CopiedQuorum,
-    results: SagaResults,
-    payments: Payments,
-    zones: PreferredZones,
-  };
 
 class ReplicaSimulation {
   readonly options: ReplicaOptions;
@@ -471,33 +456,6 @@ class ReplicaSimulation {
   #note(nodeId: number, event: string, detail: string): void {
     this.#trace.add(this.time.nowMs, nodeId, event, detail);
   }
-}
-
-function firstVersionOf({
-  operator,
-  repair,
-  integrity,
-  alerts,
-  hasNewestVersion,
-}: ReplicaOptions): number {
-  return (
-    operator?.firstVersion ??
-    ((repair ?? integrity ?? alerts ?? hasNewestVersion) ? CLUSTER_VERSION_MAX : 1)
-  );
-}
-
-function foundersOf(options: ReplicaOptions): Member[] {
-  return Array.from({ length: options.nodes }, (_, at) => ({
-    nodeId: at + 1,
-    birthId: `birth${at + 1}`,
-    ...(firstVersionOf(options) > 1 ? { address: addressOf(at + 1) } : {}),
-  }));
-}
-
-function identityOf({ nodeId, birthId }: Member, options: ReplicaOptions): Identity {
-  const version = firstVersionOf(options);
-  const voters = foundersOf(options);
-  return { clusterId: 'simulated', nodeId, birthId, voters, ...(version > 1 ? { version } : {}) };
 }
 
 export async function runReplicaSimulation(

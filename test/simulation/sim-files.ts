@@ -6,8 +6,8 @@
 
 import type { FileHandle, Files } from '../../src/engine/log/ports.ts';
 import { KEEP_UNSYNCED, MemoryFiles } from '../helpers/memory-files.ts';
-import type { DiskOptions } from './options.ts';
 import type { Prng } from './prng.ts';
+import type { DiskOptions } from './raft-options.ts';
 import type { SimProcess } from './sim-clock.ts';
 
 const SECTOR_BYTES = 512;

@@ -2,8 +2,10 @@
 // Raft paper §5.1 (durable before answering), §5.3; thesis §10.2.1 (writing in parallel), §3.8.
 
 import { describe, expect, test } from 'vitest';
-import { ET, entriesOf, entry, HEARTBEAT, ScenarioCluster, type ScenarioNode } from './harness.ts';
+import { entriesOf, entry, ScenarioCluster } from './harness.ts';
 import { ack, append, heartbeat, requestVote } from './messages.ts';
+import type { ScenarioNode } from './scenario-node.ts';
+import { ET, HEARTBEAT } from './timeouts.ts';
 
 /** Node 1 of three, following node 2 in `term`, with a disk that waits for `persist()`. */
 function slowFollower(

@@ -2,8 +2,9 @@
 
 import { describe, expect, test } from 'vitest';
 import { DivergedLogError } from '../../../src/raft/index.ts';
-import { entry, HEARTBEAT, ScenarioCluster } from './harness.ts';
+import { entry, ScenarioCluster } from './harness.ts';
 import { append, heartbeat } from './messages.ts';
+import { HEARTBEAT } from './timeouts.ts';
 
 /** Node 3 has committed three entries of term 2, behind one of term 1. */
 function follower() {

@@ -2,8 +2,10 @@
 
 import { describe, expect, test } from 'vitest';
 import { Prng } from '../../simulation/prng.ts';
-import { ET, entriesOf, HEARTBEAT, ScenarioCluster, type ScenarioNode } from './harness.ts';
+import { entriesOf, ScenarioCluster } from './harness.ts';
 import { append, heartbeat, preVoteResponse, requestVote, voteResponse } from './messages.ts';
+import type { ScenarioNode } from './scenario-node.ts';
+import { ET, HEARTBEAT } from './timeouts.ts';
 
 /** Node 1 with its pre-vote won, its vote for itself durable and its requests undelivered. */
 function candidate(nodes: number): { cluster: ScenarioCluster; node: ScenarioNode } {

@@ -2,7 +2,6 @@
 
 import { describe, expect, test } from 'vitest';
 import type { ChangeRefusal, MembersChange } from '../../../src/raft/core/index.ts';
-import { ET, HEARTBEAT } from './harness.ts';
 import {
   exchangeAppends,
   exchangeHeartbeats,
@@ -11,6 +10,7 @@ import {
   serving,
   votersInLog,
 } from './members.ts';
+import { ET, HEARTBEAT } from './timeouts.ts';
 
 describe('a new node', () => {
   test('counts as a voter from the moment in which its promotion is appended (thesis §4.1)', () => {

@@ -1,8 +1,8 @@
 // The joint configuration, and what it means for commits, elections, reads and the lease: thesis §4.3.
 
 import { describe, expect, test } from 'vitest';
-import { ET, HEARTBEAT } from './harness.ts';
 import { exchangeAppends, exchangeHeartbeats, joint, serving, votersInLog } from './members.ts';
+import { ET, HEARTBEAT } from './timeouts.ts';
 
 const SIX = { nodes: 3, learners: 3 };
 const REPLACE_ALL = { promote: [4, 5, 6], remove: [1, 2, 3] };

@@ -1,9 +1,9 @@
 // Leaders and followers leave the cluster: thesis §4.2.2, §4.2.3.
 
 import { describe, expect, test } from 'vitest';
-import { ET, HEARTBEAT } from './harness.ts';
 import { exchangeAppends, joint, serving, votersInLog } from './members.ts';
 import { requestVote } from './messages.ts';
+import { ET, HEARTBEAT } from './timeouts.ts';
 
 describe('a leader that removes itself', () => {
   test('leads without counting itself until that is committed, and hands over at once (thesis §4.2.2)', () => {

@@ -1,9 +1,9 @@
 // Votes, reads and transfers with nodes that are no voters, or do not know that they are: thesis §4.1.
 
 import { describe, expect, test } from 'vitest';
-import { ET, HEARTBEAT } from './harness.ts';
 import { exchangeAppends, joint, member, serving, votersInLog } from './members.ts';
 import { preVote, requestVote } from './messages.ts';
+import { ET, HEARTBEAT } from './timeouts.ts';
 
 describe('elections', () => {
   test('a learner that has missed its promotion gives the vote that a candidate needs (thesis §4.1)', () => {

@@ -1,7 +1,9 @@
 // What the scenarios about members begin with.
 
 import type { Member, MembersChange } from '../../../src/raft/core/index.ts';
-import { HEARTBEAT, ScenarioCluster, type ScenarioNode, type ScenarioOptions } from './harness.ts';
+import { ScenarioCluster, type ScenarioOptions } from './harness.ts';
+import type { ScenarioNode } from './scenario-node.ts';
+import { HEARTBEAT } from './timeouts.ts';
 
 interface Serving {
   readonly cluster: ScenarioCluster;

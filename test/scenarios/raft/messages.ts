@@ -11,7 +11,7 @@ import type {
   RequestVote,
   RequestVoteResponse,
 } from '../../../src/raft/core/index.ts';
-import { EPOCH } from './harness.ts';
+import { EPOCH } from './scenario-node.ts';
 
 interface Route {
   readonly from: number;

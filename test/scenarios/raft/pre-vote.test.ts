@@ -1,8 +1,9 @@
 // Pre-vote, check-quorum and leader stickiness: thesis §4.2.3, §6.2, §9.6.
 
 import { describe, expect, test } from 'vitest';
-import { ET, HEARTBEAT, ScenarioCluster } from './harness.ts';
+import { ScenarioCluster } from './harness.ts';
 import { preVote, preVoteResponse, requestVote } from './messages.ts';
+import { ET, HEARTBEAT } from './timeouts.ts';
 
 describe('pre-vote', () => {
   test('a node that was cut off rejoins without a new term and without disturbing the leader (thesis §9.6)', () => {

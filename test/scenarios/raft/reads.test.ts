@@ -1,8 +1,10 @@
 // Linearizable reads without the log: raft paper §8; thesis §6.4.
 
 import { describe, expect, test } from 'vitest';
-import { ET, HEARTBEAT, ScenarioCluster, type ScenarioNode } from './harness.ts';
+import { ScenarioCluster } from './harness.ts';
 import { append, heartbeat, heartbeatResponse } from './messages.ts';
+import type { ScenarioNode } from './scenario-node.ts';
+import { ET, HEARTBEAT } from './timeouts.ts';
 
 function serving(nodes = 3): { cluster: ScenarioCluster; leader: ScenarioNode } {
   const cluster = new ScenarioCluster({ nodes });

@@ -1,8 +1,10 @@
 // Snapshots, compaction and followers that fall behind it: raft paper §7; thesis §5.
 
 import { describe, expect, test } from 'vitest';
-import { ET, entry, HEARTBEAT, ScenarioCluster, type ScenarioNode } from './harness.ts';
+import { entry, ScenarioCluster } from './harness.ts';
 import { append, heartbeat, preVote, rejection } from './messages.ts';
+import type { ScenarioNode } from './scenario-node.ts';
+import { ET, HEARTBEAT } from './timeouts.ts';
 
 /** Leader 1 has compacted away what node 3, cut off, still needs; `asked` is its request to stream. */
 function behind(): { cluster: ScenarioCluster; leader: ScenarioNode } {

@@ -1,7 +1,9 @@
 // Leadership transfer, and what becomes of proposals when leadership moves: thesis §3.10; paper §8.
 
 import { describe, expect, test } from 'vitest';
-import { ET, HEARTBEAT, ScenarioCluster, type ScenarioNode } from './harness.ts';
+import { ScenarioCluster } from './harness.ts';
+import type { ScenarioNode } from './scenario-node.ts';
+import { ET, HEARTBEAT } from './timeouts.ts';
 
 function serving(learners = 0): { cluster: ScenarioCluster; leader: ScenarioNode } {
   const cluster = new ScenarioCluster({ nodes: 3, learners });

@@ -5,143 +5,61 @@
 // value arrives, as test/unit/server/composition.ts calls it, and `value` is one that nothing else
 // has. The others act in the server itself: then `shows` tries what the setting is for.
 
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { Webhook } from 'standardwebhooks';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { formatWhenEmpty } from '../../../src/server/cluster/format-when-empty.ts';
-import { type SCHEMA, SETTINGS } from '../../../src/server/config/schema.ts';
+import { SETTINGS } from '../../../src/server/config/schema.ts';
 import { alertBody } from '../../../src/server/dtm/alert-payload.ts';
 import { ALERT } from '../../helpers/alert.ts';
-import { freePort, freePorts } from '../../helpers/free-ports.ts';
 import { nameServer } from '../../helpers/name-server.ts';
 import { ACCESS_PROOFS } from './access/setting-proofs.ts';
+import {
+  bootstrapsOnce,
+  foundsFromSeeds,
+  isFoundWhereItSays,
+  reachesByOverride,
+  waitsOnlyWith,
+} from './cluster/setting-proofs.ts';
 import { type Composition, compose, differences } from './composition.ts';
 import {
   certificatesWith,
   configWith,
   RecordingLog,
-  saga,
   testApi,
   testEgress,
   transaction,
 } from './fakes.ts';
+import { API_PROOFS } from './http/setting-proofs.ts';
 import { CALL_SECRET_PROOFS } from './participants/credentials/setting-proofs.ts';
 import { PEER_PROOFS } from './peer/setting-proofs.ts';
-import { type RealCluster, type RealNode, startCluster, until } from './real-nodes.ts';
+import {
+  addsAuthority,
+  choosesProxy,
+  number,
+  type Proofs,
+  pem,
+  pemFile,
+  proofsOfFeatures,
+  refusesAsPeer,
+  transactionDefault,
+  turnsEgress,
+} from './proof-kinds.ts';
+import { type RealCluster, type RealNode, startCluster } from './real-nodes.ts';
 import {
   accepts,
   alertOf,
   certificateOfGrpc,
-  connectionAgeEnds,
   isClosedAtOnce,
   logged,
-  openAfterThree,
   reflectionStatus,
-  refusalOnlyWith,
   servesProbes,
   speaksHttp2,
-  statusOfLongHeader,
-  statusOfSecondBody,
   stopped,
-  unreadAnswerEnds,
 } from './setting-trials.ts';
 import { librariesThatServe } from './stack-trial.ts';
-
-type Schema = typeof SCHEMA;
-type SettingPath = {
-  [S in keyof Schema]: `${S}.${Extract<keyof Schema[S], string>}`;
-}[keyof Schema];
-
-interface Handed {
-  readonly value: string;
-  /** Where the value arrives, and as what. */
-  readonly reaches: Readonly<Record<string, unknown>>;
-}
-interface Tried {
-  readonly shows: (path: string) => Promise<void> | void;
-}
-
-const pemFile = (name: string): string =>
-  fileURLToPath(new URL(`../../fixtures/tls/${name}`, import.meta.url));
-const pem = (name: string): string => readFileSync(pemFile(name), 'utf8');
-
-/** A number that arrives unchanged in each of these places. */
-function number(value: number, ...places: readonly string[]): Handed {
-  return {
-    value: String(value),
-    reaches: Object.fromEntries(places.map((at): [string, number] => [at, value])),
-  };
-}
-/** What travels with every transaction, whichever protocol brought it. */
-function transactionDefault(value: number | boolean, name: string): Handed {
-  const places = ['http', 'grpc'].map((protocol): [string, unknown] => [
-    `${protocol}.request.defaults.${name}`,
-    value,
-  ]);
-  return { value: String(value), reaches: Object.fromEntries(places) };
-}
-
-/** A node whose peer port is open to other machines starts with TLS, but not with this value. */
-function refusesAsPeer(value: string, message: string): Tried {
-  const flags = {
-    'listen.peerHost': '0.0.0.0',
-    'peerTls.certificatesFile': pemFile('server.pem'),
-    'peerTls.privateKeyFile': pemFile('server-key.pem'),
-    'peerTls.authoritiesFile': pemFile('authority.pem'),
-    'peerTls.allowedNames': 'localhost',
-  };
-  return {
-    shows: (path) => {
-      expect(certificatesWith(flags).peer).toBeDefined();
-      expect(() => certificatesWith({ ...flags, [path]: value })).toThrow(message);
-    },
-  };
-}
-
-/** A saga with these fields is refused for this limit, which the refusal names, and for nothing else. */
-function refuses(limit: string, fields: Readonly<Record<string, unknown>>): Tried {
-  return {
-    shows: async (path) => {
-      expect(await refusalOnlyWith({ [path]: limit }, saga(fields))).toContain(limit);
-    },
-  };
-}
-
-type Proofs = Readonly<Partial<Record<SettingPath, Handed | Tried>>>;
-
-function choosesProxy(path: string, url: string): Tried {
-  const proxyOf = (flags: Record<string, string>) =>
-    testEgress(flags).services.proxyFor(new URL(url));
-  return {
-    shows: () => expect([proxyOf({}), proxyOf({ [path]: 'p:8' })?.port]).toEqual([undefined, 8]),
-  };
-}
-
-function addsAuthority(path: string, name: string): Tried {
-  const fixture = (of: string) =>
-    fileURLToPath(new URL(`../../fixtures/tls/${of}`, import.meta.url));
-  return {
-    shows: () =>
-      expect(testEgress({ [path]: fixture(name) }).authorities).toContain(
-        readFileSync(fixture('authority.pem'), 'latin1').trim(),
-      ),
-  };
-}
-
-/** A feature with settings has them as `PROOFS` in its setting-proofs.ts. */
-async function proofsOfFeatures(): Promise<Proofs> {
-  const folder = new URL('../features/', import.meta.url);
-  let proofs: Proofs = {};
-  for (const name of readdirSync(folder)) {
-    if (!existsSync(new URL(`${name}/setting-proofs.ts`, folder))) continue;
-    const loaded = (await import(`../features/${name}/setting-proofs.ts`)) as { PROOFS: Proofs };
-    proofs = { ...proofs, ...loaded.PROOFS };
-  }
-  return proofs;
-}
 
 const PROOFS: Proofs = {
   'node.id': { shows: () => expect(real.nodes.map(({ id }) => id)).toEqual([7, 8]) },
@@ -366,83 +284,7 @@ const PROOFS: Proofs = {
   'targets.unfinishedBytesMax': number(7_900, 'replica.scheduler.unfinishedBytesMax'),
   'targets.releasePerSecond': number(77, 'replica.scheduler.releasePerSecond'),
   'alerts.inflightMax': number(7, 'replica.alerts.inflightMax'),
-  'api.bodyBytesMax': {
-    value: '9000000',
-    // A command holds a body, written twice at most, and what encloses it.
-    reaches: { 'replica.raft.commandBytesMax': 2 * 9_000_000 + 1024 * 1024 },
-  },
-  'api.transactionBytesMax': refuses('2000', { payloads: [JSON.stringify('x'.repeat(3_000))] }),
-  'api.headerBytesMax': {
-    shows: async () => {
-      expect(await statusOfLongHeader({})).toBe(200);
-      expect(await statusOfLongHeader({ 'api.headerBytesMax': '4096' })).toBe(431);
-    },
-  },
-  'api.customDataBytesMax': refuses('1025', {
-    custom_data: JSON.stringify({ text: 'x'.repeat(1_100) }),
-  }),
-  'api.jsonDepthMax': refuses('5', { unknown: [[[[[['x'.repeat(1_100)]]]]]] }),
-  'api.jsonValuesMax': refuses('100', {
-    unknown: Array.from({ length: 200 }, () => 'xxxxxxx'),
-  }),
-  'api.listLimitMax': {
-    shows: async () => {
-      const { get, coordinator } = testApi({ flags: { 'api.listLimitMax': '7' } });
-      await get('/api/dtmsvr/all?limit=8');
-      expect(coordinator.filters).toMatchObject([{ limit: 7 }]);
-    },
-  },
-  'api.answerBytesMax': {
-    shows: async () => {
-      const { get, coordinator } = testApi({ flags: { 'api.answerBytesMax': '65537' } });
-      for (const route of ['all', 'scanKV']) await get(`/api/dtmsvr/${route}`);
-      const bounds = [...coordinator.filters, ...coordinator.topicFilters];
-      expect(bounds).toMatchObject([{ bytesMax: 65_537 }, { bytesMax: 65_537 }]);
-    },
-  },
-  'api.inflightRequestsMax': number(2_001, 'replica.coordinator.openOperationsMax'),
-  'api.waitingRequestsMax': {
-    shows: async () => {
-      const { post, coordinator } = testApi({ flags: { 'api.waitingRequestsMax': '1' } });
-      coordinator.waitResult = () => new Promise(() => undefined);
-      const submit = () => post('submit', saga({ wait_result: true }));
-      expect((await Promise.race([submit(), submit()])).status).toBe(503);
-    },
-  },
-  'api.inflightBytesMax': {
-    shows: async () => {
-      const max = { 'api.bodyBytesMax': '1MiB', 'api.transactionBytesMax': '1MiB' };
-      expect(await statusOfSecondBody(max)).toBe(200);
-      expect(await statusOfSecondBody({ ...max, 'api.inflightBytesMax': '1MiB' })).toBe(503);
-    },
-  },
-  'api.connectionsMax': {
-    shows: async () => {
-      expect(await openAfterThree({})).toBe(3);
-      expect(await openAfterThree({ 'api.connectionsMax': '2' })).toBe(2);
-    },
-  },
-  'api.sendTimeoutMs': {
-    // It ends only when the server closes the connection.
-    shows: () => unreadAnswerEnds({ 'api.sendTimeoutMs': '100' }),
-  },
-  'api.operationTimeoutMs': {
-    value: '5005',
-    reaches: {
-      'replica.coordinator.waitLeaderMs': 5_005,
-      'replica.coordinator.readTimeoutMs': 5_005,
-      'replica.raft.admissionWaitMsMax': 4_004,
-      'http.timeoutMs': 5_005,
-      'grpc.timeoutMs': 5_005,
-    },
-  },
-  'api.receiveTimeoutMs': number(30_001, 'http.server.requestTimeout'),
-  'api.headersTimeoutMs': number(10_007, 'http.server.headersTimeout'),
-  'api.keepAliveTimeoutMs': number(72_001, 'http.server.keepAliveTimeout'),
-  'api.grpcConnectionAgeMs': {
-    // It ends only when the server asks the client to reconnect.
-    shows: () => connectionAgeEnds({ 'api.grpcConnectionAgeMs': '50' }),
-  },
+  ...API_PROOFS,
   'tls.certificatesFile': {
     shows: async () => expect(await certificateOfGrpc(SERVER_TLS)).toBe(pem('server.pem').trim()),
   },
@@ -600,94 +442,6 @@ beforeAll(async () => {
 });
 
 afterAll(() => real.close());
-
-async function withCluster(
-  ids: readonly number[],
-  use: (cluster: RealCluster) => Promise<void>,
-): Promise<void> {
-  const cluster = await startCluster(ids);
-  await use(cluster).finally(cluster.close);
-}
-
-/** With this value, the decision about the URL is the opposite. */
-function turnsEgress(value: string, url: string, others: Readonly<Record<string, string>> = {}) {
-  const allows = (flags: typeof others) => testEgress(flags).refusalOfText(url) === undefined;
-  return {
-    shows: (path: string) => expect(allows({ ...others, [path]: value })).toBe(!allows(others)),
-  };
-}
-
-function waitsOnlyWith(path: string): Promise<void> {
-  return withCluster([], async ({ startAnother }) => {
-    await expect(startAnother({})).rejects.toThrow('is not formatted');
-    const { get } = await startAnother({ [path]: 'true' });
-    expect(JSON.parse((await get('/v1/node')).text)).toMatchObject({ phase: 'waiting' });
-  });
-}
-
-function foundsFromSeeds(): Promise<void> {
-  return withCluster([], async ({ startAnother, nodes }) => {
-    const ports = await freePorts(2);
-    const seeds = {
-      'cluster.expect': '2',
-      'cluster.seeds': ports.map((port) => `127.0.0.1:${port}`).join(),
-    };
-    for (const port of ports) await startAnother({ ...seeds, 'listen.peerPort': String(port) });
-    await until(async () => (await nodes[0]?.metric('assent_peer_connected{peer="2"}')) === 1);
-    expect(nodes.map(({ id }) => id)).toEqual([1, 2]);
-  });
-}
-
-function bootstrapsOnce(path: string): Promise<void> {
-  return withCluster([], async ({ startAnother, nodes }) => {
-    const ports = await freePorts(2);
-    const folder = mkdtempSync(join(tmpdir(), 'assent-bootstrap-'));
-    const startBoth = async () => {
-      const seeds = ports.map((port) => `127.0.0.1:${port}`).join();
-      for (const port of ports) {
-        const own = { 'listen.peerPort': String(port), [path]: join(folder, String(port)) };
-        await startAnother({ 'cluster.expect': '2', 'cluster.seeds': seeds, ...own });
-      }
-    };
-    for (const port of ports) writeFileSync(join(folder, String(port)), '');
-    await startBoth();
-    await until(async () => (await nodes[0]?.metric('assent_peer_connected{peer="2"}')) === 1);
-    expect(readdirSync(folder)).toEqual([]);
-    await Promise.all(nodes.map(({ node }) => node.stop()));
-    // One permit is not enough.
-    writeFileSync(join(folder, String(ports[0])), '');
-    await startBoth();
-    const says = (at: number, words: string) =>
-      until(async () => (await nodes[at]?.get('/v1/node'))?.text.includes(words) === true);
-    await says(2, 'may not bootstrap a cluster');
-    await says(3, 'bootstraps none without the file');
-    rmSync(folder, { recursive: true });
-  });
-}
-
-async function reachesByOverride(): Promise<void> {
-  const ports = await freePorts(2);
-  await withCluster([1, 2], async ({ startAnother, nodes }) => {
-    const overrides = {
-      'cluster.peerOverrides': ports.map((port, at) => `${at + 1}=127.0.0.1:${port}`).join(),
-    };
-    await Promise.all(nodes.map(({ node }) => node.stop()));
-    for (const [at, port] of ports.entries()) {
-      await startAnother({ ...overrides, 'listen.peerPort': String(port) }, nodes[at]);
-    }
-    await until(async () => (await nodes[2]?.metric('assent_peer_connected{peer="2"}')) === 1);
-  });
-}
-
-async function isFoundWhereItSays(): Promise<void> {
-  const port = String(await freePort());
-  await withCluster([1, 2], async ({ startAnother, nodes }) => {
-    await nodes[1]?.node.stop();
-    const moved = { 'listen.peerPort': port, 'listen.advertisedAddress': `127.0.0.1:${port}` };
-    const { get } = await startAnother(moved, nodes[1]);
-    await until(async () => (await get('/readyz')).status === 200);
-  });
-}
 
 async function inEach(look: (node: RealNode) => Promise<void>): Promise<void> {
   for (const node of real.nodes) await look(node);

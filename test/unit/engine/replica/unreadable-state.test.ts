@@ -18,8 +18,8 @@ import { ManualClock } from '../../../helpers/manual-clock.ts';
 import { MemoryFiles } from '../../../helpers/memory-files.ts';
 import { MemoryKvDisk } from '../../../helpers/memory-kv.ts';
 import { SeededRandom, SILENT } from '../../../helpers/raft-memory.ts';
-import { drawRaftConfig } from '../../../simulation/options.ts';
 import { Prng } from '../../../simulation/prng.ts';
+import { drawRaftConfig } from '../../../simulation/raft-options.ts';
 import { DEFAULTS, sagaInput } from '../machine/fixtures.ts';
 
 const DIRECTORY = '/data';

@@ -1,5 +1,5 @@
 // For every field of every route: the largest value that is taken, and the first one that is refused,
-// before anything is replicated. The other protocols read into the same checks (grpc-server.test.ts has
+// before anything is replicated. The other protocols read into the same checks (grpc/bounds.test.ts has
 // what is particular to gRPC).
 
 import { describe, expect, it } from 'vitest';

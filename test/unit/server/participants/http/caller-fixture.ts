@@ -1,0 +1,59 @@
+// HTTP callers and loopback services, which end with each test.
+
+import dns from 'node:dns';
+import type { LookupFunction } from 'node:net';
+import { afterEach } from 'vitest';
+import type { EgressPolicy } from '../../../../../src/engine/targets/index.ts';
+import {
+  DEFAULT_PARTICIPANTS_CONFIG,
+  HttpCaller,
+  type ParticipantsConfig,
+} from '../../../../../src/server/participants/index.ts';
+import { THREADS_OF_CALLERS } from '../../../../helpers/chosen-threads.ts';
+import { OPEN_EGRESS } from '../../../../helpers/open-egress.ts';
+import { seededRandom } from '../../../../helpers/scheduler-clock.ts';
+import { type Answer, startService, type TestService } from '../../../../helpers/scheduler-http.ts';
+import { SOCKET_THREAD } from '../../../../helpers/socket-thread.ts';
+import { turnClock } from '../../../../helpers/turn-clock.ts';
+
+const services: TestService[] = [];
+const callers: HttpCaller[] = [];
+
+/** Each test file calls this, because a worker loads a module only once. */
+export function closeAfterEach(): void {
+  afterEach(async () => {
+    await Promise.all(callers.splice(0).map((caller) => caller.close()));
+    await Promise.all(services.splice(0).map((service) => service.close()));
+  });
+}
+
+export async function service(answer: Answer, port?: number): Promise<TestService> {
+  const started = await startService(answer, port);
+  services.push(started);
+  return started;
+}
+
+export function caller(
+  over: Partial<ParticipantsConfig> = {},
+  egress: EgressPolicy = OPEN_EGRESS,
+  lookup: LookupFunction = dns.lookup,
+  clock = turnClock,
+) {
+  const made = new HttpCaller(
+    {
+      clock,
+      random: seededRandom(1),
+      egress,
+      lookup,
+      tlsThreadFile: SOCKET_THREAD,
+      ioThreads: THREADS_OF_CALLERS,
+    },
+    { ...DEFAULT_PARTICIPANTS_CONFIG, userAgent: 'assent/test', ...over },
+  );
+  callers.push(made);
+  return made;
+}
+
+export const ok: Answer = (_request, response) => {
+  response.end('{"dtm_result":"SUCCESS"}');
+};

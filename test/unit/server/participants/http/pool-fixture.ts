@@ -1,0 +1,151 @@
+// Connection pools and raw loopback services, which end with each test.
+
+import { once } from 'node:events';
+import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
+import { afterEach } from 'vitest';
+import { NameLookups } from '../../../../../src/server/network/name-lookups.ts';
+import {
+  DEFAULT_PARTICIPANTS_CONFIG,
+  type ParticipantsConfig,
+} from '../../../../../src/server/participants/config.ts';
+import { FairTurns } from '../../../../../src/server/participants/fair-turns.ts';
+import type {
+  DispatchedCall,
+  HttpConnections,
+} from '../../../../../src/server/participants/http/call.ts';
+import type { RequestController } from '../../../../../src/server/participants/http/plain-connection.ts';
+import { PlainHttpPool } from '../../../../../src/server/participants/http/plain-pool.ts';
+import { ReusePolicy } from '../../../../../src/server/participants/http/reuse-policy.ts';
+import { ThreadConnections } from '../../../../../src/server/participants/http/thread-connections.ts';
+import { THREADS_OF_CALLERS } from '../../../../helpers/chosen-threads.ts';
+import { realClock } from '../../../../helpers/scheduler-clock.ts';
+import { until } from '../../../../helpers/scheduler-http.ts';
+
+export const OK = 'HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok';
+
+export const { lookup } = new NameLookups();
+
+/** No connection is set aside to be watched. */
+export const trusting = () => new ReusePolicy(0, () => undefined);
+
+export const servers: Server[] = [];
+export const pools: HttpConnections[] = [];
+
+/** Each test file calls this, because a worker loads a module only once. */
+export function closeAfterEach(): void {
+  afterEach(async () => {
+    await Promise.all(pools.splice(0).map((pool) => pool.close()));
+    for (const server of servers.splice(0)) server.close();
+  });
+}
+
+export interface Service {
+  readonly origin: string;
+  readonly sockets: Socket[];
+  /** All that each connection received. */
+  readonly received: string[];
+}
+
+/** `answer` runs for each piece that a connection receives. */
+export async function service(answer: (socket: Socket, text: string) => void): Promise<Service> {
+  const sockets: Socket[] = [];
+  const received: string[] = [];
+  const server = createServer((socket) => {
+    const index = sockets.push(socket) - 1;
+    received.push('');
+    // Some callers leave while it still sends.
+    socket.on('error', () => undefined);
+    socket.on('data', (bytes) => {
+      const text = bytes.toString('latin1');
+      received[index] = (received[index] ?? '') + text;
+      answer(socket, text);
+    });
+  });
+  servers.push(server.listen(0, '127.0.0.1'));
+  await once(server, 'listening');
+  const { port } = server.address() as AddressInfo;
+  return { origin: `http://127.0.0.1:${port}`, sockets, received };
+}
+
+export const answering = (text: string) => service((socket) => void socket.write(text, 'latin1'));
+
+export function pool(
+  origin: string,
+  over: Partial<ParticipantsConfig> = {},
+  clock = realClock,
+  find = lookup,
+) {
+  const config = { ...DEFAULT_PARTICIPANTS_CONFIG, ...over };
+  const threads = new ThreadConnections({ ...config, clock, ioThreads: THREADS_OF_CALLERS });
+  const ports = {
+    clock,
+    turns: new FairTurns(realClock),
+    lookup: find,
+    reuse: trusting(),
+    threads,
+  };
+  const made = new PlainHttpPool(origin, ports, config);
+  pools.push(made);
+  return made;
+}
+
+/** Writes down what is reported to it. */
+export class Call implements DispatchedCall {
+  readonly gid = '1';
+  readonly path: string = '/act?gid=1';
+  readonly method: 'GET' | 'POST' = 'POST';
+  readonly headers: string[] = ['X-Test', 'a'];
+  readonly body: DispatchedCall['body'] = null;
+  readonly events: string[] = [];
+  error: (Error & { code?: string }) | undefined;
+  controller: RequestController | undefined;
+  text = '';
+  whenStarted: (controller: RequestController) => void = () => undefined;
+  whenEnded: () => void = () => undefined;
+
+  constructor(over: Partial<Call> = {}) {
+    Object.assign(this, over);
+  }
+
+  get isOver(): boolean {
+    return this.events.includes('end') || this.error !== undefined;
+  }
+
+  onRequestStart(controller: RequestController): void {
+    this.events.push('start');
+    this.controller = controller;
+    this.whenStarted(controller);
+  }
+
+  onResponseStart(
+    _: unknown,
+    status: number,
+    headers: Readonly<Record<string, string | string[] | undefined>>,
+  ): void {
+    // undici also reports responses that are not final.
+    if (status < 200) return;
+    this.events.push(`${status}`);
+    const location = [headers['location']].flat()[0];
+    if (location !== undefined) this.events.push(`to ${location}`);
+  }
+
+  onResponseData(_: unknown, chunk: Buffer): void {
+    this.text += chunk.toString('latin1');
+  }
+
+  onResponseEnd(): void {
+    this.events.push('end');
+    this.whenEnded();
+  }
+
+  onResponseError(_: unknown, error: Error): void {
+    this.events.push('error');
+    this.error = error;
+  }
+}
+
+export async function called(connections: HttpConnections, call = new Call()): Promise<Call> {
+  connections.dispatch(call);
+  await until(() => call.isOver);
+  return call;
+}
