@@ -3,19 +3,19 @@
 // One `MemoryKvDisk` is the disk of one machine: it holds the LevelDB directories of that machine
 // and outlives the processes that open them. This is how LevelDB behaves, and so does this model:
 //
-//   L1. A batch is atomic. Batches become visible in the order in which they were given.
-//   L2. A write that meets a full disk fails. Later writes to the same log are acknowledged, even synced,
+//   KV1. A batch is atomic. Batches become visible in the order in which they were given.
+//   KV2. A write that meets a full disk fails. Later writes to the same log are acknowledged, even synced,
 //       and are gone at the next open, without an error.
-//   L3. After a failed sync every later write of the handle fails.
-//   L4. At a power cut each write-ahead log loses the end of what was not synced, also when a newer log
+//   KV3. After a failed sync every later write of the handle fails.
+//   KV4. At a power cut each write-ahead log loses the end of what was not synced, also when a newer log
 //       survives. This leaves a hole in the middle.
-//   L5. A flipped bit in a log silently drops a stretch of its batches at the next open.
-//   L6. What an open finds is written again, and is safe then.
-//   L7. `kill` keeps what was not synced.
-//   L8. A flipped bit in a stored value is returned as if nothing had happened.
-//   L9. The name of a new directory is durable only after its parent was synced.
-//   L10. A read may have to open a file. If that fails, it says nothing about the file.
-//   L11. A read may return an older version of a key, with a valid checksum.
+//   KV5. A flipped bit in a log silently drops a stretch of its batches at the next open.
+//   KV6. What an open finds is written again, and is safe then.
+//   KV7. `kill` keeps what was not synced.
+//   KV8. A flipped bit in a stored value is returned as if nothing had happened.
+//   KV9. The name of a new directory is durable only after its parent was synced.
+//   KV10. A read may have to open a file. If that fails, it says nothing about the file.
+//   KV11. A read may return an older version of a key, with a valid checksum.
 //
 // Two logs at most are at risk: rotation waits until the older one's table is on disk.
 
@@ -71,11 +71,11 @@ export class KvFault extends Error {
 }
 
 export class MemoryKvDisk implements Directories {
-  /** While this is true, every write fails with ENOSPC, and damages the log (L2). */
+  /** While this is true, every write fails with ENOSPC, and damages the log (KV2). */
   full = false;
-  /** The next synced batch fails with EIO, and so does every later one of that handle (L3). */
+  /** The next synced batch fails with EIO, and so does every later one of that handle (KV3). */
   failNextSync = false;
-  /** While this is true, the process has no file descriptors left, and every read fails (L10). */
+  /** While this is true, the process has no file descriptors left, and every read fails (KV10). */
   noDescriptors = false;
   readonly random: { next(): number };
   readonly #complete: (run: () => void) => void;
@@ -149,7 +149,7 @@ export class MemoryKvDisk implements Directories {
     this.#removed.clear();
   }
 
-  /** The process dies (kill −9); the kernel keeps what it was given (L7). */
+  /** The process dies (kill −9); the kernel keeps what it was given (KV7). */
   kill(): void {
     this.bootId += 1;
     for (const directory of this.#directories.values()) {
@@ -158,7 +158,7 @@ export class MemoryKvDisk implements Directories {
     }
   }
 
-  /** L5: from a random batch on, a stretch of one log is gone at the next open. False: none left. */
+  /** KV5: from a random batch on, a stretch of one log is gone at the next open. False: none left. */
   flipWalBit(path: string): boolean {
     const directory = this.#directories.get(path);
     const wals = directory?.wals.filter((wal) => wal.records.length > 0) ?? [];
@@ -204,7 +204,7 @@ export class MemoryKvDisk implements Directories {
     return directory.base.delete(key);
   }
 
-  /** L11: reads give the version of `key` that the last write replaced. False: it had none. */
+  /** KV11: reads give the version of `key` that the last write replaced. False: it had none. */
   revertKey(path: string, key: string): boolean {
     const directory = this.#directories.get(path);
     const previous = directory?.previous.get(key);

@@ -33,12 +33,14 @@ const UNKNOWN_TO_READERS: readonly RegExp[] = [
 /** The files of a repository, and what can be referred to in each: looked for once, when first asked for. */
 class Repository {
   readonly texts: ReadonlyMap<string, string>;
+  readonly sources: readonly string[];
   readonly #names: ReadonlySet<string>;
   readonly #places = new Map<string, Places>();
   readonly #rules = new Map<string, ReadonlySet<string>>();
 
   constructor(texts: ReadonlyMap<string, string>) {
     this.texts = texts;
+    this.sources = [...texts.keys()].filter((path) => path.startsWith('src/'));
     const endsOf = (path: string) => {
       const parts = path.split('/');
       return parts.map((_, at) => parts.slice(at).join('/'));
@@ -177,14 +179,13 @@ function* missingFiles(repository: Repository, text: string): Generator<Problem>
 const RULE =
   /(?<![\w.%$#-])(?:(?<file>[\w/-]+\.ts) )?(?<rule>(?!S\d|V8)[A-Z]{1,2}\d{1,2})(?![\w%(-])/g;
 
-/** Promises and the rules of consensus are known everywhere; others in their file, and in its test. */
+/** A label of the source or the manual is known everywhere, and a test's only in its file. */
 function* unknownRules(repository: Repository, path: string, text: string): Generator<Problem> {
-  const tested = path.replace(/^test\/unit\/(.*)\.test\.ts$/, 'src/$1.ts');
   for (const { groups, index } of text.matchAll(RULE)) {
     const { file, rule = '' } = groups ?? {};
     const places =
       file === undefined
-        ? ['docs/architecture.md', 'docs/testing.md', path, tested]
+        ? ['docs/architecture.md', 'docs/testing.md', path, ...repository.sources]
         : [...repository.texts.keys()].filter((other) => other.endsWith(`/${file}`));
     if (!places.some((place) => repository.rulesIn(place).has(rule))) {
       yield [index, `${rule} is not listed`];
@@ -234,7 +235,7 @@ describe('a reference', () => {
     '// As in docs/architecture.md §Storage, docs/protocol.md §1.',
     '// Raft paper §5.4.2; thesis §6.4; RFC 9113 §6.5.2.',
     "  it('5.4.1, 12.3: holds', () => {",
-    '// P1 holds, and log.ts W2.',
+    '// P1 holds, and W2, which is log.ts W2.',
     '//   X3. A rule.\nconst x = 1; // by X3',
     "const text = 'the bug A3 in DESIGN §3';",
   ])('that leads somewhere is no problem: %s', (text) => {
@@ -247,7 +248,7 @@ describe('a reference', () => {
     ['\n// First,\n// docs/architecture.md §Testing.', '3 docs/architecture.md has no §Testing.'],
     ['f(); // See §5.', '1 §5: of which document?'],
     ['/** See other.ts. */', '1 there is no file other.ts'],
-    ['// By W2.', '1 W2 is not listed'],
+    ['// By W4.', '1 W4 is not listed'],
     ['// By log.ts W3.', '1 W3 is not listed'],
     ["  it('holds W7', () => {", '1 W7 is not listed'],
     ['// As in the dtm reference.', '1 "dtm reference" cannot be looked up'],

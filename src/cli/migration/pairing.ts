@@ -1,8 +1,8 @@
 // Pairs dtm's store with one cluster, by an id that both record.
 //
 // Invariants
-//   PA1. No transaction is fenced, and no request goes to Assent, before the store has the mark.
-//   PA2. The store is marked first, then the cluster records the id, then the mark is confirmed. So an
+//   MR1. No transaction is fenced, and no request goes to Assent, before the store has the mark.
+//   MR2. The store is marked first, then the cluster records the id, then the mark is confirmed. So an
 //        interrupted pairing can be repeated, and a confirmed mark is refused by a cluster that lacks
 //        its id: one that was set up anew under the same name, or restored to an earlier time.
 

@@ -1,9 +1,9 @@
 // The Lua scripts of the Redis barrier.
 //
 // Invariants
-//   R1. Redis does not roll a script back. So a change is recorded after it is made, and reverted
+//   RD1. Redis does not roll a script back. So a change is recorded after it is made, and reverted
 //       if it cannot be recorded.
-//   R2. No evictable key is written. A `volatile-*` policy evicts keys with a TTL, so there they
+//   RD2. No evictable key is written. A `volatile-*` policy evicts keys with a TTL, so there they
 //       get none: a sorted set holds their expiry times, and each write deletes a few expired
 //       keys. An `allkeys-*` policy is rejected. The policy is read from INFO, because managed
 //       servers disable CONFIG.

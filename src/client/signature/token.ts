@@ -3,10 +3,10 @@
 // dependencies.
 //
 // Invariants
-//   SG1. The key decides the algorithm; the token's header only has to agree.
-//   SG2. A key with a `sub` vouches for that caller alone.
-//   SG3. Every principal of a call must be an allowed caller.
-//   SG4. An HS256 key vouches only for calls to its own audience.
+//   TK1. The key decides the algorithm; the token's header only has to agree.
+//   TK2. A key with a `sub` vouches for that caller alone.
+//   TK3. Every principal of a call must be an allowed caller.
+//   TK4. An HS256 key vouches only for calls to its own audience.
 
 import { createHmac, hash, type KeyObject, sign, timingSafeEqual, verify } from 'node:crypto';
 import { hmacSigner } from './hmac.ts';

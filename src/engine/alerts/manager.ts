@@ -2,12 +2,12 @@
 // notifications.
 //
 // Guarantees
-//   L1. No transaction waits for an alert.
-//   L2. A message is committed before it is sent, and its delivery afterwards. So the next leader
+//   AM1. No transaction waits for an alert.
+//   AM2. A message is committed before it is sent, and its delivery afterwards. So the next leader
 //       opens no alert a second time, and sends what may not have arrived.
-//   L3. A new leader changes no alert that it has inherited before it has seen all unfinished
+//   AM3. A new leader changes no alert that it has inherited before it has seen all unfinished
 //       transactions.
-//   L4. Until an upgrade is finalized nothing can be recorded. Alerts are then sent all the same,
+//   AM4. Until an upgrade is finalized nothing can be recorded. Alerts are then sent all the same,
 //       and live in the memory of the leader.
 
 import type { Cancel, Clock, Logger } from '../../base/ports.ts';
@@ -67,7 +67,7 @@ export class AlertManager {
     });
   }
 
-  /** On any node, oldest first. Undefined: only the leader has them (L4), and it is silent. */
+  /** On any node, oldest first. Undefined: only the leader has them (AM4), and it is silent. */
   async list(): Promise<readonly Alert[] | undefined> {
     const { admin, questions } = this.#ports;
     if (admin.isAvailable) return this.#readRecorded();

@@ -1,14 +1,14 @@
 // Initializes an empty data directory as the first node of a new cluster, or resets a directory.
 //
 // Invariants
-//   D1. The new cluster has another id, so that no node of the old one can take part in it.
-//   D2. Its log begins behind the state. So every node that joins gets a snapshot, and with it the
+//   BD1. The new cluster has another id, so that no node of the old one can take part in it.
+//   BD2. Its log begins behind the state. So every node that joins gets a snapshot, and with it the
 //       quarantine.
-//   D3. Index, term and cluster time go on from those of the state, because transactions remember
+//   BD3. Index, term and cluster time go on from those of the state, because transactions remember
 //       terms and times.
-//   D4. The sessions of the old nodes are left out. A new node with the same id counts its starts
+//   BD4. The sessions of the old nodes are left out. A new node with the same id counts its starts
 //       from 1 again, and would be refused, or be given the results of another node's operations.
-//   D5. After a crash at any moment, the directory is complete or no node starts on it, and the
+//   BD5. After a crash at any moment, the directory is complete or no node starts on it, and the
 //       command can be repeated.
 
 import { Buffer } from 'node:buffer';
@@ -154,7 +154,7 @@ async function* firstPairs(source: Source, newOrigin: Origin): AsyncGenerator<St
 
 /**
  * Deletes the data of a node, and returns how many files and folders that were. The identity goes
- * first and the slots go last: in between, the directory can be neither opened nor formatted (D5).
+ * first and the slots go last: in between, the directory can be neither opened nor formatted (BD5).
  * @throws {STATE_LOCKED}
  */
 export async function resetDirectory(ports: DataPorts, directory: string): Promise<number> {

@@ -1,9 +1,9 @@
 // Disaster recovery on a running node: taking a backup, and releasing a quarantine.
 //
 // Invariants
-//   B1. A backup contains everything that was committed before it was asked for, at whichever node.
-//   B2. A node makes one backup at a time, because LevelDB keeps old values on disk for each.
-//   B3. A quarantine ends only when every uncertain transaction is held. The search for them goes
+//   RY1. A backup contains everything that was committed before it was asked for, at whichever node.
+//   RY2. A node makes one backup at a time, because LevelDB keeps old values on disk for each.
+//   RY3. A quarantine ends only when every uncertain transaction is held. The search for them goes
 //       by the time of their creation, which no repair changes, and nothing is created meanwhile.
 
 import { Buffer } from 'node:buffer';
@@ -159,7 +159,7 @@ export class Recovery {
     };
   }
 
-  /** B3. Undefined: all are held. Holds persist, so a retried release continues from there. */
+  /** RY3. Undefined: all are held. Holds persist, so a retried release continues from there. */
   async #holdUncertain(asker: Asker): Promise<OperationOutcome | undefined> {
     const { coordinator, admin, store, raft } = this.#replica;
     const search = {
@@ -220,7 +220,7 @@ export class Recovery {
       : { kind: 'unknown', message: `it is decided, but may not be released: ${released.message}` };
   }
 
-  /** Undefined: the state on disk lags the applied one, and cannot be flushed now (B1). */
+  /** Undefined: the state on disk lags the applied one, and cannot be flushed now (RY1). */
   async #begin(): Promise<Backup | undefined> {
     const { store, identity } = this.#replica;
     const { appliedIndex } = store;

@@ -1,10 +1,10 @@
 // Records the result of one call on its row (docs/protocol.md §4.5).
 //
 // Invariants
-//   B1. A row that has ended never changes again.
-//   B2. A result is recorded only once. A leader may send it again if it did not learn the outcome
+//   BP1. A row that has ended never changes again.
+//   BP2. A result is recorded only once. A leader may send it again if it did not learn the outcome
 //       of its first proposal. The repeat has the same term and attempt number.
-//   B3. For each row, the first two attempts are kept and the last five of the others, each with a
+//   BP3. For each row, the first two attempts are kept and the last five of the others, each with a
 //       short text (P8). If the transaction has more than 16 rows, only the last three are kept,
 //       and only the text of the last one.
 

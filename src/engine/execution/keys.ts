@@ -52,7 +52,7 @@ export function withAnnounced(
   });
 }
 
-/** A result may have been lost (parking.ts K1). */
+/** A result may have been lost (parking.ts PK1). */
 export function withKeysInDoubt(stored: Transaction): Transaction {
   return changed(stored, stored.state.branches.keys(), (key) =>
     key.sender > 0 ? { ...key, sender: SENDER.anybody } : key,

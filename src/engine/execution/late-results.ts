@@ -48,7 +48,7 @@ export function withLateResults(
 }
 
 /**
- * A compensation follows its action's payload (rows.ts E2), unless it was edited separately or has
+ * A compensation follows its action's payload (rows.ts RR2), unless it was edited separately or has
  * ended: its row then shows what was sent.
  */
 export function withPayloadAt(

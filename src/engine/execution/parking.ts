@@ -2,10 +2,10 @@
 // that it stops neither a node nor other transactions.
 //
 // Invariants
-//   K1. Parking changes when the transaction is due. The error may also have lost the result of a
+//   PK1. Parking changes when the transaction is due. The error may also have lost the result of a
 //       call. So from then on the transaction is treated as if another leader had worked on it: if
 //       it is rolled back, everything that this leader may have started is compensated.
-//   K2. Parking ends with the first result or decision that is recorded after its time is over. It
+//   PK2. Parking ends with the first result or decision that is recorded after its time is over. It
 //       ends at once when somebody asks for a retry, or when the status of the transaction changes.
 
 import { inDoubt, type Pattern, type Patterns } from '../patterns/index.ts';

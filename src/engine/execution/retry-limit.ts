@@ -1,6 +1,6 @@
 // Parks a transaction at its retry limit until an operator retries it, which resets the budget
 // (transaction/header-options.ts). Each row counts its recorded calls, so the count survives a
-// leader change. No result is lost, so parking.ts K1 does not apply.
+// leader change. No result is lost, so parking.ts PK1 does not apply.
 
 import { holdsUp } from '../descriptions/index.ts';
 import {

@@ -2,11 +2,11 @@
 // Tracks which boot of each node may send operations, and the results that it may still need.
 //
 // Invariants
-//   O1. A command of a session that is not open is not executed.
-//   O2. Each node numbers its operations, and says with each of them which is the lowest number
+//   SN1. A command of a session that is not open is not executed.
+//   SN2. Each node numbers its operations, and says with each of them which is the lowest number
 //       that it still waits for. An operation with a lower number is not executed, and its result
 //       is not given again: the node has the response, or no longer waits for it.
-//   O3. Every other operation is executed at most once. Its result is kept until O2 makes it
+//   SN3. Every other operation is executed at most once. Its result is kept until SN2 makes it
 //       useless, and is not dropped for lack of time or space.
 //
 // The results of 16 operations share one key. With one key for all, every operation would rewrite

@@ -1,11 +1,11 @@
 // Topics: named lists of subscribers, to which messages are sent (docs/protocol.md §6).
 //
 // Invariants
-//   O1. A change counts from the next command on. No node keeps a copy of a topic that would have
+//   TO1. A change counts from the next command on. No node keeps a copy of a topic that would have
 //       to be refreshed, and a topic that is created again is a new one (docs/protocol.md §12.10).
-//   O2. The version starts at 1 and grows with every subscribe and unsubscribe. The URLs of a topic
+//   TO2. The version starts at 1 and grows with every subscribe and unsubscribe. The URLs of a topic
 //       differ from each other, and are kept in the order of their subscription.
-//   O3. Names, URLs, remarks and the number of subscribers are limited, and so are all subscribers
+//   TO3. Names, URLs, remarks and the number of subscribers are limited, and so are all subscribers
 //       of one message together (P8).
 
 import type { OperationRequest } from '../commands/index.ts';
@@ -141,7 +141,7 @@ function subscriptionProblem(name: string, url: string): string | undefined {
   return topicProblem(name) ?? textProblem('url', url, SUBSCRIBER_URL_BYTES_MAX);
 }
 
-/** Why a topic cannot have exactly these subscribers (O2, O3). */
+/** Why a topic cannot have exactly these subscribers (TO2, TO3). */
 export function subscribersProblem(name: string, all: Topic['subscribers']): string | undefined {
   if (all.length > SUBSCRIBERS_MAX) return `a topic has at most ${SUBSCRIBERS_MAX} subscribers`;
   if (new Set(all.map(({ url }) => url)).size < all.length) return 'this url exists';

@@ -1,11 +1,11 @@
 // Reads large transactions from their parts, and writes back only the parts that changed.
 //
 // Invariants
-//   L1. A command writes the two heads, and those parts whose rows or payloads it has changed. So
+//   TP1. A command writes the two heads, and those parts whose rows or payloads it has changed. So
 //       its cost does not grow with what earlier commands brought.
-//   L2. A row counts as changed when it is another object than before. So code that makes a new
+//   TP2. A row counts as changed when it is another object than before. So code that makes a new
 //       version of a transaction must reuse the objects of all rows that it does not change.
-//   L3. Decoded parts are cached. One is used only while the state still returns the same byte
+//   TP3. Decoded parts are cached. One is used only while the state still returns the same byte
 //       array (the same object) that belongs to it. So the cache saves time and never changes a
 //       result (P3).
 
@@ -68,7 +68,7 @@ interface Remembered {
   readonly bytes: number;
 }
 
-/** Decoded parts of the transactions used last (L3). */
+/** Decoded parts of the transactions used last (TP3). */
 export class RememberedParts {
   readonly #byGid = new Map<string, Remembered>();
   #bytes = 0;

@@ -2,15 +2,15 @@
 // index keys, and reported as changes.
 //
 // Invariants
-//   T1. The index keys of a transaction follow from its content. Saving it replaces the old keys by
+//   TT1. The index keys of a transaction follow from its content. Saving it replaces the old keys by
 //       the new ones, so no old key is left.
-//   T2. The definition is written only when it changes.
-//   T3. Decoded transactions are cached. One is used only while the state still returns the same
+//   TT2. The definition is written only when it changes.
+//   TT3. Decoded transactions are cached. One is used only while the state still returns the same
 //       byte arrays (the same objects) that belong to it. So the cache saves time and never changes
 //       a result.
-//   T4. A large transaction is stored in parts (transaction-parts.ts) while it is live. Every other
+//   TT4. A large transaction is stored in parts (transaction-parts.ts) while it is live. Every other
 //       one is stored in two records.
-//   T5. A transaction moves into the history when it ends, as one record with all its payloads, in
+//   TT5. A transaction moves into the history when it ends, as one record with all its payloads, in
 //       the entry that deletes its live keys. If it changes afterwards, it gets live keys again,
 //       and keeps them (state/history.ts HR1). A very large one moves later (deferred-history.ts).
 
@@ -324,7 +324,7 @@ export class TransactionTable {
     return stored;
   }
 
-  /** HR3. */
+  /** See state/history.ts HR3. */
   #mayEnterHistory(transaction: Transaction): boolean {
     if ((expiresMs(transaction) ?? 0) <= this.#timeMs) return false;
     this.#hasHistory ||= watermarkOf(this.#state) !== undefined;
@@ -460,7 +460,7 @@ function historyIndexesOf({ definition, state }: Transaction): readonly string[]
   return [historyListingIndex(listingIndex(state.status, definition.type, state.createTimeMs))];
 }
 
-/** The distinct prefixes of a transaction's index keys (T1), but for its terms. Each key ends with the gid. */
+/** The distinct prefixes of a transaction's index keys (TT1), but for its terms. Each key ends with the gid. */
 function indexesOf(transaction: Transaction): readonly string[] {
   const { definition, state } = transaction;
   const listing = listingIndex(state.status, definition.type, state.createTimeMs);

@@ -7,14 +7,14 @@
 //           index u64 · term u64 · time u64 · payload
 //
 // Invariants
-//   C1. Every byte of a batch is covered by a checksum. That of the header begins with the identity
+//   LB1. Every byte of a batch is covered by a checksum. That of the header begins with the identity
 //       of the directory, so that no payload can look like a header. Each record has its own. The
 //       padding belongs to the one at the end.
-//   C2. Each record contains the checksum of the record before it, and the first record of a batch
+//   LB2. Each record contains the checksum of the record before it, and the first record of a batch
 //       that of the last record of the batch before. So a batch is valid in one place only.
-//   C3. The header says how long the batch is, and how many of its sectors are almost empty by
+//   LB3. The header says how long the batch is, and how many of its sectors are almost empty by
 //       their content. If there are more empty ones, a sector was lost in a crash.
-//   C4. A batch ends with padding, which is not zero. So a write that ended within its last sector
+//   LB4. A batch ends with padding, which is not zero. So a write that ended within its last sector
 //       shows.
 
 import { Buffer } from 'node:buffer';
@@ -88,7 +88,7 @@ export function sizeBatch(records: readonly LogRecord[]): Sized {
   for (const { payload } of fields) {
     recordsBytes += RECORD_HEADER_BYTES + alignUp(payload.length, RECORD_ALIGNMENT);
   }
-  // Always with some padding (C4).
+  // Always with some padding (LB4).
   const extentBytes = alignUp(HEADER_BYTES + recordsBytes + RECORD_ALIGNMENT, SECTOR_BYTES);
   return { fields, recordsBytes, extentBytes };
 }
@@ -206,7 +206,7 @@ export function parseBatchHeader(
   };
 }
 
-/** Whether the write was torn within its last sector (C4). Older versions may not pad. */
+/** Whether the write was torn within its last sector (LB4). Older versions may not pad. */
 export function endsEarly(extent: Uint8Array, { recordsBytes, extentBytes }: BatchHeader): boolean {
   if (HEADER_BYTES + recordsBytes === extentBytes) return false;
   // The padding has four bits in each byte, so no bit flip makes a zero of it.

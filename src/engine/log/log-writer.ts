@@ -1,10 +1,10 @@
 // Appends records with one write and one fsync per batch, and rolls over full segments.
 //
 // Invariants
-//   W1. A record counts only when it is on disk.
-//   W2. Before a batch is written to a segment, the header of the segment is on disk, and the slots
+//   LW1. A record counts only when it is on disk.
+//   LW2. Before a batch is written to a segment, the header of the segment is on disk, and the slots
 //       name the segment.
-//   W3. Calls do not overlap. The caller makes sure of this.
+//   LW3. Calls do not overlap. The caller makes sure of this.
 
 import type { Logger } from '../../base/ports.ts';
 import { BatchEncoder, sizeBatch } from './batch.ts';

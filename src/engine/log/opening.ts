@@ -1,12 +1,12 @@
 // Opens the log: identity, slots, segment chain, tail check, recovery, and a new boot id.
 //
 // Invariants
-//   O1. Everything that this node has confirmed is in the opened log. Otherwise the node is
+//   OP1. Everything that this node has confirmed is in the opened log. Otherwise the node is
 //       `recovering`, and says from where on entries may be missing.
-//   O2. What is reported is on disk. To be sure, the last part that was read is written again and
+//   OP2. What is reported is on disk. To be sure, the last part that was read is written again and
 //       flushed: after a killed process or a failed flush it may only be in the page cache.
-//   O3. The boot id is on disk before anybody hears of it.
-//   O4. If the log and one of the slots are damaged, the last vote is unknown, and the node does
+//   OP3. The boot id is on disk before anybody hears of it.
+//   OP4. If the log and one of the slots are damaged, the last vote is unknown, and the node does
 //       not start.
 
 import type { Clock, Fatal, Logger } from '../../base/ports.ts';
@@ -209,7 +209,7 @@ export async function openLog(options: OpenLogOptions): Promise<OpenedSegmentedL
   const leftBehind = found.unlinked.filter(({ sequence }) => sequence < firstSegment);
   await putAside(writerContext, leftBehind);
   await slots.writeBoth({
-    // A crash may have come between writing this header and the slots (log-writer.ts W2).
+    // A crash may have come between writing this header and the slots (log-writer.ts LW2).
     activeSegment: active,
     firstSegment,
     bootId: slots.fields.bootId + (options.bootStep ?? 1),

@@ -1,7 +1,7 @@
 // Reads the segments, skipping corrupt ones whose entries are not needed. Writes nothing.
 //
 // Invariant: segments are left out only if a compaction could have deleted them
-// (segmented-log.ts L3), and everything behind them is intact. So the node has lost nothing that it
+// (segmented-log.ts LG3), and everything behind them is intact. So the node has lost nothing that it
 // has confirmed, and keeps its vote.
 
 import { errorCode } from './errors.ts';

@@ -2,12 +2,12 @@
 // new work, and ends the process when a write fails.
 //
 // Invariants
-//   L1. `done` runs when the batch and its HardState are on disk, in the log and in the slot (P1;
+//   LG1. `done` runs when the batch and its HardState are on disk, in the log and in the slot (P1;
 //       Raft paper §5.1).
-//   L2. The first write or flush that fails ends the process. It is not repeated, because the
+//   LG2. The first write or flush that fails ends the process. It is not repeated, because the
 //       system may then report data as written that never reached the disk.
-//   L3. Entries are deleted only if a flush mark on disk or an installed snapshot covers them.
-//   L4. After a failure nothing is reported any more. Promises stay open, as if the process had
+//   LG3. Entries are deleted only if a flush mark on disk or an installed snapshot covers them.
+//   LG4. After a failure nothing is reported any more. Promises stay open, as if the process had
 //       died.
 
 import { asError } from '../../base/errors.ts';
@@ -370,7 +370,7 @@ export class SegmentedLog implements LogStorage {
     this.#draining = undefined;
   }
 
-  /** Rejects when closed; never settles after a failure (L4). */
+  /** Rejects when closed; never settles after a failure (LG4). */
   #refused(): Promise<never> {
     if (this.#status === 'closed') {
       return Promise.reject(new LogError('LOG_CLOSED', 'the log is closed'));

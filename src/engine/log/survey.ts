@@ -2,7 +2,7 @@
 // continues, so a segment started after corruption voids whatever it does not continue.
 //
 // A header may be incomplete only in a file without batches that is newer than the slots say
-// (log-writer.ts W2).
+// (log-writer.ts LW2).
 
 import type { Logger } from '../../base/ports.ts';
 import { parseBatchHeader } from './batch.ts';

@@ -1,4 +1,4 @@
-// What a feature adds to the state machine. All of it is deterministic (machine.ts M1).
+// What a feature adds to the state machine. All of it is deterministic (machine.ts SM1).
 
 import type { AdminCommand } from '../admin/index.ts';
 import type { StatusListener } from '../commands/index.ts';

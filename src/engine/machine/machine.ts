@@ -2,9 +2,9 @@
 // command, once, and the log carries the effects (replica/leader-execution.ts).
 //
 // Invariants
-//   M1. The result depends only on the commands, their place in the log, and the state. No clock
+//   SM1. The result depends only on the commands, their place in the log, and the state. No clock
 //       and no randomness are used.
-//   M2. A command that throws an error changes nothing. An operation is then answered with an
+//   SM2. A command that throws an error changes nothing. An operation is then answered with an
 //       error, and a transaction whose results were to be recorded is parked. So an internal error
 //       concerns one transaction only.
 
@@ -266,7 +266,7 @@ export class Execution {
     this.#try(gid, () => park(this.#context, { kind: 'park', gid, reason, untilMs }));
   }
 
-  /** Undefined if `run` threw. Its changes are then rolled back (M2). */
+  /** Undefined if `run` threw. Its changes are then rolled back (SM2). */
   #try<T>(gid: string, run: () => T): T | undefined {
     const takeBack = this.#state.savepoint?.();
     const changeCount = this.#changes.length;

@@ -2,13 +2,13 @@
 // can continue from the configuration alone.
 //
 // Invariants
-//   L1. A request is checked only against a configuration that is committed, by a leader that a
+//   LS1. A request is checked only against a configuration that is committed, by a leader that a
 //       majority has just confirmed.
-//   L2. The voters do not change while one that stays is recovering. It would be counted, but could
+//   LS2. The voters do not change while one that stays is recovering. It would be counted, but could
 //       not elect anybody.
-//   L3. The cluster version rises only when every member has just said that it knows the new one,
+//   LS3. The cluster version rises only when every member has just said that it knows the new one,
 //       or a majority has and the operator gives up the others.
-//   L4. A leader that is to lose its vote hands over first if it can, so that its running calls are
+//   LS4. A leader that is to lose its vote hands over first if it can, so that its running calls are
 //       not repeated.
 
 import {

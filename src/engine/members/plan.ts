@@ -1,15 +1,15 @@
 // Plans how the leader brings the members in line with the declared addresses. Pure.
 //
 // Invariants
-//   PL1. A member at a declared address is removed only for an empty node at that address. Silence
+//   ML1. A member at a declared address is removed only for an empty node at that address. Silence
 //        alone removes nobody.
-//   PL2. A voter that is replaced keeps its vote until its successor takes it, in one change.
-//   PL3. There are never fewer voters than declared addresses, unless there already were.
-//   PL4. No step lowers the failure tolerance, except to what the declared list has when all its
+//   ML2. A voter that is replaced keeps its vote until its successor takes it, in one change.
+//   ML3. There are never fewer voters than declared addresses, unless there already were.
+//   ML4. No step lowers the failure tolerance, except to what the declared list has when all its
 //        members are healthy.
-//   PL5. A learner gets a vote only after it has been healthy for a while.
-//   PL6. An address is given to a new node at most once in `replaceIntervalMs`.
-//   PL7. A live member loses its vote some time before it is removed. It is not ready meanwhile, so
+//   ML5. A learner gets a vote only after it has been healthy for a while.
+//   ML6. An address is given to a new node at most once in `replaceIntervalMs`.
+//   ML7. A live member loses its vote some time before it is removed. It is not ready meanwhile, so
 //        its clients leave while it can still serve them.
 
 import {

@@ -2,12 +2,12 @@
 // its result is applied here, and merges the attempts into one outcome.
 //
 // Invariants
-//   O1. A result is given only after this node has applied it. Otherwise the answer is "refused" or
+//   OO1. A result is given only after this node has applied it. Otherwise the answer is "refused" or
 //       "unknown" (P6).
-//   O2. The response is "refused" only if no attempt can be in a log. If one attempt ended as
+//   OO2. The response is "refused" only if no attempt can be in a log. If one attempt ended as
 //       unknown, a later refusal changes nothing: the operation stays unknown until its result is
 //       read (docs/architecture.md §Consensus).
-//   O3. A repeated command has the same operation id, so that it is executed at most once.
+//   OO3. A repeated command has the same operation id, so that it is executed at most once.
 //
 // Sources: docs/architecture.md §Transactions (operations, waits); Raft paper §8; thesis §6.3.
 
@@ -33,7 +33,7 @@ interface OpenOperation {
   attempt: number;
   /** The term in which it was proposed. In a new term it must be proposed again. */
   offeredTerm: number;
-  /** An attempt may be in some log (O2). */
+  /** An attempt may be in some log (OO2). */
   maybeAppended: boolean;
 }
 

@@ -30,7 +30,7 @@ export function rowEnd(
 // Retry delays, by dtm's rules (docs/protocol.md §5.6): an unknown error doubles the row's
 // interval, and an ongoing response keeps it. Unlike in dtm, it is capped (§12.16), and an early
 // retry keeps it too. The scheduler adds jitter, and the command carries the result, so that
-// execution is deterministic (machine.ts M1).
+// execution is deterministic (machine.ts SM1).
 
 /** The random part: an attempt comes up to this share of the interval earlier or later. */
 const JITTER = 0.1;

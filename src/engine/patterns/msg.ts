@@ -3,11 +3,11 @@
 // (docs/protocol.md §5.8).
 //
 // Invariants
-//   M1. A message is delivered if and only if its client has submitted it or its check-back has
+//   MS1. A message is delivered if and only if its client has submitted it or its check-back has
 //       succeeded. It can fail only while it is prepared: a submitted message is never rolled back.
-//   M2. The rows are made when the message is created: each topic is replaced by the subscribers
+//   MS2. The rows are made when the message is created: each topic is replaced by the subscribers
 //       that it has then. A later submit uses these rows, even if the topic has changed.
-//   M3. Nothing is delivered before its time, even if somebody asks for a retry earlier
+//   MS3. Nothing is delivered before its time, even if somebody asks for a retry earlier
 //       (docs/protocol.md §12.21).
 
 import {

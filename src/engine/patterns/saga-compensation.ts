@@ -2,16 +2,16 @@
 // (docs/architecture.md §Transactions, "What may have run"; docs/protocol.md §5.7.5, §5.7.6).
 //
 // Invariants
-//   S1. Every action on record is compensated, the failed one included.
-//   S2. Every action that this leader started is compensated, whatever it answered
+//   SA1. Every action on record is compensated, the failed one included.
+//   SA2. Every action that this leader started is compensated, whatever it answered
 //       (docs/protocol.md §12.20).
-//   S3. If another leader may have worked on the saga, we do not know which actions it has started.
+//   SA3. If another leader may have worked on the saga, we do not know which actions it has started.
 //       It can have started every step whose predecessors have succeeded in the committed state,
 //       and the steps that could start directly after these. It cannot have started more. All of
 //       them are compensated. A saga that was submitted with `commitEachResult` binds every leader,
 //       so there only the first of the two sets counts.
 //
-// Without S3, money would be lost after a change of leader. The simulator has a mutant that proves
+// Without SA3, money would be lost after a change of leader. The simulator has a mutant that proves
 // it.
 
 import type { Transaction } from '../transaction/index.ts';
@@ -52,12 +52,12 @@ export function compensationsWanted(view: SagaView): readonly number[] {
   return rows;
 }
 
-/** The same for a leader that knows of no call, and so must assume all that are possible (S3). */
+/** The same for a leader that knows of no call, and so must assume all that are possible (SA3). */
 export function compensationsOfAnyLeader(transaction: Transaction): readonly number[] {
   return compensationsWanted(viewOf(transaction, NOTHING_KNOWN));
 }
 
-/** S3: steps that a leader before this one may have started without a trace in the log. */
+/** SA3: steps that a leader before this one may have started without a trace in the log. */
 function startedByEarlierLeader(view: SagaView): ReadonlySet<number> {
   const reached = new Set<number>();
   const { commitEachResult } = view.transaction.definition.options;
@@ -75,7 +75,7 @@ function startedByEarlierLeader(view: SagaView): ReadonlySet<number> {
   return reached;
 }
 
-/** The compensating rows of the recorded actions (S1). They are part of every decision to abort. */
+/** The compensating rows of the recorded actions (SA1). They are part of every decision to abort. */
 export function recordedCompensations(transaction: Transaction): readonly number[] {
   const rows: number[] = [];
   for (const [row, definition] of transaction.definition.branches.entries()) {

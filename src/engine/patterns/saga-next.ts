@@ -1,18 +1,18 @@
 // What a saga does next: forward while `submitted`, backward while `aborting`
 // (docs/protocol.md §5.7).
 //
-// Invariants (S1 to S3 are in saga-compensation.ts)
-//   S4. A step starts only when all steps that it waits for have succeeded. These successes need
+// Invariants (SA1 to SA4 are in saga-compensation.ts)
+//   SX4. A step starts only when all steps that it waits for have succeeded. These successes need
 //       not be committed yet, but then everything before them must be. With `commitEachResult`, all
 //       must be committed. What may have run after a change of leader follows from this
-//       (saga-compensation.ts S3).
-//   S5. A failure and every decision are proposed at once, in one command with all held results.
+//       (saga-compensation.ts SA3).
+//   SX5. A failure and every decision are proposed at once, in one command with all held results.
 //       After a decision, no call is started until it is committed (P2). One that waits in the
 //       queue of its service may still be made.
-//   S6. A compensation waits until the call of its own action has ended, if that call was made by
+//   SX6. A compensation waits until the call of its own action has ended, if that call was made by
 //       this leader. The request timeout bounds this wait. dtm does not wait, and relies on the
 //       barrier alone. We still need the barrier for calls of a leader that died.
-//   S7. Held results are proposed at the time that attempts.ts gives, or at once if a step can only
+//   SX7. Held results are proposed at the time that attempts.ts gives, or at once if a step can only
 //       start after they are committed.
 
 import {

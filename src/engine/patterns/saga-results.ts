@@ -3,7 +3,7 @@
 //
 // Invariants
 //   RV1. A response that lacks a value which some call needs is no success. The values are recorded
-//        with the success, and never change (execution/branch-progress.ts B1).
+//        with the success, and never change (execution/branch-progress.ts BP1).
 //   RV2. A payload is made of committed values only. An action waits for the commit of all results
 //        that it or its compensation takes. A compensation waits while a call of one of these steps
 //        is running or held.

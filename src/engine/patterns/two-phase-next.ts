@@ -1,10 +1,10 @@
 // What a TCC or an XA transaction does next (docs/protocol.md §5.9).
 //
 // Invariants
-//   W3. A row is called only when all rows before it have succeeded, and at most one of these
+//   TN3. A row is called only when all rows before it have succeeded, and at most one of these
 //       successes is not committed yet (with `commitEachResult`: none). Rows without a URL need no
 //       call and are not counted.
-//   W4. After a change of leader, the rows without a committed success are called again (P5). Every
+//   TN4. After a change of leader, the rows without a committed success are called again (P5). Every
 //       row of the direction is called anyway, so it does not matter what an earlier leader has
 //       started.
 
@@ -88,7 +88,7 @@ function describeWait(
 
 /**
  * `turn`: the first row without a success. `uncommitted`: how many rows before it have a success
- * that is not committed (W3). `free`: rows behind it that need no call because they have no URL, as
+ * that is not committed (TN3). `free`: rows behind it that need no call because they have no URL, as
  * long as `turn` has none either.
  */
 function turnOf({ phases, transaction, knowledge }: TwoPhaseView): {

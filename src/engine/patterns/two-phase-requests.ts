@@ -2,16 +2,16 @@
 // (docs/protocol.md §1.4).
 //
 // Invariants
-//   R1. Branches are added only while the transaction is prepared. After the decision there are no
+//   TQ1. Branches are added only while the transaction is prepared. After the decision there are no
 //       new ones.
-//   R2. If the same branch is registered again, this is a success, so that a client may repeat a
+//   TQ2. If the same branch is registered again, this is a success, so that a client may repeat a
 //       request whose answer was lost (docs/protocol.md §12.11). Other content under the same id is
 //       refused and changes nothing.
-//   R3. The type that an abort states must be the stored one. dtm looks only at the request, and so
+//   TQ3. The type that an abort states must be the stored one. dtm looks only at the request, and so
 //       brings running workflows into a state that they cannot leave (docs/protocol.md §12.12). A
 //       repeated abort is a success while the transaction is rolled back and afterwards (P6,
 //       §12.24).
-//   R4. No branch is added that the protocol of the transaction cannot call. What was tried could
+//   TQ4. No branch is added that the protocol of the transaction cannot call. What was tried could
 //       neither be confirmed nor cancelled (docs/protocol.md §12.13).
 
 import {

@@ -2,9 +2,9 @@
 // one decision sends all of them the same way, one at a time (docs/protocol.md §5.9).
 //
 // Invariants
-//   W1. Only a prepared transaction is decided, and only once: `submitted` never becomes
+//   TW1. Only a prepared transaction is decided, and only once: `submitted` never becomes
 //       `aborting`. So what is confirmed is never cancelled, and the other way round (P3).
-//   W2. Every row of the chosen direction is called until it succeeds, in the order of its type.
+//   TW2. Every row of the chosen direction is called until it succeeds, in the order of its type.
 //       Rows of the other direction are never called. A failure is retried like an unknown error.
 
 import type { BranchOp, Decision, Transaction } from '../transaction/index.ts';

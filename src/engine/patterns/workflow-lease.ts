@@ -2,10 +2,10 @@
 // of dtm's clients, neither holds a lease nor is stopped by one.
 //
 // Invariants
-//   L1. A run gets the lease only when the last one was released or has expired.
-//   L2. Only the run that got the lease last can record a step, renew the lease or end the
+//   WL1. A run gets the lease only when the last one was released or has expired.
+//   WL2. Only the run that got the lease last can record a step, renew the lease or end the
 //       workflow. An expired lease that nobody has taken over is still its own.
-//   L3. Nobody can renew a lease while there is no leader. So before a lease of an earlier term is
+//   WL3. Nobody can renew a lease while there is no leader. So before a lease of an earlier term is
 //       taken over, its holder gets one more period.
 
 import {
@@ -53,7 +53,7 @@ export function acquireLease(
   );
 }
 
-/** The error for a fenced run (L2). Not a 409, which a client would take for a failed step. */
+/** The error for a fenced run (WL2). Not a 409, which a client would take for a failed step. */
 export function fence(
   { state }: Transaction,
   run: string | undefined,

@@ -2,12 +2,12 @@
 // (docs/protocol.md §1.4, §5.10).
 //
 // Invariants
-//   K1. The first result of a step stands. To repeat it is a success. Another result for the same
+//   WR1. The first result of a step stands. To repeat it is a success. Another result for the same
 //       step is an error. It is not answered with 409, because the client would take this for a
 //       failure of the step, and roll back.
-//   K2. The end is recorded once, when the client says so, together with the result and the reason.
-//   K3. A step whose start is recorded can record its end however full the workflow is. A start is
-//       always within the bounds, and admits at most four rows beyond them, each once (K1): a short
+//   WR2. The end is recorded once, when the client says so, together with the result and the reason.
+//   WR3. A step whose start is recorded can record its end however full the workflow is. A start is
+//       always within the bounds, and admits at most four rows beyond them, each once (WR1): a short
 //       result, and without data its commit, its rollback and the mark of a doubt (P8).
 
 import {
@@ -44,7 +44,7 @@ const STEP_OPS = [
   'business',
 ] as const satisfies readonly BranchOp[];
 
-/** K3 holds from this cluster version on. */
+/** WR3 holds from this cluster version on. */
 const STEP_END_VERSION = 10;
 /** Ends the branch id of the `business` row that marks a step as refused on a retry. */
 const DOUBTED = '-doubted';
@@ -63,7 +63,7 @@ export function renewLease(
   const retryAtMs = sign === 'progress' ? leasedMs : Math.max(leasedMs, row.retryAtMs ?? 0);
   const draft = draftOf(state);
   draft.intervalMs = intervalMs;
-  // Its expiry counts from here (workflow.ts F1).
+  // Its expiry counts from here (workflow.ts WF1).
   if (definition.queryPrepared === '') draft.updateTimeMs = nowMs;
   draft.branches = state.branches.with(OWN_CALL_ROW, { ...row, intervalMs, retryAtMs });
   return { definition, state: draft };
@@ -83,7 +83,7 @@ export function startWorkflow(
 }
 
 /**
- * Records a step (K1), or renews or releases the lease. For an ended or unknown workflow, the error
+ * Records a step (WR1), or renews or releases the lease. For an ended or unknown workflow, the error
  * cannot be mistaken for a failed step.
  */
 export function registerStep(
@@ -121,7 +121,7 @@ export function registerStep(
   return (isExempt ? appendRows : addRows)(leased, request, [{ op, url: '', status }], timeMs);
 }
 
-/** K3. The start of a step is its `business` row. */
+/** WR3. The start of a step is its `business` row. */
 function endsStartedStep(
   stored: Transaction,
   { branchId, payload }: RegisterRequest,
@@ -134,7 +134,7 @@ function endsStartedStep(
   return !step.endsWith(DOUBTED) && findRow(stored, step, 'business') !== undefined;
 }
 
-/** Ends a workflow (K2). As in dtm, any but a prepared one is "not found". */
+/** Ends a workflow (WR2). As in dtm, any but a prepared one is "not found". */
 export function endWorkflow(
   stored: Transaction | undefined,
   input: TransactionInput,

@@ -2,14 +2,14 @@
 // back if it falls silent (docs/protocol.md §5.10). That is dtm's kind; durable.ts has the other.
 //
 // Invariants
-//   F1. A workflow ends only when its client says so, or by a forced stop. No answer to a callback
+//   WF1. A workflow ends only when its client says so, or by a forced stop. No answer to a callback
 //       and no timeout ends it. The exception is one without a callback URL: nobody can resume it,
 //       so it is stopped when its client has been silent for `preparedExpiryMs`.
-//   F2. A callback comes one interval after the last sign of life: the creation, the start of a
+//   WF2. A callback comes one interval after the last sign of life: the creation, the start of a
 //       run, or a recorded step. So a run that makes progress is left alone, whereas dtm calls
 //       while it runs (docs/protocol.md §12.8). Nor does one come while a run holds the lease
 //       (workflow-lease.ts).
-//   F3. If no progress follows a callback, the pause before the next one doubles, up to a longest
+//   WF3. If no progress follows a callback, the pause before the next one doubles, up to a longest
 //       pause and with a random part. (After the answer "ongoing" it stays the same.) Progress sets
 //       it back to the base interval.
 

@@ -2,7 +2,7 @@
 // Pure.
 //
 // Invariants
-//   X1. The sentence has nothing that a participant has answered, and of a URL only the target. So
+//   XP1. The sentence has nothing that a participant has answered, and of a URL only the target. So
 //       everybody may read it. (A paused prefix is an operator's text.)
 
 import {

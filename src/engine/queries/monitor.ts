@@ -2,7 +2,7 @@
 // on leader and followers.
 //
 // Invariants
-//   I1. While nobody asks, applying an entry decodes and remembers no transaction for this. Only
+//   MO1. While nobody asks, applying an entry decodes and remembers no transaction for this. Only
 //       the flow and the open workflows are counted, from the index keys.
 
 import type { AppliedEntry } from '../commands/index.ts';

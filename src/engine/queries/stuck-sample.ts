@@ -2,9 +2,9 @@
 // survey.ts it follows no changes, and unlike backlog.ts it does not read all that are unfinished.
 //
 // Invariants
-//   SS1. It looks only at those in the stuck index, those that are due, and a few that are due
+//   SQ1. It looks only at those in the stuck index, those that are due, and a few that are due
 //        next. So the number of sleeping workflows does not affect its cost.
-//   SS2. Its reads are bounded. If a bound cuts it short, the count is called incomplete.
+//   SQ2. Its reads are bounded. If a bound cuts it short, the count is called incomplete.
 
 import { TimeSlice } from '../../base/time-slice.ts';
 import { obstacleOf } from '../descriptions/index.ts';

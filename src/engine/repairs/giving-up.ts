@@ -1,12 +1,12 @@
 // Abort and force stop. An abort undoes what the transaction has done, and a force stop does not.
 //
 // Invariants
-//   G1. An abort of a saga compensates every step that any leader may have started, or may start
+//   GU1. An abort of a saga compensates every step that any leader may have started, or may start
 //       until the abort is applied. A command cannot know of calls. But every scheduler acts on a
 //       state that is not ahead of the one on which the command is executed, and goes at most two
-//       steps beyond it (patterns/saga-compensation.ts S3).
-//   G2. A TCC, an XA transaction or a message that was submitted is never turned round (P3).
-//   G3. A job aborts nothing whose outcome may have been decided elsewhere. That takes an operator
+//       steps beyond it (patterns/saga-compensation.ts SA3).
+//   GU2. A TCC, an XA transaction or a message that was submitted is never turned round (P3).
+//   GU3. A job aborts nothing whose outcome may have been decided elsewhere. That takes an operator
 //       who has looked at it.
 
 import {
@@ -81,7 +81,7 @@ export function planAbort(stored: Transaction, occasion: Occasion): Plan {
   return { kind: 'planned', after, summary, warnings, compensated, notUndone: left };
 }
 
-/** Undefined: its pattern does not allow it (G2). */
+/** Undefined: its pattern does not allow it (GU2). */
 function aborted(stored: Transaction, occasion: Occasion): Transaction | undefined {
   const { gid, type, status } = stored.state;
   const { state, timeMs } = occasion;
@@ -104,7 +104,7 @@ function aborted(stored: Transaction, occasion: Occasion): Transaction | undefin
   return decide(stored, withLostActions(state, stored, decision), timeMs);
 }
 
-/** G3. */
+/** GU3. */
 function doubtOf(stored: Transaction, { state }: Occasion): string | undefined {
   if (stored.state.type === 'msg')
     return 'the sender may have committed its own change, and then the message must be delivered';

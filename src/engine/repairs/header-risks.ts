@@ -1,4 +1,4 @@
-// What a correction of headers can break (headers.ts H3, headers.ts H4). No text has a header's value.
+// What a correction of headers can break (headers.ts RH3, headers.ts RH4). No text has a header's value.
 
 import { branchesText, type HeaderCorrection, type Occasion } from '../commands/index.ts';
 import {

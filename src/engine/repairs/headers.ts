@@ -1,11 +1,11 @@
 // Corrects the headers that are stored with a transaction, or with one of its steps.
 //
 // Invariants
-//   H1. A correction changes one set of headers. Two steps may send different services different
+//   RH1. A correction changes one set of headers. Two steps may send different services different
 //       secrets under one name.
-//   H2. No message, summary or audit record has a header's value.
-//   H3. Idempotency keys stay. A call under a new key could repeat one that has taken effect.
-//   H4. What could repeat a call, or spread a step's secret, needs force (header-risks.ts).
+//   RH2. No message, summary or audit record has a header's value.
+//   RH3. Idempotency keys stay. A call under a new key could repeat one that has taken effect.
+//   RH4. What could repeat a call, or spread a step's secret, needs force (header-risks.ts).
 
 import {
   branchesText,

@@ -2,7 +2,7 @@
 // is reversed, and the transaction is released (execution/uncertain.ts).
 //
 // Invariants
-//   V1. Only a decision that a recovery has kept without knowing its fate can be reversed. A call
+//   RO1. Only a decision that a recovery has kept without knowing its fate can be reversed. A call
 //       on record that obeys the decision proves that it was committed (P2), and then it is final
 //       (P3).
 
@@ -147,7 +147,7 @@ export function planReverse(stored: Transaction, occasion: Occasion): Plan {
   };
 }
 
-/** V1. */
+/** RO1. */
 function hasObeyed({ definition, state }: Transaction): boolean {
   const undoes = (op: BranchOp) => op === 'compensate' || op === twoPhaseOf(state.type)?.backward;
   return definition.branches.some(

@@ -1,14 +1,14 @@
 // Repairs of one row: its URL or payload is corrected, or it is marked as done.
 //
 // Invariants
-//   E1. The steps and payloads that the client sent never change. A corrected payload is added
+//   RR1. The steps and payloads that the client sent never change. A corrected payload is added
 //       behind them, and the row points to it. So a repeated submit still finds what it sent (P6),
 //       and no payload in anybody's memory goes stale.
-//   E2. The compensation of a saga's step gets the corrected payload of its action, because it must
+//   RR2. The compensation of a saga's step gets the corrected payload of its action, because it must
 //       undo what that did. No other row that shares the payload is concerned.
-//   E3. Only a row whose turn has come can be marked as done. So no step starts before those that
+//   RR3. Only a row whose turn has come can be marked as done. So no step starts before those that
 //       it waits for.
-//   E4. A payload that may have taken effect is replaced only by force.
+//   RR4. A payload that may have taken effect is replaced only by force.
 
 import {
   branchesText,
@@ -96,7 +96,7 @@ export function editableRows(transaction: Transaction): readonly number[] {
   });
 }
 
-/** E3. No response to the callback of a workflow ends it. */
+/** RR3. No response to the callback of a workflow ends it. */
 export function resolvableRows(transaction: Transaction, nowMs: number): readonly number[] {
   const isUnkeyed = (row: number): boolean => transaction.state.branches[row]?.key === undefined;
   return [...rowsInTurn(transaction, nowMs).filter(isUnkeyed), ...rowsInDoubt(transaction)];
@@ -182,7 +182,7 @@ function editedKey(
   return hasNewPayload ? replaced(kept, stored) : kept;
 }
 
-/** E4. */
+/** RR4. */
 function riskOfNewPayload(
   stored: Transaction,
   { row, name }: Found,
@@ -245,7 +245,7 @@ function payloadRefusal(
   if (isOwnCall(branch) || twoPhaseOf(definition.type)?.sendsPayload === false) {
     return impossible(`the ${name} has no payload of its own`);
   }
-  // The compensation of an action gets the payload too (E2).
+  // The compensation of an action gets the payload too (RR2).
   if (takesResults(definition, row - (row % 2)) && !canTakeInputs(payload)) {
     return impossible(
       `the payload must be a JSON object, because branch ${branch.branchId} has inputs`,

@@ -2,9 +2,9 @@
 // order. The server and the simulator differ only in the ports.
 //
 // Invariants
-//   C1. The scheduler, like every leader task, works only while this node leads (leader-tasks.ts).
-//   C2. Whoever is told of an applied entry can already see its changes in the state.
-//   C3. Old log entries are deleted only when the state on disk contains them and a flush mark on
+//   RA1. The scheduler, like every leader task, works only while this node leads (leader-tasks.ts).
+//   RA2. Whoever is told of an applied entry can already see its changes in the state.
+//   RA3. Old log entries are deleted only when the state on disk contains them and a flush mark on
 //       disk says so. The last `trailingEntries` of them are kept for followers that are behind, if
 //       there is room (disk-space.ts).
 
@@ -247,7 +247,7 @@ export class LocalReplica {
     return expiryHorizonMs(this.store, now);
   }
 
-  /** Deletes old log entries that the state on disk contains (C3), many at a time. */
+  /** Deletes old log entries that the state on disk contains (RA3), many at a time. */
   compactBehind(flushedIndex: LogIndex): void {
     const { trailingEntries } = this.#config;
     const target = flushedIndex - trailingEntries;

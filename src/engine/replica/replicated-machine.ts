@@ -1,9 +1,9 @@
 // Applies committed entries to the store, and notifies listeners.
 //
 // Invariants
-//   R1. An entry is applied within one event loop iteration. Many entries are spread over several
+//   RM1. An entry is applied within one event loop iteration. Many entries are spread over several
 //       turns, so that heartbeats and clients are served in between.
-//   R2. Listeners hear of an entry when its changes can be seen, and before the next entry is
+//   RM2. Listeners hear of an entry when its changes can be seen, and before the next entry is
 //       applied.
 
 import { asError } from '../../base/errors.ts';

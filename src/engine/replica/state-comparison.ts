@@ -12,7 +12,7 @@
 //        bit that flips while a checksum is made or checked costs nobody its state.
 //   SC2. An order counts only in the question that directly follows the one on which it rests, and
 //        whoever obeys or recovers answers nothing. As every verdict needs a majority that agrees
-//        (verdict.ts V1), a majority never rebuilds because of it, whoever leads.
+//        (verdict.ts VD1), a majority never rebuilds because of it, whoever leads.
 //   SC3. An order counts only for the start of the node and for the state that gave the answer, and
 //        only for a short time. So it is not obeyed again when the log is applied once more, nor
 //        when other nodes may have failed since.

@@ -1,11 +1,11 @@
 // Decides from the nodes' checksums which states have diverged. Pure.
 //
 // Invariants
-//   V1. A node is wrong only if a majority of all voters agrees on another checksum. The leader
+//   VD1. A node is wrong only if a majority of all voters agrees on another checksum. The leader
 //       counts like any other.
-//   V2. A node that is silent holds up nothing. Whoever answers is not rebuilding, so the majority
+//   VD2. A node that is silent holds up nothing. Whoever answers is not rebuilding, so the majority
 //       that agrees carries the cluster meanwhile.
-//   V3. Only one node is named. If the leader is wrong it goes first, because the others would copy
+//   VD3. Only one node is named. If the leader is wrong it goes first, because the others would copy
 //       its state.
 
 import { type Configuration, memberIds, type NodeId } from '../../raft/index.ts';

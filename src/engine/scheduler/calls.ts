@@ -1,17 +1,17 @@
 // The calls of running transactions: when one starts, when it may be written, and how it ends.
 //
 // Invariants
-//   C1. Just before a request is written, four things are checked: this node has led without a
+//   CL1. Just before a request is written, four things are checked: this node has led without a
 //       break since the call was asked for, it holds the dispatch lease, the transaction has the
 //       same status as then, and no later time for the call has been committed. (A workflow that
 //       reports progress postpones its callback in this way.) Nor is a call written that a repair
 //       has withdrawn.
-//   C2. A transaction has at most `callsPerTransactionMax` calls in progress. It may start a
+//   CL2. A transaction has at most `callsPerTransactionMax` calls in progress. It may start a
 //       further call to a target only while it has fewer calls there than it has places left. With
 //       a limit of 8, one target gets at most 4.
-//   C3. The same rule holds for the transactions in memory that call a target. A transaction that
+//   CL3. The same rule holds for the transactions in memory that call a target. A transaction that
 //       finds no place need not stay in memory: it is woken when a call to that target ends.
-//   C4. Every call passes the throttle of its target (targets/throttle.ts). One that is held back
+//   CL4. Every call passes the throttle of its target (targets/throttle.ts). One that is held back
 //       there is no attempt.
 
 import type { Cancel } from '../../base/ports.ts';
@@ -145,14 +145,14 @@ export class Calls {
     return lookMs;
   }
 
-  /** Whether it may have one more call at the target (C2). */
+  /** Whether it may have one more call at the target (CL2). */
   #hasRoom(run: Run, target: string): boolean {
     const takenCount = run.callsAt.get(target)?.count ?? 0;
     const leftCount = this.#config.callsPerTransactionMax - run.inflight.size;
     return takenCount === 0 || takenCount < leftCount;
   }
 
-  /** True if the transaction must not call the target now: already deferred, or no slot (C3). */
+  /** True if the transaction must not call the target now: already deferred, or no slot (CL3). */
   #isDeferred(run: Run, target: string, route: Route, nowMs: number): boolean {
     if ((run.deferred?.get(target) ?? 0) > nowMs) return true;
     if (run.callsAt.has(target)) return false;
@@ -250,7 +250,7 @@ export class Calls {
     if (transport.hasQueued && !route.unsent.has(run.gid)) route.unsent.set(run.gid, nowMs);
   }
 
-  /** C1, for a call that is asked for now. */
+  /** CL1, for a call that is asked for now. */
   #writeCheckOf(run: Run, call: StartedCall, target: string): () => boolean {
     const { row } = call;
     const leadershipId = this.#leadershipId;

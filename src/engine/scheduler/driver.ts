@@ -2,13 +2,13 @@
 // decisions, and continues when they are applied.
 //
 // Invariants
-//   D1. Nothing follows from a decision before it is applied (P2). Until then, no new call of the
+//   DR1. Nothing follows from a decision before it is applied (P2). Until then, no new call of the
 //       transaction is started.
-//   D2. Each transaction has at most one command in progress. So its commands are applied in the
+//   DR2. Each transaction has at most one command in progress. So its commands are applied in the
 //       order in which they were decided.
-//   D3. A result is held until it is recorded, or until its row has ended and needs no result any
+//   DR3. A result is held until it is recorded, or until its row has ended and needs no result any
 //       more.
-//   D4. If the work on a transaction throws an error, no other transaction is concerned. This one
+//   DR4. If the work on a transaction throws an error, no other transaction is concerned. This one
 //       is parked, and its pattern is not asked again until the parking is over.
 
 import { backoffMs } from '../../base/backoff.ts';
@@ -261,7 +261,7 @@ export class Driver {
 
   // ---------------------------------------------------------------------------------- faults
 
-  /** If `step` throws, only `run` is affected (D4), and the result is undefined. */
+  /** If `step` throws, only `run` is affected (DR4), and the result is undefined. */
   #guard<T>(run: Run, step: () => T): T | undefined {
     try {
       return step();
@@ -331,7 +331,7 @@ export class Driver {
     }
   }
 
-  /** One at a time (D2). Returns when to try again, if not now. */
+  /** One at a time (DR2). Returns when to try again, if not now. */
   #propose(run: Run, command: LeaderCommand, nowMs: number): number | undefined {
     if (run.outstanding !== undefined) {
       return undefined;

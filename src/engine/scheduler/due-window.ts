@@ -1,19 +1,19 @@
 // A bounded in-memory window over the due index, about a minute long, with one timer.
 //
 // Invariants
-//   W1. No unfinished transaction is forgotten. It is in memory, or has an entry here, or the
+//   DU1. No unfinished transaction is forgotten. It is in memory, or has an entry here, or the
 //       refill finds it, which reads the due index from `horizon` on. So an entry may be left out
 //       only if the refill will find it in time: its due time in the index is at or after the
 //       horizon, outside the range that is being read now, at or after the time of the next read,
 //       and at or before the time to look.
-//   W2. When there are too many entries, the latest are dropped. The horizon then moves back to the
+//   DU2. When there are too many entries, the latest are dropped. The horizon then moves back to the
 //       earliest due time among them, so that the refill finds them again. This takes longer the
 //       more entries there are, so a tenth of them is dropped at once. The index is read again when
 //       the first transaction that is not here is due, whether it was dropped or had not been read
 //       yet.
-//   W3. Transactions that are being driven have entries of their own, which are never dropped,
+//   DU3. Transactions that are being driven have entries of their own, which are never dropped,
 //       because nothing else would wake them. There are only as many as may be driven at once.
-//   W4. So have those that a target holds back, whose number the throttle limits. They take no room
+//   DU4. So have those that a target holds back, whose number the throttle limits. They take no room
 //       from the others, and a refill leaves them alone although they are overdue.
 
 import type { Cancel, Clock } from '../../base/ports.ts';

@@ -2,9 +2,9 @@
 // so they are stored as JSON, to which a newer version can add fields.
 //
 // Invariants
-//   D1. Every collection is bounded, and can be read by single keys. So a command can read all of
+//   CE1. Every collection is bounded, and can be read by single keys. So a command can read all of
 //       it, although it cannot ask for a range.
-//   D2. The numbers of a journal have no gaps. Only its oldest records are ever deleted.
+//   CE2. The numbers of a journal have no gaps. Only its oldest records are ever deleted.
 
 import { packVersioned, unpackVersioned } from './format.ts';
 import { catalogKey, journalKey } from './keyspace.ts';

@@ -1,12 +1,12 @@
 // The keys of the replicated state, below the store's own (0x00).
 //
 // Invariants
-//   K1. A gid is stored as its UTF-8 bytes. It is always the last part of a key, and the parts
+//   KS1. A gid is stored as its UTF-8 bytes. It is always the last part of a key, and the parts
 //       before it have a fixed width or a marked end. So no gid can be mistaken for another or hide
 //       it, whatever bytes it has (docs/protocol.md §12.5).
-//   K2. Keys are sorted by their bytes. So a time is written as 48 bits, highest byte first. Where
+//   KS2. Keys are sorted by their bytes. So a time is written as 48 bits, highest byte first. Where
 //       the newest comes first, the complement of the time is written.
-//   K3. Every unfinished transaction has exactly one due key. So the due index is also the list of
+//   KS3. Every unfinished transaction has exactly one due key. So the due index is also the list of
 //       unfinished transactions.
 //
 //   0x01 gid                              definition
@@ -268,7 +268,7 @@ export function dueRange(fromMs: number, toMs: number): KeyRange {
   return { gte: dueIndex(fromMs), lt: dueIndex(toMs) };
 }
 
-/** Unfinished transactions, earliest due first (K3). */
+/** Unfinished transactions, earliest due first (KS3). */
 export function activeRange(): KeyRange {
   return prefixRange(DUE);
 }

@@ -107,7 +107,7 @@ export function releaseQuarantine(state: MutableState): OperationResult {
 }
 
 /**
- * A former leader is at most two steps ahead of the record (patterns/saga-compensation.ts S3), but
+ * A former leader is at most two steps ahead of the record (patterns/saga-compensation.ts SA3), but
  * the old cluster may have run all steps. So all are compensated, and the barriers sort it out.
  */
 export function withLostActions(

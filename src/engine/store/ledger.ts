@@ -2,7 +2,7 @@
 // of its log (an unsynced file, a bit flip), the audit at the next start finds the gap.
 //
 // Invariant
-//   LE1. Every batch that may still be in a log file of LevelDB has its entry in the ledger. There
+//   LD1. Every batch that may still be in a log file of LevelDB has its entry in the ledger. There
 //        are at most two such files, because one is closed only when the table before it is
 //        written. Each holds at most one write buffer and one batch. Opening rewrites both into
 //        tables, so only batches since then count.

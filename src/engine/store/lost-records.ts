@@ -3,7 +3,7 @@
 // (replica/lost-record-check.ts).
 //
 // Invariant
-//   LR1. A transaction that has lost both records does not read as absent, so its gid is not taken
+//   LO1. A transaction that has lost both records does not read as absent, so its gid is not taken
 //        for a new one until an operator has discarded it.
 
 import { Buffer } from 'node:buffer';
@@ -29,7 +29,7 @@ export class LostRecords {
   readonly #kv: () => OrderedKv;
   readonly #onLost: (record: LostRecord) => void;
   readonly #reported = new Set<string>();
-  /** Both records of the transactions that must not read as absent (LR1). */
+  /** Both records of the transactions that must not read as absent (LO1). */
   readonly #blocked = new Map<Key, LostRecord>();
 
   /** `kv` throws once LevelDB is closed. */

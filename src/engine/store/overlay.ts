@@ -3,7 +3,7 @@
 // are lazy: only a name's first and last positions matter.
 //
 // Invariant
-//   O1. If an entry has `absentBelow`, no layer below has its key. So when it is deleted, no
+//   OV1. If an entry has `absentBelow`, no layer below has its key. So when it is deleted, no
 //       tombstone is needed.
 
 import { createRequire } from 'node:module';

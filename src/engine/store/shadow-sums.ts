@@ -7,8 +7,8 @@
 // fault.
 //
 // Invariants
-//   SS1. A value and its shadow change in the same batch.
-//   SS2. Shadows count only in the epoch in which they were written. A flush by a program that does
+//   SH1. A value and its shadow change in the same batch.
+//   SH2. Shadows count only in the epoch in which they were written. A flush by a program that does
 //        not keep them (0.8, after a rollback) begins a new epoch.
 
 import { Buffer } from 'node:buffer';
@@ -37,7 +37,7 @@ export class ShadowSums {
     return new ShadowSums(isKept ? bytes.readUIntBE(0, NUMBER_BYTES) : ledger + 1);
   }
 
-  /** Goes into every flush (SS2). */
+  /** Goes into every flush (SH2). */
   stamp(ledger: number): KvOperation {
     const bytes = Buffer.alloc(2 * NUMBER_BYTES);
     bytes.writeUIntBE(this.#epoch, 0, NUMBER_BYTES);
@@ -45,7 +45,7 @@ export class ShadowSums {
     return sealedPut(EPOCH_KEY, bytes);
   }
 
-  /** What must be written together with `change` (SS1). */
+  /** What must be written together with `change` (SH1). */
   changeFor(key: Key, change: KvOperation, isNew: boolean): KvOperation | undefined {
     if (isIndexKey(key) || (isNew && isRecordKey(key))) return undefined;
     // Other keys count as new without a read, and may replace a removed transaction's.

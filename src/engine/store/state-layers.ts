@@ -2,10 +2,10 @@
 // and the history files.
 //
 // Invariants
-//   SL1. What `#cache` contains is what LevelDB has, except for keys in the frozen overlay. Only
+//   LY1. What `#cache` contains is what LevelDB has, except for keys in the frozen overlay. Only
 //        synchronous reads and flushes write to it, so nothing in it is older than what was written
 //        since.
-//   SL2. Memory is counted in whole entries of the log, because a value may be a part of an entry
+//   LY2. Memory is counted in whole entries of the log, because a value may be a part of an entry
 //        and keeps all of it in memory.
 
 import { apart } from '../../base/bytes.ts';
@@ -78,12 +78,12 @@ export class StateLayers {
     return [this.#active, this.#frozen].flatMap((one) => indexPairsOf(one?.records ?? [], range));
   }
 
-  /** What LevelDB holds of a key that no layer knows, read in this very turn (SL1). */
+  /** What LevelDB holds of a key that no layer knows, read in this very turn (LY1). */
   remember(key: Key, value: Uint8Array): void {
     this.#cache.set(key, value);
   }
 
-  /** Values of an entry of `bytes` bytes are put (SL2). */
+  /** Values of an entry of `bytes` bytes are put (LY2). */
   takeEntry(bytes: number): void {
     this.#entryBytes += bytes;
   }

@@ -1,13 +1,13 @@
 // The throttle through which the scheduler starts every call, whatever its protocol.
 //
 // Invariants
-//   G1. From the moment in which the leader has applied a pause or new limits, no request is
+//   TH1. From the moment in which the leader has applied a pause or new limits, no request is
 //       written that was admitted before. Such a call comes to the throttle again.
-//   G2. A transaction that is held back costs neither a command nor a read. It is woken when its
+//   TH2. A transaction that is held back costs neither a command nor a read. It is woken when its
 //       turn has come.
-//   G3. A target may hold back one more transaction only while it has fewer than there are still
+//   TH3. A target may hold back one more transaction only while it has fewer than there are still
 //       places.
-//   G4. A target with a record always has a queue. When there is no room for others, they have no
+//   TH4. A target with a record always has a queue. When there is no room for others, they have no
 //       statistics, and nothing is held back for them.
 
 import type { Cancel, Clock } from '../../base/ports.ts';
@@ -31,7 +31,7 @@ const PROBE_GAP_MS_MIN = 250;
 const PROBES_PER_SECOND_MAX = 500;
 
 export interface ThrottleConfig extends QueueLimits {
-  /** Maximum number of held transactions (G3). */
+  /** Maximum number of held transactions (TH3). */
   readonly heldBackMax: number;
 }
 
@@ -158,7 +158,7 @@ export class TargetThrottle {
     return routes.flatMap((route) => transactionWaitAt(route, gid, nowMs) ?? []);
   }
 
-  /** `rulesVersion`: as it was when the call was admitted (G1). */
+  /** `rulesVersion`: as it was when the call was admitted (TH1). */
   mayWrite(target: string, rulesVersion: number): boolean {
     if (rulesVersion === this.#rulesVersion) return true;
     return (this.#queues.get(target)?.rulesVersion ?? 0) <= rulesVersion;

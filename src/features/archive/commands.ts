@@ -4,9 +4,9 @@
 // Does not own: the files. The leader writes them (loop.ts).
 //
 // Invariants
-//   F1. While the settings of the cluster name an archive, only its commands delete
+//   AR1. While the settings of the cluster name an archive, only its commands delete
 //       transactions. So it does not matter with which settings a leader was started.
-//   F2. A live transaction is deleted only if its state is still the one that was archived. Every change
+//   AR2. A live transaction is deleted only if its state is still the one that was archived. Every change
 //       writes the state, and a gid that is used again has another time of creation. The history
 //       needs no such check: what has expired there is final (state/history.ts HR3).
 

@@ -1,10 +1,10 @@
 // The state of a core, and the few operations on it that every role needs.
 //
 // Invariants
-//   R1. The term never decreases. In each term, a node votes at most once (paper §5.2).
-//   R2. commitIndex never decreases, and is never above the last index. No entry up to it is taken
+//   RE1. The term never decreases. In each term, a node votes at most once (paper §5.2).
+//   RE2. commitIndex never decreases, and is never above the last index. No entry up to it is taken
 //       back (paper §5.4).
-//   R3. A message that says something about a term, a vote or entries is sent when these are on
+//   RE3. A message that says something about a term, a vote or entries is sent when these are on
 //       disk.
 //
 // Source: paper Fig. 2.
@@ -223,7 +223,7 @@ export class CoreState {
     this.outbox.send(message);
   }
 
-  /** Answers with the current term, which has to be durable first (R3). */
+  /** Answers with the current term, which has to be durable first (RE3). */
   reply(message: Message): void {
     if (this.writes.durableHardState.term === this.term) this.outbox.send(message);
     else this.outbox.release(message);

@@ -2,11 +2,11 @@
 // served.
 //
 // Invariants
-//   G1. It needs only the connection and the headers. So a request that is refused takes no place,
+//   AZ1. It needs only the connection and the headers. So a request that is refused takes no place,
 //       and its body is not kept.
-//   G2. For an anonymous client and for known credentials it is made at once, from memory. Only on
+//   AZ2. For an anonymous client and for known credentials it is made at once, from memory. Only on
 //       /v1 may the owner of a loopback connection have to be looked up first.
-//   G3. No live setting can take /v1 away from an admin on the machine of a node, who can therefore
+//   AZ3. No live setting can take /v1 away from an admin on the machine of a node, who can therefore
 //       take it back.
 
 import { networkOf } from '../../base/ip.ts';

@@ -1,8 +1,8 @@
 // Fetches and caches the identity provider's discovery document and JWKS, and asks for UserInfo.
 //
 // Invariants
-//   I1. Only the settings and the provider itself name the URLs. Nothing in a JWT does.
-//   I2. Whatever clients send, each cached document is asked for at most once in 30 seconds.
+//   IP1. Only the settings and the provider itself name the URLs. Nothing in a JWT does.
+//   IP2. Whatever clients send, each cached document is asked for at most once in 30 seconds.
 
 import type { JSONWebKeySet } from 'jose';
 import { createLocalJWKSet } from 'jose/jwks/local';

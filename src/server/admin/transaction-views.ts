@@ -1,7 +1,7 @@
 // A transaction as /v1 shows it.
 //
 // Invariants
-//   V1. What clients and participants wrote appears only in a detail, and only as far as `Shown`
+//   TV1. What clients and participants wrote appears only in a detail, and only as far as `Shown`
 //       allows. That is payloads, headers, custom data, answers, stack traces, reasons, and
 //       the query and the user of a URL.
 

@@ -2,13 +2,13 @@
 // directory, starts, and admits the others like any new member (peer/waiting-room.ts).
 //
 // Invariants
-//   F1. A cluster is bootstrapped only if the seeds are exactly `cluster.expect` nodes, and all are
+//   BT1. A cluster is bootstrapped only if the seeds are exactly `cluster.expect` nodes, and all are
 //       empty and expect as many. So nodes that have lost their data bootstrap nothing while a seed
 //       has data, or is not heard.
-//   F2. Only the node with the lowest birth id bootstraps it, after two rounds of questions with
+//   BT2. Only the node with the lowest birth id bootstraps it, after two rounds of questions with
 //       the same answers. Between the rounds all were empty at the same moment, so none of them has
 //       served another cluster.
-//   F3. A node that has met a member of a cluster never bootstraps one, whatever becomes of that
+//   BT3. A node that has met a member of a cluster never bootstraps one, whatever becomes of that
 //       member (joining.ts). Its clients would take the empty cluster for the one that they know.
 
 import { addressText, type HostPort } from '../../base/addresses.ts';
@@ -24,7 +24,7 @@ export interface BootstrapPorts {
 export type Round =
   | { readonly kind: 'found'; readonly voters: readonly Member[]; readonly version: number }
   | { readonly kind: 'wait'; readonly reason: string }
-  /** F3. */
+  /** BT3. */
   | { readonly kind: 'exists'; readonly reason: string };
 
 /** A name may stand for any number of addresses. */

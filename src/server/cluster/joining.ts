@@ -136,7 +136,7 @@ export class Joining {
     }
   }
 
-  /** bootstrap.ts F3. */
+  /** bootstrap.ts BT3. */
   #giveUpBootstrap(): Promise<void> {
     const { config, logger } = this.#ports;
     this.#room?.stopExpecting();

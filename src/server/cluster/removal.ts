@@ -30,7 +30,7 @@ export async function isMarkedRemoved(directory: string): Promise<boolean> {
 }
 
 /**
- * Notes that an empty node has met a cluster (bootstrap.ts F3). It shares the file of a removal,
+ * Notes that an empty node has met a cluster (bootstrap.ts BT3). It shares the file of a removal,
  * because an older release refuses to wait in a directory with a name that it does not know.
  */
 export function markMetCluster(directory: string): Promise<void> {

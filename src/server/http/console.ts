@@ -1,10 +1,10 @@
 // Serves the web console: one page under each of its addresses, and the files that this page names.
 //
 // Invariants
-//   C1. What a client sends is only ever a key of a map, and never a path on disk.
-//   C2. It needs neither the engine nor a majority, because the console is wanted most when these
+//   CO1. What a client sends is only ever a key of a map, and never a path on disk.
+//   CO2. It needs neither the engine nor a majority, because the console is wanted most when these
 //       are missing.
-//   C3. The files are read at the first request for one of them. All answers share these bytes, so
+//   CO3. The files are read at the first request for one of them. All answers share these bytes, so
 //       they need no admission.
 
 import { readdir, readFile } from 'node:fs/promises';

@@ -2,9 +2,9 @@
 // client-session.ts and server-session.ts add who opens streams.
 //
 // Invariants
-//   H1. When the connection ends, every stream is closed, and then `closed` is told once.
-//   H2. A peer that does not read is not read from, so responses cannot pile up (P8).
-//   H3. The event loop goes on after a bounded number of frames, whatever a peer sends (P8).
+//   HT1. When the connection ends, every stream is closed, and then `closed` is told once.
+//   HT2. A peer that does not read is not read from, so responses cannot pile up (P8).
+//   HT3. The event loop goes on after a bounded number of frames, whatever a peer sends (P8).
 
 import type { Duplex } from 'node:stream';
 import type { Cancel, Clock } from '../../base/ports.ts';

@@ -5,7 +5,7 @@ import type { GuardMutant } from './guards.ts';
 export const BORROWING_GUARD_MUTANTS: readonly GuardMutant[] = [
   {
     name: 'editHeadersInDoubt',
-    what: 'a keyed call of unknown outcome gets other headers without force (H4)',
+    what: 'a keyed call of unknown outcome gets other headers without force (RH4)',
     testFile: 'unit/engine/repairs/headers.test.ts',
     testName: 'gets other headers only by force',
     edits: [

@@ -6,7 +6,7 @@ export const MANAGED_MUTANTS: readonly Mutant[] = [
   {
     name: 'removeSilentMember',
     level: 'managed',
-    what: 'a declared member that is only unreachable is removed (plan.ts PL1)',
+    what: 'a declared member that is only unreachable is removed (plan.ts ML1)',
     knownSeed: 6,
     edits: [
       {
@@ -32,7 +32,7 @@ export const MANAGED_MUTANTS: readonly Mutant[] = [
   {
     name: 'removeBeforeSuccessor',
     level: 'managed',
-    what: 'a voter that has lost its data is removed before its successor has caught up (plan.ts PL2)',
+    what: 'a voter that has lost its data is removed before its successor has caught up (plan.ts ML2)',
     knownSeed: 1,
     edits: [
       {
@@ -45,7 +45,7 @@ export const MANAGED_MUTANTS: readonly Mutant[] = [
   {
     name: 'shrinkBelowList',
     level: 'managed',
-    what: 'dead members that are not declared are removed before their successors vote (plan.ts PL3)',
+    what: 'dead members that are not declared are removed before their successors vote (plan.ts ML3)',
     knownSeed: 6,
     edits: [
       {
@@ -71,7 +71,7 @@ export const MANAGED_MUTANTS: readonly Mutant[] = [
   {
     name: 'lowerTolerance',
     level: 'managed',
-    what: 'a list is shortened although a member that stays is down (plan.ts PL4)',
+    what: 'a list is shortened although a member that stays is down (plan.ts ML4)',
     knownSeed: 6,
     edits: [
       {
@@ -89,7 +89,7 @@ export const MANAGED_MUTANTS: readonly Mutant[] = [
   {
     name: 'promoteAtOnce',
     level: 'managed',
-    what: 'a learner is promoted the moment that it has caught up (plan.ts PL5)',
+    what: 'a learner is promoted the moment that it has caught up (plan.ts ML5)',
     knownSeed: 1,
     edits: [
       {
@@ -102,7 +102,7 @@ export const MANAGED_MUTANTS: readonly Mutant[] = [
   {
     name: 'replaceAgainAndAgain',
     level: 'managed',
-    what: 'a machine that keeps losing its disk is replaced without a pause (plan.ts PL6)',
+    what: 'a machine that keeps losing its disk is replaced without a pause (plan.ts ML6)',
     knownSeed: 23,
     edits: [
       {
@@ -115,7 +115,7 @@ export const MANAGED_MUTANTS: readonly Mutant[] = [
   {
     name: 'removeWithoutDraining',
     level: 'managed',
-    what: 'a demoted member is removed at once (plan.ts PL7)',
+    what: 'a demoted member is removed at once (plan.ts ML7)',
     knownSeed: 3,
     edits: [
       {

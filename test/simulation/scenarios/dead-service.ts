@@ -68,7 +68,7 @@ export class DeadService implements Scenario {
     };
   }
 
-  /** alerts/manager.ts L2. */
+  /** alerts/manager.ts AM2. */
   #requireCommitted({ replica }: ReplicaHost, { id, message, target, errorKind }: Alert): void {
     const all = replica === undefined ? [] : ALERTS.all(replica.admin.state);
     if (!all.some((one) => one.id === id && one.message.sequence >= message.sequence))

@@ -1,4 +1,4 @@
-// Two processes compete for the lease of one workflow, and now and then one of them stalls (workflow-lease.ts L1 and workflow-lease.ts L2).
+// Two processes compete for the lease of one workflow, and now and then one of them stalls (workflow-lease.ts WL1 and workflow-lease.ts WL2).
 
 import type { AppliedEntry } from '../../../src/engine/commands/index.ts';
 import type { WorkflowLease } from '../../../src/engine/transaction/index.ts';

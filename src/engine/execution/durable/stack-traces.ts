@@ -1,7 +1,7 @@
 // Keeps the stack trace of each row's last exception.
 //
 // Invariants
-//   ST1. A workflow keeps whole traces for few rows, those that have thrown first and are still open.
+//   TC1. A workflow keeps whole traces for few rows, those that have thrown first and are still open.
 //        The others keep only where they were thrown, so a wide fan-out that fails stays small (P8).
 
 import type { StackTrace } from '../../transaction/index.ts';
@@ -24,7 +24,7 @@ export function recordTrace(
   });
 }
 
-/** ST1. The trace of a row that has ended makes way. */
+/** TC1. The trace of a row that has ended makes way. */
 function hasRoom(draft: WorkflowDraft, row: number): boolean {
   const others = draft.state.branches.flatMap(({ details }, at) =>
     at !== row && details?.exception?.stack !== undefined ? [at] : [],

@@ -9,7 +9,7 @@
 // Example: at 60 ms, 2 + 30 appends may be in flight, and from the third on they leave 2 ms apart.
 //
 // Invariant
-//   PL1. Below a round trip of SPACING_MS_MIN, a follower gets no further append.
+//   PI1. Below a round trip of SPACING_MS_MIN, a follower gets no further append.
 //
 // Source: thesis §10.2.2.
 

@@ -1,8 +1,8 @@
 // Gives each call the credentials of its target, and keeps them out of its outcome.
 //
 // Invariants
-//   CR4. No outcome contains a secret that its call was sent with.
-//   CR5. Missing or rejected credentials never refuse a step: an earlier attempt may have succeeded.
+//   CC4. No outcome contains a secret that its call was sent with.
+//   CC5. Missing or rejected credentials never refuse a step: an earlier attempt may have succeeded.
 
 import type { Clock } from '../../../base/ports.ts';
 import type { TokenResult } from '../../../client/credentials/shared/access-tokens.ts';

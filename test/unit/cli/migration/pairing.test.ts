@@ -17,7 +17,7 @@ it.each([
     { ...MARK, clusterId: 'd', isConfirmed: false },
     'otherCluster',
   ],
-  ['PA2: an earlier cluster of the same name', null, MARK, 'otherCluster'],
+  ['MR2: an earlier cluster of the same name', null, MARK, 'otherCluster'],
   ['another migration', 'n', MARK, 'otherCluster'],
   ['an unreadable mark', null, markOf('{"id":'), 'otherCluster'],
 ] as const)('a mark of %s', (_what, id, mark, expected) => {

@@ -88,7 +88,7 @@ it('does not stand for a later error of another kind', async () => {
   });
 });
 
-it('is kept whole for 16 rows of a fan-out, and as one frame for the others (stack-traces.ts ST1)', async () => {
+it('is kept whole for 16 rows of a fan-out, and as one frame for the others (stack-traces.ts TC1)', async () => {
   const at = await world();
   await begun(at, (flow) =>
     Promise.all(Array.from({ length: 40 }, (_, one) => flow.step(`s${one}`, () => decline()))),

@@ -74,7 +74,7 @@ describe.each(['EdDSA', 'HS256'] as const)('a signature with %s', (alg) => {
     expect(problem(signed(jwk), jwk, expected)).toMatch(why);
   });
 
-  it('needs every principal to be allowed (SG3)', () => {
+  it('needs every principal to be allowed (TK3)', () => {
     const token = signed(jwk, { principals: ['orders', 'ads'] });
     expect(problem(token, jwk)).toMatch(/ads is not among/);
     expect(problem(token, jwk, { callers: ['ads', 'orders'] })).toBeUndefined();
@@ -83,7 +83,7 @@ describe.each(['EdDSA', 'HS256'] as const)('a signature with %s', (alg) => {
     expect(problem(nameless, jwk, { callers: 'any' })).toBeUndefined();
   });
 
-  it('lets the key of a worker speak for that worker alone (SG2)', () => {
+  it('lets the key of a worker speak for that worker alone (TK2)', () => {
     const ads = generateKey(alg, 'ads');
     expect(problem(signed(ads), ads, { callers: 'any' })).toMatch(/signs only for ads/);
   });
@@ -100,7 +100,7 @@ describe.each(['EdDSA', 'HS256'] as const)('a signature with %s', (alg) => {
   });
 });
 
-it('does not take a public key for a secret (SG1)', async () => {
+it('does not take a public key for a secret (TK1)', async () => {
   const jwk = generateKey();
   const token = await new SignJWT({})
     .setProtectedHeader({ alg: 'HS256', kid: jwk.kid, typ: 'JWT' })
@@ -108,7 +108,7 @@ it('does not take a public key for a secret (SG1)', async () => {
   expect(problem(token, jwk)).toMatch(/not made with/);
 });
 
-describe('the HS256 key of a service (SG4)', () => {
+describe('the HS256 key of a service (TK4)', () => {
   const root = generateKey('HS256');
   const [bank, ads] = exported(root, 'HTTPS://bank:443/', 'https://ads') as [Jwk, Jwk];
   const forgedWith = async ({ k }: Jwk, kid: string) =>

@@ -157,7 +157,7 @@ describe('alerts of the leader', () => {
     ]);
   });
 
-  it('L2: there is one opening and one end, however often the leader changes', async () => {
+  it('AM2: there is one opening and one end, however often the leader changes', async () => {
     const watched = new Watched();
     watched.sagas(20);
     await watched.minutes(1.5);
@@ -182,7 +182,7 @@ describe('alerts of the leader', () => {
     ]);
   });
 
-  it('L2: a message that may not have arrived is sent by the next leader as it was', async () => {
+  it('AM2: a message that may not have arrived is sent by the next leader as it was', async () => {
     const watched = new Watched();
     watched.answer = 'never';
     watched.sagas(1);
@@ -203,7 +203,7 @@ describe('alerts of the leader', () => {
     expect([(await given).kind, await node.alerts?.list()]).toEqual(['failed', []]);
   });
 
-  it('L3: an alert stays open while a new leader has not got to its transactions', async () => {
+  it('AM3: an alert stays open while a new leader has not got to its transactions', async () => {
     const watched = new Watched({
       alertsConfig: { quietMs: 100 },
       config: { rampInitial: 0, rampUpMs: 1e9 },
@@ -215,7 +215,7 @@ describe('alerts of the leader', () => {
     expect(watched.events).toEqual(['1 open 1']);
   });
 
-  it('L4: alerts are sent before an upgrade is finalized, and recorded afterwards', async () => {
+  it('AM4: alerts are sent before an upgrade is finalized, and recorded afterwards', async () => {
     const watched = new Watched();
     watched.node.configuration.version = 2;
     watched.sagas(1);

@@ -329,7 +329,7 @@ describe('a node that was restored from a backup of last week', () => {
     );
   });
 
-  it('B1: refuses a backup rather than give an older state when its disk is nearly full', async () => {
+  it('RY1: refuses a backup rather than give an older state when its disk is nearly full', async () => {
     disk.files.capacityBytes = 512 * 1024;
     await clock.until(() => replica.log.isSpaceLow());
     await of(recovery.submit('late', DEFAULTS, 5_000, ASKER));

@@ -55,7 +55,7 @@ function planOf({ voters, learners = [], declared, down = [], empty = {}, ...mor
 
 const stepsOf = (given: Case) => planOf(given).flatMap(({ step }) => step?.request ?? []);
 
-it('PL1: a declared member that is only unreachable stays, however long', () => {
+it('ML1: a declared member that is only unreachable stays, however long', () => {
   expect(planOf({ voters: [1, 2, 3], declared: [1, 2, 3], down: [1] })).toEqual([
     { address: 'n1:1', isDeclared: true, reason: 'node 1 is unreachable' },
   ]);
@@ -86,11 +86,11 @@ it('the dead leave first, and the leader last', () => {
   ]);
 });
 
-it('PL4: five stay five while one of the three that are to stay is down', () => {
+it('ML4: five stay five while one of the three that are to stay is down', () => {
   expect(stepsOf({ voters: range(1, 5), declared: [1, 2, 3], down: [1] })).toEqual([]);
 });
 
-it('PL6: a replacement that has begun goes on, and another waits', () => {
+it('ML6: a replacement that has begun goes on, and another waits', () => {
   const lost = { voters: [1, 2, 3], declared: [1, 2, 3], down: [1] };
   const replacements = [{ address: 'n1:1', birthId: 'first', timeMs: 0 }];
   expect(stepsOf({ ...lost, replacements, empty: { 'n1:1': 'first' } })).toMatchObject([

@@ -187,7 +187,7 @@ describe('operations', () => {
     expect(h.offered).toHaveLength(4);
   });
 
-  it('O2: says unknown when the leader never replies', async () => {
+  it('OO2: says unknown when the leader never replies', async () => {
     const h = new Harness();
     const outcome = h.log.execute(ABORT, 7000);
     await h.clock.advance(6900);
@@ -208,7 +208,7 @@ describe('operations', () => {
     expect(await outcome).toMatchObject({ kind: 'refused', code: 'NO_LEADER' });
   });
 
-  it('O2: says unknown, not refused, once an attempt may have been appended', async () => {
+  it('OO2: says unknown, not refused, once an attempt may have been appended', async () => {
     const h = new Harness();
     const outcome = h.log.execute(ABORT, 7000);
     h.offered[0]?.answer('lost');
@@ -219,7 +219,7 @@ describe('operations', () => {
     expect((await outcome).kind).toBe('unknown');
   });
 
-  it('O2: a late answer to an earlier offer keeps the outcome unknown', async () => {
+  it('OO2: a late answer to an earlier offer keeps the outcome unknown', async () => {
     const h = new Harness();
     const outcome = h.log.execute(ABORT, 7000);
     await h.elect(2, 3);

@@ -88,7 +88,7 @@ describe('between nodes that are 60 ms apart', () => {
   });
 });
 
-it('nearby nodes exchange the same appends with and without paced ones (pipeline.ts PL1)', async () => {
+it('nearby nodes exchange the same appends with and without paced ones (pipeline.ts PI1)', async () => {
   const runOf = async (more: Partial<RaftConfig>) => {
     const cluster = await clusterOf(3, 1, more);
     return { times: await load(cluster, 5_000), appendCount: cluster.appendCount };

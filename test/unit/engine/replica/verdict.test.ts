@@ -24,15 +24,15 @@ function verdictOf(checksums: string, more: Partial<Configuration> = {}): string
 
 test.each([
   ['silence is no difference', '00-', 'equal'],
-  ['V1: a follower is wrong against the two others', '007', 3],
-  ['V1: the leader is wrong against the two others', '070', 2],
-  ['V1: of three different answers none is believed', '123', 'undecided'],
-  ['V1: a half is no majority', '0012', 'undecided'],
-  ['V2: a majority is enough, although a node is silent', '0007-', 4],
-  ['V2: also against the leader', '0700-', 2],
-  ['V1: one against one names nobody', '07-', 'undecided'],
-  ['V3: of two that are wrong, one is named', '00077', 4],
-  ['V3: a leader that is wrong goes first', '77000', 2],
+  ['VD1: a follower is wrong against the two others', '007', 3],
+  ['VD1: the leader is wrong against the two others', '070', 2],
+  ['VD1: of three different answers none is believed', '123', 'undecided'],
+  ['VD1: a half is no majority', '0012', 'undecided'],
+  ['VD2: a majority is enough, although a node is silent', '0007-', 4],
+  ['VD2: also against the leader', '0700-', 2],
+  ['VD1: one against one names nobody', '07-', 'undecided'],
+  ['VD3: of two that are wrong, one is named', '00077', 4],
+  ['VD3: a leader that is wrong goes first', '77000', 2],
 ])('%s', (_what, checksums, expected) => {
   expect(verdictOf(checksums)).toBe(expected);
 });

@@ -77,7 +77,7 @@ test('a value that is written while it is being read is not taken for stale', as
   expect([text(await reading), fixture.damaged]).toEqual(['3', []]);
 });
 
-test('SS2: what a version without shadows has written is not taken for stale', async () => {
+test('SH2: what a version without shadows has written is not taken for stale', async () => {
   const fixture = await written('1');
   const stamp = {
     key: bytes('\x00sums'),

@@ -9,7 +9,7 @@ import { Leader, PAUSE, RESUME, S1 } from './leader.ts';
 const ELSEWHERE = { steps: [{ action: 'http://other/act', compensate: '' }] };
 
 describe('a paused target', () => {
-  it('G1: gets no call that was waiting for a connection, and this uses up no retry', async () => {
+  it('TH1: gets no call that was waiting for a connection, and this uses up no retry', async () => {
     const node = new Leader();
     node.caller.answer = () => ({ kind: 'success', queueMs: 50 });
     node.sagas('g', 1, { options: { retryLimit: 1 } });
@@ -25,7 +25,7 @@ describe('a paused target', () => {
     });
   });
 
-  it('G2: costs no read and no command, and delays nobody, with more transactions than the scheduler has room for', async () => {
+  it('TH2: costs no read and no command, and delays nobody, with more transactions than the scheduler has room for', async () => {
     const node = new Leader({ dueEntriesMax: 10, runningMax: 10 });
     node.changeTarget(S1, PAUSE);
     node.sagas('g', 200, { options: { timeoutToFailS: 3_600 } });
@@ -40,7 +40,7 @@ describe('a paused target', () => {
     expect([node.called, node.targets.stats().heldBackCount]).toEqual([['other0'], 200]);
   });
 
-  it('G3: takes at most half of the places, and loses none of those that find no place', async () => {
+  it('TH3: takes at most half of the places, and loses none of those that find no place', async () => {
     const node = new Leader({ heldBackMax: 10 });
     node.changeTarget(S1, PAUSE);
     node.sagas('g', 20);
@@ -219,7 +219,7 @@ describe('any number of targets', () => {
     expect(node.called).toEqual(['g0']);
   });
 
-  it('G4: takes bounded room, and crowds out no pause', async () => {
+  it('TH4: takes bounded room, and crowds out no pause', async () => {
     const node = new Leader();
     const { throttle } = node.scheduler;
     node.changeTarget(S1, PAUSE);

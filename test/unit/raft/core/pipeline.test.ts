@@ -44,7 +44,7 @@ function distant(...roundTripsMs: readonly number[]) {
 }
 
 describe('appends without a response', () => {
-  test('fill the round trip of each follower, and a nearby one gets two (pipeline.ts PL1)', () => {
+  test('fill the round trip of each follower, and a nearby one gets two (pipeline.ts PI1)', () => {
     const { sentAtMs, proposeEachMs } = distant(1.9, 6);
     proposeEachMs(20);
     expect(sentAtMs).toEqual([

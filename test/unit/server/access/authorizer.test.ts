@@ -68,7 +68,7 @@ describe('the address lists', () => {
     expect(await ask(SUBMIT, { 'x-forwarded-for': hops }, '::ffff:10.0.0.1')).toBe(expected);
   });
 
-  it('refuse neither probes nor /v1 on the machine of the node (G3)', async () => {
+  it('refuse neither probes nor /v1 on the machine of the node (AZ3)', async () => {
     expect(await ask('GET /readyz', {}, '10.1.6.6')).toBe('anonymous');
     expect(await ask('POST /v1/settings', {}, '127.0.0.1')).toBe('local');
     expect(await ask(SUBMIT, {}, '127.0.0.1')).toBe('FORBIDDEN');

@@ -80,7 +80,7 @@ describe('no cluster is founded', () => {
   });
 
   it.each([2, 3, 4])(
-    'F3: if one of %i seeds has a cluster, even behind a silent one',
+    'BT3: if one of %i seeds has a cluster, even behind a silent one',
     async (count) => {
       const { dns, nodes, rounds } = world('a');
       nodes.delete('10.0.0.1');

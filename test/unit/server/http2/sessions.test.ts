@@ -266,7 +266,7 @@ describe('a server', () => {
     expect(numbersOf(answers, FRAME.windowUpdate)).toEqual([[0, 32 * 16_384]]);
   });
 
-  it('http2/session.ts H2 keeps data in its stream, and stops reading, while its client does not read', async () => {
+  it('http2/session.ts HT2 keeps data in its stream, and stops reading, while its client does not read', async () => {
     const { peer, streams } = await server();
     await peer.send(
       setting(SETTING.initialWindowSize, 2 ** 30),
@@ -286,7 +286,7 @@ describe('a server', () => {
     expect(streams[0]?.isClosed).toBe(true);
   });
 
-  it('http2/session.ts H3 lets the event loop go on after a thousand frames', async () => {
+  it('http2/session.ts HT3 lets the event loop go on after a thousand frames', async () => {
     const { peer, streams } = await server();
     await peer.send(many(1_000, () => frame(200, 0, 0)));
     await peer.send(open(1));
@@ -422,7 +422,7 @@ describe('whatever frames arrive', () => {
   );
 
   it.each(['server', 'client'])(
-    'http2/session.ts H1 a %s tells each reader things in their order, and closes it once',
+    'http2/session.ts HT1 a %s tells each reader things in their order, and closes it once',
     (side) =>
       fc.assert(
         fc.asyncProperty(reads, async (all) => {

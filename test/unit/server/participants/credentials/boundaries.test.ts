@@ -20,7 +20,7 @@ it('a redirect does not carry them to a path that has other credentials', async 
   expect(sent('x-key')).toEqual(['secret-of-pay', 'secret-of-pay', 'secret-of-pay', undefined]);
 });
 
-it('a 401 refuses no step whose credentials were withheld (caller.ts CR5)', async () => {
+it('a 401 refuses no step whose credentials were withheld (caller.ts CC5)', async () => {
   const { url } = await service((_seen, response) =>
     response.writeHead(401).end('{"dtm_result":"FAILURE"}'),
   );

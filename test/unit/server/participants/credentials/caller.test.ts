@@ -144,7 +144,7 @@ describe('an outcome', () => {
     [409, `{"error":"bad key ${KEY.replace('/', '\\/')}"}`, '{"error":"bad key [redacted]"}'],
     [500, `a=${encodeURIComponent(KEY)}&b=${KEY}`, ': a=[redacted]&b=[redacted]'],
     [500, `${'x'.repeat(4_096 - 12)}${KEY}`, 'xx[redacted]'],
-  ])('of status %i has no secret that the service echoes (CR4)', async (code, body, end) => {
+  ])('of status %i has no secret that the service echoes (CC4)', async (code, body, end) => {
     const { url } = await service((_seen, response) =>
       response.writeHead(code, { 'retry-after': KEY }).end(body),
     );
@@ -154,7 +154,7 @@ describe('an outcome', () => {
     expect(JSON.stringify(outcome)).not.toContain('sk_live');
   });
 
-  it('of gRPC has none either (CR4)', async () => {
+  it('of gRPC has none either (CC4)', async () => {
     const grpc = await startGrpcService(answerStatus(status.ABORTED, `bad ${KEY}`));
     onTestFinished(() => grpc.close());
     const { call } = await callerWith([{ ...WITH_KEY, target: grpc.address }], FILES);
@@ -164,7 +164,7 @@ describe('an outcome', () => {
     });
   });
 
-  it('is unknown after a 401, whatever its body says (CR5)', async () => {
+  it('is unknown after a 401, whatever its body says (CC5)', async () => {
     const { url } = await service((_seen, response) =>
       response.writeHead(401).end('{"dtm_result":"FAILURE"}'),
     );
@@ -203,7 +203,7 @@ describe('OAuth 2', () => {
     expect(issuer.seen[0]?.body.toString()).toBe('grant_type=client_credentials&scope=pay');
   });
 
-  it('sends nothing and refuses nothing without a token (CR5)', async () => {
+  it('sends nothing and refuses nothing without a token (CC5)', async () => {
     const issuer = await service((_seen, response) =>
       response.writeHead(409).end(`{"error":"invalid_client","dtm_result":"FAILURE","a":"${KEY}"}`),
     );
