@@ -10,7 +10,7 @@ export interface WalRecord {
   readonly bytes: number;
   synced: boolean;
   acknowledged: boolean;
-  /** Written behind a torn fragment (L2) or inside a damaged block (L5): gone at the next open. */
+  /** Written behind a torn fragment (memory-kv.ts L2) or inside a damaged block (memory-kv.ts L5): gone at the next open. */
   doomed: boolean;
 }
 
@@ -25,7 +25,7 @@ export interface Directory {
   base: Tree;
   /** Oldest first; at most two. */
   wals: Wal[];
-  /** What the last write of each key replaced (L11). */
+  /** What the last write of each key replaced (memory-kv.ts L11). */
   readonly previous: Map<string, Uint8Array>;
   /** The name survives a power cut. */
   nameDurable: boolean;
@@ -40,7 +40,7 @@ export function newWal(): Wal {
   return { records: [], bytes: 0, torn: false };
 }
 
-/** What opening finds becomes a table (L6); what is doomed is silently not found. */
+/** What opening finds becomes a table (memory-kv.ts L6); what is doomed is silently not found. */
 export function recover(directory: Directory): void {
   const base = directory.base.clone();
   for (const wal of directory.wals) {
