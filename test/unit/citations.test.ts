@@ -175,9 +175,9 @@ function* missingFiles(repository: Repository, text: string): Generator<Problem>
   }
 }
 
-/** Leaves out S and a digit, as in Amazon S3, and V8. */
+/** Leaves out Amazon S3, and V8. */
 const RULE =
-  /(?<![\w.%$#-])(?:(?<file>[\w/-]+\.ts) )?(?<rule>(?!S\d|V8)[A-Z]{1,2}\d{1,2})(?![\w%(-])/g;
+  /(?<![\w.%$#-])(?:(?<file>[\w/-]+\.ts) )?(?<rule>(?!S3|V8)[A-Z]{1,2}\d{1,2})(?![\w%(-])/g;
 
 /** A label of the source or the manual is known everywhere, and a test's only in its file. */
 function* unknownRules(repository: Repository, path: string, text: string): Generator<Problem> {
