@@ -31,6 +31,8 @@ const LAST_ATTEMPT_MS_MIN = 200;
 /** Truncates each endpoint's response in the error message. */
 const ANSWER_CHARS_MAX = 300;
 
+const IDLE_CONTROLLERS_MAX = 256;
+
 /** A retryable failure of one attempt: another endpoint may succeed. */
 export class AttemptError extends Error {
   override readonly name = 'AttemptError';
@@ -57,9 +59,20 @@ export interface FailoverPorts {
   readonly random: () => number;
 }
 
+export interface RunOptions {
+  /** Cancels the request. */
+  readonly signal?: AbortSignal | undefined;
+  /** Shortens the timeout of each attempt. */
+  readonly attemptTimeoutMs?: number | undefined;
+  /** Set if an attempt that succeeds leaves no listener on its signal, and no longer reads it. */
+  readonly releasesSignal?: boolean | undefined;
+}
+
 export class Failover {
   readonly #options: FailoverOptions;
   readonly #ports: FailoverPorts;
+  /** They are reused, because on Node 20 a new signal costs a fifth of a request. */
+  readonly #idleControllers: AbortController[] = [];
   #current = 0;
 
   constructor(options: FailoverOptions, ports: FailoverPorts) {
@@ -77,8 +90,11 @@ export class Failover {
   /** `attempt` throws an AttemptError to fail over. Any other result is final. */
   async run<T>(
     attempt: (attempt: Attempt) => Promise<T>,
-    signal?: AbortSignal,
-    attemptMsMax = Number.POSITIVE_INFINITY,
+    {
+      signal,
+      attemptTimeoutMs = Number.POSITIVE_INFINITY,
+      releasesSignal = false,
+    }: RunOptions = {},
   ): Promise<T> {
     const { endpoints, totalTimeoutMs } = this.#options;
     const { clock } = this.#ports;
@@ -88,11 +104,17 @@ export class Failover {
     let outcome: Outcome = 'none';
     for (let tried = 1; ; tried += 1) {
       throwIfCancelled(signal, outcome);
-      const remainingMs = Math.min(attemptMsMax, Math.max(1, giveUpAtMs - clock.nowMs()));
+      const remainingMs = Math.min(attemptTimeoutMs, Math.max(1, giveUpAtMs - clock.nowMs()));
       const endpoint = this.current;
       const askedAtMs = clock.nowMs();
       try {
-        return await this.#once(attempt, { endpoint, remainingMs, outcome, signal });
+        return await this.#once(attempt, {
+          endpoint,
+          remainingMs,
+          outcome,
+          signal,
+          releasesSignal,
+        });
       } catch (error) {
         if (!(error instanceof AttemptError)) throw error;
         // A response is more informative than a later connection error.
@@ -127,11 +149,12 @@ export class Failover {
       readonly remainingMs: number;
       readonly outcome: Outcome;
       readonly signal: AbortSignal | undefined;
+      readonly releasesSignal: boolean;
     },
   ): Promise<T> {
     const { endpoint, remainingMs, outcome, signal } = context;
     const timeoutMs = Math.min(this.#options.attemptTimeoutMs, remainingMs);
-    const controller = new AbortController();
+    const controller = this.#idleControllers.pop() ?? new AbortController();
     const stop = () => controller.abort(signal?.reason);
     const cancel = this.#ports.clock.after(
       timeoutMs,
@@ -140,7 +163,16 @@ export class Failover {
     );
     signal?.addEventListener('abort', stop, { once: true });
     try {
-      return await attempt({ endpoint, signal: controller.signal, earlierOutcome: outcome });
+      const result = await attempt({
+        endpoint,
+        signal: controller.signal,
+        earlierOutcome: outcome,
+      });
+      const isReusable = context.releasesSignal && !controller.signal.aborted;
+      if (isReusable && this.#idleControllers.length < IDLE_CONTROLLERS_MAX) {
+        this.#idleControllers.push(controller);
+      }
+      return result;
     } finally {
       cancel();
       signal?.removeEventListener('abort', stop);

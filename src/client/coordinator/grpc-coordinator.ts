@@ -216,8 +216,7 @@ export class GrpcCoordinator implements Coordinator {
         if (isInvalid(answer, waits)) throw new InvalidRequestError(details, earlierOutcome);
         throw new CoordinatorError(details, code, joined(earlierOutcome, outcome));
       },
-      options.signal,
-      options.attemptTimeoutMs,
+      { signal: options.signal, attemptTimeoutMs: options.attemptTimeoutMs },
     );
   }
 }

@@ -238,8 +238,11 @@ export class HttpCoordinator implements Coordinator {
         if (hasStoredTexts && answer.status === 200) return answer.text;
         return successText(answer, `${method} ${url}`, earlierOutcome);
       },
-      call.signal,
-      call.attemptTimeoutMs,
+      {
+        signal: call.signal,
+        attemptTimeoutMs: call.attemptTimeoutMs,
+        releasesSignal: call.avoidsFetch,
+      },
     );
   }
 }

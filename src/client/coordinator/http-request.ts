@@ -1,8 +1,8 @@
 // Sends one HTTP request and buffers the response. It uses fetch, or node:http for typed workflows
 // and if the client has its own certificates, which fetch does not accept.
 
-import { request as requestHttp } from 'node:http';
-import { type Agent, request as requestHttps } from 'node:https';
+import { type ClientRequest, request as requestHttp } from 'node:http';
+import { type Agent, type RequestOptions, request as requestHttps } from 'node:https';
 import { messageOf, type Outcome } from '../errors.ts';
 import { isAggregateError, isError } from '../realms.ts';
 import { AttemptError } from './failover.ts';
@@ -101,6 +101,25 @@ export function headersWith(given: Readonly<Record<string, string>> = {}): Heade
   return headers;
 }
 
+/** Node copies the options several times, so they are few. With a URL it makes many. */
+function openRequest(
+  method: string,
+  url: string,
+  agent: Agent | undefined,
+  isService: boolean,
+): ClientRequest {
+  const { protocol, hostname, port, pathname, search, username, password } = new URL(url);
+  const host = hostname.startsWith('[') ? hostname.slice(1, -1) : hostname;
+  const options: RequestOptions = { host, port, path: pathname + search, method };
+  if (username + password !== '') options.auth = decodeURIComponent(`${username}:${password}`);
+  if (agent !== undefined) options.agent = agent;
+  if (isService) Object.assign(options, AS_THE_CLUSTER);
+  if (protocol === 'https:') return requestHttps(options);
+  // Otherwise Node works out a TLS server name, also for plain HTTP.
+  options.servername = '';
+  return requestHttp(options);
+}
+
 /** Without an agent it uses Node's global ones, which keep connections alive. */
 function sendByNode({
   method,
@@ -113,15 +132,7 @@ function sendByNode({
 }: HttpRequest): Promise<HttpAnswer> {
   return new Promise((resolve, reject) => {
     signal?.throwIfAborted();
-    // Node is much slower with a URL, from which it makes a large object of options.
-    const { protocol, hostname, port, pathname, search, username, password } = new URL(url);
-    const auth = username + password === '' ? null : decodeURIComponent(`${username}:${password}`);
-    const host = hostname.startsWith('[') ? hostname.slice(1, -1) : hostname;
-    const send = protocol === 'https:' ? requestHttps : requestHttp;
-    const options = { host, port, path: pathname + search, method, auth, agent };
-    const request = send(
-      rawBytesMax === undefined ? options : Object.assign(options, AS_THE_CLUSTER),
-    );
+    const request = openRequest(method, url, agent, rawBytesMax !== undefined);
     // Cheaper than the option `signal`, which also watches the stream.
     const stop = (): void => void request.destroy(signal?.reason as Error);
     const fail = (error: Error): void => {
