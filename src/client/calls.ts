@@ -26,7 +26,7 @@ export class WatchedPromise<T> extends Promise<T> {
 }
 
 interface Call {
-  /** Such as "the try at http://a/try". */
+  /** Names the call in errors, such as "the try at http://a/try". */
   readonly what: string;
   readonly mustSucceed: boolean;
   readonly promise: WatchedPromise<unknown>;
@@ -75,7 +75,7 @@ export class Calls {
     return promise;
   }
 
-  /** Whatever the function makes of this error, it is the function's outcome. */
+  /** Makes `within` throw this error, even if the function catches it. */
   failAtEnd(error: Error): void {
     this.#fatal ??= error;
   }

@@ -168,7 +168,7 @@ export class DtmClient {
     return new Worker(this.#context, options);
   }
 
-  /** A typed workflow that exists, for a process that does not run it. */
+  /** The handle of an existing typed workflow, for a process that does not run it. */
   workflow<Result, Declared extends Signals>(
     workflow: Workflow<unknown, Result, Declared>,
     gid: string,
@@ -194,7 +194,7 @@ export class DtmClient {
     return await replayWorkflows(new WorkflowWire(this.#context.coordinator), workflows, options);
   }
 
-  /** Runs dtm's kind of workflow, whose steps are positions. */
+  /** Runs dtm's kind of workflow, whose steps are identified by their position. */
   workflows(options: WorkflowEngineOptions): WorkflowEngine {
     return new WorkflowEngine(this.#context, options);
   }

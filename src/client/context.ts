@@ -60,7 +60,7 @@ export interface Started {
   readonly options: TransactionOptions;
 }
 
-/** Where the branches of a TCC or XA transaction are called. */
+/** The context in which the branches of a TCC or XA transaction are called. */
 export interface Surroundings {
   /** The branch under which these are nested, if any. */
   readonly parent?: string;
@@ -126,7 +126,7 @@ export async function runAndSubmit<T>(
   try {
     await context.coordinator.submit(transaction, options);
   } catch (error) {
-    // Only a refusal can tell that the branches are undone.
+    // Only a RefusedError says whether the branches were rolled back.
     throw error instanceof RefusedError ? error : afterEffect(error);
   }
   return value;

@@ -328,7 +328,10 @@ function codeOfAnyCopy(value: unknown): string | undefined {
     : undefined;
 }
 
-/** By the mark of `recognise`, which survives a minifier, or for older versions by the name. */
+/**
+ * Detects the class by the mark of `recognize`, which survives a minifier, or for older versions by
+ * its name.
+ */
 function isDtmErrorClass(type: unknown): boolean {
   // Function.prototype, of any realm, has a Symbol.hasInstance too, but no `prototype`.
   if (typeof type !== 'function' || !Object.hasOwn(type, 'prototype')) return false;

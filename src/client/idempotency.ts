@@ -14,7 +14,7 @@ export interface KeyOptions {
 export interface CallKeyOptions extends KeyOptions {
   /** Default: `Idempotency-Key`. */
   readonly header?: string;
-  /** A rollback asks there by GET, instead of repeating an action of unknown outcome. */
+  /** A rollback queries this URL by GET, instead of repeating an action of unknown outcome. */
   readonly lookup?: {
     /** `{idempotency_key}` stands for the action's key. A 2xx is its result, and a 404 means not done. */
     readonly url: string;
@@ -31,8 +31,8 @@ export interface ProviderRequestOptions {
 }
 
 /**
- * A response that proves that nothing was done. 400, 403 and 422 can also answer the repeat of a
- * success, so as numbers they refuse only a first attempt. `{ status }` vouches for every attempt.
+ * A response that proves that nothing was done. The repeat of a success can also get 400, 403 or
+ * 422, so as plain numbers they refuse only a first attempt. `{ status }` applies to every attempt.
  */
 export type ProviderRefusal =
   | number

@@ -21,7 +21,10 @@ export class LocalTransaction {
     return this.#state;
   }
 
-  /** Further transactions on the branch, whose effects stand whatever becomes of the message. */
+  /**
+   * Whether the branch had further transactions, whose effects remain whatever becomes of the
+   * message.
+   */
   get hasOtherCalls(): boolean {
     return this.#hasOtherCalls;
   }

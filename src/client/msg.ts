@@ -100,7 +100,7 @@ export class Msg {
     try {
       await this.#context.coordinator.submit(this.#request(), options);
     } catch (error) {
-      // The check-back may deliver a prepared message. Only a refusal can tell that it will not.
+      // The check-back may deliver a prepared message. Only a RefusedError proves that it will not.
       throw this.#isPrepared && !(error instanceof RefusedError) ? afterEffect(error) : error;
     }
   }
@@ -129,7 +129,7 @@ export class Msg {
     } catch (error) {
       throw await this.#endAfter(error, local, queryPrepared);
     }
-    // A sender without a barrier and without a check-back has only its return to say so.
+    // Without a barrier and a check-back, the sender's return is the only evidence of its commit.
     const isOnlyEvidence = local.state === 'unseen' && queryPrepared === '';
     const hasCommitted = isOnlyEvidence || (await this.#hasCommitted(local, queryPrepared));
     if (hasCommitted === undefined) {
@@ -157,11 +157,11 @@ export class Msg {
   ): Promise<unknown> {
     // Such a refusal says nothing of another call with this gid, whose debit may even be its cause.
     const isBareRefusal = local.state === 'unseen' && error instanceof FailureError;
-    // But with nobody to ask, the timeout would deliver the message.
+    // But without a check-back URL, the timeout would deliver the message.
     if (isBareRefusal && queryPrepared === '') return await this.#abort(error, local);
     const hasCommitted = await this.#hasCommitted(local, queryPrepared);
     if (hasCommitted === false) return await this.#abort(error, local);
-    // A sender that never reaches its check-back must still be able to tell its refusals.
+    // A sender that cannot reach its check-back must still be able to report its refusals.
     if (hasCommitted === undefined)
       return isBareRefusal || failureIn(error) === undefined
         ? afterEffect(error)
@@ -180,7 +180,7 @@ export class Msg {
     return local.hasOtherCalls ? afterEffect(error) : error;
   }
 
-  /** Undefined if unknown. */
+  /** Whether the local transaction has committed, or undefined if unknown. */
   async #hasCommitted(
     local: LocalTransaction,
     queryPrepared: string,

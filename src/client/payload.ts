@@ -44,7 +44,7 @@ function whyNoObject(value: object): string | undefined {
   }
   if (Array.isArray(value) || isPlain(value)) return undefined;
   if (ArrayBuffer.isView(value)) return `a ${nameOf(value)}: bytes can only be the whole payload`;
-  // Such as a Map or a Set. An instance of a class with fields is sent as these fields.
+  // This rejects a Map or a Set. An instance of a class with fields is sent as these fields.
   return Object.keys(value).length === 0
     ? `a ${nameOf(value)}, which would be sent as {}`
     : undefined;
@@ -79,7 +79,7 @@ class Places {
     let place: { readonly holder: object; readonly key: string } | undefined = { holder, key };
     while (place !== undefined) {
       const next = this.#found.get(place.holder);
-      // The root's holder has no place.
+      // The root's holder has no path.
       if (next !== undefined) parts.push(step(place.holder, place.key));
       place = next;
     }

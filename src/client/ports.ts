@@ -9,7 +9,7 @@ export interface Ports {
   readonly transport: Transport;
   /** Uniform in [0, 1), for jitter. */
   readonly random: () => number;
-  /** Unique among all programs. */
+  /** Returns an id that is unique among all workers. */
   readonly newRunId: () => string;
   /** gRPC does not pass through `transport`. */
   readonly hasGrpc: boolean;

@@ -25,14 +25,17 @@ const NOTES_HANDLER: PropertyDescriptor = {
     return (Object.getPrototypeOf(this) as object).constructor;
   },
   set(this: object, value: unknown): void {
-    // Its handlers can no longer be seen.
+    // The promise's handlers can no longer be observed.
     handled.add(this);
     const property = { value, writable: true, enumerable: true, configurable: true };
     Reflect.defineProperty(this, 'constructor', property);
   },
 };
 
-/** Undefined: the runtime only imitates Node. Workflows run there, but without this protection. */
+/**
+ * Returns undefined on a runtime that only imitates Node. Workflows run there, but without this
+ * protection.
+ */
 function install(hooks: v8.HookCallbacks): (() => void) | undefined {
   try {
     return v8.promiseHooks.createHook(hooks) as () => void;
@@ -41,7 +44,7 @@ function install(hooks: v8.HookCallbacks): (() => void) | undefined {
   }
 }
 
-/** For code whose promises are the application's own, even if a workflow calls it. */
+/** Runs code whose promises belong to the application, even if a workflow calls it. */
 export function unscoped<T>(code: () => T): T {
   const outer = current;
   current = undefined;
@@ -53,7 +56,7 @@ export function unscoped<T>(code: () => T): T {
 }
 
 export class PromiseScope {
-  /** For each error, the last promise that it has rejected: the end of its way. */
+  /** For each error, the last promise that it has propagated to. */
   readonly #rejections = new Map<unknown, object>();
   /** The newest promise, if it continues another. */
   #newestChild: object | undefined;
@@ -85,7 +88,7 @@ export class PromiseScope {
     );
   }
 
-  /** Its promises keep their handlers. */
+  /** Closes the scope. Its promises keep their handlers. */
   close(): void {
     if (this.#state === 'open' && --openCount === 0) {
       removeHooks?.();
@@ -113,7 +116,7 @@ export class PromiseScope {
   #noteRejection(error: unknown, promise: object): void {
     this.#rejections.set(error, promise);
     if (this.#state !== 'closed') return;
-    // By then the error has come to the end of its way.
+    // By the next tick, the error has propagated as far as it will.
     process.nextTick(() => {
       if (this.#rejections.get(error) !== promise) return;
       this.#rejections.delete(error);
@@ -136,7 +139,7 @@ export class PromiseScope {
         this.#noteRejection(error, promise);
       });
     } catch {
-      // The program may have replaced `Promise`, and an error in a hook would end the process.
+      // The application may have replaced `Promise`, and an error in a hook would end the process.
     } finally {
       isAdopting = false;
       current = outer;

@@ -18,6 +18,6 @@ export function isAggregateError(value: unknown): value is AggregateError {
 }
 
 export function isPromise(value: unknown): value is Promise<unknown> {
-  // The program may have replaced the global class with a library's.
+  // The application may have replaced the global class with a library's.
   return types.isPromise(value) || value instanceof Promise;
 }

@@ -15,12 +15,12 @@ export interface RunOptions extends CallOptions {
 
 export type SagaResult =
   | { readonly status: 'succeeded'; readonly transaction: TransactionRecord }
-  /** It goes on, and may still succeed. Run it again with the same gid to wait longer. */
+  /** The saga goes on, and may still succeed. Run it again with the same gid to wait longer. */
   | { readonly status: 'running'; readonly transaction: TransactionRecord | undefined }
   | {
       /**
-       * It will never succeed. `rolling-back`: compensations are still due. `stopped`: an operator
-       * has ended it, and `transaction.notUndone` lists the steps that stay done.
+       * The saga will never succeed. `rolling-back`: compensations are still due. `stopped`: an
+       * operator has ended it, and `transaction.notUndone` lists the steps that stay done.
        */
       readonly status: 'rolling-back' | 'rolled-back' | 'stopped';
       readonly reason: string;

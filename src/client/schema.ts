@@ -56,7 +56,7 @@ export async function validate<S extends Schema>(
   return { problem: problemOf(validated.issues) };
 }
 
-/** For code that cannot wait. Undefined also if the schema is asynchronous. */
+/** Validates synchronously. It also returns undefined if the schema is asynchronous. */
 export function problemAtOnce(schema: Schema, value: unknown): string | undefined {
   const validated = schema['~standard'].validate(value);
   if (!isPromise(validated)) return validated.issues && problemOf(validated.issues);

@@ -68,7 +68,7 @@ export function stepOptionsOnWire(
   transaction: TransactionOptions,
 ): Readonly<Record<string, unknown>> {
   const { idempotency, compensatePayload: payload } = step;
-  // The cluster would ignore them.
+  // The cluster would ignore these options without `idempotency`.
   if (idempotency === undefined && (step.method ?? step.encoding) !== undefined)
     throw new UsageError("method and encoding need idempotency: 'key'");
   const inherits = idempotency === undefined && /^https?:/.test(step.action);

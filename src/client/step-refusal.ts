@@ -13,11 +13,14 @@ export interface StepRefusal {
   readonly body: string;
 }
 
-/** docs/protocol.md §5.12. */
+/** The form of a rollback reason (docs/protocol.md §5.12). */
 const REASON =
   /^(?:current status '\w+', cannot \w+\. )?url:(\S*) return failed: ?(.*?)(?: FAILURE)?$/s;
 
-/** Undefined: no service has refused. Without a record, the rollback reason in `message` is read. */
+/**
+ * Returns undefined if no service has refused. Without a record, it reads the rollback reason in
+ * `message`.
+ */
 export function refusalOf(
   record: TransactionRecord | undefined,
   message = '',

@@ -34,14 +34,17 @@ export interface BranchRecord {
   readonly status: 'prepared' | 'succeed' | 'failed';
   /** A commit point has made this step of a typed workflow final. */
   readonly committed?: true;
-  /** How often it was called. */
+  /** How often the branch was called. */
   readonly attemptCount?: number;
-  /** Why its last call did not succeed. */
+  /** Why the branch's last call did not succeed. */
   readonly lastError?: string;
   readonly nextAttemptTime?: Date;
   /** The name of its step. */
   readonly name?: string;
-  /** Of the response with which it failed: the HTTP status, and the first KiB of the body. */
+  /**
+   * The HTTP status with which the branch failed. `responseBody` has the first KiB of that
+   * response.
+   */
   readonly responseStatus?: number;
   readonly responseBody?: string;
 }
@@ -139,7 +142,7 @@ const STATUS_TEXTS: ReadonlyMap<string, string> = new Map([
   ['failed', 'was rolled back'],
 ] satisfies [TransactionStatus, string][]);
 
-/** Such as "a saga that has succeeded". */
+/** Describes a transaction in errors, such as "a saga that has succeeded". */
 export function describeTransaction(record: {
   readonly transactionType: string;
   readonly status: string;

@@ -64,7 +64,7 @@ export interface BranchRegistration {
   readonly transactionType: TransactionType;
   readonly branchId: string;
   readonly payload: Uint8Array | undefined;
-  /** confirm and cancel, or url, or op and status. */
+  /** The fields that depend on the pattern: confirm and cancel, or url, or op and status. */
   readonly fields: Readonly<Record<string, string>>;
 }
 

@@ -21,7 +21,7 @@ export interface CallerParts {
   readonly random: Random;
   readonly clusterId: string;
   readonly send: (request: Sent) => Promise<Received>;
-  /** The node has crashed. */
+  /** Whether the node has crashed. */
   readonly isOver: () => boolean;
 }
 

@@ -1,4 +1,4 @@
-// The client's ports in a test cluster: the virtual clock, and the test's network.
+// The client's dependencies in a test cluster: the virtual clock, and the test's network.
 
 import { randomUUID } from 'node:crypto';
 import type { Clock, CodeStep } from '../client/clock.ts';
@@ -17,18 +17,18 @@ type StepInterceptor = <T>(step: CodeStep, sender: Sender, work: () => Promise<T
 export interface PortsParts {
   readonly time: VirtualTime;
   readonly network: Network;
-  /** An exploration takes every step that is code here. */
+  /** Set by an exploration, which intercepts every step that is code. */
   readonly interceptStep: StepInterceptor | undefined;
 }
 
-/** One process of the application. After its crash it sends, starts and hears nothing. */
+/** One process of the application. After its crash it sends, starts and receives nothing. */
 export class ProgramPorts implements Ports {
   readonly hasGrpc = false;
   readonly random = NO_JITTER.next;
   readonly newRunId = randomUUID;
   readonly clock: Clock;
   readonly #parts: PortsParts;
-  /** Each ends a wait or a timer. */
+  /** The functions that cancel the open waits and timers. */
   readonly #open = new Set<() => void>();
   #hasCrashed = false;
 

@@ -8,7 +8,7 @@ const UNITS_MS: Readonly<Record<string, number>> = {
   ms: 1,
 };
 
-/** In its largest unit, with at most one decimal. */
+/** Formats a duration in its largest unit, with at most one decimal. */
 export function durationText(ms: number): string {
   const [unit, unitMs] = Object.entries(UNITS_MS).find(([, size]) => ms >= size) ?? ['ms', 1];
   return `${Number((ms / unitMs).toFixed(1))}${unit}`;

@@ -1,4 +1,4 @@
-// What travels between the program, the cluster and the services.
+// The messages between the application, the cluster and the services.
 
 import type { Activity } from './work.ts';
 
@@ -6,10 +6,10 @@ export const CLUSTER_URL = 'http://assent.test';
 
 /** The code of the application that has sent a request, or has begun a step. */
 export interface Sender {
-  /** Those of its client. */
+  /** The dependencies of the sender's client, which identify its process. */
   readonly ports: object;
   readonly activity: Activity | undefined;
-  /** It has crashed since. */
+  /** Whether the sender has crashed since. */
   readonly isGone: () => boolean;
 }
 
@@ -25,7 +25,7 @@ export interface Sent {
   readonly from: 'cluster' | 'program';
   readonly sender?: Sender;
   readonly branch?: Purpose | undefined;
-  /** What an exploration asks of a provider. */
+  /** The fault that an exploration injects at a provider. */
   readonly mishap?: 'slow' | 'decline' | undefined;
   readonly method: string;
   readonly url: URL;
@@ -35,7 +35,7 @@ export interface Sent {
 
 export interface Received {
   readonly status: number;
-  /** With names in lower case. */
+  /** The headers, by lowercase name. */
   readonly headers: Readonly<Record<string, string>>;
   readonly body: Buffer;
   /** What made the handler respond with 500. */

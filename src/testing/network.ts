@@ -34,9 +34,9 @@ interface Served {
 }
 
 export class Network {
-  /** The newest `CALLS_MAX`. */
+  /** The last `CALLS_MAX` calls. */
   readonly calls: RecordedCall[] = [];
-  /** An exploration takes every request here, and delivers it or not. */
+  /** Set by an exploration, which intercepts every request, and decides whether to deliver it. */
   intercept: ((sent: Sent) => Promise<Received>) | undefined;
   readonly #time: VirtualTime;
   readonly #cluster: Handler;
@@ -94,7 +94,7 @@ export class Network {
       this.#time.work
         .run(name, () => handler(sent), options)
         .then(resolve, (error: unknown) => {
-          // As a framework does.
+          // Respond with 500, as a web framework does.
           call.error = error;
           resolve({ ...textReceived(500, 'Internal Server Error'), thrown: asError(error) });
         });

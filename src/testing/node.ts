@@ -25,11 +25,11 @@ export const NO_JITTER = { next: (): number => 0.5 };
 
 const AT_ONCE = (): Promise<void> => Promise.resolve();
 
-/** From a start to a crash. */
+/** The node's state from one start to its crash. */
 class Life {
   readonly files: MemoryFiles;
   readonly stores: Map<string, MemoryKv>;
-  /** Each breaks an open request. */
+  /** The functions that reset the open requests. */
   readonly connections = new Set<() => void>();
   replica: LocalReplica | undefined;
   isOver = false;
@@ -41,9 +41,9 @@ class Life {
 }
 
 export class MemoryNode {
-  /** The gids with that status. */
+  /** The gids of the transactions that are `prepared`. */
   readonly prepared = new Set<string>();
-  /** Hears of every version of a transaction that is stored. */
+  /** Is called with every version of a transaction that is stored. */
   onStored: ((transaction: Transaction) => void) | undefined;
   readonly #time: VirtualTime;
   readonly #network: Network;
@@ -68,7 +68,10 @@ export class MemoryNode {
     return this.#life.replica?.scheduler.nextLookMs !== undefined;
   }
 
-  /** On the virtual clock. Now, while it is not known yet. */
+  /**
+   * When the scheduler next has work, on the virtual clock. It is the current time while that is
+   * unknown.
+   */
   get nextDueMs(): number {
     const { replica } = this.#life;
     const lookMs = replica?.scheduler.nextLookMs;

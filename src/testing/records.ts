@@ -20,7 +20,10 @@ export interface RecordsParts {
 }
 
 export class Records {
-  /** In the order of their creation. A gid that is used again after its retention is here twice. */
+  /**
+   * The transactions in the order of their creation. A gid that is reused after its retention is
+   * here twice.
+   */
   readonly all: Begun[] = [];
   readonly #newest = new Map<string, Begun>();
   readonly #uncopied: Begun[] = [];

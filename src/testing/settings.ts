@@ -21,7 +21,7 @@ const ignore = (): undefined => undefined;
 
 export const SILENT: Logger = { debug: ignore, info: ignore, warn: ignore, error: ignore };
 
-/** No name server is asked. The address is never dialled. */
+/** A lookup without DNS. The address is never dialled. */
 export const NO_LOOKUP: LookupFunction = (_name, _options, done) =>
   done(null, [{ address: '127.0.0.1', family: 4 }]);
 
@@ -35,7 +35,7 @@ const STOPPED: Clock = {
 export interface Settings {
   readonly config: Config;
   readonly replica: ReplicaConfig;
-  /** It checks the URLs of new transactions as a node does. */
+  /** Checks the URLs of new transactions, as on a real node. */
   readonly egress: Egress;
 }
 

@@ -23,7 +23,7 @@ const SHORT_MS_MAX = 20;
 /** When nothing is scheduled, lazy timers get this long to change that. */
 const IDLE_MS_MAX = 3_600_000;
 
-/** Why time cannot bring what was waited for. */
+/** Skipping time cannot bring about what was waited for. */
 export class StandstillError extends Error {
   override readonly name = 'StandstillError';
   readonly reason: 'working' | 'idle' | 'limit';
@@ -35,13 +35,16 @@ export class StandstillError extends Error {
 }
 
 export interface Goal {
-  /** Such as "the promise has not settled". */
+  /** Describes what is missing, such as "the promise has not settled". */
   readonly missing: () => string;
-  /** Asked when everything is at rest. */
+  /** Is evaluated whenever everything is idle. */
   readonly isReached: () => boolean;
-  /** Time does not pass this. */
+  /** Time is not skipped past this point. */
   readonly untilMs: number;
-  /** `time`: it needs nothing else. `unknown`: code that is no activity may still bring it. */
+  /**
+   * What can reach the goal. `time` needs nothing else. With `unknown`, untracked code may still
+   * reach it.
+   */
   readonly needs: 'time' | 'cluster' | 'unknown';
 }
 
@@ -52,7 +55,7 @@ interface Driver extends Goal {
 interface Timer {
   readonly atMs: number;
   readonly isExact: boolean;
-  /** No leap passes it, although it is no work that anybody could wait for. */
+  /** No skip passes this timer, although nobody can wait for it. */
   readonly isStop: boolean;
   readonly fire: () => void;
 }
@@ -60,19 +63,19 @@ interface Timer {
 export interface TimeParts {
   /** When the cluster next has work on a transaction. */
   readonly nextDueMs: () => number;
-  /** Real time for which time may stand still while somebody waits for it. */
+  /** How long, in real time, virtual time may stand still while somebody waits for it. */
   readonly patienceMs: number;
 }
 
 export class VirtualTime {
   readonly work = new Work(() => this.#stir());
-  /** Called when everything is at rest. True: it has started something. */
+  /** Is called when everything is idle. Returns true if it has started something. */
   onRest: (() => boolean) | undefined;
   readonly #parts: TimeParts;
   readonly #startMs = Date.now();
   #nowMs = -START_MS;
   #eventfulAtMs = -START_MS;
-  /** In the order of their creation. */
+  /** The timers, in the order of their creation. */
   readonly #timers = new Set<Timer>();
   readonly #drivers = new Set<Driver>();
   /** Requests and timers that the application awaits. */
@@ -192,7 +195,7 @@ export class VirtualTime {
     if (this.#failure === undefined && this.#act()) this.#stir();
   }
 
-  /** False: only the application or real time can change anything. */
+  /** Returns false if only the application or real time can change anything. */
   #act(): boolean {
     const first = this.#firstTimer(() => true);
     if (first !== undefined && first.atMs <= this.#nowMs) {

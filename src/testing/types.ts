@@ -5,7 +5,7 @@ import type { ClientOptions, DtmClient, TransactionRecord } from '../client/inde
 
 export type FetchHandler = (request: Request) => Response | Promise<Response>;
 
-/** Node's. It need not listen. */
+/** A server of node:http. It need not listen. */
 export interface HttpServer {
   emit(event: 'connection', socket: unknown): unknown;
   closeAllConnections(): void;
@@ -32,7 +32,7 @@ export interface ClientLibrary<Client = DtmClient> {
 }
 
 export interface ClusterOptions<Client = DtmClient> {
-  /** By origin or URL prefix, as for `serve`. */
+  /** The services by origin or URL prefix, as for `serve`. */
   readonly services?: Readonly<Record<string, Service>>;
   /** A node's settings by path, such as `{ 'transactions.timeoutToFailMs': 60_000 }`. */
   readonly settings?: Readonly<Record<string, string | number | boolean>>;
@@ -54,13 +54,13 @@ export interface RunOptions {
 
 export interface ServiceCall {
   readonly from: 'cluster' | 'program';
-  /** Without its query. */
+  /** The URL without its query. */
   readonly url: string;
   readonly gid: string;
   readonly branchId: string;
   readonly op: string;
   readonly method: string;
-  /** With names in lower case. */
+  /** The headers, by lowercase name. */
   readonly headers: Readonly<Record<string, string>>;
   readonly body: string;
   /** Virtual time since the cluster's start. */
@@ -81,7 +81,7 @@ export interface ProviderRequest {
   readonly body: Readonly<Record<string, unknown>>;
   /** The body as it was sent. */
   readonly text: string;
-  /** Its idempotency key. */
+  /** The request's idempotency key. */
   readonly key: string | undefined;
 }
 
@@ -89,26 +89,31 @@ export interface ProviderRequest {
 export type ProviderRoute = (request: ProviderRequest) => unknown;
 
 export interface ProviderOptions {
-  /** Such as `'POST /charges/{id}/refund'`. A route runs once for a key, and always without one. */
+  /**
+   * The routes, such as `'POST /charges/{id}/refund'`. A route runs once for a key, and always
+   * without one.
+   */
   readonly routes: Readonly<Record<string, ProviderRoute>>;
   /** Default: 'Idempotency-Key'. */
   readonly header?: string;
-  /** So long after its first request, a key is new again. Default: '24h'. */
+  /** How long a key is kept after its first request. Default: '24h'. */
   readonly keyLifetime?: Duration;
-  /** False: after a status from 400, the route runs again. Default: true. */
+  /** If false, the route runs again after a status of 400 or more. Default: true. */
   readonly storesErrors?: boolean;
-  /** False: another request with a known key gets the stored response, not 422. Default: true. */
+  /**
+   * If false, another request with a known key gets the stored response, not 422. Default: true.
+   */
   readonly comparesRequests?: boolean;
-  /** With which `explore` declines an action. Default: 402. */
+  /** The status with which `explore` declines an action. Default: 402. */
   readonly declineStatus?: number;
-  /** The JSON of that response. With it, the status can be 200. */
+  /** The JSON body of a decline. With it, the status can be 200. */
   readonly declineBody?: object;
-  /** False gives 401. */
+  /** Checks a request's credentials. If it returns false, the response is 401. */
   readonly authorize?: (headers: Headers) => boolean | PromiseLike<boolean>;
 }
 
 export interface Provider {
-  /** Its part of `cluster.calls`. */
+  /** The calls in `cluster.calls` that went to this provider. */
   readonly calls: readonly ServiceCall[];
   /** For a provider's SDK in a step. It reaches only the test's services. */
   readonly fetch: (input: string | URL | Request, init?: RequestInit) => Promise<Response>;
@@ -135,7 +140,9 @@ export interface TestCluster<Client = DtmClient> {
    * while a given function does I/O of its own.
    */
   run<T>(what: PromiseLike<T> | (() => PromiseLike<T>), options?: RunOptions): Promise<T>;
-  /** Skips time until the transaction has succeeded or failed. It answers after the retention too. */
+  /**
+   * Skips time until the transaction has succeeded or failed. It also works after the retention.
+   */
   ended(gid: string, options?: RunOptions): Promise<TransactionRecord>;
   /** For a slow handler or step: waits for virtual time, without skipping any. */
   sleep(duration: Duration): Promise<void>;
@@ -171,26 +178,26 @@ export type FailureKind =
   | 'key-expiry'
   | 'leader-crash'
   | 'program-crash'
-  /** Before the program sends its request to the cluster. */
+  /** The application crashes before it sends its request to the cluster. */
   | 'early-program-crash'
   /** Somebody cancels a typed workflow during a step or a wait. */
   | 'cancel';
 
 export interface Failure {
   readonly kind: FailureKind;
-  /** Without its query. Empty for a step that is code. */
+  /** The URL without its query. It is empty for a step that is code. */
   readonly url: string;
   /** The name of a workflow's step, or 01, 02, … Empty for a request to the cluster. */
   readonly branchId: string;
   readonly op: string;
-  /** In words. */
+  /** Describes the failure. */
   readonly text: string;
 }
 
 export interface Outcome<Value = unknown> {
-  /** Of the first transaction. Undefined if the program crashed before it began. */
+  /** The status of the first transaction. Undefined if the application crashed before it began. */
   readonly status: 'succeed' | 'failed' | undefined;
-  /** All that have begun since the setup, in their order. All have ended. */
+  /** All transactions that have begun since the setup, in order. All have ended. */
   readonly transactions: readonly TransactionRecord[];
   /** What `transaction` returned. Undefined if it threw or crashed. */
   readonly value: Value | undefined;
@@ -240,7 +247,9 @@ export interface Exploration {
   readonly outcomes: OutcomeCounts;
   /** Every sequence of up to so many failures was tried. */
   readonly depth: number;
-  /** False: that is less than was asked for. `summary` says why, and so does a process warning. */
+  /**
+   * False if `depth` is less than was asked for. `summary` says why, and so does a process warning.
+   */
   readonly isComplete: boolean;
   readonly summary: string;
 }
@@ -249,7 +258,7 @@ export interface Finding {
   /** `error`: `transaction` threw something other than an outcome of the client. `secret`: one is stored. */
   readonly problem: 'invariant' | 'never-ends' | 'error' | 'secret';
   readonly failures: readonly Failure[];
-  /** Everything that happened, in words. */
+  /** The timeline of the run, one line for each event. */
   readonly story: readonly string[];
   readonly seed: string;
 }

@@ -10,15 +10,15 @@ const CURRENT = new AsyncLocalStorage<Activity | undefined>();
 
 export class Activity {
   readonly work: Work;
-  /** Such as "the handler of POST http://bank/debit". */
+  /** Names the activity in errors, such as "the handler of POST http://bank/debit". */
   readonly name: string;
   readonly parent: Activity | undefined;
   /** The step whose code it is a part of. */
   step: ActivityOptions['step'];
   waitCount = 0;
-  /** Its process has crashed, so nothing that it begins has an effect. */
+  /** The activity's process has crashed, so nothing that it begins has an effect. */
   isKilled = false;
-  /** For whoever awaits it. */
+  /** Notifies whoever awaits the activity. */
   onKilled: (() => void) | undefined;
 
   constructor(work: Work, name: string, parent: Activity | undefined) {
@@ -37,13 +37,13 @@ export class Activity {
 }
 
 export interface ActivityOptions {
-  /** The current activity does not wait for it, and does not take it along in a crash. */
+  /** The current activity does not wait for this one, and its crash does not kill it. */
   readonly isDetached?: boolean;
   readonly onKilled?: () => void;
   readonly step?:
     | Readonly<Record<'gid' | 'transactionType' | 'branchId' | 'op', string>>
     | undefined;
-  /** Whether its program has crashed. */
+  /** Whether the activity's process has crashed. */
   readonly isGone?: () => boolean;
 }
 
@@ -60,7 +60,7 @@ export class Work {
     return activity?.work === this ? activity : undefined;
   }
 
-  /** Those that have neither ended nor crashed. */
+  /** The activities that have neither ended nor crashed. */
   get live(): readonly Activity[] {
     return [...this.#live].flatMap(([activity, { isGone }]) =>
       activity.isDead || isGone?.() === true ? [] : [activity],
@@ -132,7 +132,7 @@ export class Work {
   }
 }
 
-/** What a crashed process gets for an answer. */
+/** What a crashed process gets in place of a response. */
 export function never(): Promise<never> {
   return new Promise(() => undefined);
 }

@@ -44,7 +44,7 @@ export interface ResultRows<Connection> {
 
 /** An open transaction in which the rows of a call were inserted. */
 export interface Entered<Connection> extends BarrierRows {
-  /** Undefined: the handler must run. */
+  /** Why the handler is skipped, or undefined if it must run. */
   readonly why: SkipReason | undefined;
   readonly rows: ResultRows<Connection>;
 }

@@ -95,7 +95,7 @@ export class PostgresSession<Connection extends PgConnection> implements SqlSess
     }
   }
 
-  /** A transaction in which a statement has failed cannot be asked, but cannot commit either. */
+  /** After a failed statement the transaction cannot be queried, but it cannot commit either. */
   async isStillOpen(): Promise<boolean> {
     try {
       const { rows } = await this.connection.query(

@@ -1,4 +1,4 @@
-// The result that a barrier stores in its row, to answer a repeat as it answered the first time.
+// The result that a barrier stores in its row, so that a duplicate request gets the same response.
 // It is in the row itself, so it commits with the effect, and is pruned with the row. Pure.
 
 import type { Branch } from '../branch.ts';
@@ -48,7 +48,7 @@ export function undoneRow({ op }: Branch, origin: BarrierRow | undefined): Barri
   throw new UsageError(`undo serves the ops compensate, cancel and rollback, got ${op}`);
 }
 
-/** Names the cure if the table was made by dtm's script, or before it had the column. */
+/** Adds the fix to the error of a table that has no `result` column, such as dtm's. */
 export function explainedError(
   error: unknown,
   table: string,

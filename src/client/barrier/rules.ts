@@ -15,11 +15,11 @@ export const FIRST_BARRIER = '01';
 export const ROLLBACK = 'rollback';
 /** The reason in the row of a call whose refusal is stored. */
 export const REFUSED = 'refused';
-/** The reason in the row of that call's compensation. */
+/** The reason in the rows of the compensations of a refused call. */
 export const ACTION_REFUSED = 'action-refused';
 /** Marks the barrier's own transaction. */
 export const SAVEPOINT = 'assent_barrier';
-/** For error messages. */
+/** How error messages refer to a barrier call. */
 export const BARRIER_CALL = 'the call of a barrier';
 
 const UNDOING_OPS = ['cancel', 'compensate', 'rollback'];
@@ -100,7 +100,7 @@ export function refusalRows(own: BarrierRow): readonly [BarrierRow, ...BarrierRo
   ];
 }
 
-/** The handler, or a helper of it, has committed or rolled back. */
+/** The error for a handler that has committed or rolled back the barrier's transaction itself. */
 export function endedEarly(cause?: unknown): CommitUnknownError {
   return new CommitUnknownError('the transaction ended before the handler returned', cause);
 }

@@ -31,7 +31,7 @@ export interface BarrierCall<T> {
 interface Failures {
   /** The first error that was not a refusal. */
   error?: { readonly cause: unknown };
-  /** Each stores one refusal. */
+  /** One function for each refusal that is not stored yet, which stores it. */
   readonly unstored: (() => boolean | Promise<boolean>)[];
   /** Settles when the refusals that were taken from `unstored` are stored. */
   storing?: Promise<void>;

@@ -25,9 +25,9 @@ export interface SqlSession<Connection> extends ResultRows<Connection> {
   readReason(row: BarrierRow): Promise<unknown>;
   /** For a row that was not inserted. Throws if the collation took another row for it. */
   checkDuplicate?(row: BarrierRow): Promise<void>;
-  /** Before a handler runs. Lets `isStillOpen` tell this transaction from one that it begins. */
+  /** Marks the transaction before a handler runs, so that `isStillOpen` detects a new one. */
   mark?(): Promise<void>;
-  /** Whether the transaction of `begin` has not ended. Ask only once. */
+  /** Whether the transaction of `begin` has not ended. Call it only once. */
   isStillOpen(): Promise<boolean>;
   /** Throws unless the transaction has certainly committed. */
   commit(): Promise<void>;

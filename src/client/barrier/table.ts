@@ -28,7 +28,7 @@ export function checkTable(table: string): string {
 export interface BarrierStatements {
   readonly insert: string;
   readonly selectReason: string;
-  /** `columns`: of the row with the key. */
+  /** Selects these columns of the row with the given key. */
   readonly select: (columns: string) => string;
   /** Takes the key and then the result in PostgreSQL, and the result first in SQLite. */
   readonly storeResult: (literal?: string) => string;

@@ -21,7 +21,7 @@ export interface WorkflowRecord {
   readonly transactionType: string;
   readonly customData: string;
   readonly progresses: readonly WorkflowProgress[];
-  /** Undefined: the coordinator grants no leases. An empty `run`: nobody holds it. */
+  /** Undefined if the coordinator grants no leases. `run` is empty if nobody holds the lease. */
   readonly lease: { readonly run: string; readonly durationMs: number } | undefined;
 }
 

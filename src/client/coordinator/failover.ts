@@ -71,7 +71,7 @@ export interface RunOptions {
 export class Failover {
   readonly #options: FailoverOptions;
   readonly #ports: FailoverPorts;
-  /** They are reused, because on Node 20 a new signal costs a fifth of a request. */
+  /** Controllers are reused, because on Node 20 a new signal costs a fifth of a request. */
   readonly #idleControllers: AbortController[] = [];
   #current = 0;
 

@@ -14,7 +14,7 @@ import { UsageError } from '../errors.ts';
 
 export interface GrpcCall {
   readonly target: string;
-  /** Such as /dtmgimp.Dtm/Submit. */
+  /** The full method name, such as /dtmgimp.Dtm/Submit. */
   readonly method: string;
   readonly message: Uint8Array;
   readonly metadata?: Readonly<Record<string, string>> | undefined;
@@ -34,7 +34,7 @@ export type GrpcAnswer =
 type GrpcLibrary = typeof import('@grpc/grpc-js');
 
 /**
- * The result of grpc-js's `credentials.createSsl()`. It is typed structurally, so that programs
+ * The result of grpc-js's `credentials.createSsl()`. It is typed structurally, so that applications
  * which use only HTTP compile without grpc-js.
  */
 export interface Credentials {
@@ -50,7 +50,7 @@ const asBuffer = (message: Uint8Array) =>
 
 export class GrpcChannels {
   readonly #security: ChannelCredentials | SecureContext | undefined;
-  /** By target, in LRU order. */
+  /** The client of each target, in LRU order. */
   readonly #clients = new Map<string, Client>();
   #library: Promise<GrpcLibrary> | undefined;
 

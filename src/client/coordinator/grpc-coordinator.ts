@@ -96,7 +96,7 @@ function refusedCall(details: string, earlier: Outcome): RefusedError {
   return new RefusedError(details, joined(earlier, refusedOutcome(details, false)));
 }
 
-/** `host:36790`. */
+/** Checks an endpoint of the form `host:36790`. */
 export function grpcEndpoint(endpoint: string): string {
   if (endpoint.includes('/') || !/.:\d{1,5}$/.test(endpoint)) {
     throw new UsageError(`"${endpoint}" is no gRPC endpoint, such as 127.0.0.1:36790`);

@@ -19,7 +19,7 @@ export interface HttpAnswer {
   readonly assentCode: string | undefined;
   readonly bytes: Uint8Array;
   readonly text: string;
-  /** For a request with `rawBytesMax`, whose `text` is empty. */
+  /** Set for a request with `rawBytesMax`. `text` is then empty. */
   readonly raw?: RawParts | undefined;
 }
 
@@ -30,7 +30,7 @@ export interface RawParts {
   readonly retryAfter: string | undefined;
   /** The body was too long, and is missing. */
   readonly isCut: boolean;
-  /** To be removed from the decoded body. */
+  /** Secrets that must be redacted from the decoded body. */
   readonly secrets?: readonly string[];
 }
 

@@ -16,9 +16,15 @@ export interface HttpRequest {
   readonly signal?: AbortSignal | undefined;
   /** Holds the TLS options. */
   readonly agent?: Agent | undefined;
-  /** fetch costs several times as much. The older APIs keep it, because programs may configure it. */
+  /**
+   * Uses node:http, as fetch costs several times as much. The older APIs keep fetch, because
+   * applications may configure it.
+   */
   readonly avoidsFetch?: boolean | undefined;
-  /** For a service: the caller decodes the body, and a longer one is left out. Avoids fetch. */
+  /**
+   * Set for a call of a service: the caller decodes the body, and a longer body is dropped. It
+   * implies `avoidsFetch`.
+   */
   readonly rawBytesMax?: number | undefined;
   /** A redirect has led to another origin, now or before. */
   readonly hasLeftOrigin?: boolean | undefined;
@@ -101,7 +107,10 @@ export function headersWith(given: Readonly<Record<string, string>> = {}): Heade
   return headers;
 }
 
-/** Node copies the options several times, so they are few. With a URL it makes many. */
+/**
+ * Passes as few options as possible, because Node copies them several times, and expands a URL into
+ * many.
+ */
 function openRequest(
   method: string,
   url: string,
@@ -163,7 +172,7 @@ function sendByNode({
           return;
         }
         const coding = `${response.headers['content-encoding'] ?? ''}${response.headers['transfer-encoding'] ?? ''}`;
-        // It was not asked for, and such a body may say FAILURE.
+        // No compression was requested, and a compressed body may hide FAILURE.
         if (isCompressed(coding))
           fail(new Error(`answered in a form that cannot be read: ${coding}`));
         const assentCode = response.headers['assent-code']?.toString();
@@ -173,7 +182,7 @@ function sendByNode({
     try {
       request.setHeader('content-type', 'application/json').setHeader('accept', 'application/json');
       for (const name in headers) request.setHeader(name, headers[name] ?? '');
-      // A DELETE would be sent without it.
+      // Node would send a DELETE without this header.
       if (body !== undefined) request.setHeader('content-length', Buffer.byteLength(body));
       request.end(body);
     } catch (error) {

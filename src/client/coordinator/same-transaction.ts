@@ -23,7 +23,9 @@ function saysNothing(value: unknown): boolean {
   return typeof value === 'object' && Object.keys(value).length === 0;
 }
 
-/** A step's other options are not its work, as in the cluster. The record shows inputs as JSON text. */
+/**
+ * The fields of a step that are compared, as in the cluster. The record has inputs as JSON text.
+ */
 const WORK: ReadonlySet<string> = new Set(['action', 'compensate', 'inputs', 'compensate_inputs']);
 
 function workOf(step: unknown): unknown {

@@ -9,12 +9,15 @@ import type { ClientCertificate } from './shared/entry.ts';
 
 export interface Connections {
   readonly agent: Agent;
-  /** For the token endpoint (RFC 8705), which the CAs of the target do not verify. */
+  /** The agent for the token endpoint (RFC 8705), which the target's CAs do not verify. */
   readonly tokenAgent: Agent;
   readonly channels: GrpcChannels;
 }
 
-/** As Node's global agent. Idle sockets end, so a replaced agent need not be destroyed. */
+/**
+ * The settings of Node's global agent. Idle sockets close, so a replaced agent need not be
+ * destroyed.
+ */
 const POOLING = { keepAlive: true, timeout: 5_000 };
 
 export class Certificate {

@@ -17,12 +17,12 @@ export class CredentialsError extends AttemptError {}
 
 /** What one call is sent with. */
 export interface Grant {
-  /** By their names in lower case. */
+  /** The headers to add, by lowercase name. */
   readonly headers: Readonly<Record<string, string>>;
   /** The encodings in which a response may echo the secrets in `headers`. */
   readonly spellings: readonly string[];
   readonly connections: Connections | undefined;
-  /** The service has answered 401 or UNAUTHENTICATED. */
+  /** Reports that the service has responded with 401 or UNAUTHENTICATED. */
   readonly rejected: () => void;
 }
 
@@ -34,7 +34,7 @@ interface Header {
 export class Credential implements Scope {
   readonly target: string;
   readonly pathPrefix: string;
-  /** A program makes only its own calls. */
+  /** A worker makes only its own calls, so it has no principals to restrict. */
   readonly tokens = [EVERYBODY];
   readonly #headers: readonly (readonly [string, Pick<Secret<Header>, 'get'>])[];
   readonly #accessTokens: Secret<AccessTokens> | undefined;

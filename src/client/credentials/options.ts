@@ -20,7 +20,7 @@ const OF_WORKERS: Dialect = {
   },
 };
 
-/** With `target` and `pathPrefix` as calls are compared with them. @throws UsageError */
+/** Validates the entries, and normalizes their `target` and `pathPrefix`. @throws UsageError */
 export function checkedTargets(
   given: readonly TargetCredentials[],
 ): readonly (TargetCredentials & { readonly pathPrefix: string })[] {

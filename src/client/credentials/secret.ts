@@ -1,7 +1,7 @@
 // A secret in a file or an environment variable. It is read again, so that it can be rotated.
 //
-// Invariants: one that cannot be used fails at the start. Later, the last good value stays in use.
-// An error never quotes the content.
+// Invariants: an unusable secret fails at startup. Later, the last good value stays in use. An
+// error never quotes the content.
 
 import { readFileSync, statSync } from 'node:fs';
 import { messageOf, UsageError } from '../errors.ts';

@@ -1,4 +1,4 @@
-// Gives the calls that a program makes itself the credentials of their targets, by the rules of the
+// Adds the target's credentials to the calls that the client makes itself, by the same rules as the
 // nodes.
 //
 // Invariants: no response contains a secret that its call was sent with. Missing or rejected
@@ -20,7 +20,7 @@ const UNAUTHORIZED = 401;
 const UNAUTHENTICATED = 16;
 
 export class Targets {
-  /** The longest prefix first. */
+  /** The entries, sorted with the longest prefix first. */
   readonly #credentials: readonly Credential[];
 
   /** @throws UsageError */
@@ -36,7 +36,7 @@ export class Targets {
     send: (request: HttpRequest) => Promise<HttpAnswer>,
   ): Promise<HttpAnswer> {
     const [first, ...later] = [...(request.redirectedFrom ?? []), request.url].map((text) => {
-      // The transport reports it.
+      // The transport reports an invalid URL.
       if (!URL.canParse(text)) return undefined;
       const { origin, pathname } = new URL(text);
       return this.#choose(origin, pathname, request.headers);
@@ -102,7 +102,7 @@ function rejection(what: string, choice: Choice<Credential>): CredentialsError {
   return new CredentialsError(`${what}; the credentials were ${why}`, 'unknown');
 }
 
-/** A raw body may be compressed, so whoever decodes it removes them. */
+/** Redacts the body. A raw body may be compressed, so its decoder gets the secrets instead. */
 function withoutSecrets(answer: HttpAnswer, spellings: readonly string[]): HttpAnswer {
   if (answer.raw !== undefined) return { ...answer, raw: { ...answer.raw, secrets: spellings } };
   // Latin-1 keeps every other byte as it is.

@@ -26,15 +26,15 @@ export interface Task {
   /** The name, and from the workflow's second run on also the number of the run. */
   readonly branchId: string;
   readonly op: 'action' | 'rollback';
-  /** Its `op` is rollback, but for a barrier it is an action. */
+  /** Set for a cleanup step. Its `op` is rollback, but a barrier sees it as an action. */
   readonly isCleanup?: boolean;
-  /** Counts from 1. */
+  /** The attempt's number, from 1. */
   readonly number: number;
   readonly action: HttpCall | Code;
   readonly work: Work;
   readonly keepsBody: boolean;
   readonly key: HandedKey | undefined;
-  /** The time since the run asked for the response that has `key`. */
+  /** The time since the request whose response had `key`. */
   readonly waitedMs: number;
   /** The step is listed in `changedSteps`. */
   readonly isWaived?: boolean;
@@ -54,7 +54,10 @@ type Outcome =
 const REFUSAL_CHARS_MAX = 4_096;
 const DETAIL_CHARS_MAX = 1_024;
 const JITTER = 0.1;
-/** The cluster leaves them out of a repeat's `refused_by`. */
+/**
+ * Statuses that refuse only a first attempt. The cluster leaves them out of a repeat's
+ * `refused_by`.
+ */
 const ANSWERS_TO_REPEATS = [400, 403, 422];
 const ONLY_FIRST_ATTEMPT =
   ', which refuses only a first attempt, and this may be a repeat (if the provider has declined it, record that with "assent txn resolve")';
@@ -62,7 +65,7 @@ const KEY_EXPIRED = "was not sent, because its idempotency key has expired by th
 const OTHER_ROUTE =
   'was not sent, because its idempotency key is on record with another method, origin or path than the code has. Deploy the earlier code, or list the step in changedSteps to repeat the recorded call';
 
-/** In the words of the cluster's own calls, by which it groups stuck transactions. */
+/** The prefixes of the cluster's own call errors, by which it groups stuck transactions. */
 const NETWORK_ERRORS: readonly (readonly [RegExp, string])[] = [
   [/ECONNREFUSED/, 'connection refused: '],
   [/ENOTFOUND|EAI_AGAIN/, 'host name not found: '],
@@ -160,7 +163,7 @@ function whyNotSent({ key, action, isWaived, waitedMs }: Task): string | undefin
   if (waitedMs >= key.expires_in_ms) return KEY_EXPIRED;
   if (key.request === undefined || typeof action === 'function' || isWaived === true)
     return undefined;
-  // Any client of the cluster can write a record, but only the code decides where this program's
+  // Any client of the cluster can write a record, but only the code decides where this worker's
   // credentials and signature go.
   return routeOf(key.request) === routeOf(action) ? undefined : OTHER_ROUTE;
 }
@@ -256,7 +259,7 @@ function outcomeOf(response: ServiceResponse, http: HttpCall, keepsBody: boolean
   }
 }
 
-/** Why a status that looks like a result is none. */
+/** Explains why a status that looks like a result does not count as one. */
 function doubtOf(
   { status, text, redirection }: ServiceResponse,
   { field, firstOnly }: HttpCall,

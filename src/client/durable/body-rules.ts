@@ -1,6 +1,7 @@
-// What the JSON in a provider's response says. Pure.
+// Reads the outcome from the JSON of a provider's response. Pure.
 //
-// The cluster reads it alike when it repeats a call (src/engine/transaction/outcome-rule.ts).
+// The cluster applies the same rules when it repeats a call
+// (src/engine/transaction/outcome-rule.ts).
 
 import type { ProviderRefusal } from '../idempotency.ts';
 import type { FieldRule } from '../outcome-rule.ts';

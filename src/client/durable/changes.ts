@@ -24,7 +24,10 @@ export function isWaived({ changedSteps }: Workflow, name: string): boolean {
   return changedSteps?.includes(name) === true;
 }
 
-/** Never for a name that was computed or stood in a helper function, as its absence says nothing. */
+/**
+ * Whether a recorded step's name is gone from the source. A name that was computed, or was in a
+ * helper function, never counts.
+ */
 export function hasLeftCode(workflow: Workflow, { name, data }: JournalRow): boolean {
   return partsOf(data).named !== '' && !isNamedIn(workflow, name);
 }
@@ -45,7 +48,7 @@ export function unknownCompensationOf(
   unreached: readonly JournalRow[],
   broken: { readonly error: unknown } | undefined,
 ): string | undefined {
-  // A step that has left the code has no compensation there either.
+  // A step that was removed from the code has no compensation there either.
   const unknown = unreached.find(
     (row) => !isWaived(workflow, row.name) && (broken !== undefined || !hasLeftCode(workflow, row)),
   );
@@ -119,7 +122,10 @@ export function replacementBy(
   return undefined;
 }
 
-/** In strict mode. `next`: the first recorded step that the function has not taken so far. */
+/**
+ * Rejects an insertion in strict mode. `next` is the first recorded step that the function has not
+ * taken so far.
+ */
 export function insertionOf(
   workflow: Workflow,
   { name }: Step,
@@ -135,7 +141,7 @@ export function skipOf({ name }: JournalRow, newName: string | undefined): strin
   return `step ${name} is on record, but the function skips it${instead}. Keep it behind flow.patched(), deploy the earlier code, or list the step in changedSteps`;
 }
 
-/** When the function has ended. */
+/** Checks for recorded steps that the function has ended without. */
 export function missingOf(
   workflow: Workflow,
   unreached: readonly JournalRow[],

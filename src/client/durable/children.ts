@@ -23,7 +23,7 @@ import { toJson } from './wire.ts';
 export const FAN_OUT = 'assent.fanOut';
 
 const OPTIONS: FieldsOf<ChildOptions> = { gid: true, labels: true, callback: true, optional: true };
-/** What the barrier's table holds. */
+/** The longest gid that the barrier's table holds. */
 const GID_CHARS_MAX = 128;
 const HASH_CHARS = 32;
 const CONCURRENCY = 10;
@@ -32,7 +32,7 @@ const CONCURRENCY_MAX = 200;
 const SLICE_ITEMS = { min: CONCURRENCY_MAX, max: 500 };
 const SLICES_WANTED_MAX = 500;
 const SLICE_CHARS_MAX = 128 * 1024;
-/** An option that only a slice gives. */
+/** An internal option, which only the workflow of a slice passes. */
 const AT_ONCE = Symbol('concurrency');
 
 export interface Parent {
@@ -43,7 +43,7 @@ export interface Parent {
 
 export interface Slice {
   readonly workflow: string;
-  /** The position of its first item. */
+  /** The position of the slice's first item. */
   readonly from: number;
   readonly items: readonly unknown[];
   readonly concurrency: number;

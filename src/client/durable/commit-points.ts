@@ -37,7 +37,7 @@ export function allBranchesOf(options: CommitOptions, what: string): boolean {
   return allBranches;
 }
 
-/** CM5. */
+/** The error for a branch that continue-as-new would abandon (CM5). */
 export function cutOff(name: string): UsageError {
   return new UsageError(
     `flow.continueAsNew() would cut off another branch before ${name}, and make its earlier steps final. ${JOIN_FIRST}`,
@@ -57,7 +57,7 @@ export class CommitPoints {
     return this.#waiting.length > 0;
   }
 
-  /** For a step that is not yet final in the journal. */
+  /** Records the success of a step that is not yet final in the journal. */
   noteSuccess(name: string): void {
     this.#succeeded.push(name);
   }
@@ -78,7 +78,7 @@ export class CommitPoints {
     return commit.promise;
   }
 
-  /** CM4. */
+  /** The error for a commit beside a parallel branch, if there is one (CM4). */
   parallelStep(): UsageError | undefined {
     for (const { allBranches, cause } of this.#waiting) {
       const others = new Set(allBranches ? [] : this.#succeeded);
@@ -94,7 +94,7 @@ export class CommitPoints {
     return undefined;
   }
 
-  /** CM5. Why the run must not end here. */
+  /** Why the run must not end here, if it would abandon a branch (CM5). */
   abandonedBranch(taken: Iterable<Taken>): UsageError | undefined {
     const waits = [...taken].filter(({ step, isDelivered }) => !isDelivered && !hasEffect(step));
     if (waits.length === 0) return undefined;
@@ -152,7 +152,7 @@ export class CommitPoints {
 interface Replay {
   /** The steps, in the order of the journal. */
   readonly recorded: ReadonlyMap<string, JournalRow>;
-  /** The recorded results that the function has not got, likewise. */
+  /** The recorded results that the function has not received, in the order of the journal. */
   readonly undelivered: readonly { readonly name: string }[];
   readonly taken: ReadonlyMap<string, Taken>;
 }

@@ -22,7 +22,9 @@ const FOREIGN = /zstd|compress|lz|snappy|xz|zip|zlib|brotli|sdch|^dc[bz]$|^aes|^
 // biome-ignore lint/suspicious/noControlCharactersInRegex: they tell binary data from text.
 const CONTROL = /[\0-\x08\x0e-\x1f]/;
 
-/** Undefined: it is damaged, too large, or in an unknown compression. Never rejects. */
+/**
+ * Returns undefined if the body is damaged, too large, or in an unknown compression. Never rejects.
+ */
 export async function decodedBody(
   coded: Uint8Array,
   codings: string,

@@ -17,7 +17,10 @@ import { type InputOf, isSchema, type OutputOf, type Schema, type Serialized } f
 
 /** For attempts without a result. A refusal is never retried. */
 export interface RetryPolicy {
-  /** When they are used up, the workflow is rolled back, unless the step is `optional`. Default: unlimited. */
+  /**
+   * After this many attempts the workflow is rolled back, unless the step is `optional`. Default:
+   * unlimited.
+   */
   readonly maxAttempts?: number;
   /** Default: 1 s. */
   readonly initialInterval?: Duration;
@@ -35,7 +38,7 @@ export interface CompensationCall extends ProviderRequestOptions {
   readonly payload?: Payload;
   /** Fields that are added to the payload, from the action's response: `{ charge: '/id' }`. */
   readonly inputs?: Readonly<Record<string, JsonPointer>>;
-  /** It is repeated until the field has a value of `success`. */
+  /** The compensation is repeated until the field has a value of `success`. */
   readonly outcome?: ProviderOutcome;
 }
 
@@ -48,7 +51,7 @@ export interface CallStep extends ProviderRequestOptions {
    * key, and a rollback finds out the action's outcome before it compensates.
    */
   readonly idempotency?: 'key' | CallKeyOptions;
-  /** With `idempotency` they are stored, and also sent with the compensation. */
+  /** With `idempotency`, the headers are stored, and also sent with the compensation. */
   readonly headers?: Readonly<Record<string, string>>;
   /** Statuses that refuse the step, besides 409. With `idempotency`, only these do, and they can name errors. */
   readonly refusedBy?: readonly ProviderRefusal[];
@@ -61,12 +64,12 @@ export interface CallStep extends ProviderRequestOptions {
   readonly retry?: RetryPolicy;
   /** When `retry.maxAttempts` are used up, it throws a `StepExhaustedError`, and is compensated alone. */
   readonly optional?: boolean;
-  /** Of one attempt. Default: the client's `branchTimeoutMs`. */
+  /** The timeout of one attempt. Default: the client's `branchTimeoutMs`. */
   readonly timeout?: Duration;
 }
 
 export interface StepContext {
-  /** Counts from 1, also the attempts that a crash has cut short or kept from starting. */
+  /** The attempt's number, from 1. Attempts that a crash interrupted or prevented count too. */
   readonly attempt: number;
   /** Fires at the timeout, on a cancellation, and when the run has lost its lease. */
   readonly signal: AbortSignal;
@@ -95,7 +98,7 @@ export interface StepOptions<Result> {
   readonly retry?: RetryPolicy;
   /** When `retry.maxAttempts` are used up, it throws a `StepExhaustedError`, and is compensated alone. */
   readonly optional?: boolean;
-  /** Of one attempt. Default: 5 min. */
+  /** The timeout of one attempt. Default: 5 min. */
   readonly timeout?: Duration;
 }
 
@@ -110,7 +113,7 @@ export function repeatable<Data extends Schema>(
   return declared;
 }
 
-/** It has no string keys, so no name compiles. */
+/** This type has no string keys, so no signal name compiles. */
 type NoSignals = Readonly<Record<symbol, never>>;
 
 export interface SignalKey {
@@ -119,7 +122,7 @@ export interface SignalKey {
 }
 
 export interface SignalOptions extends SignalKey {
-  /** For a repeatable signal: one with the same id arrives only once, such as a webhook's event. */
+  /** Deduplicates a repeatable signal, for example by the id of a webhook's event. */
   readonly id?: string;
 }
 
@@ -127,9 +130,12 @@ export interface ChildOptions {
   /** Default: made of the parent's gid and the step's name. */
   readonly gid?: string;
   readonly labels?: Readonly<Record<string, string>>;
-  /** That of the workers that run the child. Default: the parent's. */
+  /** The callback URL of the workers that run the child. Default: the parent's. */
   readonly callback?: string;
-  /** Lets you catch a failure after which steps of the child stand. Otherwise that rolls the parent back. */
+  /**
+   * Lets you catch a failure after which steps of the child remain in effect. Otherwise that rolls
+   * the parent back.
+   */
   readonly optional?: boolean;
 }
 
@@ -167,7 +173,10 @@ export interface Flow<Declared extends Signals = Signals, Input = unknown> {
   sleepUntil(name: string, date: Date): Promise<void>;
   /** The time of the last result, or of the start. A replay gets the same. */
   now(): Date;
-  /** From 0 to below 1, and the same in a replay. It follows from the gid, so it is no secret. */
+  /**
+   * A number in [0, 1) that is the same in a replay. It is derived from the gid, so it is not
+   * secret.
+   */
   random(): number;
   /**
    * Runs another workflow, and returns its result or throws its `WorkflowFailedError`. A rollback of
@@ -217,7 +226,10 @@ export interface Flow<Declared extends Signals = Signals, Input = unknown> {
 
 interface Settings {
   readonly name: string;
-  /** From its start. The workflow is then rolled back. Rounded up to seconds. Default: none. */
+  /**
+   * The time from the start after which the workflow is rolled back, rounded up to seconds.
+   * Default: none.
+   */
   readonly timeout?: Duration;
   /** The first backoff of callbacks and of the cluster's compensations, in whole seconds. */
   readonly retryInterval?: Duration;
@@ -233,7 +245,7 @@ export interface WorkflowDefinition<Input extends Schema, Declared extends Signa
   extends Settings {
   readonly input?: Input;
   readonly signals?: Declared;
-  /** Is replayed, so it must be deterministic, and await nothing but its steps. */
+  /** The function is replayed, so it must be deterministic, and await nothing but its steps. */
   readonly run: (flow: Flow<Declared, InputOf<Input>>, input: OutputOf<Input>) => Promise<Result>;
 }
 

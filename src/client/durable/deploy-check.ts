@@ -15,7 +15,7 @@ export class DeployCheck {
   readonly #workflow: Workflow;
   readonly #journal: Journal;
   readonly #lookAhead: LookAhead;
-  /** New steps behind which a lookahead got to all recorded ones. It spares each its own. */
+  /** New steps that a lookahead has shown to be insertions. They need no lookahead of their own. */
   readonly #inserted = new Set<string>();
 
   constructor(workflow: Workflow, journal: Journal, lookAhead: LookAhead) {
@@ -48,7 +48,8 @@ export class DeployCheck {
       workflow,
       unreached,
       newNames: added.map(({ name }) => name),
-      // A renamed step returns the like of the recorded one, and an inserted one that of its last iteration.
+      // A renamed step probably returns what the recorded one did, and an inserted step what its
+      // last iteration did.
       likelyResults: [
         results.find(hasValue)?.data,
         [...this.#journal.results.values()].findLast(hasValue)?.data,

@@ -15,7 +15,7 @@ export type Ending =
     }
   /** `isEarly`: the function has not ended, so it need not have reached all recorded steps. */
   | { readonly kind: 'failed'; readonly reason: string; readonly isEarly?: true }
-  /** The workflow stays as it is, until the program is fixed. */
+  /** The workflow stays as it is, until the code is fixed. */
   | { readonly kind: 'broken'; readonly error: unknown };
 
 export function endingBy(error: unknown): Ending {

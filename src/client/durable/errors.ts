@@ -11,7 +11,7 @@ import {
 
 /** What is recorded of a refusal. */
 export interface Refusal {
-  /** Undefined: the step was code, which threw a FailureError. */
+  /** The HTTP status. Undefined if the step was code, which threw a FailureError. */
   readonly status?: number;
   /** The service's response, or the error's message. */
   readonly body: string;
@@ -53,7 +53,7 @@ export class StepExhaustedError extends FailureError {
 /** What is recorded of an optional step that was given up. */
 export interface Exhaustion {
   readonly attempts: number;
-  /** Of the last attempt. */
+  /** The error of the last attempt. */
   readonly detail?: string | undefined;
 }
 
@@ -82,12 +82,15 @@ export type WorkflowFailure =
   /** An operator stopped it by force. Only then was it not rolled back. */
   | 'stopped';
 
-/** More than the cluster keeps. */
+/** This is more than the cluster keeps of a reason. */
 const REASON_CHARS_MAX = 8_192;
 const STATED = /^(failed|refused|exhausted|cancelled)(?:: |$)/;
 const STEP = /^step ([\w.:-]+) /;
 
-/** The workflow has ended as `failed`. If steps stand, after a commit point, an earlier run or a force stop, the outcome is `unknown`. */
+/**
+ * The workflow has ended as `failed`. The outcome is `unknown` if steps remain in effect: after a
+ * commit point, an earlier run or a force stop.
+ */
 export class WorkflowFailedError extends FailureError {
   readonly gid: string;
   readonly kind: WorkflowFailure;
@@ -145,11 +148,11 @@ recognise(
 export interface FailedView {
   readonly reason?: string;
   readonly forced?: true;
-  /** Counts its runs. Absent in the first. */
+  /** The number of the run, after a continue-as-new. Absent in the first run. */
   readonly generation?: number;
-  /** The steps that are final. A run is told only when the workflow has failed. */
+  /** The steps that are final. A run gets them only when the workflow has failed. */
   readonly committed?: readonly string[];
-  /** Nodes before 0.19 do not say. */
+  /** The structured failure. Nodes before 0.19 do not send it. */
   readonly failure?: Pick<WorkflowFailedError, 'kind' | 'reason'> & {
     readonly step?: string;
     readonly outcome: Outcome;

@@ -41,7 +41,7 @@ export async function exchange(
       return { status, text: await textOf(response), retryAfter: raw?.retryAfter, redirection };
     redirectedFrom.push(url);
     hasLeftOrigin ||= to.origin !== new URL(first).origin;
-    // Any of them may be a credential.
+    // Any header may be a credential, so none goes to another host.
     if (!isSameHost(new URL(url), to)) headers = undefined;
     if (status < 307) [method, body] = ['GET', undefined];
     redirection = { from: new URL(first), to, lostBody: body === undefined };

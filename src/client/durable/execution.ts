@@ -47,7 +47,7 @@ export class Execution {
   readonly #workflow: Workflow;
   readonly #gid: string;
   readonly #host: ExecutionHost;
-  /** By name in lower case: a barrier's table may not tell upper case from lower. */
+  /** The steps by lowercase name, because a barrier's table may be case-insensitive. */
   readonly #taken = new Map<string, Taken>();
   readonly #journal: Journal;
   readonly #clock: ReplayClock;
@@ -60,7 +60,10 @@ export class Execution {
   readonly #patches = new Map<string, boolean>();
   readonly #commits = new CommitPoints();
   #inputJson = '';
-  /** Once a step is passed over, the function computes with values that it never had. */
+  /**
+   * How many steps were skipped with a placeholder. After one, the function computes with made-up
+   * values.
+   */
   #skippedCount = 0;
   /** Why a compensation that a deploy has added cannot be recorded. */
   #unrecordable: NondeterminismError | undefined;
@@ -108,7 +111,7 @@ export class Execution {
       throw new UsageError(`the input of workflow ${name} is invalid: ${input.problem}`);
     const execute = async (): Promise<string> =>
       resultJson(await run(this.#flow() as never, input.value as never));
-    // Until the first `advance` is over.
+    // It stays true until the first `advance` is over.
     this.#isAdvancing = true;
     this.#promises.run(execute).then(
       (result) => this.end({ kind: 'returned', result }),
@@ -137,7 +140,7 @@ export class Execution {
     this.#fresh.push(result);
   }
 
-  /** False: only the cluster can tell its place among the other signals and the timers. */
+  /** Returns false if only the cluster can order the signal among other signals and timers. */
   acceptSignal(name: string, data: string): boolean {
     const [only, other] = this.openSteps().filter(({ work }) => work === undefined);
     if (only?.name !== name || other !== undefined) return false;
@@ -293,7 +296,7 @@ export class Execution {
     return !this.#journal.isRollingBack && this.#skippedCount === 0;
   }
 
-  /** What lost a race, or was left behind, takes no further step and commits nothing. */
+  /** A branch that lost a race, or was not awaited, takes no further step and commits nothing. */
   #mayGoOn(next: string, isSequel = false): boolean {
     const ending = this.#ending;
     if (ending === undefined || this.#journal.isRollingBack) return true;
@@ -310,7 +313,7 @@ export class Execution {
     return this.#commits.request(options);
   }
 
-  /** commit-points.ts CM1. False: no commit can be passed now. */
+  /** Passes the waiting commits (CM1). Returns false if none can be passed now. */
   #passCommits(): boolean {
     if (!this.#commits.isWaiting || !this.#mayGoOn('its commit')) return false;
     const unawaited = this.#commits.missingAwait();
@@ -330,7 +333,7 @@ export class Execution {
     return false;
   }
 
-  /** commit-points.ts CM3. */
+  /** Holds the function at a commit, unless that would reorder recorded results (CM3). */
   #waitAtCommit(running: Step): false {
     if (this.#journal.isRollingBack) return false;
     const replay = {
@@ -342,7 +345,10 @@ export class Execution {
     return change !== undefined && this.#stopAtCommit(new NondeterminismError(this.#gid, change));
   }
 
-  /** commit-points.ts CM2. It cannot be undone, so code that does not fit the journal records none. */
+  /**
+   * Records a commit (CM2). That is irreversible, so code that does not match the journal records
+   * none.
+   */
   #recordCommit(batch: Batch): void {
     if (!this.#commits.hasEvent || this.#journal.isRollingBack || batch.isFull) return;
     if (this.#unreached().every(({ name }) => isWaived(this.#workflow, name)))
@@ -375,7 +381,7 @@ export class Execution {
       this.#stop(new UsageError(`step ${name}: the code of a step cannot take steps`));
   }
 
-  /** EX3. */
+  /** Stops the execution with an error that the function cannot catch (EX3). */
   #stop(error: unknown): never {
     this.end({ kind: 'broken', error });
     throw error;
@@ -397,7 +403,7 @@ export class Execution {
       const recorded = this.#journal.recorded.get(step.name);
       if (recorded !== undefined) this.#compare(step, recorded);
       this.#commits.noteTaken(step.name);
-      // It has no result, and no place among the steps.
+      // A cleanup has no result, and no position among the steps.
       const isCleanup = step.begin.type === 'cleanup';
       if (isCleanup && !this.#journal.cleanups.has(name)) this.#newCleanups.push(step.begin);
       const isBegun = isCleanup || recorded !== undefined;
@@ -433,14 +439,17 @@ export class Execution {
     return taken?.step.name === name ? taken : undefined;
   }
 
-  /** Without the markers of patches, so that a deploy can remove `flow.patched`. */
+  /**
+   * The recorded steps that were not taken. Patch markers are left out, so that a deploy can remove
+   * `flow.patched`.
+   */
   #unreached(): readonly JournalRow[] {
     return [...this.#journal.recorded.values()].filter(
       (row) => !isMarker(row) && this.#find(row.name) === undefined,
     );
   }
 
-  /** EX1. False: there is no commit to pass, and no recorded result to deliver. */
+  /** Passes a commit or delivers a recorded result (EX1). Returns false if there is neither. */
   async #replayNext(): Promise<boolean> {
     if (this.#passCommits()) return true;
     const at = this.#journal.undelivered.findIndex(({ name }) => this.#find(name) !== undefined);
@@ -449,7 +458,7 @@ export class Execution {
     return result !== undefined;
   }
 
-  /** EX4. */
+  /** Delivers a result of this run, and adds it to the batch (EX4). */
   async #deliverFresh(batch: Batch): Promise<boolean> {
     const result = batch.isFull ? undefined : this.#fresh.shift();
     if (result === undefined) return false;
@@ -525,7 +534,7 @@ export class Execution {
     return false;
   }
 
-  /** False: no step may begin any more. */
+  /** Returns false if no further step may begin. */
   async #beginNewSteps(batch: Batch): Promise<boolean> {
     this.#recordCommit(batch);
     while (!batch.isFull && this.#ending?.kind !== 'broken') {
@@ -570,7 +579,7 @@ export class Execution {
     let isGuessed = false;
     await this.start(input).catch((error: unknown) => this.end(endingBy(error)));
     await this.#replayAll();
-    // The last one is the most likely to be still missing.
+    // The last recorded step is the most likely to be still missing.
     const wanted = this.#unreached().toReversed();
     while (this.#ending === undefined && this.#skippedCount < SKIPPED_MAX) {
       const next = nextToSkip([...this.#taken.values()]);

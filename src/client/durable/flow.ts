@@ -37,12 +37,12 @@ export interface FlowHost extends Parent {
    * with what the function has begun, so it is taken also after that has returned.
    */
   take(name: string, make: () => Step, isSequel?: boolean): Promise<unknown>;
-  /** Likewise, for a call that is no step. It throws the error too. */
+  /** Like `take`, for a call that is not a step. It also throws the error. */
   guarded<Value>(name: string, compute: () => Value): Value;
   commit(options: CommitOptions | undefined): Promise<void>;
   patched(id: string): boolean;
   end(ending: Ending): void;
-  /** commit-points.ts CM5. */
+  /** The error for a branch that continue-as-new would abandon (CM5). */
   abandonedBranch(): Error | undefined;
   recorded(name: string): JournalRow | undefined;
   /** Whether the function has taken the step, and has not got its result. */
@@ -125,7 +125,7 @@ async function fanOut(
   const slices = host.guarded(name, (): readonly Slice[] => {
     checkName(name, 'its name');
     const items = itemsOf(child, given);
-    // Before the first one is paid.
+    // Validate all items before the first child starts.
     if (host.recorded(`${name}:0`) === undefined)
       for (const [at, item] of items.entries()) checkInputAtOnce(child, item, `item ${at}`);
     return slicesOf(child, items, options);
@@ -147,7 +147,8 @@ async function fanOut(
       results.push((values as unknown[] | undefined) ?? slice.items.map(() => null));
     }
   } catch (error) {
-    // If the function could catch it, the earlier slices would stand and this one would not.
+    // If the function could catch this, the earlier slices would remain in effect and this one
+    // would not.
     const failure = failureIn(error);
     if (failure === undefined) throw error;
     host.end({ kind: 'failed', reason: reasonOf(failure), isEarly: true });

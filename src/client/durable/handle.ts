@@ -15,14 +15,17 @@ import { canonical, fromJson, toJson, type WorkflowView, type WorkflowWire } fro
 export interface WorkflowStatus {
   /** Only `succeed` and `failed` are final. */
   readonly status: 'running' | 'aborting' | 'succeed' | 'failed';
-  /** Such as "the signal approval". */
+  /** What the workflow waits for, such as "the signal approval". */
   readonly waitingFor: string | undefined;
   /** The last error of the step, compensation or callback that is being retried. */
   readonly error: string | undefined;
   readonly rollbackReason: string | undefined;
   /** The steps that `flow.commit()` has made final. Absent if there are none. */
   readonly committed?: readonly string[];
-  /** Counts its runs, if it has continued as new. The steps of the earlier ones are final. */
+  /**
+   * The number of the run, if the workflow has continued as new. The steps of earlier runs are
+   * final.
+   */
   readonly generation?: number;
 }
 
@@ -31,7 +34,10 @@ export type LocalRun = Promise<WorkflowView | undefined>;
 
 /** What a worker adds to a handle. */
 export interface Host {
-  /** Calls `send` with the id of a new run, if it has room, and goes on with it if it gets the lease. */
+  /**
+   * Calls `send` with the id of a new run if the worker has capacity, and drives the run if it gets
+   * the lease.
+   */
   resumeBy(
     gid: string,
     send: (run: string | undefined) => Promise<WorkflowView>,
@@ -107,7 +113,7 @@ export class WorkflowHandle<Result = unknown, Declared extends Signals = Signals
   async cancel(reason = '', options: CallOptions = {}): Promise<void> {
     checkText(reason, 'reason');
     const { status } = await this.#query(false, options);
-    // The cluster rolls back by what is recorded, and may never call the program.
+    // The cluster rolls back by what is recorded, and may never call a worker.
     if (status === 'prepared') await this.#parts.host?.replay(this.gid, options);
     await this.#parts.wire.cancel(this.gid, reason, options);
     this.#parts.host?.liveRun(this.gid)?.refresh();

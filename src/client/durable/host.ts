@@ -9,7 +9,7 @@ export interface ExecutionHost {
   leftBehind(error: unknown): void;
 }
 
-/** For a replay without effects. */
+/** The host of a replay without effects. */
 export const NO_HOST: ExecutionHost = {
   changed: () => undefined,
   isCodeRunning: () => false,

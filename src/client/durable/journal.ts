@@ -15,7 +15,7 @@ export class Journal {
   readonly signals = new Map<string, string>();
   /** Recorded results that the function has not got yet. */
   readonly undelivered: Result[] = [];
-  /** Of the recorded results. */
+  /** The times of the recorded results. */
   readonly times = new Map<string, number>();
   readonly cleanups = new Set<string>();
   lateSignals: ReadonlySet<string> = new Set();

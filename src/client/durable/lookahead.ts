@@ -22,7 +22,10 @@ export interface LookaheadParts {
   readonly workflow: Workflow;
   /** The recorded steps that the function has not taken so far, in the order of the journal. */
   readonly unreached: readonly JournalRow[];
-  /** Empty: no step is about to run. Nothing is stopped then, so any doubt counts. */
+  /**
+   * The steps that are about to run. If there are none, nothing is stopped, so any doubt is
+   * reported.
+   */
   readonly newNames: readonly string[];
   readonly likelyResults: readonly (string | undefined)[];
   readonly replayWith: (placeholder: unknown) => Promise<Lookahead>;
@@ -48,7 +51,7 @@ export async function skippedStep(parts: LookaheadParts): Promise<JournalRow | u
     suspects = suspects.filter(({ name }) => ahead.unreached.has(name));
     if (suspects.length === 0 || !ahead.isGuessed) break;
   }
-  // Later ones are judged when the function has got nearer to them.
+  // Later steps are checked when the function gets closer to them.
   const isGone = (row: JournalRow): boolean =>
     row === unreached[0] && !isStillInCode(parts, row.name);
   return suspects.find((row) => passed.has(row) || isGone(row));

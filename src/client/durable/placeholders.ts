@@ -4,11 +4,11 @@
 import type { Workflow } from './definition.ts';
 import { recordedValue } from './results.ts';
 
-/** Each costs up to three replays. */
+/** The most literals that are tried. Each costs up to three replays. */
 const LITERALS_MAX = 12;
 /** What a result is compared with, as in `=== 'low'` or `case 3`. */
 const COMPARED = /(?:[!=]==?|\bcase)\s*(?:(['"`])(.{0,100}?)\1|(-?\d+(?:\.\d+)?))/g;
-/** The function may count up to it, or make a list of that length. */
+/** A bound on numbers, because the function may count up to one, or make a list of that length. */
 const LARGE = 1e6;
 
 /** `likelyResults`: recorded ones, which a new step may well return too. */
@@ -38,7 +38,7 @@ export function* placeholdersOf(
   }
 }
 
-/** It must not look like a promise, and may end up in a payload. */
+/** A proxy with every field. It must not look like a promise, and may end up in a payload. */
 function withEveryField(value: unknown): object {
   return new Proxy(
     {},
@@ -51,7 +51,7 @@ function withEveryField(value: unknown): object {
   );
 }
 
-/** Has every field and method, and is an empty list. */
+/** A proxy that has every field and method, and iterates as an empty list. */
 function anything(): unknown {
   const self: unknown = new Proxy(() => self, {
     get(_, key) {

@@ -20,9 +20,9 @@ export interface ReplayOptions extends CallOptions {
 export interface ReplayFinding {
   readonly gid: string;
   readonly workflow: string;
-  /** Why it would stop or be rolled back. Undefined: it would go on. */
+  /** Why the workflow would stop or be rolled back. Undefined if it would go on. */
   readonly error: string | undefined;
-  /** What it would take at its next wake-up, without a signal or the end of a timer. */
+  /** The steps that it would take at its next wake-up, without a signal or the end of a timer. */
   readonly newSteps: readonly string[];
 }
 

@@ -14,7 +14,10 @@ export class ReplayClock {
   readonly #journal: Journal;
   readonly #wallMs: () => number;
   #lastName: string | undefined;
-  /** The last result, if this run has made it. It takes a time until its checkpoint is sent. */
+  /**
+   * The last result, if this run has produced it. It can get a timestamp until its checkpoint is
+   * sent.
+   */
   #own: { readonly event: ResultEvent; isSent: boolean } | undefined;
   #started: (WorkflowEvent & { readonly type: 'started' }) | undefined;
   #isStartRecorded = false;

@@ -15,13 +15,13 @@ export type Verdict = 'success' | 'failure' | 'ongoing' | 'unknown';
 export interface Redirection {
   readonly from: URL;
   readonly to: URL;
-  /** It became a GET. */
+  /** The redirect has turned the request into a GET. */
   readonly lostBody: boolean;
 }
 
 export interface ServiceResponse {
   readonly status: number;
-  /** Decoded. Undefined: it is too large, or cannot be decompressed. */
+  /** The decoded body. Undefined if it is too large, or cannot be decompressed. */
   readonly text: string | undefined;
   readonly retryAfter: string | undefined;
   readonly redirection: Redirection | undefined;
@@ -30,9 +30,15 @@ export interface ServiceResponse {
 export interface ResponseRule {
   readonly refusedBy: readonly ProviderRefusal[];
   readonly trustAnyPage: boolean;
-  /** The service has idempotency keys: 409 means that the key is in use, and words mean nothing. */
+  /**
+   * The service has idempotency keys: 409 means that the key is in use, and FAILURE or ONGOING in
+   * the body mean nothing.
+   */
   readonly isOfProvider?: true;
-  /** These two are only for a provider. `firstOnly`: the statuses that refuse no repeat. */
+  /**
+   * `field` and `firstOnly` apply only to a provider. `firstOnly` has the statuses that refuse only
+   * a first attempt.
+   */
   readonly field?: FieldRule | undefined;
   readonly firstOnly?: readonly number[];
 }
@@ -40,12 +46,15 @@ export interface ResponseRule {
 const STATED_ONGOING = /"dtm_result\\?"\s*:\s*\\?"ONGOING\\?"/;
 const STATED_FAILURE = /"dtm_result\\?"\s*:\s*\\?"FAILURE\\?"/;
 const STATED = /^\{.*?"dtm_result"\s*:\s*"(?:SUCCESS|FAILURE|ONGOING)"/s;
-/** As a field. In a string, such as a user's text that the service echoes, the quotes are escaped. */
+/**
+ * Matches the result as a JSON field. Inside a string, such as echoed user text, the quotes are
+ * escaped.
+ */
 const STATED_IN_OBJECT = /(?<!\\)"dtm_result"\s*:\s*"(FAILURE|ONGOING)"/;
 const LAST_WORD = /(?:^"?|[\s:])(FAILURE|ONGOING)"?$/;
 const HTML_PAGE = /^(?=<)(?:.*<(?:!doctype html|html)|<(?:head|body|meta|script|form))[\s>]/is;
 const SEARCHED_LENGTH_MAX = 4_096;
-/** So that one wrong response does not hold a step for days. */
+/** Caps Retry-After, so that one wrong response does not hold a step for days. */
 const RETRY_AFTER_MS_MAX = 3_600_000;
 
 export function verdictOf(response: ServiceResponse, rule: ResponseRule): Verdict {

@@ -8,16 +8,16 @@ import { jsonText } from '../payload.ts';
 import { isUint8Array } from '../realms.ts';
 import { fromJson, type ResultEvent, toJson } from './wire.ts';
 
-/** No JSON begins with it. */
+/** The prefix of the marker. No JSON text begins with it. */
 const UNRECORDED = '!unrecorded: ';
 /** The cluster takes a result of this length beyond the workflow's limits. */
 const SHORT_CHARS_MAX = 160;
-/** What a whole workflow can store. */
+/** The most that a whole workflow can store. */
 const RESULT_CHARS_MAX = 4 * 1024 * 1024;
 
 /**
- * Of code, or of the function. A list may have `undefined`, as from a `Promise.all` of steps without
- * results, and has null then. @throws UsageError for what JSON would falsify.
+ * Serializes the result of a step or a workflow. `undefined` in a list, as from a `Promise.all` of
+ * steps without results, becomes null. @throws UsageError for a value that JSON would corrupt.
  */
 export function resultJson(value: unknown): string {
   return value === undefined || isUint8Array(value)
@@ -37,7 +37,10 @@ export function recordOfBody(text: string): string {
   return bounded(text.startsWith(UNRECORDED) ? JSON.stringify(text) : text);
 }
 
-/** What stands for a result that the cluster has rejected. Undefined: it is no longer than that. */
+/**
+ * The marker that replaces a result which the cluster has rejected. Undefined if the result is
+ * already that short.
+ */
 export function shortened(result: ResultEvent, why: string): ResultEvent | undefined {
   const { status, data = '' } = result;
   if (data.length <= UNRECORDED.length + SHORT_CHARS_MAX) return undefined;

@@ -32,12 +32,12 @@ export interface RunParts {
   readonly workflow: Workflow;
   readonly gid: string;
   readonly id: string;
-  /** It closes this long after its first attempt began (serverless.ts SL2). */
+  /** The run closes this long after its first attempt began (SL2). */
   readonly sliceMs: number | undefined;
   readonly onError: (error: unknown) => void;
 }
 
-/** Until the cluster names it. */
+/** The lease duration until the cluster has sent its own. */
 const LEASE_MS = 5_000;
 const HEARTBEATS_PER_LEASE = 6;
 /** A hung node times out early enough to renew at another. */
@@ -58,7 +58,7 @@ export class Run {
   readonly #parts: RunParts;
   #execution: Execution;
   readonly #halted = new AbortController();
-  /** Until its end has been taken into a checkpoint. */
+  /** The attempts that have started, until their end is added to a checkpoint. */
   readonly #running = new Map<
     string,
     { readonly abort: AbortController; readonly isCode: boolean; readonly isKeyed: boolean }
@@ -69,7 +69,7 @@ export class Run {
   #view: WorkflowView | undefined;
   #seq = 0;
   #sentMs = Number.NEGATIVE_INFINITY;
-  /** The same moment. Only the wall clock runs while the machine is suspended. */
+  /** `#sentMs` on the wall clock, which also advances while the machine is suspended. */
   #sentWallMs = 0;
   #answeredMs = 0;
   #blockedSinceMs: number | undefined;
@@ -127,7 +127,7 @@ export class Run {
     return this.#view;
   }
 
-  /** The cluster has something new for it. */
+  /** Requests a checkpoint, because the cluster has changes for this run. */
   refresh(): void {
     this.#mustCheckpoint = true;
     this.#notify();
@@ -232,7 +232,10 @@ export class Run {
     return work !== undefined && attempts >= work.retries.maxAttempts && exhausted === undefined;
   }
 
-  /** It cannot be caught: the step may have taken effect, which only a rollback undoes. */
+  /**
+   * Fails the workflow. The function cannot catch this: the step may have taken effect, which only
+   * a rollback undoes.
+   */
   #failIfExhausted(step: Step, detail?: string): void {
     if (step.work?.isOptional === true || !this.#isExhausted(step)) return;
     const attempts = this.#open.get(step.name)?.attempts ?? 0;
@@ -300,7 +303,7 @@ export class Run {
     return this.#eventsOf({ kind: 'broken', error });
   }
 
-  /** Undefined: the run does not poll. */
+  /** The polling interval, or undefined if the run does not poll. */
   #childPollMs(): number | undefined {
     const ageMs = this.#now() - this.#childStartedMs;
     const rows = this.#view?.run?.rows ?? 0;
@@ -376,12 +379,15 @@ export class Run {
     return names.sort((a, b) => inMs(a) - inMs(b)).slice(0, RETRIES_NAMED_MAX);
   }
 
-  /** As of the last response. A heartbeat is sent when a retry's time has come. */
+  /**
+   * Whether the step was due in the last response. A heartbeat is sent when a retry's time has
+   * come.
+   */
   #isDue(name: string): boolean {
     return isImminent(this.#open.get(name));
   }
 
-  /** RU1. */
+  /** Starts the steps that the last response shows as open (RU1). */
   async #startAttempts(): Promise<void> {
     if (this.#isClosing) return;
     const { compensation } = this.#view?.run ?? {};
@@ -475,7 +481,10 @@ export class Run {
     }
   }
 
-  /** RU4. The function has seen results that are not recorded, so it starts over. */
+  /**
+   * Recovers from a rejected checkpoint (RU4). The function has seen results that are not recorded,
+   * so it starts over.
+   */
   async #recover(events: readonly WorkflowEvent[], error: InvalidRequestError): Promise<void> {
     // The events that end a run come on top of the limit.
     const count = Math.min(events.length, this.#eventsMax);
@@ -497,7 +506,7 @@ export class Run {
     if (view.run !== undefined) await this.#replay();
   }
 
-  /** The result of a wait is not: a replay takes its signal again. */
+  /** The result of a wait does not count, because a replay takes its signal again. */
   #isAttemptEnd(event: WorkflowEvent): event is AttemptEnd {
     if (event.type === 'result') return this.#open.has(event.name);
     return event.type === 'attempt' || event.type === 'compensated';
@@ -524,7 +533,7 @@ export class Run {
   #take(view: WorkflowView): void {
     const { run, ...rest } = view;
     const { status, generation } = view;
-    // RU5.
+    // A response about another generation ends this run (RU5).
     const isOutdated = this.#view !== undefined && generation !== this.#view.generation;
     this.#view = isOutdated ? rest : view;
     this.#answeredMs = this.#now();
@@ -538,7 +547,7 @@ export class Run {
       if (isCode && !isKeyed) abort.abort(new Error('the workflow is being rolled back'));
   }
 
-  /** Until there is news. When the time is up instead, a checkpoint is due. */
+  /** Waits for a notification. If the time is up first, a checkpoint is due. */
   async #sleep(delayMs: number): Promise<void> {
     if (this.#hasNews) return;
     await new Promise<void>((resolve) => {
@@ -565,7 +574,10 @@ export class Run {
   }
 }
 
-/** A turn at a limited target that comes this soon is not worth a suspension and a callback. */
+/**
+ * Whether the step is due. A short wait for a limited target is not worth a suspension and a
+ * callback.
+ */
 function isImminent(open: OpenStep | undefined): boolean {
   return (open?.retry_in_ms ?? 0) <= (open?.queued === true ? QUEUED_MS_MAX : 0);
 }

@@ -10,7 +10,9 @@
 import { refused } from '../given.ts';
 
 export const SLICE_MS = 2_000;
-/** A slice, and then a step with the default timeout of five minutes. Children inherit it. */
+/**
+ * Covers a slice, and then a step with the default timeout of five minutes. Children inherit it.
+ */
 export const CALLBACK_TIMEOUT_SECONDS = 330;
 
 /** Set by AWS Lambda, Vercel, Cloud Run and Knative, and Azure Functions. */
@@ -24,15 +26,16 @@ const HOST_VARIABLES = [
 let hasWarned = false;
 
 /**
- * The option `serverless`. The variables do not decide it: they are also set on hosts that are always
- * on, in builds and in tests, where a program may rely on running the workflows that it starts.
+ * Validates the option `serverless`. The environment variables do not decide it: they are also set
+ * on hosts that are always on, in builds and in tests, where an application may rely on running the
+ * workflows that it starts.
  */
 export function isServerless(given: unknown): boolean {
   if (given === undefined || typeof given === 'boolean') return given === true;
   throw refused('serverless', 'true or false', given);
 }
 
-/** For a worker without the option. Once in a process. */
+/** Warns once per process, for a worker without the option. */
 export function warnOfServerlessHost(): void {
   const variable = HOST_VARIABLES.find((name) => (process.env[name] ?? '') !== '');
   if (variable === undefined || hasWarned) return;

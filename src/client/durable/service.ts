@@ -4,7 +4,9 @@ import { UsageError } from '../errors.ts';
 
 const ORIGIN_AND_PATH = /^https?:\/\/[^/?#@\s]+(?:\/[^?#\s]*)?$/;
 
-/** It is stored and shown, so it has no place for a secret. Nor does the error repeat one. */
+/**
+ * The URL is stored and shown, so it must not hold a secret. The error does not quote it either.
+ */
 export function checkService(service: unknown): string | undefined {
   if (service === undefined) return undefined;
   if (typeof service === 'string' && ORIGIN_AND_PATH.test(service) && URL.canParse(service))

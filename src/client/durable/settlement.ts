@@ -26,7 +26,7 @@ export const REJECTED = Symbol('rejected');
 export type Settlement =
   | { readonly value: unknown }
   | { readonly failure: FailureError }
-  /** The function cannot catch it. */
+  /** An ending that the function cannot catch. */
   | { readonly ending: Ending };
 
 /** `signal`: the data for a wait. It is synchronous unless there is a schema. */
@@ -40,7 +40,7 @@ export function settlementOf(
     if (begin.type === 'wait') return { value: data === REJECTED_DATA ? REJECTED : undefined };
     if (begin.type !== 'child') return { failure: failureOfStep(name, data) };
     const failure = failureOfChild(data);
-    // A fallback would repeat what stands of the child.
+    // A fallback would repeat the child's steps that remain in effect.
     return failure.outcome === 'none' || isOptional === true
       ? { failure }
       : { ending: endingBy(failure) };

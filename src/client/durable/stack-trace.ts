@@ -31,7 +31,7 @@ export function traceOf(error: unknown): TraceFields {
   if (lines.length === 0) return {};
   const stack = lines.slice(0, FRAMES_MAX).join('\n');
   if (thrownAt === undefined) return { stack };
-  // Otherwise one place would have two names, by whether it had awaited anything.
+  // Otherwise one location would have two names, depending on whether it had awaited anything.
   return { stack, thrown_at: shortened(thrownAt.replace(/^async /, '')) };
 }
 
@@ -39,7 +39,7 @@ function isOfApplication(frame: string): boolean {
   return !OF_DEPENDENCY.test(frame) && (OWN_PLACE === undefined || !frame.includes(OWN_PLACE));
 }
 
-/** The end has the file and the line. */
+/** Keeps the end of the frame, which has the file and the line. */
 function shortened(frame: string): string {
   return frame.length <= FRAME_CHARS_MAX ? frame : `…${frame.slice(1 - FRAME_CHARS_MAX)}`;
 }

@@ -14,9 +14,9 @@ export interface WorkflowStartOptions extends CallOptions {
 }
 
 export interface RemoteStartOptions extends WorkflowStartOptions {
-  /** That of the workers that run the workflow. */
+  /** The callback URL of the workers that run the workflow. */
   readonly callback: string;
-  /** Whether those are serverless. Default: false. */
+  /** Whether the workflow's workers are serverless. Default: false. */
   readonly serverless?: boolean;
 }
 

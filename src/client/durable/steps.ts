@@ -39,7 +39,7 @@ export interface HttpCall extends ResponseRule {
 
 export type Code = (branch: Branch, context: StepContext) => unknown;
 
-/** What the program does for a step. */
+/** What the worker runs for a step. */
 export interface Work {
   readonly action: HttpCall | Code;
   readonly compensate:
@@ -47,18 +47,18 @@ export interface Work {
     | undefined;
   readonly retries: Retries;
   readonly isOptional?: boolean;
-  /** Undefined: the client's timeout for calls. */
+  /** The timeout of an attempt. Undefined means the client's timeout for calls. */
   readonly timeoutMs: number | undefined;
 }
 
 export interface Step {
   readonly name: string;
   readonly begin: BeginEvent;
-  /** Of a call's result, or of a signal. */
+  /** Validates a call's result, or a signal. */
   readonly schema?: Schema | undefined;
   /** Undefined for a timer and a child. */
   readonly work?: Work;
-  /** Of a child. */
+  /** Set for an optional child workflow. */
   readonly isOptional?: boolean;
 }
 
@@ -121,7 +121,8 @@ export function callStep(
   if (result !== undefined) checkSchema(result, 'result');
   checkTexts(headers, 'headers');
   const body = bodyOf(given);
-  // Without host and query, which differ between environments and hold credentials.
+  // The host and the query are left out, because they differ between environments and hold
+  // credentials.
   const content = `${method} ${path} ${result !== undefined} ${canonical(body)}`;
   const keyed = keyedFieldsOf(given, body);
   const fingerprint = fingerprintOf(workflow, name, keyed ? `call${KEYED}` : 'call', content);
@@ -205,7 +206,7 @@ export function codeStep(
   const { idempotency } = options;
   const keyed =
     idempotency === undefined ? undefined : { idempotency: idempotencyOnWire(idempotency, 'code') };
-  // Only the program can repeat the action, which a rollback must do first.
+  // Only a worker can repeat the action, which a rollback must do first.
   if (keyed && call) throw refused('compensate', 'code, in a step with idempotency', compensate);
   const kind = keyed ? `code${KEYED}` : 'code';
   const fingerprint = fingerprintOf(workflow, name, kind, String(execute));
@@ -371,7 +372,9 @@ function retriesOf(policy: RetryPolicy): Retries {
 
 /** Ends the kind of a step with an idempotency key. */
 export const KEYED = '+key';
-/** Of a patch's marker. A client before 0.17 takes it for a step that has left the code, and stops. */
+/**
+ * The fingerprint of a patch marker. A client before 0.17 takes it for a removed step, and stops.
+ */
 export const PATCH = 'patch::named';
 
 export function fingerprintOf(

@@ -23,12 +23,15 @@ function textOf(value: unknown): string | undefined {
   }
 }
 
-/** A schema that throws has found a problem. */
+/** Treats an exception of the schema as a validation error. */
 export function checkedBy(...given: Parameters<typeof validate>): ReturnType<typeof validate> {
   return validate(...given).catch((error: unknown) => ({ problem: messageOf(error) }));
 }
 
-/** For an input that the function makes. The workflow that gets it checks it again. @throws UsageError */
+/**
+ * Validates an input that the function has built. The workflow that gets it validates it again.
+ * @throws UsageError
+ */
 export function checkInputAtOnce(
   { name, input }: Workflow,
   json: string,

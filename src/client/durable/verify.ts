@@ -9,7 +9,7 @@ import type { WorkflowHandle } from './handle.ts';
 export const PROBE: Workflow = defineWorkflow({
   name: 'assent.verify',
   retryInterval: '1s',
-  // It cleans up after a program that dies meanwhile.
+  // The timeout cleans up after a worker that dies meanwhile.
   timeout: '1m',
   run: (flow) => flow.sleep('callback', 1),
 });

@@ -20,7 +20,7 @@ import { inTermsOfStep } from './step-errors.ts';
 
 const UNKNOWN_GID = /^no TransGlobal with gid: (.*) found$/s;
 
-/** Without a URL it is code. */
+/** A compensation without a URL is code. */
 export interface Compensation extends KeyedFields {
   readonly url: string;
   readonly inputs?: Headers | undefined;
@@ -28,7 +28,7 @@ export interface Compensation extends KeyedFields {
 
 type Headers = Readonly<Record<string, string>>;
 
-/** All but `payload` only with `idempotency`. */
+/** All fields but `payload` need `idempotency`. */
 interface KeyedFields {
   readonly payload?: string;
   readonly idempotency?: IdempotencyOnWire;
@@ -73,7 +73,7 @@ export interface ResultEvent {
   readonly data?: string | undefined;
   /** Set by `flow.now()`. The event is then sent with the type `timed_result`. */
   now_ms?: number;
-  /** The cluster has rejected it with a time, so it gets none. */
+  /** The cluster has rejected this result with a time, so it is sent without one. */
   readonly isUntimed?: true;
 }
 
@@ -114,11 +114,11 @@ export interface JournalRow {
   readonly name: string;
   readonly status: 'prepared' | 'succeed' | 'failed';
   readonly data?: string | undefined;
-  /** Of an action. Nodes before 0.15 do not say. */
+  /** Whether an action has a compensation. Nodes before 0.15 do not send it. */
   readonly has_compensation?: boolean;
-  /** Of an action that a commit point has made final. It then lacks `has_compensation`. */
+  /** Set for an action that a commit point has made final. It then lacks `has_compensation`. */
   readonly committed?: true;
-  /** Of a result. Nodes before 0.18 do not say. */
+  /** The time of a result. Nodes before 0.18 do not send it. */
   readonly now_ms?: number;
 }
 
@@ -130,7 +130,7 @@ export interface OpenStep {
   readonly idempotency?: HandedKey;
   /** The compensation must wait until the outcome of its action is known. */
   readonly resolve?: true;
-  /** It waits for a limit of its target. */
+  /** The step waits for a limit of its target. */
   readonly queued?: true;
   /** An optional step is past its attempts, and is repeated because its key may have been sent. */
   readonly exhausted?: true;
@@ -138,9 +138,12 @@ export interface OpenStep {
 
 export interface HandedKey {
   readonly key: string;
-  /** Counts from the request that the response belongs to. */
+  /** The key's remaining lifetime, counted from the request that this response belongs to. */
   readonly expires_in_ms: number;
-  /** These four are for a call. The request is as recorded, so that every attempt is the same. */
+  /**
+   * This field and the next three are for a call. The request is the recorded one, so that every
+   * attempt is the same.
+   */
   readonly header?: string;
   readonly refused_by?: readonly ProviderRefusal[];
   readonly outcome?: ProviderOutcome;
@@ -152,34 +155,34 @@ export interface HandedKey {
   };
 }
 
-/** What the holder of the lease is told. */
+/** What the cluster sends to the holder of the lease. */
 export interface RunView {
   readonly lease_ms: number;
   readonly input?: string;
   readonly start_ms?: number;
-  /** The time of a node on which a test has skipped some. */
+  /** The node's time, if a test has skipped time. */
   readonly now_ms?: number;
-  /** The names of those on record. */
+  /** The names of the recorded cleanups. */
   readonly cleanups?: readonly string[];
   readonly rows: number;
   readonly journal: readonly JournalRow[];
   readonly open: readonly OpenStep[];
   readonly timer_in_ms?: number;
-  /** They came after the end of a timer whose result is not in the journal yet. */
+  /** Signals that arrived after the end of a timer whose result is not in the journal yet. */
   readonly late_signals?: readonly string[];
   /** The compensation in code whose turn it is: in a rollback, or of an optional step. */
   readonly compensation?: OpenStep;
 }
 
 export interface WorkflowView extends FailedView {
-  /** Not in the responses to a run that knows it. */
+  /** The workflow's name. It is left out of responses to a run, which knows it. */
   readonly workflow?: string;
   readonly status: 'prepared' | 'submitted' | 'aborting' | 'succeed' | 'failed';
   readonly result?: string;
   readonly waiting_for?: string;
   readonly error?: string;
   readonly run?: RunView;
-  /** Only on request, and while it is `prepared`. */
+  /** Sent only on request, and while the workflow is `prepared`. */
   readonly history?: History;
 }
 
@@ -204,7 +207,10 @@ interface Checkpoint {
   readonly callbacks?: readonly string[];
 }
 
-/** Empty for undefined. @throws UsageError for what JSON would falsify. */
+/**
+ * Serializes a value. Undefined becomes empty. @throws UsageError for a value that JSON would
+ * corrupt.
+ */
 export function toJson(value: unknown): string {
   if (isUint8Array(value)) throw new UsageError('the values of a workflow are JSON, not bytes');
   return value === undefined ? '' : payloadText(payloadBytes({ payload: value }), 'a value');
@@ -214,7 +220,7 @@ export function fromJson(text = ''): unknown {
   return text === '' ? undefined : JSON.parse(text);
 }
 
-/** With sorted keys, so that equal values have equal texts. */
+/** The JSON with sorted keys, so that equal values have equal texts. */
 export function canonical(json: string): string {
   if (json === '') return '';
   return JSON.stringify(JSON.parse(json), (_key, value: unknown) =>
@@ -224,7 +230,10 @@ export function canonical(json: string): string {
   );
 }
 
-/** An older node rejects the type, whereas it would ignore a field. */
+/**
+ * New fields come with a new event type, because an older node rejects that, and would ignore a
+ * field.
+ */
 function eventOnWire(event: WorkflowEvent): object {
   if (event.type === 'result')
     return event.now_ms === undefined ? event : { ...event, type: 'timed_result' };

@@ -27,7 +27,10 @@ import { canonical, toJson, type WorkflowView, WorkflowWire } from './wire.ts';
 export interface WorkerOptions {
   /** The URL at which the cluster reaches `serveCallback`. */
   readonly callback: string;
-  /** Callback URLs that this program has had. It resumes only workflows with one of its URLs. */
+  /**
+   * Earlier callback URLs of this application. A worker resumes only workflows with one of its
+   * URLs.
+   */
   readonly formerCallbacks?: readonly string[];
   readonly workflows: readonly Workflow[];
   /**
@@ -64,7 +67,7 @@ export class Worker {
   readonly #runs = new Map<Run, Promise<unknown>>();
   readonly #byGid = new Map<string, Run>();
   readonly #host: Host = {
-    // serverless.ts SL1.
+    // A serverless worker takes no lease for a signal (SL1).
     resumeBy: (gid, send) =>
       this.#isServerless ? send(undefined).then(() => undefined) : this.#resumeBy(gid, send),
     replay: (gid, options) => this.#replay(gid, options),
@@ -114,7 +117,10 @@ export class Worker {
     return this.#create(workflow, json, { ...options, gid });
   }
 
-  /** For a workflow that exists. Unlike the client's handle, a signal resumes it in this process. */
+  /**
+   * The handle of an existing workflow. Unlike with the client's handle, a signal resumes it in
+   * this process.
+   */
   handle<Result, Declared extends Signals>(
     workflow: Workflow<unknown, Result, Declared>,
     gid: string,

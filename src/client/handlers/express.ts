@@ -90,7 +90,10 @@ function parsedBody({ body, rawBody }: ExpressRequest, length: number): Body {
   return body === undefined ? CONSUMED : { kind: 'parsed', value: body };
 }
 
-/** As express.text() leaves it, perhaps without a byte order mark. A parsed string has lost its quotes. */
+/**
+ * Whether this is the raw body, as express.text() leaves it, perhaps without a byte order mark. A
+ * parsed string has lost its quotes.
+ */
 function isUnparsed(text: string, length: number): boolean {
   const lost = length - Buffer.byteLength(text);
   return lost <= 0 || (lost === Buffer.byteLength('\uFEFF') && /^\s*[{[]/.test(text));
@@ -109,7 +112,10 @@ function rejectedBody(error: unknown): Body | undefined {
   return { kind: 'lost', status: 413, why };
 }
 
-/** From the top of the application. The parser skips a request that it has read. */
+/**
+ * Dispatches the request from the top of the application. The parser skips a request that it has
+ * read.
+ */
 function dispatchAgain(request: ExpressRequest, response: ServerResponse, body: Body): boolean {
   let { app } = request;
   while (app?.parent !== undefined) app = app.parent;

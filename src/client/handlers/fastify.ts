@@ -6,7 +6,7 @@ import { METHODS, NO_BODY, type RouteOptions, Router, type Routes } from './rout
 interface FastifyRequest {
   readonly method: string;
   readonly url: string;
-  /** Before `rewriteUrl`. */
+  /** The URL before `rewriteUrl` has changed it. */
   readonly originalUrl?: string;
   readonly headers: Readonly<Record<string, string | string[] | undefined>>;
   readonly body: unknown;

@@ -22,7 +22,7 @@ export interface CallbackServer {
 
 export type Route = BranchHandler | CallbackServer;
 
-/** By path, such as `{ '/reserve': reserve, '/callback': worker }`. */
+/** The routes by path, such as `{ '/reserve': reserve, '/callback': worker }`. */
 export type Routes = Readonly<Record<string, Route>>;
 
 export interface RouteOptions {
@@ -56,9 +56,9 @@ export const CONSUMED: Body = {
 const PARSED =
   'a signature covers the bytes of the body, so these routes must come before the body parser';
 const BODY_BYTES_MAX = 4 * 1024 * 1024;
-/** Without the characters that frameworks read as patterns. */
+/** A valid path has none of the characters that frameworks read as patterns. */
 const PATH = /^\/[\w.~/-]*$/;
-/** It drops a byte order mark. */
+/** This decoder drops a byte order mark. */
 const UTF8 = new TextDecoder('utf-8', { fatal: true });
 
 export function checkPath(path: string, what: string): string {

@@ -15,23 +15,26 @@ import { checkFields } from '../given.ts';
 import { type Jwks, type Key, parseVerifyingKeys } from './keys.ts';
 
 export interface KeysUrl {
-  /** Such as `https://assent:36789/v1/signing-keys`. Of several, the first that responds counts. */
+  /**
+   * The URL of a key set, such as `https://assent:36789/v1/signing-keys`. With several, the first
+   * that responds counts.
+   */
   readonly url: string | readonly string[];
-  /** PEM. Default: Node's CAs. */
+  /** The CA certificates, in PEM. Default: Node's. */
   readonly ca?: string | Uint8Array;
 }
 
 export type KeySource = Jwks | SecretSource | KeysUrl;
 
 export interface KeyRing {
-  /** `isMissing`: a call names a key that the last result did not have. It does not reject. */
+  /** `isMissing` is true if a call names a key that the last result did not have. Never rejects. */
   keys(isMissing: boolean): readonly Key[] | Promise<readonly Key[]>;
   /** Why the keys may be out of date. */
   readonly problem?: string | undefined;
 }
 
 const REFRESH_MS = 60_000;
-/** Anybody can send a call with an unknown key. */
+/** Limits refreshes, because anybody can send a call with an unknown key. */
 const FETCH_INTERVAL_MS_MIN = 1_000;
 const FETCH_TIMEOUT_MS = 2_000;
 const RESPONSE_BYTES_MAX = 1024 * 1024;
@@ -79,7 +82,7 @@ class FetchedKeys implements KeyRing {
     this.#ports = ports;
   }
 
-  /** Old keys are not used while it asks, or a rarely called service would accept a removed one. */
+  /** Waits for a refresh, or a rarely called service would accept a key that was removed. */
   keys(isMissing: boolean): readonly Key[] | Promise<readonly Key[]> {
     const ageMs = this.#ports.nowMs() - this.#fetchedAtMs;
     if (ageMs < (isMissing ? FETCH_INTERVAL_MS_MIN : REFRESH_MS)) return this.#keys;

@@ -54,7 +54,9 @@ const DERIVED_KID_PREFIX_MAX = 100;
 const ED25519_PART = /^[\w-]{43}$/;
 const ADDRESS_SCHEME = /^(?:https?|grpcs?):/i;
 const ADDRESS = /^(\w+):\/\/([^\s/\\?#@,*]+)\/?$/;
-/** As src/engine/transaction/service-url.ts names them. */
+/**
+ * Matches the targets of a service registry, as src/engine/transaction/service-url.ts names them.
+ */
 const LISTED_TARGET =
   /^(?:etcd|discovery|consul|nacos|k8s|direct|daprhttp|daprgrpc):\/\/[\w.:,/?&=%[\]-]+$/;
 
@@ -144,7 +146,7 @@ function isPart(value: unknown): value is string {
   return typeof value === 'string' && ED25519_PART.test(value);
 }
 
-/** A new private key. `sub` makes it a worker's. */
+/** Generates a private key. With `sub` it is a worker's key. */
 export function generateKey(alg: Algorithm = 'EdDSA', sub?: string): Jwk {
   const kid = randomBytes(9).toString('base64url');
   const common = { kid, alg, use: 'sig', ...(sub === undefined ? {} : { sub }) };
@@ -155,7 +157,10 @@ export function generateKey(alg: Algorithm = 'EdDSA', sub?: string): Jwk {
   return { kty: 'OKP', ...common, crv: 'Ed25519', x, d };
 }
 
-/** One spelling for each origin. The target of a registry stays as it is: there `Pay` is not `pay`. */
+/**
+ * Normalizes an origin. The target of a registry stays as it is, because its names are
+ * case-sensitive.
+ */
 export function audienceOf(origin: string): string {
   return (ADDRESS_SCHEME.test(origin) ? addressOf(origin) : undefined) ?? origin.replace(/\/$/, '');
 }

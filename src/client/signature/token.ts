@@ -40,21 +40,23 @@ export function isSameRoute(from: URL, to: URL): boolean {
 }
 
 export interface SignedCall {
-  /** The creator of the transaction first. Undefined or empty: not known. */
+  /** The callers, with the transaction's creator first. Undefined or empty if they are unknown. */
   readonly principals: readonly string[] | undefined;
   /** `scheme://host:port`. The scheme of gRPC is `grpc` or `grpcs`. */
   readonly origin: string;
-  /** POST for gRPC. */
+  /** The HTTP method, which is POST for gRPC. */
   readonly method: string;
-  /** With the query, as it is sent. For gRPC: `/package.Service/Method`. */
+  /** The path and query as they are sent. For gRPC it is `/package.Service/Method`. */
   readonly path: string;
   readonly gid: string;
   readonly transactionType: string;
   readonly branchId: string;
   readonly op: string;
-  /** As it is sent. For gRPC: the message without its frame. */
+  /** The body as it is sent. For gRPC it is the message without its frame. */
   readonly body: Uint8Array | string;
-  /** Only for a worker's call over gRPC, whose path does not have these two. */
+  /**
+   * `dtm` and `phase2Url` are only for a worker's call over gRPC, whose path does not have them.
+   */
   readonly dtm?: string | undefined;
   readonly phase2Url?: string | undefined;
 }

@@ -36,7 +36,10 @@ export interface SignedRequest {
 
 export interface VerifiedCall {
   readonly branch: Branch;
-  /** The creator of the transaction first. Empty: not known, which only `any` accepts. */
+  /**
+   * The callers, with the transaction's creator first. Empty if they are unknown, which only `any`
+   * accepts.
+   */
   readonly callers: readonly string[];
 }
 
@@ -93,7 +96,10 @@ export class SignatureVerifier {
     this.#wallMs = () => clock.wallMs();
   }
 
-  /** For a handler without an adapter. @throws SignatureError, which `httpAnswerOf` makes a 401. */
+  /**
+   * Verifies a request, for a handler without an adapter. @throws SignatureError, which
+   * `httpAnswerOf` makes a 401.
+   */
   async verify(request: SignedRequest): Promise<VerifiedCall> {
     const { body } = request as { readonly body: unknown };
     if (typeof body !== 'string' && !isUint8Array(body)) {
@@ -138,7 +144,7 @@ export class SignatureVerifier {
     const sets = await Promise.all(
       this.#rings.map(async ({ ring, sub }) => {
         const keys = await ring.keys(isMissing);
-        // Whatever a worker's file says, its keys speak for that worker alone.
+        // A worker's keys are valid for that worker alone, whatever its file says.
         return sub === undefined ? keys : keys.map((key) => ({ ...key, sub }));
       }),
     );

@@ -1,4 +1,4 @@
-// Signs the calls that a program makes itself, in the name that its key has.
+// Signs the calls that a worker makes itself, as the caller that its key names.
 
 import type { Clock } from '../clock.ts';
 import { Secret, type SecretSource } from '../credentials/secret.ts';
@@ -25,7 +25,7 @@ function firstSigner(text: string) {
   return { sign: signerOf(key, key.sub), principals: [key.sub] };
 }
 
-/** A key pair for the program `name`: for its `signingKeys`, and for its services' `workerKeys`. */
+/** A key pair for the worker `name`: for its `signingKeys`, and for its services' `workerKeys`. */
 export function generateWorkerKeys(name: string): { privateKeys: Jwks; publicKeys: Jwks } {
   const privateKeys = { keys: [generateKey('EdDSA', name)] };
   return { privateKeys, publicKeys: publicKeys(parseKeys(privateKeys)) };

@@ -157,7 +157,9 @@ export class WorkflowEngine {
     }
   }
 
-  /** The service to add to the program's gRPC server: `server.addService(definition, handlers)`. */
+  /**
+   * The service to add to the application's gRPC server: `server.addService(definition, handlers)`.
+   */
   grpcService() {
     const bytes = (value: Buffer): Buffer => value;
     return {
@@ -214,7 +216,7 @@ export class WorkflowEngine {
     if (result === undefined) throw busy(gid);
   }
 
-  /** Undefined: another run is live. */
+  /** Returns undefined if another run is live. */
   async #runIfFree(
     name: string,
     gid: string,

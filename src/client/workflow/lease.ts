@@ -27,13 +27,13 @@ export class Lease {
   readonly #durationMs: number;
   readonly #lost = new AbortController();
   readonly #heartbeats = new AbortController();
-  /** Undefined: there is no lease to renew or release. */
+  /** The run's id, or undefined if there is no lease to renew or release. */
   #run: string | undefined;
   #cancelHeartbeat: (() => void) | undefined;
   /** When the last successful renewal was sent. The wall clock also covers system suspend. */
   #renewed: { readonly atMs: number; readonly wallMs: number };
 
-  /** `askedAtMs`: by the clock's `nowMs`. */
+  /** `requestedAtMs` is the clock's `nowMs` when the lease was requested. */
   constructor(
     { coordinator, clock }: Pick<Context, 'coordinator' | 'clock'>,
     request: TransactionRequest,

@@ -13,10 +13,10 @@ export type StepResult =
   | { readonly kind: 'succeed'; readonly data: Uint8Array }
   | { readonly kind: 'failed'; readonly error: FailureError };
 
-/** Ends the branch id of the row that marks a branch as doubted. */
+/** The suffix of the branch id in the row that marks a branch as in doubt. */
 export const DOUBTED = '-doubted';
 
-/** As the Go client writes a gRPC error. */
+/** The prefix with which dtm's Go client records a gRPC failure. */
 const GRPC_FAILURE = 'rpc error: code = Aborted desc = ';
 
 export function recordedGrpcFailure(details: string): Uint8Array {
@@ -48,7 +48,7 @@ export class Progress {
       if (branchId.endsWith(DOUBTED)) continue;
       if (op === 'business') this.started.set(branchId, parseIdentity(data));
       else if (op === 'action') this.started.set(branchId, this.started.get(branchId));
-      // A doubted branch is rolled back in either phase.
+      // A branch that is in doubt is rolled back in either phase.
       else if (!this.doubted.has(branchId)) this.phases.add(op);
       const failed = status === 'failed';
       this.#steps.set(

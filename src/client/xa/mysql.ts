@@ -107,7 +107,7 @@ export class MysqlXaResource<Connection extends MysqlConnection> implements XaRe
     }
   }
 
-  /** False: the database has no such prepared transaction. */
+  /** Returns false if the database has no such prepared transaction. */
   async #end(
     connection: Connection,
     branch: XaBranchId,

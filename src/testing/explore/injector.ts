@@ -37,7 +37,7 @@ export const POINTS_MAX = 10_000;
 export interface InjectorOptions {
   readonly plan: Plan;
   readonly allow: (failure: Failure) => unknown;
-  /** Whether `further` is wanted. */
+  /** Whether to collect `further`. */
   readonly looksFurther: boolean;
   readonly attemptsMax: number;
   /** The virtual time by which the run must end. */
@@ -45,7 +45,7 @@ export interface InjectorOptions {
 }
 
 interface Waiting extends Passage {
-  /** The same for all attempts, and in all runs. */
+  /** Identifies the operation. It is the same for all attempts, and in all runs. */
   readonly key: string;
   isOvertaken: boolean;
 }
@@ -69,10 +69,10 @@ export class Injector {
   readonly #outages = new Map<string, { readonly untilMs: number; attemptsLeft: number }>();
   readonly #seen = new Set<string>();
   readonly #served = new Set<string>();
-  /** Since the last point that was new. */
+  /** The attempts of each operation since the last new one. */
   readonly #attempts = new Map<string, number>();
   #pointCount = 0;
-  /** Slow calls at providers. */
+  /** The number of slow calls that providers are working on. */
   #workingCount = 0;
 
   constructor(cluster: MemoryCluster, program: Program, options: InjectorOptions) {
@@ -94,12 +94,12 @@ export class Injector {
       );
   }
 
-  /** False: the run took another course than the one from which the plan was made. */
+  /** False if the run has diverged from the one that the plan was made from. */
   get hasFollowedPlan(): boolean {
     return this.failures.length === this.#options.plan.length;
   }
 
-  /** Delivers one call that is still in the network. False: there is none. */
+  /** Delivers one call that is still in the network. Returns false if there is none. */
   deliverLate(): boolean {
     const late = this.#late.shift() ?? this.#slow.shift();
     if (late !== undefined) void this.#serve(late, `At last, ${nameOf(late.place)} arrives`);
@@ -151,7 +151,7 @@ export class Injector {
     return this.stopped === undefined;
   }
 
-  /** The workflow waits in good order, so its next callback is a wake-up and not a retry. */
+  /** The workflow has suspended normally, so its next callback is a wake-up and not a retry. */
   #forgetCallbacks(gid: string): void {
     const prefix = `callback ${this.#gids.indexOf(gid)} `;
     for (const key of this.#attempts.keys()) if (key.startsWith(prefix)) this.#attempts.delete(key);
@@ -192,7 +192,9 @@ export class Injector {
       .filter((failure) => this.#allows(failure));
   }
 
-  /** No call is under way for that long, and the run keeps half of its time. */
+  /**
+   * A pause needs that no call is in flight for that long, and that the run keeps half of its time.
+   */
   #canPause({ provider }: Place): boolean {
     const leftMs = this.#options.untilMs - this.#cluster.time.nowMs;
     const isQuiet = this.#late.length === 0 && this.#workingCount === 0;

@@ -1,4 +1,4 @@
-// One call, step or request on its way: the few things that can be done with it.
+// An intercepted call, step or request, and what the injector can do with it.
 
 import type { CodeStep } from '../../client/clock.ts';
 import { messageOf } from '../../client/errors.ts';
@@ -15,7 +15,7 @@ import { type Place, placeOfStep } from './point.ts';
 import { shown } from './words.ts';
 
 export interface Served {
-  /** The response in words. Empty if there is nothing to say. */
+  /** Describes the response for the report. It is empty if there is nothing to report. */
   readonly text: string;
   /** Hands the response to the caller. */
   readonly respond: () => void;
@@ -26,7 +26,7 @@ export interface Passage {
   readonly sender: Sender | undefined;
   /** Never rejects. */
   readonly serve: (mishap?: Sent['mishap']) => Promise<Served>;
-  /** The caller gets an error that leaves the outcome unknown. */
+  /** Gives the caller an error that leaves the outcome unknown. */
   readonly breakOff: () => void;
   readonly refuse: () => void;
   readonly failAtGateway: () => void;
@@ -65,7 +65,7 @@ export function passageOfSent(
   };
 }
 
-/** Sends what `handle.cancel()` sends, from a process that nothing happens to. */
+/** Sends what `handle.cancel()` sends, from a process into which no failure is injected. */
 export async function cancelWorkflow({ network }: MemoryCluster, gid: string): Promise<void> {
   const fields = { gid, trans_type: 'workflow', rollback_reason: 'cancelled: by the test' };
   await network.deliver({

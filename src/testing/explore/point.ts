@@ -15,23 +15,25 @@ export interface Place {
   readonly gid: string;
   readonly transactionType: string;
   readonly branchId: string;
-  /** For a request: its route. */
+  /** The branch's op, or the route of a request. */
   readonly op: string;
   readonly body: string;
   /** Present if the call goes to a provider and may change something there. */
   readonly provider?: ServedProvider | undefined;
 }
 
-/** What has happened before. */
+/** The state of the run that decides which failures are possible. */
 export interface Circumstances {
-  /** A copy of this call has reached its service, which would answer a repeat in the same way. */
+  /**
+   * A copy of this call has reached its service, which would respond to a repeat in the same way.
+   */
   readonly wasServed: boolean;
   readonly hasLateCall: boolean;
   readonly hasRival: boolean;
   readonly canCrash: boolean;
-  /** Everything can stand still for the lifetime of its provider's keys. */
+  /** Everything can be paused for the lifetime of the provider's keys. */
   readonly canPause: boolean;
-  /** It belongs to a typed workflow whose outcome is open. */
+  /** The operation belongs to a typed workflow whose outcome is open. */
   readonly canCancel: boolean;
 }
 
@@ -68,13 +70,13 @@ export function placeOf(sent: Sent, provider: ServedProvider | undefined): Place
   return { ...shared, kind: 'request', gid: text('gid'), transactionType, branchId: '', op };
 }
 
-/** Signals and cancellations come from outside the program that runs the workflow. */
+/** Signals and cancellations come from outside the application that runs the workflow. */
 export function isFromOutside({ kind, op, transactionType }: Place): boolean {
   if (kind !== 'request') return false;
   return op === 'signalWorkflow' || (op === 'abort' && transactionType === 'workflow');
 }
 
-/** A report mentions it only if it fails. */
+/** Whether a report mentions the request only if it fails. */
 export function isBookkeeping({ kind, op }: Place): boolean {
   return kind === 'request' && (op === 'checkpointWorkflow' || op === 'registerBranch');
 }
@@ -88,7 +90,7 @@ export function hasEvent({ kind, body }: Place, ...types: WorkflowEvent['type'][
   );
 }
 
-/** The program has acted on what this request is to record, so its loss repeats that code. */
+/** Whether the request records code that has already run, which its loss would repeat. */
 function recordsWhatHasRun(place: Place): boolean {
   const { kind, op } = place;
   if (op === 'checkpointWorkflow') return hasEvent(place, 'result', 'complete', 'continue', 'fail');
@@ -106,7 +108,7 @@ function failuresOfProvider(
   };
 }
 
-/** The simplest come first. */
+/** The failures that are possible at this point, the simplest first. */
 export function failuresAt(place: Place, now: Circumstances): readonly FailureKind[] {
   const { kind, from, transactionType, op } = place;
   const isForward = op === 'action' || op === 'try';

@@ -1,4 +1,4 @@
-// Lets the application's program crash, without the test having to start it again.
+// Lets the application crash, without the test having to start it again.
 //
 // A crash ends the function or handler in which it happens. It also replaces every worker and
 // workflow engine by a new one with the same options, as a restart does. The test holds proxies.
@@ -41,7 +41,7 @@ export class Program {
 
   crash({ ports, activity }: Sender): void {
     const { work } = this.#cluster.time;
-    // A run in the background does not take along the function that has started it.
+    // The crash of a background run does not kill the function that started it.
     if (ports !== this.#ports && activity !== undefined) work.kill(activity);
     this.#ports.crash();
     this.#ports = new ProgramPorts(this.#cluster);
@@ -63,7 +63,7 @@ export class Program {
     return client;
   }
 
-  /** Its handles belong to whoever uses the program, so they outlive a crash. */
+  /** A worker's handles belong to the application's user, so they outlive a crash. */
   #worker(outside: DtmClient, make: () => Worker): Worker {
     return this.#restarting(make, (current) => ({
       handle: (workflow, gid) => {
@@ -73,7 +73,7 @@ export class Program {
       start: async (workflow, input, options) => {
         const start = (): Promise<{ readonly gid: string }> =>
           this.#unlessCrashed(current().start(workflow, input, options), () => {
-            // Its caller has got no answer, and tries again.
+            // The caller has got no response, and tries again.
             if (options?.gid === undefined) this.tell?.(NO_GID);
             return start();
           });

@@ -50,7 +50,7 @@ function isSecret(given: unknown): boolean {
 }
 
 interface Gap {
-  /** Up to which all sequences were tried. */
+  /** The number of failures up to which all sequences were tried. */
   readonly depth: number;
   readonly why: string;
 }

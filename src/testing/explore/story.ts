@@ -1,4 +1,4 @@
-// What happened in one run, line by line. Pure.
+// The timeline of one run, line by line. Pure.
 
 import { durationText } from '../durations.ts';
 import { counted } from './words.ts';

@@ -17,16 +17,16 @@ import { storyOf } from './story.ts';
 import { nameOf, shown } from './words.ts';
 
 const ATTEMPTS_MAX = 100;
-/** The cluster's words for a call whose key has expired. */
+/** The cluster's error text for a call whose key has expired. */
 const NOT_REPEATED = 'outcome unknown, and not repeated';
-/** And for what a workflow waits for in its family. */
+/** Matches the cluster's text for a workflow that waits for its parent or children. */
 const RELATIVES = /^the (child |end of its (children|parent)$)/;
-/** Of a WorkflowNotFoundError, whose class may be that of another `library`. */
+/** The message of a WorkflowNotFoundError, whose class may be that of another `library`. */
 const NOT_FOUND = 'there is no workflow with the gid';
 
 export interface Problem {
   readonly kind: Finding['problem'];
-  /** It continues "After 1 failure, ". */
+  /** Describes the problem, as the continuation of "After 1 failure, ". */
   readonly text: string;
   readonly cause?: unknown;
 }
@@ -105,7 +105,7 @@ interface RunParts {
 
 class Run {
   readonly #parts: RunParts;
-  /** Those of the setup. */
+  /** The number of transactions that the setup has begun. */
   readonly #earlierCount: number;
   readonly #startMs: number;
   #value: unknown;
@@ -167,7 +167,10 @@ class Run {
     return error instanceof StandstillError ? error : undefined;
   }
 
-  /** The client's errors are outcomes that a program must expect, unless it has misused the client. */
+  /**
+   * The client's errors are outcomes that an application must expect, unless it has misused the
+   * client.
+   */
   #hasCrashedTest(): boolean {
     if (this.#thrown === undefined) return false;
     const { error } = this.#thrown;

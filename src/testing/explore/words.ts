@@ -24,7 +24,7 @@ const REQUESTS: Readonly<Record<string, string>> = {
   signalWorkflow: 'pass on a signal',
 };
 
-/** On one line. */
+/** Formats a text on one line. */
 export function shown(text: string): string {
   const line = text.trim().replaceAll(/[\s\p{Cc}]+/gu, ' ');
   return line.length > SHOWN_CHARS_MAX ? `${line.slice(0, SHOWN_CHARS_MAX)}…` : line;
@@ -43,7 +43,7 @@ function purposeOf(place: Place): string {
   return REQUESTS[op] ?? op;
 }
 
-/** Such as "the action http://bank/debit (step 01)". */
+/** Names an operation, such as "the action http://bank/debit (step 01)". */
 export function nameOf(place: Place): string {
   const { kind, url, branchId, op } = place;
   if (kind === 'request') return `the request to ${purposeOf(place)}`;

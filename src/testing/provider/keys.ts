@@ -3,7 +3,7 @@
 import type { Received } from '../messages.ts';
 
 export interface KeyRules {
-  /** From the first request. */
+  /** How long a key is kept after its first request. */
   readonly lifetimeMs: number;
   readonly storesErrors: boolean;
   readonly comparesRequests: boolean;
@@ -48,7 +48,7 @@ export class Keys {
     else this.#entries.delete(key);
   }
 
-  /** Whatever its age. */
+  /** Finds a key, even if it has expired. */
   find(key: string): KeyState {
     const entry = this.#entries.get(key);
     if (entry === undefined) return { kind: 'new' };

@@ -32,7 +32,7 @@ const errorOf = (status: number, code: string, message: string): Received =>
 /** A call that an exploration has made slow. */
 interface SlowCall {
   hasBeenRepeated: boolean;
-  /** Resolves when its response is stored. */
+  /** Finishes the call, and resolves when its response is stored. */
   readonly hurry: () => Promise<unknown>;
 }
 

@@ -28,7 +28,7 @@ export function routesOf(given: ProviderOptions['routes']): readonly Route[] {
   });
 }
 
-/** Undefined: it is not for this route. @throws URIError */
+/** Returns undefined if the path does not match this route. @throws URIError */
 export function parametersOf(
   route: Route,
   method: string,

@@ -31,7 +31,7 @@ export interface TokenRequest {
 }
 
 export interface TokenPorts {
-  /** It follows no redirect. */
+  /** Sends the token request, and follows no redirect. */
   readonly request: (
     url: URL,
     request: TokenRequest,
@@ -56,7 +56,7 @@ const RESPONSE_BYTES_MAX = 64 * 1_024;
 const LIFETIME_S_DEFAULT = 300;
 const LIFETIME_S_MAX = 86_400;
 const RENEWAL_SHARE = 0.75;
-/** The rest is for the way to the service. */
+/** The share of its lifetime for which a token is used. The rest covers network latency. */
 const USABLE_SHARE = 0.95;
 const ACCESS_TOKEN = /^[!-~]{1,16384}$/;
 /** RFC 6749 §5.2 and RFC 8707. */
@@ -79,7 +79,7 @@ export class AccessTokens {
     this.#request = { ...tokenRequestOf(client, secret), tls };
   }
 
-  /** It never rejects. */
+  /** Never rejects. */
   get(): TokenResult | Promise<TokenResult> {
     const nowMs = this.#ports.clock.monotonicMs();
     const held = this.#held;
@@ -92,7 +92,7 @@ export class AccessTokens {
     return problem === undefined || mayFetch ? this.#fetchOnce() : { problem };
   }
 
-  /** Late refusals of an earlier token do not cost the present one. */
+  /** Discards this token. A late rejection of an earlier token leaves the current one in use. */
   rejected(token: string): void {
     if (this.#held?.token === token) this.#held = undefined;
   }
@@ -174,7 +174,9 @@ function tokenRequestOf(
   return { headers, body: form.toString() };
 }
 
-/** As Go writes it. A server that does not decode the pair accepts a secret with `~`. */
+/**
+ * Encodes as Go does, so that a server which does not decode the pair accepts a secret with `~`.
+ */
 function formEncoded(text: string): string {
   const pair = new URLSearchParams({ '': text }).toString();
   return pair.slice(1).replaceAll('%7E', '~').replaceAll('*', '%2A');

@@ -1,6 +1,6 @@
-// Checks the credentials of one target, as nodes and workers both take them. Pure.
+// Validates the credentials of one target, for nodes and workers. Pure.
 //
-// Invariant: an error names a place and never quotes a value, which may be a secret.
+// Invariant: an error names a field and never quotes a value, which may be a secret.
 
 import type { OAuth2Client } from './access-tokens.ts';
 import { HEADER_VALUE } from './rules.ts';
@@ -8,7 +8,7 @@ import { lenientPath } from './scope.ts';
 
 export type SecretSource = { readonly file: string } | { readonly env: string };
 
-/** `value` is for what is no secret. `prefix`: such as `Bearer`. */
+/** `value` is for a header that is not secret. `prefix` precedes the value, such as `Bearer`. */
 export type HeaderCredential = (SecretSource | { readonly value: string }) & {
   readonly prefix?: string;
 };
@@ -23,9 +23,9 @@ export interface ClientCertificate {
 export interface TargetCredentials {
   /** An origin such as `https://api.stripe.com`, or `host:port` for gRPC. */
   readonly target: string;
-  /** Whole segments, such as `/v1`. Default: the whole target. */
+  /** Limits the entry to a path, in whole segments, such as `/v1`. Default: the whole target. */
   readonly pathPrefix?: string;
-  /** They replace a call's own headers of the same name. */
+  /** These headers replace a call's own headers of the same name. */
   readonly headers?: Readonly<Record<string, HeaderCredential>>;
   readonly oauth2?: OAuth2Client & { readonly clientSecret: SecretSource };
   readonly clientCertificate?: ClientCertificate;
@@ -36,7 +36,7 @@ type Fields = Readonly<Record<string, unknown>>;
 /** What nodes and workers do differently. */
 export interface Dialect {
   readonly moreFields: readonly string[];
-  /** As calls are compared with it. Undefined: it is no target. */
+  /** Normalizes a target for comparison with calls. Returns undefined if it is invalid. */
   readonly targetOf: (text: string) => string | undefined;
 }
 
@@ -57,13 +57,16 @@ export const ORIGIN = /^https?:\/\/[^/\\?#@*\s]+\/?$/i;
 export const GRPC_TARGET = /^[^/\\?#@*\s]+:\d+$/;
 const PREFIX = /^(?:\/[\w.~:@=+,-]+)*\/?$/;
 const HEADER_NAME = /^[\w.-]{1,128}$/;
-/** The caller sets them, or they say what the body is. With one key, all charges would be one. */
+/**
+ * Headers that the caller sets, or that describe the body. With a fixed idempotency key, all
+ * charges would be one.
+ */
 const RESERVED_HEADER =
   /^(?:(?:assent|dtm|grpc|proxy|content)-.*|.*-bin|user-agent|accept-encoding|http2-settings|dapr-app-id|idempotency-key|__proto__)$/i;
 const CONNECTION_HEADER =
   /^(?:connection|expect|host|keep-alive|te|trailer|transfer-encoding|upgrade)$/i;
 
-/** With `target` and `pathPrefix` as calls are compared with them. @throws InvalidEntryError */
+/** Validates the entry, and normalizes its `target` and `pathPrefix`. @throws InvalidEntryError */
 export function checkedEntry(
   given: unknown,
   place: string,
@@ -121,7 +124,7 @@ function isPathPrefix(given: unknown): given is string {
   return given === '' || (isText(given) && PREFIX.test(given) && lenientPath(given) !== undefined);
 }
 
-/** Returns their names in lower case. */
+/** Returns the header names in lower case. */
 function checkHeaders(headers: unknown, place: string): ReadonlySet<string> {
   demand(isObject(headers), place, 'must be an object');
   const names = new Set<string>();

@@ -1,4 +1,4 @@
-// Removes secrets from what a service has answered, before it is stored or logged. Pure.
+// Removes secrets from a service's response, before it is stored or logged. Pure.
 
 const REDACTED = '[redacted]';
 /** Shorter texts occur in responses by chance, and replacing them would damage results. */
@@ -12,7 +12,7 @@ export function spellingsOf(secrets: readonly string[]): readonly string[] {
     .flatMap((part) => {
       const json = JSON.stringify(part).slice(1, -1);
       const inUrl = encodeURIComponent(part);
-      // As PHP, and as Gson and .NET, write JSON.
+      // The JSON escapes of PHP, and of Gson and .NET.
       const escaped = [
         json.replaceAll('/', '\\/'),
         json.replaceAll('=', '\\u003d'),

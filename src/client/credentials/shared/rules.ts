@@ -5,7 +5,10 @@ import { SECRET_LENGTH_MIN } from './redaction.ts';
 export const HEADER_VALUE = /^[ -~]*$/;
 const SECRET_LENGTH_MAX = 8_192;
 
-/** For an error. Another text may be the secret itself, as after `env: process.env.KEY`. */
+/**
+ * The variable's name for an error. An odd name may be the secret itself, as after `env:
+ * process.env.KEY`.
+ */
 export function shownVariable(name: string): string {
   return /^[A-Z_][A-Z\d_]*$/.test(name) ? `variable ${name}` : 'the variable that env names';
 }

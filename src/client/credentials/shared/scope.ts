@@ -12,9 +12,9 @@ import { unescape as percentDecoded } from 'node:querystring';
 export const EVERYBODY = '*';
 
 export interface Scope {
-  /** As `targetNameOf` writes it. */
+  /** The target's name, as `targetNameOf` writes it. */
   readonly target: string;
-  /** Normalized, without a slash at its end. Empty: the whole target. */
+  /** The normalized prefix, without a trailing slash. It is empty for the whole target. */
   readonly pathPrefix: string;
   readonly tokens: readonly string[];
 }
@@ -34,7 +34,7 @@ export function normalizedPath(path: string): string {
   });
 }
 
-/** As the most lenient server would read it. Undefined: it may lead anywhere. */
+/** The path as the most lenient server would read it, or undefined if it may lead anywhere. */
 export function lenientPath(path: string): string | undefined {
   if (PLAIN_PATH.test(path)) return path;
   let decoded = path;
@@ -53,14 +53,17 @@ function isUnder(path: string, prefix: string): boolean {
   return prefix === '' || path === prefix || path.startsWith(`${prefix}/`);
 }
 
-/** `scopes`: those of the call's target, the longest prefix first. Undefined: none applies. */
+/**
+ * `scopes` are those of the call's target, the longest prefix first. Returns undefined if none
+ * applies.
+ */
 export function chooseScope<S extends Scope>(
   scopes: readonly S[],
   path: string,
   call: {
     readonly principals?: readonly string[] | undefined;
     readonly headers: Readonly<Record<string, string>>;
-    /** Only the calls and lookups of steps with idempotency keys have one. */
+    /** The HTTP method, which only the calls and lookups of steps with idempotency keys have. */
     readonly plainMethod?: string | undefined;
   },
 ): Choice<S> | undefined {
