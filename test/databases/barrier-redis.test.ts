@@ -65,7 +65,7 @@ describe('on one server', () => {
     expect(await admin.get('account')).toBe('100');
   });
 
-  it('takes a change back that it cannot record', async () => {
+  it('RD1: takes a change back that it cannot record', async () => {
     await forbid('set');
     await expect(debit()).rejects.toThrow();
     expect(await admin.get('account')).toBe('100');
@@ -88,7 +88,7 @@ describe('on one server', () => {
     ['volatile-lru', 'config'],
     ['volatile-ttl', 'config'],
     ['volatile-random', 'info'],
-  ])('keeps its keys under %s, without the command %s', async (policy, command) => {
+  ])('RD2: keeps its keys under %s, without the command %s', async (policy, command) => {
     await evicting(policy);
     await forbid(command);
     await debit('g', { expirySeconds: 1000 });
@@ -119,7 +119,7 @@ describe('on one server', () => {
     expect(await admin.zcard('assent-barrier-expiry')).toBe(count + 1);
   });
 
-  it('refuses a server that may evict any key, unless the program accepts that', async () => {
+  it('RD2: refuses a server that may evict any key, unless the program accepts that', async () => {
     await evicting('allkeys-lru');
     await expect(debit()).rejects.toThrow('maxmemory-policy allkeys-lru');
     await expect(redisBarrier(redis).queryPrepared(branch('msg', 'm'))).rejects.toMatchObject({

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { expect, it } from 'vitest';
 
 const ROOT = join(import.meta.dirname, '../..');
-const DEFINITION = /^\W*([A-Z]{1,2}\d{1,2})[.:] /gm;
+const DEFINITION = /^\/\/ {2,}([A-Z]{1,2}\d{1,2})[.:] /gm;
 const LABEL = /(?<![\w.%$#-])[A-Z]{1,2}\d{1,2}(?![\w%(-])/g;
 /** A comment, a test's title, or the description of a mutant or a violation. */
 const PROSE = /\/\/ .*|^\s*\/?\*.*|['"`].* .*['"`]/gm;

@@ -76,7 +76,7 @@ describe('the engine', () => {
 });
 
 describe('time', () => {
-  it('fires what is due in order, each at its time', async () => {
+  it('VT1, VT2: fires what is due in order, each at its time', async () => {
     const { cluster, client } = await started();
     const startMs = Date.now();
     const delays = [2 * DAY_MS, 90_000, 4 * DAY_MS, DAY_MS];
@@ -157,7 +157,7 @@ describe('time', () => {
     expect(paths()).toEqual(['/a', '/a']);
   });
 
-  it('lets a typed workflow wait three days', async () => {
+  it('VT3: lets a typed workflow wait three days', async () => {
     const { cluster, client, paths } = await started();
     const order = defineWorkflow({
       name: 'order',

@@ -124,7 +124,7 @@ function workflowOn(cluster: TestCluster, run: Body, options: { gid?: string } =
 }
 
 describe.each(Object.entries(TRANSACTIONS))('a %s', (_name, transaction) => {
-  it('with barriers survives any two failures', { timeout: 600_000 }, async () => {
+  it('IN1: with barriers survives any two failures', { timeout: 600_000 }, async () => {
     expect(await explore(scenario(transaction))).toMatchObject({ depth: 2, isComplete: true });
   });
 
@@ -158,7 +158,7 @@ describe('the failures', () => {
     expect(story.join('\n')).toContain('The program runs the code of step 01 again.');
   });
 
-  it('never repeat a try, and never refuse a message or a call that was served', async () => {
+  it('IN2: never repeat a try, and never refuse a message or a call that was served', async () => {
     const invariant: Scenario<Bank>['invariant'] = (_bank, { failures }) => {
       const [first, second] = failures;
       const isSame = first?.branchId === second?.branchId && first?.op === second?.op;

@@ -82,7 +82,7 @@ describe('a rollback after a commit', () => {
     expect(undone(at)).toEqual(['compensate card']);
   });
 
-  it('keeps the step if the function has a bug right behind the commit', async () => {
+  it('CM2: keeps the step if the function has a bug right behind the commit', async () => {
     const at = await world();
     const handle = await begun(at, async (flow) => {
       await flow.call('charge', undoable('charge'));
@@ -259,18 +259,21 @@ describe('a deploy adds a commit beside a running step', () => {
     return { at, handle, workflow };
   }
 
-  it.each([true, false])('it stops rather than turn a race round (strict: %s)', async (strict) => {
-    const { at, handle, workflow } = await raced((flow) => flow.commit(), strict);
-    const why = 'a new flow.commit() waits for step slow, but the recorded step fast did not';
-    const error = expect.stringContaining(why) as unknown;
-    const check = at.cluster.client.replayWorkflows([workflow], { gids: ['g'] });
-    expect((await at.cluster.run(check)).findings).toMatchObject([{ error }]);
-    await at.cluster.skip('1h');
-    expect(await at.cluster.run(handle.status())).toMatchObject({ status: 'running', error });
-    await at.cluster.run(handle.cancel());
-    expect(await at.failure(handle)).toMatchObject({ committed: [] });
-    expect(undone(at)).toEqual(['compensate fast', 'compensate charge']);
-  });
+  it.each([true, false])(
+    'CM3: it stops rather than turn a race round (strict: %s)',
+    async (strict) => {
+      const { at, handle, workflow } = await raced((flow) => flow.commit(), strict);
+      const why = 'a new flow.commit() waits for step slow, but the recorded step fast did not';
+      const error = expect.stringContaining(why) as unknown;
+      const check = at.cluster.client.replayWorkflows([workflow], { gids: ['g'] });
+      expect((await at.cluster.run(check)).findings).toMatchObject([{ error }]);
+      await at.cluster.skip('1h');
+      expect(await at.cluster.run(handle.status())).toMatchObject({ status: 'running', error });
+      await at.cluster.run(handle.cancel());
+      expect(await at.failure(handle)).toMatchObject({ committed: [] });
+      expect(undone(at)).toEqual(['compensate fast', 'compensate charge']);
+    },
+  );
 
   it('behind a patch, the race ends as it did', async () => {
     const { at, handle } = await raced((f) => (f.patched('c') ? f.commit() : undefined), true);

@@ -66,7 +66,7 @@ describe('continueAsNew', () => {
     },
   );
 
-  it('stops instead of committing the first half of a branch that sleeps', async () => {
+  it('CM5: stops instead of committing the first half of a branch that sleeps', async () => {
     const at = await world();
     const transfer = async (flow: LoopFlow): Promise<void> => {
       await flow.call('debit', undoable('debit'));
@@ -82,7 +82,7 @@ describe('continueAsNew', () => {
     expect(at.errors[0]).toContain('would make step debit final');
   });
 
-  it('stops at a wait that has lost a race, and would swallow signals in every run', async () => {
+  it('CM5: stops at a wait that has lost a race, and would swallow signals in every run', async () => {
     const at = await world();
     await started(at, async (flow) => {
       await Promise.race([flow.waitFor('topUp'), flow.sleep('hour', '1h')]);

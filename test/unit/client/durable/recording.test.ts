@@ -83,7 +83,7 @@ it('steps that were begun within the row limit get their results beyond it', asy
   expect(at.calls()).toHaveLength(9);
 });
 
-it('a step that the cluster rejects does not cut a running one short', async () => {
+it('RU4: a step that the cluster rejects does not cut a running one short', async () => {
   const at = await world();
   let runs = 0;
   const handle = await begun(at, async (flow) => {
@@ -116,7 +116,7 @@ describe('what exceeds one checkpoint', () => {
     expect([runs, at.errors]).toEqual([2_100, []]);
   });
 
-  it('is split by a limit that only the cluster knows, and replays in the same order', async () => {
+  it('EX4: is split by a limit that only the cluster knows, and replays in the same order', async () => {
     const at = await world(SMALL_REQUESTS);
     let runs = 0;
     const orders: string[] = [];

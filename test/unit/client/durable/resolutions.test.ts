@@ -81,7 +81,7 @@ describe('of a suspended workflow', () => {
 });
 
 describe('while a run holds the lease', () => {
-  it('the function and its replay agree on the winner of a race (resolutions.ts RS1)', async () => {
+  it('RU2: the function and its replay agree on the winner of a race (resolutions.ts RS1)', async () => {
     const winners: string[] = [];
     const at = await stuck(async (flow, { cluster }) => {
       const slow = flow.step('slow', () => cluster.sleep(1_100).then(() => 'slow'));

@@ -205,7 +205,7 @@ describe('the response to a call', () => {
 });
 
 describe('parallel steps', () => {
-  it('are compensated last first, after the slower one has ended', async () => {
+  it('RU3: are compensated last first, after the slower one has ended', async () => {
     const { cluster, handle, failure, calls } = await running(
       (flow) => Promise.all([flow.call('slow', undoable('slow')), flow.call('no', undoable('no'))]),
       (at) =>
@@ -218,7 +218,7 @@ describe('parallel steps', () => {
     expect(cluster.calls[2]!.atMs - cluster.calls[0]!.atMs).toBeGreaterThanOrEqual(8_000);
   });
 
-  it('have the same winner on a replay', async () => {
+  it('EX1: have the same winner on a replay', async () => {
     const { cluster, handle } = await running(
       async (flow) => {
         const named = (name: string) => flow.call(name, undoable(name)).then(() => name);
@@ -312,7 +312,7 @@ it.each<[string, (flow: Flow) => Promise<unknown>]>([
     (flow) => flow.call('s', { url: S, compensate: { url: 'undefined/undo' } }),
   ],
   ['awaits something that is not a step', () => new Promise(() => undefined)],
-])('a mistake stops the workflow, even if it is caught: %s', async (message, mistake) => {
+])('EX3: a mistake stops the workflow, even if it is caught: %s', async (message, mistake) => {
   const { cluster, handle, calls } = await running(async (flow) => {
     await flow.call('first', undoable('first'));
     await mistake(flow).catch(() => undefined);

@@ -236,7 +236,7 @@ describe('a rollback', () => {
     expect(await failure(handle)).toMatchObject({ kind: 'timeout' });
   });
 
-  it('waits for the running step, compensates it, and starts no other', async () => {
+  it('EX2: waits for the running step, compensates it, and starts no other', async () => {
     const { cluster, handle, failure, calls } = await started(orderWith(), '/reserve');
     await cluster.run(handle.signal('approval', YES));
     await cluster.run(handle.cancel('changed my mind'));
