@@ -395,7 +395,7 @@ export class TransactionTable {
     this.#state.delete(definitionKey(gid));
     this.#state.delete(stateKey(gid));
     this.#basis.budget.spend(this.#parts.remove(gid));
-    this.#writeIndexes(transaction, undefined);
+    this.#state.reindex(gidBytes(gid), this.#indexesOf(transaction), []);
     this.#report(transaction, undefined, undefined);
   }
 
@@ -408,21 +408,34 @@ export class TransactionTable {
     return pattern.dueMs(transaction, this.#timeMs);
   }
 
-  #writeIndexes(before: Transaction | undefined, after: Transaction | undefined): void {
-    const wanted = after === undefined ? [] : this.#indexesOf(after);
-    const present = before === undefined ? [] : this.#indexesOf(before);
-    const isSame =
-      wanted.length === present.length && wanted.every((prefix, at) => prefix === present[at]);
-    const gid = after?.definition.gid ?? before?.definition.gid ?? '';
-    if (!isSame) this.#state.reindex(gidBytes(gid), present, wanted);
+  /** TT1. Most saves change neither the status nor the terms, so both sides share their term keys. */
+  #writeIndexes(before: Transaction | undefined, after: Transaction): void {
+    const name = gidBytes(after.definition.gid);
+    const hasSameTermKeys =
+      before?.state.status === after.state.status &&
+      isSameList(this.#termsOf(before), this.#termsOf(after));
+    if (!hasSameTermKeys) {
+      const present = before === undefined ? [] : this.#indexesOf(before);
+      this.#state.reindex(name, present, this.#indexesOf(after));
+      return;
+    }
+    const present = indexesOf(before);
+    const wanted = indexesOf(after);
+    if (isSameList(present, wanted)) return;
+    // `reindex` needs complete lists, so the unchanged keys are on both sides.
+    const termKeys = this.#termKeysOf(after);
+    this.#state.reindex(name, concatenated(present, termKeys), concatenated(wanted, termKeys));
   }
 
   #indexesOf(transaction: Transaction): readonly string[] {
-    const prefixes = indexesOf(transaction);
+    return concatenated(indexesOf(transaction), this.#termKeysOf(transaction));
+  }
+
+  #termKeysOf(transaction: Transaction): readonly string[] {
     const terms = this.#termsOf(transaction);
-    if (terms.length === 0) return prefixes;
+    if (terms.length === 0) return terms;
     const { status, createTimeMs } = transaction.state;
-    return prefixes.concat(terms.map((term) => termIndex(term, status, createTimeMs)));
+    return terms.map((term) => termIndex(term, status, createTimeMs));
   }
 
   /** state/terms.ts TI1. */
@@ -442,6 +455,16 @@ export class TransactionTable {
     const gid = after?.definition.gid ?? before?.definition.gid ?? '';
     this.#changes.push({ gid, before: before?.state.status, after, opId });
   }
+}
+
+function isSameList(one: readonly string[], other: readonly string[]): boolean {
+  if (one === other) return true;
+  return one.length === other.length && one.every((item, at) => item === other[at]);
+}
+
+/** Most transactions have no terms, and need no copy. */
+function concatenated(prefixes: readonly string[], termKeys: readonly string[]): readonly string[] {
+  return termKeys.length === 0 ? prefixes : prefixes.concat(termKeys);
 }
 
 function withDue({ definition, state }: Transaction, dueMs: number | undefined): Transaction {
