@@ -12,6 +12,7 @@
 // The results of 16 operations share one key. With one key for all, every operation would rewrite
 // all open results. With one key for each, every operation would cost a write and a deletion.
 
+import { assertThat } from '../../raft/index.ts';
 import type { OperationId } from '../commands/index.ts';
 import {
   allocateBytes,
@@ -101,7 +102,9 @@ export class Sessions {
   remember(opId: OperationId, result: OperationResult): void {
     const { nodeId, bootId, seq } = opId;
     const session = this.#session(nodeId);
-    if (session === undefined) throw new Error(`node ${nodeId} has no session`);
+    assertThat(session?.bootId === bootId, 'SN1: an operation ran outside its session');
+    const isClosed = seq < session.lowestOpenSeq;
+    assertThat(!isClosed, 'SN2: an operation ran after its result was given up');
     const { added } = this.#chunkToChange(opId, session);
     added.push({ position: seq % CHUNK_SEQS, encoded: encodeResult(result) });
     if (seq <= session.highestSeq) return;
@@ -130,6 +133,8 @@ export class Sessions {
   }
 
   #set(nodeId: number, session: Session): void {
+    const before = this.#open.get(nodeId);
+    assertThat(before === undefined || !isBehind(session, before), 'a session has gone back');
     this.#open.set(nodeId, session);
     this.#changed.add(nodeId);
   }
@@ -174,6 +179,12 @@ function readSession(state: Pick<MutableState, 'get'>, nodeId: number): Session 
   const fields = unpackVersioned('session', SESSION_VERSION, bytes);
   const [bootId, lowestOpenSeq, highestSeq] = fields as readonly [number, number, number];
   return { bootId, lowestOpenSeq, highestSeq };
+}
+
+/** A session that went back would execute operations again. */
+function isBehind(session: Session, other: Session): boolean {
+  if (session.bootId !== other.bootId) return session.bootId < other.bootId;
+  return session.lowestOpenSeq < other.lowestOpenSeq || session.highestSeq < other.highestSeq;
 }
 
 function chunkOf(seq: number): number {

@@ -62,6 +62,7 @@ import {
   type Transaction,
   type TransactionDefinition,
 } from '../transaction/index.ts';
+import { assertValidChange } from './assertions.ts';
 import { isDeferred, markDeferredHistory } from './deferred-history.ts';
 import { changesOfRelatives } from './durable/child-reports.ts';
 import { withKeysSettled } from './keys.ts';
@@ -268,6 +269,7 @@ export class TransactionTable {
     const decided = withKeysSettled(this.#state, settled(before, after), this.#timeMs);
     const dueMs = by.dueMs ?? this.#dueMs(decided);
     const saved = dueMs === decided.state.dueMs ? decided : withDue(decided, dueMs);
+    if (before !== undefined) assertValidChange(before, saved);
     const stored = this.#store(before, saved);
     if (by.isHistorical === true) return stored;
     if (before?.state.status !== saved.state.status) {

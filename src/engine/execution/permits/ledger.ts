@@ -9,6 +9,7 @@
 //   PL3. Each program has queues of its own. Once it has missed an invitation, no room is kept for it
 //        and it is only probed, until it answers. So one that is down does not block the others.
 
+import { assertThat } from '../../../raft/index.ts';
 import { Catalog, type MutableState, type ReadableState } from '../../state/index.ts';
 import { hashPayload } from '../../transaction/index.ts';
 import type { Moment } from '../durable/draft.ts';
@@ -162,6 +163,7 @@ export class PermitLedger {
 
   /** So many calls are in flight. A rate alone needs no record of them. */
   hold(gid: string, all: readonly string[], count: number, untilMs: number): void {
+    assertThat(count > 0, 'a count of permits is not positive');
     const prefixes = all.filter((prefix) => (this.#limitsOf(prefix)?.concurrency ?? null) !== null);
     if (prefixes.length === 0) return;
     const same = this.#permits.find(

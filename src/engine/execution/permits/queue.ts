@@ -1,6 +1,7 @@
 // A replicated queue of gids. It is stored in pages, so that its length does not affect the cost of
 // a command.
 
+import { assertThat } from '../../../raft/index.ts';
 import { Catalog, type MutableState, type ReadableState } from '../../state/index.ts';
 
 /** One program's workflows that wait for the same limits, numbered `first` to `next` - 1. */
@@ -48,6 +49,7 @@ export function push(
 
 /** Removes the first entry of a queue that is not empty. */
 export function shift(state: MutableState, queue: Queue): void {
+  assertThat(lengthOf(queue) > 0, 'an entry was taken from an empty queue');
   const page = pageOf(queue, queue.first);
   queue.first += 1;
   if (lengthOf(queue) === 0 || pageOf(queue, queue.first) !== page) PAGES.delete(state, page);
