@@ -31,7 +31,7 @@ export interface Alert {
   readonly openedMs: number;
   readonly updatedMs: number;
   readonly endedMs: number | null;
-  /** The newest message for the webhook, and the count that it tells. */
+  /** The newest message for the webhook, and the count that it reports. */
   readonly message: {
     readonly event: 'open' | 'update' | 'end';
     readonly sequence: number;
@@ -41,7 +41,7 @@ export interface Alert {
   readonly delivery: 'pending' | 'delivered' | 'failed' | 'noWebHook';
 }
 
-/** It has room for more than can be open. */
+/** The capacity exceeds the number of alerts that can be open. */
 export const ALERTS = new Catalog<Alert>('alerts', 500);
 
 export const recordAlerts = adminCommand({

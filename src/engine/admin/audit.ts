@@ -1,8 +1,8 @@
 // The audit log: who did what, when and from where, and how things were before and after.
 //
 // Invariants
-//   AU1. A change of the state and its record are written by the same command. So no death of a
-//        leader can leave one without the other.
+//   AU1. A change of the state and its record are written by the same command. So a leader's crash
+//        cannot leave one without the other.
 //   AU2. The hash of a record covers all its other fields, and with them the hash of the record
 //        before it.
 
@@ -17,7 +17,7 @@ import { adminCommand } from './command.ts';
 export interface AuditRecord {
   readonly seq: number;
   readonly timeMs: number;
-  /** Of the entry in the Raft log. */
+  /** The index of the entry in the Raft log. */
   readonly index: number;
   /** The node at which the request arrived. */
   readonly nodeId: number;
@@ -69,7 +69,10 @@ export const recordNote = adminCommand({
   },
 });
 
-/** As it will be read again. A value that is too long becomes the beginning of its JSON text. */
+/**
+ * The value after a JSON round trip. A value that is too long becomes the beginning of its JSON
+ * text.
+ */
 function bounded(value: unknown): unknown {
   const text = JSON.stringify(value ?? null);
   const kept = truncateText(text, VALUE_BYTES_MAX);

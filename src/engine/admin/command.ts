@@ -1,5 +1,5 @@
 // An admin command is a replicated change of anything but dtm's transactions and topics. It is sent
-// as an operation, so it runs exactly once across leader changes. Input and response are JSON, and
+// as an operation, so it runs exactly once across leader changes. Input and result are JSON, and
 // the receiving node has validated the input.
 
 import type { Permission } from '../../contract/index.ts';
@@ -7,9 +7,9 @@ import type { AdminOutcome } from '../commands/index.ts';
 import type { AdminContext } from '../execution/index.ts';
 
 export interface AdminCommand<Input = never, Answer = unknown> {
-  /** Nodes of different versions exchange it, so it never changes. */
+  /** Nodes of different versions exchange the name, so it never changes. */
   readonly name: string;
-  /** The leader checks it again. Null: no permission is needed. */
+  /** The required permission, which the leader checks again. Null: no permission is needed. */
   readonly needs: Permission | null;
   /** The first cluster version in which it may be proposed. Default: `ADMIN_VERSION`. */
   readonly since?: number;
@@ -21,7 +21,7 @@ export type AdminCommands = ReadonlyMap<string, AdminCommand>;
 
 export type AdminInput<Command extends AdminCommand> = Parameters<Command['run']>[1];
 
-/** Infers the types of input and answer from `run`. */
+/** Infers the types of input and result from `run`. */
 export function adminCommand<Input, Answer>(
   command: AdminCommand<Input, Answer>,
 ): AdminCommand<Input, Answer> {

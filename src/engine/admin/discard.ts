@@ -18,11 +18,11 @@ import { adminCommand } from './command.ts';
 
 export interface Remains {
   readonly gid: string;
-  /** Its index keys and parts. */
+  /** The transaction's index keys and parts. */
   readonly keys: readonly Key[];
 }
 
-/** Answers with the number of keys that it has removed. */
+/** Returns the number of keys that it has removed. */
 export const discardTransaction = adminCommand({
   name: 'discardTransaction',
   needs: 'cluster:admin',

@@ -18,9 +18,12 @@ import { adminCommand } from './command.ts';
 import { hasArchive } from './settings.ts';
 
 interface Migration {
-  /** The last key of the expiry index that was looked at. Null: all were. */
+  /** The last key of the expiry index that was examined. Null: all were. */
   readonly after: string | null;
-  /** The cluster version for which it was restarted. Absent: it has passed over large ones. */
+  /**
+   * The cluster version for which the migration was restarted. Absent: it has skipped large
+   * transactions.
+   */
   readonly version?: number | undefined;
 }
 
@@ -42,8 +45,8 @@ export function raiseWatermark({ state, timeMs }: AdminContext, untilMs: number)
 }
 
 /**
- * The first one starts the history, and the first whose cluster version allows it starts the search
- * index. With an archive, only the archive raises the watermark further.
+ * The first such command starts the history, and the first whose cluster version allows it starts
+ * the search index. With an archive, only the archive raises the watermark further.
  */
 export const expireHistory = adminCommand({
   name: 'expireHistory',
@@ -57,7 +60,10 @@ export const expireHistory = adminCommand({
   },
 });
 
-/** No earlier than necessary, because live copies stay in the expiry index and would be read again. */
+/**
+ * Restarts no earlier than necessary, because live copies stay in the expiry index and would be
+ * read again.
+ */
 function restartCursorOf(state: ReadableState): string | null {
   if (migrationVersionOf(state) === undefined) return '';
   const [cursor, expiresMs] = [migrationCursorOf(state), deferredExpiryMs(state)];
@@ -92,14 +98,14 @@ export const migrateHistory = adminCommand({
   needs: 'cluster:admin',
   since: HISTORY_VERSION,
   run({ state, table }: AdminContext, { candidates, version }: Step): AdminOutcome<null> {
-    // One from before the restart would move the cursor past large transactions.
+    // A command from before the restart would move the cursor past large transactions.
     if (version !== migrationVersionOf(state)) return { kind: 'done', answer: null };
     let after: string | null = null;
     for (const [key, gid] of candidates) {
       try {
         table.migrate(gid);
       } catch (error) {
-        // It stays live, which is safe, and must not hold up the others.
+        // The transaction stays live, which is safe, and must not hold up the others.
         if (!(error instanceof IncompleteTransactionError)) throw error;
       }
       after = key;

@@ -1,5 +1,5 @@
-// Wakes the workflows whose turn has come at a limited target, and no more than it has room for. The
-// leader proposes this whenever a queue can move (targets/permit-task.ts).
+// Wakes the workflows whose turn has come at a limited target, up to its free capacity. The leader
+// proposes this whenever a queue can move (targets/permit-task.ts).
 
 import type { AdminOutcome } from '../commands/index.ts';
 import {
@@ -20,7 +20,7 @@ import { IncompleteTransactionError } from '../state/index.ts';
 import { isFinal, LONG_WORKFLOWS_VERSION, type Transaction } from '../transaction/index.ts';
 import { adminCommand } from './command.ts';
 
-/** Workflows that one command looks at, for each target. */
+/** The workflows that one command examines, for each target. */
 const LOOKS_MAX = 64;
 
 export const inviteWorkflows = adminCommand({
@@ -61,7 +61,7 @@ function inviteFirst(context: AdminContext, ledger: PermitLedger, queue: Queue):
   const invited = Math.min(rows.length, share);
   const { sinceMs } = throttleOf(draft, row) ?? {};
   setThrottle(draft, row, { sinceMs, queue: id, invited }, timeMs);
-  // A failing program keeps its backoff, and a live run finds its turn at its next checkpoint.
+  // A failing worker keeps its backoff, and a live run finds its turn at its next checkpoint.
   const isSuspended = leaseHolder(stored) === undefined && !isProgramFailing(stored);
   if (isSuspended && stored.state.status === 'prepared') draft.planCallback(timeMs);
   table.save(stored, draft.transaction);

@@ -2,8 +2,8 @@
 // replicated, because every move changes who decides on the next.
 //
 // Invariants
-//   LM1. Two moves to one zone are a pause apart, which doubles while moves keep being needed. So
-//        whatever drives leadership out of the zone again, it cannot flap.
+//   LM1. Two moves to one zone are separated by a pause, which doubles while further moves are
+//        needed. So whatever drives leadership out of the zone again, it cannot flap.
 //   LM2. A leader that an operator has chosen is not moved for `HOLD_MS`.
 
 import { type AdminOutcome, ROUTES_VERSION, refuse } from '../commands/index.ts';

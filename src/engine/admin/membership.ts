@@ -13,7 +13,7 @@ import { adminCommand } from './command.ts';
 /** The last time that an empty node was found at the address of a member. */
 export interface Replacement {
   readonly address: string;
-  /** Of the empty node. */
+  /** The birth id of the empty node. */
   readonly birthId: string;
   readonly timeMs: number;
 }
@@ -43,7 +43,7 @@ function outdated({ generation }: Declaration): AdminOutcome<never> {
 }
 
 interface DeclareInput extends Pick<Declaration, 'clusterId' | 'addresses'> {
-  /** Only if this is still the current one. */
+  /** If given, the change applies only while this is the current generation. */
   readonly generation?: number | undefined;
 }
 
@@ -74,7 +74,7 @@ interface StepInput extends Pick<Declaration, 'clusterId' | 'generation'> {
   readonly action: string;
   readonly address: string;
   readonly reason: string;
-  /** The birth id of the empty node that takes the place of a member. */
+  /** The birth id of the empty node that replaces a member. */
   readonly replacedBy?: string | undefined;
 }
 

@@ -81,7 +81,7 @@ export function denialOfPlan(actor: Actor, { shapesCalls }: Planned): string | u
   return denial && `later calls take their inputs from the response, so ${denial}`;
 }
 
-/** Answers with the number of gids that it has looked at (uncertain.ts U1). */
+/** Returns the number of gids that it has examined (uncertain.ts U1). */
 export const holdInherited = adminCommand({
   name: 'holdInherited',
   needs: 'cluster:admin',
@@ -103,7 +103,7 @@ export const holdInherited = adminCommand({
   },
 });
 
-/** It is due at once, because the scheduler would not otherwise evaluate a prepared one. */
+/** A repaired transaction is due at once, or the scheduler would not evaluate a prepared one. */
 export function saveRepaired(
   { table, opId, timeMs, clusterVersion }: AdminContext,
   stored: Transaction,
@@ -139,7 +139,7 @@ function audited({ definition, state }: Transaction, row = -1): object {
   };
 }
 
-/** About what a repair writes again, at most. */
+/** An estimate of the most bytes that a repair rewrites. */
 export function stateBytesOf({ state }: Transaction): number {
   let bytes = state.rollbackReason.length;
   for (const { by, reason } of state.repairs ?? []) bytes += ITEM_BYTES + by.length + reason.length;

@@ -6,7 +6,7 @@ import type { AdminContext } from '../execution/index.ts';
 import { Journal, type ReadableState } from '../state/index.ts';
 import { adminCommand } from './command.ts';
 
-/** By the path of the setting. */
+/** Values by the path of their setting. */
 export type SettingValues = Readonly<Record<string, string | number | boolean>>;
 
 export interface SettingsVersion {
@@ -14,12 +14,12 @@ export interface SettingsVersion {
   readonly timeMs: number;
   readonly by: string;
   readonly reason: string;
-  /** All that the cluster sets, also what this version has not changed. */
+  /** All values that the cluster sets, including those that this version has not changed. */
   readonly values: SettingValues;
   readonly changes: readonly SettingChange[];
 }
 
-/** Null: the cluster does not set it, so each node has its own value. */
+/** Null: the cluster does not set the value, so each node has its own value. */
 export interface SettingChange {
   readonly name: string;
   readonly before: SettingValues[string] | null;
@@ -38,7 +38,7 @@ export function settingChanges(
     .map((name) => ({ name, before: before[name] ?? null, after: after[name] ?? null }));
 }
 
-/** Answers with the version that the settings have afterwards. */
+/** Returns the version that the settings have afterwards. */
 export const changeSettings = adminCommand({
   name: 'changeSettings',
   needs: 'settings:write',

@@ -2,7 +2,7 @@
 //
 // Invariants
 //   TR1. Clients choose the URLs, so there can be any number of targets. When the catalog is full,
-//        an old record goes, but never one that has a pause or a limit.
+//        an old record is evicted, but never one that has a pause or a limit.
 
 import { type AdminOutcome, CLUSTER_ACTOR, ROUTES_VERSION, refuse } from '../commands/index.ts';
 import type { AdminContext } from '../execution/index.ts';
@@ -35,7 +35,7 @@ export type TargetChange =
       readonly limits: { readonly [K in keyof TargetLimits]?: TargetLimits[K] | undefined };
     };
 
-/** Apart from the records, because every node keeps all of those in memory. */
+/** Histories are stored separately, because every node keeps all target records in memory. */
 const HISTORIES = new Catalog<readonly TargetEvent[]>('target-histories', TARGETS.countMax);
 const EVENTS_MAX = 50;
 const PATHS_MAX = 16;
@@ -43,7 +43,7 @@ const EVENT_OF_CHANGE = { pause: 'paused', resume: 'resumed', limits: 'limited' 
 
 type Writing = Pick<AdminContext, 'state' | 'timeMs'>;
 
-/** The newest first. */
+/** A target's events, the newest first. */
 export function targetHistory(
   state: ReadableState,
   target: string,
@@ -66,7 +66,7 @@ function withPath(path: string | undefined, detail: string): string {
 
 type Changing = Pick<AdminContext, 'timeMs' | 'actor' | 'reason'>;
 
-/** Returns `before` itself if it is so already. Undefined: it has rules for too many paths. */
+/** Returns `before` itself if nothing changes. Undefined: it has rules for too many paths. */
 export function changedTarget(
   before: TargetRecord,
   change: TargetChange,
@@ -78,7 +78,7 @@ export function changedTarget(
   const after = changedRules(own, change, context);
   if (after === own) return before;
   const others = (before.paths ?? []).filter((one) => one !== own);
-  // One that is not in force is kept while there is room, because it paces its backlog.
+  // A rule that is not in force is kept while there is capacity, because it paces its backlog.
   const kept = others.length < PATHS_MAX ? others : others.filter(isInForce);
   return kept.length < PATHS_MAX ? { ...before, paths: [...kept, after] } : undefined;
 }
@@ -235,7 +235,7 @@ function save(context: Writing, record: TargetRecord, event: Omit<TargetEvent, '
   return HISTORIES.put(state, target, events.slice(0, EVENTS_MAX));
 }
 
-/** The record that can best be done without (TR1). */
+/** The record to evict (TR1). */
 function spareTarget(context: Writing): string | undefined {
   let unruled: string | undefined;
   for (const target of TARGETS.names(context.state)) {

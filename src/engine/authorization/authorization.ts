@@ -17,7 +17,7 @@ import { originOf } from '../state/index.ts';
 import { type OperationResult, shownUrl } from '../transaction/index.ts';
 import { stands } from './credentials.ts';
 
-/** For work outside of the state, by the first word of its action. */
+/** The permission for work outside the state, by the first word of its action. */
 const BEGINNING_NEEDS: ReadonlyMap<string, Permission> = new Map([
   ['member', 'cluster:admin'],
   ['upgrade', 'cluster:admin'],
@@ -50,7 +50,7 @@ const UNAUTHENTICATED: OperationResult = {
   message: 'the credentials have expired or were revoked',
 };
 
-/** Says why the actor may not ask for this operation, or undefined. */
+/** Why the actor may not request this operation, or undefined. */
 export function objectionTo(request: OperationRequest, actor: Actor): string | undefined {
   if (request.kind === 'directive') return 'an admin command is not one of the operations of dtm';
   const needed = request.asker?.isRescue === true ? 'cluster:admin' : OPERATION_NEEDS[request.kind];
@@ -125,11 +125,11 @@ function objectionToNote(auditEvent: string, actor: Actor): string | undefined {
 interface Audited {
   readonly action: string;
   readonly subject: string;
-  /** What the operation can change. If this stays the same, there is no record. */
+  /** Reads what the operation can change. If this stays the same, there is no record. */
   readonly look: () => unknown;
 }
 
-/** Undefined: it is the daily work of services. */
+/** Undefined: the operation is a service's routine request, which is not audited. */
 function auditedOf(context: OperationContext, request: DtmOperation): Audited | undefined {
   switch (request.kind) {
     case 'forceStop':

@@ -19,11 +19,11 @@ export interface Token {
   readonly createdAtMs: number;
   readonly createdBy: string;
   readonly rotatedAtMs: number | null;
-  /** The present one, and after a rotation the one before it. */
+  /** The current secret, and after a rotation the one before it. */
   readonly secrets: readonly [Secret, ...Secret[]];
 }
 
-/** It is the actor that its cookie proves. */
+/** A browser session: the actor that its cookie authenticates. */
 export type Login = Actor & {
   readonly loginHash: string;
   readonly expiresAtMs: number;
@@ -34,7 +34,7 @@ export type Login = Actor & {
 export interface Grounds {
   readonly issuer: string;
   readonly claim: string;
-  /** Those that gave a role at the login. */
+  /** The claim values that gave a role at the login. */
   readonly values: readonly string[];
 }
 
@@ -47,7 +47,7 @@ export const BOOTSTRAP_NAME = 'bootstrap';
 /** So that one actor cannot evict the sessions of all others. */
 const LOGINS_PER_ACTOR_MAX = 20;
 
-/** Whether the token and the login still hold by which the actor was recognized. */
+/** Whether the token and the login that authenticated the actor are still valid. */
 export function stands(state: ReadableState, actor: Actor, nowMs: number): boolean {
   const { name, secretHash, loginHash } = actor;
   if (loginHash !== undefined && (LOGINS.get(state, loginHash)?.expiresAtMs ?? 0) <= nowMs)
@@ -57,7 +57,7 @@ export function stands(state: ReadableState, actor: Actor, nowMs: number): boole
   return secret !== undefined && (secret.expiresAtMs === null || nowMs < secret.expiresAtMs);
 }
 
-/** Without its hashes. */
+/** The token without its hashes. */
 export function shownToken({ secrets: [present, previous], ...fields }: Token) {
   return {
     ...fields,

@@ -23,27 +23,27 @@ export const LARGE_HISTORY_VERSION = 11;
 
 export type Role = 'viewer' | 'service' | 'operator' | 'admin';
 
-/** Who asks, as the node has found out at which the request arrived. */
+/** The identity behind a request, as authenticated by the node that received it. */
 export interface Actor {
-  /** How this was proved. `cluster` stands for the work that a leader does by itself. */
+  /** The authentication method. `cluster` stands for the work that a leader does by itself. */
   readonly method: 'anonymous' | 'local' | 'token' | 'jwt' | 'certificate' | 'cluster';
   readonly name: string;
   readonly roles: readonly Role[];
   readonly address: string;
-  /** It may only use the gids that begin so. */
+  /** The actor may only use gids with this prefix. */
   readonly gidPrefix?: string | undefined;
-  /** When its credentials end. */
+  /** When the actor's credentials expire. */
   readonly expiresAtMs?: number | undefined;
   /** The leader checks by these hashes that the token and login are valid. Never shown. */
   readonly secretHash?: string | undefined;
   readonly loginHash?: string | undefined;
 }
 
-/** Who asks for one of dtm's operations, and why. */
+/** Who requests one of dtm's operations, and why. */
 export interface Asker {
   readonly actor: Actor;
   readonly reason: string;
-  /** An operator decides in the place of a service, during a quarantine. */
+  /** An operator decides on behalf of a service, during a quarantine. */
   readonly isRescue?: true;
 }
 
@@ -69,7 +69,7 @@ export type AdminRefusal =
   | 'UNAUTHENTICATED';
 
 export type AdminOutcome<Answer> =
-  /** Without `audit`, nothing is logged. The response is at most 32 KiB of JSON. */
+  /** Without `auditEvent`, nothing is logged. The result is at most 32 KiB of JSON. */
   | { readonly kind: 'done'; readonly answer: Answer; readonly auditEvent?: AuditEvent }
   /** Nothing has been written. */
   | { readonly kind: 'refused'; readonly code: AdminRefusal; readonly message: string };

@@ -1,5 +1,5 @@
-// RBAC: the permissions of each role (docs/security.md). Both the receiving node and the leader
-// check them.
+// RBAC: the permissions of each role (docs/access.md). Both the receiving node and the leader check
+// them.
 
 import type { Permission } from '../../contract/index.ts';
 import type { Actor, Role } from './admin.ts';
@@ -29,7 +29,7 @@ export function may({ method, roles }: Actor, permission: Permission): boolean {
   return method === 'cluster' || HOLDERS[permission].some((role) => roles.includes(role));
 }
 
-/** Says what the actor lacks, or undefined. */
+/** Why the actor is denied the permission, or undefined. */
 export function lackOf(actor: Actor, permission: Permission): string | undefined {
   if (may(actor, permission)) return undefined;
   const has = actor.roles.length === 0 ? 'has no role' : `is ${actor.roles.join(' and ')}`;

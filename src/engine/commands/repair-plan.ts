@@ -18,11 +18,13 @@ export interface Correction extends NamedRow {
 }
 
 export interface Resolution extends NamedRow {
-  /** The JSON that the service would have answered, if other calls take values from it. */
+  /** The JSON that the service would have returned, if other calls take values from it. */
   readonly response?: string | undefined;
-  /** Only a call with an idempotency key, or a step of a durable workflow, can have another one than `succeeded`. */
+  /**
+   * Only a keyed call, or a step of a durable workflow, can have an outcome other than `succeeded`.
+   */
   readonly outcome?: 'succeeded' | 'refused' | 'not-done' | undefined;
-  /** The node that was asked adds credentials or a signature to calls. */
+  /** The receiving node adds credentials or a signature to calls. */
   readonly hasCallSecrets?: boolean | undefined;
 }
 
@@ -31,9 +33,9 @@ export interface HeaderCorrection {
   readonly branchId?: string | undefined;
   /** In a workflow, only this call of the step. */
   readonly op?: string | undefined;
-  /** Null removes one. Names match in any case. */
+  /** Null removes a header. Names match in any case. */
   readonly headers: Readonly<Record<string, string | null>>;
-  /** It is made although it may repeat a call, or give a secret to other services. */
+  /** The correction is made although it may repeat a call, or give a secret to other services. */
   readonly force?: boolean | undefined;
 }
 
@@ -66,18 +68,18 @@ export interface Occasion {
 
 export interface Planned {
   readonly kind: 'planned';
-  /** The stored transaction itself, if it is already as it was asked for. */
+  /** The stored transaction itself, if it is already as requested. */
   readonly after: Transaction;
   readonly summary: string;
   readonly warnings?: readonly string[];
-  /** Ids of branches. */
+  /** The ids of the branches that are compensated. */
   readonly compensated?: readonly string[];
   readonly notUndone?: readonly string[];
-  /** Of a repair that concerns one row. */
+  /** The row, if the repair concerns only one. */
   readonly row?: number;
-  /** Later calls are made of the response that it records. */
+  /** Later calls take inputs from the response that the repair records. */
   readonly shapesCalls?: boolean;
-  /** What else of the request a dry run binds. */
+  /** Further fields of the request that the plan's hash covers. */
   readonly agreed?: readonly unknown[];
 }
 
@@ -105,7 +107,7 @@ export function unchanged(after: Transaction, because: string): Planned {
   return { kind: 'planned', after, summary: `Nothing changes, because ${because}.` };
 }
 
-/** As many of them, and as much of each, as an operator is told. */
+/** The branch ids that an operator is shown, limited in number and length. */
 export function namedBranches(branchIds: readonly string[]): readonly string[] {
   return branchIds.slice(0, NAMED_BRANCHES_MAX).map((id) => truncateText(id, NAMED_ID_BYTES_MAX));
 }

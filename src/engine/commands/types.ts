@@ -71,7 +71,7 @@ type BareRequest =
       readonly gid: string;
       readonly by: string;
       readonly reason: string;
-      /** If true, a repeated request is answered as dtm answers it, and not as P6 promises. */
+      /** If true, a repeated request gets dtm's response, and not as P6 promises. */
       readonly strict?: boolean;
     }
   | RegisterRequest
@@ -112,9 +112,9 @@ export type Command =
       readonly request: OperationRequest;
     }
   /**
-   * From the leader itself: records results of calls, with or without a decision. The decision
-   * counts only while the transaction has the status `expectStatus`, and each result only while its
-   * row is open. After a forced stop, results are still recorded, but no decision (P3).
+   * The leader's own command, which records results of calls, with or without a decision. The
+   * decision counts only while the transaction has the status `expectStatus`, and each result only
+   * while its row is open. After a forced stop, results are still recorded, but no decision (P3).
    */
   | {
       readonly kind: 'advance';
@@ -143,32 +143,32 @@ export type Command =
     }
   /** Deletes those of `gids` that have ended and whose retention is over. */
   | { readonly kind: 'purge'; readonly gids: readonly string[] }
-  /** Changes nothing. Every replica answers when it has applied the entry. */
+  /** Changes nothing. Every replica responds with a checksum when it has applied the entry. */
   | { readonly kind: 'compare'; readonly comparison: Comparison };
 
-/** The leader asks for a checksum of the state (replica/state-comparison.ts). */
+/** The leader's request for a checksum of the state (replica/state-comparison.ts). */
 export interface Comparison {
-  /** The bounds travel with the question, because the nodes may have different settings. */
+  /** The bounds travel with the request, because the nodes may have different settings. */
   readonly range: {
     readonly gte: Key;
     readonly lt: Key;
     readonly limit: number;
     readonly bytesMax: number;
   };
-  /** This start of this node gave a wrong answer to the question at `index`. */
+  /** The node and boot whose checksum for the request at `index` was wrong. */
   readonly rebuild:
     | { readonly nodeId: number; readonly bootId: number; readonly index: number }
     | undefined;
 }
 
 export interface ComparisonAnswer {
-  /** Of the entry that asked. */
+  /** The index of the entry with the request. */
   readonly index: number;
   readonly bootId: number;
   readonly checksum: bigint;
 }
 
-/** How one command has changed a transaction, for those who listen: scheduler, waits, metrics. */
+/** How one command has changed a transaction, for the listeners: scheduler, waits, metrics. */
 export interface TransactionChange {
   readonly gid: string;
   readonly before: TransactionStatus | undefined;
@@ -185,14 +185,14 @@ export interface AppliedOperation {
 
 /** A jump of cluster time (time-jumps.ts). */
 export interface TimeJump {
-  /** Cluster time just after it. */
+  /** Cluster time just after the jump. */
   readonly toMs: number;
   readonly byMs: number;
-  /** Present if it makes up for an outage. */
+  /** Present if the jump makes up for an outage. */
   readonly outage?: { readonly sinceMs: number; readonly countsFromMs: number };
 }
 
-/** What the wall clocks say about cluster time. */
+/** Whether the wall clocks confirm cluster time. */
 export interface ClockCheck {
   readonly isConfirmed: boolean;
   readonly wasAhead: boolean;
@@ -207,11 +207,14 @@ export interface CommandEntry {
   readonly timeMs: number;
   /** How far `timeMs` is ahead of the wall clocks. */
   readonly aheadMs?: number;
-  /** When cluster time was last ahead of them. Absent: never in this term. */
+  /** When cluster time was last ahead of the wall clocks. Absent: never in this term. */
   readonly aheadUntilMs?: number | undefined;
-  /** How far `timeMs` is behind them, or behind the leader's own. */
+  /** How far `timeMs` is behind the wall clocks, or behind the leader's own. */
   readonly behindMs?: number;
-  /** The one that the leader has applied. Absent: no rule that depends on it is in force. */
+  /**
+   * The cluster version that the leader has applied. Absent: no rule that depends on it is in
+   * force.
+   */
   readonly clusterVersion?: number | undefined;
   /** The targets that have as many unfinished transactions as they may. Absent: none. */
   readonly fullTargets?: ReadonlySet<string> | undefined;
@@ -226,7 +229,7 @@ export interface CommandEntry {
   readonly commands: readonly Command[];
 }
 
-/** What those who listen are told of an applied entry, in the order of its commands. */
+/** What listeners receive for an applied entry, in the order of its commands. */
 export interface AppliedEntry {
   readonly index: number;
   readonly term: number;
@@ -240,7 +243,7 @@ export interface AppliedEntry {
   readonly refusedOperations: readonly OperationId[];
   /** Sessions that `openSession` commands of this entry opened. */
   readonly sessionsOpened: readonly { readonly nodeId: number; readonly bootId: number }[];
-  /** What the first `compare` command of this entry asks. */
+  /** The request of the entry's first `compare` command. */
   readonly comparison: Comparison | undefined;
   /** Commands that threw an error, for the log file of the node that has executed them. */
   readonly faults: readonly { readonly gid: string; readonly fault: Error }[];

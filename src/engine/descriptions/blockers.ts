@@ -16,16 +16,16 @@ import { holdsUp, plannedActions } from './describe.ts';
 import { errorKindOf } from './error-kind.ts';
 
 export interface Obstacle {
-  /** Undefined, and the target is empty: it was parked although no call had failed. */
+  /** Undefined, and the target is empty: the transaction was parked although no call had failed. */
   readonly row: number | undefined;
   readonly target: string;
   readonly path: string;
-  /** As `errorKindOf` gives it, or `parked`, or `not_called`. */
+  /** The result of `errorKindOf`, or `parked`, or `not_called`. */
   readonly errorKind: string;
   readonly attemptCount: number;
   /** Undefined: no time is planned. */
   readonly nextTryMs: number | undefined;
-  /** Of an exception: the first frame of the application's code. */
+  /** For an exception, the first frame of the application's code. */
   readonly thrownAt?: string | undefined;
 }
 
@@ -89,8 +89,8 @@ export function pathOfRow({ definition }: Transaction, row: number): string {
 }
 
 /**
- * One per stuck row. A row without a failed attempt is `not_called` if its target is held back, or
- * a timely call would have been recorded by now.
+ * One blocker per stuck row. A row without a failed attempt is `not_called` if its target is held
+ * back, or a timely call would have been recorded by now.
  */
 export function obstaclesOf(
   transaction: Transaction,
@@ -144,7 +144,7 @@ function overdueRows(transaction: Transaction, nowMs: number): ReadonlySet<numbe
   return new Set(plannedActions(transaction, transaction.state.updateTimeMs + lateMs)?.call);
 }
 
-/** The first obstacle. Undefined: it is not stuck. */
+/** The first blocker. Undefined: the transaction is not stuck. */
 export function obstacleOf(
   transaction: Transaction,
   nowMs: number,

@@ -104,7 +104,7 @@ export function notUndone({ definition, state }: Transaction): readonly string[]
 // The last error, for operators. Call errors are stored as sentences (participants/call-error.ts);
 // a participant's response is stored raw and described here.
 
-/** Undefined: it was not called, or its last call succeeded. */
+/** Undefined: the row was not called, or its last call succeeded. */
 export function rowError(branch: BranchDefinition, progress: BranchProgress): string | undefined {
   const last = lastAttempt(progress);
   switch (last?.outcome) {
@@ -127,7 +127,7 @@ export function rowError(branch: BranchDefinition, progress: BranchProgress): st
 }
 
 export interface LastError {
-  /** Names the branch, and says what it answered. */
+  /** Names the branch, and describes its response. */
   readonly text: string;
   /** The latest time of its next call; with `retry_limit` it may come earlier. */
   readonly retryAtMs: number | undefined;
@@ -178,8 +178,8 @@ export function holdsUp(
 ): boolean {
   if (progress.status !== 'prepared' || progress.attemptCount === 0) return false;
   if (branch?.op === 'resume') return !isFinal(status) && lastAttempt(progress) !== undefined;
-  // A rollback needs only compensations and the outcomes of keyed actions. A check-back matters only
-  // until the submit.
+  // A rollback needs only compensations and the outcomes of keyed actions. A check-back matters
+  // only until the submit.
   const isResolving = progress.key?.closedMs !== undefined && progress.key.sinceMs !== undefined;
   if (status === 'aborting' && !progress.wanted && !isResolving) return false;
   if (status !== 'prepared' && isOwnCall(branch)) return false;

@@ -27,7 +27,7 @@ const KINDS: readonly (readonly [RegExp, string])[] = [
   [/^invalid |^unsupported protocol|^cannot be sent|^branch header/, 'invalid_call'],
 ];
 
-/** Undefined: it succeeded. */
+/** Undefined: the attempt succeeded. */
 export function errorKindOf(attempt: Pick<Attempt, 'outcome' | 'detail'>): string | undefined {
   switch (attempt.outcome) {
     case 'success':

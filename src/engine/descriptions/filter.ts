@@ -11,7 +11,7 @@ import {
 } from '../transaction/index.ts';
 import { awaitedRows, type IsHeld, obstaclesOf, pathOfRow, targetOfRow } from './blockers.ts';
 
-/** All that is given must hold. It can be written as JSON. */
+/** All given conditions must hold. A filter can be written as JSON. */
 export interface TransactionFilter {
   readonly statuses?: readonly TransactionStatus[] | undefined;
   readonly type?: TransactionType | undefined;
@@ -19,16 +19,16 @@ export interface TransactionFilter {
   readonly name?: string | undefined;
   /** Each is `key=value`, or `key` for any value. */
   readonly labels?: readonly string[] | undefined;
-  /** An unfinished transaction waits for a call to it. A finished one has called it. */
+  /** A target for which an unfinished transaction waits, or which a finished one has called. */
   readonly target?: string | undefined;
   /** The path of that call has this prefix. Only with `target`. */
   readonly path?: string | undefined;
-  /** It is stuck with this kind of error, and on `target` if that is given. */
+  /** The transaction is stuck with this kind of error, and on `target` if that is given. */
   readonly errorKind?: string | undefined;
   readonly stuck?: boolean | undefined;
-  /** One of its rows was called so often. */
+  /** One of the transaction's rows was called at least this often. */
   readonly attemptsMin?: number | undefined;
-  /** Both are inclusive. */
+  /** Both bounds of the creation time are inclusive. */
   readonly createdFromMs?: number | undefined;
   readonly createdToMs?: number | undefined;
 }

@@ -64,7 +64,7 @@ export function advance(
 ): PatternFault | undefined {
   const { table, timeMs } = context;
   const stored = table.load(command.gid);
-  // It was deleted meanwhile: there is nothing to record.
+  // The transaction was deleted meanwhile: there is nothing to record.
   if (stored === undefined) return undefined;
   const pattern = context.patterns[stored.definition.type];
   if (pattern === undefined) throw new Error(`${stored.definition.type} has no pattern`);
@@ -169,7 +169,8 @@ export function decide(
     case 'failed':
       draft.rollbackTimeMs = timeMs;
       if (decision.reason !== '') draft.rollbackReason = bounded(decision.reason);
-      // Only the client can undo the steps of dtm's workflow, so an expired one shows them as not undone.
+      // Only the client can undo the steps of dtm's workflow, so an expired one shows them as not
+      // undone.
       if (definition.type === 'workflow' && state.status === 'prepared')
         draft.forced = { by: 'expiry', reason: draft.rollbackReason };
       break;
@@ -195,7 +196,7 @@ export function park(context: AdvanceContext, command: ParkCommand): void {
   if (after !== stored) table.save(stored, after);
 }
 
-/** Nothing changes but the time at which it is due. */
+/** Changes only the transaction's due time. */
 export function postpone({ table, timeMs }: AdvanceContext, command: PostponeCommand): void {
   const stored = table.load(command.gid);
   const { expectStatus, untilMs } = command;
@@ -205,7 +206,7 @@ export function postpone({ table, timeMs }: AdvanceContext, command: PostponeCom
   table.save(stored, stored, { dueMs: untilMs });
 }
 
-/** Deletes what is over (A4). All parts of a transaction go at once. */
+/** Deletes an expired transaction (A4). All parts of a transaction go at once. */
 export function purge(context: AdvanceContext, gid: string, jumps: readonly TimeJump[]): void {
   const { table } = context;
   const stored = table.loadToRemove(gid);

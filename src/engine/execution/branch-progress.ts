@@ -17,7 +17,7 @@ import {
   truncateText,
 } from '../transaction/index.ts';
 
-/** What is kept of a row's attempts. */
+/** How many of a row's attempts are kept, and how much of each. */
 interface Trace {
   readonly firstMax: number;
   readonly lastMax: number;
@@ -31,7 +31,7 @@ const FULL_TRACE: Trace = {
   keepsTexts: true,
 };
 const SHORT_TRACE: Trace = { firstMax: 0, lastMax: 3, detailBytesMax: 256, keepsTexts: false };
-/** If the transaction has more rows, the short trace is kept. */
+/** If the transaction has more rows, it keeps the short history of attempts. */
 const FULL_TRACE_ROWS_MAX = 16;
 
 /** The row with the result recorded, or undefined when nothing changes. */
@@ -40,7 +40,7 @@ export function recordResult(
   result: BranchResult,
   how: {
     readonly timeMs: number;
-    /** Of the transaction. */
+    /** The number of rows in the transaction. */
     readonly rowCount: number;
     readonly ended: 'succeed' | 'failed' | undefined;
     /** The next attempt comes no earlier than this, whatever the leader has planned. */

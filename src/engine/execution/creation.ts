@@ -33,15 +33,15 @@ export interface OperationContext {
   readonly timeMs: number;
   /** How far `timeMs` is ahead of the wall clocks. It is subtracted for clients' dates. */
   readonly aheadMs?: number;
-  /** How far it is behind them. It is added to the age of idempotency keys. */
+  /** How far `timeMs` is behind the wall clocks. It is added to the age of idempotency keys. */
   readonly behindMs?: number;
   readonly term: number;
-  /** Of the entry in the log. */
+  /** The log index of the entry. */
   readonly index: number;
   readonly opId: OperationId;
   readonly clusterVersion?: number | undefined;
   readonly fullTargets?: ReadonlySet<string> | undefined;
-  /** Who asks for one of dtm's operations. Absent: not known. */
+  /** Who requests one of dtm's operations. Absent: not known. */
   readonly actor?: Actor | undefined;
 }
 
@@ -61,7 +61,7 @@ export function load(context: OperationContext, gid: string): Transaction | unde
 
 const PATTERNS = createPatterns();
 
-/** Says what is wrong with a new transaction, or undefined. */
+/** Returns what is wrong with a new transaction, or undefined. */
 export function validateInput(
   input: TransactionInput,
   patterns: Patterns = PATTERNS,
@@ -109,7 +109,7 @@ export function uncallable(
     if (transport === 'grpc' && ofHeaders !== undefined) return error(ofHeaders);
     if (transport !== 'json-rpc') continue;
     const payload = pattern.callOf?.(transaction, row).payload ?? payloads[at];
-    // One that is stored apart was checked when it came.
+    // A payload that is stored apart was checked when it arrived.
     if (!(payload instanceof Uint8Array) || parsed.has(payload)) continue;
     if (!isJsonPayload(payload))
       return error(`branch ${branchId} is called by JSON-RPC, so its payload must be JSON`);
@@ -148,7 +148,7 @@ export function overloaded(
 }
 
 // ------------------------------------------------------------------------------------------------
-// Makes a new transaction of what a client sent.
+// Creates a transaction from a client's input.
 
 export function create(
   context: OperationContext,
@@ -200,7 +200,7 @@ function traced(
   return { definition: { trace, ...definition }, state };
 }
 
-/** Saves what the pattern made of the transaction, and answers what it says. */
+/** Saves the transaction that the pattern returned, and returns the pattern's result. */
 export function carryOut(
   context: OperationContext,
   stored: Transaction | undefined,

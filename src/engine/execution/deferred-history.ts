@@ -6,10 +6,10 @@ import { Catalog, type MutableState, type ReadableState, variableBytesOf } from 
 import type { Transaction } from '../transaction/index.ts';
 
 const DEFERRED_BYTES_MIN = 256 * 1024;
-/** An estimate, with its attempts. */
+/** The estimated size of a row with its attempts. */
 const ROW_BYTES = 256;
 
-/** Their earliest expiry. 0.16.0 wrote `true`. */
+/** The earliest expiry of the deferred transactions. 0.16.0 wrote `true`. */
 const DEFERRED = new Catalog<number | true>('deferredHistory', 1);
 const NAME = 'any';
 
@@ -18,7 +18,9 @@ export function isDeferred({ definition, state }: Transaction): boolean {
   return variableBytesOf(definition) + rowBytes + state.result.length >= DEFERRED_BYTES_MIN;
 }
 
-/** The earliest expiry of those that have ended since the migration last began. */
+/**
+ * The earliest expiry of the deferred transactions that have ended since the migration last began.
+ */
 export function deferredExpiryMs(state: ReadableState): number | undefined {
   const stored = DEFERRED.get(state, NAME);
   return stored === true ? 0 : stored;

@@ -3,7 +3,7 @@
 import { type Occasion, signed } from '../commands/index.ts';
 import { REASON_BYTES_MAX, type Transaction, truncateText } from '../transaction/index.ts';
 
-/** The one exception of P3. Who did it, and why, is recorded. */
+/** The one exception to P3. Who did it, and why, is recorded. */
 export function forceStopped(
   { definition, state }: Transaction,
   { by, reason }: Pick<Occasion, 'by' | 'reason'>,

@@ -31,7 +31,7 @@ export function withKeysSettled(
   return withCompensationsAligned(withRestoredKeys(state, transaction), timeMs);
 }
 
-/** Only the leader that announced a call can tell that it was not sent. */
+/** Only the leader that announced a call knows that it was not sent. */
 export function withUnsent(
   stored: Transaction,
   { unsent: rows }: KeyChanges,
@@ -126,7 +126,7 @@ export function restoredStartOf(
   return { originMs: origin.timeMs, reachedMs, releasedMs: releasedMsOf(transaction, origin) };
 }
 
-/** `releasedMs`: by the wall clocks. */
+/** `releasedMs` is wall-clock time. */
 export function withReleaseTime(
   transaction: Transaction,
   origin: Origin,
@@ -152,7 +152,7 @@ function releasedMsOf(transaction: Transaction, origin: Origin): number | undefi
   return startOf(transaction, origin)?.releasedMs ?? own;
 }
 
-/** When the old cluster can have got to the row at the earliest. Undefined: it never did. */
+/** The earliest time at which the old cluster can have reached the row. Undefined: it never did. */
 function reachedByOldClusterMs(
   transaction: Transaction,
   row: number,
@@ -186,7 +186,8 @@ function sleptUntilMs(
   startMs: number,
 ): number {
   const { definition, state } = transaction;
-  // With a bulk release, the operator vouches that no signal has ended a wait (repairs/sleepers.ts BR2).
+  // With a bulk release, the operator vouches that no signal has ended a wait
+  // (repairs/sleepers.ts BR2).
   const hadNoSignal = state.repairs?.some(
     ({ action, jobId, atMs }) => action === 'release' && jobId !== undefined && atMs > originMs,
   );

@@ -10,7 +10,7 @@ import type {
   TransactionState,
 } from '../transaction/index.ts';
 
-/** The first correction of the row of which its call did not know. */
+/** The first correction of the row that was made after the call began. */
 export function missedCorrection(
   { repairs }: TransactionState,
   result: BranchResult,
@@ -21,7 +21,7 @@ export function missedCorrection(
   );
 }
 
-/** `recorded`: what has become of `stored` by the results. */
+/** `recorded` is `stored` with the results applied. */
 export function withLateResults(
   stored: Transaction,
   recorded: Transaction,

@@ -1,6 +1,6 @@
 // Client operations on transactions, with dtm's exact response texts (docs/protocol.md §1.4).
 //
-// They are idempotent (P6). A conflicting request gets dtm's 409 with the stored reason. With
+// All are idempotent (P6). A conflicting request gets dtm's 409 with the stored reason. With
 // `strict`, a repeated submit or abort gets the same response as from dtm.
 
 import type { DtmOperation, OperationRequest } from '../commands/index.ts';
@@ -168,7 +168,9 @@ function submit(
   }
 }
 
-/** It would succeed as a no-op, although a restore may have lost the prepare. */
+/**
+ * A submit without steps would succeed as a no-op, although a restore may have lost the prepare.
+ */
 function lostPrepare(
   { state }: OperationContext,
   { gid, type, steps = [] }: TransactionInput,
@@ -250,7 +252,7 @@ function protocolProblem(
   for (const { url } of branches) {
     const problem = urlProblem(given, url);
     if (problem !== undefined) return error(`protocol: ${problem}`);
-    // Whether the data is JSON was never asked.
+    // The payload was never checked for being JSON.
     if (
       url !== '' &&
       given === 'json-rpc' &&
@@ -271,7 +273,9 @@ function tryAgain(context: OperationContext, stored: Transaction): OperationResu
     : result;
 }
 
-/** dtm's checks, in its order (docs/protocol.md §1.4). Sagas and dtm's workflows cannot be aborted. */
+/**
+ * dtm's checks, in its order (docs/protocol.md §1.4). Sagas and dtm's workflows cannot be aborted.
+ */
 function abort(context: OperationContext, request: Request<'abort'>): OperationResult {
   const stored = load(context, request.gid);
   if (stored === undefined) return unknownGid(request.gid);

@@ -6,7 +6,7 @@
 //       call. So from then on the transaction is treated as if another leader had worked on it: if
 //       it is rolled back, everything that this leader may have started is compensated.
 //   PK2. Parking ends with the first result or decision that is recorded after its time is over. It
-//       ends at once when somebody asks for a retry, or when the status of the transaction changes.
+//        ends at once when a retry is requested, or when the status of the transaction changes.
 
 import { inDoubt, type Pattern, type Patterns } from '../patterns/index.ts';
 import {
@@ -25,7 +25,7 @@ export function parkedUntilMs(count: number | undefined, nowMs: number): number 
   return nowMs + Math.min(FIRST_MS * 2 ** Math.min(count ?? 0, 20), LONGEST_MS);
 }
 
-/** Whether it is parked, and the time is not over yet. */
+/** Whether the transaction is parked, and its parking has not expired. */
 export function isParked({ state }: Transaction, nowMs: number): boolean {
   return state.parked !== undefined && nowMs < state.parked.untilMs;
 }
@@ -64,11 +64,11 @@ export function settled(before: Transaction | undefined, after: Transaction): Tr
 }
 
 // ------------------------------------------------------------------------------------------------
-// Tells a pattern's errors from all others. If a command throws, it is rolled back, and its
+// Distinguishes a pattern's errors from all others. If a command throws, it is rolled back, and its
 // transaction is parked or its request fails. If the state is unreadable, the node stops.
 
 export class PatternFault extends Error {
-  /** Stored, so it omits the cause's text, which differs between Node versions. */
+  /** The reason is stored, so it omits the cause's text, which differs between Node versions. */
   readonly reason: string;
 
   constructor(type: TransactionType, step: keyof Pattern, cause: unknown) {

@@ -4,11 +4,11 @@
 // Invariants
 //   PR1. Principals come from the actor that the leader has checked, never from a request's fields.
 //   PR2. Whoever adds or changes a call, or submits a prepared one, becomes a principal.
-//   PR3. A transaction whose creator is not known never gets any, so nobody can adopt it.
-//   PR4. A repair adds none. Only an admin can change a call, or record a response that calls
-//        take inputs from, and an admin can issue any token.
-//   PR5. Whoever has subscribed a URL to a topic is a principal of the calls to it, and of no others.
-//        An admin is none, as in PR4.
+//   PR3. A transaction whose creator is not known never gets a principal, so nobody can adopt it.
+//   PR4. A repair adds no principal. Only an admin can change a call, or record a response that
+//        calls take inputs from, and an admin can issue any token.
+//   PR5. Whoever has subscribed a URL to a topic is a principal of the calls to it, and of no
+//        others. An admin is none, as in PR4.
 
 import { type Actor, PROVIDERS_VERSION } from '../commands/index.ts';
 import type { Answer } from '../patterns/index.ts';
@@ -19,7 +19,7 @@ import type {
 } from '../transaction/index.ts';
 
 export const PRINCIPALS_MAX = 16;
-/** Stands for all beyond the limit. Like the next one, it is not a valid name of a token. */
+/** Stands for all principals beyond the limit. None of these three is a valid token name. */
 const TOO_MANY = ':too-many';
 const ANONYMOUS = ':anonymous';
 const ADMIN = ':admin';
@@ -61,7 +61,7 @@ export function subscribedRows(
   return [...rowsBy];
 }
 
-/** The same array if it has the actor already. */
+/** Adds the actor to the principals. Returns the same array if it is among them already. */
 export function joinedPrincipals(
   { options: { principals } }: TransactionDefinition,
   { actor }: Authored,
@@ -72,7 +72,7 @@ export function joinedPrincipals(
   return [...principals, principals.length === PRINCIPALS_MAX ? TOO_MANY : principal];
 }
 
-/** Makes the actor a principal if the answer changes the definition, which a repeat does not. */
+/** Makes the actor a principal if the outcome changes the definition, which a repeat does not. */
 export function authored(
   context: Authored,
   stored: Transaction | undefined,

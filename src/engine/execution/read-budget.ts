@@ -13,7 +13,7 @@ export class ReadBudget {
     return this.#bytes >= COMMAND_BYTES_MAX;
   }
 
-  /** A command begins. */
+  /** Resets the budget for the next command. */
   renew(): void {
     this.#bytes = 0;
   }

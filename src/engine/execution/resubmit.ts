@@ -1,9 +1,12 @@
 // The idempotency check: compares a request with the transaction stored under its gid. Prepare,
 // submit and prepareWorkflow all use it.
 //
-//   work      the type, steps, inputs and payloads, or the name and input of a workflow. Other work is another transaction.
-//   schedule  when and in which order the work is done. A repeat cannot change it, but is the same transaction.
-//   the rest  names, labels, headers, outcome rules, timeouts and retries. Clients renew these between repeats, so they are not compared.
+//   work      the type, steps, inputs and payloads, or the name and input of a workflow. Other
+//             work is another transaction.
+//   schedule  when and in which order the work is done. A repeat cannot change it, but is the
+//             same transaction.
+//   the rest  names, labels, headers, outcome rules, timeouts and retries. Clients renew these
+//             between repeats, so they are not compared.
 //
 // A field that is absent, empty, zero or false is not compared (docs/protocol.md §5.3): after a
 // prepare, the clients for PHP, Python and Node submit only the gid and the type.
@@ -44,14 +47,14 @@ export function differingWork(
       ? undefined
       : 'custom_data';
   }
-  // Their branches are registered one by one, so steps mean nothing.
+  // TCC and XA branches are registered one by one, so steps mean nothing.
   if (type === 'tcc' || type === 'xa') return undefined;
   const areSame = isImported ? mayBeSameSteps : sameSteps;
   const hasSteps = steps !== undefined && steps.length > 0;
   if (hasSteps && !areSame(steps, definition.steps)) return 'steps';
   if (hasSteps && !isImported && !hasSameInputs(input, definition)) return 'steps';
   if (payloads === undefined || payloads.length === 0) return undefined;
-  // Behind those of the steps stand the corrections of operators.
+  // Operators' corrections follow the payloads of the steps.
   const sent = definition.payloads.slice(0, definition.steps.length);
   const same = sent.every((stored, at) => samePayload(stored, payloads[at]));
   return same ? undefined : 'payloads';
@@ -63,7 +66,7 @@ export function differingSchedule(
   stored: Transaction,
 ): string | undefined {
   const { definition, state } = stored;
-  // dtm's store does not keep all of it.
+  // dtm's store does not keep the whole schedule.
   if (definition.options.isImported) return undefined;
   const { type, protocol = definition.protocol, queryPrepared } = input;
   const isCalledAlike = ({ url }: { readonly url: string }): boolean =>
@@ -80,7 +83,7 @@ export function differingSchedule(
   return isNewlyConcurrent && !isSubmittedByCheckBack(stored) ? 'concurrent' : undefined;
 }
 
-/** By its meaning, because clients also keep things of their own in it. */
+/** Compares the parsed `custom_data`, because clients also keep data of their own in it. */
 function hasSameCustomData(input: TransactionInput, stored: Transaction): boolean {
   const { customData, concurrent, orders } = stored.definition;
   if (input.customData === customData) return true;
@@ -115,7 +118,7 @@ export function mergeSubmit(
     gid: definition.gid,
     type: definition.type,
     steps: definition.steps,
-    // Only their number matters here, because the stored payloads stay.
+    // Only the number of payloads matters here, because the stored payloads stay.
     payloads: definition.payloads.map(() => NO_BYTES),
     queryPrepared: submit.queryPrepared ?? definition.queryPrepared,
     protocol: submit.protocol ?? definition.protocol,

@@ -14,7 +14,7 @@ import {
 import { missedCorrection } from './late-results.ts';
 import { unparked } from './parking.ts';
 
-/** `after`: what has become of `stored` by the results. */
+/** `after` is `stored` with the results applied. */
 export function withRetryLimit(
   stored: Transaction,
   after: Transaction,

@@ -3,9 +3,9 @@
 //
 // Invariants
 //   SN1. A command of a session that is not open is not executed.
-//   SN2. Each node numbers its operations, and says with each of them which is the lowest number
-//       that it still waits for. An operation with a lower number is not executed, and its result
-//       is not given again: the node has the response, or no longer waits for it.
+//   SN2. Each node numbers its operations, and sends with each of them the lowest number that it
+//        still waits for. An operation with a lower number is not executed, and its result is not
+//        returned again: the node has the response, or no longer waits for it.
 //   SN3. Every other operation is executed at most once. Its result is kept until SN2 makes it
 //       useless, and is not dropped for lack of time or space.
 //
@@ -59,7 +59,9 @@ export class Sessions {
   readonly #state: MutableState;
   readonly #open = new Map<number, Session | undefined>();
   readonly #chunks = new Map<Key, Chunk>();
-  /** The last that was added to. Building and hashing a key costs more than adding a result. */
+  /**
+   * The chunk that was changed last. Building and hashing a key costs more than adding a result.
+   */
   #last: Chunk | undefined;
   readonly #changed = new Set<number>();
 
@@ -229,7 +231,7 @@ function findResult(chunk: Uint8Array, position: number): OperationResult | unde
 }
 
 // ------------------------------------------------------------------------------------------------
-// What an operation session remembers of an operation: its result, as stored and given again.
+// The encoding of an operation's result, which its session stores for a retry.
 
 const RESULT_VERSION = 1;
 const RESULT_KINDS = [

@@ -1,7 +1,7 @@
 // The replicated record of a target: its pause, limits and availability.
 //
 // Invariants
-//   TR2. A pause ends at its time without a command. Whoever reads a record looks at it through
+//   TR2. A pause ends at its time without a command. Every reader passes a record through
 //        `targetAsOf`.
 
 import { Catalog } from '../state/index.ts';
@@ -14,7 +14,7 @@ export interface TargetPause {
   readonly untilMs: number | null;
 }
 
-/** Null: there is no such limit, or the setting counts. */
+/** Null: there is no such limit, or the setting applies. */
 export interface TargetLimits {
   readonly callsPerSecond: number | null;
   readonly concurrency: number | null;
@@ -24,7 +24,7 @@ export interface TargetLimits {
 export interface CallRules {
   readonly pause: TargetPause | null;
   readonly limits: TargetLimits;
-  /** When it last resumed after a pause or an outage. Older waiting work is its backlog. */
+  /** When calls last resumed after a pause or an outage. Older waiting work is its backlog. */
   readonly backMs: number;
 }
 
@@ -35,9 +35,9 @@ export interface PathRules extends CallRules {
 
 export interface TargetRecord extends CallRules {
   readonly target: string;
-  /** Since then its circuit has been open. */
+  /** Since when the target's circuit has been open. */
   readonly downSinceMs: number | null;
-  /** An operator has changed it, so it is kept longer than automatic records. */
+  /** An operator has changed the record, so it is kept longer than automatic records. */
   readonly wasDirected: boolean;
   readonly paths?: readonly PathRules[];
 }
@@ -60,7 +60,7 @@ function rulesAsOf<Rules extends CallRules>(rules: Rules, nowMs: number): Rules 
   return untilMs > nowMs ? rules : { ...rules, pause: null, backMs: untilMs };
 }
 
-/** The target's own first. With `path`, only those that apply to it. */
+/** The target's own rules, then those of its paths. With `path`, only those that apply to it. */
 export function allRulesOf(
   record: TargetRecord,
   path?: string,
@@ -69,7 +69,7 @@ export function allRulesOf(
   return [record, ...paths.filter((one) => path === undefined || hasPrefix(path, one.path))];
 }
 
-/** Of the pauses that hold a call to this path, the one that ends last. */
+/** The pause that ends last among those that hold a call to this path. */
 export function pauseOf(
   record: TargetRecord,
   path: string,
@@ -80,7 +80,7 @@ export function pauseOf(
     .sort((one, other) => endOf(other) - endOf(one))[0];
 }
 
-/** Whether it has a pause or a limit. */
+/** Whether the rules have a pause or a limit. */
 export function isInForce({ pause, limits }: CallRules): boolean {
   return pause !== null || Object.values(limits).some((limit) => limit !== null);
 }

@@ -2,9 +2,9 @@
 //
 // A gid is new again after its retention, so a transaction that is deleted too early can run twice.
 // A jump therefore postpones the deletion of everything that ended before it. One exception: after
-// an outage of all nodes, only their clocks can say how long it took. That time counts for what
-// ended before the outage, once the clocks have stood by it. While the clocks do not confirm
-// cluster time, an outage may be over already. So none counts for what ends then.
+// an outage of all nodes, only their clocks show how long it took. That time counts for what ended
+// before the outage, once the clocks have confirmed it for a probation period. While the clocks do
+// not confirm cluster time, an outage may be over already. So none counts for what ends then.
 //
 // Invariant: a jump is recorded by the first entry that has the new time, before its commands
 // (raft/core/cluster-time.ts).
@@ -53,18 +53,21 @@ export function recordClockCheck(state: MutableState, timeMs: number, check: Clo
   if (isConfirmedAgain || check.wasAhead) restartProbation(state, check.countsFromMs);
 }
 
-/** Until then, a leader has seen cluster time ahead of the clocks (patterns/key-age.ts). 0: never. */
+/**
+ * The time until which a leader has seen cluster time ahead of the clocks (patterns/key-age.ts). 0:
+ * never.
+ */
 export function aheadUntilMsOf(state: ReadableState): number {
   return AHEAD.get(state, 'time')?.untilMs ?? 0;
 }
 
-/** Rounded up, which spares most entries a write. */
+/** The time is rounded up, which spares most entries a write. */
 export function recordAhead(state: MutableState, timeMs: number): void {
   if (timeMs <= aheadUntilMsOf(state)) return;
   AHEAD.put(state, 'time', { untilMs: timeMs + AHEAD_PRECISION_MS });
 }
 
-/** Clocks that go back and forth have not stood by an outage. */
+/** Clocks that go back and forth have not confirmed an outage. */
 function restartProbation(state: MutableState, countsFromMs: number): void {
   const jumps = timeJumpsOf(state);
   const isDue = ({ outage }: TimeJump): boolean =>

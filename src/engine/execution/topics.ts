@@ -3,8 +3,8 @@
 // Invariants
 //   TO1. A change counts from the next command on. No node keeps a copy of a topic that would have
 //       to be refreshed, and a topic that is created again is a new one (docs/protocol.md §12.10).
-//   TO2. The version starts at 1 and grows with every subscribe and unsubscribe. The URLs of a topic
-//       differ from each other, and are kept in the order of their subscription.
+//   TO2. The version starts at 1 and grows with every subscribe and unsubscribe. The URLs of a
+//        topic differ from each other, and are kept in the order of their subscription.
 //   TO3. Names, URLs, remarks and the number of subscribers are limited, and so are all subscribers
 //       of one message together (P8).
 
@@ -78,7 +78,7 @@ export class TopicTable {
   }
 }
 
-/** `by`: who asks, as it is recorded with a subscriber. */
+/** `by` is the principal that is recorded with a subscriber. */
 export function runTopicOperation(
   topics: TopicTable,
   request: TopicRequest,
@@ -129,7 +129,7 @@ function unsubscribe(
   if (topic === undefined) return error('no such a topic');
   if (topic.subscribers.length === 0) return error('this topic is empty');
   const left = topic.subscribers.filter((subscriber) => subscriber.url !== url);
-  // With dtm's blank at the end (docs/protocol.md §11.39).
+  // With dtm's trailing space (docs/protocol.md §11.39).
   if (left.length === topic.subscribers.length) return error('no such an url ');
   topics.save(name, topic, left);
   return DONE;

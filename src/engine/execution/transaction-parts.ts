@@ -45,7 +45,7 @@ import {
 } from '../transaction/index.ts';
 import type { ReadBudget } from './read-budget.ts';
 
-/** Encoded bytes of the transactions that are remembered decoded. */
+/** The encoded size of all transactions in the cache of decoded parts. */
 const REMEMBERED_BYTES_MAX = 8 * 1024 * 1024;
 
 /**
@@ -97,7 +97,7 @@ export class TransactionParts {
   readonly #state: MutableState;
   readonly #remembered: RememberedParts;
   readonly #budget: ReadBudget;
-  /** Of those loaded or saved in this entry. */
+  /** The extents of the transactions that were loaded or saved in this entry. */
   readonly #extents = new Map<string, Extent>();
 
   constructor(state: MutableState, remembered: RememberedParts, budget: ReadBudget) {
@@ -149,7 +149,7 @@ export class TransactionParts {
     return { definition, state: head.stateWith(definition, branches) };
   }
 
-  /** Reads it without rows, which is enough to delete it. */
+  /** Reads a transaction without its rows, which is enough to delete it. */
   loadHeads(gid: string, definitionBytes: Uint8Array, stateBytes: Uint8Array): Transaction {
     const head = decodeStateHead(stateBytes);
     const definition = decodeDefinitionHead(definitionBytes);
@@ -157,7 +157,7 @@ export class TransactionParts {
     return { definition, state: head.stateWith(definition, []) };
   }
 
-  /** With the bytes of the payloads that are stored apart. Undefined: one is missing. */
+  /** Loads the payloads that are stored apart. Undefined: one is missing. */
   withPayloads(definition: TransactionDefinition): TransactionDefinition | undefined {
     const payloads: Uint8Array[] = [];
     for (const payload of definition.payloads) {
@@ -209,7 +209,7 @@ export class TransactionParts {
     return { definition, state: after.state };
   }
 
-  /** The parts of a transaction whose heads are deleted. Returns their number. */
+  /** Deletes the parts of a transaction whose heads are deleted. Returns their number. */
   remove(gid: string): number {
     const extent = this.#extents.get(gid);
     if (extent === undefined) return 0;

@@ -2,14 +2,14 @@
 // index keys, and reported as changes.
 //
 // Invariants
-//   TT1. The index keys of a transaction follow from its content. Saving it replaces the old keys by
-//       the new ones, so no old key is left.
+//   TT1. The index keys of a transaction follow from its content. Saving it replaces the old keys
+//        by the new ones, so no old key is left.
 //   TT2. The definition is written only when it changes.
 //   TT3. Decoded transactions are cached. One is used only while the state still returns the same
 //       byte arrays (the same objects) that belong to it. So the cache saves time and never changes
 //       a result.
-//   TT4. A large transaction is stored in parts (transaction-parts.ts) while it is live. Every other
-//       one is stored in two records.
+//   TT4. A large transaction is stored in parts (transaction-parts.ts) while it is live. Every
+//        other one is stored in two records.
 //   TT5. A transaction moves into the history when it ends, as one record with all its payloads, in
 //       the entry that deletes its live keys. If it changes afterwards, it gets live keys again,
 //       and keeps them (state/history.ts HR1). A very large one moves later (deferred-history.ts).
@@ -83,7 +83,7 @@ export interface TableBasis {
 interface SavedBy {
   readonly opId?: OperationId;
   readonly dueMs?: number;
-  /** It has ended elsewhere, so it is no event for webhooks and metrics. */
+  /** The transaction has ended elsewhere, so it is no event for webhooks and metrics. */
   readonly isHistorical?: boolean;
 }
 
@@ -102,7 +102,7 @@ interface RecordKeys {
 interface Remembered extends Records {
   readonly keys: RecordKeys;
   readonly transaction: Transaction;
-  /** The shared block that was in use when they were written (format.ts). */
+  /** The shared block that was in use when the records were written (format.ts). */
   readonly blockNumber: number;
 }
 
@@ -110,7 +110,7 @@ interface Remembered extends Records {
 const REMEMBERED_BYTES_MAX = 32 * 1024 * 1024;
 /** Approximate memory of an entry besides its records: objects and GC headroom. */
 const REMEMBERED_OVERHEAD_BYTES = 6 * 1024;
-/** One record keeps its whole block in memory, so those of older blocks are forgotten. */
+/** One record keeps its whole block in memory, so those of older blocks are evicted. */
 const REMEMBERED_BLOCKS_MAX = REMEMBERED_BYTES_MAX / SHARED_BLOCK_BYTES;
 
 /** Unfinished transactions, so that their records need not be decoded for each result. */
@@ -162,7 +162,7 @@ export class TransactionTable {
   readonly #timeMs: number;
   readonly #hasLargeHistory: boolean;
   #lastKeys: RecordKeys | undefined;
-  /** Only true is remembered: a command of this entry may start the history. */
+  /** Only true is cached: a command of this entry may start the history. */
   #hasHistory = false;
   #searchStartMs: number | undefined;
 
@@ -197,7 +197,7 @@ export class TransactionTable {
       : decodeTransaction(definition, state);
   }
 
-  /** The bytes of its state, which change with every change of the transaction. */
+  /** The encoded state, which changes with every change of the transaction. */
   readState(gid: string): Uint8Array | undefined {
     const bytes = this.#state.get(stateKey(gid));
     this.#basis.budget.spend(1, bytes?.length);
@@ -245,7 +245,7 @@ export class TransactionTable {
     return record;
   }
 
-  /** Moves one that ended before the history could take it. Nothing else changes for it. */
+  /** Moves a finished transaction that is still live into the history, otherwise unchanged. */
   migrate(gid: string): void {
     const stored = this.#records(gid);
     if (stored === undefined) return;
@@ -292,7 +292,7 @@ export class TransactionTable {
     return this.save(before, after, by);
   }
 
-  /** With the bytes of the payloads that are stored apart. */
+  /** Loads the payloads that are stored apart. */
   withPayloads(definition: TransactionDefinition): TransactionDefinition {
     const whole = this.#parts.withPayloads(definition);
     if (whole === undefined) throw new IncompleteTransactionError(definition.gid, 'a payload');
@@ -333,7 +333,7 @@ export class TransactionTable {
     return this.#hasHistory;
   }
 
-  /** For a large one. Undefined: it lacks a payload, and stays live for an operator to discard. */
+  /** Moves a large transaction. Undefined: it lacks a payload, and stays live to be discarded. */
   #enterHistoryWhole(before: Transaction | undefined, after: Transaction): Transaction | undefined {
     const definition = this.#parts.withPayloads(after.definition);
     if (definition === undefined) return undefined;
@@ -410,7 +410,9 @@ export class TransactionTable {
     return pattern.dueMs(transaction, this.#timeMs);
   }
 
-  /** TT1. Most saves change neither the status nor the terms, so both sides share their term keys. */
+  /**
+   * TT1. Most saves change neither the status nor the terms, so both sides share their term keys.
+   */
   #writeIndexes(before: Transaction | undefined, after: Transaction): void {
     const name = gidBytes(after.definition.gid);
     const hasSameTermKeys =
@@ -475,7 +477,7 @@ function withDue({ definition, state }: Transaction, dueMs: number | undefined):
   return { definition, state: draft };
 }
 
-/** When a finished transaction may be forgotten; undefined while it is unfinished. */
+/** When a finished transaction may be deleted; undefined while it is unfinished. */
 export function expiresMs({ definition, state }: Transaction): number | undefined {
   if (!isFinal(state.status)) return undefined;
   return endedMs(state) + definition.retentionMs;
@@ -485,7 +487,10 @@ function historyIndexesOf({ definition, state }: Transaction): readonly string[]
   return [historyListingIndex(listingIndex(state.status, definition.type, state.createTimeMs))];
 }
 
-/** The distinct prefixes of a transaction's index keys (TT1), but for its terms. Each key ends with the gid. */
+/**
+ * The distinct prefixes of a transaction's index keys (TT1), except those of its terms. Each key
+ * ends with the gid.
+ */
 function indexesOf(transaction: Transaction): readonly string[] {
   const { definition, state } = transaction;
   const listing = listingIndex(state.status, definition.type, state.createTimeMs);
@@ -500,12 +505,12 @@ function indexesOf(transaction: Transaction): readonly string[] {
 }
 
 // ------------------------------------------------------------------------------------------------
-// The place of a transaction in the index that says what is stuck on which target.
+// A transaction's keys in the index of what is stuck on which target.
 
 /** A transaction that is stuck on very many targets is listed under the first few only. */
 const STUCK_KEYS_MAX = 4;
 
-/** One for each target and class of error, in the order of the rows. */
+/** One prefix for each target and class of error, in the order of the rows. */
 function stuckIndexes({ definition, state }: Transaction): readonly string[] {
   const found: { readonly target: string; readonly errorClass: ErrorClass }[] = [];
   for (let row = 0; row < state.branches.length; row += 1) {

@@ -18,7 +18,7 @@ import {
   UNTIL_RETRIED_MS,
 } from '../transaction/index.ts';
 
-/** These texts are stored, and tell a hold from any other parking. */
+/** These texts are stored, and distinguish a hold from any other parking. */
 const HELD = 'it comes from restored data, and waits for its release';
 const HELD_UNCOMMITTED = `${HELD}; its last change may not have been committed`;
 
@@ -26,7 +26,7 @@ export function isHeld({ state: { parked } }: Transaction): boolean {
   return parked !== undefined && (parked.reason === HELD || parked.reason === HELD_UNCOMMITTED);
 }
 
-/** Whether it still needs its release. */
+/** Whether the transaction still needs its release. */
 export function isUncertain(origin: Origin | undefined, transaction: Transaction): boolean {
   if (isHeld(transaction)) return true;
   const { status, repairs = [] } = transaction.state;
@@ -36,7 +36,10 @@ export function isUncertain(origin: Origin | undefined, transaction: Transaction
   );
 }
 
-/** Whether a recovery has kept a change of it that the old cluster may never have committed. */
+/**
+ * Whether a recovery has kept a change of the transaction that the old cluster may never have
+ * committed.
+ */
 export function mayBeUncommitted(origin: Origin | undefined, { state }: Transaction): boolean {
   const gids = origin?.uncommitted ?? [];
   return state.parked?.reason === HELD_UNCOMMITTED || gids === 'all' || gids.includes(state.gid);
@@ -52,7 +55,7 @@ export function held(
   return { definition: transaction.definition, state: { ...transaction.state, parked } };
 }
 
-/** Whether a quarantine forbids it. */
+/** Whether the request is a client's, which a quarantine refuses. */
 export function isFromClient(request: OperationRequest): boolean {
   const { kind } = request;
   if (kind === 'directive' || kind === 'forceStop' || kind === 'releaseQuarantine') return false;
@@ -66,7 +69,7 @@ export const QUARANTINED: OperationResult = {
     'this cluster runs on copied data, and changes nothing until an operator releases its quarantine; see GET /v1/quarantine',
 };
 
-/** What a client is told about a held transaction (U2). */
+/** A client's result for a held transaction (U2). */
 export const HELD_BACK: OperationResult = {
   kind: 'error',
   code: 'QUARANTINED',

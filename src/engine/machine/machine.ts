@@ -2,11 +2,11 @@
 // command, once, and the log carries the effects (replica/leader-execution.ts).
 //
 // Invariants
-//   SM1. The result depends only on the commands, their place in the log, and the state. No clock
-//       and no randomness are used.
-//   SM2. A command that throws an error changes nothing. An operation is then answered with an
-//       error, and a transaction whose results were to be recorded is parked. So an internal error
-//       concerns one transaction only.
+//   SM1. The result depends only on the commands, their position in the log, and the state. No
+//        clock and no randomness are used.
+//   SM2. A command that throws an error changes nothing. An operation then returns an error, and a
+//        transaction whose results were to be recorded is parked. So an internal error concerns one
+//        transaction only.
 
 import { asError } from '../../base/errors.ts';
 import type { AdminCommands } from '../admin/index.ts';
@@ -246,7 +246,7 @@ export class Execution {
 
   #unchanged(): OperationResult {
     const fault = this.#faults.at(-1)?.fault;
-    // The one code of a result for which nodes of every version respond with 503.
+    // The only result code for which nodes of every version respond with 503.
     if (fault instanceof DamagedRecordError)
       return { kind: 'error', code: 'OVERLOADED', message: fault.message };
     if (fault instanceof IncompleteTransactionError)
@@ -276,7 +276,7 @@ export class Execution {
       if (takeBack === undefined && !(thrown instanceof PatternFault)) throw thrown;
       takeBack?.();
       this.#changes.length = changeCount;
-      // The old table may remember parts of the command that failed.
+      // The old table may have cached parts of the command that failed.
       this.#table = this.#newTable();
       const fault = asError(thrown);
       this.#faults.push({ gid, fault });

@@ -20,7 +20,7 @@ export function rowEnd(
   op: BranchOp,
   outcome: Attempt['outcome'],
 ): 'succeed' | 'failed' | undefined {
-  // A workflow ends by its client's word alone, whatever its callback answers.
+  // Only its client's submit ends a workflow, whatever the response to its callback.
   if (isCallback(op)) return undefined;
   if (outcome === 'success') return 'succeed';
   return outcome === 'failure' && pattern.failureEndsRow(op) ? 'failed' : undefined;
@@ -32,7 +32,7 @@ export function rowEnd(
 // retry keeps it too. The scheduler adds jitter, and the command carries the result, so that
 // execution is deterministic (machine.ts SM1).
 
-/** The random part: an attempt comes up to this share of the interval earlier or later. */
+/** An attempt comes up to this share of the interval earlier or later. */
 const JITTER = 0.1;
 
 export interface AttemptEnd {
@@ -54,7 +54,7 @@ export function nextAttempt(end: AttemptEnd): {
 } {
   const baseMs = Math.max(1, end.baseIntervalMs);
   if (end.outcome === 'success') return { retryAtMs: undefined, intervalMs: baseMs };
-  // A client may ask for a base above the cap; doubling then stops at its base.
+  // A client may set a base above the cap; doubling then stops at its base.
   const capMs = Math.max(end.capMs, baseMs);
   const currentMs = Math.max(end.row.intervalMs, baseMs);
   // Resubmitting while a service is down must not increase the backoff.
@@ -64,7 +64,10 @@ export function nextAttempt(end: AttemptEnd): {
   return { retryAtMs: end.nowMs + Math.max(1, Math.round(intervalMs * factor)), intervalMs };
 }
 
-/** True if it waits for a scheduled time. Otherwise its calls are running or about to start. */
+/**
+ * True if the transaction waits for a scheduled time. Otherwise its calls are running or about to
+ * start.
+ */
 export function hasPlannedAttempt({ state }: Transaction, nowMs: number): boolean {
   // A client's retry must not substitute for the operator's.
   if (state.parked !== undefined) return !awaitsOperator(state);
@@ -105,7 +108,7 @@ export function heldResults({ state }: Transaction, knowledge: Knowledge): reado
   return isReversed ? held.reverse() : held.sort((a, b) => a.row - b.row);
 }
 
-/** As a command carries them. */
+/** The held results with truncated texts, as a command carries them. */
 export function recordedResults(held: readonly BranchResult[]): readonly BranchResult[] {
   return held.map((result) => {
     const detail = truncateText(result.detail, DETAIL_BYTES_MAX);
@@ -113,7 +116,10 @@ export function recordedResults(held: readonly BranchResult[]): readonly BranchR
   });
 }
 
-/** The cluster time by which they must be proposed. A clock set back only makes it earlier. */
+/**
+ * The cluster time by which the held results must be proposed. A clock set back only makes it
+ * earlier.
+ */
 export function proposeHeldMs(held: readonly BranchResult[], knowledge: Knowledge): number {
   if (knowledge.commitEachResult) return Number.NEGATIVE_INFINITY;
   let earliestMs = Number.POSITIVE_INFINITY;

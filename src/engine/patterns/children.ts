@@ -1,4 +1,4 @@
-// What a durable workflow has to tell its children. execution/durable/children.ts does it.
+// Which children a durable workflow has to notify. execution/durable/children.ts notifies them.
 //
 // Invariants
 //   CH1. A child whose function has returned stays `prepared` until its parent commits the step,

@@ -1,5 +1,5 @@
-// The durable workflow. Its program runs the steps and sends checkpoints (execution/durable). The
-// cluster keeps the timers, calls the program back when it is needed, and rolls back.
+// The durable workflow. Its worker runs the steps and sends checkpoints (execution/durable). The
+// cluster keeps the timers, calls the worker back when it is needed, and rolls back.
 //
 // Invariants
 //   DW1. A suspended workflow is called back at its first timer, at the time of a retry, or after a
@@ -10,10 +10,10 @@
 //        The exception is a step that has succeeded and was made final by a commit point.
 //   DW4. A refused step is compensated also if the workflow succeeds. An earlier attempt of it may
 //        still arrive, and only the compensation closes its barrier.
-//   DW5. It ends only when all these compensations have succeeded.
+//   DW5. The workflow ends only when all these compensations have succeeded.
 //   DW6. A deploy may have added a compensation to a step that has none on record. So a rollback
-//        with such a step ends only after a replay. That comes first, to keep the order of DW3,
-//        but the recorded compensations do not wait for a program that is down.
+//        with such a step ends only after a replay. That comes first, to keep the order of DW3, but
+//        the recorded compensations do not wait for a worker that is down.
 //   DW7. An optional step that was given up is compensated at once, while the workflow goes on.
 //        That is the exception to DW1 and DW2: none of its attempts is running.
 
@@ -58,12 +58,14 @@ import { leasedUntilMs } from './workflow-lease.ts';
 
 /** The due time of a wait without a timeout. */
 const NEVER_MS = UNTIL_RETRIED_MS - 1;
-/** Frameworks reject an empty JSON body. The program reads the input from the cluster instead. */
+/** Frameworks reject an empty JSON body. The worker reads the input from the cluster instead. */
 const CALLBACK_BODY = new TextEncoder().encode('{}');
 const COMPENSATION = { outcomeRule: { success: ['2xx'], isOfTypedWorkflow: true } } as const;
 /** A barrier would skip a compensation that has had no action. */
 const CLEANUP = { op: 'action', ...COMPENSATION } as const;
-/** A callback that hangs, or that a pause or a breaker holds back, delays compensations this long. */
+/**
+ * A callback that hangs, or that a pause or a breaker holds back, delays compensations this long.
+ */
 const REPLAY_WAIT_MS = 5_000;
 const NOT_RESUMED = 'answered 200, but did not resume the workflow. Is this the callback URL?';
 
@@ -139,14 +141,14 @@ function isJoin({ definition }: Transaction, row: number | undefined): boolean {
   return definition.branches[row ?? -1]?.op === 'join';
 }
 
-/** The joins whose children the next `advance` tells. */
+/** The joins whose children the next `advance` notifies. */
 export function dueJoins(transaction: Transaction, nowMs: number): readonly number[] {
   const { state } = transaction;
   if (isFinal(state.status) || !hasOpenJoins(transaction)) return [];
   return joinsToTell(transaction, isCompensating(state) ? nextRow(transaction, nowMs) : undefined);
 }
 
-/** An `advance` without results does it (execution/durable/children.ts). */
+/** Whether an orphan must stop or children must be notified (execution/durable/children.ts). */
 function hasFamilyWork(transaction: Transaction, nowMs: number): boolean {
   const { status, lineage } = transaction.state;
   if (lineage?.isOrphan === true && status === 'prepared') return true;
@@ -191,7 +193,10 @@ function waitText(transaction: Transaction, nowMs: number): string {
   return timer.op === 'wait' ? `the signal ${name}` : `the end of the sleep ${name}`;
 }
 
-/** When its next call is due (DW1, DW2). Undefined: only a signal, a child or its parent wakes it. */
+/**
+ * When the workflow's next call is due (DW1, DW2). Undefined: only a signal, a child or its parent
+ * wakes it.
+ */
 function callAtMs(transaction: Transaction): number | undefined {
   const { branches } = transaction.state;
   const plannedMs = branches[OWN_CALL_ROW]?.retryAtMs;
@@ -216,7 +221,7 @@ function deadlineOf({ definition: { timeoutMs }, state }: Transaction): number |
   return timeoutMs === undefined || !isRunning(state) ? undefined : state.createTimeMs + timeoutMs;
 }
 
-/** What follows from the state and the time alone. */
+/** The decision that follows from the state and the time alone. */
 function decisionOf(transaction: Transaction, nowMs: number): Decision | undefined {
   const { definition, state } = transaction;
   if (nowMs >= (deadlineOf(transaction) ?? Number.POSITIVE_INFINITY)) {
@@ -285,7 +290,9 @@ export function rollingBack(
   return { definition, state: draft };
 }
 
-/** DW6, for any change of any transaction. The program's backoff ends, so that it is called first. */
+/**
+ * DW6, for any change of any transaction. The worker's backoff ends, so that it is called first.
+ */
 export function withReplayPlanned(
   before: Transaction,
   after: Transaction,

@@ -1,10 +1,10 @@
-// Makes a transaction of what dtm has stored, in any status (docs/migrating.md).
+// Converts a record of dtm's store into a transaction, in any status (docs/migrating.md).
 //
 // Invariants
 //   IM1. Every branch id, op and payload stays as it is, so the barriers of the services recognize
 //        what dtm has called.
-//   IM2. A saga compensates every action that dtm may have called. dtm does not record a call before
-//        it ends, and may record its result late.
+//   IM2. A saga compensates every action that dtm may have called. dtm does not record a call
+//        before it ends, and may record its result late.
 //   IM3. A message is not delivered before dtm would have delivered it.
 
 import {
@@ -35,14 +35,14 @@ export interface ImportedRow {
   readonly branchId: string;
   readonly op: string;
   readonly url: string;
-  /** Its position in `payloads`. */
+  /** The position of the row's payload in `payloads`. */
   readonly payload: number | null;
   readonly status: BranchStatus;
   readonly createMs: number;
   readonly finishMs: number | null;
 }
 
-/** As JSON. Its times are those of the wall clock. */
+/** A transaction of dtm's store, as JSON. Its times are wall-clock times. */
 export interface ImportedRecord {
   readonly gid: string;
   readonly type: TransactionType;
@@ -97,7 +97,7 @@ export function importedTransaction(
 ): Transaction | string {
   const made = transactionOf(record, pattern, terms);
   if (typeof made !== 'string' || !isFinal(record.status)) return made;
-  // Its gid and its outcome are what a client may still ask for.
+  // A client may still query the gid and the outcome, so these are imported anyway.
   return transactionOf({ ...record, customData: '', payloads: [], rows: [] }, pattern, terms);
 }
 
@@ -107,7 +107,7 @@ function transactionOf(
   terms: ImportTerms,
 ): Transaction | string {
   const { gid, type, protocol, queryPrepared, rollbackReason } = record;
-  // dtm goes on calling a workflow back, whatever else it was told.
+  // dtm goes on calling a workflow back, whatever its unfinished status.
   const status = type === 'workflow' && !isFinal(record.status) ? 'prepared' : record.status;
   if (type === 'msg' && status === 'aborting') return 'a message cannot be aborting';
   const shape = shapeOf(record);
@@ -223,7 +223,9 @@ function waitMsOf({ nextMs, updateMs }: ImportedRecord, { nowMs, aheadMs }: Impo
   return nextMs === null ? 0 : nextMs - Math.max(updateMs, nowMs - aheadMs);
 }
 
-/** IM3: SQL loses the delay of a message that was prepared first. Only its next attempt shows it. */
+/**
+ * IM3: SQL loses the delay of a message that was prepared first. Only its next attempt shows it.
+ */
 function customDataOf(record: ImportedRecord, terms: ImportTerms): string {
   const { type, status, customData, nextMs, updateMs, intervalMs } = record;
   const waitMs = waitMsOf(record, terms);

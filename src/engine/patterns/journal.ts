@@ -1,14 +1,16 @@
 // Reads the rows of a durable workflow. Until it continues as new, they are only ever appended:
 //
-//   resume             row 0: the callback. Its attempts are the program's errors since the last progress.
-//                      It is `wanted` while a rollback awaits a replay
-//   action             a step that the program runs. Its payload is the fingerprint
-//   compensate         a call that the cluster makes in a rollback. Just before its action, unless a deploy added it
-//   rollback           likewise, but code that the program runs
-//   sleep, wait        a timer, which ends `intervalMs` after its creation; a wait also ends by a signal
+//   resume             row 0: the callback. Its attempts are the worker's errors since the last
+//                      progress. It is `wanted` while a rollback awaits a replay
+//   action             a step that the worker runs. Its payload is the fingerprint
+//   compensate         a call that the cluster makes in a rollback. Just before its action, unless
+//                      a deploy added it
+//   rollback           likewise, but code that the worker runs
+//   sleep, wait        a timer, which ends `intervalMs` after its creation; a wait also ends by a
+//                      signal
 //   child              a step that is another workflow. Like a timer, it is ended by the cluster
 //   join               just before its child, and open until that has ended for good (children.ts)
-//   signal             as it arrived; failed if the program rejected it
+//   signal             as it arrived; failed if the worker rejected it
 //   result             the end of an action, a child or a timer. A replay delivers them in this order
 
 import {
@@ -30,7 +32,7 @@ export function isCompensation(op: BranchOp | undefined): boolean {
   return op === 'compensate' || op === 'rollback';
 }
 
-/** It has an effect, which a commit point makes final. */
+/** A step has an effect, which a commit point makes final. */
 export function isStep(op: BranchOp | undefined): boolean {
   return op === 'action' || op === 'child';
 }
@@ -115,7 +117,10 @@ export function committedSteps({ definition, state }: Transaction): readonly str
     .map(({ branchId }) => branchId);
 }
 
-/** Compensations run one at a time, the last step's first, and then the cleanups. Undefined: none is left. */
+/**
+ * Compensations run one at a time, the last step's first, and then the cleanups. Undefined: none is
+ * left.
+ */
 export function nextCompensation({ definition, state }: Transaction): number | undefined {
   const isDue = (row: number): boolean =>
     state.branches[row]?.wanted === true && state.branches[row].status === 'prepared';
@@ -127,7 +132,7 @@ export function nextCompensation({ definition, state }: Transaction): number | u
   return (next ?? pairs.findLast(([row]) => isDue(row)))?.[0];
 }
 
-/** Remembered, because every evaluation needs them several times. */
+/** Cached, because every evaluation needs the pairs several times. */
 const pairsOf = new WeakMap<
   readonly unknown[],
   { readonly rowCount: number; readonly pairs: readonly Pair[] }
@@ -159,7 +164,10 @@ export function compensatedRows({ branches }: TransactionDefinition): readonly P
   return pairs;
 }
 
-/** The compensations that are due although the workflow goes on: of optional steps, or of an earlier run. */
+/**
+ * The compensations that are due while the workflow goes on: of optional steps, or of an earlier
+ * run.
+ */
 export function compensationsAlone(
   { definition, state }: Transaction,
   op: 'compensate' | 'rollback',
@@ -171,17 +179,20 @@ export function compensationsAlone(
   return rows;
 }
 
-/** Whether its function has not ended. */
+/** Whether the workflow's function has not ended. */
 export function isRunning({ status, lineage }: TransactionState): boolean {
   return status === 'prepared' && lineage?.hasReturned !== true;
 }
 
-/** In a rollback, or `submitted`: the function has returned, and refused steps or children are still open. */
+/**
+ * In a rollback, or `submitted`: the function has returned, and refused steps or children are still
+ * open.
+ */
 export function isCompensating({ status }: TransactionState): boolean {
   return status === 'aborting' || status === 'submitted';
 }
 
-/** Whether the workflow cannot end without a run of the program. */
+/** Whether the workflow cannot end without a run of the worker. */
 export function needsProgram(transaction: Transaction): boolean {
   return awaitsReplay(transaction) || isProgramsTurn(transaction);
 }
@@ -191,7 +202,7 @@ export function awaitsReplay({ state }: Transaction): boolean {
   return state.status === 'aborting' && state.branches[OWN_CALL_ROW]?.wanted === true;
 }
 
-/** Whether the program has steps to run, or the next compensation. */
+/** Whether the worker has steps to run, or the next compensation. */
 export function isProgramsTurn(transaction: Transaction): boolean {
   const { definition, state } = transaction;
   if (!isCompensating(state)) return isRunning(state);

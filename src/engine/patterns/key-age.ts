@@ -1,22 +1,26 @@
-// Whether a provider may have forgotten an idempotency key (keyed-steps.ts IK4, docs/protocol.md §15.3).
+// Whether a provider may have forgotten an idempotency key (keyed-steps.ts IK4,
+// docs/protocol.md §15.3).
 //
 // Cluster time can understate a key's age in three ways. It runs slow while it is slewed, which
 // `keyExpiresMs` allows for. It lags after an outage, until it has caught up with the wall clocks.
-// And it never catches up if they have been set back, because a new leader has only them to tell
+// And it never catches up if they have been set back, because a new leader has only them to measure
 // how long the cluster was down.
 
 import { type IdempotencyKey, keyExpiresMs } from '../transaction/index.ts';
 
-/** Leaders take no note of clocks that are set back by this much (raft/core/cluster-time.ts). */
+/** Leaders do not record clocks that are set back by this much (raft/core/cluster-time.ts). */
 const SMALL_STEP_BACK_MS = 2_000;
 
-/** What a leader knows of the time. */
+/** The leader's clock readings. */
 export interface KeyMoment {
   readonly term: number;
   readonly nowMs: number;
   /** The latest time that its own wall clock or those of the voters show. */
   readonly wallMs: number;
-  /** Until then, this leader or an earlier one has seen cluster time ahead of the wall clocks. */
+  /**
+   * The time until which this leader or an earlier one has seen cluster time ahead of the wall
+   * clocks.
+   */
   readonly aheadUntilMs: number;
 }
 

@@ -2,14 +2,14 @@
 // Their provider has no barrier, so the order of calls must do its work.
 //
 // Invariants
-//   IK1. Before a call with a key is sent, the log says that it may be (`sinceMs`). So a row without
-//        that was provably never sent, and the lifetime of a key has a safe start.
+//   IK1. Before a call with a key is sent, the log says that it may be (`sinceMs`). So a row
+//        without that was provably never sent, and the lifetime of a key has a safe start.
 //   IK2. Resolve, then compensate. While an action's outcome is unknown, the turn of its
 //        compensation goes to the action: it is repeated under its key, or looked up.
 //   IK3. An action that was refused or never sent is not compensated.
 //   IK4. No call is sent with a key that the provider may have forgotten (key-age.ts).
 //   IK5. Every call with one key has the same bytes.
-//   IK6. A status that can also answer the repeat of a success refuses only the first call.
+//   IK6. A status that a retry of a successful call can also get refuses only the first call.
 
 import {
   actionRowOf,
@@ -55,7 +55,9 @@ export function replaced(key: IdempotencyKey, { state }: Transaction): Idempoten
   return { ...unsent(key), generation: key.generation + 1, repairSeq };
 }
 
-/** Whoever could have told that nothing was sent no longer can. */
+/**
+ * Marks the row's call as possibly sent, because its sender can no longer vouch that it was not.
+ */
 export function inDoubt(progress: BranchProgress): BranchProgress {
   const { key } = progress;
   if (key === undefined || key.sender === SENDER.anybody || key.sender === SENDER.oldCluster)
@@ -153,7 +155,7 @@ export function withCompensationsAligned(transaction: Transaction, timeMs: numbe
     if (undo.status !== 'prepared' || state.status !== 'aborting') branches[row] = undo;
     else if (mustSkip) branches[row] = skipped(undo, timeMs);
     else {
-      // A run hears of the rollback only with its next checkpoint, and may call until then.
+      // A run learns of the rollback only with its next checkpoint, and may call until then.
       branches[at] = closed(action, Math.max(timeMs, leasedUntilMs(transaction)));
       branches[row] = following(undo, branches[at]);
     }
@@ -174,13 +176,15 @@ function reopened(undo: BranchProgress, timeMs: number): BranchProgress {
   return { ...open, status: 'prepared', updateTimeMs: timeMs, finishTimeMs: undefined };
 }
 
-/** Forgets what a rollback has noted in the row's key. */
+/** Clears what a rollback has recorded in the row's key. */
 export function withoutRollback(progress: BranchProgress): BranchProgress {
   if (progress.key === undefined) return progress;
   return { ...progress, key: { ...progress.key, closedMs: undefined, isSkipped: undefined } };
 }
 
-/** The rollback has begun. That ends the action's backoff, unless its provider asked for it. */
+/**
+ * The rollback has begun. That ends the action's backoff, unless its provider requested the delay.
+ */
 function closed(action: BranchProgress, closedMs: number): BranchProgress {
   const { key, status } = action;
   if (key === undefined || key.closedMs !== undefined || status !== 'prepared') return action;

@@ -18,7 +18,7 @@ export type DeliveryTime =
   | { readonly kind: 'delay'; readonly delayMs: number }
   | { readonly kind: 'at'; readonly timeMs: number };
 
-/** One row per subscriber or topicless step. For requests of versions without the setting. */
+/** One row per subscriber or topicless step. The limit for requests that predate the setting. */
 export const MSG_ROWS_MAX = 10_000;
 
 const AT_ONCE: DeliveryTime = { kind: 'atOnce' };

@@ -45,7 +45,9 @@ export function nextMsg(
   }
 }
 
-/** When the client is asked, if it says nothing before: after its timeout, then as planned. */
+/**
+ * When the check-back is due, unless the client decides first: after the timeout, then as planned.
+ */
 export function checkBackAtMs({ definition, state }: Transaction): number {
   const { timeoutMs, gid } = definition;
   if (timeoutMs === undefined) throw new Error(`${gid} has no timeout`);
@@ -98,10 +100,9 @@ function nextSubmitted(view: MsgView, nowMs: number): NextActions {
 }
 
 /**
- * The rows whose turn it is. If the client asked for `concurrent`, these are all open ones.
- * Otherwise it is the first open one. If it has no URL, it needs no call, and the rows behind it
- * follow up to the first one that has a URL. `blocked`: they wait until the successes before them
- * are committed.
+ * The rows whose turn it is. If the client set `concurrent`, these are all open ones. Otherwise it
+ * is the first open one. If it has no URL, it needs no call, and the rows after it follow up to the
+ * first one that has a URL. `blocked`: they wait until the successes before them are committed.
  */
 function openRows(view: MsgView): { readonly open: readonly number[]; readonly blocked: boolean } {
   const { transaction, knowledge } = view;
@@ -121,7 +122,7 @@ function openRows(view: MsgView): { readonly open: readonly number[]; readonly b
   return { open, blocked: !definition.concurrent && uncommitted > uncommittedMax };
 }
 
-/** A row's status once what is held is recorded. Only the check-back can fail. */
+/** A row's status once the held results are recorded. Only the check-back can fail. */
 function effectiveStatus({ transaction, knowledge }: MsgView, row: number): BranchStatus {
   const committed = transaction.state.branches[row]?.status ?? 'prepared';
   if (committed !== 'prepared') return committed;

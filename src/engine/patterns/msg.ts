@@ -1,5 +1,5 @@
 // The two-phase message: a client prepares it, commits its local transaction, and submits it. If
-// the client falls silent in between, it is asked whether its transaction was committed
+// the client falls silent in between, a check-back queries whether its transaction was committed
 // (docs/protocol.md §5.8).
 //
 // Invariants
@@ -7,8 +7,8 @@
 //       succeeded. It can fail only while it is prepared: a submitted message is never rolled back.
 //   MS2. The rows are made when the message is created: each topic is replaced by the subscribers
 //       that it has then. A later submit uses these rows, even if the topic has changed.
-//   MS3. Nothing is delivered before its time, even if somebody asks for a retry earlier
-//       (docs/protocol.md §12.21).
+//   MS3. Nothing is delivered before its time, even if a retry is requested earlier
+//        (docs/protocol.md §12.21).
 
 import {
   type AbortRequest,
@@ -35,7 +35,7 @@ export function createMsgPattern(): Pattern {
     validate: validateMsg,
     create: createMsg,
     next: nextMsg,
-    // Only the check-back may say no. After the submit, failures are retried forever.
+    // Only the check-back can fail. After the submit, failures are retried forever.
     failureEndsRow: (op) => op === 'msg',
     checkDecision,
     compensationOf: () => undefined,

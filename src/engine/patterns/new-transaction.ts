@@ -23,7 +23,7 @@ export interface CreatedAt {
   readonly subscribedBy?: TransactionOptions['subscribedBy'] | undefined;
 }
 
-/** What a pattern makes of the input. */
+/** The parts of a definition that a pattern derives from the input. */
 export interface Shape {
   readonly steps: readonly StepInput[];
   readonly payloads: readonly Uint8Array[];
@@ -36,7 +36,7 @@ export interface Shape {
 
 export const NO_ORDERS: Shape['orders'] = new Map();
 
-/** Without `dueMs`, which follows from the rest when the transaction is saved. */
+/** The result has no `dueMs`, which follows from the rest when the transaction is saved. */
 export function newTransaction(
   input: TransactionInput,
   defaults: TransactionDefaults,

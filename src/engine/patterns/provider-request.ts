@@ -43,7 +43,10 @@ export interface ProviderRequest {
 
 const NO_BODY = new Uint8Array();
 const NOT_FOUND = 404;
-/** They can also mean that the key is known, that a gateway blocks repeats, or that the key is in use. */
+/**
+ * On a retry, these statuses can also mean that the key is known or in use, or that a gateway
+ * blocks retries.
+ */
 const ANSWERS_TO_REPEATS: readonly number[] = [400, 403, 422];
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
@@ -138,7 +141,7 @@ function ruleOf(call: ProviderCall, isFirst: boolean): OutcomeRule {
   };
 }
 
-/** As `valuesIn`, also for the step of a workflow, whose compensation names them. */
+/** As `valuesIn`, also for the step of a workflow, whose compensation names the values. */
 export function valuesNeededOf(
   transaction: Transaction,
   row: number,

@@ -14,7 +14,7 @@ import {
 import { freshProgress } from './new-transaction.ts';
 import type { Answer } from './types.ts';
 
-/** For requests of versions in which this was not a setting. */
+/** The row limit for requests that predate the setting. */
 export const REGISTERED_ROWS_MAX = 4096;
 /** Total for payloads, URLs and ids of registered branches. A UTF-16 unit counts as a byte. */
 export const REGISTERED_BYTES_MAX = 4 * 1024 * 1024;

@@ -7,9 +7,9 @@ import { actionRow, compensateRow, graphOf, isActionRow, stepOfRow } from './sag
 import { rowsInOrder, TCC, type TwoPhase, XA } from './two-phase-rows.ts';
 
 interface RowOrder {
-  /** The rows that come just before it, if they are called at all. */
+  /** The rows that come just before this row, if they are called at all. */
   readonly after: readonly number[];
-  /** The row that it undoes, or in whose place it runs. */
+  /** The row that this row undoes, or replaces. */
   readonly compensates?: number | undefined;
 }
 

@@ -3,13 +3,13 @@
 //
 // Invariants
 //   SA1. Every action on record is compensated, the failed one included.
-//   SA2. Every action that this leader started is compensated, whatever it answered
-//       (docs/protocol.md §12.20).
-//   SA3. If another leader may have worked on the saga, we do not know which actions it has started.
-//       It can have started every step whose predecessors have succeeded in the committed state,
-//       and the steps that could start directly after these. It cannot have started more. All of
-//       them are compensated. A saga that was submitted with `commitEachResult` binds every leader,
-//       so there only the first of the two sets counts.
+//   SA2. Every action that this leader started is compensated, whatever its response
+//        (docs/protocol.md §12.20).
+//   SA3. If another leader may have worked on the saga, we do not know which actions it has
+//        started. It can have started every step whose predecessors have succeeded in the committed
+//        state, and the steps that could start directly after these. It cannot have started more.
+//        All of them are compensated. A saga that was submitted with `commitEachResult` binds every
+//        leader, so there only the first of the two sets counts.
 //
 // Without SA3, money would be lost after a change of leader. The simulator has a mutant that proves
 // it.
@@ -26,7 +26,7 @@ import {
 } from './saga-view.ts';
 import type { Knowledge } from './types.ts';
 
-/** What a leader knows of a transaction that it takes over. */
+/** A leader has no uncommitted results for a transaction that it takes over. */
 export const NOTHING_KNOWN: Knowledge = {
   drivenSinceAccepted: false,
   started: new Set(),
@@ -52,7 +52,10 @@ export function compensationsWanted(view: SagaView): readonly number[] {
   return rows;
 }
 
-/** The same for a leader that knows of no call, and so must assume all that are possible (SA3). */
+/**
+ * As `compensationsWanted`, for a leader that knows of no call, and so must assume all that are
+ * possible (SA3).
+ */
 export function compensationsOfAnyLeader(transaction: Transaction): readonly number[] {
   return compensationsWanted(viewOf(transaction, NOTHING_KNOWN));
 }
@@ -75,7 +78,9 @@ function startedByEarlierLeader(view: SagaView): ReadonlySet<number> {
   return reached;
 }
 
-/** The compensating rows of the recorded actions (SA1). They are part of every decision to abort. */
+/**
+ * The compensating rows of the recorded actions (SA1). They are part of every decision to abort.
+ */
 export function recordedCompensations(transaction: Transaction): readonly number[] {
   const rows: number[] = [];
   for (const [row, definition] of transaction.definition.branches.entries()) {

@@ -37,10 +37,10 @@ export function validateSaga(input: TransactionInput): OperationResult | undefin
   return problem === undefined ? undefined : error(problem);
 }
 
-/** The input is checked first, and then a saga is made of it. Its text is read only once. */
+/** Cached, so that validation and creation parse `custom_data` only once. */
 const orders = new WeakMap<TransactionInput, SagaOrder | string>();
 
-/** The order asked for in `custom_data`, or what is wrong with the text. */
+/** The order given in `custom_data`, or what is wrong with the text. */
 export function sagaOrderOf(input: TransactionInput): SagaOrder | string {
   const { customData = '' } = input;
   // Most sagas have none.

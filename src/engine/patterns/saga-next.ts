@@ -1,7 +1,7 @@
 // What a saga does next: forward while `submitted`, backward while `aborting`
 // (docs/protocol.md §5.7).
 //
-// Invariants (SA1 to SA4 are in saga-compensation.ts)
+// Invariants (SA1 to SA3 are in saga-compensation.ts)
 //   SX4. A step starts only when all steps that it waits for have succeeded. These successes need
 //       not be committed yet, but then everything before them must be. With `commitEachResult`, all
 //       must be committed. What may have run after a change of leader follows from this
@@ -12,8 +12,8 @@
 //   SX6. A compensation waits until the call of its own action has ended, if that call was made by
 //       this leader. The request timeout bounds this wait. dtm does not wait, and relies on the
 //       barrier alone. We still need the barrier for calls of a leader that died.
-//   SX7. Held results are proposed at the time that attempts.ts gives, or at once if a step can only
-//       start after they are committed.
+//   SX7. Held results are proposed at the time that attempts.ts gives, or at once if a step can
+//        only start after they are committed.
 
 import {
   actionFailedReason,

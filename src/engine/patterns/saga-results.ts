@@ -46,7 +46,7 @@ const INPUTS_MAX = 64;
 const VALUE_BYTES_MAX = 4096;
 
 interface Input {
-  /** Of the payload. */
+  /** The payload field that receives the value. */
   readonly field: string;
   /** The step whose response has the value; -1 if its name is unknown or ambiguous. */
   readonly source: number;
@@ -54,7 +54,7 @@ interface Input {
   readonly isForAction: boolean;
 }
 
-/** By the step that takes them. */
+/** The inputs of each step, by step number. */
 type Inputs = ReadonlyMap<number, readonly Input[]>;
 
 const NO_INPUTS: Inputs = new Map();
@@ -170,7 +170,10 @@ function objectText(payload: Uint8Array): string {
   return text === '' || text === 'null' ? '{}' : text;
 }
 
-/** In lower case, because Go matches keys in any case. Undefined: it is no JSON object. */
+/**
+ * The payload's field names in lower case, because Go matches keys in any case. Undefined: it is no
+ * JSON object.
+ */
 function fieldsOf(payload: Uint8Array): Set<string> | undefined {
   const text = objectText(payload);
   if (!text.startsWith('{') || !isJsonPayload(payload)) return undefined;

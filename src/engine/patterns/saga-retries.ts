@@ -1,11 +1,11 @@
 // `retry_limit`: how often a saga's actions may end without a result before the saga is rolled
 // back.
 //
-// Unknown errors and ongoing answers both count, over all actions, and a limit of L allows L + 1
+// Unknown errors and ongoing responses both count, over all actions, and a limit of L allows L + 1
 // calls (docs/protocol.md §5.7). The count is taken from the recorded rows, so it is still known
 // after a crash or a change of leader. The first retry is immediate, and the next ones come with
 // exponential backoff, where dtm makes none (§12.17). Compensations are not counted, and keep their
-// usual pauses.
+// usual backoff.
 
 import { lastAttempt, type Transaction } from '../transaction/index.ts';
 import { isActionRow, type SagaView } from './saga-view.ts';

@@ -39,7 +39,7 @@ export function isHeld(view: SagaView, row: number): boolean {
   return view.knowledge.held.has(row) && progressOf(view, row).status === 'prepared';
 }
 
-/** A row's status once what is held is recorded. Only an action can fail. */
+/** A row's status once the held results are recorded. Only an action can fail. */
 export function effectiveStatus(view: SagaView, row: number): BranchStatus {
   const committed = progressOf(view, row).status;
   const held = committed === 'prepared' ? view.knowledge.held.get(row) : undefined;

@@ -4,9 +4,9 @@
 //   TN3. A row is called only when all rows before it have succeeded, and at most one of these
 //       successes is not committed yet (with `commitEachResult`: none). Rows without a URL need no
 //       call and are not counted.
-//   TN4. After a change of leader, the rows without a committed success are called again (P5). Every
-//       row of the direction is called anyway, so it does not matter what an earlier leader has
-//       started.
+//   TN4. After a change of leader, the rows without a committed success are called again (P5).
+//        Every row of the direction is called anyway, so it does not matter what an earlier leader
+//        has started.
 
 import type { BranchResult, Decision, Transaction } from '../transaction/index.ts';
 import { earliest, heldResults, proposeHeldMs, recordedResults } from './attempts.ts';
@@ -57,7 +57,7 @@ function drive(view: TwoPhaseView, held: readonly BranchResult[], nowMs: number)
     const forward = state.status === 'submitted';
     return decide(held, forward ? { to: 'succeed' } : { to: 'failed', reason: '' });
   }
-  // One call at a time. One may still run here although another leader's result ended it.
+  // One call at a time. A call may still run here although another leader's result ended it.
   const [running] = knowledge.inflight;
   const blocked = uncommitted > (knowledge.commitEachResult ? 0 : 1);
   const free = running === undefined && !blocked && !knowledge.held.has(turn);
@@ -88,7 +88,7 @@ function describeWait(
 
 /**
  * `turn`: the first row without a success. `uncommitted`: how many rows before it have a success
- * that is not committed (TN3). `free`: rows behind it that need no call because they have no URL, as
+ * that is not committed (TN3). `free`: rows after it that need no call because they have no URL, as
  * long as `turn` has none either.
  */
 function turnOf({ phases, transaction, knowledge }: TwoPhaseView): {

@@ -5,12 +5,12 @@
 //   TQ1. Branches are added only while the transaction is prepared. After the decision there are no
 //       new ones.
 //   TQ2. If the same branch is registered again, this is a success, so that a client may repeat a
-//       request whose answer was lost (docs/protocol.md §12.11). Other content under the same id is
-//       refused and changes nothing.
-//   TQ3. The type that an abort states must be the stored one. dtm looks only at the request, and so
-//       brings running workflows into a state that they cannot leave (docs/protocol.md §12.12). A
-//       repeated abort is a success while the transaction is rolled back and afterwards (P6,
-//       §12.24).
+//        request whose response was lost (docs/protocol.md §12.11). Other content under the same id
+//        is refused and changes nothing.
+//   TQ3. The type that an abort states must be the stored one. dtm looks only at the request, and
+//        so brings running workflows into a state that they cannot leave (docs/protocol.md §12.12).
+//        A repeated abort is a success while the transaction is rolled back and afterwards
+//        (P6, §12.24).
 //   TQ4. No branch is added that the protocol of the transaction cannot call. What was tried could
 //       neither be confirmed nor cancelled (docs/protocol.md §12.13).
 
@@ -33,7 +33,7 @@ import { addRows, findRow, hasPayload, type NewRow } from './registered-rows.ts'
 import type { TwoPhase } from './two-phase-rows.ts';
 import type { Answer } from './types.ts';
 
-/** Undefined: it takes no branches (any more). */
+/** Undefined: the transaction takes no branches (any more). */
 export function registerTwoPhase(
   phases: TwoPhase,
   stored: Transaction,
@@ -61,7 +61,7 @@ export function registerTwoPhase(
   };
 }
 
-/** An error and no failure: it says nothing about what the transaction should do. */
+/** Why the branch cannot be called. This is an error, not a failure: it implies no rollback. */
 function problemOf(
   { sendsPayload }: TwoPhase,
   { definition }: Transaction,
@@ -100,7 +100,7 @@ function rowsOf(phases: TwoPhase, { registration }: RegisterRequest): readonly N
   ];
 }
 
-/** Undefined: it cannot be aborted (any more). */
+/** Undefined: the transaction cannot be aborted (any more). */
 export function abortTwoPhase(
   phases: TwoPhase,
   stored: Transaction,

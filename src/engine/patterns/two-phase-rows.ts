@@ -62,7 +62,7 @@ export function rowsInOrder(
   return phases.newestFirst ? rows.reverse() : rows;
 }
 
-/** When it is rolled back by itself. */
+/** When a prepared transaction times out, and the reason of that rollback. */
 export function timeoutOf({ definition, state }: Transaction): {
   readonly atMs: number;
   readonly reason: string;

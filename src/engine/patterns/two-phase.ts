@@ -3,7 +3,7 @@
 //
 // Invariants
 //   TW1. Only a prepared transaction is decided, and only once: `submitted` never becomes
-//       `aborting`. So what is confirmed is never cancelled, and the other way round (P3).
+//        `aborting`. So what is confirmed is never cancelled, and vice versa (P3).
 //   TW2. Every row of the chosen direction is called until it succeeds, in the order of its type.
 //       Rows of the other direction are never called. A failure is retried like an unknown error.
 
@@ -18,7 +18,7 @@ const NO_PAYLOAD = new Uint8Array();
 
 export function createTwoPhasePattern(phases: TwoPhase): Pattern {
   return {
-    // Of a prepare or submit, only the options matter (docs/protocol.md §1.3).
+    // Only the options of a prepare or submit matter (docs/protocol.md §1.3).
     validate: () => undefined,
     create: (input, defaults, at) =>
       newTransaction(input, defaults, at, {

@@ -1,5 +1,5 @@
-// A pattern is a pure function from a transaction, the time and the leader's uncommitted knowledge
-// to the next step. The scheduler performs the step, and the machine checks and records it.
+// A pattern is a pure function from a transaction, the time and the leader's uncommitted results to
+// the next step. The scheduler performs the step, and the machine checks and records it.
 
 import type {
   AbortRequest,
@@ -40,9 +40,9 @@ export interface NextActions {
         readonly retries: number;
       }
     | undefined;
-  /** When to evaluate it again at the latest, in cluster time. Undefined: no timer. */
+  /** When to evaluate the transaction again at the latest, in cluster time. Undefined: no timer. */
   readonly waitUntilMs: number | undefined;
-  /** Why it waits, for operators: one short sentence without payloads. Lazy, as it is rare. */
+  /** What the transaction waits for: a short text for operators, without payloads. Built lazily. */
   readonly waitingFor: () => string;
 }
 
@@ -51,7 +51,7 @@ export interface Answer {
   readonly result: OperationResult;
   /** Absent, or the stored one: nothing changes. */
   readonly after?: Transaction;
-  /** When to evaluate it next, if not at the pattern's `dueMs`. */
+  /** When to evaluate the transaction next, if not at the pattern's `dueMs`. */
   readonly dueMs?: number;
 }
 
@@ -62,7 +62,9 @@ export interface Pattern {
   /** A new transaction from a prepare or a submit. */
   create(input: TransactionInput, defaults: TransactionDefaults, at: CreatedAt): Transaction;
   next(transaction: Transaction, nowMs: number, knowledge: Knowledge): NextActions;
-  /** Whether the answer `failure` ends a row of this op; else it is retried as an unknown error. */
+  /**
+   * Whether the outcome `failure` ends a row of this op; else it is retried as an unknown error.
+   */
   failureEndsRow(op: BranchOp): boolean;
   /**
    * Checks a proposed decision against the recorded rows at the entry's time. Returns the effective
@@ -76,15 +78,17 @@ export interface Pattern {
     transaction: Transaction,
     row: number,
   ): { readonly op?: string; readonly payload?: Uint8Array; readonly outcomeRule?: OutcomeRule };
-  /** Handles a client's abort. Absent or undefined: it cannot be aborted (now). */
+  /** Handles a client's abort. Absent or undefined: the transaction cannot be aborted (now). */
   abort?(stored: Transaction, request: AbortRequest, timeMs: number): Answer | undefined;
-  /** Handles a branch registration. Absent or undefined: it takes no branches (now). */
+  /**
+   * Handles a branch registration. Absent or undefined: the transaction takes no branches (now).
+   */
   register?(
     stored: Transaction,
     request: RegisterRequest,
     timeMs: number,
     clusterVersion?: number,
   ): Answer | undefined;
-  /** When the scheduler must evaluate it again at the latest. Undefined once finished. */
+  /** When the scheduler must next evaluate the transaction. Undefined once finished. */
   dueMs(transaction: Transaction, nowMs: number): number | undefined;
 }

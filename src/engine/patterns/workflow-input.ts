@@ -38,7 +38,7 @@ export function validateWorkflow(input: TransactionInput): OperationResult | und
     : undefined;
 }
 
-/** Remembered, because a definition never changes and its data may be long. */
+/** Cached, because a definition never changes and its data may be long. */
 const callbacks = new WeakMap<TransactionDefinition, WorkflowCallback>();
 
 export function callbackOf(definition: TransactionDefinition): WorkflowCallback {
@@ -67,7 +67,9 @@ export function startsSameWorkflow(given: string, stored: string): boolean {
   );
 }
 
-/** What the callback is told, or what is wrong with the text. Keys match in any case, as in Go. */
+/**
+ * The callback's name and data, or what is wrong with the text. Keys match in any case, as in Go.
+ */
 function parseWorkflowStart(customData: string): WorkflowStart | string {
   if (customData.trim() === '') return { name: NAMELESS, data: '' };
   let parsed: unknown;

@@ -35,7 +35,7 @@ export function leasedUntilMs({ state }: Transaction): number {
   return state.lease?.untilMs ?? 0;
 }
 
-/** `run` asks for the lease. The resulting state says who holds it. */
+/** Requests the lease for `run`. The resulting state shows who holds it. */
 export function acquireLease(
   stored: Transaction,
   run: string,
@@ -62,7 +62,7 @@ export function fence(
   return run === undefined || holds ? undefined : error(NOT_HELD);
 }
 
-/** For a run that has passed the fence. */
+/** Renews the lease of a run that has passed `fence`. */
 export function extendLease(stored: Transaction, timeMs: number): Transaction {
   const { lease } = stored.state;
   if (lease === undefined) return stored;

@@ -3,12 +3,13 @@
 //
 // Invariants
 //   WR1. The first result of a step stands. To repeat it is a success. Another result for the same
-//       step is an error. It is not answered with 409, because the client would take this for a
-//       failure of the step, and roll back.
-//   WR2. The end is recorded once, when the client says so, together with the result and the reason.
+//        step is an error. It is not a 409, because the client would take this for a failure of the
+//        step, and roll back.
+//   WR2. The end is recorded once, when the client reports it, together with the result and the
+//        reason.
 //   WR3. A step whose start is recorded can record its end however full the workflow is. A start is
-//       always within the bounds, and admits at most four rows beyond them, each once (WR1): a short
-//       result, and without data its commit, its rollback and the mark of a doubt (P8).
+//        always within the bounds, and admits at most four rows beyond them, each once (WR1): a
+//        short result, and without data its commit, its rollback and the mark of a doubt (P8).
 
 import {
   type BranchOp,
@@ -83,8 +84,8 @@ export function startWorkflow(
 }
 
 /**
- * Records a step (WR1), or renews or releases the lease. For an ended or unknown workflow, the error
- * cannot be mistaken for a failed step.
+ * Records a step (WR1), or renews or releases the lease. For an ended or unknown workflow, the
+ * error cannot be mistaken for a failed step.
  */
 export function registerStep(
   stored: Transaction,

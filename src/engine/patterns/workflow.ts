@@ -1,17 +1,18 @@
-// The workflow. Its client runs it. Assent keeps the steps that were done, and calls the client
-// back if it falls silent (docs/protocol.md §5.10). That is dtm's kind; durable.ts has the other.
+// dtm's workflow pattern. The client runs the workflow. Assent records the finished steps, and
+// calls the client back if it falls silent (docs/protocol.md §5.10). durable.ts has the typed
+// workflow.
 //
 // Invariants
-//   WF1. A workflow ends only when its client says so, or by a forced stop. No answer to a callback
-//       and no timeout ends it. The exception is one without a callback URL: nobody can resume it,
-//       so it is stopped when its client has been silent for `preparedExpiryMs`.
+//   WF1. A workflow ends only when its client reports the end, or by a forced stop. No response to
+//        a callback and no timeout ends it. The exception is one without a callback URL: nobody can
+//        resume it, so it is stopped when its client has been silent for `preparedExpiryMs`.
 //   WF2. A callback comes one interval after the last sign of life: the creation, the start of a
 //       run, or a recorded step. So a run that makes progress is left alone, whereas dtm calls
 //       while it runs (docs/protocol.md §12.8). Nor does one come while a run holds the lease
 //       (workflow-lease.ts).
-//   WF3. If no progress follows a callback, the pause before the next one doubles, up to a longest
-//       pause and with a random part. (After the answer "ongoing" it stays the same.) Progress sets
-//       it back to the base interval.
+//   WF3. If no progress follows a callback, the backoff doubles, up to a cap and with jitter.
+//        (After an "ongoing" response it stays the same.) Progress sets it back to the base
+//        interval.
 
 import type {
   Decision,

@@ -31,7 +31,7 @@ export function mayHaveTakenEffect(
   return mayBeRunning || kept.length < progress.attemptCount || !kept.every(wasInVain);
 }
 
-/** A call that is on its way is not on record. */
+/** A call in flight is not on record. */
 function mayHaveStarted(stored: Transaction, row: number, timeMs: number): boolean {
   const { type, status } = stored.state;
   if (type !== 'saga' || status !== 'submitted') return !isDelayed(stored, timeMs);

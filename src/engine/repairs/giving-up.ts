@@ -5,7 +5,7 @@
 //       until the abort is applied. A command cannot know of calls. But every scheduler acts on a
 //       state that is not ahead of the one on which the command is executed, and goes at most two
 //       steps beyond it (patterns/saga-compensation.ts SA3).
-//   GU2. A TCC, an XA transaction or a message that was submitted is never turned round (P3).
+//   GU2. A TCC, an XA transaction or a message that was submitted is never rolled back (P3).
 //   GU3. A job aborts nothing whose outcome may have been decided elsewhere. That takes an operator
 //       who has looked at it.
 
@@ -81,7 +81,7 @@ export function planAbort(stored: Transaction, occasion: Occasion): Plan {
   return { kind: 'planned', after, summary, warnings, compensated, notUndone: left };
 }
 
-/** Undefined: its pattern does not allow it (GU2). */
+/** Undefined: the pattern does not allow an abort (GU2). */
 function aborted(stored: Transaction, occasion: Occasion): Transaction | undefined {
   const { gid, type, status } = stored.state;
   const { state, timeMs } = occasion;

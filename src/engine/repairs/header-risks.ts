@@ -1,4 +1,5 @@
-// What a correction of headers can break (headers.ts RH3, headers.ts RH4). No text has a header's value.
+// What a correction of headers can break (headers.ts RH3, headers.ts RH4). No text has a header's
+// value.
 
 import { branchesText, type HeaderCorrection, type Occasion } from '../commands/index.ts';
 import {
@@ -10,7 +11,7 @@ import {
 } from '../transaction/index.ts';
 import { mayHaveTakenEffect } from './effects.ts';
 
-/** Before steps had keys, programs stored one as a header. */
+/** Before steps had keys, applications stored one as a header. */
 const OWN_KEY_HEADER = /idempoten|^paypal-request-id$/;
 
 export function lowerNames(headers: object): ReadonlySet<string> {

@@ -77,7 +77,7 @@ export function changedNames(changes: Changes): Record<'set' | 'removed', readon
   };
 }
 
-/** Undefined: they are so already. A string says why they cannot be stored. */
+/** The corrected headers. Undefined: nothing changes. A string says why they cannot be stored. */
 function corrected(headers: Headers | undefined, changes: Changes): Headers | string | undefined {
   const names = lowerNames(changes);
   const old = Object.entries(headers ?? {});

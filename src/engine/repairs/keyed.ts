@@ -1,4 +1,5 @@
-// An operator records what became of a call with an idempotency key, after asking the provider.
+// An operator records what became of a call with an idempotency key, after checking with the
+// provider.
 
 import {
   impossible,
@@ -37,7 +38,7 @@ import { hasStepOutcomes, openStepRows } from './steps.ts';
 const NO_RUN = '(revoked)';
 const ASK_FIRST = 'Ask the provider first. A wrong outcome loses money, or moves it twice.';
 
-/** The open keyed rows that a provider may have heard of. */
+/** The open keyed rows that a provider may have received. */
 export function rowsInDoubt({ definition, state }: Transaction): readonly number[] {
   if (isFinal(state.status)) return [];
   return state.branches.flatMap(({ key, status, wanted, attemptCount }, row) => {
@@ -112,7 +113,7 @@ function outcomeRefusal(
     : impossible(`the ${name} takes a response only if it has succeeded`);
 }
 
-/** The provider cannot have told that a call had no effect while one is on its way. */
+/** While a call is in flight, the provider cannot have confirmed that it had no effect. */
 export function refusalWhileSent(
   stored: Transaction,
   row: number,
@@ -129,7 +130,7 @@ export function refusalWhileSent(
 function mayBeOnItsWay(stored: Transaction, row: number, { state, timeMs }: Occasion): boolean {
   const { key, retryAtMs = 0 } = stored.state.branches[row] ?? {};
   if (key?.sinceMs === undefined || key.sender === SENDER.oldCluster) return false;
-  // A program sends only under its lease.
+  // A worker sends only under its lease.
   if (isRunByProgram(stored, row) || stored.state.parked !== undefined) return false;
   if (originOf(state)?.isQuarantined === true) return false;
   // With a retry limit, the next call comes before its planned time.
@@ -194,7 +195,8 @@ function ended(
   draft.change(row, recordResult(progress, result, how) ?? {});
   if (!isDurable(stored) || draft.rows[row]?.op !== 'action') return draft.transaction;
   draft.end(row, status, data);
-  // An expired lease is still its run's, whose function may have seen later results (checkpoint.ts CP3).
+  // An expired lease is still its run's, whose function may have seen later results
+  // (checkpoint.ts CP3).
   const { lease } = stored.state;
   if (lease !== undefined && leaseHolder(stored) !== undefined)
     draft.state.lease = { ...lease, run: NO_RUN };

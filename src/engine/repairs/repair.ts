@@ -1,5 +1,5 @@
-// Plans any repair of one transaction, notes it in the transaction, and says which repairs are
-// possible.
+// Plans any repair of one transaction, records it in the transaction, and lists the possible
+// repairs.
 
 import {
   branchesText,
@@ -128,7 +128,7 @@ function planRetry(stored: Transaction, occasion: Occasion): Plan {
       'it comes from restored data, and needs a release of its own ("assent txn release")',
     );
   const after = retryNow(stored, timeMs);
-  // The rules of a parked transaction may throw, so they are not asked.
+  // The rules of a parked transaction may throw, so they are not run.
   if (state.parked !== undefined)
     return { kind: 'planned', after, summary: 'Its parking ends, and it is tried again now.' };
   const rows = awaitedRows(after, timeMs);
@@ -166,7 +166,7 @@ function hashOf({ state }: Transaction, request: RepairRequest, plan: Planned): 
     [state.gid, state.createTimeMs, state.status, lastEdit],
     [action, branchId, op, url, payloadBase64, registration],
     [plan.after.state.status, plan.compensated, plan.notUndone, plan.warnings],
-    // What the provider has said holds only until the next attempt, and only for that key.
+    // What the provider has confirmed holds only until the next attempt, and only for that key.
     ...(key === undefined ? [] : [[outcome, key.generation, attemptCount]]),
     // Only here, so that older nodes compute the same hash for other repairs.
     ...(request.action === 'edit-headers' ? [request.headers] : []),
@@ -175,7 +175,9 @@ function hashOf({ state }: Transaction, request: RepairRequest, plan: Planned): 
   return hashPayload(encoder.encode(JSON.stringify(agreed)));
 }
 
-/** `planHash`: of the preview. A repeat of what was done already changes nothing, and passes. */
+/**
+ * `planHash` is that of the dry run. A repeat of what was done already changes nothing, and passes.
+ */
 export function planMismatch(
   report: RepairReport,
   planHash: string | undefined,

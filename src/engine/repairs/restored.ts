@@ -2,9 +2,9 @@
 // is reversed, and the transaction is released (execution/uncertain.ts).
 //
 // Invariants
-//   RO1. Only a decision that a recovery has kept without knowing its fate can be reversed. A call
-//       on record that obeys the decision proves that it was committed (P2), and then it is final
-//       (P3).
+//   RO1. Only a decision that a recovery has kept without knowing whether it was committed can be
+//        reversed. A call on record that obeys the decision proves that it was committed (P2), and
+//        then it is final (P3).
 
 import {
   bytesOfBase64,

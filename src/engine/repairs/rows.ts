@@ -1,11 +1,11 @@
 // Repairs of one row: its URL or payload is corrected, or it is marked as done.
 //
 // Invariants
-//   RR1. The steps and payloads that the client sent never change. A corrected payload is added
-//       behind them, and the row points to it. So a repeated submit still finds what it sent (P6),
-//       and no payload in anybody's memory goes stale.
-//   RR2. The compensation of a saga's step gets the corrected payload of its action, because it must
-//       undo what that did. No other row that shares the payload is concerned.
+//   RR1. The steps and payloads that the client sent never change. A corrected payload is appended
+//        to them, and the row points to it. So a repeated submit still finds what it sent (P6), and
+//        no payload in anybody's memory goes stale.
+//   RR2. The compensation of a saga's step gets the corrected payload of its action, because it
+//        must undo what that did. No other row that shares the payload is concerned.
 //   RR3. Only a row whose turn has come can be marked as done. So no step starts before those that
 //       it waits for.
 //   RR4. A payload that may have taken effect is replaced only by force.
@@ -158,7 +158,7 @@ export function planEdit(stored: Transaction, correction: Correction, occasion: 
     );
   }
   const rekeyed = key && { key: editedKey(stored, key, branch, payload !== undefined) };
-  // A row's progress tells a reader that its part is newer than the head (reading.ts).
+  // A row's progress shows a reader that its part is newer than the head (reading.ts).
   const branches = stored.state.branches.map((progress, at) =>
     at === row
       ? { ...progress, ...rekeyed, updateTimeMs: timeMs, intervalMs: definition.baseIntervalMs }

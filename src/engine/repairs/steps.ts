@@ -20,7 +20,7 @@ import {
   type Transaction,
 } from '../transaction/index.ts';
 
-/** Each is stored with its response until a checkpoint takes it (P8). */
+/** Each pending outcome is stored with its response until a checkpoint takes it (P8). */
 const PENDING_MAX = 16;
 
 const MAY_STILL_ARRIVE =
@@ -34,7 +34,7 @@ export function hasStepOutcomes({ clusterVersion = 0 }: Occasion): boolean {
   return clusterVersion >= LONG_WORKFLOWS_VERSION;
 }
 
-/** The steps that can still be given a result. Of those with a key, only the ones never sent. */
+/** The steps that can still be given a result. A keyed step counts only if it was never sent. */
 export function openStepRows(transaction: Transaction): readonly number[] {
   const { definition, state } = transaction;
   if (!isDurable(transaction) || isFinal(state.status)) return [];
@@ -101,7 +101,7 @@ export function planStepOutcome(
   return { ...plan, summary, after: later.transaction };
 }
 
-/** Or what is wrong with the request. */
+/** The step's resolution, or what is wrong with the request. */
 function resolutionOf(
   { outcome = 'succeeded', response }: Resolution,
   occasion: Occasion,
@@ -114,7 +114,7 @@ function resolutionOf(
       ? { status: 'failed', data: JSON.stringify({ body: detail }), detail }
       : 'takes a response only if it has succeeded';
   }
-  // The cluster cannot tell whether the function uses it.
+  // The cluster cannot tell whether the function uses the result.
   return response !== undefined && isReadableJson(response)
     ? { status: 'succeed', data: response, detail: signed('marked as done', occasion) }
     : 'needs its result, as JSON in response; give null if it has none';

@@ -3,7 +3,7 @@
 //
 // Invariants
 //   CE1. Every collection is bounded, and can be read by single keys. So a command can read all of
-//       it, although it cannot ask for a range.
+//        it, although it cannot read a range.
 //   CE2. The numbers of a journal have no gaps. Only its oldest records are ever deleted.
 
 import { packVersioned, unpackVersioned } from './format.ts';
@@ -26,7 +26,7 @@ function write(state: MutableState, key: Key, value: unknown): void {
 
 /** Document names follow the rules of gids. The writer must ensure that. */
 export class Catalog<T> {
-  /** In ASCII. It is part of the keys. */
+  /** The name is ASCII, and part of the keys. */
   readonly name: string;
   readonly countMax: number;
 
@@ -39,7 +39,7 @@ export class Catalog<T> {
     return read(state, catalogKey(this.name, name)) as T | undefined;
   }
 
-  /** The oldest first. */
+  /** The names of the documents, the oldest first. */
   names(state: ReadableState): readonly string[] {
     return (read(state, catalogKey(this.name)) ?? []) as readonly string[];
   }
@@ -71,14 +71,14 @@ export class Catalog<T> {
   }
 }
 
-/** Of an empty journal, `last` is 0 and `first` is 1. */
+/** In an empty journal, `last` is 0 and `first` is 1. */
 export interface JournalBounds {
   readonly first: number;
   readonly last: number;
 }
 
 export class Journal<T> {
-  /** In ASCII. It is part of the keys. */
+  /** The name is ASCII, and part of the keys. */
   readonly name: string;
   readonly countMax: number;
 
@@ -99,7 +99,7 @@ export class Journal<T> {
     return this.get(state, this.bounds(state).last);
   }
 
-  /** Adds what `make` makes for the next number. If the journal is full, its oldest record goes. */
+  /** Appends the record that `make` builds for the next number. A full journal drops its oldest. */
   append(state: MutableState, make: (seq: number) => T): T {
     const { first, last } = this.bounds(state);
     const seq = last + 1;

@@ -55,7 +55,7 @@ let block = new ArrayBuffer(SHARED_BLOCK_BYTES);
 let blockUsed = 0;
 let blockNumber = 0;
 
-/** Grows with each new block. */
+/** The number of the current block, which grows with each new one. */
 export function sharedBlockNumber(): number {
   return blockNumber;
 }
@@ -106,7 +106,9 @@ export function unpackVersioned(
   return fields;
 }
 
-/** The number that stands for a word in a closed list. Lists only ever grow at their end. */
+/**
+ * The stored code of an enum value: its position in the list. Lists only ever grow at their end.
+ */
 export function codeOf<T extends string>(words: readonly T[], word: T): number {
   const code = words.indexOf(word);
   if (code < 0) throw new FormatError('UNKNOWN_FORMAT', `no code for ${word}`);
@@ -132,7 +134,7 @@ export function flattenRecord(record: Readonly<Record<string, string>>): readonl
   return flat;
 }
 
-/** Own keys only, whatever they are called. */
+/** Creates own properties only, even for a name such as `__proto__`. */
 export function unflattenRecord(flat: readonly string[]): Readonly<Record<string, string>> {
   const pairs: [string, string][] = [];
   for (let at = 0; at + 1 < flat.length; at += 2) pairs.push([flat[at] ?? '', flat[at + 1] ?? '']);

@@ -3,8 +3,8 @@
 // Invariants
 //   HR1. A record is written once. A later change, such as a late result, makes a live copy, which
 //        shadows it. That copy is not deleted before the record has expired.
-//   HR2. A record whose expiry is at or below the watermark does not exist, wherever its bytes still
-//        lie. The watermark never goes back, and is never ahead of cluster time.
+//   HR2. A record whose expiry is at or below the watermark does not exist, wherever its bytes
+//        still lie. The watermark never goes back, and is never ahead of cluster time.
 //   HR3. A record enters with an expiry after the time of its entry. So what has expired by an
 //        applied time is final, and can be examined outside of a command.
 //
@@ -45,7 +45,7 @@ const RECORD = '\xfa';
 const BY_EXPIRY = '\xfb';
 const BY_GID = '\xfc';
 const BY_LISTING = '\xfd';
-/** Behind the listing of every status. The next first byte is taken (history/pieces.ts). */
+/** Sorts after the listing of every status. The next first byte is taken (history/pieces.ts). */
 const BY_TERM = '\xfd\x80';
 
 /** All keys of these indexes. Those of the live state are below them. */
@@ -88,7 +88,7 @@ export function gidOfHistoryKey(key: Key): string {
   return gidOfBytes(key.slice(1));
 }
 
-/** For a key of a definition or a state. */
+/** The history key of the transaction that a definition key or a state key belongs to. */
 export function historyKeyOfRecordKey(key: Key): Key {
   return RECORD + key.slice(1);
 }
@@ -155,7 +155,10 @@ export function expiryOfValue(bytes: Uint8Array, at = 0): number {
   return readNumber(bytes, at, TIME_BYTES);
 }
 
-/** For commands. A store hides what has expired, but a leader's watermark may be ahead of it (HR2). */
+/**
+ * Reads a key for a command. A store hides what has expired, but a leader's watermark may be ahead
+ * of it (HR2).
+ */
 export function getUnexpired(state: Reader, key: Key): Uint8Array | undefined {
   const bytes = state.get(key);
   if (bytes === undefined || !isHistoryKey(key)) return bytes;
@@ -182,7 +185,10 @@ export function encodeWatermark(untilMs: number): Uint8Array {
 
 // ------------------------------------------------------------------------------------- indexes
 
-/** The indexes with one key for each record, in the order of their keys. `name`: the bytes of the gid. */
+/**
+ * The indexes with one key for each record, in the order of their keys. `name`: the bytes of the
+ * gid.
+ */
 export const HISTORY_ORDERS: readonly HistoryOrder[] = [
   {
     groupOf: () => BY_EXPIRY,
@@ -201,7 +207,7 @@ export const HISTORY_ORDERS: readonly HistoryOrder[] = [
 export interface HistoryOrder {
   /** The first `groupBytesOf` bytes of its key, which are cheaper to make. */
   readonly groupOf: (record: Uint8Array) => string;
-  /** Otherwise the values are the first `EXPIRY_BYTES` of the records. */
+  /** Whether the values are whole records. Otherwise they are their first `EXPIRY_BYTES`. */
   readonly hasRecords: boolean;
   readonly keyOf: (name: string, record: Uint8Array) => Key;
 }
@@ -213,7 +219,7 @@ function listingGroup(record: Uint8Array): string {
 /** The keys of the search index. They follow those of `HISTORY_ORDERS`. */
 export const TERMS_IN_HISTORY: KeyRange = { gte: BY_TERM, lt: HISTORY_INDEXES.lt };
 
-/** Makes the keys that a record has in `range` of the search index, and spares itself the others. */
+/** Makes the keys that a record has in `range` of the search index, and skips the others. */
 export function termKeysIn({
   gte,
   lt,
@@ -246,7 +252,7 @@ export function keyByExpiry(expiresMs: number, name: string): Key {
   return BY_EXPIRY + u48(expiresMs) + name;
 }
 
-/** For a key by expiry. */
+/** The expiry in a key of the expiry index. */
 export function expiryOfKey(key: Key): number {
   let expiresMs = 0;
   for (let at = 1; at <= TIME_BYTES; at += 1) expiresMs = expiresMs * 256 + key.charCodeAt(at);
@@ -275,7 +281,7 @@ export function createTimeOfHistoryKey(key: Key): number | undefined {
   return key >= BY_LISTING && key < BY_TERM ? createTimeInListing(key) : undefined;
 }
 
-/** How many leading bytes the keys have in common that one range read can ask for. */
+/** How many leading bytes the keys have in common that one range read can cover. */
 export function groupBytesOf(key: Key): number {
   if (key.startsWith(BY_TERM)) return BY_TERM.length;
   return key.startsWith(BY_LISTING) ? 3 : 1;
@@ -295,14 +301,14 @@ export function inHistory({ gte, lt }: KeyRange, index: keyof typeof COUNTERPART
 }
 
 /**
- * For `reindex`, where it tells the status of a transaction that is in the history. It makes no
- * key, because the store derives that from the record.
+ * A prefix for `reindex` that carries the status of a transaction that is in the history. It makes
+ * no key, because the store derives that from the record.
  */
 export function historyListingIndex(listingIndex: string): string {
   return BY_LISTING + listingIndex.slice(1);
 }
 
-/** Those of the prefixes of a `reindex` that make keys. */
+/** The prefixes of a `reindex` that make keys. */
 export function liveIndexes(prefixes: readonly string[]): readonly string[] {
   return prefixes[0]?.charCodeAt(0) === 0xfd ? NONE : prefixes;
 }

@@ -48,7 +48,7 @@ export function packInput(input: TransactionInput): readonly unknown[] {
   ];
 }
 
-/** Before those of the trace. */
+/** The number of fields before those of the trace. */
 const INPUT_FIELDS = 10;
 
 function rareFields({ workflowEnd, trace }: TransactionInput): readonly unknown[] {

@@ -24,7 +24,7 @@
 //   0x0d                                  where a restored cluster comes from, and its quarantine
 //   0x0e catalog [00 name]                the names in a catalog, and its documents (collections.ts)
 //   0x0f journal [00 seq]                 the bounds of a journal, and its records (collections.ts)
-//   0x10 hook 00 (part | queue number)    the outbox of a webhook: its statistics, and its events (outbox.ts)
+//   0x10 hook 00 (part | queue number)    a webhook's outbox: its statistics and events (outbox.ts)
 //   0x11, and 0xfa to 0xfd                the history (history.ts)
 //   0x12                                  the time from which the search index is complete (terms.ts)
 //   0x13 term status ~createTime gid      the search index: by name or label, newest first
@@ -78,9 +78,9 @@ export interface KeyRange {
 }
 
 /**
- * For a walk through all live keys that begins again at its end: those from `from` on that are of the
- * same kind. A range over several kinds would have all recent changes sorted. The last kind
- * includes whatever lies behind it.
+ * The keys from `from` on that are of the same kind, for a scan of all live keys that wraps around.
+ * A range over several kinds would make the store sort all recent changes. The last kind includes
+ * whatever follows it.
  */
 export function restOfKind(from: Key): KeyRange {
   const gte = from < DEFINITION || from >= LIVE_END ? DEFINITION : from;
@@ -154,7 +154,9 @@ export function recordRange(): KeyRange {
   return { gte: DEFINITION, lt: LISTING };
 }
 
-/** Those, their indexes and their parts. Sessions and topics lie between them. */
+/**
+ * All definitions and states, their indexes and their parts. Sessions and topics lie between them.
+ */
 export function transactionsRange(): KeyRange {
   return { gte: DEFINITION, lt: ORIGIN_KEY };
 }
@@ -167,7 +169,7 @@ export function isDefinitionKey(key: Key): boolean {
   return key.startsWith(DEFINITION);
 }
 
-/** These have no value, and are read only as ranges. */
+/** Index keys have no value, and are read only as ranges. */
 export function isIndexKey(key: Key): boolean {
   return (key >= LISTING && key < SESSION) || key.startsWith(TERM);
 }
@@ -366,7 +368,7 @@ export function isTopicKey(key: Key): boolean {
   return key.startsWith(TOPIC);
 }
 
-/** All topics, by name; those behind `after` in the order of bytes where it is given. */
+/** All topics, by name; those after `after` in the order of bytes where it is given. */
 export function topicRange(after = ''): KeyRange {
   const { gte, lt } = prefixRange(TOPIC);
   return { gte: after === '' ? gte : `${topicKey(after)}\x00`, lt };
@@ -374,12 +376,12 @@ export function topicRange(after = ''): KeyRange {
 
 // ----------------------------------------------------------------------------------- documents
 
-/** Without a name: the key of the list of names. */
+/** The key of a document, or without a name that of the catalog's list of names. */
 export function catalogKey(catalog: string, name?: string): Key {
   return CATALOG + catalog + (name === undefined ? '' : `\x00${gidBytes(name)}`);
 }
 
-/** Without a number: the key of the journal's bounds. */
+/** The key of a record, or without a number that of the journal's bounds. */
 export function journalKey(journal: string, seq?: number): Key {
   return JOURNAL + journal + (seq === undefined ? '' : `\x00${u48(seq)}`);
 }

@@ -1,6 +1,6 @@
 // Pages through transactions, newest first, by merging the (status, type) ranges of the live
-// listing and of the history's. The cursor (creation time, gid) is immutable, so a transaction is seen exactly once,
-// unless its status enters or leaves the filter.
+// listing and of the history's. The cursor (creation time, gid) is immutable, so a transaction is
+// seen exactly once, unless its status enters or leaves the filter.
 
 import {
   isFinal,
@@ -29,10 +29,10 @@ import type { Key } from './types.ts';
 export interface ListQuery {
   readonly status: TransactionStatus | undefined;
   readonly type: TransactionType | undefined;
-  /** Both inclusive. */
+  /** Both bounds of the creation time are inclusive. */
   readonly createdFromMs: number | undefined;
   readonly createdToMs: number | undefined;
-  /** Empty: from the newest on. */
+  /** The cursor. Empty: start at the newest. */
   readonly position: string;
 }
 
@@ -42,7 +42,7 @@ export function listRanges(query: ListQuery): readonly KeyRange[] | undefined {
   return rangesOf(query, 'listing', (status) => types.map((type) => listingPrefix(status, type)));
 }
 
-/** Likewise, in the search index, which knows no types. */
+/** As `listRanges`, for the search index, which has no types. */
 export function termRanges(
   term: string,
   query: Omit<ListQuery, 'type'>,
@@ -87,13 +87,13 @@ export function mergeListing(
   };
 }
 
-/** A transaction in a list, and the position just behind it. */
+/** A transaction in a list, and the cursor just after it. */
 export interface Place {
   readonly gid: string;
   readonly position: string;
 }
 
-/** The first `limit` of keys from several ranges. A live copy has the place of its record. */
+/** The first `limit` of keys from several ranges. A live copy has the position of its record. */
 function listingPlaces(keys: readonly Key[], limit: number): readonly Place[] {
   return [...new Set(keys.map(listingOrder))].sort().slice(0, limit).map(placeOf);
 }
@@ -103,7 +103,9 @@ export function placeOf(order: string): Place {
   return { gid: gidOfListingOrder(order), position: toOpaque(order) };
 }
 
-/** The gids with this prefix after the cursor, live and in the history. Undefined: invalid cursor. */
+/**
+ * The gids with this prefix after the cursor, live and in the history. Undefined: invalid cursor.
+ */
 export function gidPrefixRanges(prefix: string, position: string): readonly KeyRange[] | undefined {
   const live = stateRange(prefix, position);
   return live && [live, inHistory(live, 'gid')];
@@ -118,13 +120,13 @@ function stateRange(prefix: string, position: string): KeyRange | undefined {
   return last !== undefined && last >= first && last < lt ? { gte: `${last}\x00`, lt } : undefined;
 }
 
-/** The first `limit` of keys from those ranges. */
+/** The first `limit` entries for keys from `gidPrefixRanges`. */
 export function gidPlaces(keys: readonly Key[], limit: number): readonly Place[] {
   const names = [...new Set(keys.map((key) => key.slice(1)))].sort().slice(0, limit);
   return names.map(gidOfBytes).map((gid) => ({ gid, position: toOpaque(stateKey(gid)) }));
 }
 
-/** The position just behind a transaction, for a page that ends early. */
+/** The cursor just after a transaction, for a page that ends early. */
 export function positionAfter({ gid, createTimeMs }: TransactionState): string {
   return toOpaque(newestFirst(createTimeMs) + gidBytes(gid));
 }
@@ -135,10 +137,10 @@ function endOf(createdFromMs: number): string {
 
 const TIME_BYTES = 6;
 
-/** Just after the place that the position names. */
+/** The sort key just after the entry that the cursor names. */
 function decodePosition(position: string): string | undefined {
   const order = fromOpaque(position);
-  // A place that is no creation time and gid was never given out.
+  // Every cursor that was issued holds a creation time and a gid.
   if (order === undefined || order.length <= TIME_BYTES) return undefined;
   try {
     if (gidBytes(gidOfListingOrder(order)) !== order.slice(TIME_BYTES)) return undefined;
@@ -166,7 +168,7 @@ export function topicPageRange(position: string): KeyRange | undefined {
     const name = gidOfBytes(bytes);
     return gidBytes(name) === bytes ? topicRange(name) : undefined;
   } catch {
-    // Bytes that are no text.
+    // The bytes are not UTF-8.
     return undefined;
   }
 }
@@ -183,7 +185,7 @@ export function topicPage(
   return { topics, nextPosition: more ? positionAfterTopic(last) : '' };
 }
 
-/** The position just behind a topic, for a page that ends early. */
+/** The cursor just after a topic, for a page that ends early. */
 export function positionAfterTopic({ name }: Topic): string {
   return toOpaque(gidBytes(name));
 }
@@ -202,7 +204,7 @@ function toOpaque(bytes: string): string {
   return VERSION + btoa(bytes).replaceAll('+', '-').replaceAll('/', '_').replace(/=+$/, '');
 }
 
-/** Undefined: not one that `toOpaque` has given out. */
+/** Undefined: the cursor is not from `toOpaque`. */
 function fromOpaque(position: string): string | undefined {
   if (!/^1[A-Za-z0-9_-]+$/.test(position)) return undefined;
   try {

@@ -13,7 +13,7 @@ import type { MutableState } from './types.ts';
 export const COPIES_VERSION = 10;
 
 export interface CopiedState {
-  /** Of the old cluster. */
+  /** The id of the old cluster. */
   readonly clusterId: string;
   /** The last entry of the old cluster that is known here, and its cluster time. */
   readonly index: number;

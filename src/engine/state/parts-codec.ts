@@ -25,7 +25,7 @@ import {
   unpackRows,
 } from './record-codec.ts';
 
-/** Rows, and payloads, to a record. */
+/** The number of rows, and of payloads, in one record. */
 export const PART_ROWS = 64;
 /** A transaction with more rows, or bytes of payloads and texts, is stored in parts. */
 const WHOLE_ROWS_MAX = PART_ROWS;
@@ -42,7 +42,7 @@ export function isLarge(definition: TransactionDefinition): boolean {
   );
 }
 
-/** Of its payloads and texts. */
+/** The size of a definition's payloads and texts. */
 export function variableBytesOf(definition: TransactionDefinition): number {
   const { branches, payloads, steps, customData } = definition;
   let bytes = customData.length + definition.queryPrepared.length;
@@ -53,7 +53,7 @@ export function variableBytesOf(definition: TransactionDefinition): number {
   return bytes;
 }
 
-/** What the records of a large transaction are. */
+/** The counts from which the records of a large transaction follow. */
 export interface Extent {
   readonly rows: number;
   readonly payloads: number;
@@ -80,7 +80,7 @@ export function encodeDefinitionHead(definition: TransactionDefinition): Uint8Ar
   return packVersioned(HEAD_VERSION, definitionFields(bare, packSteps(definition.steps), []));
 }
 
-/** Without branches and payloads. */
+/** The definition without its branches and payloads. */
 export function decodeDefinitionHead(bytes: Uint8Array): TransactionDefinition {
   return decodeDefinition(bytes, HEAD_VERSION);
 }
@@ -142,7 +142,7 @@ export function decodeRowsPart(bytes: Uint8Array, steps: readonly string[]): Row
   return { branches: unpackRows(rows, steps), payloads: payloads.map(unpackPayload) };
 }
 
-/** As they came: a version byte, then the bytes. */
+/** A version byte, then the payload unchanged. */
 export function encodePayloadPart(payload: Uint8Array): Uint8Array {
   const bytes = allocateBytes(payload.length + 1);
   bytes[0] = PART_VERSION;
@@ -180,7 +180,7 @@ export function encodeProgressPart(
 }
 
 export interface ProgressPart {
-  /** Of the change that wrote it. */
+  /** The revision of the change that wrote the part. */
   readonly revision: number;
   readonly branches: readonly BranchProgress[];
 }

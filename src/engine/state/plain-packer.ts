@@ -73,7 +73,7 @@ function writeBytes(value: Uint8Array, from: number): number {
   return at + length;
 }
 
-/** `type` is that for a length of one byte. The type for two bytes follows it. */
+/** `type` is the type byte for a length of one byte. The type for two bytes follows it. */
 function writeLength(type: number, length: number, from: number): number {
   return length < 0x100 ? write8(length, write8(type, from)) : write16(type + 1, length, from);
 }

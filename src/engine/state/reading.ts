@@ -45,7 +45,7 @@ export function* readingOf(gid: string, payloads: WithPayloads): Reading<Transac
     if (definition === undefined && state === undefined)
       return yield* readingOfHistory(gid, payloads);
     if (definition === undefined || state === undefined) {
-      // It may have been created or deleted between the two reads.
+      // The transaction may have been created or deleted between the two reads.
       halfCount += 1;
       if (halfCount === 3) throw new IncompleteTransactionError(gid, 'one of its two records');
       continue;
@@ -103,7 +103,7 @@ function* readingOfHistory(gid: string, payloads: WithPayloads): Reading<Transac
   return { definition: { ...definition, payloads: definition.payloads.map(detached) }, state };
 }
 
-/** As it is read from parts. A view of the record would keep all of that in memory. */
+/** The payload as it is read from parts. A view of the record would keep all of that in memory. */
 function detached(payload: Payload, part: number): Payload {
   if (!(payload instanceof Uint8Array)) return payload;
   const { length } = payload;
@@ -151,7 +151,7 @@ function* joinParts(
   return { definition, state: head.stateWith(definition, progress) };
 }
 
-/** Undefined: it has been forgotten meanwhile. */
+/** Undefined: the transaction was deleted meanwhile. */
 function* joinPayloads({ definition, state }: Transaction): Reading<Transaction | undefined> {
   const { gid } = definition;
   const keys = definition.payloads.flatMap((payload) =>
@@ -175,7 +175,10 @@ export function endedMsOfState(bytes: Uint8Array): number {
   return endedMs(stateAlone(bytes));
 }
 
-/** From the record of a state alone. The gid and the type are not in it, and do not matter here. */
+/**
+ * Decodes a state without its definition. The gid and the type are not in it, and do not matter
+ * here.
+ */
 function stateAlone(bytes: Uint8Array): Transaction['state'] {
   const anyone = { gid: '', type: 'saga' } as const;
   return isInParts(bytes)

@@ -32,7 +32,7 @@ import { packTrace, withTrace } from './trace-codec.ts';
 /** For transactions stored in two records. For large ones, see parts-codec.ts. */
 const DEFINITION_VERSION = 1;
 const STATE_VERSION = 1;
-/** Before those of the trace. */
+/** The number of fields before those of the trace. */
 export const DEFINITION_FIELDS = 16;
 /** Fields of one row in the flat list of rows. */
 const ROW_FIELDS = 4;
@@ -93,8 +93,8 @@ export function packRows(
 }
 
 /**
- * Where the URL of a row probably stands already, so that it is not written twice: a position in
- * the flat list of the URLs of all steps. The position behind the list stands for `queryPrepared`.
+ * Where the URL of a row is probably stored already, so that it is not written twice: a position in
+ * the flat list of the URLs of all steps. The position after the list stands for `queryPrepared`.
  */
 function knownUrlAt({ type, branches, steps }: TransactionDefinition, position: number): number {
   const branch = branches[position];
@@ -438,7 +438,7 @@ function packAttempt(attempt: Attempt, baseMs: number): readonly unknown[] {
   return hasResponseFields(attempt) ? [...fields, ...packResponse(attempt)] : fields;
 }
 
-/** Before those of the response. */
+/** The number of fields before those of the response. */
 const ATTEMPT_FIELDS = 7;
 
 type AttemptFields = readonly [number, number, number, number, number, string, number | null];

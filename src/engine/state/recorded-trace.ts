@@ -1,4 +1,4 @@
-// Finds the trace of a transaction. Every request asks this while tracing is on, so a transaction
+// Finds the trace of a transaction. Every request calls this while tracing is on, so a transaction
 // that is not recorded is not decoded.
 
 import type { TransactionTrace } from '../transaction/index.ts';

@@ -1,4 +1,4 @@
-// What few attempts keep of a response besides its text, as the last fields of an attempt or result.
+// The status and values of a response, as the optional last fields of an attempt or result.
 
 import type { Attempt } from '../transaction/index.ts';
 import { flattenRecord, unflattenRecord } from './format.ts';

@@ -1,5 +1,5 @@
-// The search index: an inverted index from names and labels to transactions. A term is a hash of the
-// name, or of one `key=value`, so keys are short and a reader must check what it finds.
+// The search index: an inverted index from names and labels to transactions. A term is a hash of
+// the name, or of one `key=value`, so keys are short and a reader must check what it finds.
 //
 // Invariants
 //   TI1. A transaction has a key for each of its terms if it was created at or after the start of
@@ -20,10 +20,13 @@ import type { MutableState } from './types.ts';
 export const NO_TERMS: readonly string[] = [];
 
 const hash = new KeyHash();
-/** Every save asks, and a workflow's name is inside JSON. The options outlive changes of the rows. */
+/**
+ * Cached, because every save needs the terms, and a workflow's name is inside JSON. The options
+ * outlive changes of the rows.
+ */
 const known = new WeakMap<TransactionOptions, { customData: string; terms: readonly string[] }>();
 
-/** Distinct. `labels`: a key without a value has no term. */
+/** The distinct terms of a name and labels. A label without a value has no term. */
 export function termsFor(name: string | undefined, labels: readonly string[]): readonly string[] {
   const texts = labels.filter((label) => label.includes('='));
   // No label has an empty key.
@@ -49,7 +52,7 @@ export function termsOf(definition: TransactionDefinition): readonly string[] {
   return terms;
 }
 
-/** Of the value of `SEARCH_START_KEY`. Infinite: the cluster keeps no index yet. */
+/** Decodes the value of `SEARCH_START_KEY`. Infinite: the cluster keeps no index yet. */
 export function searchStartMs(value: Uint8Array | undefined): number {
   return value === undefined ? Number.POSITIVE_INFINITY : expiryOfValue(value);
 }

@@ -16,7 +16,10 @@ export interface Topic {
 interface Subscriber {
   readonly url: string;
   readonly remark: string;
-  /** Who has subscribed it (execution/principals.ts). Absent: not known. Requires cluster version 12. */
+  /**
+   * Who has subscribed it (execution/principals.ts). Absent: not known. Requires cluster version
+   * 12.
+   */
   readonly by?: string;
 }
 

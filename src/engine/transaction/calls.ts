@@ -10,19 +10,19 @@ export function isHttpUrl(url: string): boolean {
 /** The schemes of Spring Cloud and of Dapr over HTTP. This spares other URLs the parser. */
 const HTTP_SERVICE = /^(?:(?:discovery|nacos|lb):\/\/\w[\w.-]*(?:[/?#]|$)|daprp?http:)/;
 
-/** Whether it can be called by HTTP: at its own host, or at an instance of its service. */
+/** Whether the URL can be called by HTTP: at its own host, or at an instance of its service. */
 export function isCallableByHttp(url: string): boolean {
   return isHttpUrl(url) || (HTTP_SERVICE.test(url) && parseServiceUrl(url)?.transport === 'http');
 }
 
-/** Whether it is called by HTTP whatever the protocol of its transaction. */
+/** Whether the URL is called by HTTP whatever the protocol of its transaction. */
 export function isOnlyHttp(url: string): boolean {
   return isHttpUrl(url) || (isCallableByHttp(url) && !parseGrpcServiceUrl(url)?.path);
 }
 
 /**
  * `discovery://a/b/c/d` and `nacos://a/b/c/d` name the service `a` over HTTP, and `b` over gRPC.
- * This spells a URL of gRPC so that it is read rightly without its protocol.
+ * This rewrites a gRPC URL so that it is parsed correctly without its protocol.
  */
 export function unambiguousUrl(protocol: Protocol, url: string): string {
   if (protocol === 'http' || !isCallableByHttp(url) || isOnlyHttp(url)) return url;
@@ -46,7 +46,7 @@ export function urlProblem(protocol: Protocol, url: string): string | undefined 
 
 const METADATA_KEY = /^[0-9a-z_.-]+$/i;
 
-/** Why no call of gRPC could be made with these branch headers. */
+/** Why no gRPC call could be made with these branch headers. */
 export function metadataProblem(
   headers: Readonly<Record<string, string>>,
   field = 'branch_headers',
@@ -57,7 +57,7 @@ export function metadataProblem(
     : `${field}: ${JSON.stringify(odd.slice(0, 60))} is not a key of metadata, and a branch is called by gRPC`;
 }
 
-/** An empty payload counts: a call of JSON-RPC then has no other params than ours. */
+/** An empty payload is accepted: the JSON-RPC call then has only the coordinator's params. */
 export function isJsonPayload(payload: Uint8Array): boolean {
   const text = new TextDecoder().decode(payload).trim();
   if (text === '') return true;
@@ -77,7 +77,10 @@ export function isMetadataText(text: string): boolean {
   return METADATA_TEXT.test(text);
 }
 
-/** Without the user, the password, the query and the fragment, in which clients keep secrets. */
+/**
+ * The URL without the user, the password, the query and the fragment, in which clients keep
+ * secrets.
+ */
 export function shownUrl(url: string): string {
   return url.replace(/[?#].*/s, '').replace(/^([a-z][\w+.-]*:[/\\]+)?[^/]*@/i, '$1');
 }

@@ -3,16 +3,21 @@
 import type { StackTrace } from './lineage.ts';
 import type { ProviderCall, TransactionInput } from './types.ts';
 
-/** From this cluster version on, a compensation may be recorded after its step, and a rollback waits for that. */
+/**
+ * From this cluster version on, a compensation may be recorded after its step, and a rollback waits
+ * for that.
+ */
 export const ADDED_COMPENSATION_VERSION = 10;
 
 /** From this cluster version on, a workflow may have commit points. */
 export const COMMIT_POINT_VERSION = 12;
 
-/** From this cluster version on, a workflow may have a lineage, and its rows details (lineage.ts). */
+/**
+ * From this cluster version on, a workflow may have a lineage, and its rows details (lineage.ts).
+ */
 export const LONG_WORKFLOWS_VERSION = 13;
 
-/** Without a URL it is code. */
+/** A compensation without a URL is code that the worker runs. */
 export interface Compensation {
   readonly url: string;
   readonly payload: string;
@@ -20,7 +25,7 @@ export interface Compensation {
   readonly provider?: ProviderCall | undefined;
 }
 
-/** Without a callback URL, it has its parent's. */
+/** A child without a callback URL inherits its parent's. */
 export type ChildStart = Pick<TransactionInput, 'gid' | 'queryPrepared' | 'customData' | 'options'>;
 
 /** What a run reports in a checkpoint. `name` is a step's, and so its branch id. */
@@ -41,7 +46,7 @@ export type WorkflowEvent =
     }
   /** A deploy has given a compensation to a step that was recorded without one. */
   | { readonly type: 'compensation'; readonly name: string; readonly compensation: Compensation }
-  /** A rollback runs it after all compensations. It has no step. */
+  /** A cleanup has no step. A rollback runs it after all compensations. */
   | { readonly type: 'cleanup'; readonly name: string; readonly compensation: Compensation }
   /** For a wait, 0 means no timeout. `untilMs` is a date, and replaces the duration. */
   | {
@@ -69,7 +74,9 @@ export type WorkflowEvent =
     }
   /** What `flow.now()` has returned before the workflow was created. */
   | { readonly type: 'started'; readonly nowMs: number }
-  /** An optional step has used up its attempts. `data` is its result, if the cluster gives it up. */
+  /**
+   * An optional step has used up its attempts. `data` is its result, if the cluster gives it up.
+   */
   | { readonly type: 'exhausted'; readonly name: string; readonly data: string }
   /** Commits all steps, and starts the next run with this input. */
   | { readonly type: 'continue'; readonly input: string }
@@ -94,7 +101,7 @@ export type WorkflowEvent =
   /** `result` is base64, as dtm's clients store it. */
   | { readonly type: 'complete'; readonly result: string }
   | { readonly type: 'fail'; readonly reason: string }
-  /** The program cannot go on. It is called back with exponential backoff. */
+  /** The worker cannot go on. It is called back with exponential backoff. */
   | { readonly type: 'error'; readonly detail: string; readonly trace?: StackTrace | undefined }
   /** Gives up the lease until a timer, a signal, or the retry of one of these steps is due. */
   | {
@@ -108,18 +115,25 @@ export type WorkflowEvent =
 
 export interface Checkpoint {
   readonly run: string;
-  /** Counts the checkpoints of a run. The one with 0 asks for the lease. */
+  /** Counts the checkpoints of a run. Checkpoint 0 requests the lease. */
   readonly seq: number;
   /** The number of rows that the run has seen. */
   readonly known: number;
   readonly events: readonly WorkflowEvent[];
-  /** The name of the workflow that the run is for. Another one does not grant it the lease. */
+  /**
+   * The name of the workflow that the run is for. A workflow with another name does not grant the
+   * lease.
+   */
   readonly workflow?: string | undefined;
-  /** Likewise, the callback URLs of its program. Another program may use the same name. */
+  /**
+   * The worker's callback URLs, which must match too: another application may use the same name.
+   */
   readonly callbacks?: readonly string[] | undefined;
-  /** Its client gives the steps of a later run their own branch ids. No other may run those. */
+  /**
+   * The client gives each generation's steps their own branch ids. Only such a client may run them.
+   */
   readonly knowsGenerations?: true | undefined;
-  /** That of the response which granted the lease. Undefined: the first. */
+  /** The generation in the response that granted the lease. Undefined: the first. */
   readonly generation?: number | undefined;
 }
 
@@ -127,11 +141,11 @@ export interface Signal {
   readonly name: string;
   /** JSON. */
   readonly data: string;
-  /** The sender's idea of the workflow's name, which must match. */
+  /** The workflow name that the sender expects. It must match. */
   readonly workflow?: string | undefined;
   /** A run that takes the lease if the signal wakes the workflow. This saves the callback. */
   readonly run?: string | undefined;
   readonly knowsGenerations?: true | undefined;
-  /** Of a repeatable signal, whose name ends in `#`. A repeat of the request has the same. */
+  /** The id of a repeatable signal, whose name ends in `#`. A retried request has the same id. */
   readonly id?: string | undefined;
 }

@@ -1,5 +1,5 @@
-// What a transaction can say beyond dtm's protocol: its name and labels, and the options of its
-// steps (docs/protocol.md §13). Most transactions have none, and pay one property read for that.
+// A transaction's extensions to dtm's protocol: its name and labels, and the options of its steps
+// (docs/protocol.md §13). Most transactions have none, and pay one property read for that.
 
 import { headerOptionsOf } from './header-options.ts';
 import type {
@@ -18,7 +18,7 @@ export const NAME_LENGTH_MAX = 128;
 const NO_LABELS: Headers = {};
 const texts = new WeakMap<Extensions, string>();
 
-/** As they are stored. */
+/** The extensions as the JSON text that is stored. */
 export function extensionsText(extensions: Extensions): string {
   const text = texts.get(extensions) ?? JSON.stringify(extensions);
   texts.set(extensions, text);
@@ -58,7 +58,10 @@ export function labelsOf({ options }: TransactionDefinition): Headers {
   return options.extensions?.labels ?? NO_LABELS;
 }
 
-/** From 0. The id counts the steps from 01, and that of a topic's subscriber is like `01-02`. */
+/**
+ * The row's step, counted from 0. A branch id counts the steps from 01, and that of a topic's
+ * subscriber is like `01-02`.
+ */
 function stepNumberOf({ branches }: TransactionDefinition, row: number): number {
   return Number.parseInt(branches[row]?.branchId ?? '', 10) - 1;
 }

@@ -1,4 +1,5 @@
-// A JSON object as an HTML form, with brackets for nested values as Stripe, PHP and Rails read them.
+// A JSON object as an HTML form, with brackets for nested values as Stripe, PHP and Rails read
+// them.
 
 const STRING_OR_NUMBER = /"(?:[^"\\]|\\.)*"|-?\d[\d.eE+-]*/g;
 const LONE_SURROGATE = /[\ud800-\udfff]/gu;

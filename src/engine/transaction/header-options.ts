@@ -13,7 +13,9 @@ const STEP_TIMEOUT =
 /** The beginning of the year 9999. Clients of dtm cannot read a later year as `next_cron_time`. */
 export const UNTIL_RETRIED_MS = 253_370_764_800_000;
 
-/** Whether it has reached its retry limit, and is parked until a retry is requested. */
+/**
+ * Whether the transaction has reached its retry limit, and is parked until a retry is requested.
+ */
 export function awaitsOperator({ parked }: TransactionState): boolean {
   return parked?.untilMs === UNTIL_RETRIED_MS;
 }
@@ -23,7 +25,7 @@ interface HeaderOptions {
   sent: Headers;
   isUsed?: true;
   parkAfterRetries?: number;
-  /** By `01` or `01.compensate`. */
+  /** Timeouts by branch id, with or without an op: `01` or `01.compensate`. */
   timeoutsMs?: Map<string, number>;
   /** What could not be parsed. An older version may have stored such a header; it is ignored. */
   problem?: string;
@@ -114,7 +116,7 @@ const OPS = {
 function mayHaveCall({ type, steps = [] }: TransactionInput, call: string): boolean {
   const [branchId, op] = call.split('.');
   if (op !== undefined && !OPS[type].some((known) => known === op)) return false;
-  // Their branches are registered later, with ids that the client chooses.
+  // TCC and XA branches are registered later, with ids that the client chooses.
   if (type === 'tcc' || type === 'xa') return true;
   return /^(0[1-9]|[1-9]\d+)$/.test(branchId ?? '') && Number(branchId) <= steps.length;
 }

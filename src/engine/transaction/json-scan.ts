@@ -6,7 +6,7 @@ export interface JsonLimits {
   readonly valuesMax: number;
 }
 
-/** A shorter text is too short to do harm, and most bodies are shorter. */
+/** Shorter texts cannot do harm, and are not scanned. Most bodies are shorter. */
 const HARMLESS_LENGTH = 1_024;
 const QUOTE = 0x22;
 const BACKSLASH = 0x5c;
@@ -28,7 +28,7 @@ function skipString(text: string, start: number): number {
   return text.length;
 }
 
-/** Says which limit the text exceeds, or undefined. */
+/** Returns which limit the text exceeds, or undefined. */
 export function scanJson(text: string, { depthMax, valuesMax }: JsonLimits): string | undefined {
   if (text.length <= HARMLESS_LENGTH) return undefined;
   let depth = 0;
@@ -62,7 +62,7 @@ export function topLevelMembers(text: string): readonly JsonMember[] {
   const members: JsonMember[] = [];
   let key = '';
   let depth = 0;
-  // The index behind the colon of a member of the outermost object. 0 while a key is expected.
+  // The index after the colon of a member of the outermost object. 0 while a key is expected.
   let valueStart = 0;
   const endMember = (end: number): void => {
     if (valueStart > 0) members.push({ key, value: text.slice(valueStart, end) });

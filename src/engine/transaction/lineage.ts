@@ -2,23 +2,29 @@
 // rows record. All of it is stored as JSON, so keys never change. It requires cluster version 13.
 
 export interface Lineage {
-  /** Counts its runs from 1, and is absent in the first. Continue-as-new starts the next. */
+  /**
+   * Counts the workflow's runs from 1, and is absent in the first. Continue-as-new starts the next.
+   */
   readonly generation?: number | undefined;
   /** What `flow.now()` returns before the first result. Absent: the time of its creation. */
   readonly startMs?: number | undefined;
-  /** The workflow that started this one, the branch id of that step, and the number of ancestors. */
+  /**
+   * The workflow that started this one, the branch id of that step, and the number of ancestors.
+   */
   readonly parent?:
     | { readonly gid: string; readonly branchId: string; readonly depth: number }
     | undefined;
-  /** A child's function has returned. It stays `prepared`, because its parent can still roll back. */
+  /**
+   * A child's function has returned. It stays `prepared`, because its parent can still roll back.
+   */
   readonly hasReturned?: true | undefined;
-  /** Its parent was stopped by force. */
+  /** The workflow's parent was stopped by force. */
   readonly isOrphan?: true | undefined;
   /** This is the record of an earlier run of the workflow with that gid. */
   readonly runOf?: string | undefined;
   /**
-   * It began after a restore, as a child or a later run of a workflow from the old cluster. Or it
-   * was released while cluster time was behind the clocks.
+   * Set if the workflow began after a restore, as a child or a later run of a workflow from the old
+   * cluster. Also set if it was released while cluster time was behind the clocks.
    */
   readonly restored?: RestoredStart | undefined;
 }
@@ -26,7 +32,9 @@ export interface Lineage {
 export interface RestoredStart {
   /** The `timeMs` of the origin. */
   readonly originMs: number;
-  /** When the old cluster can have got here at the earliest. Absent: it never did. */
+  /**
+   * The earliest time at which the old cluster can have reached this start. Absent: it never did.
+   */
   readonly reachedMs?: number | undefined;
   readonly releasedMs?: number | undefined;
 }
@@ -34,34 +42,38 @@ export interface RestoredStart {
 /** Part of the definition of each run after the first. */
 export interface Continuation {
   readonly generation: number;
-  /** The last signals that earlier runs have taken: a hash of the name or id, and one of the data. */
+  /**
+   * The last signals that earlier runs have taken: a hash of the name or id, and one of the data.
+   */
   readonly takenSignals: readonly (readonly [identity: string, data: string])[];
 }
 
 export interface RowDetails {
-  /** Of a `child` or `join` row: the gid of the child. */
+  /** The child's gid, in a `child` or `join` row. */
   readonly child?: string | undefined;
-  /** Of a `child` row: how the child has ended. A checkpoint turns it into a result. */
+  /** How the child of a `child` row has ended. A checkpoint turns this into a result. */
   readonly report?: ChildReport | undefined;
-  /** Of a `join` row: the child was told to roll back, or that its steps are final. */
+  /** The child of a `join` row was notified: it must roll back, or its steps are final. */
   readonly isTold?: true | undefined;
-  /** Of a `join` row: a rollback cancels this many such children at once. */
+  /** In a `join` row, how many children of the fan-out a rollback cancels at once. */
   readonly concurrency?: number | undefined;
-  /** Of a compensation: it has no step, and is sent as an action (`flow.onRollback`). */
+  /**
+   * The compensation is a cleanup: it has no step, and is sent as an action (`flow.onRollback`).
+   */
   readonly isCleanup?: true | undefined;
   /** The row comes from an earlier run, and is not part of the journal. */
   readonly isInherited?: true | undefined;
-  /** Of an optional step: its attempts are used up. With a key it is repeated until it has a result. */
+  /** An optional step has used up its attempts. With a key, it is retried until it has a result. */
   readonly isExhausted?: true | undefined;
-  /** Of a result: what `flow.now()` returns after it. Absent: the time of the row. */
+  /** In a `result` row, what `flow.now()` returns after it. Absent: the time of the row. */
   readonly nowMs?: number | undefined;
-  /** Of a repeatable signal: a hash of its id. */
+  /** The hash of a repeatable signal's id. */
   readonly signalId?: string | undefined;
   /** The last exception of a step, a compensation or the function, and its attempt's number. */
   readonly exception?: (StackTrace & { readonly attempt: number }) | undefined;
-  /** Of a row that the program runs at a target with limits. */
+  /** The permit or queue position of a row that the worker runs at a target with limits. */
   readonly throttle?: Throttle | undefined;
-  /** Of a step: an operator's outcome, which a checkpoint turns into a result. */
+  /** The outcome that an operator has given a step. A checkpoint turns it into a result. */
   readonly resolution?: StepResolution | undefined;
 }
 
@@ -70,23 +82,27 @@ export interface StepResolution {
   readonly data: string;
   /** Who recorded it, and why. */
   readonly detail: string;
-  /** No attempt was running then. */
+  /** No attempt was running when the outcome was recorded. */
   readonly isIdle?: boolean | undefined;
 }
 
-/** With only its count, the row is in its backoff and will need a permit afterwards. */
+/**
+ * A row's state under limits. With only `attemptCount`, it is in backoff and needs a permit later.
+ */
 export interface Throttle {
-  /** The row's count when this was written. A further attempt ends its permit, or its wait. */
+  /**
+   * The row's attempt count when this was written. A further attempt ends its permit, or its wait.
+   */
   readonly attemptCount?: number | undefined;
   /** This run has a permit for the row's next attempt. */
   readonly run?: string | undefined;
-  /** It has been due since then, and its retry time only says when its run looks again. */
+  /** Since when the row has been due. Its retry time is then only the time of the next poll. */
   readonly sinceMs?: number | undefined;
-  /** The id of the queue in which it waits. */
+  /** The id of the queue in which the row waits. */
   readonly queue?: string | undefined;
-  /** Only in one of the rows that wait there: the workflow's place, and when it got that. */
+  /** The workflow's queue position and when it got it. Only one of its waiting rows has this. */
   readonly ticket?: { readonly seq: number; readonly atMs: number } | undefined;
-  /** Likewise: the workflow's turn has come, for so many rows. */
+  /** For how many rows the workflow was invited. Only one of its waiting rows has this. */
   readonly invited?: number | undefined;
 }
 
@@ -104,7 +120,7 @@ export interface ChildReport {
   readonly payload?: number | undefined;
 }
 
-/** No name has it, so ids that are made with it cannot collide with those of steps. */
+/** No step name contains this character, so ids made with it cannot collide with those of steps. */
 export const LINEAGE_MARK = '~';
 
 /** The gid under which an earlier run stays on record, until its retention is over. */

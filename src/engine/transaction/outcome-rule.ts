@@ -11,7 +11,7 @@ export const READ_RESPONSE_LENGTH_MAX = 64 * 1024;
 const VERDICTS = ['success', 'failure', 'ongoing'] as const satisfies readonly Verdict[];
 const DTM_STATUSES = { success: 200, failure: 409, ongoing: 425 } as const;
 const NO_RESULT = 500;
-/** They ask for a retry, so the class `4xx` leaves them out. */
+/** These statuses ask for a retry, so the class `4xx` leaves them out. */
 const TRANSIENT: ReadonlySet<number> = new Set([408, 429]);
 
 /**
@@ -34,7 +34,7 @@ function statusOfProvider({ failure = [] }: OutcomeRule, status: number): number
   return status >= 200 && status < 300 ? DTM_STATUSES.success : NO_RESULT;
 }
 
-/** Whether the start of a long response is not enough. */
+/** Whether the rule needs the whole response body, and not only its beginning. */
 export function readsBody(rule: OutcomeRule | undefined): boolean {
   if (rule === undefined) return false;
   const { field, bodyRefusals = [], isOfTypedWorkflow } = rule;
@@ -54,7 +54,10 @@ export function verdictByField(
   return VERDICTS.find((verdict) => field[verdict]?.some((listed) => listed === value));
 }
 
-/** In doubt it is none: `except: [704]` also leaves out "704", and a missing value proves nothing. */
+/**
+ * In doubt, the body is no refusal: `except: [704]` also leaves out "704", and a missing value
+ * proves nothing.
+ */
 export function isRefusedByBody(refusal: BodyRefusal, body: string): boolean {
   const value = valueAt(body, refusal.path);
   if (refusal.values !== undefined) return refusal.values.some((one) => one === value);

@@ -26,7 +26,7 @@ function hashOf(payload: Payload): string {
   return payload instanceof Uint8Array ? hashPayload(payload) : payload.hash;
 }
 
-/** A payload of a whole transaction. */
+/** The bytes of a payload, which must have been loaded. */
 export function payloadBytes(payload: Payload): Uint8Array {
   if (payload instanceof Uint8Array) return payload;
   throw new Error('a payload that is stored apart was not read');
@@ -34,7 +34,7 @@ export function payloadBytes(payload: Payload): Uint8Array {
 
 /**
  * Adds to `transaction` the payloads that `earlier`, an earlier state of it, has and that are
- * stored apart. They never change. Needed because listeners hear only of the payloads that came
+ * stored apart. They never change. Needed because listeners receive only the payloads that came
  * with a command.
  */
 export function withPayloadsOf(transaction: Transaction, earlier: Transaction): Transaction {
@@ -57,8 +57,7 @@ export function isWhole({ payloads }: TransactionDefinition): boolean {
 
 /**
  * 128 bits as 32 hexadecimal digits: MurmurHash3_x86_128 with seed 0, as its author published it.
- * It guards against accidents; who builds a collision on purpose deceives only their own
- * transaction.
+ * It guards against accidents; a deliberate collision affects only the sender's own transaction.
  */
 export function hashPayload(bytes: Uint8Array): string {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
@@ -83,7 +82,7 @@ export function hashPayload(bytes: Uint8Array): string {
     for (let byte = 3; byte >= 0; byte -= 1) word = (word << 8) | (bytes[at + from + byte] ?? 0);
     return word;
   };
-  // Bytes behind the end count as zero, which mixes to nothing.
+  // Bytes past the end count as zero, which mixes to nothing.
   d ^= mix(rest(12), C4, 18, C1);
   c ^= mix(rest(8), C3, 17, C4);
   b ^= mix(rest(4), C2, 16, C3);

@@ -16,17 +16,19 @@ export const SENDER = {
   anybody: 0,
   /** The run that holds the lease, which has reported no attempt so far. */
   worker: -1,
-  /** Nobody here, but the cluster from which this one was restored may have. */
+  /** This cluster has not sent it, but the cluster from which it was restored may have. */
   oldCluster: -2,
 } as const;
 
-/** For the way to the provider, and for its clock. */
+/** A safety margin for network delay and the provider's clock skew. */
 const MARGIN_SHARE = 0.1;
 const MARGIN_MS_MAX = 60 * 60_000;
 /** The slowest that cluster time runs (raft/core/cluster-time.ts). */
 const SLEWED_RATE = 0.9;
 
-/** From then on, the provider may take a repeat for a new request. Infinite: nothing was sent. */
+/**
+ * The time from which the provider may take a repeat for a new request. Infinite: nothing was sent.
+ */
 export function keyExpiresMs({ call, sinceMs, behindMs = 0 }: IdempotencyKey): number {
   if (sinceMs === undefined) return Number.POSITIVE_INFINITY;
   const { lifetimeMs = KEY_LIFETIME_MS } = call;
@@ -34,7 +36,7 @@ export function keyExpiresMs({ call, sinceMs, behindMs = 0 }: IdempotencyKey): n
   return sinceMs + Math.floor(SLEWED_RATE * usableMs) - behindMs;
 }
 
-/** A UUID. Providers have it on record, so the way to derive it never changes. */
+/** A UUID. Providers store it, so its derivation must never change. */
 export function keyTextOf({ definition, state }: Transaction, row: number): string {
   const { branchId, op } = definition.branches[row] ?? {};
   // A workflow that was started before seeds existed has none.
@@ -49,7 +51,7 @@ export function placeholdersIn(url: string): readonly string[] {
   return Array.from(url.matchAll(PLACEHOLDERS), ([, name = '']) => name);
 }
 
-/** A saga's compensation stands before its action. That of a workflow may have been added later. */
+/** The action row of a compensation. In a saga it is the next row; in a workflow it may be any. */
 export function actionRowOf({ definition: { branches } }: Transaction, row: number): number {
   const branchId = branches[row]?.branchId;
   const next = branches[row + 1];

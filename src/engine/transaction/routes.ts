@@ -9,7 +9,7 @@ import { parseServiceUrl } from './service-url.ts';
 import { withoutPlainScheme } from './target-name.ts';
 import type { Protocol } from './types.ts';
 
-/** In a route or a prefix, it stands for any one segment. */
+/** The wildcard for one segment of a route or a prefix. */
 const ANY = '*';
 const SEGMENTS_MAX = 8;
 const SEGMENT_LENGTH_MAX = 100;
@@ -18,10 +18,10 @@ const REMEMBERED_MAX = 256;
 /** Most paths need no normalization, and parsing a URL takes many times as long as this. */
 const PLAIN = /^https?:\/\/[\w.:-]+((?:\/[\w~-][\w.~-]{0,99}){1,8})(?:[?#]|$)/;
 
-/** Without the URLs whose path depends on the protocol. */
+/** Paths by URL. URLs whose path depends on the protocol are not cached. */
 const remembered = new Map<string, string>();
 
-/** Without its query, and cut after what a prefix can name. Over gRPC it is `/service/method`. */
+/** A URL's path, without the query, and cut to the longest prefix. For gRPC, `/service/method`. */
 export function calledPathOf(protocol: Protocol, url: string): string {
   let path = remembered.get(url) ?? PLAIN.exec(url)?.[1];
   if (path === undefined) {
@@ -86,7 +86,7 @@ export function prefixOf(text: string): string | undefined {
   return fits ? joined(segments) : undefined;
 }
 
-/** By whole segments: `/mail` covers `/mail/send`, and not `/mailbox`. */
+/** Compares whole segments: `/mail` covers `/mail/send`, and not `/mailbox`. */
 export function hasPrefix(path: string, prefix: string): boolean {
   const segments = split(path);
   return split(prefix).every(
@@ -110,7 +110,7 @@ export class RouteNames {
   readonly #root: Children = new Map();
   readonly #namesMax: () => number;
   count = 0;
-  /** A path has got `*` for want of room. */
+  /** Whether a path was given `*` because the limit on names was reached. */
   isFull = false;
 
   constructor(namesMax: () => number) {

@@ -1,6 +1,6 @@
 // URLs that name a service instead of one address, as dtm's drivers spell them
-// (docs/operations/registries.md). Pure. The form alone says what is meant, and no setting, because
-// all nodes must derive the same target name.
+// (docs/operations/registries.md). Pure. The meaning depends on the URL alone, never on a setting,
+// because all nodes must derive the same target name.
 //
 // Invariant: a target name has no credentials, and parses to the same service as its URLs.
 
@@ -8,17 +8,21 @@ export type Framework = 'gozero' | 'kratos' | 'ego' | 'springcloud';
 export type RegistryKind = 'etcd' | 'consul' | 'nacos';
 
 export interface ServiceUrl {
-  /** `own`: whichever registry this node's settings name. `direct`: the members are the instances. */
+  /**
+   * `own`: whichever registry this node's settings name. `direct`: the members are the instances.
+   */
   readonly registry: RegistryKind | 'own' | 'k8s' | 'direct' | 'dapr';
   readonly framework: Framework;
   readonly transport: 'grpc' | 'http';
-  /** As `host:port`. None: the registry or the sidecar of this node's settings is meant. */
+  /**
+   * Addresses as `host:port`. Empty: the registry or the sidecar of this node's settings is meant.
+   */
   readonly members: readonly string[];
   readonly service: string;
   readonly scope: Scope;
   /** The gRPC method, or the HTTP path and query. It is empty in the name of a target. */
   readonly path: string;
-  /** The same for every order and spelling of the members. */
+  /** The target name, which is the same for every order and spelling of the members. */
   readonly target: string;
   /** Dapr passes the call on as it is, to the application that a header names. */
   readonly isProxied?: boolean;
@@ -38,7 +42,7 @@ const form = (source: string): RegExp => new RegExp(`^${source}$`);
 const ETCD = form(`(etcd|discov|discovery)://([^/]*)/(${NAME})(${METHOD})?`);
 /** go-zero's form since Go rejects a list of hosts as the authority. */
 const ETCD_BY_KEY = form(String.raw`(?:etcd|discov):///([^/?]+)\?key=([\w.:%/-]+?)(${METHOD})?`);
-/** Programs append the method to their target, so it comes behind the query. */
+/** Applications append the method to their target, so it follows the query. */
 const WITH_QUERY = form(
   String.raw`(consul|nacos)://(?:[^/?@]*@)?([^/?@]+)/(${NAME})(?:\?([!-.0-~]*))?(${METHOD})?`,
 );
@@ -48,9 +52,13 @@ const KUBERNETES = form(
 const DIRECT = form(`direct:///([^/]+)(${METHOD})?`);
 const DAPR = form(String.raw`dapr(p?)(http|grpc)://([^/]+)/(\w[\w.-]*)(/.*)?`);
 const SPRING = form(String.raw`(?:discovery|nacos|lb)://(\w[\w.-]*)(/[^?#]*)?(\?[^#]*)?(?:#.*)?`);
-/** Tells `discovery://default/pay/shop.Pay/In` of kratos from Spring's `discovery://pay/api/v1/in`. */
+/**
+ * Tells `discovery://default/pay/shop.Pay/In` of kratos from Spring's `discovery://pay/api/v1/in`.
+ */
 const LIKE_GRPC = /^\/(?:[a-zA-Z_]\w*(?:\.[a-zA-Z_]\w*)+\/\w+|[A-Z]\w*\/[A-Z]\w*)$/;
-/** With one, a client could leave its application and reach the other APIs of the sidecar. */
+/**
+ * With a dot segment, a client could leave its application and reach the other APIs of the sidecar.
+ */
 const DOT_SEGMENT = /^[^?#]*[/\\](?:\.|%2e){2}(?:[/\\?# ]|%2f|%5c|$)|^[^?#]*%2f(?:\.|%2e){2}/i;
 const KEY = /^[\w/][\w.:/-]*$/;
 const SCOPE_VALUE = /^[\w.:,=-]*$/;
@@ -61,7 +69,10 @@ const REGISTRY_PORTS: Readonly<Record<RegistryKind, number>> = {
   consul: 8500,
   nacos: 8848,
 };
-/** Each may have to be asked in turn (P8). Consul has one agent, which keeps the registration. */
+/**
+ * Each member may have to be queried in turn (P8). Consul has one agent, which keeps the
+ * registration.
+ */
 const MEMBERS_MAX: Readonly<Record<RegistryKind, number>> = { etcd: 7, consul: 1, nacos: 7 };
 const DIRECT_MAX = 32;
 const TARGET_LENGTH_MAX = 400;
@@ -83,7 +94,7 @@ const etcd: Parser = (text) => {
   const named = authority === '' ? [] : parseMembers('etcd', authority);
   if (service === undefined || named === undefined) return undefined;
   if (scheme === 'discovery') {
-    // kratos takes no notice of a host in the URL.
+    // kratos ignores a host in the URL.
     const target = `discovery:///${service}`;
     return { ...GRPC, registry: 'own', framework: 'kratos', members: [], service, path, target };
   }
@@ -168,7 +179,7 @@ function bounded(url: ServiceUrl | undefined): ServiceUrl | undefined {
   return url !== undefined && url.target.length <= TARGET_LENGTH_MAX ? url : undefined;
 }
 
-/** How the text is read where it is known to be called by gRPC. */
+/** Parses a URL that is known to be called by gRPC. */
 export function parseGrpcServiceUrl(text: string): ServiceUrl | undefined {
   if (!text.includes('://') || isPlain(text)) return undefined;
   let url = dapr(text);
@@ -176,7 +187,7 @@ export function parseGrpcServiceUrl(text: string): ServiceUrl | undefined {
   return url?.transport === 'grpc' ? bounded(url) : undefined;
 }
 
-/** A URL, or the name of a target. */
+/** Parses a URL or a target name. */
 export function parseServiceUrl(text: string): ServiceUrl | undefined {
   if (isPlain(text)) return undefined;
   const byGrpc = parseGrpcServiceUrl(text);
@@ -223,7 +234,7 @@ function queryOf(scope: Scope): string {
   return pairs.length === 0 ? '' : `?${pairs.sort().join('&')}`;
 }
 
-/** Whether version 0.12 can call it and name its target. */
+/** Whether version 0.12 can call the URL and name its target. */
 export function isReadBy012(text: string): boolean {
   const isEtcd = ETCD.test(text) && parseServiceUrl(text)?.transport === 'grpc';
   return isEtcd || !text.includes('://') || /^(?:https?:\/\/|dns:\/\/\/)/.test(text);

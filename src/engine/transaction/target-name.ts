@@ -9,10 +9,10 @@ import { unambiguousUrl } from './calls.ts';
 import { parseGrpcServiceUrl, parseServiceUrl } from './service-url.ts';
 import type { Protocol } from './types.ts';
 
-/** Stands for all URLs that cannot be read, and so are never dialled. */
+/** The target of all URLs that cannot be parsed, and so are never dialled. */
 export const INVALID_TARGET = 'invalid';
 
-/** No longer name can be resolved. */
+/** DNS cannot resolve a longer name. */
 const HOST_LENGTH_MAX = 253;
 const REMEMBERED_MAX = 256;
 const PLAIN_ORIGIN = /^https?:\/\/[\w.:-]+(?=\/)/;
@@ -20,7 +20,7 @@ const PLAIN_ORIGIN = /^https?:\/\/[\w.:-]+(?=\/)/;
 /** Interned: the same few URLs recur, and maps find an identical string much faster. */
 const remembered = new Map<string, string>();
 
-/** The name of a name is the name itself. An empty URL has an empty name. */
+/** Idempotent: a target name maps to itself. An empty URL has an empty name. */
 export function targetNameOf(url: string): string {
   let name = remembered.get(url);
   if (name === undefined) {
@@ -34,7 +34,7 @@ export function targetNameOf(url: string): string {
   return name;
 }
 
-/** Of Spring Cloud's names. Only their URLs can be read in two ways. */
+/** Matches Spring Cloud's target names. Only their URLs are ambiguous. */
 const SPRING_NAME = /^discovery:\/\/\w/;
 
 /** The target that is called for the URL in a transaction of this protocol. */
@@ -56,7 +56,7 @@ export function withoutPlainScheme(url: string): string {
 
 function readName(url: string): string {
   const isHttp = /^https?:\/\//i.test(url);
-  // Without a port, gRPC is called at that of HTTPS.
+  // The default port of gRPC is that of HTTPS.
   const address = isHttp ? url : `https://${url}`;
   const isOdd = !isHttp && (url === INVALID_TARGET || url.includes('://'));
   if (isOdd) return parseServiceUrl(url)?.target ?? INVALID_TARGET;

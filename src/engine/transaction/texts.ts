@@ -1,9 +1,10 @@
-// dtm's exact response texts and rollback reasons, which programs match on (docs/protocol.md §1.4,
-// §5.12). Lengths are limited in UTF-8 bytes, and truncation never splits a character.
+// dtm's exact response texts and rollback reasons, which clients match on
+// (docs/protocol.md §1.4, §5.12). Lengths are limited in UTF-8 bytes, and truncation never splits a
+// character.
 
 import type { OperationResult, Transaction } from './types.ts';
 
-/** What an attempt remembers of an answer. */
+/** The most that an attempt stores of a response. */
 export const DETAIL_BYTES_MAX = 1024;
 /** In dtm, a longer reason can prevent the rollback (docs/protocol.md §12.23). */
 export const REASON_BYTES_MAX = 4096;
@@ -42,10 +43,10 @@ export function actionFailedReason(url: string, detail: string): string {
   return endInFailure(`url:${url} return failed: ${body}`);
 }
 
-/** A failed row whose answer is not on record. */
+/** The rollback reason for a failed row whose response was not recorded. */
 export const FAIL_MESSAGE_LOST = 'fail message lost';
 
-/** Names the effective limit, where dtm says 0 for the default (docs/protocol.md §12.14). */
+/** Names the effective limit, where dtm reports 0 for the default (docs/protocol.md §12.14). */
 export function timeoutReason(timeoutMs: number): string {
   return `Timeout after ${Math.round(timeoutMs / 1000)} seconds`;
 }
@@ -59,17 +60,17 @@ export function neverSubmittedReason(preparedExpiryMs: number): string {
   return `Not submitted within ${Math.round(preparedExpiryMs / 1000)} seconds`;
 }
 
-/** `text`, bounded, ending in the word that tells a dtm client of a business failure. */
+/** Truncates `text`, and appends FAILURE, by which dtm's clients recognize a business failure. */
 export function endInFailure(text: string): string {
   return truncateText(text, REASON_BYTES_MAX - SUFFIX.length) + SUFFIX;
 }
 
-/** `reason` without the word at its end. */
+/** `reason` without its trailing FAILURE. */
 export function withoutFailure(reason: string): string {
   return reason.endsWith(SUFFIX) ? reason.slice(0, -SUFFIX.length) : reason;
 }
 
-// ------------------------------------------------------------------------------------- answers
+// ------------------------------------------------------------------------------------- results
 
 export function success({ definition, state }: Transaction): OperationResult {
   return {
@@ -81,7 +82,9 @@ export function success({ definition, state }: Transaction): OperationResult {
   };
 }
 
-/** An answer about the transaction: the text ends in the word that dtm's clients look for. */
+/**
+ * A business failure of the transaction. The text ends in FAILURE, which dtm's clients look for.
+ */
 export function failure(text: string, differsIn?: string): OperationResult {
   const message = endInFailure(text);
   return differsIn === undefined

@@ -36,7 +36,7 @@ export type BranchOp =
 /** The options of a transaction. All are set, so no node needs a default for them. */
 export interface TransactionOptions {
   readonly waitResult: boolean;
-  /** As the client gave it, in seconds. 0: not given. Kept because queries show it. */
+  /** The timeout as the client gave it, in seconds. 0: not given. Kept because queries show it. */
   readonly timeoutToFailS: number;
   readonly requestTimeoutS: number;
   readonly retryIntervalS: number;
@@ -47,13 +47,19 @@ export interface TransactionOptions {
   readonly concurrent: boolean;
   /** Sagas only: commit each result before the next step. Requires cluster version 5. */
   readonly commitEachResult?: true;
-  /** It comes from dtm's store, which has lost parts of its request. Requires cluster version 8. */
+  /**
+   * The transaction was imported from dtm's store, which has lost parts of its request. Requires
+   * cluster version 8.
+   */
   readonly isImported?: true;
   /** Requires cluster version 9. */
   readonly extensions?: Extensions;
-  /** Who has written its calls (execution/principals.ts). Requires cluster version 12. */
+  /**
+   * The principals that have written the transaction's calls (execution/principals.ts). Requires
+   * cluster version 12.
+   */
   readonly principals?: readonly string[];
-  /** Who else has chosen the URLs of some rows, by subscribing them to a topic. Only with `principals`. */
+  /** The principals that have subscribed the URLs of some rows to a topic. Needs `principals`. */
   readonly subscribedBy?: readonly (readonly [principal: string, rows: readonly number[]])[];
 }
 
@@ -64,7 +70,7 @@ export interface Extensions {
   readonly outcome?: OutcomeRule;
   /** One for each step. */
   readonly steps?: readonly StepOptions[];
-  /** Random. Idempotency keys are derived from it, so no other transaction or cluster has them. */
+  /** The random seed of the idempotency keys, so no other transaction or cluster has them. */
   readonly keySeed?: string;
   readonly continuation?: Continuation;
 }
@@ -74,7 +80,7 @@ export interface StepOptions {
   readonly headers?: Readonly<Record<string, string>>;
   readonly outcome?: OutcomeRule;
   readonly compensateOutcome?: OutcomeRule;
-  /** By a field of the payload: a step's name and a JSON Pointer, such as `charge/id`. */
+  /** Maps a payload field to a step's name and a JSON Pointer, such as `charge/id`. */
   readonly inputs?: StepValues;
   readonly compensateInputs?: StepValues;
   /** The step has idempotency keys. These three require cluster version 12. */
@@ -91,7 +97,7 @@ export interface ProviderCall {
   readonly method?: HttpMethod | undefined;
   readonly encoding?: 'form' | undefined;
   readonly refusedBy?: readonly ProviderRefusal[] | undefined;
-  /** A rollback asks there by GET, instead of repeating the action. */
+  /** A rollback looks the outcome up at this URL by GET, instead of repeating the action. */
   readonly lookup?: { readonly url: string; readonly settleMs?: number | undefined } | undefined;
   /** These four are for workflows. `inputs`: JSON Pointers into the result of the action. */
   readonly inputs?: StepValues | undefined;
@@ -104,7 +110,10 @@ export interface ProviderCall {
 
 export type ProviderRefusal = number | { readonly status: number } | BodyRefusal;
 
-/** The status refuses only if the body has one of `values` at `path`, or one that is not in `except`. */
+/**
+ * The status refuses only if the body has one of `values` at `path`, or one that is not in
+ * `except`.
+ */
 export interface BodyRefusal {
   readonly status: number;
   readonly path: string;
@@ -117,17 +126,19 @@ export interface IdempotencyKey {
   readonly call: ProviderCall;
   /** How often an operator has replaced the key. */
   readonly generation: number;
-  /** The repair that did so last. A call that began before it had another key. */
+  /** The last repair that replaced the key. A call that began before it had another key. */
   readonly repairSeq?: number;
   /** No call with this key was sent earlier. Absent: none was sent. */
   readonly sinceMs?: number | undefined;
   /** The term in which `sinceMs` was read from the clock. Absent: not in this cluster. */
   readonly term?: number | undefined;
-  /** The most by which cluster time may have understated its age when a worker got it for a repeat. */
+  /**
+   * By how much cluster time may have understated the key's age when a worker got it for a retry.
+   */
   readonly behindMs?: number | undefined;
   /** The term of the only leader that may have sent it, or one of `SENDER`. */
   readonly sender: number;
-  /** From then on, only the rollback calls this action. */
+  /** From this time on, only the rollback calls this action. */
   readonly closedMs?: number | undefined;
   /** The compensation was not needed. */
   readonly isSkipped?: true | undefined;
@@ -160,12 +171,12 @@ export interface OutcomeRule {
     readonly failure?: readonly FieldValue[];
     readonly ongoing?: readonly FieldValue[];
   };
-  /** The cluster's own rule, which is never stored: the body is read as by `flow.call`. */
+  /** An internal rule, which is never stored: the body is read as by `flow.call`. */
   readonly isOfTypedWorkflow?: true;
-  /** Likewise: any 2xx is a success, and only `failure` and `bodyRefusals` refuse. */
+  /** An internal rule: any 2xx is a success, and only `failure` and `bodyRefusals` refuse. */
   readonly isOfProvider?: true;
   readonly bodyRefusals?: readonly BodyRefusal[];
-  /** Statuses that refuse only a first attempt. It explains why a repeat has no result. */
+  /** Statuses that refuse only a first attempt. They explain why a retry has no result. */
   readonly firstOnly?: readonly number[];
 }
 
@@ -178,15 +189,15 @@ export interface TransactionDefaults {
   readonly retentionMs: number;
   /** A prepared transaction that is never submitted fails at this age. */
   readonly preparedExpiryMs: number;
-  /** dtm's answer to a resubmit of a finished transaction (P6). */
+  /** Respond to a resubmit of a finished transaction as dtm does (P6). */
   readonly strictResubmit: boolean;
   /** The row limit after topic expansion. Absent: the command predates the setting. */
   readonly rowsMax?: number;
-  /** For the option of this name. */
+  /** The default of the option `commitEachResult`. */
   readonly commitEachResult?: true;
 }
 
-/** What the headers `traceparent` and `tracestate` say. */
+/** The contents of the headers `traceparent` and `tracestate`. */
 export interface SpanContext {
   readonly traceId: string;
   readonly spanId: string;
@@ -196,15 +207,15 @@ export interface SpanContext {
 
 /** Fixed by the request that creates the transaction. Requires cluster version 4. */
 export interface TransactionTrace {
-  /** That of the anchor, or else that of the client. */
+  /** The anchor's span context, or else the client's. */
   readonly context: SpanContext;
   /** The parent of all other spans. Undefined: not sampled; the context is only propagated. */
   readonly anchor:
     | {
         readonly parentId: string | undefined;
-        /** By the wall clock of the node that received the request. */
+        /** The start time, by the wall clock of the node that received the request. */
         readonly startMs: number;
-        /** In which the transaction was created; 0 until then. */
+        /** The term in which the transaction was created; 0 until then. */
         readonly term: number;
       }
     | undefined;
@@ -223,7 +234,7 @@ export interface TransactionInput {
   readonly rollbackReason: string | undefined;
   /** Workflow submit only (`req_extra`): how the client's run ended. */
   readonly workflowEnd?: WorkflowEnd | undefined;
-  /** Workflow only (`req_extra.run`): the run that asks for the lease, or ends the workflow. */
+  /** Workflow only (`req_extra.run`): the run that requests the lease, or ends the workflow. */
   readonly workflowRun?: string | undefined;
   readonly options: Partial<TransactionOptions>;
   readonly trace?: TransactionTrace;
@@ -231,7 +242,7 @@ export interface TransactionInput {
 export interface WorkflowEnd {
   readonly status: 'succeed' | 'failed';
   readonly rollbackReason: string;
-  /** As the client sent it: base64 by convention, opaque here. */
+  /** The result as the client sent it: base64 by convention, opaque here. */
   readonly result: string;
 }
 /** What a registerBranch adds, by the type it states (docs/protocol.md §1.4). */
@@ -251,7 +262,7 @@ export interface StepInput {
   readonly compensate: string;
 }
 
-/** One attempt to call a branch, as it is remembered. */
+/** One attempt to call a branch, as it is recorded. */
 export interface Attempt {
   /** 1-based number of the attempt on this row. */
   readonly attempt: number;
@@ -265,24 +276,27 @@ export interface Attempt {
   readonly detail: string;
   /** When the next attempt was planned, if one was. */
   readonly retryAtMs: number | undefined;
-  /** Of a failure over HTTP, or of a response whose Retry-After counts. Older versions skip it. */
+  /**
+   * The HTTP status of a failure, or of a response whose Retry-After counts. Older versions skip
+   * it.
+   */
   readonly status?: number;
-  /** Of a success whose response other calls need: JSON texts, by JSON Pointer. */
+  /** The values that other calls need from a successful response: JSON texts, by JSON Pointer. */
   readonly values?: StepValues;
 }
 
-/** What stands for a payload that is stored apart and was not read. */
+/** A placeholder for a payload that is stored apart and was not read. */
 export interface PayloadStub {
   readonly length: number;
-  /** Of its bytes, as `hashPayload` gives it. */
+  /** The `hashPayload` of its bytes. */
   readonly hash: string;
-  /** Number of the record that has them. */
+  /** The number of the record that holds the bytes. */
   readonly part: number;
 }
 /** A complete transaction has only bytes. During execution, a large one has stubs instead. */
 export type Payload = Uint8Array | PayloadStub;
 
-/** A branch row: what only an operator's correction changes. */
+/** The definition of a branch row. Only an operator's correction changes it. */
 export interface BranchDefinition {
   readonly branchId: string;
   readonly op: BranchOp;
@@ -292,7 +306,7 @@ export interface BranchDefinition {
   readonly payload: number | undefined;
 }
 
-/** A branch row: what changes. Rows are identified by their position. */
+/** The mutable part of a branch row. Rows are identified by their position. */
 export interface BranchProgress {
   readonly status: BranchStatus;
   readonly createTimeMs: number;
@@ -360,9 +374,9 @@ export interface TransactionState {
   readonly dueMs: number | undefined;
   readonly intervalMs: number;
   readonly forced: { readonly by: string; readonly reason: string } | undefined;
-  /** It is parked after an internal error, or at its retry limit. Never set for a finished one. */
+  /** Set after an internal error, or at the retry limit. Never set for a finished transaction. */
   readonly parked: Parked | undefined;
-  /** What operators have done to it, the oldest first. There are none below cluster version 3. */
+  /** The operators' repairs, the oldest first. There are none below cluster version 3. */
   readonly repairs?: readonly Repair[] | undefined;
   /** Workflow: the run that may take steps. There is none below cluster version 5. */
   readonly lease?: WorkflowLease | undefined;
@@ -374,9 +388,11 @@ export interface WorkflowLease {
   /** The id that the client gave to the run. Empty: the lease was released. */
   readonly run: string;
   readonly untilMs: number;
-  /** In which it was granted, or last extended for a change of leader. */
+  /** The term in which the lease was granted, or last extended for a change of leader. */
   readonly term: number;
-  /** Durable workflows only: the run's last checkpoint. Released, `untilMs` is 0 and `run` stays. */
+  /**
+   * Durable workflows only: the run's last checkpoint. Released, `untilMs` is 0 and `run` stays.
+   */
   readonly seq?: number;
 }
 
@@ -398,7 +414,7 @@ export interface Repair {
   readonly by: string;
   readonly reason: string;
   readonly jobId: string | undefined;
-  /** If it concerns one row: its position, and the payload to which it pointed until then. */
+  /** For a repair of one row: its position, and the payload to which it pointed before. */
   readonly row: number | undefined;
   readonly payloadBefore: number | undefined;
 }
@@ -407,7 +423,7 @@ export interface Parked {
   readonly reason: string;
   readonly atMs: number;
   readonly untilMs: number;
-  /** How often in a row. */
+  /** How many times in a row the transaction was parked. */
   readonly count: number;
 }
 
@@ -416,14 +432,14 @@ export interface Transaction {
   readonly state: TransactionState;
 }
 
-/** A client asks that a transaction is rolled back. */
+/** A client's request to roll a transaction back. */
 export interface AbortRequest {
   readonly kind: 'abort';
   readonly gid: string;
   /** The request's type, compared with the stored one (docs/protocol.md §12.12). */
   readonly type: string;
   readonly rollbackReason: string;
-  /** If true, a repeated request is answered as dtm answers it, and not as P6 promises. */
+  /** If true, a repeated request gets dtm's response, and not as P6 promises. */
   readonly strict?: boolean;
 }
 
@@ -434,7 +450,7 @@ export interface RegisterRequest {
   readonly branchId: string;
   readonly registration: Registration;
   readonly payload: Uint8Array;
-  /** Rows that the transaction may then have. Absent: as before it was a setting. */
+  /** The transaction's row limit. Absent: the request predates the setting. */
   readonly rowsMax?: number;
 }
 
@@ -447,7 +463,7 @@ export type OperationResult =
       readonly count: number;
       /** The prepare's `wait_result`. Decides whether an abort waits (docs/protocol.md §11.7). */
       readonly waitResult: boolean;
-      /** What an admin command answers, as JSON. */
+      /** The result of an admin command, as JSON (admin/result-codec.ts). */
       readonly answer?: string;
     }
   /** 409 on the wire: a response about the transaction. */
@@ -471,7 +487,7 @@ export interface BranchResult extends Attempt {
   readonly row: number;
   /** The last repair of the transaction when the call began. Absent: there was none. */
   readonly repairSeq?: number;
-  /** Of a workflow that has continued as new: the run whose row it was. */
+  /** The generation to which the row belonged, if the workflow has continued as new. */
   readonly generation?: number;
   /** No byte was written. Only the leader that called knows that: it is not encoded. */
   readonly isUnsent?: true;

@@ -113,7 +113,7 @@ export function draftOf(state: TransactionState): StateDraft {
   };
 }
 
-/** The definition with other rows. It names every field, as `draftOf` does. */
+/** The definition with other rows. Names every field, as `draftOf` does. */
 export function withRows(
   definition: TransactionDefinition,
   branches: TransactionDefinition['branches'],

@@ -35,7 +35,7 @@ const COMMAND_KINDS = [
   'operation',
   'advance',
   'purge',
-  // It never leaves the leader. In notifications, its number marks the responses
+  // `compare` never leaves the leader. In notifications, its number marks the responses
   // (comparison-codec.ts).
   'compare',
   'park',
@@ -377,7 +377,10 @@ function packResult(result: BranchResult): readonly unknown[] {
   ];
 }
 
-/** The first is reserved: up to 0.5 it meant that an alert was delivered. Do not reuse it. */
+/**
+ * The first of these fields is reserved: up to 0.5 it meant that an alert was delivered. Do not
+ * reuse it.
+ */
 function rareResultFields(result: BranchResult): readonly unknown[] {
   const { repairSeq, generation } = result;
   if (generation !== undefined) return [null, repairSeq ?? 0, ...packResponse(result), generation];
@@ -386,7 +389,7 @@ function rareResultFields(result: BranchResult): readonly unknown[] {
   return repairSeq === undefined ? [] : [null, repairSeq];
 }
 
-/** Before those of the response. */
+/** The number of fields before those of the response. */
 const RESULT_FIELDS = 11;
 
 type ResultFields = readonly [

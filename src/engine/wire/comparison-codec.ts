@@ -13,7 +13,7 @@ import { packVersioned, unpackVersioned } from '../state/index.ts';
 const NO_DIGEST = [0, 0, 0] as const;
 
 /**
- * Versions 0.3 and 0.4 read an answer as a command of this version and kind, and drop it if it
+ * Versions 0.3 and 0.4 read a response as a command of this version and kind, and drop it if it
  * comes as a notification.
  */
 const ANSWER_VERSION = 1;
@@ -35,7 +35,8 @@ export function packComparison({ range, rebuild }: Comparison): readonly unknown
 }
 
 /**
- * False for the digest of a leader of version 0.3 or 0.4, which alone does not say who is wrong.
+ * False for the digest of a leader of version 0.3 or 0.4, which alone does not show which node is
+ * wrong.
  */
 export function isComparison(fields: readonly unknown[] | undefined): fields is readonly unknown[] {
   return fields !== undefined && fields.length > NO_DIGEST.length;

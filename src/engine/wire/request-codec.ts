@@ -8,7 +8,7 @@ type DurableRequest = StartWorkflow | ChangeWorkflow;
 
 const EVENT_BYTES = 100;
 
-/** The fields behind the kind. */
+/** The fields that follow the request's kind. */
 export function packDurable(request: DurableRequest): readonly unknown[] {
   if (request.kind === 'changeWorkflow')
     return [request.gid, JSON.stringify(request.change), request.rowsMax];

@@ -2,9 +2,10 @@
 //
 // Invariants
 //   CP1. Only the run that holds the lease records anything, and each of its checkpoints once.
-//   CP2. No step or commit point is recorded after a rollback has begun, so none escapes its compensation.
-//   CP3. Results are appended only by checkpoints: first the run's own, then an operator's, then the
-//        timers that have ended. So their order is the one in which the function saw them.
+//   CP2. No step or commit point is recorded after a rollback has begun, so none escapes its
+//        compensation.
+//   CP3. Results are appended only by checkpoints: first the run's own, then an operator's, then
+//        the timers that have ended. So their order is the one in which the function saw them.
 //   CP4. A run is not suspended while the journal has something that it has not seen.
 //   CP5. A checkpoint counts only for the generation whose journal it was made from. A late copy of
 //        a request for the lease can give that to an old run, and the names of its steps fit again.
@@ -108,7 +109,9 @@ export function mayRun(
   return state.lineage?.generation === undefined || client.knowsGenerations === true;
 }
 
-/** Anyone can send a program a callback with any gid. It must not run another program's workflow. */
+/**
+ * Anyone can send a worker a callback with any gid. It must not run another application's workflow.
+ */
 function mismatchOf(
   { definition }: Transaction,
   { workflow, callbacks }: Checkpoint,
@@ -127,7 +130,7 @@ function withoutQuery(url: string | undefined): string | undefined {
   return url?.split('?', 1)[0];
 }
 
-/** Grants the lease if it is free and the program is needed. A run never gets it twice. */
+/** Grants the lease if it is free and the worker is needed. A run never gets it twice. */
 export function withRun(stored: Transaction, run: string, at: Moment): Transaction {
   if (!needsProgram(stored) || stored.state.lease?.run === run) return stored;
   const isFree = leaseHolder(stored) === undefined;
@@ -135,7 +138,7 @@ export function withRun(stored: Transaction, run: string, at: Moment): Transacti
   if (!isFree && asked.state.lease?.run !== run) return asked;
   const draft = new WorkflowDraft(stored, at);
   const untilMs = at.timeMs + leaseMsOf(stored.definition);
-  // Only the run that got a key can tell that it has not sent it.
+  // Only the run that got a key knows that it has not sent it.
   for (const [row, progress] of stored.state.branches.entries())
     if (progress.key?.sender === SENDER.worker) draft.change(row, inDoubt(progress));
   draft.state.lease = { run, untilMs, term: at.term, seq: 0 };
@@ -244,7 +247,7 @@ function beginTimer(draft: WorkflowDraft, event: Event<'sleep' | 'wait'>): strin
   return op === 'wait' ? prepareWait(draft, name) : undefined;
 }
 
-/** One that an earlier run has registered is replaced. */
+/** Replaces a cleanup that an earlier run has registered. */
 function addCleanup(draft: WorkflowDraft, event: Event<'cleanup'>): string | undefined {
   const { name, compensation } = event;
   const row = draft.find(name, 'action', 'sleep', 'wait', 'child', 'compensate', 'rollback');
@@ -275,7 +278,8 @@ function prepareToContinue(draft: WorkflowDraft): string | undefined {
 
 /**
  * Ends the optional steps whose attempts are used up, after the run's own results (CP3). One whose
- * key may have reached a provider is repeated instead, because no compensation can be sure to undo it.
+ * key may have reached a provider is repeated instead, because no compensation can be sure to undo
+ * it.
  */
 function giveUp(draft: WorkflowDraft, events: readonly WorkflowEvent[]): boolean {
   let hasGivenUp = false;
@@ -305,7 +309,7 @@ function keyMismatchOf(
     : `step ${name} has an idempotency key, so it and its compensation must both be calls, or both be code`;
 }
 
-/** Code runs in the program, so that is the service to blame for it, unless it names one. */
+/** Errors of a code step are attributed to the worker's URL, unless the step names a service. */
 function programOf(draft: WorkflowDraft): string {
   return draft.rows[OWN_CALL_ROW]?.url ?? '';
 }
@@ -320,7 +324,7 @@ function appendCompensation(
   else draft.add({ op: 'compensate', name, url, data: payload, provider });
 }
 
-/** For a step that was recorded without one. Also in a rollback, where it is due at once. */
+/** Adds a compensation to a step that was recorded without one. In a rollback it is due at once. */
 function addCompensation(draft: WorkflowDraft, event: Event<'compensation'>): string | undefined {
   const { name, compensation } = event;
   const step = draft.progressOf(draft.find(name, 'action'));
@@ -338,7 +342,7 @@ function addCompensation(draft: WorkflowDraft, event: Event<'compensation'>): st
   return undefined;
 }
 
-/** Also in a rollback, where a compensation in code may need it. */
+/** A result is also recorded in a rollback, where a compensation in code may need it. */
 function recordStepResult(draft: WorkflowDraft, event: Event<'result'>): string | undefined {
   const { name, status, data, nowMs } = event;
   const row = draft.find(name, 'action', 'wait');
@@ -352,7 +356,7 @@ function recordStepResult(draft: WorkflowDraft, event: Event<'result'>): string 
 
 /**
  * keyed-steps.ts IK6. Once the rollback repeats a call, the run's first attempt may arrive second.
- * Then only the repeat tells the outcome.
+ * Then only the repeat shows the outcome.
  */
 function mayBeOvertaken(draft: WorkflowDraft, row: number): boolean {
   const { key } = draft.progressOf(row) ?? {};
@@ -442,7 +446,7 @@ function maySuspend(draft: WorkflowDraft, hasNews: boolean, isForced = false): b
   return (draft.progressOf(nextCompensation(transaction) ?? -1)?.retryAtMs ?? 0) > draft.at.timeMs;
 }
 
-/** With nothing to wait for, as when its worker shuts down, it is due at once. */
+/** With nothing to wait for, as when its worker shuts down, the workflow is due at once. */
 function retryTimeOf(draft: WorkflowDraft, retries: readonly string[]): number | undefined {
   const { timeMs } = draft.at;
   const { transaction } = draft;

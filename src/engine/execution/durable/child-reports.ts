@@ -1,5 +1,5 @@
-// What the change of a durable workflow means for its parent and its children. It is saved by the
-// same command, because a transaction that has ended is never looked at again.
+// What the change of a durable workflow means for its parent and its children. Their changes are
+// saved by the same command, because a transaction that has ended is never looked at again.
 
 import { bytesOfBase64 } from '../../commands/index.ts';
 import {
@@ -10,7 +10,7 @@ import {
 import { isFinal, stepNameOf, type Transaction } from '../../transaction/index.ts';
 import { WorkflowDraft } from './draft.ts';
 
-/** In the form in which clients record a result that was too large (docs/workflow-protocol.md). */
+/** The text with which clients record a result that was too large (docs/workflow-protocol.md). */
 const UNRECORDED = '!unrecorded: the results of a workflow have at most 4 MiB together';
 const REASON_CHARS_MAX = 1_024;
 const COMMITTED_NAMED_MAX = 20;
@@ -18,7 +18,7 @@ const COMMITTED_NAMED_MAX = 20;
 type Load = (gid: string) => Transaction | undefined;
 type Change = readonly [before: Transaction, after: Transaction];
 
-/** Each one must be saved before the next is taken. */
+/** Each change must be saved before the next is taken. */
 export function* changesOfRelatives(
   before: Transaction | undefined,
   after: Transaction,
@@ -96,7 +96,7 @@ function bounded(draft: WorkflowDraft, result: Uint8Array): Uint8Array | string 
   return fits ? result : UNRECORDED;
 }
 
-/** With the fields of a failed workflow's view. */
+/** A child's failure as JSON, with the fields of a failed workflow's view. */
 function failureOf(child: Transaction): string {
   const { gid, rollbackReason, forced, lineage } = child.state;
   const committed = committedSteps(child).slice(-COMMITTED_NAMED_MAX).map(stepNameOf);

@@ -1,5 +1,5 @@
-// Starts the children of a durable workflow, and tells them how it has ended (patterns/children.ts).
-// child-reports.ts has the other direction.
+// Starts the children of a durable workflow, and notifies them of its outcome
+// (patterns/children.ts). child-reports.ts has the other direction.
 //
 // Invariants
 //   CS1. A child is created by the command that records its step. So it starts exactly once.
@@ -31,13 +31,15 @@ import { WorkflowDraft } from './draft.ts';
 
 /** Bounds a recursion. */
 const DEPTH_MAX = 10;
-/** Each one reads and writes its parent again. */
+/** Bounds the children that one command notifies: each reads and writes its parent again. */
 const TOLD_AT_ONCE_MAX = 32;
 
 type ChildEvent = WorkflowEvent & { readonly type: 'child' };
 type Context = Pick<OperationContext, 'table' | 'timeMs' | 'term' | 'clusterVersion'>;
 
-/** The children whose steps are the rows from `firstRow` on, not yet saved, or why one is refused. */
+/**
+ * The children whose steps are the rows from `firstRow` on, not yet saved, or why one is refused.
+ */
 export function newChildren(
   context: OperationContext,
   parent: Transaction,
@@ -130,7 +132,7 @@ function newChild(
 
 // ------------------------------------------------------------------------------------------------
 
-/** Does a bounded part of what the pattern has asked an `advance` for. */
+/** Notifies a bounded number of children, for an `advance` without results. */
 export function tellChildren(context: Context, stored: Transaction): void {
   const { table, timeMs } = context;
   if (isParked(stored, timeMs)) return;
@@ -146,7 +148,7 @@ export function tellChildren(context: Context, stored: Transaction): void {
     const { wanted, details } = draft.progressOf(row) ?? {};
     const child = table.load(details?.child ?? '');
     draft.addDetails(row, { isTold: true });
-    // An operator has discarded it.
+    // The child has ended, or an operator has discarded it.
     if (child?.state.lineage?.parent?.gid !== stored.state.gid || isFinal(child.state.status))
       draft.close(row, 'succeed');
     else if (child.state.status === 'prepared') {
@@ -157,7 +159,7 @@ export function tellChildren(context: Context, stored: Transaction): void {
     }
     if (table.hasReadEnough) break;
   }
-  // First, because a child that ends changes its parent again.
+  // The parent is saved first, because a child that ends changes its parent again.
   table.save(stored, draft.transaction);
   for (const [child, after] of changes) table.save(child, stillHeld(child, after, timeMs));
 }
@@ -180,7 +182,10 @@ function withoutParent(context: Context, child: Transaction): Transaction {
   return forceStopped(child, { by: `its parent ${parent?.gid}`, reason: '' }, context.timeMs);
 }
 
-/** uncertain.ts U2. One that had returned could only follow its parent, for which an operator has decided. */
+/**
+ * uncertain.ts U2. A child that had returned could only follow its parent, for which an operator
+ * has decided.
+ */
 function stillHeld(before: Transaction, after: Transaction, timeMs: number): Transaction {
   if (!isHeld(before) || before.state.lineage?.hasReturned === true) return after;
   if (isFinal(after.state.status)) return after;

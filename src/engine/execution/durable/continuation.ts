@@ -1,7 +1,7 @@
 // Continue-as-new: replaces the rows of a durable workflow by those of its next run. The gid stays.
 //
 // Invariants
-//   CN1. It is a commit point for all steps of the run that ends.
+//   CN1. Continue-as-new is a commit point for all steps of the run that ends.
 //   CN2. Nothing open is lost. The next run inherits the signals that no wait has taken, in their
 //        order, and the cleanups, the compensations that are due and the joins of children.
 //   CN3. The steps of each run have their own branch ids, and so their own idempotency keys.
@@ -29,7 +29,9 @@ import type { OperationContext } from '../creation.ts';
 import { restoredStartOf } from '../keys.ts';
 import { repeatableNameOf, takenSignalsOf } from './signal-slots.ts';
 
-/** A small command must not become a large entry, so the record of a run drops payloads beyond this. */
+/**
+ * A small command must not become a large entry, so the record of a run drops payloads beyond this.
+ */
 const RECORD_BYTES_MAX = 128 * 1024;
 
 type Row = readonly [BranchDefinition, BranchProgress];
@@ -73,7 +75,7 @@ function nextRun(context: OperationContext, ended: Transaction, input: string): 
     },
     state: {
       ...state,
-      // They name rows. The record of the run keeps them.
+      // Repairs refer to rows. The record of the run keeps them.
       repairs: undefined,
       lease: state.lease && { ...state.lease, untilMs: 0 },
       lineage: {
@@ -115,7 +117,7 @@ function openSignals(ended: Transaction): readonly Row[] {
   });
 }
 
-/** A finished transaction, for operators. Nothing depends on it. */
+/** The ended run as a finished transaction, for operators. Nothing depends on it. */
 function recordOfRun({ definition, state }: Transaction, timeMs: number): Transaction {
   const { generation, startMs } = state.lineage ?? {};
   const gid = gidOfRun(definition.gid, generation ?? 1);

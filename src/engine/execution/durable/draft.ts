@@ -45,7 +45,7 @@ interface NewRow {
   readonly op: BranchOp;
   readonly name: string;
   readonly url?: string;
-  /** A number: the position of a payload that it has already. */
+  /** A number: the position of a payload that the workflow has already. */
   readonly data?: string | number | undefined;
   readonly status?: BranchStatus;
   readonly intervalMs?: number;
@@ -115,7 +115,7 @@ export class WorkflowDraft {
     return this.#progress[row]?.status === 'prepared';
   }
 
-  /** Whether a signal has arrived that the program has not rejected. */
+  /** Whether a signal has arrived that the worker has not rejected. */
   hasSignal(name: string): boolean {
     return this.#progress[this.find(name, 'signal')]?.status === 'succeed';
   }
@@ -141,7 +141,7 @@ export class WorkflowDraft {
     if (details !== undefined) this.change(row, { details });
   }
 
-  /** Returns its position, or undefined if it is empty. */
+  /** Returns the payload's position, or undefined if it is empty. */
   addPayload(data: string | Uint8Array): number | undefined {
     if (data.length === 0) return undefined;
     this.#isRedefined = true;
@@ -170,7 +170,9 @@ export class WorkflowDraft {
     this.change(row, { status, updateTimeMs: timeMs, finishTimeMs: timeMs, retryAtMs: undefined });
   }
 
-  /** Closes a step or a timer, and appends its result. `nowMs`: what the function saw as its time. */
+  /**
+   * Closes a step or a timer, and appends its result. `nowMs`: what the function saw as its time.
+   */
   end(row: number, status: 'succeed' | 'failed', data?: string | number, nowMs?: number): void {
     const { timeMs, aheadMs = 0 } = this.at;
     const wallMs = nowMs ?? (aheadMs === 0 ? undefined : timeMs - aheadMs);
@@ -179,7 +181,10 @@ export class WorkflowDraft {
     this.add({ op: 'result', name: this.rows[row]?.branchId ?? '', status, data, details });
   }
 
-  /** The function has succeeded. It is `submitted` until its refused steps and its children are closed. */
+  /**
+   * The function has succeeded. The workflow is `submitted` until its refused steps and its
+   * children are closed.
+   */
   succeed(): void {
     this.closeRefusedSteps();
     const { transaction } = this;
@@ -203,7 +208,7 @@ export class WorkflowDraft {
     for (const [row, progress] of state.branches.entries()) this.#progress[row] = progress;
   }
 
-  /** Which compensation is next depends on it (patterns/keyed-steps.ts). */
+  /** Aligns keyed compensations, which decides which one is next (patterns/keyed-steps.ts). */
   alignCompensations(): void {
     if (this.state.status !== 'aborting') return;
     const { state } = withCompensationsAligned(this.transaction, this.at.timeMs);
@@ -227,7 +232,7 @@ export class WorkflowDraft {
     this.#progress[row] = recordResult(progress, result, how) ?? progress;
   }
 
-  /** Forgets the program's errors and their backoff, and plans the next callback. */
+  /** Clears the worker's errors and their backoff, and plans the next callback. */
   planCallback(retryAtMs: number | undefined): void {
     const { timeMs } = this.at;
     const before = this.#progress[OWN_CALL_ROW];
@@ -244,7 +249,7 @@ export class WorkflowDraft {
     };
   }
 
-  /** Says which bound the new rows exceed (P8), or undefined. */
+  /** Returns which bound the new rows exceed (P8), or undefined. */
   excess(rowsMax: number): string | undefined {
     const added = this.rows.slice(this.#definition.branches.length);
     if (!this.#hasReplacedCall && added.every((row) => this.#isShortResult(row))) return undefined;
@@ -267,7 +272,10 @@ export class WorkflowDraft {
     return bytes;
   }
 
-  /** Rejecting it would repeat a step that has ended. Each has a step that was within the bounds. */
+  /**
+   * Rejecting a short result would repeat a step that has ended. Each result has a step that was
+   * within the bounds.
+   */
   #isShortResult({ op, payload }: BranchDefinition): boolean {
     return (
       op === 'result' && (this.#payloads[payload ?? -1]?.length ?? 0) <= SHORT_RESULT_BYTES_MAX

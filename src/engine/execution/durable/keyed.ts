@@ -1,4 +1,4 @@
-// The idempotency keys of the calls that a worker makes (patterns/keyed-steps.ts). A run is told a
+// The idempotency keys of the calls that a worker makes (patterns/keyed-steps.ts). A run receives a
 // key only after the log says that it may use it.
 
 import {
@@ -20,7 +20,9 @@ import { withRestoredKeys } from '../keys.ts';
 import { aheadUntilMsOf } from '../time-jumps.ts';
 import { type Moment, WorkflowDraft } from './draft.ts';
 
-/** keyed-steps.ts IK1 and keyed-steps.ts IK4, for the rows that the holder of the lease may run now. */
+/**
+ * keyed-steps.ts IK1 and keyed-steps.ts IK4, for the rows that the holder of the lease may run now.
+ */
 export function withKeysHandedOut(
   stored: ReadableState,
   given: Transaction,
@@ -46,7 +48,7 @@ export function withKeysHandedOut(
     } else if (key.sinceMs === undefined) {
       draft.change(row, { key: { ...key, sinceMs: nowMs, term, sender: SENDER.worker } });
     } else if (isRestored || (!isFirstCall && lagMs > (key.behindMs ?? 0))) {
-      // The run is told how long the key lasts, which must allow for the lag.
+      // The run receives the key's remaining lifetime, which must allow for the lag.
       draft.change(row, { key: { ...key, behindMs: lagMs, sender: SENDER.anybody } });
     }
   }

@@ -17,7 +17,7 @@ import {
 import { lacksPermit, lastAttempt } from '../../transaction/index.ts';
 import type { WorkflowDraft } from './draft.ts';
 
-/** error-kind.ts matches its beginning. */
+/** error-kind.ts matches the beginning of this text. */
 const LOST =
   'lost its lease: the worker crashed, blocked its thread, or could not reach the cluster';
 /** Longer than after an error, because each run may take a worker down. */
@@ -44,7 +44,7 @@ export function recordLostRun(draft: WorkflowDraft, untilMs: number): void {
   draft.recordAttempt(OWN_CALL_ROW, { ...lost, intervalMs });
 }
 
-/** LR2. A lost run says nothing more, so its backoff is planned whenever its lease is renewed. */
+/** LR2. A lost run sends nothing more, so its backoff is planned whenever its lease is renewed. */
 export function planForLoss(draft: WorkflowDraft): void {
   const progress = draft.progressOf(OWN_CALL_ROW);
   if (progress === undefined || lastAttempt(progress)?.detail !== LOST) return;

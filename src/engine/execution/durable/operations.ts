@@ -40,8 +40,8 @@ import { checkpointAsOf } from './versions.ts';
 export const NOT_DURABLE = 'this transaction is not a durable workflow';
 
 /**
- * Creates it, with the first checkpoint of the run. If it exists nothing changes, because those
- * events were made without its journal, and the cluster resumes it anyway.
+ * Creates the workflow, with the first checkpoint of the run. If it exists nothing changes, because
+ * those events were made without its journal, and the cluster resumes it anyway.
  */
 export function startDurable(context: OperationContext, request: StartWorkflow): OperationResult {
   const { transaction: input, defaults, run, events } = request;
@@ -92,7 +92,7 @@ export function changeDurable(context: OperationContext, request: ChangeWorkflow
   return carryOutWith(context, stored, answer, { run, events });
 }
 
-/** None for a repeat, or for the request of a lease. */
+/** The events that were recorded: none for a retry, or for a request for the lease. */
 function recordedEvents(
   change: ChangeWorkflow['change'],
   { after }: Answer,
@@ -118,17 +118,17 @@ function carryOutWith(
   { run, events }: { readonly run: string | undefined; readonly events: readonly WorkflowEvent[] },
 ): OperationResult {
   if (recorded.after === undefined) return recorded.result;
-  // Before `cleared`, which writes permits.
+  // This must precede `withRunnableRows`, which writes permits.
   const children = newChildren(context, recorded.after, stored?.state.branches.length ?? 0, events);
   if ('kind' in children) return children;
   const answer = cleared(context, recorded, run);
   const { after = recorded.after } = answer;
   const last = events.at(-1);
-  // Only this run's code can make such a compensation, so it asks again after that.
+  // Only this run's code can make such a compensation, so it repeats its request afterwards.
   const mayContinue = (): boolean =>
     isRunning(after.state) && compensationsAlone(after, 'rollback').length === 0;
   if (last?.type === 'continue' && mayContinue()) {
-    // The next run's calls are made of this input, which adds no row.
+    // The next run's calls derive from this input, which adds no row.
     const { after: ended = after } = authored(context, undefined, { ...answer, after });
     return success(continueAsNew(context, stored, ended, last.input));
   }

@@ -1,4 +1,4 @@
-// An operator's pause of a target also holds the steps that programs run. Such a step gets a retry
+// An operator's pause of a target also holds the steps that workers run. Such a step gets a retry
 // time without an attempt, so its run suspends, and the check is repeated when it resumes.
 
 import { pathOfRow } from '../../descriptions/index.ts';
@@ -12,7 +12,7 @@ import { type Moment, WorkflowDraft } from './draft.ts';
 const RECHECK_SHARE = 0.25;
 const RECHECK_MS_MIN = 2_000;
 const RECHECK_MS_MAX = 5 * 60_000;
-/** It may be due by the time of the response. */
+/** A row that is due this soon may be due when the response arrives. */
 const DUE_SOON_MS = 1_000;
 
 export function withPausesApplied(
@@ -32,7 +32,8 @@ export function withPausesApplied(
     const waitMs = Math.min(RECHECK_MS_MAX, Math.max(RECHECK_MS_MIN, heldMs * RECHECK_SHARE));
     const retryAtMs = Math.min(timeMs + Math.round(waitMs), pause.untilMs ?? Number.MAX_VALUE);
     draft ??= new WorkflowDraft(transaction, at);
-    // A keyed compensation keeps a retry time before its first attempt only as one that waits.
+    // A keyed compensation keeps a retry time before its first attempt only while it awaits a
+    // permit.
     const isKeyedUndo = progress.key !== undefined && definition.branches[row]?.op === 'rollback';
     if (isKeyedUndo && progress.attemptCount === 0 && throttleOf(draft, row)?.run === undefined)
       setThrottle(draft, row, { sinceMs: timeMs }, retryAtMs);

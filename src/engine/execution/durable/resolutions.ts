@@ -1,16 +1,17 @@
 // Turns an operator's outcome of a step into the step's result.
 //
 // Invariants
-//   RS1. While a run holds the lease, only its checkpoint appends the result, behind the run's own.
+//   RS1. While a run holds the lease, only its checkpoint appends the result, after the run's own.
 //        So the journal keeps the order in which the function saw them (checkpoint.ts CP3).
-//   RS2. It waits for an attempt that may be in flight, and no further one starts. If that attempt
-//        brings a result, the function has seen it, so it stands and the operator's is dropped.
+//   RS2. The operator's outcome waits for an attempt that may be in flight, and no further one
+//        starts. If that attempt brings a result, the function has seen it, so it stands and the
+//        operator's is dropped.
 
 import { type StepResolution, stepNameOf, type WorkflowEvent } from '../../transaction/index.ts';
 import { recordResult } from '../branch-progress.ts';
 import type { WorkflowDraft } from './draft.ts';
 
-/** Closes the step, with an attempt that says who did. */
+/** Closes the step, with an attempt that names the operator. */
 export function resolveStep(
   draft: WorkflowDraft,
   row: number,

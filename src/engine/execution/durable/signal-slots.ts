@@ -6,8 +6,8 @@
 //   SS1. Slots are filled in the order of arrival, and none is filled whose wait has timed out.
 //   SS2. The repeat of a request fills no second slot, also after continue-as-new. That holds for
 //        the last `TAKEN_MAX` signals that earlier runs have taken.
-//   SS3. The queue leaves room to work it off. Every run inherits it, so a journal that is full of
-//        signals would have no row for a wait, for good.
+//   SS3. The queue of signals leaves enough capacity to consume it. Every run inherits it, so a
+//        journal that is full of signals would have no row for a wait, for good.
 
 import { pendingSignals, REGISTERED_BYTES_MAX, timerEndMs } from '../../patterns/index.ts';
 import {
@@ -20,24 +20,24 @@ import {
 import type { WorkflowDraft } from './draft.ts';
 
 const TAKEN_MAX = 200;
-/** Of a workflow's rows and bytes. */
+/** The share of a workflow's rows and bytes that queued signals may take. */
 const QUEUE_SHARE = 0.25;
 const HASH_CHARS = 16;
 
 const encoder = new TextEncoder();
 
-/** Undefined: it is no slot. */
+/** The signal name of a slot such as `plan#3`. Undefined: the text is not a slot. */
 export function repeatableNameOf(slot: string): string | undefined {
   const at = slot.indexOf(SLOT_MARK);
   return at < 0 ? undefined : slot.slice(0, at);
 }
 
-/** Whether the journal shows that the program has declared it as repeatable. */
+/** Whether the journal shows that the worker has declared the signal as repeatable. */
 export function hasSlots(draft: WorkflowDraft, name: string): boolean {
   return draft.rows.some(({ branchId }) => branchId.startsWith(name + SLOT_MARK));
 }
 
-/** SS1. `isRescue`: a wait takes it until its timeout is on record (signal.ts). */
+/** SS1. `isRescue`: a wait takes the signal until its timeout is on record (signal.ts). */
 export function freeSlot(draft: WorkflowDraft, name: string, isRescue = false): string {
   const prefix = name + SLOT_MARK;
   let last = 0;
@@ -81,7 +81,7 @@ export function prepareWait(draft: WorkflowDraft, wait: string): string | undefi
   return undefined;
 }
 
-/** An operator has sent it before anything showed that it is repeatable. */
+/** Moves a signal into a slot if an operator sent it before it was known to be repeatable. */
 export function queueEarlySignal(draft: WorkflowDraft, name: string): void {
   const early = draft.find(name, 'signal');
   if (!draft.hasSignal(name) || draft.find(name, 'wait') >= 0) return;
@@ -90,7 +90,7 @@ export function queueEarlySignal(draft: WorkflowDraft, name: string): void {
   draft.add({ op: 'signal', name: freeSlot(draft, name), data, status: 'succeed' });
 }
 
-/** What tells a signal from all others: its name, and its id if it is repeatable. */
+/** The hash that identifies a signal: of its name, and its id if it is repeatable. */
 export function identityOf(name: string, id = ''): string {
   return hashOf(encoder.encode(`${name} ${id}`));
 }

@@ -1,8 +1,8 @@
 // Records a signal for a durable workflow.
 //
 // Invariants
-//   SG1. A name takes one signal, and so does the id of a repeatable one. A repeat with the same data
-//        is a success, also after the end.
+//   SG1. A name takes one signal, and so does the id of a repeatable one. A repeat with the same
+//        data is a success, also after the end.
 //   SG2. A signal that can no longer be delivered is refused, so its sender never takes a timeout
 //        for an approval.
 
@@ -38,7 +38,10 @@ import {
 
 const encoder = new TextEncoder();
 
-/** `isRescue`: it comes from restored data, and the old cluster may have got the signal in time. */
+/**
+ * `isRescue`: the workflow comes from restored data, and the old cluster may have got the signal in
+ * time.
+ */
 export function recordSignal(
   stored: Transaction,
   signal: Signal,
@@ -74,14 +77,14 @@ export function recordSignal(
   return { result: success(after), after };
 }
 
-/** The hash of its data, if an earlier run has taken it. `name`: that of its row. */
+/** The hash of the signal's data, if an earlier run has taken it. `name` is that of its row. */
 function takenEarlier(stored: Transaction, name: string, { id }: Signal): string | undefined {
   const repeatable = repeatableNameOf(name);
   if (repeatable === undefined) return takenDataOf(stored, name);
   return id === undefined ? undefined : takenDataOf(stored, repeatable, id);
 }
 
-/** A live run finds the signal at its next checkpoint, and a failing program keeps its backoff. */
+/** A live run finds the signal at its next checkpoint, and a failing worker keeps its backoff. */
 function woken(draft: WorkflowDraft, stored: Transaction, signal: Signal): Transaction {
   const { at } = draft;
   const wakes = leaseHolder(stored) === undefined;
@@ -90,7 +93,9 @@ function woken(draft: WorkflowDraft, stored: Transaction, signal: Signal): Trans
   return run === undefined ? draft.transaction : withRun(draft.transaction, run, at);
 }
 
-/** The name of its row. A repeat gets that of the first request, unless that was rejected. */
+/**
+ * The name of the signal's row. A retry gets that of the first request, unless that was rejected.
+ */
 function placeOf(
   draft: WorkflowDraft,
   { name: given, id }: Signal,

@@ -1,15 +1,16 @@
 // Keeps the stack trace of each row's last exception.
 //
 // Invariants
-//   TC1. A workflow keeps whole traces for few rows, those that have thrown first and are still open.
-//        The others keep only where they were thrown, so a wide fan-out that fails stays small (P8).
+//   TC1. A workflow keeps whole traces for few rows, those that have thrown first and are still
+//        open. The others keep only where they were thrown, so a wide fan-out that fails stays
+//        small (P8).
 
 import type { StackTrace } from '../../transaction/index.ts';
 import type { WorkflowDraft } from './draft.ts';
 
 const WHOLE_TRACES_MAX = 16;
 
-/** For the attempt that was just recorded on the row. */
+/** Stores the trace of the attempt that was just recorded on the row. */
 export function recordTrace(
   draft: WorkflowDraft,
   row: number,
@@ -24,7 +25,7 @@ export function recordTrace(
   });
 }
 
-/** TC1. The trace of a row that has ended makes way. */
+/** TC1. The trace of a row that has ended is evicted. */
 function hasRoom(draft: WorkflowDraft, row: number): boolean {
   const others = draft.state.branches.flatMap(({ details }, at) =>
     at !== row && details?.exception?.stack !== undefined ? [at] : [],

@@ -1,4 +1,4 @@
-// An operator's pauses and limits also hold the steps that programs run. The cluster cannot delay
+// An operator's pauses and limits also hold the steps that workers run. The cluster cannot delay
 // those calls, so it decides at each checkpoint which rows it shows as due.
 
 import { targetOfRow } from '../../descriptions/index.ts';
@@ -10,7 +10,7 @@ import { TARGETS, type TargetRecord, targetAsOf } from '../target-records.ts';
 import { rowsOfWorker } from './keyed.ts';
 import { withPausesApplied } from './pauses.ts';
 
-/** `run`: the one that has sent the request. */
+/** `run` is the run that has sent the request. */
 export function withTargetRulesApplied(
   context: OperationContext,
   transaction: Transaction,

@@ -2,7 +2,7 @@
 
 import { type Checkpoint, LONG_WORKFLOWS_VERSION } from '../../transaction/index.ts';
 
-/** There it has no stack traces, and code is blamed on its program. */
+/** Older versions store no stack traces, and attribute the errors of code steps to the worker. */
 export function checkpointAsOf(checkpoint: Checkpoint, clusterVersion = 0): Checkpoint {
   if (clusterVersion >= LONG_WORKFLOWS_VERSION) return checkpoint;
   const events = checkpoint.events.map((event) => {

@@ -1,12 +1,12 @@
 // Applies an operator's rate and concurrency limits to the rows that a run is about to start.
 //
 // Invariants
-//   PA1. At a limited target, a run is told that a row is due only while the row has a permit for
-//        this run and this attempt.
-//   PA2. Permits go only to the run that asks, which starts their rows on the response.
-//   PA3. A workflow that finds no room takes a place in a queue, and costs nothing until its turn
-//        (invitations.ts). Nobody passes a queue, and after its turn a workflow goes to the back.
-//   PA4. Of its rows, those that have waited longest go first. So one that the function no longer
+//   PA1. At a limited target, a run sees a row as due only while the row has a permit for this run
+//        and this attempt.
+//   PA2. Permits go only to the requesting run, which starts their rows on the response.
+//   PA3. A workflow that finds no capacity joins a queue, and costs nothing until its turn
+//        (invitations.ts). Nobody bypasses a queue, and after its turn a workflow goes to the back.
+//   PA4. A workflow's rows that have waited longest go first. So a row that the function no longer
 //        reaches cannot take every turn.
 
 import { pathOfRow, targetOfRow } from '../../descriptions/index.ts';
@@ -177,7 +177,7 @@ function wait(
   const paceMs = Math.max(1, ledger.paceMs(prefixes));
   const invited = Math.min(owed, rows.length, ledger.slots(prefixes, 'invited'));
   if (invited > 0 && paceMs <= POLL.msMax) {
-    // It has come ahead of the rate.
+    // The workflow has arrived before the rate allows a call.
     ledger.invite(gid, queue, invited, paceMs);
     set(first, { invited }, paceMs);
     return;
@@ -196,7 +196,7 @@ function wait(
   set(first, { ticket: { seq, atMs } }, polls ? pollMs : undefined);
 }
 
-/** A run that suspends may not have heard of its invitation. */
+/** A run that suspends may not have seen its invitation. */
 function planTurn(draft: WorkflowDraft, rows: ReadonlySet<number>): void {
   if (draft.state.status !== 'prepared' || isProgramFailing(draft.transaction)) return;
   for (const row of rows) {

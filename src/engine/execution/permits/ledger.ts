@@ -1,13 +1,14 @@
-// The replicated account of one target's limits for the steps that programs run: who holds its
+// The replicated account of one target's limits for the steps that workers run: who holds its
 // permits, when its rates allow the next call, and who waits.
 //
 // Invariants
-//   PL1. A permit counts until its run gives it back, or the run's lease expires. Nobody can renew a
-//        lease without a leader, so in a new term every permit gets one more lease.
-//   PL2. An invitation keeps room for a workflow that is being called back. It holds off others,
-//        but allows no call: only a permit does. So a late workflow cannot cause a burst.
-//   PL3. Each program has queues of its own. Once it has missed an invitation, no room is kept for it
-//        and it is only probed, until it answers. So one that is down does not block the others.
+//   PL1. A permit counts until its run gives it back, or the run's lease expires. Nobody can renew
+//        a lease without a leader, so in a new term every permit gets one more lease.
+//   PL2. An invitation reserves capacity for a workflow that is being called back. It holds off
+//        others, but allows no call: only a permit does. So a late workflow cannot cause a burst.
+//   PL3. Each worker has queues of its own. Once it has missed an invitation, no capacity is
+//        reserved for it and it is only probed, until it responds. So one that is down does not
+//        block the others.
 
 import { assertThat } from '../../../raft/index.ts';
 import { Catalog, type MutableState, type ReadableState } from '../../state/index.ts';
@@ -41,15 +42,18 @@ interface Account {
   readonly term: number;
   readonly permits: readonly Claim[];
   readonly invitations: readonly Invitation[];
-  /** By prefix: when the next call would start if all kept their distance (as in GCRA). */
+  /**
+   * By prefix: when the next call would start if all were evenly spaced (GCRA's theoretical arrival
+   * time).
+   */
   readonly paces: readonly (readonly [prefix: string, atMs: number])[];
 }
 
-/** Who asks for room. One that is `invited` need not leave any for other invitations. */
+/** Who requests capacity. An `invited` workflow need not leave any for other invitations. */
 type Asker = 'invited' | 'newcomer' | 'inviter';
 
 export const PERMIT_ACCOUNTS = new Catalog<Account>('permits', TARGETS.countMax);
-/** Only for targets at which somebody waits. In the order of their turns. */
+/** The queues of each target at which workflows wait, in round-robin order. */
 export const PERMIT_QUEUES = new Catalog<readonly Queue[]>('permit-queues', TARGETS.countMax);
 
 /** Every change rewrites the account. */
@@ -77,7 +81,7 @@ export function limitedPrefixesOf(record: TargetRecord, path?: string): readonly
 
 export class PermitLedger {
   readonly record: TargetRecord;
-  /** Whether it has to be saved for PL1, although nothing else changes. */
+  /** Whether the ledger must be saved for PL1, even if nothing else changes. */
   readonly isOfEarlierTerm: boolean;
   readonly #at: Moment;
   readonly #paces: Map<string, number>;
@@ -102,7 +106,7 @@ export class PermitLedger {
     this.#stored = { account: JSON.stringify(stored ?? ''), queues: JSON.stringify(this.#queues) };
     const missed = new Set(invitations.flatMap((one) => (isLive(one) ? [] : [one.queue])));
     for (const queue of this.#queues) if (missed.has(queue.id)) queue.probeAtMs ??= timeMs;
-    // A rate that was raised must not wait out the distance of the old one.
+    // A rate that was raised must not wait out the interval of the old one.
     for (const [prefix, atMs] of this.#paces)
       this.#paces.set(prefix, Math.min(atMs, timeMs + BURST_MS + this.#distanceMs(prefix)));
   }
@@ -128,7 +132,7 @@ export class PermitLedger {
     return Math.max(0, room);
   }
 
-  /** Likewise, by their concurrency alone. */
+  /** How many more calls the concurrency limits alone allow. */
   slots(prefixes: readonly string[], asker: Asker): number {
     let slots = NEVER;
     for (const prefix of prefixes) {
@@ -142,7 +146,7 @@ export class PermitLedger {
     return Math.max(0, slots);
   }
 
-  /** How long it is until the rates allow a call behind all who are invited. */
+  /** How long it is until the rates allow a call after all invited workflows. */
   paceMs(prefixes: readonly string[]): number {
     const waits = prefixes.map(
       (prefix) =>
@@ -151,7 +155,7 @@ export class PermitLedger {
     return Math.max(0, ...waits.map((waitMs) => waitMs - BURST_MS));
   }
 
-  /** So many calls start now. */
+  /** Records that `count` calls start now. */
   start(gid: string, prefixes: readonly string[], count: number, untilMs: number): void {
     if (count === 0) return;
     this.hold(gid, prefixes, count, untilMs);
@@ -161,7 +165,7 @@ export class PermitLedger {
     }
   }
 
-  /** So many calls are in flight. A rate alone needs no record of them. */
+  /** Records that `count` calls are in flight. A rate alone needs no record of them. */
   hold(gid: string, all: readonly string[], count: number, untilMs: number): void {
     assertThat(count > 0, 'a count of permits is not positive');
     const prefixes = all.filter((prefix) => (this.#limitsOf(prefix)?.concurrency ?? null) !== null);
@@ -195,7 +199,7 @@ export class PermitLedger {
     this.#invitations = this.#invitations.filter((one) => one.gid !== gid);
   }
 
-  /** An empty one is not stored. */
+  /** Finds or creates the worker's queue for these limits. An empty queue is not stored. */
   queueOf(program: string, prefixes: readonly string[]): Queue {
     const id = hashPayload(encoder.encode(JSON.stringify([this.record.target, program, prefixes])));
     const known = this.#queues.find((queue) => queue.id === id);
@@ -220,14 +224,14 @@ export class PermitLedger {
     return this.#waitedFor().find((queue) => this.#isReady(queue));
   }
 
-  /** Whether another queue is owed the room under a limit that this one shares. */
+  /** Whether another queue is owed the capacity under a limit that this one shares. */
   mustYield(queue: Queue): boolean {
     const competes = (other: Queue): boolean =>
       other !== queue && other.prefixes.some((prefix) => queue.prefixes.includes(prefix));
     return this.#waitedFor().some((other) => competes(other) && this.#isReady(other));
   }
 
-  /** The next moment at which time alone may make room. */
+  /** The next moment at which time alone may free capacity. */
   nextChangeMs(): number {
     const { timeMs } = this.#at;
     const times = [
@@ -257,7 +261,7 @@ export class PermitLedger {
       PERMIT_ACCOUNTS.put(state, target, account)
     )
       return;
-    // There are no more targets than accounts, so one that needs its own finds a spare one.
+    // There are no more targets than accounts, so one that needs its own can evict an unused one.
     const spare = PERMIT_ACCOUNTS.names(state).find(
       (name) => limitedPrefixesOf(TARGETS.get(state, name) ?? plainTarget(name)).length === 0,
     );
@@ -279,7 +283,7 @@ export class PermitLedger {
       ?.limits;
   }
 
-  /** Between two calls. 0: it has no rate. */
+  /** The interval between two calls. 0: the prefix has no rate limit. */
   #distanceMs(prefix: string): number {
     return 1_000 / (this.#limitsOf(prefix)?.callsPerSecond ?? NEVER);
   }

@@ -4,14 +4,14 @@
 import { assertThat } from '../../../raft/index.ts';
 import { Catalog, type MutableState, type ReadableState } from '../../state/index.ts';
 
-/** One program's workflows that wait for the same limits, numbered `first` to `next` - 1. */
+/** One worker's workflows that wait for the same limits, numbered `first` to `next` - 1. */
 export interface Queue {
   readonly id: string;
-  /** The prefixes whose limits they wait for. The empty one is the whole target. */
+  /** The prefixes whose limits the workflows wait for. The empty one is the whole target. */
   readonly prefixes: readonly string[];
   first: number;
   next: number;
-  /** Present while its program seems to be down: when to try the next workflow. */
+  /** Present while its worker seems to be down: when to try the next workflow. */
   probeAtMs?: number | undefined;
 }
 
@@ -32,7 +32,7 @@ export function gidAt(state: ReadableState, queue: Queue, seq: number): string |
   return isWithin ? PAGES.get(state, pageOf(queue, seq))?.[seq] : undefined;
 }
 
-/** Returns the number of the entry. Undefined: there is no room. */
+/** Returns the number of the entry. Undefined: all pages are in use. */
 export function push(
   state: MutableState,
   queue: Queue,

@@ -4,14 +4,14 @@ import { OWN_CALL_ROW } from '../../patterns/index.ts';
 import type { Throttle, Transaction } from '../../transaction/index.ts';
 import type { WorkflowDraft } from '../durable/draft.ts';
 
-/** Code without a `service` has its program's URL, whose limits are meant for the callbacks. */
+/** Code without a `service` has its worker's URL, whose limits are meant for the callbacks. */
 export function callsService({ definition }: Transaction, row: number): boolean {
   const { branches, queryPrepared } = definition;
   const url = branches[row]?.url;
   return url !== queryPrepared && url !== branches[OWN_CALL_ROW]?.url;
 }
 
-/** Undefined also if an attempt has outdated it. */
+/** The row's throttle. Undefined: it has none, or a later attempt has outdated it. */
 export function throttleOf(draft: WorkflowDraft, row: number): Throttle | undefined {
   const { details, attemptCount } = draft.progressOf(row) ?? {};
   return details?.throttle?.attemptCount === attemptCount ? details?.throttle : undefined;
