@@ -22,6 +22,7 @@ import {
   watermarkOf,
 } from '../../src/engine/state/index.ts';
 import { encodeOutcomes } from '../../src/engine/wire/index.ts';
+import { InvariantViolation } from '../../src/raft/index.ts';
 import { moveIndexKeys } from '../helpers/index-keys.ts';
 import { describeApplied } from './describe-applied.ts';
 import { FEATURES } from './features.ts';
@@ -62,6 +63,10 @@ export class ReferenceState {
         `entry ${placeOf(entry)} has other outcomes than its leader saw`,
       );
     }
+    // The machine contains a failed assertion, which would hide the bug from the other checks.
+    const failed = applied.faults.find(({ fault }) => fault instanceof InvariantViolation);
+    if (failed !== undefined)
+      throw new InvariantViolated('ASSERT', `${failed.gid}: ${failed.fault.message}`);
     if (entry.index > this.#lastIndex) {
       this.#lastIndex = entry.index;
       this.#loseRecords(applied.faults, lostGids);
