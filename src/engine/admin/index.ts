@@ -31,6 +31,7 @@ export {
   saveRepaired,
   stateBytesOf,
 } from './repairs.ts';
+export { decodeAdminResult } from './result-codec.ts';
 export { runAdminCommand } from './run.ts';
 export {
   changeSettings,

@@ -6,6 +6,7 @@ import type { OperationContext } from '../execution/index.ts';
 import type { OperationResult } from '../transaction/index.ts';
 import { audit } from './audit.ts';
 import type { AdminCommands } from './command.ts';
+import { encodeAdminResult } from './result-codec.ts';
 
 /** A session keeps the length of a result in two bytes. */
 const ANSWER_BYTES_MAX = 32 * 1_024;
@@ -23,10 +24,10 @@ export function runAdminCommand(
   if (outcome.kind === 'refused') {
     return { kind: 'error', code: outcome.code, message: outcome.message.slice(0, 2_048) };
   }
-  const answer = JSON.stringify({ index: context.index, answer: outcome.answer });
-  if (encoder.encode(answer).length > ANSWER_BYTES_MAX) {
+  const json = encodeAdminResult(context.index, outcome.answer);
+  if (encoder.encode(json).length > ANSWER_BYTES_MAX) {
     throw new Error(`the answer of the admin command ${name} is too long`);
   }
   if (outcome.auditEvent !== undefined) audit(context, outcome.auditEvent);
-  return { kind: 'success', gid: '', status: 'succeed', count: 0, waitResult: false, answer };
+  return { kind: 'success', gid: '', status: 'succeed', count: 0, waitResult: false, json };
 }

@@ -253,7 +253,7 @@ export function encodeResult(result: OperationResult): Uint8Array {
   }
   const status = TRANSACTION_STATUSES.indexOf(result.status);
   const fields = [kind, result.gid, status, result.count, result.waitResult];
-  if (result.answer !== undefined) fields.push(result.answer);
+  if (result.json !== undefined) fields.push(result.json);
   return packVersioned(RESULT_VERSION, fields);
 }
 
@@ -268,7 +268,7 @@ export function decodeResult(bytes: Uint8Array): OperationResult {
     const [, message, differsIn] = fields as readonly [number, string, string?];
     return differsIn === undefined ? { kind, message } : { kind, message, differsIn };
   }
-  const [, gid, status, count, waitResult, answer] = fields as readonly [
+  const [, gid, status, count, waitResult, json] = fields as readonly [
     number,
     string,
     number,
@@ -277,5 +277,5 @@ export function decodeResult(bytes: Uint8Array): OperationResult {
     string?,
   ];
   const result = { kind, gid, status: wordOf(TRANSACTION_STATUSES, status), count, waitResult };
-  return answer === undefined ? result : { ...result, answer };
+  return json === undefined ? result : { ...result, json };
 }

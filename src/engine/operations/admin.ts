@@ -2,7 +2,7 @@
 
 import type { Cancel } from '../../base/ports.ts';
 import { clusterVersionOf } from '../../raft/index.ts';
-import type { AdminCommand } from '../admin/index.ts';
+import { type AdminCommand, decodeAdminResult } from '../admin/index.ts';
 import {
   type Actor,
   ADMIN_VERSION,
@@ -97,8 +97,8 @@ export class Admin {
     }
     const { result } = outcome;
     if (result.kind === 'success') {
-      const done = JSON.parse(result.answer ?? '') as { index: number; answer: Answer };
-      return { kind: 'done', ...done };
+      const [index, value] = decodeAdminResult(result);
+      return { kind: 'done', index, answer: value as Answer };
     }
     const code = result.kind === 'error' ? (result.code as AdminRefusal | undefined) : undefined;
     return { kind: 'failed', code: code ?? 'INTERNAL', message: result.message };

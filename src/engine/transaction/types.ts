@@ -464,7 +464,7 @@ export type OperationResult =
       /** The prepare's `wait_result`. Decides whether an abort waits (docs/protocol.md §11.7). */
       readonly waitResult: boolean;
       /** The result of an admin command, as JSON (admin/result-codec.ts). */
-      readonly answer?: string;
+      readonly json?: string;
     }
   /** 409 on the wire: a response about the transaction. */
   | {

@@ -1,7 +1,7 @@
 // What an operator does and sees in a world (world.ts), whose cluster has no admin API.
 
 import assert from 'node:assert/strict';
-import type { TargetChange } from '../../../../src/engine/admin/index.ts';
+import { decodeAdminResult, type TargetChange } from '../../../../src/engine/admin/index.ts';
 import { CLUSTER_ACTOR } from '../../../../src/engine/commands/index.ts';
 import { type Obstacle, obstacleOf } from '../../../../src/engine/descriptions/index.ts';
 import { type Coordinator, LocalCoordinator } from '../../../../src/engine/operations/index.ts';
@@ -23,7 +23,7 @@ export function operatorOf({ cluster }: World) {
     });
     const result = outcome.kind === 'applied' ? outcome.result : outcome;
     if (result.kind !== 'success') throw new Error(result.message);
-    return (JSON.parse(result.answer ?? '') as { answer: { summary?: string } }).answer.summary;
+    return (decodeAdminResult(result)[1] as { summary?: string }).summary;
   };
   const change = (how: TargetChange, path?: string) =>
     command('changeTargetPath', { target: `${S}:80`, change: how, path });

@@ -40,6 +40,10 @@ describe('an admin command', () => {
     expect(AUDIT_LOG.bounds(replica.state).last).toBe(1);
   });
 
+  it('has a result with the keys that nodes of every version read', () => {
+    expect(new Replica().operate(DEBUG)).toMatchObject({ json: '{"index":2,"answer":1}' });
+  });
+
   it('does not change settings that somebody else has changed since they were checked', () => {
     const replica = new Replica();
     replica.operate(DEBUG);

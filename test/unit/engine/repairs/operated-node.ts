@@ -1,6 +1,10 @@
 // A leader without a cluster, to which an operator gives admin commands.
 
-import { type AdminCommand, repairTransaction } from '../../../../src/engine/admin/index.ts';
+import {
+  type AdminCommand,
+  decodeAdminResult,
+  repairTransaction,
+} from '../../../../src/engine/admin/index.ts';
 import type {
   Actor,
   OperationRequest,
@@ -29,7 +33,7 @@ export class OperatedNode extends SchedulerNode {
   propose<Input, Answer>(command: AdminCommand<Input, Answer>, input: Input): Answer {
     const result = this.ask(this.directive(command, input));
     if (result.kind !== 'success') throw new Error(result.message);
-    return (JSON.parse(result.answer!) as { answer: Answer }).answer;
+    return decodeAdminResult(result)[1] as Answer;
   }
 
   repair(request: RepairRequest, gid = 'g') {

@@ -1,6 +1,6 @@
 // An operator at a bare state machine, where nothing is called unless the test records it.
 
-import type { AdminCommand } from '../../../../src/engine/admin/index.ts';
+import { type AdminCommand, decodeAdminResult } from '../../../../src/engine/admin/index.ts';
 import type { Occasion } from '../../../../src/engine/commands/index.ts';
 import type { Replica } from '../machine/fixtures.ts';
 
@@ -32,5 +32,5 @@ export function propose<Input, Answer>(
     reason: 'why',
   });
   if (result.kind !== 'success') throw new Error(result.message);
-  return (JSON.parse(result.answer!) as { answer: Answer }).answer;
+  return decodeAdminResult(result)[1] as Answer;
 }

@@ -1,6 +1,7 @@
 // What dtm has stored becomes a transaction that goes on where dtm has left it.
 
 import { describe, expect, it } from 'vitest';
+import { decodeAdminResult } from '../../../../src/engine/admin/index.ts';
 import { CLUSTER_ACTOR } from '../../../../src/engine/commands/index.ts';
 import type { ImportedRecord, ImportedRow } from '../../../../src/engine/patterns/imported.ts';
 import { createPatterns, NOTHING_KNOWN } from '../../../../src/engine/patterns/index.ts';
@@ -69,7 +70,7 @@ function world() {
       reason: '',
     });
     if (result.kind !== 'success') return result.message;
-    return (JSON.parse(result.answer!) as { answer: (string | null)[] | null }).answer;
+    return decodeAdminResult(result)[1] as (string | null)[] | null;
   };
   const bring = (one: ImportedRecord, hasLateResults = false) =>
     give('importTransactions', { records: [one], defaults: DEFAULTS, hasLateResults })![0];

@@ -1,7 +1,7 @@
 // Outboxes and their delivery, on the real machine and a clock that the test moves.
 
 import { describe, expect, it } from 'vitest';
-import type { AdminCommand } from '../../../../src/engine/admin/index.ts';
+import { type AdminCommand, decodeAdminResult } from '../../../../src/engine/admin/index.ts';
 import { CLUSTER_ACTOR } from '../../../../src/engine/commands/index.ts';
 import { Machine } from '../../../../src/engine/machine/index.ts';
 import { LeaderTasks } from '../../../../src/engine/replica/leader-tasks.ts';
@@ -35,7 +35,7 @@ const NAMED = { id: WEBHOOK.id, name: WEBHOOK.name };
 class Leader extends Replica {
   readonly clock = new ManualClock();
   readonly sent: (StatusEvent & { readonly atMs: number })[] = [];
-  answer: (event: StatusEvent, hook: Webhook) => 'takes' | 'fails' | 'hangs' | Rejection = () =>
+  respond: (event: StatusEvent, hook: Webhook) => 'takes' | 'fails' | 'hangs' | Rejection = () =>
     'takes';
   readonly warnings: object[] = [];
   isQuarantined = false;
@@ -44,7 +44,7 @@ class Leader extends Replica {
     close: () => undefined,
     send: (hook, event, done) => {
       this.sent.push({ ...event, atMs: this.clock.monotonicMs() });
-      const answer = this.answer(event, hook);
+      const answer = this.respond(event, hook);
       if (typeof answer === 'object')
         this.clock.after(1, () => done(`status ${answer.status}`, answer));
       else if (answer !== 'hangs')
@@ -93,7 +93,7 @@ class Leader extends Replica {
     if (result.kind !== 'success') throw new Error(result.message);
     for (const watcher of this.#watchers) watcher();
     this.tasks.applied();
-    return (JSON.parse(result.answer!) as { answer: unknown }).answer;
+    return decodeAdminResult(result)[1];
   }
 
   sagas(prefix: string, count: number): void {
@@ -140,7 +140,7 @@ describe('an outbox', () => {
 
   it('counts what it has no room for, and refuses no transaction', async () => {
     const leader = new Leader({ eventsMax: 2, attemptsMax: 1 });
-    leader.answer = () => 'fails';
+    leader.respond = () => 'fails';
     leader.sagas('a', 3);
     expect(leader.get('a2').state.status).toBe('submitted');
     expect(await leader.after(100)).toMatchObject({ waiting: 0, deadLetters: 2, dropped: 1 });
@@ -153,7 +153,7 @@ describe('an outbox', () => {
 
   it('begins its dead letters behind those that were settled by their numbers', async () => {
     const leader = new Leader({ attemptsMax: 1 });
-    leader.answer = () => 'fails';
+    leader.respond = () => 'fails';
     leader.sagas('a', 6);
     await leader.after(100);
     const firsts = [[2], [1, 4], [3]].map((numbers) => {
@@ -189,7 +189,7 @@ describe('an outbox', () => {
 describe('the delivery', () => {
   it('repeats a poisoned event ever more slowly, also under a new leader, while the others pass it', async () => {
     const leader = new Leader({ inflightMax: 1 });
-    leader.answer = ({ gid }) => (gid === 'a0' ? 'fails' : 'takes');
+    leader.respond = ({ gid }) => (gid === 'a0' ? 'fails' : 'takes');
     leader.sagas('a', 20);
     expect(await leader.after(200)).toMatchObject({
       delivered: 19,
@@ -206,11 +206,11 @@ describe('the delivery', () => {
 
   it('only probes a dead receiver, and sends everything when it is back', async () => {
     const leader = new Leader();
-    leader.answer = () => 'fails';
+    leader.respond = () => 'fails';
     leader.sagas('a', 100);
     expect(await leader.after(120_000)).toMatchObject({ failing: true, waiting: 100 });
     expect(leader.sent.length).toBeLessThan(32);
-    leader.answer = () => 'takes';
+    leader.respond = () => 'takes';
     expect(await leader.after(12_000)).toMatchObject({
       failing: false,
       waiting: 0,
@@ -220,7 +220,7 @@ describe('the delivery', () => {
 
   it('gets to a new event behind many poisoned ones', async () => {
     const leader = new Leader();
-    leader.answer = ({ gid }) => (gid === 'good0' ? 'takes' : 'fails');
+    leader.respond = ({ gid }) => (gid === 'good0' ? 'takes' : 'fails');
     leader.sagas('a', 50);
     leader.sagas('good', 1);
     expect(await leader.after(1_000)).toMatchObject({ delivered: 1 });
@@ -229,7 +229,7 @@ describe('the delivery', () => {
   it('gives a receiver that hangs no more than its places, and goes on with the other hooks', async () => {
     const leader = new Leader();
     leader.propose(addWebhook, { ...WEBHOOK, id: 'slow', name: 'slow' });
-    leader.answer = (_event, { name }) => (name === 'slow' ? 'hangs' : 'takes');
+    leader.respond = (_event, { name }) => (name === 'slow' ? 'hangs' : 'takes');
     leader.sagas('a', 20);
     expect(await leader.after(200)).toMatchObject({ delivered: 20 });
     expect(leader.sent).toHaveLength(20 + WEBHOOK.inflightMax);
@@ -276,7 +276,7 @@ describe('a change of a webhook', () => {
   it('sends what hangs or waits for a retry to the new URL at once', async () => {
     const leader = new Leader({ attemptsMax: 10 });
     const url = 'https://new.example/';
-    leader.answer = ({ gid }, hook) => {
+    leader.respond = ({ gid }, hook) => {
       if (hook.url === url) return 'takes';
       return gid === 'a0' ? 'hangs' : 'fails';
     };
@@ -302,11 +302,11 @@ describe('a change of a webhook', () => {
 describe('a receiver', () => {
   it('pauses its webhook by 410, which costs no event an attempt', async () => {
     const leader = new Leader({ attemptsMax: 1, inflightMax: 2 });
-    leader.answer = () => ({ status: 410, retryAfterMs: 0 });
+    leader.respond = () => ({ status: 410, retryAfterMs: 0 });
     leader.sagas('a', 5);
     const paused = { paused: { gone: true }, waiting: 5, deadLetters: 0 };
     expect([await leader.after(600_000), leader.sent.length]).toMatchObject([paused, 2]);
-    leader.answer = () => 'takes';
+    leader.respond = () => 'takes';
     leader.propose(resumeWebhook, NAMED);
     expect(await leader.after(100)).toMatchObject({ waiting: 0, delivered: 5 });
   });
@@ -320,10 +320,10 @@ describe('a receiver', () => {
 
   it('gets nothing before its Retry-After, not even from the next leader', async () => {
     const leader = new Leader();
-    leader.answer = () => ({ status: 429, retryAfterMs: 90_000 });
+    leader.respond = () => ({ status: 429, retryAfterMs: 90_000 });
     leader.sagas('a', 1);
     await leader.after(100);
-    leader.answer = () => 'takes';
+    leader.respond = () => 'takes';
     leader.sagas('b', 1);
     await leader.after(40_000);
     leader.tasks.lead(2);

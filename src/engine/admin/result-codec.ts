@@ -1,0 +1,16 @@
+// The result of an admin command, as it travels in the result of its operation. Sessions store this
+// JSON and nodes of other versions read it, so its keys never change.
+
+import type { OperationResult } from '../transaction/index.ts';
+
+export function encodeAdminResult(index: number, value: unknown): string {
+  return JSON.stringify({ index, answer: value });
+}
+
+/** Returns the log index of the command, and its result. */
+export function decodeAdminResult({
+  json = '',
+}: Extract<OperationResult, { readonly kind: 'success' }>): readonly [number, unknown] {
+  const decoded = JSON.parse(json) as { readonly index: number; readonly answer: unknown };
+  return [decoded.index, decoded.answer];
+}
