@@ -259,7 +259,7 @@ describe.each(['cancel', 'timeout'] as const)(
       expect([undone, (await at.status()).status]).toEqual([[7], 'failed']);
     });
 
-    it('compensates while the program is down, and ends when it is back', async () => {
+    it('DW6: compensates while the program is down, and ends when it is back', async () => {
       const at = await rolledBack(order, false);
       await at.begin();
       expect(at.later()).toEqual(['compensate last', 'compensate first']);

@@ -63,7 +63,7 @@ describe('a child', () => {
     expect(calls(at)).toEqual(['action g~first pay']);
   });
 
-  it('starts once, whatever crashes', async () => {
+  it('CS1: starts once, whatever crashes', async () => {
     const at = await world();
     const run = (flow: Flow) => flow.executeChild('first', charge, { cents: 5, waits: true });
     const handle = await started(at, run);
@@ -97,7 +97,7 @@ describe('a child', () => {
     expect(calls(at)).not.toContain('action g~second pay');
   });
 
-  it('is cancelled at once while a later compensation of its parent fails', async () => {
+  it('CH2: is cancelled at once while a later compensation of its parent fails', async () => {
     const at = await world();
     at.answers.set('/undo-late', status(500));
     const handle = await started(at, async (flow) => {

@@ -307,7 +307,7 @@ describe('a repeatable signal', () => {
 });
 
 describe('a signal that arrives once', () => {
-  it('waits for a later run', async () => {
+  it('CN2: waits for a later run', async () => {
     const at = await world();
     const handle = await started(at, async (flow, count) => {
       await flow.sleep('nap', '1h');

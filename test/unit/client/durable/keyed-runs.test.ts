@@ -24,7 +24,7 @@ async function served(run: (flow: Flow) => Promise<unknown>, changedSteps: strin
   return { cluster, start: () => cluster.run(worker.start(order, undefined, { gid: 'g' })) };
 }
 
-it('a workflow that is stored in parts repeats the recorded request, and takes inputs', async () => {
+it('IK5: a workflow that is stored in parts repeats the recorded request, and takes inputs', async () => {
   const payload = { note: 'x'.repeat(100_000) };
   const compensate = { url: 'http://pay/{id}/refund', payload: {}, inputs: { id: '/id' } } as const;
   const { cluster, start } = await served(async (flow) => {

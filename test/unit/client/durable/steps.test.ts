@@ -365,7 +365,7 @@ it('a workflow that is stored in parts is replayed and rolled back like a small 
   ).toEqual(all.toReversed());
 });
 
-it('a refusal that is caught has its compensation in code run before the success, which cannot be cancelled', async () => {
+it('DW4: a refusal that is caught has its compensation in code run before the success, which cannot be cancelled', async () => {
   const undone: unknown[] = [];
   const { cluster, handle, calls } = await running(async (flow) => {
     const refuse = () => Promise.reject(new FailureError('declined'));

@@ -38,7 +38,7 @@ async function started(order = orderWith(), slow?: string) {
 }
 
 describe('a signal', () => {
-  it('wakes a workflow that was not called while it waited, after a deploy and a failover', async () => {
+  it('DW1: wakes a workflow that was not called while it waited, after a deploy and a failover', async () => {
     const { cluster, handle, calls, callbacks, deploy, order } = await started();
     await cluster.skip('2d');
     expect(await cluster.run(handle.status())).toEqual({
@@ -61,7 +61,7 @@ describe('a signal', () => {
     expect(callbacks()).toBe(0);
   });
 
-  it('can be repeated, even after the end, but not contradicted', async () => {
+  it('SG1: can be repeated, even after the end, but not contradicted', async () => {
     const { cluster, handle } = await started();
     await cluster.run(
       Promise.all([handle.signal('approval', YES), handle.signal('approval', YES)]),
@@ -73,7 +73,7 @@ describe('a signal', () => {
     );
   });
 
-  it('is refused after the timeout, even if the program has not woken yet', async () => {
+  it('SG2: is refused after the timeout, even if the program has not woken yet', async () => {
     const { cluster, handle, crash, deploy, order, failure, calls } = await started();
     await cluster.skip('1h');
     crash();
@@ -84,7 +84,7 @@ describe('a signal', () => {
     expect(calls()).toEqual(['action reserve', 'compensate reserve']);
   });
 
-  it('that came in time counts, even if the program is down until after the timeout', async () => {
+  it('TM1: that came in time counts, even if the program is down until after the timeout', async () => {
     const { cluster, handle, crash, deploy, order } = await started();
     await cluster.skip('71h');
     crash();
@@ -236,7 +236,7 @@ describe('a rollback', () => {
     expect(await failure(handle)).toMatchObject({ kind: 'timeout' });
   });
 
-  it('waits for the running step, compensates it, and starts no other', async () => {
+  it('DW2, CP2: waits for the running step, compensates it, and starts no other', async () => {
     const { cluster, handle, failure, calls } = await started(orderWith(), '/reserve');
     await cluster.run(handle.signal('approval', YES));
     await cluster.run(handle.cancel('changed my mind'));
@@ -246,7 +246,7 @@ describe('a rollback', () => {
     expect(cluster.calls[1]!.atMs - cluster.calls[0]!.atMs).toBeGreaterThanOrEqual(5_000);
   });
 
-  it('compensates a step whose program died during it', async () => {
+  it('DW3: compensates a step whose program died during it', async () => {
     const { cluster, handle, crash, failure, calls } = await started(orderWith(), '/reserve');
     await cluster.skip('1s');
     crash();
@@ -255,7 +255,7 @@ describe('a rollback', () => {
     expect(calls()).toEqual(['action reserve', 'compensate reserve']);
   });
 
-  it('does not end before its compensation has succeeded', async () => {
+  it('DW5: does not end before its compensation has succeeded', async () => {
     const { cluster, handle, answers, failure } = await started();
     answers.set('/undo-reserve', status(409));
     await cluster.run(handle.signal('approval', { approved: false }));

@@ -17,7 +17,7 @@ function directive(name: string, input: unknown) {
 const DEBUG = directive('changeSettings', { basedOn: 0, values: { 'logging.level': 'debug' } });
 
 describe('an admin command', () => {
-  it('leaves a record whose hash covers who, what, when, from where, before and after', () => {
+  it('AU2: leaves a record whose hash covers who, what, when, from where, before and after', () => {
     const replica = new Replica();
     replica.operate(DEBUG);
     const canonical =
@@ -30,7 +30,7 @@ describe('an admin command', () => {
     expect(AUDIT_LOG.newest(replica.state)).toMatchObject({ seq: 2, previousHash: hash });
   });
 
-  it('is executed and recorded once when it reaches a second leader, and gets the same answer', () => {
+  it('AU1: is executed and recorded once when it reaches a second leader, and gets the same answer', () => {
     const replica = new Replica();
     const opId = { nodeId: 1, bootId: 1, seq: 1 };
     const command = { kind: 'operation', opId, lowestOpenSeq: 1, request: DEBUG } as const;
@@ -65,7 +65,7 @@ describe('an admin command', () => {
 });
 
 describe('a full collection', () => {
-  it('takes no new name if it is a catalog, but still takes changes', () => {
+  it('CE1: takes no new name if it is a catalog, but still takes changes', () => {
     const state = new MemoryState();
     const catalog = new Catalog<number>('c', 2);
     const taken = ['', 'ü', 'third', 'ü'].map((name, at) => catalog.put(state, name, at));
@@ -75,7 +75,7 @@ describe('a full collection', () => {
     expect([catalog.all(state), catalog.get(state, '')]).toEqual([[3, 4], undefined]);
   });
 
-  it('loses its oldest record if it is a journal', () => {
+  it('CE2: loses its oldest record if it is a journal', () => {
     const state = new MemoryState();
     const journal = new Journal<number>('j', 2);
     for (let count = 0; count < 3; count += 1) journal.append(state, (seq) => seq * 10);

@@ -271,7 +271,7 @@ describe('a node that was restored from a backup of last week', () => {
       },
     );
 
-    it('reverses a decision only if it may not have been committed', async () => {
+    it('RO1: reverses a decision only if it may not have been committed', async () => {
       await recover(
         (old) => {
           for (const gid of ['aborted', 'submitted', 'obeyed', 'committed']) {

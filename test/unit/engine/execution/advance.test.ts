@@ -14,7 +14,7 @@ function submitted(steps: number, more = {}): Replica {
 const ABORT = { to: 'aborting', reason: 'because', compensate: [] } as const;
 
 describe('results', () => {
-  test('are recorded with their trace, and only while their row is open', () => {
+  test('BP1: are recorded with their trace, and only while their row is open', () => {
     const replica = submitted(1);
     replica.advance('g', 'submitted', [result(1, 'unknown', { detail: 'refused' })]);
     const [, row] = replica.get('g').state.branches;
@@ -30,7 +30,7 @@ describe('results', () => {
     });
   });
 
-  test('are recorded once, however often they are proposed', () => {
+  test('BP2: are recorded once, however often they are proposed', () => {
     const replica = submitted(1);
     replica.advance('g', 'submitted', [result(1, 'ongoing')]);
     const applied = replica.advance('g', 'submitted', [result(1, 'ongoing')], undefined, 1);
@@ -39,7 +39,7 @@ describe('results', () => {
     expect(replica.get('g').state.retryCount).toBe(0);
   });
 
-  test('keep the first two and the last five attempts, with bounded texts', () => {
+  test('BP3: keep the first two and the last five attempts, with bounded texts', () => {
     const replica = submitted(1);
     for (let attempt = 1; attempt <= 12; attempt += 1) {
       const detail = `${attempt} ${'é'.repeat(5000)}`;
@@ -84,7 +84,7 @@ describe('results', () => {
     expect(replica.advance('x', 'submitted', [result(1, 'success')]).changes).toEqual([]);
   });
 
-  test('an older leader’s late result is recorded, and while aborting its compensation is wanted', () => {
+  test('A3: an older leader’s late result is recorded, and while aborting its compensation is wanted', () => {
     const replica = submitted(2);
     replica.advance('g', 'submitted', [], { ...ABORT, compensate: [0] });
     replica.advance('g', 'submitted', [result(3, 'success')]);
@@ -160,7 +160,7 @@ describe('decisions', () => {
     expect(replica.get('g').state.status).toBe('failed');
   });
 
-  test('of a status that no longer holds are not taken', () => {
+  test('A2: of a status that no longer holds are not taken', () => {
     const replica = submitted(1);
     expect(replica.advance('g', 'prepared', [], ABORT).changes).toEqual([]);
     expect(replica.get('g').state.status).toBe('submitted');
@@ -214,7 +214,7 @@ describe('retention', () => {
     expect(replica.state.values.size).toBe(empty + 1);
   });
 
-  test('never forgets what is unresolved', () => {
+  test('A4: never forgets what is unresolved', () => {
     const replica = submitted(1);
     replica.nowMs += 1000 * DAY_MS;
     replica.apply({ kind: 'purge', gids: ['g'] });
@@ -264,7 +264,7 @@ describe('indexes and explanations', () => {
     expect(replica.state.values.size - before).toBe(4);
   });
 
-  test('progress does not rewrite payloads', () => {
+  test('TT2: progress does not rewrite payloads', () => {
     const replica = submitted(1);
     const definition = replica.state.values.get('\x01g');
     replica.advance('g', 'submitted', [result(1, 'success')], { to: 'succeed' });

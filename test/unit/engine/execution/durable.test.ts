@@ -64,7 +64,7 @@ it.each<[WorkflowEvent[], string]>([
   expect(node.get('g')).toEqual(before);
 });
 
-it('a run that has suspended cannot go on, nor get the lease back by a late duplicate', () => {
+it('CP1: a run that has suspended cannot go on, nor get the lease back by a late duplicate', () => {
   const { node, send } = started([WAIT, SUSPEND]);
   const before = node.get('g');
   send('a', 2, step('b'));
@@ -191,7 +191,7 @@ it('a signal is refused once a rollback has begun, or is due', () => {
   expect(signalTo(late)).toMatchObject({ message: expect.stringMatching('timed out') as string });
 });
 
-it('a run that ends in an error does not let a sleep overtake a signal', () => {
+it('TM2: a run that ends in an error does not let a sleep overtake a signal', () => {
   const { node, send } = started([
     WAIT,
     { type: 'sleep', name: 'nap', durationMs: 1_000 },
@@ -226,7 +226,7 @@ const attempt = (name: string, retryInMs: number): WorkflowEvent => ({
   retryInMs,
 });
 
-it('a run is not suspended by the checkpoint that ends one of its timers', () => {
+it('CP4: a run is not suspended by the checkpoint that ends one of its timers', () => {
   const { node, send, state } = started([WAIT, { type: 'sleep', name: 'nap', durationMs: 1_000 }]);
   node.nowMs += 1_000;
   send('a', 2, SUSPEND);
@@ -252,7 +252,7 @@ it('a rollback does not end while a run holds the lease, whose step may still be
   expect(state().status).toBe('failed');
 });
 
-it('runs that lose their lease count as attempts of the due steps, are shown, and back off until there is progress', () => {
+it('LR1, LR2: runs that lose their lease count as attempts of the due steps, are shown, and back off until there is progress', () => {
   const { node, send, state } = started([step('a'), step('b')]);
   send('a', 2, attempt('b', DAY_MS));
   const delaysMs = ['b', 'c', 'd', 'e'].map((run) => {
@@ -373,4 +373,16 @@ it('a repair gives a header to only one of the two targets of a keyed step', () 
   admin('repairTransaction', { ...edit, op: 'compensate' });
   const stored = node.get('g').state.branches.flatMap(({ key }) => key?.call.headers ?? []);
   expect(stored).toEqual([edit.headers, provider.headers]);
+});
+
+it('CS3: the key seed of a child follows from its parent, and not from its request', () => {
+  const seedOfChild = (parentSeed: string, keySeed: string) => {
+    const { node, send } = started([], { extensions: { keySeed: parentSeed } });
+    const options = { extensions: { keySeed } };
+    const start = { gid: 'c', queryPrepared: undefined, customData: undefined, options };
+    send('a', 2, { type: 'child', name: 'c', fingerprint: 'f', start });
+    return node.get('c').definition.options.extensions?.keySeed;
+  };
+  expect(seedOfChild('one', 'before a restore')).toBe(seedOfChild('one', 'after it'));
+  expect(seedOfChild('one', 'same')).not.toBe(seedOfChild('other', 'same'));
 });

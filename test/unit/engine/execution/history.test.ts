@@ -21,7 +21,7 @@ const LARGE = { payloads: [Buffer.alloc(20_000, 'x')] };
 
 const pair = () => [new WithHistory(), new WithHistory().expire(0)] as const;
 
-it('a finished transaction is one record, and answers as it did in the live state', () => {
+it('TT5: a finished transaction is one record, and answers as it did in the live state', () => {
   const [live, history] = pair();
   for (const replica of [live, history]) replica.finish('g');
   expect([live.placeOf('g'), history.placeOf('g')]).toEqual(['live', 'history']);
@@ -72,7 +72,7 @@ it('below cluster version 11 a large transaction stays in the live state', () =>
   expect(replica.placeOf('large')).toBe('live');
 });
 
-it('the migration moves what is small, intact and not expired, and changes nothing else', () => {
+it('HR3: the migration moves what is small, intact and not expired, and changes nothing else', () => {
   const replica = new WithHistory();
   replica.finish('expired');
   replica.nowMs = EXPIRY_MS;

@@ -146,7 +146,7 @@ describe('prepare and submit', () => {
     expect(message(replica.submit(msgInput(['http://c/in'])))).toContain('cannot sumbmit');
   });
 
-  test('P2: a decision counts only with the answer that justifies it', () => {
+  test('P2: a decision counts only with the answer that justifies it (MS1)', () => {
     const replica = prepared();
     replica.advance('g', 'prepared', [], { to: 'submitted' });
     replica.advance('g', 'prepared', [result(0, 'unknown')], { to: 'submitted' });
@@ -312,7 +312,7 @@ describe('topics', () => {
     expect(replica.find('g')).toBeUndefined();
   });
 
-  test('5.8.6, 11.13: expansion happens at prepare: a submit runs those rows, whatever the topic is now', () => {
+  test('5.8.6, 11.13: expansion happens at prepare: a submit runs those rows, whatever the topic is now (MS2)', () => {
     const replica = new Replica();
     subscribe(replica, 'orders', 'http://s/a', 'http://s/b');
     const input = msgInput(['topic://orders']);
@@ -350,7 +350,7 @@ describe('topics', () => {
     expect(message(replica.submit(msgInput(['topic://http'], input)))).toBe('success');
   });
 
-  test('12.10: a subscription counts with the next command of the same entry', () => {
+  test('12.10: a subscription counts with the next command of the same entry (TO1)', () => {
     const replica = new Replica();
     const opId = (seq: number) => ({ nodeId: 1, bootId: 1, seq });
     const applied = replica.apply(

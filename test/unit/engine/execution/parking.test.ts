@@ -66,7 +66,7 @@ function dueTimes(replica: Replica): readonly number[] {
 }
 
 describe('a parked transaction', () => {
-  test.each(TYPES)('of type %s is due when it is driven again, and else as it was', (type) => {
+  test.each(TYPES)('PK1: of type %s is due when it is driven again, and else as it was', (type) => {
     const replica = started(type);
     const before = replica.get('g');
     replica.nowMs += 5;
@@ -111,7 +111,7 @@ describe('a parked transaction', () => {
     expect(waits).toEqual([1, 2, 4, 32, 1024, 1440, 1440, 1440]);
   });
 
-  test('is driven at once when somebody asks for it', () => {
+  test('PK2: is driven at once when somebody asks for it', () => {
     const asked: readonly ((replica: Replica) => unknown)[] = [
       (replica) => replica.operate({ kind: 'resetNextCronTime', gids: ['g'], mustExist: true }),
       (replica) => replica.submit(inputOf('saga')),
@@ -202,7 +202,7 @@ describe('a pattern that throws while a command is applied', () => {
     expect(applied.faults).toMatchObject([{ gid: 'g' }]);
   });
 
-  test('keeps the results when it cannot check the decision that came with them', () => {
+  test('A5: keeps the results when it cannot check the decision that came with them', () => {
     const replica = withFault('saga', ['checkDecision']);
     replica.advance('g', 'submitted', [result(1, 'success')], { to: 'succeed' });
     expect(replica.rows('g')).toBe('prepared succeed prepared prepared');

@@ -282,7 +282,7 @@ describe('what a command writes', () => {
     return replica.state.bytesPut - before;
   }
 
-  test('does not grow with the payloads that were registered before it', () => {
+  test('TP1: does not grow with the payloads that were registered before it', () => {
     const replica = new Replica();
     replica.prepare(bareInput('g', { type: 'tcc' }));
     const large = payload(3_900_000);
@@ -301,7 +301,7 @@ describe('what a command writes', () => {
     expect(replica.operate(registered('first', other)).kind).toBe('failure');
   });
 
-  test('does not grow with the ids that were registered before it', () => {
+  test('TP2: does not grow with the ids that were registered before it', () => {
     const replica = new Replica();
     replica.prepare(bareInput('g', { type: 'tcc' }));
     for (let at = 0; at < 1_000; at += 1) {

@@ -23,7 +23,7 @@ import {
 
 describe('registerBranch', () => {
   test.each(['tcc', 'xa'] as const)(
-    '12.11: the same content again is a success and changes nothing (%s)',
+    '12.11: the same content again is a success and changes nothing (%s) (TQ2)',
     (type) => {
       const replica = prepared(type);
       const before = replica.get('g');
@@ -79,7 +79,7 @@ describe('registerBranch', () => {
   });
 
   test.each(['submitted', 'succeed', 'aborting', 'failed'] as const)(
-    '5.9.5: of one that is %s it is a failure with dtm’s text, known or not',
+    '5.9.5: of one that is %s it is a failure with dtm’s text, known or not (TQ1)',
     (status) => {
       const replica = prepared('tcc');
       if (status === 'submitted' || status === 'succeed') replica.submit(bare('tcc'));
@@ -186,7 +186,7 @@ describe('what could never be called', () => {
     },
   );
 
-  test('12.13: data that is sent by JSON-RPC must be JSON', () => {
+  test('12.13: data that is sent by JSON-RPC must be JSON (TQ4)', () => {
     expect(added('tcc', 'json-rpc', JSON_RPC, 'amount=30')).toBe(
       'error: branch 01: its data must be JSON to be sent by JSON-RPC',
     );

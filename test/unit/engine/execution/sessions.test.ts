@@ -14,7 +14,7 @@ function prepare(gid: string, seq: number, lowestOpenSeq = seq, bootId = 1): Com
 }
 
 describe('operation sessions', () => {
-  test('an operation of a session that is not open is refused and never runs', () => {
+  test('SN1: an operation of a session that is not open is refused and never runs', () => {
     const replica = new Replica();
     const applied = replica.apply(prepare('a', 1, 1, 2));
     expect(applied.refusedOperations).toEqual([{ nodeId: 1, bootId: 2, seq: 1 }]);
@@ -22,7 +22,7 @@ describe('operation sessions', () => {
     expect(replica.find('a')).toBeUndefined();
   });
 
-  test('a repeated operation gives its stored result, in one entry and in another', () => {
+  test('SN3: a repeated operation gives its stored result, in one entry and in another', () => {
     const replica = new Replica();
     replica.submit(sagaInput('a', 1));
     const command = prepare('a', 7, 5);
@@ -73,7 +73,7 @@ describe('operation sessions', () => {
     expect(replica.apply(command).operations).toEqual(operations);
   });
 
-  test('a sequence below the lowest open one is ignored, and its result forgotten', () => {
+  test('SN2: a sequence below the lowest open one is ignored, and its result forgotten', () => {
     const replica = new Replica();
     replica.apply(prepare('a', 3, 1));
     replica.apply(prepare('b', 40, 20));

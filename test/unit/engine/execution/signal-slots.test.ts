@@ -49,3 +49,15 @@ it('one that is sent again after a restore beats the timeout, as it may have in 
   byOperator('"lost"');
   expect(queue()).toEqual(['plan#1 "lost"']);
 });
+
+it('SS3: the queue takes a quarter of the rows, so a wait can still be recorded', () => {
+  const { node, queue } = workflow();
+  const request = { kind: 'changeWorkflow', gid: 'g', rowsMax: 8 } as const;
+  const kinds = ['a', 'b', 'c'].map(
+    (id) => node.operate({ ...request, change: { signal: { name: 'plan#', id, data: '1' } } }).kind,
+  );
+  expect(kinds).toEqual(['success', 'success', 'error']);
+  expect(queue()).toEqual(['plan#1 1', 'plan#2 1']);
+  const checkpoint = { run: 'r', seq: 2, known: 3, events: [WAIT] };
+  expect(node.operate({ ...request, change: { checkpoint } }).kind).toBe('success');
+});

@@ -59,7 +59,7 @@ class Topics {
 }
 
 describe('a topic', () => {
-  test('is created by its first subscription and counts versions from 1', async () => {
+  test('TO2: is created by its first subscription and counts versions from 1', async () => {
     const topics = new Topics();
     expect(topics.subscribe('t', 'http://s/a', 'first')).toBe('success');
     topics.replica.nowMs += 5;
@@ -127,7 +127,7 @@ describe('1.4: what is refused', () => {
     expect(topicsOnly(topics.replica.state.dump())).toEqual(topicsOnly(before));
   });
 
-  test('P8: more, or longer, than the bounds', () => {
+  test('P8: more, or longer, than the bounds (TO3)', () => {
     const topics = new Topics();
     for (let at = 0; at < SUBSCRIBERS_MAX; at += 1) topics.subscribe('t', `u${at}`);
     expect(topics.subscribe('t', 'one more')).toBe('error: a topic has at most 1000 subscribers');

@@ -186,7 +186,7 @@ describe.each(['tcc', 'xa'] as const)('%s', (type) => {
     expect(description().waitingFor).toMatch(/^the next attempt of (confirm 02|commit 01)$/);
   });
 
-  test('P3: an abort of what is submitted or has succeeded is refused', () => {
+  test('P3: an abort of what is submitted or has succeeded is refused (TW1)', () => {
     const replica = prepared(type);
     replica.submit(bare(type));
     for (const status of ['submitted', 'succeed']) {
@@ -197,7 +197,7 @@ describe.each(['tcc', 'xa'] as const)('%s', (type) => {
     }
   });
 
-  test('12.12: an abort must state the stored type', () => {
+  test('12.12: an abort must state the stored type (TQ3)', () => {
     const replica = prepared(type);
     for (const stated of ['', 'saga', 'workflow', type === 'tcc' ? 'xa' : 'tcc']) {
       expect(message(abort(replica, stated))).toBe(

@@ -126,6 +126,15 @@ describe('at a limited target', () => {
     expect([isDue('one'), isDue('two')]).toEqual([true, false]);
   });
 
+  it('PA2: a request of another run gives the holder of the lease no permit', () => {
+    const { send, isDue } = full();
+    send('one', 'r', 2, { type: 'result', name: 'a', status: 'succeed', data: '' });
+    send('two', 'other', 0);
+    expect(isDue('two')).toBe(false);
+    send('two', 'r', 2);
+    expect(isDue('two')).toBe(true);
+  });
+
   it('a permit outlives a failover by one lease (ledger.ts PL1)', () => {
     const { node, send, isDue } = full();
     node.term += 1;
@@ -186,7 +195,7 @@ describe('at a limited target', () => {
   });
 });
 
-it("a run with an expired lease records nothing behind an operator's outcome of a keyed step", () => {
+it("CP3: a run with an expired lease records nothing behind an operator's outcome of a keyed step", () => {
   const { node, start, send, resolve } = cluster();
   start('g', { ...CALL, provider: {}, body: '{}' }, { ...CALL, name: 'b' });
   node.nowMs += 15_000;

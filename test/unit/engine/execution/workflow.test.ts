@@ -169,7 +169,7 @@ describe('registerBranch', () => {
     expect(replica.get('w').state.branches[2]).toMatchObject({ finishTimeMs: START_MS });
   });
 
-  test('5.6.7, 5.10.5: progress keeps the callback away and brings the base interval back', () => {
+  test('5.6.7, 5.10.5: progress keeps the callback away and brings the base interval back (WF2)', () => {
     const replica = started();
     const late = { retryAtMs: START_MS + 52_000, intervalMs: 40_000, atMs: START_MS + 11_000 };
     replica.advance('w', 'prepared', [result(0, 'unknown', late)]);
@@ -189,7 +189,7 @@ describe('registerBranch', () => {
   });
 
   test.each([{ data: 'other' }, { status: 'failed' }, { data: '' }])(
-    '12.11: another result of a step is an error, no business failure; the first stands: %j',
+    '12.11: another result of a step is an error, no business failure; the first stands: %j (WR1)',
     (more) => {
       const replica = started();
       register(replica, '01');
@@ -269,7 +269,7 @@ describe('submit', () => {
     expect(end(replica, SUCCEED)).toBe('error: storage: NotFound');
   });
 
-  test('P6: the same end again is a success, another one is not; strict compatibility knows none', () => {
+  test('P6: the same end again is a success, another one is not; strict compatibility knows none (WR2)', () => {
     const replica = started();
     end(replica, SUCCEED);
     expect(end(replica, SUCCEED)).toBe('success');
@@ -324,7 +324,7 @@ describe('what else might end it', () => {
     },
   );
 
-  test('5.10.5: no answer of its callback, and no leader, decides', () => {
+  test('5.10.5: no answer of its callback, and no leader, decides (WF1)', () => {
     const replica = started();
     replica.advance('w', 'prepared', [result(0, 'success')], { to: 'succeed' });
     replica.advance('w', 'prepared', [result(0, 'failure', { attempt: 2 })], {
@@ -429,7 +429,7 @@ describe('the lease of a run', () => {
     expect(ask(replica, 'b')).toBe('b');
   });
 
-  test('lasts one more period after a change of leader, however long there was none', () => {
+  test('WL3: lasts one more period after a change of leader, however long there was none', () => {
     const replica = new Replica();
     ask(replica, 'a');
     replica.nowMs += 10 * LEASE_MS;
@@ -475,7 +475,7 @@ describe('a workflow without a callback', () => {
   });
 });
 
-test('5.10.11: a started step, and nothing else, gets four short rows beyond the limit', () => {
+test('5.10.11: a started step, and nothing else, gets four short rows beyond the limit (WR3)', () => {
   const replica = started();
   replica.clusterVersion = 10;
   const takes = (branchId: string, op: string, data = ''): boolean =>

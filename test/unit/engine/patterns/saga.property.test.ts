@@ -18,7 +18,7 @@ describe('a saga', () => {
     );
   });
 
-  test('P3: with the same history two replicas have the same bytes', () => {
+  test('P3: with the same history two replicas have the same bytes (SM1)', () => {
     fc.assert(
       fc.property(sagaShape, seed, (given, number) => {
         const [one, other] = [new SagaDriver(given, number), new SagaDriver(given, number)];

@@ -94,7 +94,7 @@ describe('forward', () => {
     expect(second.call).toEqual([]);
   });
 
-  test('at most one level of successes is uncommitted when a step starts', () => {
+  test('SX4: at most one level of successes is uncommitted when a step starts', () => {
     const replica = submitted(3);
     const results = [ok(action(0)), ok(action(1))];
     const blocked = next(replica.get('g'), { results });
@@ -120,7 +120,7 @@ describe('forward', () => {
     expect(actions).toMatchObject({ call: [], record: { results, decision: undefined } });
   });
 
-  test('a held success is proposed after 20 ms at the latest', () => {
+  test('SX7: a held success is proposed after 20 ms at the latest', () => {
     const replica = submitted(2);
     const inflight = new Set([action(1)]);
     const results = [ok(action(0))];
@@ -164,7 +164,7 @@ describe('rollback begins', () => {
     ['no stock FAILURE', 'no stock FAILURE'],
     ['{"error":"x. FAILURE"}', '{"error":"x. FAILURE"} FAILURE'],
     [' FAILURE ', 'FAILURE FAILURE'],
-  ])('with the failed action’s answer as reason: %j', (detail, end) => {
+  ])('SX5: with the failed action’s answer as reason: %j', (detail, end) => {
     const replica = submitted(2);
     const results = [ok(action(0)), result(action(1), 'failure', { detail })];
     const { record, call } = next(replica.get('g'), { results });
@@ -287,13 +287,13 @@ describe('what may have run', () => {
     return record?.decision?.to === 'aborting' ? record.decision.compensate : [];
   };
 
-  test('every action on record, whatever it answered', () => {
+  test('SA1: every action on record, whatever it answered', () => {
     const replica = submitted(3, { ...timedOut, ...concurrent() });
     replica.advance('g', 'submitted', [ok(action(0)), result(action(1), 'ongoing')]);
     expect(wanted(replica, {})).toEqual([undo(0), undo(1)]);
   });
 
-  test('every action that this leader started', () => {
+  test('SA2: every action that this leader started', () => {
     const replica = submitted(3, { ...timedOut, ...concurrent() });
     expect(wanted(replica, { started: new Set([action(2)]) })).toEqual([undo(2)]);
     expect(wanted(replica, { inflight: new Set([action(1)]) })).toEqual([undo(1)]);
@@ -313,7 +313,7 @@ describe('what may have run', () => {
     expect(wanted(replica, { drivenSinceAccepted: true })).toEqual([undo(0)]);
   });
 
-  test('after a takeover: what is runnable, and what would be if that had succeeded', () => {
+  test('SA3: after a takeover: what is runnable, and what would be if that had succeeded', () => {
     const inherited = { drivenSinceAccepted: false };
     const sequential = submitted(5, timedOut);
     acted(sequential, 0);
@@ -348,7 +348,7 @@ describe('backward', () => {
     expect(next(ordered.get('g'), { results: [ok(undo(1))] }).call).toEqual([undo(0)]);
   });
 
-  test('a compensation waits for its own action in flight, and for no other', () => {
+  test('SX6: a compensation waits for its own action in flight, and for no other', () => {
     const replica = submitted(2, concurrent());
     aborting(replica, 0, 1);
     const { call } = next(replica.get('g'), { inflight: new Set([action(0)]) });

@@ -27,7 +27,7 @@ const seed = fc.integer();
 
 // The machine that runs this may be busy: the bound is on hanging, not on speed.
 describe('5.9.3: a tcc or xa', () => {
-  test('always ends, calls every row of one direction in order, and none of the other', () => {
+  test('TW2: always ends, calls every row of one direction in order, and none of the other', () => {
     fc.assert(
       fc.property(shape, seed, (given, number) => new TwoPhaseDriver(given, number).run()),
       { numRuns: 600 },

@@ -136,7 +136,7 @@ describe.each(['tcc', 'xa'] as const)('%s', (type) => {
     },
   );
 
-  test('a held success lets the next row start, one level and no more', () => {
+  test('TN3: a held success lets the next row start, one level and no more', () => {
     const replica = submitted(type, ['01', '02', '03']);
     const order = type === 'tcc' ? ([5, 3, 1] as const) : ([1, 3, 5] as const);
     const held = order.map((row) => result(row, 'success'));
@@ -168,7 +168,7 @@ describe.each(['tcc', 'xa'] as const)('%s', (type) => {
     expect(next(transaction, { results: held }).record?.decision).toEqual({ to: 'succeed' });
   });
 
-  test('after a takeover the rows without a committed success are called, and only those', () => {
+  test('TN4: after a takeover the rows without a committed success are called, and only those', () => {
     const replica = submitted(type, ['01', '02']);
     replica.advance('g', 'submitted', [result(first, 'success')]);
     replica.term += 1;

@@ -68,7 +68,7 @@ describe('the kind of an error', () => {
     ],
     ['invalid_call', 'invalid url'],
     ['other', ''],
-  ])('is %s for "%s"', (kind, detail) => {
+  ])('EK1: is %s for "%s"', (kind, detail) => {
     expect(errorKindOf({ outcome: 'unknown', detail })).toBe(kind);
   });
 });

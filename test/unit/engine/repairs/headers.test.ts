@@ -24,7 +24,7 @@ async function stuck(stepCount: number, steps?: readonly { headers?: Record<stri
   return { node, lastSent };
 }
 
-it.each([2, 100])('a saga of %i steps goes on at once with the new header', async (count) => {
+it.each([2, 100])('RH2: a saga of %i steps goes on at once with the new header', async (count) => {
   const { node, lastSent } = await stuck(count);
   expect(node.repair({ ...EDIT, headers: { 'x-key': 'new' } }).summary).not.toContain('new');
   await node.clock.advance(900);
@@ -50,7 +50,7 @@ it("a step's own header changes only if the step is named, and survives a new le
   ]);
 });
 
-it('a step without options gets a header of its own', async () => {
+it('RH1: a step without options gets a header of its own', async () => {
   const { node, lastSent } = await stuck(2);
   node.repair({ ...EDIT, branchId: '01', headers: { 'X-Key': 'new' } });
   await node.clock.advance(50);
@@ -86,7 +86,7 @@ it('a key that a program has stored as a header changes only by force once it ma
   expect(node.repair({ ...edit, branchId: '01', force: true }).changed).toBe(true);
 });
 
-it('a keyed call of unknown outcome gets other headers only by force, and keeps its key', async () => {
+it('RH3: a keyed call of unknown outcome gets other headers only by force, and keeps its key', async () => {
   const input = keyedInput([KEYED, KEYED], { options: { branchHeaders: { Account: 'a' } } });
   const node = await new KeyedLeader().start(input, { 'action 01': UNKNOWN });
   for (const more of [

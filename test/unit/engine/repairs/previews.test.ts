@@ -100,7 +100,7 @@ describe('a corrected payload', () => {
     ['an earlier answer was lost', [LOST, REFUSED, BAD]],
     ['the service has failed', ['POST /do answered 500; only 200 means done']],
     ['not all attempts are kept', Array.from({ length: 8 }, () => BAD)],
-  ])('needs force if %s', (_when, details) => {
+  ])('RR4: needs force if %s', (_when, details) => {
     const { replica, edit } = attempted(details);
     expect(edit).toThrow('may have taken effect');
     expect(edit({ force: true }).changed).toBe(true);

@@ -16,7 +16,7 @@ const payloadsSent = (node: OperatedNode, id = '01') =>
     .map(({ call }) => `${call.op} ${Buffer.from(call.payload).toString()}`);
 
 describe('an abort', () => {
-  it('names and compensates every action that was sent, whenever it comes and whoever led before', async () => {
+  it('GU1: names and compensates every action that was sent, whenever it comes and whoever led before', async () => {
     const step = fc.record({ afterMs: fc.nat(12), after: fc.subarray([0, 1, 2, 3]) });
     const steps = fc.array(step, { minLength: 2, maxLength: 5 });
     const property = fc.asyncProperty(
@@ -75,7 +75,7 @@ describe('an abort', () => {
     expect(report.summary).toContain('before the quarantine is released');
   });
 
-  it.each(['tcc', 'xa', 'msg'] as const)('turns a %s round only before its submit', (type) => {
+  it.each(['tcc', 'xa', 'msg'] as const)('GU2: turns a %s round only before its submit', (type) => {
     const node = new OperatedNode();
     node.ask({ kind: 'prepare', transaction: saga('open', 1, { type }), defaults });
     node.ask({ kind: 'submit', transaction: saga('g', 1, { type }), defaults });
@@ -90,7 +90,7 @@ describe('a correction', () => {
     ['a saga that becomes large by it', 2, 20_000],
     ['a saga in parts', 40, 300],
   ])(
-    'reaches action and compensation of %s, whose submit can still be repeated',
+    'RR1, RR2: reaches action and compensation of %s, whose submit can still be repeated',
     async (_, stepCount, length) => {
       const node = failingAt('http://s1/act');
       const transaction = saga('g', stepCount);
@@ -181,7 +181,7 @@ describe('a correction', () => {
   });
 });
 
-it('only a call whose turn has come can be marked as done', async () => {
+it('RR3: only a call whose turn has come can be marked as done', async () => {
   const node = failingAt('http://s1/act');
   await node.submit(saga('g', 2));
   await node.clock.advance(50);

@@ -272,6 +272,7 @@ describe('the check-back', () => {
   });
 });
 
+// These check MS3.
 describe('12.21: a delay', () => {
   it('5.8.2: delivers when it is over, not before', async () => {
     const node = leading();

@@ -75,7 +75,7 @@ describe('the callback of a workflow', () => {
     expect(secondsOf(node, startMs)).toEqual([100]);
   });
 
-  it('11.22: whatever it answers, the workflow goes on, and 12.8: is called ever later', async () => {
+  it('11.22: whatever it answers, the workflow goes on, and 12.8: is called ever later (WF3)', async () => {
     for (const kind of ['success', 'failure', 'unknown'] as const) {
       const node = leading();
       const startMs = node.clock.nowMs;

@@ -55,7 +55,7 @@ function within(key: Key, range: { readonly gte: Key; readonly lt: Key }): boole
 }
 
 describe('keys', () => {
-  test('12.5: every gid has keys of its own and comes back from each of them', () => {
+  test('12.5: every gid has keys of its own and comes back from each of them (KS1)', () => {
     fc.assert(
       fc.property(gid, gid, timeMs, (a, b, at) => {
         expect(definitionKey(a) === definitionKey(b)).toBe(a === b);
@@ -95,7 +95,7 @@ describe('keys', () => {
     );
   });
 
-  test('due and expiry keys are ordered by time, and their ranges are exact', () => {
+  test('KS2: due and expiry keys are ordered by time, and their ranges are exact', () => {
     fc.assert(
       fc.property(gid, gid, timeMs, timeMs, (a, b, at, other) => {
         if (at !== other) expect(dueKey(at, a) < dueKey(other, b)).toBe(at < other);

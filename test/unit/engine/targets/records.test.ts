@@ -5,7 +5,7 @@ import { changeTarget } from '../../../../src/engine/admin/index.ts';
 import { TARGETS } from '../../../../src/engine/execution/index.ts';
 import { OperatedNode } from '../repairs/operated-node.ts';
 
-it('a new pause takes the place of a resumed target, and never that of a pause or a limit', () => {
+it('TR1: a new pause takes the place of a resumed target, and never that of a pause or a limit', () => {
   const node = new OperatedNode();
   const pause = (target: string) =>
     node.propose(changeTarget, { target, change: { kind: 'pause', forMs: null } });

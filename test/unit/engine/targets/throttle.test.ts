@@ -72,7 +72,7 @@ describe('a paused target', () => {
     expect(node.caller.written[1]?.atMs).toBe(plannedMs);
   });
 
-  it('is resumed when its time is over', async () => {
+  it('TR2: is resumed when its time is over', async () => {
     const node = new Leader();
     node.changeTarget(S1, { kind: 'pause', forMs: 5_000 });
     node.sagas('g', 1);

@@ -118,7 +118,7 @@ it('a step ends early among wide transactions, and the next one goes on behind i
   expect(job()).toMatchObject({ status: 'done', done: 4 });
 });
 
-it('a job drops no prepared message, because its sender may have committed', async () => {
+it('GU3: a job drops no prepared message, because its sender may have committed', async () => {
   const node = new OperatedNode({ features: [JOBS_ENGINE] });
   node.ask({ kind: 'prepare', transaction: saga('g', 1, { type: 'msg' }), defaults });
   await node.clock.advance(1);
