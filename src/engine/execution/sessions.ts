@@ -12,7 +12,7 @@
 // The results of 16 operations share one key. With one key for all, every operation would rewrite
 // all open results. With one key for each, every operation would cost a write and a deletion.
 
-import { assertThat } from '../../raft/index.ts';
+import { assertThat, defined } from '../../raft/index.ts';
 import type { OperationId } from '../commands/index.ts';
 import {
   allocateBytes,
@@ -103,8 +103,8 @@ export class Sessions {
   /** Remembers the result of an operation that `admit` let run. */
   remember(opId: OperationId, result: OperationResult): void {
     const { nodeId, bootId, seq } = opId;
-    const session = this.#session(nodeId);
-    assertThat(session?.bootId === bootId, 'SN1: an operation ran outside its session');
+    const session = defined(this.#session(nodeId), 'the session of an operation');
+    assertThat(session.bootId === bootId, 'SN1: an operation ran outside its session');
     const isClosed = seq < session.lowestOpenSeq;
     assertThat(!isClosed, 'SN2: an operation ran after its result was given up');
     const { added } = this.#chunkToChange(opId, session);
