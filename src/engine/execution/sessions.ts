@@ -3,15 +3,16 @@
 //
 // Invariants
 //   SN1. A command of a session that is not open is not executed.
-//   SN2. Each node numbers its operations, and says with each of them which is the lowest number
-//       that it still waits for. An operation with a lower number is not executed, and its result
-//       is not given again: the node has the response, or no longer waits for it.
+//   SN2. Each node numbers its operations, and sends with each of them the lowest number that it
+//        still waits for. An operation with a lower number is not executed, and its result is not
+//        returned again: the node has the response, or no longer waits for it.
 //   SN3. Every other operation is executed at most once. Its result is kept until SN2 makes it
 //       useless, and is not dropped for lack of time or space.
 //
 // The results of 16 operations share one key. With one key for all, every operation would rewrite
 // all open results. With one key for each, every operation would cost a write and a deletion.
 
+import { assertThat, defined } from '../../raft/index.ts';
 import type { OperationId } from '../commands/index.ts';
 import {
   allocateBytes,
@@ -58,7 +59,9 @@ export class Sessions {
   readonly #state: MutableState;
   readonly #open = new Map<number, Session | undefined>();
   readonly #chunks = new Map<Key, Chunk>();
-  /** The last that was added to. Building and hashing a key costs more than adding a result. */
+  /**
+   * The chunk that was changed last. Building and hashing a key costs more than adding a result.
+   */
   #last: Chunk | undefined;
   readonly #changed = new Set<number>();
 
@@ -100,8 +103,10 @@ export class Sessions {
   /** Remembers the result of an operation that `admit` let run. */
   remember(opId: OperationId, result: OperationResult): void {
     const { nodeId, bootId, seq } = opId;
-    const session = this.#session(nodeId);
-    if (session === undefined) throw new Error(`node ${nodeId} has no session`);
+    const session = defined(this.#session(nodeId), 'the session of an operation');
+    assertThat(session.bootId === bootId, 'SN1: an operation ran outside its session');
+    const isClosed = seq < session.lowestOpenSeq;
+    assertThat(!isClosed, 'SN2: an operation ran after its result was given up');
     const { added } = this.#chunkToChange(opId, session);
     added.push({ position: seq % CHUNK_SEQS, encoded: encodeResult(result) });
     if (seq <= session.highestSeq) return;
@@ -130,6 +135,8 @@ export class Sessions {
   }
 
   #set(nodeId: number, session: Session): void {
+    const before = this.#open.get(nodeId);
+    assertThat(before === undefined || !isBehind(session, before), 'a session has gone back');
     this.#open.set(nodeId, session);
     this.#changed.add(nodeId);
   }
@@ -176,6 +183,12 @@ function readSession(state: Pick<MutableState, 'get'>, nodeId: number): Session 
   return { bootId, lowestOpenSeq, highestSeq };
 }
 
+/** A session that went back would execute operations again. */
+function isBehind(session: Session, other: Session): boolean {
+  if (session.bootId !== other.bootId) return session.bootId < other.bootId;
+  return session.lowestOpenSeq < other.lowestOpenSeq || session.highestSeq < other.highestSeq;
+}
+
 function chunkOf(seq: number): number {
   return Math.floor(seq / CHUNK_SEQS);
 }
@@ -218,7 +231,7 @@ function findResult(chunk: Uint8Array, position: number): OperationResult | unde
 }
 
 // ------------------------------------------------------------------------------------------------
-// What an operation session remembers of an operation: its result, as stored and given again.
+// The encoding of an operation's result, which its session stores for a retry.
 
 const RESULT_VERSION = 1;
 const RESULT_KINDS = [
@@ -240,7 +253,7 @@ export function encodeResult(result: OperationResult): Uint8Array {
   }
   const status = TRANSACTION_STATUSES.indexOf(result.status);
   const fields = [kind, result.gid, status, result.count, result.waitResult];
-  if (result.answer !== undefined) fields.push(result.answer);
+  if (result.json !== undefined) fields.push(result.json);
   return packVersioned(RESULT_VERSION, fields);
 }
 
@@ -255,7 +268,7 @@ export function decodeResult(bytes: Uint8Array): OperationResult {
     const [, message, differsIn] = fields as readonly [number, string, string?];
     return differsIn === undefined ? { kind, message } : { kind, message, differsIn };
   }
-  const [, gid, status, count, waitResult, answer] = fields as readonly [
+  const [, gid, status, count, waitResult, json] = fields as readonly [
     number,
     string,
     number,
@@ -264,5 +277,5 @@ export function decodeResult(bytes: Uint8Array): OperationResult {
     string?,
   ];
   const result = { kind, gid, status: wordOf(TRANSACTION_STATUSES, status), count, waitResult };
-  return answer === undefined ? result : { ...result, answer };
+  return json === undefined ? result : { ...result, json };
 }
