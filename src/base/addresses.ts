@@ -1,4 +1,4 @@
-// Addresses of peer ports as text, which is how the configuration of the cluster holds them.
+// Formats and parses `host:port` addresses, as the cluster configuration stores them.
 
 import { isIPv6 } from 'node:net';
 
@@ -18,7 +18,7 @@ export function addressText({ host, port }: HostPort): string {
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
 }
 
-/** Undefined: it is not `host:port` or `[IPv6]:port`. */
+/** Returns undefined unless the text is `host:port` or `[IPv6]:port`. */
 export function parseAddress(text: string): HostPort | undefined {
   const [, bracketed, name, digits] = ADDRESS.exec(text) ?? [];
   const host = bracketed !== undefined && isIPv6(bracketed) ? bracketed : name;

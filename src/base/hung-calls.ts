@@ -1,14 +1,14 @@
 // File system calls that may hang, as on a network mount. Such a call cannot be cancelled: it holds
 // a thread of Node's pool, which a normal exit waits for.
 
-/** Of the pool's 16 threads, the log and the store need the rest. */
+/** The log and the store need the rest of the pool's 16 threads. */
 const HUNG_MAX = 4;
-/** At an exit, a call that is this old is taken for hung. */
+/** At exit, a call that has run this long counts as hung. */
 const EXIT_PATIENCE_MS = 1_000;
 
 const running = new Set<{ readonly place: string; readonly sinceMs: number; isHung: boolean }>();
 
-/** Rejects on timeout, and at once while an earlier call at the same place still hangs. */
+/** Rejects on timeout, and at once while an earlier call on the same resource still hangs. */
 export function watched<T>(place: string, timeoutMs: number, call: () => Promise<T>): Promise<T> {
   const hung = [...running].filter(({ isHung }) => isHung);
   const blocking = hung.length >= HUNG_MAX ? hung[0] : hung.find((one) => one.place === place);
@@ -33,7 +33,7 @@ export function watched<T>(place: string, timeoutMs: number, call: () => Promise
 export function exitProcess(code: number): never {
   const nowMs = performance.now();
   if ([...running].some(({ sinceMs, isHung }) => isHung || nowMs - sinceMs >= EXIT_PATIENCE_MS)) {
-    // After the other listeners, which flush the log.
+    // Registered last, so that the other listeners flush the log first.
     process.on('exit', () => process.kill(process.pid, 'SIGKILL'));
   }
   process.exit(code);

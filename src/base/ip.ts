@@ -8,7 +8,7 @@ export function parseIp(address: string): ipaddr.IPv4 | ipaddr.IPv6 | undefined 
   return isIP(plain) !== 0 && ipaddr.isValid(plain) ? ipaddr.process(plain) : undefined;
 }
 
-/** One client, for limits. An IPv6 host can use any address of its /64. */
+/** The rate-limiting key of a client. An IPv6 host can use any address of its /64. */
 export function networkOf(address: string): string {
   return (
     (address.includes(':') ? parseIp(address)?.toByteArray().slice(0, 8).join() : undefined) ??

@@ -1,8 +1,8 @@
 // A fast hash of keys for filters. History files store such filters, so it never changes.
 
 /**
- * Two independent 32-bit hashes of the key that was taken last. Reused, so that hashing allocates
- * nothing.
+ * Two independent 32-bit hashes of the last key passed to `take`. An instance is reused, so that
+ * hashing allocates nothing.
  */
 export class KeyHash {
   first = 0;

@@ -2,14 +2,15 @@
 
 import { Buffer } from 'node:buffer';
 
-/** To join pieces of this length would save no memory, and costs a copy of every byte. */
+/** Joining chunks of this length would save no memory, and costs a copy of every byte. */
 const LONG_BYTES = 32 * 1024;
 
-/** Joins small pieces: thousands of single bytes would take hundreds of times the memory. */
+/** Joins small chunks: thousands of single bytes would take hundreds of times the memory. */
 export function addPiece(pieces: Buffer[], piece: Buffer): void {
   let from = pieces.length;
   let length = piece.length;
-  // Only what is no longer than all behind it, so that each byte is copied a few times at most.
+  // Joins a chunk only if it is no longer than all later ones together, so that each byte is copied
+  // only a few times.
   while (from > 0) {
     const before = pieces[from - 1];
     if (before === undefined || before.length > length || before.length >= LONG_BYTES) break;

@@ -8,7 +8,7 @@ export interface Clock {
   monotonicMs(): number;
   wallMs(): number;
   after(delayMs: number, run: () => void): Cancel;
-  /** Runs after the I/O that has already arrived has been handed over (setImmediate). */
+  /** Runs after the I/O that has already arrived has been processed (setImmediate). */
   defer(run: () => void): void;
 }
 
@@ -21,7 +21,7 @@ export interface Random {
 export type Fatal = (error: Error, context: Readonly<Record<string, unknown>>) => void;
 
 export interface Logger {
-  /** Code that runs often asks this before it builds the fields of a debug line. Absent: no. */
+  /** Hot paths check this before they build the fields of a debug line. Absent means false. */
   isDebugging?(): boolean;
   debug(fields: Readonly<Record<string, unknown>>, message: string): void;
   info(fields: Readonly<Record<string, unknown>>, message: string): void;

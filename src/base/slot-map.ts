@@ -49,12 +49,12 @@ export class SlotMap<K, V> {
     this.#free.length = 0;
   }
 
-  /** In the order in which they came. */
+  /** Iterates in insertion order. */
   keys(): IterableIterator<K> {
     return this.#slots.keys();
   }
 
-  /** In the order in which they came. */
+  /** Iterates in insertion order. */
   *values(): Generator<V, void> {
     for (const slot of this.#slots.values()) yield this.#values[slot] as V;
   }

@@ -1,7 +1,7 @@
 // Cooperative time slicing for long scans, with one budget for the node.
 //
 // A scan works for a few milliseconds and then yields. The waiting scans resume one at a time, each
-// followed by its rest, so their shares of the event loop do not add up.
+// followed by its pause, so their shares of the event loop do not add up.
 //
 // Invariant: requests and background tasks alternate, so neither starves the other.
 
@@ -22,7 +22,7 @@ export const REQUEST_PACE: Pace = { workMs: 2, restMs: 8, isRequest: true };
 /** A request that has had this many slices counts as long. */
 const LONG_SLICES = 4;
 
-/** One for each scan, from its start to its end. */
+/** Each scan uses one instance from start to end. */
 export class TimeSlice {
   readonly #clock: SliceClock;
   readonly #pace: Pace;

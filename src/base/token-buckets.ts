@@ -1,6 +1,6 @@
 // Token-bucket rate limits for many clients, in bounded memory.
 
-/** Keeps what was used last: at least `countMin` values, and at most twice as many. */
+/** An approximate LRU cache, which keeps at least `countMin` values and at most twice as many. */
 export class Recent<T> {
   readonly #countMin: number;
   #young = new Map<string, T>();
@@ -29,7 +29,10 @@ export class Recent<T> {
 
 const CLIENTS_MIN = 10_000;
 
-/** A token bucket per key: `count` tokens, refilled evenly over `periodMs`. 0: no limit. */
+/**
+ * A token bucket per key: `count` tokens, refilled evenly over `periodMs`. A `count` of 0 means no
+ * limit.
+ */
 export class Buckets {
   readonly #count: number;
   readonly #refillMs: number;
@@ -40,13 +43,13 @@ export class Buckets {
     this.#refillMs = periodMs / count;
   }
 
-  /** 0: the key could take one now. */
+  /** How long until the key has a token; 0 if it has one now. */
   waitMs(key: string, nowMs: number): number {
     if (this.#count === 0) return 0;
     return Math.max(0, this.#usedBy(key, nowMs) + 1 - this.#count) * this.#refillMs;
   }
 
-  /** Takes one and returns 0, or returns how long the key has to wait. */
+  /** Takes a token and returns 0, or returns how long the key has to wait. */
   take(key: string, nowMs: number): number {
     const waitMs = this.waitMs(key, nowMs);
     if (waitMs === 0 && this.#count > 0)

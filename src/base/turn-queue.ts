@@ -10,14 +10,14 @@ export class TurnQueue {
   readonly #clock: Clock;
   /** When the first request of this event loop iteration began. */
   #startedAtMs: number | undefined;
-  /** In the order in which they arrived. */
+  /** Waiting requests, in arrival order. */
   readonly #waiting: (() => void)[] = [];
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
-  /** Runs `begin` now, or in a later event loop iteration. Nobody overtakes. */
+  /** Runs `begin` now, or in a later event loop iteration. Requests start in FIFO order. */
   take(begin: () => void): void {
     if (this.#waiting.length > 0 || this.#isOver()) this.#waiting.push(begin);
     else begin();

@@ -16,7 +16,7 @@ export class GidQueue {
     return this.#members.has(gid);
   }
 
-  /** Keeps its place when it is there already. */
+  /** A gid that is already queued keeps its position. */
   add(gid: string): void {
     if (!this.#members.has(gid)) {
       this.#members.add(gid);
@@ -37,7 +37,7 @@ export class GidQueue {
         return undefined;
       }
       this.#head += 1;
-      // Otherwise the gid was deleted since then, or was deleted and came again.
+      // Skips the stale slot of a deleted gid.
       if (this.#members.delete(gid)) {
         this.#compact();
         return gid;

@@ -8,7 +8,7 @@
 // The header is JSON. The first ten bytes of the file stand in for the hash before the first frame.
 // The whole file may be compressed and encrypted (packing.ts), which its first bytes show.
 //
-// Invariant: nothing is given out before its frame is checked. A frame that is missing, repeated or
+// Invariant: nothing is returned before its frame is checked. A frame that is missing, repeated or
 // from another backup breaks the chain, and a file that is cut off lacks the empty frame.
 
 import { Buffer } from 'node:buffer';
@@ -30,29 +30,29 @@ const HASH_BYTES = 32;
 const PAIR_HEAD_BYTES = 6;
 /** A frame ends with the pair that reaches this size. */
 const FRAME_BYTES = 128 * 1024;
-/** Above the largest record that a state can be given. Nothing is allocated for a longer frame. */
+/** Exceeds the largest record of a state. Nothing is allocated for a longer frame. */
 const FRAME_BYTES_MAX = RECORD_BYTES_MAX + FRAME_BYTES;
-/** No cluster gets this far, and a restored one has room to count on from here. */
+/** No cluster gets this far, and a restored one can keep counting from here. */
 const HEADER_NUMBER_MAX = 2 ** 47;
 
 export interface Header extends Pick<Source, 'clusterId' | 'nodeId' | 'meta'> {
-  /** Of an incremental backup (incremental.ts). */
+  /** Present in an incremental backup (incremental.ts). */
   readonly increment?: { readonly watermarkMs: number; readonly parts: readonly string[] };
-  /** Its own name, if this is a part of such backups. */
+  /** The file's own name, if it is a part of incremental backups. */
   readonly part?: string;
 }
 
-/** Without the parts that it names. */
+/** One backup file, without the parts that it names. */
 export interface BackupFile extends Header, Source {}
 
-/** Those of the files in the backup itself come before. */
+/** Parts are numbered from here, after the history files in the backup itself. */
 const FIRST_PART_POSITION = 2 ** 31;
 
 function hashOf(before: Uint8Array, lengthAndContent: Uint8Array): Buffer {
   return createHash('sha256').update(before).update(lengthAndContent).digest();
 }
 
-/** The state is read only as fast as the pieces are taken. */
+/** The state is read only as fast as the chunks are consumed. */
 export async function* encodeBackup(
   source: Header & Pick<Source, 'pairs'>,
 ): AsyncGenerator<Uint8Array, void> {
@@ -147,7 +147,9 @@ async function* piecesOfPart(
   }
 }
 
-/** One file that is open. It is closed with the source, or at an error. Throws like `openBackup`. */
+/**
+ * Reads one open file, which is closed with the source, or on an error. Throws like `openBackup`.
+ */
 export async function readBackup(
   stored: ReadableFile,
   keys: readonly BackupKey[] = [],
@@ -263,7 +265,7 @@ async function* pairsAfter(file: ReadableFile, header: Frame): AsyncGenerator<St
       yield [content.toString('latin1', keyAt, valueAt), content.subarray(valueAt, at)];
     }
   }
-  // Reading on also checks the end of a compressed or encrypted file.
+  // Reading past the last frame also checks the end of a compressed or encrypted file.
   const { endOffset } = frame;
   const size = (await file.size?.()) ?? endOffset + (await file.readAt(endOffset, 1)).length;
   if (size > endOffset) {

@@ -2,10 +2,10 @@
 //
 // Invariants
 //   BD1. The new cluster has another id, so that no node of the old one can take part in it.
-//   BD2. Its log begins behind the state. So every node that joins gets a snapshot, and with it the
-//       quarantine.
-//   BD3. Index, term and cluster time go on from those of the state, because transactions remember
-//       terms and times.
+//   BD2. Its log begins after the state. So every node that joins gets a snapshot, and with it the
+//        quarantine.
+//   BD3. Index, term and cluster time continue from those of the state, because transactions
+//        remember terms and times.
 //   BD4. The sessions of the old nodes are left out. A new node with the same id counts its starts
 //       from 1 again, and would be refused, or be given the results of another node's operations.
 //   BD5. After a crash at any moment, the directory is complete or no node starts on it, and the
@@ -145,7 +145,7 @@ async function* firstPairs(source: Source, newOrigin: Origin): AsyncGenerator<St
       origin = undefined;
     }
     if (key !== ORIGIN_KEY) yield [key, value];
-    // A cluster that never left its quarantine knows no more than what it began with.
+    // A cluster that never left its quarantine keeps the origin that it began with.
     else if (decodeOrigin(value).isQuarantined)
       origin = encodeOrigin({ ...decodeOrigin(value), beforeCopy: undefined });
   }

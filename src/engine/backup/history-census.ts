@@ -39,7 +39,7 @@ export class HistoryCensus {
     ];
   }
 
-  /** To be given all pairs, in the order of their keys. */
+  /** Call with all pairs, in key order. */
   add(key: Key, value: Uint8Array): void {
     if (key === WATERMARK_KEY) this.#watermarkMs = expiryOfValue(value);
     else if (isPieceKey(key)) this.#addPiece(value);

@@ -27,7 +27,7 @@ export interface Import {
   readonly position: Omit<SnapshotMeta, 'configuration'>;
   /** Each gid and each topic once. */
   readonly records: AsyncIterable<Imported>;
-  /** Undefined: the records are complete, so the cluster starts without a quarantine. */
+  /** Undefined if the records are complete, so the cluster starts without a quarantine. */
   readonly quarantine:
     | { readonly clusterId: string; readonly uncertainGids: readonly string[] }
     | undefined;
@@ -37,7 +37,9 @@ export interface Import {
 const SCRATCH_GENERATION = 2;
 const BATCH_BYTES = 1024 * 1024;
 const PAGE_KEYS_MAX = 1024;
-/** A view, because Node's crc32 drops its seed for an empty ArrayBuffer, such as LevelDB returns. */
+/**
+ * A view, because Node's crc32 drops its seed for an empty ArrayBuffer, such as LevelDB returns.
+ */
 const NO_VALUE = new Uint8Array(1).subarray(0, 0);
 
 /** @throws {DATA_REFUSED}; what reading the records throws. */
@@ -130,7 +132,7 @@ class Sorter implements MutableState {
   }
 }
 
-/** Independent of the order. */
+/** An order-independent checksum of pairs. */
 class PairSum {
   count = 0;
   checksum = 0;

@@ -12,7 +12,7 @@ import { partName } from './part-names.ts';
 export interface IncrementalBackup {
   readonly watermarkMs: number;
   readonly parts: readonly { readonly name: string; readonly pieces: AsyncIterable<Uint8Array> }[];
-  /** To be stored last. */
+  /** The content of the backup file itself, which must be stored after its parts. */
   readonly pieces: AsyncIterable<Uint8Array>;
 }
 

@@ -1,8 +1,8 @@
 // Compresses a backup with gzip and encrypts it with age (https://age-encryption.org/v1), and
 // undoes both. So `age --decrypt | gunzip` gives the format of backup-file.ts.
 //
-// Invariant: the work is done in slices, one in each turn of the event loop, and only as fast as
-// the result is taken.
+// Invariant: the work is done in slices, one per event loop iteration, and only as fast as the
+// result is consumed.
 
 import type { Buffer } from 'node:buffer';
 import { pipeline } from 'node:stream';
@@ -16,7 +16,7 @@ type Pieces = AsyncIterable<Uint8Array>;
 
 export interface Packing {
   readonly compression: 'none' | 'gzip';
-  /** Public keys of age. None: it is not encrypted. */
+  /** The age public keys. If there are none, the backup is not encrypted. */
   readonly recipients: readonly string[];
 }
 
@@ -28,7 +28,7 @@ const GZIP = { level: 3, chunkSize: 64 * 1_024 };
 const AGE_HEADER_BYTES_MAX = 4 * 1_024 * 1_024;
 const compress = promisify(gzip);
 
-/** By the first ten bytes of a file. */
+/** Detects the outermost layer from the first ten bytes of a file. */
 export function layerOf(start: Buffer): 'gzip' | 'age' | undefined {
   if (start[0] === 0x1f && start[1] === 0x8b) return 'gzip';
   return start.toString('latin1').startsWith('age-encryp') ? 'age' : undefined;
@@ -38,7 +38,7 @@ export function suffixOf({ compression, recipients }: Packing): string {
   return (compression === 'gzip' ? '.gz' : '') + (recipients.length > 0 ? '.age' : '');
 }
 
-/** Whether nothing can be encrypted to it, for example because of a typo. */
+/** Whether the recipient is not a valid age public key, for example because of a typo. */
 export async function isWrongRecipient(recipient: string): Promise<boolean> {
   const { Encrypter } = await import('age-encryption');
   try {
@@ -77,14 +77,14 @@ async function* encrypted(
   yield* await encrypter.encrypt(webStreamOf(sliced(pieces)));
 }
 
-/** Takes off one layer. @throws BackupError, or what `pieces` throws. */
+/** Decodes one layer. @throws BackupError, or what `pieces` throws. */
 export async function* unpacked(
   layer: 'gzip' | 'age',
   path: string,
   pieces: Pieces,
   keys: readonly BackupKey[],
 ): AsyncGenerator<Uint8Array, void> {
-  // A file that cannot be fetched must not be taken for a damaged one.
+  // A file that cannot be fetched must not be mistaken for a damaged one.
   const inputErrors: unknown[] = [];
   async function* input(): AsyncGenerator<Uint8Array, void> {
     try {
@@ -118,7 +118,7 @@ async function* decrypted(
   const decrypter = new Decrypter();
   for (const key of keys)
     decrypter.addIdentity(typeof key === 'string' ? key : { unwrapFileKey: () => key });
-  // It is asked only if no other key fits.
+  // This identity is tried only if no other key fits.
   decrypter.addIdentity({
     unwrapFileKey: () => {
       const why =

@@ -6,7 +6,7 @@ export function partName(lastExpiryMs: number, hash: string): string {
   return `history-${lastExpiryMs}-${hash.slice(0, 32)}.part`;
 }
 
-/** When the last transaction in it expires. Undefined: it is not the name of a part. */
+/** The expiry of a part's last transaction. Undefined if `name` is not that of a part. */
 export function expiryOfPart(name: string): number | undefined {
   const digits = NAME.exec(name)?.[1];
   return digits === undefined ? undefined : Number(digits);

@@ -1,10 +1,12 @@
 // Disaster recovery on a running node: taking a backup, and releasing a quarantine.
 //
 // Invariants
-//   RY1. A backup contains everything that was committed before it was asked for, at whichever node.
+//   RY1. A backup contains everything that was committed before it was requested, at whichever
+//        node.
 //   RY2. A node makes one backup at a time, because LevelDB keeps old values on disk for each.
-//   RY3. A quarantine ends only when every uncertain transaction is held. The search for them goes
-//       by the time of their creation, which no repair changes, and nothing is created meanwhile.
+//   RY3. A quarantine ends only when every uncertain transaction is held. The search for them is
+//        ordered by the time of their creation, which no repair changes, and nothing is created
+//        meanwhile.
 
 import { Buffer } from 'node:buffer';
 import type { TimeSlice } from '../../base/time-slice.ts';
@@ -32,9 +34,9 @@ import { encodeIncremental, type IncrementalBackup } from './incremental.ts';
 export interface Backup {
   readonly index: number;
   readonly pieces: AsyncIterable<Uint8Array>;
-  /** Instead of `pieces`. */
+  /** An alternative to `pieces`. */
   incremental(series?: string): IncrementalBackup;
-  /** Must be called, also if no piece was taken. */
+  /** Must be called, even if nothing was read. */
   close(): Promise<void>;
 }
 
@@ -79,7 +81,7 @@ export class Recovery {
     }
   }
 
-  /** `position`: empty, or what the page before has given. */
+  /** `position` is empty, or the `nextPosition` of the previous page. */
   report(position: string, limit: number, timeSlice?: TimeSlice): Promise<Read<QuarantineReport>> {
     const { coordinator, store, raft } = this.#replica;
     return coordinator.readNewest(async () => {
@@ -136,7 +138,10 @@ export class Recovery {
     });
   }
 
-  /** Undefined: no quarantine. Nothing is proposed then: the leader may predate the command. */
+  /**
+   * Resolves to undefined if there is no quarantine. Nothing is proposed then, because the leader
+   * may predate the command.
+   */
   async release(timeoutMs: number, asker: Asker): Promise<OperationOutcome | undefined> {
     const { coordinator, quarantine } = this.#replica;
     const read = await coordinator.readNewest(async () => quarantine.isActive);
@@ -159,7 +164,10 @@ export class Recovery {
     };
   }
 
-  /** RY3. Undefined: all are held. Holds persist, so a retried release continues from there. */
+  /**
+   * Holds every uncertain transaction (RY3), and resolves to undefined on success. Holds persist,
+   * so a retried release continues from there.
+   */
   async #holdUncertain(asker: Asker): Promise<OperationOutcome | undefined> {
     const { coordinator, admin, store, raft } = this.#replica;
     const search = {
@@ -220,7 +228,7 @@ export class Recovery {
       : { kind: 'unknown', message: `it is decided, but may not be released: ${released.message}` };
   }
 
-  /** Undefined: the state on disk lags the applied one, and cannot be flushed now (RY1). */
+  /** Undefined if the state on disk lags the applied one, and cannot be flushed now (RY1). */
   async #begin(): Promise<Backup | undefined> {
     const { store, identity } = this.#replica;
     const { appliedIndex } = store;

@@ -5,7 +5,7 @@ import type { DataPorts } from './types.ts';
 
 const RENAMED = /^(segment-\d+[.]log|state-\d+)(?=$|[/.])/;
 
-/** Undefined: no state was set aside. Read-only: nothing must be written through it. */
+/** Undefined if no state was set aside. Read-only: nothing must be written through it. */
 export async function setAsideView(
   ports: DataPorts,
   directory: string,

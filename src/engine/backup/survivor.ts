@@ -7,7 +7,7 @@
 // an operator is given these gids.
 //
 // Invariants
-//   SV1. Entries are laid only on a state that they continue, by index and term.
+//   SV1. Entries are applied only to a state that they continue, by index and term.
 //   SV2. No file of the directory is changed.
 
 import type { SnapshotMeta } from '../../raft/index.ts';
@@ -21,11 +21,11 @@ import { setAsideView } from './set-aside.ts';
 import { BackupError, type DataPorts, type Source } from './types.ts';
 
 export interface Survivor extends Source {
-  /** The stored state reaches so far. So up to here, the entries were certainly committed. */
+  /** The applied index of the stored state. Entries up to it were certainly committed. */
   readonly storedIndex: number;
-  /** The transactions that the entries behind `storedIndex` change. */
+  /** The transactions that the entries after `storedIndex` change. */
   readonly uncertainGids: readonly string[];
-  /** One sentence for each damage that was found so far. Reading `pairs` may find more. */
+  /** One sentence for each problem found so far. Reading `pairs` may find more. */
   readonly problems: readonly string[];
 }
 
@@ -37,8 +37,9 @@ const SET_ASIDE_PROBLEM =
   'The node has set this state and its log aside, because it took the state for damaged.';
 
 /**
- * A node that waits for a snapshot may know less than what it has set aside, so the newer counts.
- * `readsHistory`: false only looks at the position, and `pairs` may then meet a damaged file.
+ * A node that waits for a snapshot may know less than what it has set aside, so the newer of the
+ * two is used. If `readsHistory` is false, only the position is read, and `pairs` may then meet a
+ * damaged file.
  * @throws {DATA_REFUSED} if there is no state; what `inspectLog` and `openImage` throw.
  */
 export async function openSurvivor(
@@ -134,7 +135,7 @@ function describeLoss({ lostCountMax, expiresMs }: SalvagedFile): string {
   return `${which} are lost. After a recovery their gids count as new.`;
 }
 
-/** An empty state stands in for a lost one if the log is complete. @throws {DATA_REFUSED} if not. */
+/** An empty state replaces a lost one if the log is complete. @throws {DATA_REFUSED} if not. */
 export async function openStoredState(
   ports: DataPorts,
   directory: string,

@@ -23,11 +23,11 @@ export interface DataPorts {
 type BackupErrorCode =
   /** The file is no backup, is cut off, or has other bytes than were written. */
   | 'BACKUP_DAMAGED'
-  /** It was written by a newer version. */
+  /** The file was written by a newer version. */
   | 'UNKNOWN_FORMAT'
-  /** Data would be lost, and the operator has not said that this is wanted. */
+  /** Data would be lost, and the operator has not confirmed that. */
   | 'NOT_AGREED'
-  /** The directory cannot be used for what was asked, or the key of the file is missing. */
+  /** The directory cannot be used for this command, or the key of the file is missing. */
   | 'DATA_REFUSED';
 
 export class BackupError extends Error {

@@ -16,7 +16,7 @@ const CRC_BYTES = 4;
 const PAIR_HEAD_BYTES = 6;
 /** Records are so alike that higher levels gain a few percent, for twice the time. */
 const DEFLATE = { level: 1, memLevel: 6 };
-/** Above a block with the largest record. */
+/** The output limit exceeds a block with the largest record. */
 const INFLATE = { chunkSize: 48 * 1024, maxOutputLength: 1024 ** 3 };
 
 export function encodeBlock(kind: BlockKind, content: Uint8Array): Buffer {
@@ -87,13 +87,15 @@ export function kindOfBlock(block: Buffer): BlockKind {
   return kind;
 }
 
-/** Of a verified block. */
+/** The decompressed content of a verified block. */
 export function contentOfBlock(block: Buffer): Buffer {
   const payload = block.subarray(HEAD_BYTES, -CRC_BYTES);
   return kindOfBlock(block) === 'deflatedPairs' ? inflateRawSync(payload, INFLATE) : payload;
 }
 
-/** Each key is `text.slice(from, to)`. Several times as fast as `Pairs`, which makes each string. */
+/**
+ * Each key is `text.slice(from, to)`. Several times as fast as `Pairs`, which makes each string.
+ */
 export function visitKeys(
   block: Buffer,
   visit: (text: string, from: number, to: number) => void,
@@ -127,7 +129,7 @@ export class Pairs {
     }
   }
 
-  /** In memory, about. */
+  /** The approximate size in memory. */
   get bytes(): number {
     return this.#content.length + 96 * this.keys.length;
   }
@@ -157,7 +159,7 @@ export class Pairs {
   }
 }
 
-/** Gathers the content of one block after another in one buffer. */
+/** Builds the content of one block after another in one buffer. */
 export class PairsBuilder {
   #buffer = Buffer.allocUnsafe(1024);
   #length = 0;
@@ -181,7 +183,7 @@ export class PairsBuilder {
     this.#length = valueAt + length;
   }
 
-  /** Valid until the next `add`. */
+  /** Returns a view that is valid until the next `add`. */
   take(): Uint8Array {
     const content = this.#buffer.subarray(0, this.#length);
     this.#length = 0;

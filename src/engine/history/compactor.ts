@@ -23,7 +23,7 @@ export interface CompactorPorts extends Omit<RepairPorts, 'fetch' | 'pause'> {
 const MERGE_RETRY_MS = 10_000;
 const REPAIR_RETRY_MS_MIN = 100;
 const REPAIR_RETRY_MS_MAX = 5_000;
-/** Repairs that fail take at most a tenth of the time, but are tried every minute. */
+/** Failing repairs take at most a tenth of the time, but are retried at least every minute. */
 const REPAIR_REST_FACTOR = 10;
 const REPAIR_REST_MS_MAX = 60_000;
 
@@ -93,7 +93,7 @@ export class Compactor {
     const file = historyPath(history.folder.directory, damaged.entry.number);
     try {
       await this.#pause();
-      // It may have expired meanwhile.
+      // The file may have expired meanwhile.
       if (ports.spaceLow() || !history.damaged.includes(damaged)) return;
       const fetch = ports.fetcherFor(damaged);
       const isRepaired = await repairFile(history, damaged, {
@@ -110,7 +110,7 @@ export class Compactor {
     }
   }
 
-  /** False: there is nothing to merge or to read now. */
+  /** False if there is nothing to merge or to read now. */
   async #tryMerge(): Promise<boolean> {
     const { clock, logger } = this.#ports;
     if (clock.monotonicMs() < this.#mergesFromMs) return false;
@@ -154,7 +154,7 @@ export class Compactor {
     }
   }
 
-  /** Closing the store does not wait for a peer. */
+  /** Resolves to undefined on `stop`, so that closing the store does not wait for a peer. */
   #unlessStopped<T>(work: Promise<T>): Promise<T | undefined> {
     return new Promise((resolve, reject) => {
       this.#abortFetch = () => resolve(undefined);

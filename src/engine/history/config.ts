@@ -1,15 +1,17 @@
 // The sizes of history files and of their parts.
 
 export interface HistoryConfig {
-  /** Before compression. A block of an index without records is a quarter of it. */
+  /** The block size before compression. Blocks of indexes without records are a quarter of it. */
   readonly blockBytes: number;
-  /** Read or written at a time by merges, snapshots and backups. */
+  /** The bytes that merges, snapshots and backups read or write at a time. */
   readonly runBytes: number;
   readonly fileTransactionsMax: number;
   readonly fileBytesMax: number;
   /** A bucket's backlog is merged when it has so many files (merge-policy.ts). */
   readonly mergeCount: number;
-  /** The width of the nearest buckets. Later ones span up to a 16th of the time until they begin. */
+  /**
+   * The width of the nearest buckets. Later ones span up to a 16th of the time until they begin.
+   */
   readonly fileSpanMs: number;
   readonly cacheBytesMax: number;
 }

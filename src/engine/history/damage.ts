@@ -16,7 +16,7 @@ import type { Pair } from './records.ts';
 export interface DamagedFile {
   readonly entry: FileEntry;
   readonly facts: FileFacts;
-  /** Undefined: the file is lost, so it may have had any gid. */
+  /** Undefined if the file is lost, so it may have had any gid. */
   readonly file: HistoryFile | undefined;
   /** Names the path and the cause. */
   readonly reason: string;
@@ -48,7 +48,7 @@ export type Salvaged =
 
 /**
  * The unexpired records, block by block. The other indexes are made from the records, so damage in
- * them leaves no gap. @throws what reading throws, but for damage.
+ * them leaves no gap. @throws what reading throws, except for damage.
  */
 export async function* salvage(
   { file, facts }: DamagedFile,

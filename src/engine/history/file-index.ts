@@ -1,5 +1,5 @@
-// The last block of a history file, which stays in memory as it is stored: about four bytes for each
-// transaction.
+// The last block of a history file, which stays in memory as it is stored: about four bytes for
+// each transaction.
 //
 //   index = format u8 · transactions u32 · first expiry u48 · last expiry u48 · blocks u32 ·
 //           a row for each block · their last keys · the Bloom filter
@@ -13,7 +13,7 @@ import { HistoryDamage } from './errors.ts';
 
 const FORMAT = 1;
 const HEAD_BYTES = 21;
-/** Reaches to the end of the time in a listing key. */
+/** The hint is long enough to include the time in a listing key. */
 const HINT_BYTES = 9;
 const ROW_BYTES = 19 + HINT_BYTES;
 
@@ -21,7 +21,7 @@ export interface BlockFacts {
   readonly bytes: number;
   readonly checksum: number;
   readonly lastExpiryMs: number;
-  /** Not above any key of the block. */
+  /** A lower bound of the block's keys. */
   readonly lowerBound: Key;
   readonly lastKey: Key;
 }
@@ -32,7 +32,7 @@ export interface FileFacts {
   readonly lastExpiryMs: number;
 }
 
-/** What the store's manifest says of a file. Enough to tell it from any other. */
+/** A file's entry in the store's manifest, which identifies it uniquely. */
 export interface FileEntry {
   readonly number: number;
   readonly bytes: number;
@@ -75,7 +75,7 @@ export class FileIndex implements FileFacts {
   readonly bloom: Uint8Array;
   readonly #bytes: Buffer;
 
-  /** `content`: of a verified block. @throws {HistoryDamage} */
+  /** `content` must come from a verified block. @throws {HistoryDamage} */
   constructor(content: Buffer) {
     if (content[0] !== FORMAT) throw new HistoryDamage(`the format ${content[0]} is unknown`);
     this.#bytes = content;
@@ -90,7 +90,7 @@ export class FileIndex implements FileFacts {
     return this.#bytes.length;
   }
 
-  /** Stands for the whole file, because the index has the checksums of all blocks. */
+  /** Identifies the whole file, because the index has the checksums of all blocks. */
   hash(): string {
     return createHash('sha256').update(this.#bytes).digest('hex');
   }

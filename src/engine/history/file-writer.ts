@@ -1,5 +1,5 @@
-// Writes one history file from pairs in the order of their keys. It counts only once a manifest
-// names it, so a crash in between leaves a file that is deleted unread.
+// Writes one history file from pairs in key order. The file is in use only once a manifest names
+// it, so a crash in between leaves a file that is deleted unread.
 
 import { Buffer } from 'node:buffer';
 import { KeyHash } from '../../base/key-hash.ts';
@@ -34,17 +34,17 @@ export class FileWriter {
   readonly #records = new RecordBlocks();
   readonly #blocks: BlockFacts[] = [];
   readonly #facts = { transactionCount: 0, firstExpiryMs: 2 ** 48 - 1, lastExpiryMs: 0 };
-  /** Of the block that is being filled. */
+  /** The first key of the block that is being filled. */
   #firstKey: Key = '';
   #group = '';
   #lastKey: Key = '';
   #lastExpiryMs = 0;
   #unwritten: Uint8Array[] = [];
-  /** Before compression, so that it also measures the work since the last `drain`. */
+  /** Counted before compression, so that it also measures the work since the last `drain`. */
   #gatheredBytes = 0;
   #offset = 0;
 
-  /** `handle`: of a new file. It will have at most `transactionsMax`. */
+  /** `handle` is that of a new file, which will hold at most `transactionsMax` transactions. */
   constructor(handle: FileHandle, number: number, transactionsMax: number, config: HistoryConfig) {
     this.#handle = handle;
     this.#number = number;
@@ -56,7 +56,7 @@ export class FileWriter {
     return this.#lastKey;
   }
 
-  /** Time to await `drain`. */
+  /** True when the caller should await `drain`. */
   get isFull(): boolean {
     return this.#gatheredBytes >= this.#config.runBytes;
   }
@@ -80,7 +80,9 @@ export class FileWriter {
     if (this.#pairs.length >= this.#config.blockBytes / (hasRecord ? 1 : 4)) this.#endBlock();
   }
 
-  /** Takes a block of another file as it is. Not one of gids, which the filter must see. */
+  /**
+   * Copies a block of another file unchanged. Not for blocks of gids, which the filter must see.
+   */
   copy(block: Uint8Array, facts: BlockFacts): void {
     this.#endBlock();
     this.#lastKey = facts.lastKey;

@@ -20,7 +20,7 @@ export class HistoryFolder {
     this.directory = directory;
     this.config = config;
     this.#kept = new Set(kept);
-    // Also a lost file keeps its number.
+    // A lost file keeps its number too.
     this.#lastNumber = kept.reduce((max, number) => Math.max(max, number), 0);
   }
 
@@ -73,7 +73,7 @@ export class HistoryFolder {
     return this.files.syncDirectory(this.directory);
   }
 
-  /** If it fails, the file goes after the next start. */
+  /** If the removal fails, the file is deleted after the next start. */
   remove(path: string): Promise<void> {
     return this.files.remove(path).catch(() => undefined);
   }

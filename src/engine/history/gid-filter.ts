@@ -2,10 +2,10 @@
 // memory, spans them all, so that a new gid costs one probe however many files there are.
 //
 // Invariants
-//   GF1. The combined filter answers only for the files whose gids it has all taken. The others are
-//        probed one by one. If a gid was missed, its transaction would run again.
-//   GF2. Nothing can be taken out of it. When it is too full or too large, the next one is filled
-//        in the background, and the old one answers until then.
+//   GF1. The combined filter is used only for the files whose gids were all added to it. The others
+//        are probed one by one. If a gid was missed, its transaction would run again.
+//   GF2. It cannot delete gids. When it is too full or too large, the next one is filled in the
+//        background, and the old one is used until then.
 //   GF3. It takes `BYTES_PER_GID` for each gid that was stored when it was made, and there are at
 //        most two.
 
@@ -17,7 +17,7 @@ import type { HistoryConfig } from './config.ts';
 import type { HistoryFile } from './history-file.ts';
 
 const BYTES_PER_GID = 2;
-/** False positives, each of which probes every file, rise from 0.2 % to 1.5 % until then. */
+/** Up to this load, false positives rise from 0.2 % to 1.5 %. Each one probes every file. */
 const LOAD_MAX = 1.5;
 const LOAD_MIN = 0.25;
 const NONE: readonly HistoryFile[] = [];
@@ -26,7 +26,7 @@ interface Combined {
   readonly bloom: Uint8Array;
   readonly capacity: number;
   readonly covered: WeakSet<HistoryFile>;
-  /** With those that have expired since. */
+  /** Includes the gids that have expired since they were added. */
   gidCount: number;
 }
 
@@ -35,7 +35,7 @@ export class GidFilter {
   readonly #hash = new KeyHash();
   #current: Combined | undefined;
   #next: Combined | undefined;
-  /** Those of the list `of` that `#current` does not cover. */
+  /** The files of the list `of` that `#current` does not cover. */
   #uncovered: { readonly of: readonly HistoryFile[]; readonly files: readonly HistoryFile[] } = {
     of: NONE,
     files: NONE,
@@ -50,8 +50,8 @@ export class GidFilter {
   }
 
   /**
-   * Those of `files` that may have the gid of `key`, which is all of it but the first byte. The list
-   * must never be changed.
+   * The files that may have the gid in `key`, which follows its first byte. `files` must never be
+   * mutated.
    */
   candidates(files: readonly HistoryFile[], key: Key): readonly HistoryFile[] {
     if (files.length === 0) return NONE;
@@ -71,7 +71,7 @@ export class GidFilter {
   }
 
   /**
-   * Reads about as many gids as one file can have, from files that are not covered. False: there
+   * Reads about as many gids as one file can have, from files that are not covered. False if there
    * are none. One call at a time. @throws {HistoryDamage}, and what reading throws
    */
   async extend(readable: readonly HistoryFile[], isStopped: () => boolean): Promise<boolean> {
@@ -93,7 +93,7 @@ export class GidFilter {
     }
   }
 
-  /** Undefined: none is needed. */
+  /** A new, empty filter, or undefined if none is needed. */
   #successor(files: readonly HistoryFile[]): Combined | undefined {
     const { mergeCount, fileTransactionsMax } = this.#config;
     const stored = files.reduce((sum, { index }) => sum + index.transactionCount, 0);
@@ -110,7 +110,7 @@ export class GidFilter {
     return { bloom, capacity, covered: new WeakSet(), gidCount: 0 };
   }
 
-  /** False: it was stopped. */
+  /** Resolves to false if it was stopped. */
   async #cover(combined: Combined, file: HistoryFile, isStopped: () => boolean): Promise<boolean> {
     const hash = new KeyHash();
     const take = (text: string, from: number, to: number): void => {
@@ -123,7 +123,7 @@ export class GidFilter {
     const end = index.seek(GIDS_IN_HISTORY.lt);
     for (let from = index.seek(GIDS_IN_HISTORY.gte); from < end; ) {
       if (isStopped()) return false;
-      // Each read ends a turn of the event loop, after about a millisecond's worth of gids.
+      // Each read yields to the event loop, after about a millisecond's worth of gids.
       const to = Math.min(end, index.runEnd(from, this.#config.runBytes / 2));
       for (const block of (await file.read(from, to)).blocks) visitKeys(block, take);
       from = to;

@@ -16,7 +16,7 @@ export function historyPath(directory: string, number: number): string {
   return `${directory}/history-${String(number).padStart(10, '0')}`;
 }
 
-/** Undefined: it is another kind of file. */
+/** Returns undefined for other kinds of files. */
 export function numberOfName(name: string): number | undefined {
   const digits = FILE_NAME.exec(name)?.[1];
   return digits === undefined ? undefined : Number(digits);
@@ -28,7 +28,7 @@ export class HistoryFile {
   /** Called when a read finds wrong bytes. The other blocks stay readable. */
   onDamage: (error: HistoryDamage) => void = () => undefined;
   readonly #handle: FileHandle;
-  /** The owner is one of them. */
+  /** The reference count, including the owner's reference. */
   #userCount = 1;
 
   constructor(handle: FileHandle, entry: FileEntry, index: FileIndex) {
@@ -90,7 +90,9 @@ export class HistoryFile {
     }
   }
 
-  /** From the disk, where it may have changed since the file was opened. @throws {HistoryDamage} */
+  /**
+   * Rereads the index from disk, where it may have changed since opening. @throws {HistoryDamage}
+   */
   async readIndexBlock(): Promise<Buffer> {
     try {
       return await this.#using((handle) => readIndexBlock(handle, this.entry));

@@ -1,16 +1,16 @@
 // The history files of one state. Each flush adds the records that it has, merges keep the files
-// few, and the watermark drops whole files. Which files a node has is its own affair: only the
-// records are the same on all nodes.
+// few, and the watermark drops whole files. The files differ from node to node: only the records
+// are the same on all nodes.
 //
 // Invariants
 //   HF1. A file and its name are durable before a manifest names it. The manifest is written in the
 //        batch of a flush, so the files always fit the live state and the applied index.
 //   HF2. A file is deleted only when a durable manifest no longer names it.
-//   HF3. Only a watermark that is flushed removes anything. After a crash, the entries behind the
+//   HF3. Only a watermark that is flushed removes anything. After a crash, the entries after the
 //        flush are applied again, and until then their records exist.
 //   HF4. Readers keep the files that they began with.
-//   HF5. A damaged or lost file stays in the manifest until it is repaired or has expired. What it
-//        may hold is an error to read, and never absent.
+//   HF5. A damaged or lost file stays in the manifest until it is repaired or has expired. Reading
+//        what it may hold fails, and never reports it as absent.
 
 import type { Key, KeyRange } from '../state/index.ts';
 import { type DamagedFile, expiryRangeOf, mayHaveHad, UNKNOWN_FACTS } from './damage.ts';
@@ -25,7 +25,7 @@ import { scanFiles } from './scan.ts';
 
 export interface ManifestEntry {
   readonly entry: FileEntry;
-  /** Tell what is missing if the file is lost. Undefined: the manifest is from before 0.15. */
+  /** What is missing if the file is lost. Undefined in manifests from before 0.15. */
   readonly facts: FileFacts | undefined;
 }
 
@@ -39,18 +39,18 @@ export const EMPTY_MANIFEST: Manifest = { watermarkMs: 0, files: [] };
 export interface HistoryMetrics {
   readonly fileCount: number;
   readonly bytes: number;
-  /** With the expired ones in files that are not dropped yet. */
+  /** Includes expired transactions in files that are not dropped yet. */
   readonly transactionCount: number;
   readonly indexBytes: number;
   readonly damagedFileCount: number;
 }
 
-/** The files of one moment. Must be closed. */
+/** A snapshot of the file list, which keeps the files open. Must be closed. */
 export interface HistoryView {
   readonly files: readonly HistoryFile[];
-  /** Those of the whole history, also the lost ones. */
+  /** The damaged files of the whole history, including lost ones. */
   readonly damaged: readonly DamagedFile[];
-  /** The flushed one. */
+  /** The flushed watermark. */
   readonly watermarkMs: number;
   close(): Promise<void>;
 }
@@ -63,7 +63,7 @@ export interface PageBounds extends KeyRange {
 /** The pairs of a range that can be read, and the ranges in which others may be missing. */
 export interface ReadablePairs {
   readonly pairs: readonly Pair[];
-  /** True: `pairs` ends at a bound of the page. */
+  /** True if `pairs` was cut off at a limit of the page. */
   readonly isCut: boolean;
   readonly gaps: readonly KeyRange[];
 }
@@ -80,12 +80,12 @@ export class History {
   onDamage: (damaged: DamagedFile) => void = () => undefined;
   readonly #gids: GidFilter;
   readonly #lookup: Lookup;
-  /** Also the damaged ones, unless they are lost. */
+  /** Includes damaged files, unless they are lost. */
   #files: readonly HistoryFile[] = [];
   #damaged: readonly DamagedFile[] = [];
-  /** Written by the flush in progress. */
+  /** Files written by the flush in progress. */
   #staged: HistoryFile[] = [];
-  /** Replaced or expired, but a manifest may still name them. */
+  /** Files that were replaced or have expired, but that a manifest may still name. */
   #retired: Retired[] = [];
   #flushedWatermarkMs: number;
   #hasUnflushedRepair = false;
@@ -141,7 +141,7 @@ export class History {
     return this.#flushedWatermarkMs;
   }
 
-  /** True: a flush is needed even if nothing was applied. */
+  /** True if a flush is needed even if nothing was applied. */
   get hasUnflushedRepair(): boolean {
     return this.#hasUnflushedRepair;
   }
@@ -160,12 +160,12 @@ export class History {
 
   // ------------------------------------------------------------------------------------- reading
 
-  /** False: no file that can be opened has the gid of `key`. */
+  /** False if no file that can be opened has the gid of `key`. */
   mayHave(key: Key): boolean {
     return this.#gids.candidates(this.#files, key).length > 0;
   }
 
-  /** @throws {HistoryDamage} if it is not found, and may be in a damaged place. */
+  /** @throws {HistoryDamage} if it is not found, and may be in a damaged block or file. */
   getSync(key: Key, watermarkMs: number): Uint8Array | undefined {
     let damage = this.#lossAbove(watermarkMs);
     for (const file of this.#gids.candidates(this.#files, key)) {
@@ -197,7 +197,7 @@ export class History {
     return undefined;
   }
 
-  /** Of the files as they are at the call. @throws {HistoryDamage} */
+  /** Reads the files as of the call. @throws {HistoryDamage} */
   async range(page: PageBounds, watermarkMs: number): Promise<readonly Pair[]> {
     const lost = this.#lostAbove(watermarkMs).find((one) => mayHaveHad(one, page));
     if (lost !== undefined) throw new HistoryDamage(lost.reason);
@@ -256,7 +256,7 @@ export class History {
     );
   }
 
-  /** Why any gid may be in a lost file. Undefined: none can. */
+  /** The cause of the loss of an unexpired file, which may have held any gid. Undefined if none. */
   #lossAbove(watermarkMs: number): string | undefined {
     return this.#damaged.length === 0 ? undefined : this.#lostAbove(watermarkMs)[0]?.reason;
   }
@@ -271,7 +271,7 @@ export class History {
     return this.#staged.reduce((sum, { entry }) => sum + entry.bytes, 0);
   }
 
-  /** For the batch that flushes `watermarkMs`. */
+  /** The manifest for the batch that flushes `watermarkMs`. */
   manifest(watermarkMs: number): Manifest {
     this.#hasUnflushedRepair = false;
     const open = [...this.#files, ...this.#staged].map(({ entry, index }) => ({

@@ -8,14 +8,14 @@ import { deflatedBytesMax, type HistoryConfig } from './config.ts';
 import { HistoryDamage } from './errors.ts';
 import type { HistoryFile } from './history-file.ts';
 
-/** Yields the numbers of blocks, and is given them as they are stored. */
+/** Yields block numbers, and is resumed with the stored blocks. */
 type Search = Generator<number, Uint8Array | undefined, Buffer | undefined>;
 
 const ignore = (): undefined => undefined;
 
 export class Lookup {
   readonly #config: HistoryConfig;
-  /** By file and block, the least recently used first. */
+  /** An LRU cache, keyed by file and block. */
   readonly #cache = new Map<string, Pairs>();
   #cacheBytes = 0;
   #lastHugeRead: Promise<unknown> = Promise.resolve();
@@ -40,7 +40,7 @@ export class Lookup {
     return step.value;
   }
 
-  /** Huge blocks one at a time, so that a burst of reads does not hold them all in memory. */
+  /** Reads huge blocks one at a time, so that a burst of reads does not hold them all in memory. */
   #read(file: HistoryFile, block: number): ReturnType<HistoryFile['read']> {
     const read = (): ReturnType<HistoryFile['read']> => file.read(block, block + 1);
     if (file.index.bytesOf(block) <= deflatedBytesMax(this.#config)) return read();
@@ -74,7 +74,7 @@ export class Lookup {
 
   #keep(name: string, pairs: Pairs): void {
     const { cacheBytesMax } = this.#config;
-    // It would drive out most of the others.
+    // Caching a block this large would evict most of the others.
     if (pairs.bytes > cacheBytesMax / 2) return;
     if (!this.#cache.delete(name)) this.#cacheBytes += pairs.bytes;
     this.#cache.set(name, pairs);

@@ -57,7 +57,7 @@ export function chooseMerge<File extends Mergeable>(
   return [];
 }
 
-/** Over `BACKLOG_MAX`: merges fail, or do not keep up. */
+/** The number of files in all backlogs. Above `BACKLOG_MAX`, merges fail or do not keep up. */
 export function backlogCount(
   files: readonly Mergeable[],
   nowMs: number,
@@ -66,7 +66,7 @@ export function backlogCount(
   return backlogsOf(files, nowMs, config).flat().length;
 }
 
-/** Those that will hardly be merged again. */
+/** The files that are unlikely to be merged again. */
 export function settledFiles<File extends Mergeable>(
   files: readonly File[],
   config: HistoryConfig,
@@ -76,7 +76,7 @@ export function settledFiles<File extends Mergeable>(
   return files.filter((file) => isHalfFull(file, config) || file.entry.number < oldBelow);
 }
 
-/** Each has no file or at least two, the smallest first. */
+/** Each backlog has no file or at least two, the smallest first. */
 function backlogsOf<File extends Mergeable>(
   files: readonly File[],
   nowMs: number,
@@ -102,7 +102,7 @@ function backlogsOf<File extends Mergeable>(
   });
 }
 
-/** As many of the first as fit into one file. Any two do, because neither is half full. */
+/** The longest prefix that fits into one file. Any two files do, because neither is half full. */
 function fitting<File extends Mergeable>(
   files: readonly File[],
   bytesMax: number,
@@ -121,7 +121,7 @@ function isHalfFull(file: Mergeable, config: HistoryConfig): boolean {
   return shareOf(file, config) >= 0.5;
 }
 
-/** How much of the largest allowed file it fills. */
+/** The file's size as a fraction of the largest allowed. */
 function shareOf({ entry, index }: Mergeable, config: HistoryConfig): number {
   return Math.max(
     index.transactionCount / config.fileTransactionsMax,

@@ -10,7 +10,7 @@ import { type Cursor, Cursors } from './scan.ts';
 
 export interface Merge {
   readonly inputs: readonly HistoryFile[];
-  /** It must be durable: what has expired by it is left out. */
+  /** Records that have expired by this watermark are dropped, so it must be durable. */
   readonly watermarkMs: number;
   /** Awaited after each write. Throws to abandon the merge. */
   readonly pause: () => Promise<void>;

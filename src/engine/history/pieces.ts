@@ -1,5 +1,5 @@
-// History files in a snapshot or a backup. They follow the pairs of the live state as pairs of their
-// own, so they are copied without being decoded.
+// History files in a snapshot or a backup. They follow the pairs of the live state as pairs of
+// their own, so they are copied without being decoded.
 //
 //   key   = 0xfe · position of the file u32 · offset in the file u32
 //   value = whole blocks. The last piece of a file is its index alone.
@@ -39,7 +39,10 @@ export async function* piecesOf(
   }
 }
 
-/** The uncompressed blocks of a piece, which include all indexes without records. @throws {HistoryDamage} */
+/**
+ * The uncompressed blocks of a piece, which include all indexes without records.
+ * @throws {HistoryDamage}
+ */
 export function indexBlocksOf(piece: Uint8Array): readonly Pairs[] {
   return splitBlocks(piece)
     .filter((block) => kindOfBlock(block) === 'pairs')
@@ -102,7 +105,7 @@ export class HistoryReceiver {
     return verified;
   }
 
-  /** After a failure. */
+  /** Cleans up after a failure. */
   async abandon(): Promise<void> {
     await this.#open?.handle.close().catch(() => undefined);
     this.#open = undefined;

@@ -1,5 +1,5 @@
-// Recomputes the index of a file from its blocks. The result counts only if it has the checksum that
-// the manifest records, so blocks of another file are never trusted.
+// Recomputes the index of a file from its blocks. The result is used only if it has the checksum
+// that the manifest records, so blocks of another file are never trusted.
 
 import { Buffer } from 'node:buffer';
 import { KeyHash } from '../../base/key-hash.ts';
@@ -45,7 +45,7 @@ export async function rebuildIndex(handle: FileHandle, entry: FileEntry): Promis
     });
     offset += block.length;
   }
-  // The filter takes the rest of the index.
+  // The Bloom filter takes the rest of the index.
   const tableBytes = encodeIndex(facts, blocks, new Uint8Array(0)).length;
   const bloomBytes = entry.bytes - entry.indexOffset - BLOCK_OVERHEAD_BYTES - tableBytes;
   const bloom = new Uint8Array(Math.max(0, bloomBytes));

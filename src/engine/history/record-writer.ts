@@ -4,7 +4,7 @@ import type { HistoryFolder } from './folder.ts';
 import type { HistoryFile } from './history-file.ts';
 import type { Pair } from './records.ts';
 
-/** Records are written when they take this many runs. */
+/** Buffered records are written when they reach this multiple of `runBytes`. */
 const BUFFERED_RUNS_MAX = 64;
 
 export class RecordWriter {

@@ -78,7 +78,7 @@ export function divideByExpiry(
   return lists;
 }
 
-/** `pause` lets others use the event loop. */
+/** `pause` yields to the event loop. */
 export async function writeRecords(
   writer: FileWriter,
   records: readonly Pair[],
@@ -94,7 +94,7 @@ export async function writeRecords(
   }
 }
 
-/** One at a time, so that the event loop is not held up by all of them. */
+/** Sorts one index at a time, so as not to block the event loop. */
 function* sortedIndexesOf(records: readonly Pair[]): Generator<readonly Pair[], void> {
   for (const order of HISTORY_ORDERS) yield sortedBy(order, records);
   yield indexPairsOf(records, TERMS_IN_HISTORY).toSorted(byKey);

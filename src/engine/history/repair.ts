@@ -2,8 +2,8 @@
 // into new files.
 //
 // Invariants
-//   HP1. A file is replaced only with proof that no record is missing: a peer had every gap whole,
-//        or as many records were found as the file had.
+//   HP1. A file is replaced only with proof that no record is missing: a peer supplied every gap
+//        completely, or as many records were found as the file had.
 //   HP2. A record is left out only if a flushed watermark has passed it (history.ts HF3).
 
 import type { Key, KeyRange } from '../state/index.ts';
@@ -18,23 +18,26 @@ import type { Pair } from './records.ts';
 export interface RecordPage {
   readonly records: readonly Pair[];
   readonly end: Key;
-  /** False: the node that read it may lack some. */
+  /** False if the node that read the page may lack some records. */
   readonly isComplete: boolean;
 }
 
 export interface RepairPorts {
-  /** What peers have in `range`, and this node has nowhere else. Undefined: none has responded. */
+  /** What peers have in `range`, and this node has nowhere else. Undefined if none responded. */
   fetch(range: KeyRange): Promise<RecordPage | undefined>;
-  /** As of the applied index. */
+  /** The watermark as of the applied index. */
   watermarkMs(): number;
   nowMs(): number;
-  /** False: the applied state could not be flushed. */
+  /** Resolves to false if the applied state could not be flushed. */
   flush(): Promise<boolean>;
-  /** Lets others use the event loop. Throws to abandon the repair. */
+  /** Yields to the event loop. Throws to abandon the repair. */
   pause(): Promise<void>;
 }
 
-/** False: nothing was changed, and it may be tried again. @throws what reading and writing throw. */
+/**
+ * Resolves to false if nothing was changed, and the repair may be retried. @throws what reading and
+ * writing throw.
+ */
 export async function repairFile(
   history: History,
   damaged: DamagedFile,
@@ -67,7 +70,7 @@ async function reopen(history: History, damaged: DamagedFile): Promise<boolean> 
   }
 }
 
-/** HP1. */
+/** Copies the file's records, and resolves to whether none can be missing (HP1). */
 async function copyAll(
   history: History,
   damaged: DamagedFile,

@@ -1,4 +1,5 @@
-// For offline recovery, when no peer is left: finds the damaged files, and reads what they still have.
+// For offline recovery, when no peer is left: finds the damaged files, and reads what they still
+// have.
 
 import { expiryOfKey, type KeyRange } from '../state/index.ts';
 import { type DamagedFile, salvage, UNKNOWN_FACTS } from './damage.ts';
@@ -7,12 +8,12 @@ import type { History } from './history.ts';
 import { piecesOf } from './pieces.ts';
 import type { Pair } from './records.ts';
 
-/** Follows the records of a damaged file. */
+/** The summary that follows the records of a damaged file. */
 export interface SalvagedFile {
   readonly kind: 'file';
   readonly reason: string;
   readonly lostCountMax: number;
-  /** Of the lost records. Undefined: there are none, or it is not known which. */
+  /** The expiry range of the lost records. Undefined if there are none, or it is unknown. */
   readonly expiresMs: { readonly from: number; readonly to: number } | undefined;
 }
 
@@ -20,7 +21,7 @@ export type Salvage =
   | { readonly kind: 'records'; readonly records: readonly Pair[] }
   | SalvagedFile;
 
-/** @throws what reading throws, but for damage. */
+/** @throws what reading throws, except for damage. */
 export async function* salvageDamaged(
   history: History,
   watermarkMs: number,

@@ -15,7 +15,7 @@ export interface Scan extends KeyRange {
 
 export class Cursor {
   readonly file: HistoryFile;
-  /** The next key once the block is decoded; before, a lower bound. Undefined: at the end. */
+  /** The next key once the block is decoded; before, a lower bound. Undefined at the end. */
   head: Key | undefined;
   block: number;
   readonly #scan: Scan;
@@ -35,7 +35,7 @@ export class Cursor {
     return this.#pairs !== undefined;
   }
 
-  /** The current block as it is stored. Undefined: `fetch` must be awaited first. */
+  /** The current block as it is stored. Undefined until `fetch` has been awaited. */
   get stored(): Buffer | undefined {
     return this.#run[this.block - this.#runFrom];
   }
@@ -52,7 +52,7 @@ export class Cursor {
     this.#settle(pairs, pairs.seek(this.#scan.gte));
   }
 
-  /** The value of `head`. Moves on. */
+  /** Returns the value of `head`, and advances. */
   take(): Uint8Array {
     const pairs = this.#pairs;
     if (pairs === undefined) throw new Error('the block is not decoded');
@@ -82,7 +82,7 @@ export class Cursor {
       block += 1;
     this.block = block;
     this.#pairs = undefined;
-    // It may be one huge record, and a scan has a cursor for each file.
+    // Frees the run: it may be one huge record, and a scan has a cursor for each file.
     if (this.stored === undefined) this.#run = [];
     this.#setHead(block < index.blockCount ? index.lowerBoundOf(block) : undefined);
   }
@@ -92,7 +92,7 @@ export class Cursor {
   }
 }
 
-/** Cursors by their heads. */
+/** A priority queue of cursors, ordered by their heads. */
 export class Cursors {
   /** Descending, so that the first is at the end. */
   readonly #sorted: Cursor[];

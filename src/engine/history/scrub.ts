@@ -1,5 +1,6 @@
 // Rereads every block of the history in the background, to find damage while peers still have the
-// records. It goes by path: an open descriptor still reads a file that was deleted or replaced.
+// records. It opens files by path: an open descriptor still reads a file that was deleted or
+// replaced.
 
 import type { Cancel, Clock } from '../../base/ports.ts';
 import { HistoryDamage, isOutOfResources } from './errors.ts';
@@ -8,7 +9,7 @@ import { HistoryFile, numberOfName } from './history-file.ts';
 
 export interface ScrubPace {
   readonly scrubIntervalMs: number;
-  /** Read in each interval. Zero: no scrub. */
+  /** The bytes read in each interval. Zero disables the scrub. */
   readonly scrubBytesMax: number;
   readonly scrubRestMs: number;
 }

@@ -1,8 +1,8 @@
 // The data of a stopped cluster of 0.1 or 0.2, from the directories of some of its nodes.
 //
-// Every committed entry is in the logs of a majority. So among any majority, the most up-to-date log
-// has all of them (Raft paper §5.4.1). Its node could have won the next election and committed the
-// rest of its log, so taking that log whole is no different from a failover.
+// Every committed entry is in the logs of a majority. So among any majority, the most up-to-date
+// log has all of them (Raft paper §5.4.1). Its node could have won the next election and committed
+// the rest of its log, so taking that log whole is no different from a failover.
 
 import {
   BackupError,

@@ -1,7 +1,8 @@
 // Lets the current log reader read log format 1. Formats 1 and 2 frame their records alike, and
 // differ only in what an entry holds. So each header is given the current format number on reading.
 //
-// Invariants: no file is changed, and a header passes its checksum afterwards only if it did before.
+// Invariants: no file is changed, and a header passes its checksum afterwards only if it did
+// before.
 
 import { Buffer } from 'node:buffer';
 import { crc32 } from 'node:zlib';

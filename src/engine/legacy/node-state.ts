@@ -20,7 +20,7 @@ import { type CommandEntry, keysRead, replay } from './replay.ts';
 import type { Tables } from './tables.ts';
 
 export interface NodeState {
-  /** Of the last entry. */
+  /** The position of the last entry. */
   readonly meta: SnapshotMeta;
   /** The transactions that the replay has changed. */
   readonly replayedGids: readonly string[];

@@ -30,7 +30,7 @@ export function registerBranch(tables: Tables, request: Register): void {
   if (stored?.state.status !== 'prepared' || stored.definition.type !== registration.kind) return;
   const { branches, payloads, baseIntervalMs } = stored.definition;
   const rows = rowsOf(registration);
-  // The first registration stands, whatever a repeat says.
+  // The first registration wins, whatever a repeat contains.
   const isKnown = branches.some(
     (row) => row.branchId === branchId && rows.some(({ op }) => op === row.op),
   );
@@ -51,7 +51,9 @@ export function registerBranch(tables: Tables, request: Register): void {
   tables.update({ definition, state }, { branches: [...state.branches, ...added] });
 }
 
-/** After a sign of life from a workflow's client. `progress` also resets the backoff. */
+/**
+ * Postpones the callback after activity of a workflow's client. `progress` also resets the backoff.
+ */
 export function postponeCallback(
   workflow: Transaction,
   timeMs: number,
@@ -66,7 +68,7 @@ export function postponeCallback(
   return withState(workflow, { intervalMs, branches });
 }
 
-/** Empty: invalid. */
+/** Returns no rows if the registration is invalid. */
 function rowsOf(registration: Registration): readonly NewRow[] {
   switch (registration.kind) {
     case 'tcc':

@@ -1,5 +1,5 @@
 // How 0.2 compared a submit with the stored transaction, and merged the two. A field that is
-// absent, empty, zero or false says nothing.
+// absent, empty, zero or false is ignored.
 
 import { OWN_CALL_ROW } from '../patterns/index.ts';
 import {

@@ -17,10 +17,10 @@ import type { Transaction, TransactionState } from '../transaction/index.ts';
 const PATTERNS = createPatterns();
 
 export class Tables {
-  /** Changes by gid, and by name. Undefined: deleted. */
+  /** Changes by gid, and by name. An undefined value marks a deletion. */
   readonly transactions = new Map<string, Transaction | undefined>();
   readonly topics = new Map<string, Topic | undefined>();
-  /** Of the entry that is being replayed. */
+  /** The time and term of the entry that is being replayed. */
   timeMs = 0;
   term = 0;
   readonly #stored: ReadonlyMap<Key, Uint8Array>;

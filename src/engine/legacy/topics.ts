@@ -31,7 +31,7 @@ export function changeTopic(tables: Tables, request: TopicRequest): void {
   });
 }
 
-/** Undefined: rejected. */
+/** Returns undefined if 0.2 rejected the request. */
 function changedSubscribers(
   subscribers: Topic['subscribers'],
   request: Exclude<TopicRequest, { readonly kind: 'deleteTopic' }>,

@@ -33,7 +33,7 @@ export function isValid(input: TransactionInput): boolean {
 
 type Field = readonly [name: string, value: unknown];
 
-/** With names in lower case, and without nulls. Undefined: not a JSON object. */
+/** The JSON fields, with lower-case names and without nulls. Undefined if it is not an object. */
 function fieldsOf(customData: string): readonly Field[] | undefined {
   if (customData.trim() === '') return [];
   let parsed: unknown;
@@ -59,7 +59,7 @@ function isWorkflowField([name, value]: Field): boolean {
   }
 }
 
-/** Undefined: invalid. */
+/** Returns undefined if `customData` is invalid. */
 export function sagaOrderOf(customData: string): SagaOrder | undefined {
   const fields = fieldsOf(customData);
   if (fields === undefined) return undefined;

@@ -35,14 +35,17 @@ export async function putAside(
   await files.syncDirectory(directory);
 }
 
-/** A node that is intact keeps the newest few. */
+/** Deletes all but the newest few set-aside files. Only for a node that is not recovering. */
 export async function dropOldAside(context: WriterContext): Promise<void> {
   const aside = await filesAside(context);
   const excess = Math.max(0, aside.length - context.config.damagedFilesMax);
   await remove(context, aside.slice(0, excess));
 }
 
-/** A node that was damaged again before it was healed keeps what it had, and fills up to a few. */
+/**
+ * After further corruption during a recovery: keeps the earlier files, and new ones up to the
+ * limit.
+ */
 export async function dropLaterAside(
   context: WriterContext,
   voided: readonly VoidSegment[],

@@ -3,19 +3,19 @@
 //   header  crc u32 · magic u32 · format u16 · zero u16 · sector u32 · segment u64 · sectors u32 ·
 //           records u32 · bytes of records u32 · thin sectors u32 · previous chain u32 ·
 //           end of chain u32 · lowest index touched u64 · zero u64
-//   record  crc u32 · previous crc u32 · payload bytes u32 · kind u8 · format u8 · flags u8 · zero u8 ·
-//           index u64 · term u64 · time u64 · payload
+//   record  crc u32 · previous crc u32 · payload bytes u32 · kind u8 · format u8 · flags u8 ·
+//           zero u8 · index u64 · term u64 · time u64 · payload
 //
 // Invariants
-//   LB1. Every byte of a batch is covered by a checksum. That of the header begins with the identity
-//       of the directory, so that no payload can look like a header. Each record has its own. The
-//       padding belongs to the one at the end.
+//   LB1. Every byte of a batch is covered by a checksum. The header's is seeded with the
+//        directory's identity, so that no payload can look like a header. Each record has its own.
+//        The padding is covered by the end of the chain.
 //   LB2. Each record contains the checksum of the record before it, and the first record of a batch
-//       that of the last record of the batch before. So a batch is valid in one place only.
-//   LB3. The header says how long the batch is, and how many of its sectors are almost empty by
-//       their content. If there are more empty ones, a sector was lost in a crash.
-//   LB4. A batch ends with padding, which is not zero. So a write that ended within its last sector
-//       shows.
+//        that of the last record of the batch before. So a batch is valid at only one position.
+//   LB3. The header records the batch's length, and how many of its sectors are almost empty
+//        ("thin") by their content. If there are more empty ones, a sector was lost in a crash.
+//   LB4. A batch ends with padding, which is not zero. So a write that was torn within its last
+//        sector is detected.
 
 import { Buffer } from 'node:buffer';
 import { crc32 } from 'node:zlib';
@@ -46,7 +46,7 @@ export const RECORD_HEADER_BYTES = 40;
 const RECORD_ALIGNMENT = 8;
 const ARENA_BYTES_MIN = 4 * 1024;
 
-/** Where a batch lies. The checksum of its header covers this too. */
+/** A batch's position, which the checksum of its header also covers. */
 export interface BatchPlace {
   readonly segment: number;
   readonly offset: number;
@@ -81,7 +81,7 @@ export interface Sized {
   readonly extentBytes: number;
 }
 
-/** What the records will take; to decide on a segment before encoding. */
+/** Computes the size of a batch, so that its segment can be chosen before encoding. */
 export function sizeBatch(records: readonly LogRecord[]): Sized {
   const fields = records.map(recordFields);
   let recordsBytes = 0;
@@ -182,7 +182,7 @@ function writeRecord(bytes: Buffer, at: number, fields: RecordFields, chain: num
   return end;
 }
 
-/** Undefined: no header that is valid at this place. @throws {UNKNOWN_FORMAT} */
+/** Returns undefined unless the header is valid at this position. @throws {UNKNOWN_FORMAT} */
 export function parseBatchHeader(
   bytes: Uint8Array,
   place: BatchPlace,
@@ -225,7 +225,7 @@ interface CheckedRecord {
   readonly end: number;
 }
 
-/** Verifies the checksum. Undefined: corrupt or truncated. @throws {UNKNOWN_FORMAT} */
+/** Verifies the checksum. Undefined if corrupt or truncated. @throws {UNKNOWN_FORMAT} */
 export function parseRecord(bytes: Uint8Array, at: number): CheckedRecord | undefined {
   const buffer = asBuffer(bytes);
   const payloadAt = at + RECORD_HEADER_BYTES;

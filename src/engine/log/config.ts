@@ -13,7 +13,7 @@ export interface LogConfig {
   readonly zeroFillSliceBytes: number;
   /** When less space than this is free, new transactions are refused. */
   readonly freeSpaceFloorBytes: number;
-  /** Reserved space, so that a node can start and clean up on a full disk. 0: none. */
+  /** Reserved space, so that a node can start and clean up on a full disk. 0 disables it. */
   readonly ballastBytes: number;
   readonly spaceCheckMs: number;
   /** The largest buffer kept for encoding; a larger batch gets a temporary one. */

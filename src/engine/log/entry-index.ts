@@ -8,7 +8,7 @@ import { LogError } from './errors.ts';
 
 export interface EntryLocation {
   readonly segment: number;
-  /** Of the record header. */
+  /** The offset of the record header. */
   readonly offset: number;
   readonly payloadBytes: number;
   readonly timeMs: LogTimeMs;

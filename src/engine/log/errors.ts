@@ -1,7 +1,7 @@
 // Expected failures of the write-ahead log, each with a stable code.
 
 export type LogErrorCode =
-  /** The directory has been formatted already. To do it again would forget votes and entries. */
+  /** The directory has been formatted already. Formatting it again would lose votes and entries. */
   | 'ALREADY_FORMATTED'
   /** The directory has not been formatted. A node never does this by itself. */
   | 'NOT_FORMATTED'

@@ -23,7 +23,7 @@ export interface HealingContext {
   readonly seed: number;
 }
 
-/** Files behind the one in which reading stopped. */
+/** The files after the one in which reading stopped. */
 function behind(found: Survey, replay: Replay | undefined): readonly SurveyedFile[] {
   const stopped = replay?.stop.segment.sequence ?? 0;
   const last = found.path.at(-1)?.sequence ?? 0;
@@ -31,7 +31,7 @@ function behind(found: Survey, replay: Replay | undefined): readonly SurveyedFil
   return [...cutOff, ...found.unlinked.filter((file) => file.sequence > last)];
 }
 
-/** Reads what can still be known from behind the damage into `state`, and says what may be lost. */
+/** Salvages what it can from after the corruption into `state`, and returns what may be lost. */
 async function assess(
   damage: Damage,
   state: LogState,
@@ -51,7 +51,7 @@ async function assess(
   state.adoptHardState(salvage.hardState);
   const { installed, flushMark } = salvage;
   if (installed !== undefined && installed.generation > state.generation) {
-    // The state is this snapshot, so the log begins behind it, whatever else was lost.
+    // The state is this snapshot, so the log begins after it, whatever else was lost.
     state.install(installed);
     lostFromIndex = Math.max(lostFromIndex, installed.meta.index + 1);
   }

@@ -13,11 +13,11 @@ import type { FileHandle } from './ports.ts';
 export interface Identity {
   readonly clusterId: string;
   readonly nodeId: NodeId;
-  /** Random, made by formatting. By this a wiped directory differs from the one that has voted. */
+  /** A random id made by formatting. It tells a wiped directory from the one that has voted. */
   readonly birthId: string;
   /** The voters that the cluster starts with, this node among them or not, with birth ids. */
   readonly voters: readonly Member[];
-  /** The cluster version that it starts with. Absent: 1. */
+  /** The initial cluster version. Absent means 1. */
   readonly version?: number;
   /** The cluster has chosen `nodeId`, so the settings of the node need not know it. */
   readonly isIdAssigned?: true;

@@ -15,11 +15,11 @@ import { survey } from './survey.ts';
 
 export interface InspectedLog {
   readonly identity: Identity;
-  /** Of the state in effect. */
+  /** The generation of the current state. */
   readonly generation: number;
   /** Undefined if not even the first file can be read. */
   readonly state: Pick<LogState, 'base' | 'end' | 'flushMark' | 'termAt'> | undefined;
-  /** One sentence for each damage. */
+  /** One sentence for each problem found. */
   readonly problems: readonly string[];
   entries(from: LogIndex): AsyncIterable<Entry>;
   close(): Promise<void>;
@@ -28,12 +28,12 @@ export interface InspectedLog {
 const READ_BYTES = 4 * 1024 * 1024;
 const ignore = (): void => undefined;
 const skip = (): Promise<void> => Promise.resolve();
-/** It would tell of repairs that are not made. */
+/** Discards log lines, which would report repairs that are not made. */
 const SILENT: Logger = { debug: ignore, info: ignore, warn: ignore, error: ignore };
 
 /**
- * `formerGeneration`: `disk` shows the segments from before the log started over, of which the slots
- * know nothing.
+ * `formerGeneration`: `disk` shows the segments from before the log started over, of which the
+ * slots know nothing.
  * @throws {NOT_FORMATTED, IDENTITY_LOST, IDENTITY_MISMATCH, UNKNOWN_FORMAT, LOG_INVARIANT}
  */
 export async function inspectLog(

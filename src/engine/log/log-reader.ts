@@ -8,7 +8,7 @@ import { alignUp, segmentName } from './layout.ts';
 import type { LogWriter } from './log-writer.ts';
 import type { Segment } from './segment.ts';
 
-/** If more than this lies between two entries, they are read separately. */
+/** Entries that are more than this many bytes apart are read separately. */
 const GAP_BYTES_MAX = 64 * 1024;
 
 type Written = Pick<LogWriter, 'state' | 'segment'>;
@@ -66,7 +66,8 @@ export async function readEntries(
   to: LogIndex,
   bytesMax: number,
 ): Promise<readonly Entry[]> {
-  // All at once, because a file that is being read stays open if compaction deletes it.
+  // Starts all reads at once, because a file that is being read stays open if compaction deletes
+  // it.
   const groups = await Promise.all(spans(choose(writer, from, to, bytesMax)).map(readTogether));
   return groups.flat();
 }

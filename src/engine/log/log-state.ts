@@ -2,10 +2,10 @@
 // same function, so they always agree.
 //
 // Invariants
-//   Entries have no gap, and their terms never decrease (raft paper Fig. 3, Log Matching). Term and vote
-//   never go back (raft paper §5.1). When a snapshot is installed, the entries behind it are kept if the log
-//   contains the last entry of the snapshot. Otherwise the whole log is dropped (raft paper §7). Nothing else
-//   is safe.
+// Entries have no gap, and their terms never decrease (Raft paper Fig. 3, Log Matching). Term and
+// vote never go back (Raft paper §5.1). When a snapshot is installed, the entries after it are kept
+// if the log contains the snapshot's last entry. Otherwise the whole log is dropped (Raft paper
+// §7).
 
 import {
   type Configuration,
@@ -69,7 +69,7 @@ export class LogState {
     return { index: this.lastIndex, term: this.lastTerm, timeMs: this.lastTimeMs, configuration };
   }
 
-  /** Up to here the state on disk has everything, as a flush mark or an installed snapshot says. */
+  /** The state is durable up to this index, according to a flush mark or an installed snapshot. */
   get provenIndex(): LogIndex {
     return Math.max(this.flushMark?.appliedIndex ?? 0, this.installed?.meta.index ?? 0);
   }
@@ -115,9 +115,9 @@ export class LogState {
   }
 
   /**
-   * Whether the log goes on behind the snapshot. One below the base is met when reading begins at a
-   * segment whose base was already above it: it was kept when it was installed, or that base is
-   * void.
+   * Whether the entries after the snapshot are kept. A snapshot below the base occurs when replay
+   * begins at a segment with a later base: either the entries were kept at its install, or that
+   * base is void.
    */
   keepsBehind(meta: SnapshotMeta): boolean {
     return meta.index < this.base.index || this.termAt(meta.index) === meta.term;

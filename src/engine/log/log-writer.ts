@@ -1,10 +1,10 @@
 // Appends records with one write and one fsync per batch, and rolls over full segments.
 //
 // Invariants
-//   LW1. A record counts only when it is on disk.
-//   LW2. Before a batch is written to a segment, the header of the segment is on disk, and the slots
-//       name the segment.
-//   LW3. Calls do not overlap. The caller makes sure of this.
+//   LW1. A record is applied to `state` only when it is durable.
+//   LW2. Before a batch is written to a segment, the header of the segment is on disk, and the
+//        slots name the segment.
+//   LW3. Calls do not overlap, because `SegmentedLog` queues them.
 
 import type { Logger } from '../../base/ports.ts';
 import { BatchEncoder, sizeBatch } from './batch.ts';
@@ -77,7 +77,7 @@ export class LogWriter {
     this.#supply = supply;
   }
 
-  /** Resolves when the records are on disk and count. */
+  /** Resolves when the records are durable and applied to `state`. */
   async write(records: readonly LogRecord[]): Promise<void> {
     const sized = sizeBatch(records);
     const active = await this.#segmentFor(sized.extentBytes);
@@ -93,7 +93,9 @@ export class LogWriter {
     }
   }
 
-  /** Continues the log in `blank`: its header, synced, and then its place in the slots. */
+  /**
+   * Continues the log in `blank`: writes and syncs its header, and then records it in the slots.
+   */
   async startSegment(
     blank: BlankSegment,
     previous: PreviousSegment | undefined,
@@ -120,7 +122,7 @@ export class LogWriter {
     this.#chain = parsed.chain;
   }
 
-  /** Deletes the segments before `first`, once the slots durably say so. */
+  /** Deletes the segments before `first`, once the slots durably record the new start. */
   async dropBefore(first: Segment): Promise<void> {
     const { files, directory, slots, logger } = this.#context;
     await slots.writeBoth({ firstSegment: first.sequence });
@@ -133,7 +135,7 @@ export class LogWriter {
       }
       await files.syncDirectory(directory);
     } catch (error) {
-      // The slots say that they are not needed, so the next opening removes them.
+      // The slots no longer name these files, so the next opening removes them.
       logger.warn({ code: errorCode(error), err: error }, 'old log files cannot be deleted');
     }
   }
@@ -145,7 +147,7 @@ export class LogWriter {
     return this.#fits(active, SECTOR_BYTES) || this.#supply?.available === true;
   }
 
-  /** Whether the active segment has room for new work and for all that follows from it. */
+  /** Whether the active segment has space for new work and for all that follows from it. */
   get hasMuchRoom(): boolean {
     const active = this.#segments.at(-1);
     return active !== undefined && this.#fits(active, this.#context.config.segmentBytes / 4);

@@ -59,7 +59,7 @@ class NodeFileHandle implements FileHandle {
     }
     while (written < bytes.length) {
       const from = written;
-      // A write may end short, at a signal or a full disk; the next one then says why.
+      // A write may end short, at a signal or a full disk; the next one then reports the error.
       const count = await call<number>((done) =>
         fs.write(this.#descriptor, bytes, from, bytes.length - from, offset + from, done),
       );

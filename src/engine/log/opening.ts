@@ -1,13 +1,13 @@
 // Opens the log: identity, slots, segment chain, tail check, recovery, and a new boot id.
 //
 // Invariants
-//   OP1. Everything that this node has confirmed is in the opened log. Otherwise the node is
-//       `recovering`, and says from where on entries may be missing.
-//   OP2. What is reported is on disk. To be sure, the last part that was read is written again and
-//       flushed: after a killed process or a failed flush it may only be in the page cache.
-//   OP3. The boot id is on disk before anybody hears of it.
+//   OP1. Everything that this node has acknowledged is in the opened log. Otherwise the node is
+//        `recovering`, and reports the first index that may be missing.
+//   OP2. What is reported is durable. To make sure, the last batch that was read is written and
+//        synced again: after a killed process or a failed fsync it may be only in the page cache.
+//   OP3. The boot id is durable before it is used.
 //   OP4. If the log and one of the slots are damaged, the last vote is unknown, and the node does
-//       not start.
+//        not start.
 
 import type { Clock, Fatal, Logger } from '../../base/ports.ts';
 import type { OpenedLog } from '../../raft/index.ts';
@@ -37,7 +37,7 @@ export interface OpenLogOptions {
   readonly logger: Logger;
   /** The state is lost: begin at index 0, `recovering`, keeping identity and HardState. */
   readonly startOver?: boolean;
-  /** By how much the boot id grows. Absent: 1. */
+  /** The increment of the boot id. Defaults to 1. */
   readonly bootStep?: number;
 }
 
@@ -59,7 +59,7 @@ export async function identityOf(files: Files, directory: string): Promise<Ident
   }
 }
 
-/** Returns the names in it. */
+/** Returns the file names in the directory. */
 async function requireFormatted(files: Files, directory: string): Promise<readonly string[]> {
   const names = await files.list(directory);
   const missing = [IDENTITY_NAME, SLOTS_NAME].filter((name) => !names.includes(name));
@@ -119,7 +119,7 @@ async function begin(options: OpenLogOptions): Promise<Opening> {
     space: new SpaceWatch(supply, config, hasBallast),
   };
   await opening.space.start();
-  // On a full disk the state needs room to open and to compact.
+  // On a full disk the state needs space to open and to compact.
   if (opening.space.belowFloor) await opening.space.releaseBallast();
   return opening;
 }
@@ -165,7 +165,7 @@ async function continueLog(
   return new LogWriter(opening.writer, replay.state, replay.segments, replay.chain);
 }
 
-/** The segments that were made ahead and can still be used. The others are removed. */
+/** Returns the preallocated segments that can still be used, and removes the others. */
 async function usableBlanks(
   opening: Opening,
   found: Survey,

@@ -1,8 +1,8 @@
 // Reads the segments, skipping corrupt ones whose entries are not needed. Writes nothing.
 //
-// Invariant: segments are left out only if a compaction could have deleted them
-// (segmented-log.ts LG3), and everything behind them is intact. So the node has lost nothing that it
-// has confirmed, and keeps its vote.
+// Invariant: segments are skipped only if a compaction could have deleted them (segmented-log.ts
+// LG3), and everything after them is intact. So the node has lost nothing that it has acknowledged,
+// and keeps its vote.
 
 import { errorCode } from './errors.ts';
 import { type Replay, Replayer, TailWindow } from './replay.ts';
@@ -21,7 +21,7 @@ export interface Reading {
 interface ReadingContext {
   readonly seed: number;
   readonly tailBytesMax: number;
-  /** As the slots have it. */
+  /** The active segment according to the slots. */
   readonly activeSegment: number;
 }
 
@@ -35,7 +35,7 @@ export async function readLog(found: Survey, context: ReadingContext): Promise<R
   return { found, replay, tail, verdict: await judge(found, replay, seed) };
 }
 
-/** The longest whole log behind the damage. Undefined if the state needs more than that. */
+/** The longest intact log after the corruption. Undefined if the state needs more than that. */
 export async function readBehindDamage(
   damaged: Reading,
   context: ReadingContext,

@@ -18,7 +18,7 @@ import {
 import { LogError } from './errors.ts';
 import { asBuffer, readUint, writeUint } from './layout.ts';
 
-/** Says that the state on disk contains everything up to `appliedIndex`. */
+/** Records that the state on disk contains everything up to `appliedIndex`. */
 export interface FlushMark {
   readonly appliedIndex: LogIndex;
   /** Number of the newest flush. The ledger of the state has no gap up to it. */
@@ -48,7 +48,7 @@ export type LogRecord =
   | { readonly kind: 'hardState'; readonly hardState: HardState }
   /** Entries at and above `from` are void. Nothing is overwritten. */
   | { readonly kind: 'truncate'; readonly from: LogIndex }
-  /** Says that everything before it is complete. */
+  /** Proves that everything before it is complete. */
   | { readonly kind: 'mark' }
   | { readonly kind: 'flushMark'; readonly mark: FlushMark }
   | ({ readonly kind: 'installed' } & Installed)

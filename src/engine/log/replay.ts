@@ -1,7 +1,7 @@
 // Replays the log along its checksum chain, keeping the newest payloads.
 //
 // Invariants: the result is what was written up to some batch, without a gap. If a batch or a link
-// is not valid, reading stops there and says where.
+// is not valid, reading stops there and reports the position.
 
 import { decodeEntry, type Entry } from '../../raft/index.ts';
 import { type BatchHeader, type PlacedRecord, parseBatchHeader, parseRecords } from './batch.ts';
@@ -71,7 +71,7 @@ export interface Stop {
   readonly offset: number;
   /** The header of the batch there, when that much is valid. */
   readonly header: BatchHeader | undefined;
-  /** The batch is valid by itself, but does not continue what stands before it. */
+  /** The batch is valid by itself, but does not continue the checksum chain. */
   readonly chainBroken: boolean;
 }
 
@@ -121,7 +121,7 @@ export class Replayer {
     return { state, chain: this.#chain, segments: this.#segments, stop, beforeEnd, lastExtent };
   }
 
-  /** Whether reading stopped just where `next` says that it takes over. */
+  /** Whether reading stopped exactly where the header of `next` continues. */
   #continues(stop: Stop, next: SegmentHeader): boolean {
     const { previous, installed, base } = next;
     if (stop.offset !== previous?.endOffset || previous.chain !== this.#chain) return false;
@@ -145,7 +145,7 @@ export class Replayer {
     this.#chain = chain;
   }
 
-  /** The payloads of a log that the snapshot replaces count no more. */
+  /** Drops the cached payloads if the snapshot replaces the log. */
   #beforeInstall({ meta }: Installed): void {
     if (!this.state.keepsBehind(meta)) this.#tail.clear();
   }
@@ -190,7 +190,7 @@ export type BatchReading =
       readonly header: BatchHeader;
       readonly records: readonly PlacedRecord[];
     }
-  /** Nothing valid; with the header when that much is. */
+  /** No valid batch. `header` is set if at least that is valid. */
   | { readonly kind: 'none'; readonly header: BatchHeader | undefined };
 
 /** The batch at `offset`, all checksums verified. @throws {UNKNOWN_FORMAT} */

@@ -1,6 +1,7 @@
-// Salvages from intact batches after a corrupt position what holds whatever was lost: HardState
-// (which must never regress), flush marks, installed generations, and the index from which the lost
-// part changed the log. Entries are not used, because there may be gaps between them.
+// Salvages from intact batches after a corrupt position what stays true regardless of the loss:
+// HardState (which must never regress), flush marks, installed generations, and the index from
+// which the lost part changed the log. Entries are not used, because there may be gaps between
+// them.
 
 import type { HardState } from '../../raft/index.ts';
 import { parseBatchHeader } from './batch.ts';

@@ -4,9 +4,9 @@
 // crc u32 over the rest of the extent · magic u32 · format u16 · zero u16 · sectors u32 · segment
 // u64 · body bytes u32 · zero u32 · body (JSON; metadata as base64 of its own codec) · padding
 //
-// Invariants: before the first batch behind a header is written, the header is on disk and the
-// slots name its segment. So there is nothing behind a torn header. The first batch continues the
-// checksum of the header.
+// Invariants: before the first batch after a header is written, the header is on disk and the slots
+// name its segment. So there is nothing after a torn header. The first batch continues the checksum
+// of the header.
 
 import { Buffer } from 'node:buffer';
 import { crc32 } from 'node:zlib';
@@ -112,7 +112,7 @@ export interface ParsedSegmentHeader {
   readonly chain: number;
 }
 
-/** Undefined: not intact. @throws {UNKNOWN_FORMAT, IDENTITY_MISMATCH} */
+/** Returns undefined unless the header is intact. @throws {UNKNOWN_FORMAT, IDENTITY_MISMATCH} */
 export function parseSegmentHeader(
   bytes: Uint8Array,
   sequence: number,

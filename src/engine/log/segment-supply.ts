@@ -10,7 +10,7 @@ import { errorCode, LogError } from './errors.ts';
 import { segmentName } from './layout.ts';
 import type { FileHandle, Files } from './ports.ts';
 
-/** Ready ahead of the active one. */
+/** How many segments are kept preallocated ahead of the active one. */
 const SEGMENTS_AHEAD = 2;
 /**
  * While none is ready, a segment is filled in so many slices. Each takes three event loop
@@ -32,7 +32,7 @@ export interface SupplyOptions {
   readonly logger: Logger;
 }
 
-/** A function is asked before each slice. */
+/** A size, or a function that is called before each slice. */
 type SliceBytes = number | (() => number);
 
 /** Creates a file full of zeroes, synced, its name too; removes it again when that fails. */
@@ -91,17 +91,17 @@ export class SegmentSupply {
     this.#nextSequence = nextSequence;
   }
 
-  /** Whether the log can go on beyond the active segment. */
+  /** Whether a preallocated segment is ready. */
   get available(): boolean {
     return this.#ready.length > 0;
   }
 
-  /** Whether the next segment is being made, and nothing has gone wrong with it so far. */
+  /** Whether the next segment is being created, and nothing has gone wrong with it so far. */
   get isFilling(): boolean {
     return this.#filling !== undefined && this.#failure === undefined;
   }
 
-  /** What the segments will take that are still to be made. */
+  /** The bytes that the segments still to be preallocated will take. */
   get missingBytes(): number {
     return Math.max(0, SEGMENTS_AHEAD - this.#ready.length) * this.#options.segmentBytes;
   }
@@ -126,7 +126,10 @@ export class SegmentSupply {
     return segment;
   }
 
-  /** Makes what is missing. Never rejects: a failure is logged and tried again at the next call. */
+  /**
+   * Preallocates the missing segments. Never rejects: a failure is logged and tried again at the
+   * next call.
+   */
   refill(): Promise<void> {
     this.#filling ??= this.#fill().finally(() => {
       this.#filling = undefined;

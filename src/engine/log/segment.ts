@@ -12,7 +12,7 @@ export class Segment {
   readonly parsed: ParsedSegmentHeader;
   readonly header: SegmentHeader;
   readonly headerBytes: number;
-  /** The chain that the first batch continues. */
+  /** The checksum that the first batch's chain continues. */
   readonly headerChain: number;
   /** Where the next batch goes. */
   endOffset: number;

@@ -3,12 +3,12 @@
 //
 // Invariants
 //   LG1. `done` runs when the batch and its HardState are on disk, in the log and in the slot (P1;
-//       Raft paper §5.1).
-//   LG2. The first write or flush that fails ends the process. It is not repeated, because the
-//       system may then report data as written that never reached the disk.
+//        Raft paper §5.1).
+//   LG2. The first write or fsync that fails ends the process. It is not retried, because the
+//        system may then report data as written that never reached the disk.
 //   LG3. Entries are deleted only if a flush mark on disk or an installed snapshot covers them.
-//   LG4. After a failure nothing is reported any more. Promises stay open, as if the process had
-//       died.
+//   LG4. After a failure nothing is reported any more. Promises never settle, as if the process had
+//        died.
 
 import { asError } from '../../base/errors.ts';
 import type { Cancel, Clock, Fatal, Logger } from '../../base/ports.ts';
@@ -33,7 +33,7 @@ import type { SpaceWatch } from './space.ts';
 /** The exit code when the disk is full (EX_TEMPFAIL). The launcher starts the node again. */
 export const EXIT_NO_SPACE = 75;
 
-/** What the log proves of the state. */
+/** What the log records about the state on disk. */
 export interface LogMarks {
   readonly flushMark: FlushMark | undefined;
   readonly installed: Installed | undefined;
@@ -204,7 +204,7 @@ export class SegmentedLog implements LogStorage {
     return !this.#parts.supply.available;
   }
 
-  /** What was free at the last check, without what the log is about to take. */
+  /** The free space at the last check, less what the log is about to preallocate. */
   spareBytes(): number {
     return this.#parts.space.freeBytes - this.#parts.supply.missingBytes;
   }
@@ -221,7 +221,7 @@ export class SegmentedLog implements LogStorage {
     this.#parts.space.onCheck(listener);
   }
 
-  /** How far to compact to meet the size limit. Undefined: no segment needs to go, or can. */
+  /** How far to compact to meet the size limit. Undefined if no segment must or can go. */
   surplusIndex(indexMax: LogIndex): LogIndex | undefined {
     const { writer, config, space } = this.#parts;
     const { trailingBytesMax, segmentBytes } = config;
@@ -238,7 +238,7 @@ export class SegmentedLog implements LogStorage {
     return undefined;
   }
 
-  /** Frees the reserve of space, to clean up on a full disk. */
+  /** Deletes the ballast file, to clean up on a full disk. */
   releaseBallast(): Promise<void> {
     return this.#parts.space.releaseBallast();
   }

@@ -2,10 +2,10 @@
 // segment, generation. Each write replaces the older slot, with a checksum and a sequence number.
 //
 // Invariants
-//   Term and vote never go back (raft paper §5.1, §5.4; thesis §3.8). Segments before `firstSegment` are not
-//   needed any more. The header of `activeSegment`, and of every segment before it, was on disk: if one is
-//   missing or unreadable, it is damaged, and not just unfinished. If both slots are damaged, it cannot be
-//   known for whom this node has voted, and it does not start.
+// Term and vote never go back (Raft paper §5.1, §5.4; thesis §3.8). Segments before `firstSegment`
+// are no longer needed. The headers of `activeSegment` and all earlier segments were durable, so
+// one that is missing or unreadable is corrupt, not just torn. If both slots are corrupt, the
+// node's vote is unknown, and it does not start.
 
 import { Buffer } from 'node:buffer';
 import { crc32 } from 'node:zlib';
@@ -115,14 +115,14 @@ export class SlotFile {
     return this.#current.fields;
   }
 
-  /** Resolves when the changed facts are on stable storage. Calls are carried out in order. */
+  /** Resolves when the changed fields are on stable storage. Calls are carried out in order. */
   write(changes: Partial<SlotFields>): Promise<void> {
     const write = this.#writing.then(() => this.#writeOne(changes));
     this.#writing = write;
     return write;
   }
 
-  /** As `write`, but into both slots, so that no older fact is left. */
+  /** Like `write`, but into both slots, so that no older value is left. */
   async writeBoth(changes: Partial<SlotFields>): Promise<void> {
     await this.write(changes);
     await this.write({});

@@ -42,7 +42,7 @@ export class SpaceWatch {
     this.#arm();
   }
 
-  /** Frees the reserve. It is taken again when there is plenty of space. */
+  /** Deletes the ballast file. It is created again when there is plenty of space. */
   async releaseBallast(): Promise<void> {
     if (!this.#hasBallast) return;
     const { files, directory, logger } = this.#options;
@@ -84,7 +84,7 @@ export class SpaceWatch {
         );
       }
       this.#freeBytes = freeBytes;
-      // Twice its size must remain, so that making it never brings the floor back.
+      // Requires twice the ballast's size, so that creating it never crosses the floor.
       const plenty = freeBytes > freeSpaceFloorBytes + 2 * ballastBytes;
       if (mayMakeBallast && plenty && !this.#hasBallast && ballastBytes > 0) {
         await this.#makeBallast();

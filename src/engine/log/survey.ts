@@ -29,7 +29,7 @@ export interface Survey {
   readonly path: readonly Segment[];
   /** Non-empty files outside the log: voided by a later segment, or cut off by corruption. */
   readonly unlinked: readonly SurveyedFile[];
-  /** Made ahead, never used. */
+  /** Preallocated segments that were never used. */
   readonly blanks: readonly BlankSegment[];
   /** The segment that must continue the path and is missing or unreadable. */
   readonly brokenAt: number | undefined;
@@ -48,7 +48,7 @@ interface FoundFile extends SurveyedFile {
   readonly isBlank: boolean;
 }
 
-/** The slots are not proof enough that there is none: the newer of them may be lost. */
+/** Looks for a batch header. The slots cannot prove that there is none: the newer may be lost. */
 function hasBatch(head: Uint8Array, segment: number, identity: Identity): boolean {
   const seed = identitySeed(identity);
   for (let offset = SECTOR_BYTES; offset + SECTOR_BYTES <= head.length; offset += SECTOR_BYTES) {

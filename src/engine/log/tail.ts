@@ -2,7 +2,7 @@
 // §Storage, "When a node starts").
 //
 //   clean      nothing follows
-//   torn       the last batch, with a sector inside its extent that never reached the disk, or only in part
+//   torn       the last batch, with a sector that never reached the disk, or only in part
 //   damaged    something valid follows, so this was acknowledged
 //   ambiguous  the last batch, complete, and its checksums do not match
 //
@@ -46,9 +46,9 @@ export async function forEachWrittenSector(
 
 interface Rest {
   readonly validBatch: boolean;
-  /** A sector that is more than a stray bit. */
+  /** Whether some sector has more than a stray bit. */
   readonly solid: boolean;
-  /** Behind the last sector that is not all zeroes. */
+  /** The offset after the last sector that is not all zeroes. */
   readonly writtenEnd: number;
 }
 
@@ -86,7 +86,7 @@ async function inspectTail(
   if (rest.validBatch) return { kind: 'damaged' };
   const isBegun = !isThinSector(sector, 0);
   if (isBegun && !endsInHeader(sector)) return { kind: 'ambiguous' };
-  // Its first sector is one that is missing; the rest of the batch may stand.
+  // The batch's first sector is missing or torn, but later ones may have been written.
   if (isBegun || rest.solid) return { kind: 'torn', from: offset, to: rest.writtenEnd };
   return { kind: 'clean' };
 }

@@ -1,10 +1,10 @@
-// Quarantines a cluster whose quorum runs on copied data directories. A commit is on a quorum of the
-// disks, so only a quorum of copies can have lost one. The cluster would then decide anew what it
-// has decided before.
+// Quarantines a cluster whose quorum runs on copied data directories. A commit is on a quorum of
+// the disks, so only a quorum of copies can have lost one. The cluster would then decide anew what
+// it has decided before.
 //
 // Invariants
-//   CQ1. A copy hears every other voter before it votes (start-check.ts SK3), so it knows all copies.
-//        If they are a quorum, it votes only for a process that has confirmed that list.
+//   CQ1. A copy queries every other voter before it votes (start-check.ts SK3), so it knows all
+//        copies. If they are a quorum, it votes only for a process that has confirmed that list.
 //   CQ2. A leader that knows a quorum of unverified copies begins the quarantine with its first
 //        entry, before any task starts.
 //   CQ3. Until that entry is applied it gives nobody a read index. So no copy is verified and loses
@@ -26,7 +26,7 @@ import type { Consensus } from '../operations/index.ts';
 import { COPIES_VERSION, type CopiedState, originOf } from '../state/index.ts';
 import type { Store } from '../store/index.ts';
 
-/** A start of a node whose directory has the mark of a copy. */
+/** A boot of a node whose directory has the mark of a copy. */
 export interface Copy {
   readonly nodeId: NodeId;
   readonly bootId: number;
@@ -41,7 +41,7 @@ export interface CopiesDeps {
   readonly electionTimeoutMs: number;
 }
 
-/** In election timeouts. A copy repeats its report four times in each. */
+/** How many election timeouts a report stays current. A copy repeats it four times in each. */
 const REPORT_IS_CURRENT_FOR = 2;
 
 /** In a joint configuration, either half may have lost a commit. */
@@ -63,7 +63,7 @@ export function parseCopies(list: unknown): readonly Copy[] {
 export class Copies {
   readonly #deps: CopiesDeps;
   readonly #reports = new Map<NodeId, Copy & { readonly atMs: number }>();
-  /** The term in which this node has led and owed no quarantine any more. */
+  /** The term in which this leader found no quarantine to be needed, or has applied it. */
   #settledTerm: Term | undefined;
   #pending: { readonly term: Term; readonly index: number } | undefined;
   #cancelRetry: Cancel | undefined;
@@ -77,7 +77,7 @@ export class Copies {
     return this.#pending !== undefined;
   }
 
-  /** CQ3. */
+  /** True while this leader must give no read index (CQ3). */
   get withholdsReads(): boolean {
     if (this.#reports.size === 0) return this.isPending;
     const { isLeader, term } = this.#deps.consensus.leadership();
@@ -94,7 +94,10 @@ export class Copies {
     }
   }
 
-  /** The no-op of this leader is applied. Returns the quarantine that its first entry must begin. */
+  /**
+   * Call once this leader's no-op is applied. Returns the quarantine that its first entry must
+   * begin, if any.
+   */
   lead(term: Term): CopiedState | undefined {
     const { clusterId, store } = this.#deps;
     const { appliedIndex: index, appliedTimeMs: timeMs, configuration } = store.apply;
@@ -130,7 +133,7 @@ export class Copies {
 
   /**
    * A copy opens its session only when it is verified. A later session proves that too, unless the
-   * copy still reports: then it belongs to a start that the copy has forgotten.
+   * copy still reports: then it belongs to a boot that the copy has forgotten.
    */
   #forgetVerified(): void {
     const { store, clock, electionTimeoutMs } = this.#deps;
@@ -142,7 +145,7 @@ export class Copies {
     }
   }
 
-  /** Any entry begins the quarantine. This one has no other effect. */
+  /** Proposes an empty command, because any entry begins the quarantine. */
   #proposeAfter(delayMs: number): void {
     const { clock, consensus, electionTimeoutMs } = this.#deps;
     this.#cancelRetry = clock.after(delayMs, () => {

@@ -15,7 +15,7 @@ interface OnDisk {
   readonly store: Store;
 }
 
-/** Undefined: the free space could never be measured. */
+/** Undefined if the free space could never be measured. */
 export function diskStats(log: SegmentedLog) {
   const { freeBytes } = log;
   if (!Number.isFinite(freeBytes)) return undefined;

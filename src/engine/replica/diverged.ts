@@ -1,5 +1,5 @@
-// Stops a node whose committed entries contradict the leader's, and keeps it stopped. The others have
-// lost commits, and this directory may hold the only copy, so nothing is rebuilt or truncated.
+// Stops a node whose committed entries contradict the leader's, and keeps it stopped. The others
+// have lost commits, and this directory may hold the only copy, so nothing is rebuilt or truncated.
 
 import type { Fatal } from '../../base/ports.ts';
 import type { Files } from '../log/index.ts';
@@ -16,7 +16,7 @@ class DivergedError extends Error {
   }
 }
 
-/** After a restart, the node could no longer tell which of its entries were committed. */
+/** Persists a mark first: after a restart, the node could not tell which entries were committed. */
 export function stopAsDiverged(
   ports: { readonly files: Files; readonly fatal: Fatal },
   directory: string,

@@ -2,7 +2,7 @@
 // its commands. Every node applies the same changes, and none re-executes the commands.
 //
 // Layout, big-endian:
-//   version u8 · count of changes u32 · the changes · the outcomes (wire/outcome-codec.ts) to the end
+//   version u8 · count of changes u32 · changes · outcomes (wire/outcome-codec.ts) to the end
 //   change = kind u8, then
 //     put, put of a new key:  key · value
 //     delete:                 key
@@ -16,7 +16,7 @@ import type { AppliedEntry } from '../commands/index.ts';
 import { FormatError, type Key, type MutableState } from '../state/index.ts';
 import { decodeOutcomes, encodeOutcomes, type Outcomes } from '../wire/index.ts';
 
-/** One change of the state, as `MutableState` is asked for it. */
+/** One state change, which corresponds to one call of `MutableState`. */
 export type Change =
   | { readonly kind: 'put'; readonly key: Key; readonly value: Uint8Array; readonly isNew: boolean }
   | { readonly kind: 'delete'; readonly key: Key }
@@ -59,7 +59,7 @@ export function encodeEffects(changes: readonly Change[], applied: AppliedEntry)
   return writer.end(outcomes);
 }
 
-/** What `change` takes in an entry. */
+/** The encoded size of `change`. */
 export function sizeOf(change: Change): number {
   switch (change.kind) {
     case 'put':
@@ -76,8 +76,8 @@ export function sizeOf(change: Change): number {
 }
 
 /**
- * Makes the changes of an entry as it is read, and returns its outcomes. `changed` hears of every
- * key that is put. Values are parts of `bytes`, which must not be written to afterwards.
+ * Applies the changes of an entry while decoding it, and returns its outcomes. `changed` is called
+ * for every key that is put. Values are views of `bytes`, which must not be written to afterwards.
  * @throws {FormatError} The node must stop.
  */
 export function applyEffects(
@@ -178,7 +178,7 @@ class EffectsWriter {
 
 class EffectsReader {
   readonly #bytes: Buffer;
-  /** Of `#bytes`. Its getters and `subarray` are slow. */
+  /** Cached from `#bytes`, whose getters and `subarray` are slow. */
   readonly #buffer: ArrayBufferLike;
   readonly #offset: number;
   #at = 0;

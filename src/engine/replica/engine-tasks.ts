@@ -7,7 +7,7 @@ import type { LeaderTask } from './leader-tasks.ts';
 
 interface EngineParts {
   readonly scheduler: Scheduler;
-  /** For the live state, and for the history. */
+  /** The retention tasks of the live state and of the history. */
   readonly retention: readonly LeaderTask[];
   readonly targets: Targets;
   readonly alerts: AlertManager | undefined;
@@ -30,7 +30,7 @@ export function engineTasks({
   ];
 }
 
-/** For a part that outlives terms, because it also answers on followers. */
+/** Adapts a component that outlives terms, because it also serves requests on followers. */
 function taskOf(part: Pick<Scheduler, 'becomeLeader' | 'stopLeading'>): LeaderTask {
   return {
     start({ term }) {

@@ -12,7 +12,7 @@ export async function expiryHorizonMs({ apply, reader }: Store, now: Now): Promi
   const [first] = await reader.range({ ...expiryRange(now.timeMs), limit: 1 });
   if (first === undefined) return now.timeMs;
   const gte = stateKey(gidOfExpiryKey(first[0]));
-  // As a range, which does not mind a transaction that lacks its records.
+  // A range read, which does not fail if the transaction lacks its records.
   const [state] = await reader.range({ gte, lt: `${gte}\x00`, limit: 1 });
   return state === undefined ? now.timeMs : retentionTimeMs(jumps, endedMsOfState(state[1]), now);
 }

@@ -1,5 +1,5 @@
-// The planned transfer of leadership: running calls end first, so that the next leader does not
-// repeat them.
+// The planned transfer of leadership: running calls are drained first, so that the next leader does
+// not repeat them.
 
 import type { NodeId, RaftNode } from '../../raft/index.ts';
 import type { Scheduler } from '../scheduler/index.ts';
@@ -11,14 +11,14 @@ interface Parts {
 
 export class HandOver {
   readonly #parts: Parts;
-  /** Attempts in progress: a node that hands over by itself can also be asked to stop. */
+  /** Attempts in progress. A transfer for a shutdown can overlap with an automatic one. */
   #count = 0;
 
   constructor(parts: Parts) {
     this.#parts = parts;
   }
 
-  /** True once another node leads. `isStillWanted` is asked when the calls have settled. */
+  /** True once another node leads. `isStillWanted` is called when the calls have settled. */
   async run(
     settleTimeoutMs: number,
     to?: NodeId,

@@ -1,5 +1,5 @@
 // How far the watermark may be raised. No command can check that for millions of records, so it is
-// worked out here, from the applied state alone: its time and its jumps belong together, and what has
+// computed here, from the applied state alone: its time and its jumps belong together, and what has
 // expired by then is final (state/history.ts HR3).
 
 import { type Now, retentionTimeMs, timeJumpsOf } from '../execution/index.ts';
@@ -7,11 +7,15 @@ import { decodeHistoryRecord, historyExpiryRange, watermarkOf } from '../state/i
 import { isHistoryDamaged, type Store } from '../store/index.ts';
 
 const PAGE = { limit: 512, bytesMax: 256 * 1024 };
-/** Looked at for one step of the watermark. The records of one millisecond may exceed them. */
+/**
+ * The most records examined for one step of the watermark. Those of one millisecond may exceed it.
+ */
 const RECORDS_MAX = 50_000;
 const BYTES_MAX = 64 * 1024 * 1024;
 
-/** `aheadMs`: how far cluster time is ahead of the clocks. @throws what reading the state throws. */
+/**
+ * `aheadMs` is how far cluster time is ahead of the clocks. @throws what reading the state throws.
+ */
 export async function historyHorizonMs({ apply, reader }: Store, aheadMs: number): Promise<number> {
   const now = { timeMs: apply.appliedTimeMs, aheadMs };
   const jumps = timeJumpsOf(apply);
@@ -42,7 +46,7 @@ export async function firstExpiredMs({ apply, reader }: Store, now: Now): Promis
   const page = await unlessDamaged(reader.range({ ...historyExpiryRange(now.timeMs), limit: 1 }));
   if (page === undefined) {
     const untilMs = safeHorizonMs(jumps, now);
-    // A time that is not applied yet would make the task hurry without end.
+    // A time that is not applied yet would make the task poll at its fastest rate forever.
     return untilMs > (watermarkOf(apply) ?? 0) ? Math.min(untilMs, apply.appliedTimeMs) : null;
   }
   const [first] = page;

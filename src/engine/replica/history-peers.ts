@@ -28,7 +28,7 @@ export interface HistoryPeersDeps {
   readonly handOverTo: (id: NodeId) => void;
 }
 
-/** On the wire. Records are in base64, with their keys. */
+/** The wire format. Each record is a key and a value in base64. */
 interface HistoryResponse {
   readonly appliedIndex: number;
   readonly hasLostFile: boolean;
@@ -47,7 +47,7 @@ const CATCH_UP_MS_MAX = 1_000;
 
 export class HistoryPeers {
   readonly #deps: HistoryPeersDeps;
-  /** It is asked first, so that a peer that hangs delays only one page. */
+  /** This peer is tried first, so that a peer that hangs delays only one page. */
   #lastSupplier: NodeId | undefined;
   /** Never lowered: a repair that fails begins anew, and must get past every large record. */
   readonly #timeoutsMs = new Map<NodeId, number>();
@@ -62,7 +62,7 @@ export class HistoryPeers {
     this.#isStopped = true;
   }
 
-  /** See `FetchHistory`. If no peer has the page whole, it has what any of them has. */
+  /** See `FetchHistory`. If no peer has the complete page, it is the union of their pages. */
   async fetch(range: KeyRange, index: number): Promise<RecordPage | undefined> {
     const { nodeId, store, handOverTo } = this.#deps;
     const peers = memberIds(store.apply.configuration).filter((id) => id !== nodeId);
@@ -142,7 +142,7 @@ function recordsOf({ records }: HistoryResponse): readonly Pair[] {
   return records.map(([key, record]) => [key, Buffer.from(record, 'base64')]);
 }
 
-/** Up to where all of them reach. Of a gid that was used again, the newer record counts. */
+/** Merges pages up to the smallest end. If a gid was reused, the newer record wins. */
 function unionOf(responses: readonly HistoryResponse[]): RecordPage {
   const [end = ''] = responses.map((one) => one.end).sort();
   const inPage = responses

@@ -27,9 +27,12 @@ export interface HistoryTaskDeps {
   readonly config: { readonly purgeIntervalMs: number; readonly purgeBatchMax: number };
 }
 
-/** While more is to be done. With the default batch, it migrates up to 5,000 a second. */
+/** The interval while work remains. With the default batch, it migrates up to 5,000 a second. */
 const BUSY_INTERVAL_MS = 100;
-/** Between deferred transactions, as a multiple of a step's duration (raft/node/proposals.ts). */
+/**
+ * The pause between steps for deferred transactions, as a multiple of a step's duration
+ * (raft/node/proposals.ts).
+ */
 const REST_FACTOR = 3;
 const REST_MS_MAX = 5_000;
 /** An upgrade is noticed within this time. */
@@ -81,7 +84,8 @@ class HistoryTask implements RunningTask {
     if (!admin.isAtLeast(HISTORY_VERSION)) return START_INTERVAL_MS;
     const mustStart = watermarkOf(store.apply) === undefined || this.#lacksSearchIndex;
     if (mustStart && !(await this.#expireUntil(0))) return BUSY_INTERVAL_MS;
-    // Only now: from here on nothing ends that the migration would have to find.
+    // Starts only now, because from here on no transaction ends that the migration would have to
+    // find.
     this.#repeat(0, () => this.#migrate());
     this.#repeat(config.purgeIntervalMs, () => this.#expire());
     return undefined;
@@ -151,7 +155,8 @@ class HistoryTask implements RunningTask {
     const nowMs = this.#leader.nowMs();
     const firstMs = await firstExpiredMs(store, { timeMs: nowMs, aheadMs: aheadMs() });
     if (firstMs === null || this.#isStopped) return config.purgeIntervalMs;
-    // In an idle cluster the applied time lags. The command then moves that, and the next one deletes.
+    // In an idle cluster the applied time lags. The command then moves that, and the next one
+    // deletes.
     const wasIdle = store.apply.appliedTimeMs < firstMs;
     const untilMs = await historyHorizonMs(store, aheadMs());
     const isDone = await this.#expireUntil(untilMs);

@@ -1,7 +1,7 @@
 // Wires up the checks by which a replica detects that its own data is corrupt or stale.
 //
-// A damaged history file is repaired in place. Each other check ends in a mark in the data directory
-// and a restart (marks.ts).
+// A damaged history file is repaired in place. Each other check ends in a mark in the data
+// directory and a restart (marks.ts).
 
 import { asError } from '../../base/errors.ts';
 import type { Fatal } from '../../base/ports.ts';

@@ -5,10 +5,10 @@
 //        does the applied state contain everything that was committed before.
 //   LE2. When the node stops leading, it forgets everything that it has executed and not applied:
 //        another leader may have put other entries in its place.
-//   LE3. Every outcome travels in the entry, also a refusal, and counts when the entry is
-//        committed. So a leader that was replaced without noticing answers nobody.
-//   LE4. An entry ends when its effects are many or took long to make. Nothing more is executed
-//        while too much is not applied yet.
+//   LE3. Every outcome, even a refusal, is part of the entry, and is reported only when that is
+//        committed. So a deposed leader gives no client a result.
+//   LE4. An entry ends when its effects are large or took long to compute. Execution pauses while
+//        too much is unapplied.
 
 import type { Clock } from '../../base/ports.ts';
 import type { BuiltEntry, EntryBuilder, EntryPosition, Term } from '../../raft/index.ts';
@@ -26,7 +26,7 @@ export interface LeaderExecutionLimits {
   readonly entryBytesMax: number;
   /** After executing for this long, an entry ends. */
   readonly sliceMsMax: number;
-  /** Effects that were made here and are not applied yet. */
+  /** Execution pauses while this many bytes of this leader's effects are unapplied. */
   readonly unappliedBytesMax: number;
   /** How long the clocks must confirm an outage's length before it counts for retention. */
   readonly outageProbationMs?: number | undefined;
@@ -34,7 +34,7 @@ export interface LeaderExecutionLimits {
 
 const OUTAGE_PROBATION_MS = 120_000;
 
-/** An entry as this leader made it. */
+/** An entry as this leader executed it. */
 export interface ExecutedEntry {
   readonly applied: AppliedEntry;
   readonly changes: readonly Change[];
@@ -47,17 +47,17 @@ export class LeaderExecution implements EntryBuilder<Command> {
   readonly #limits: LeaderExecutionLimits;
   readonly #read: (key: Key) => Uint8Array | undefined;
   readonly #fullTargets: (() => ReadonlySet<string> | undefined) | undefined;
-  /** Only tests listen. */
+  /** A hook for tests. */
   readonly #executed: ((entry: CommandEntry, applied: AppliedEntry) => void) | undefined;
   readonly #isQuarantined: (() => boolean) | undefined;
   readonly #clusterVersion: (() => number) | undefined;
   #term: Term | undefined;
   /** A quarantine that the next entry begins. */
   #copied: CopiedState | undefined;
-  /** As of this leader's last entry. */
+  /** Whether the clocks confirmed cluster time at this leader's last entry. */
   #isTimeConfirmed: boolean | undefined;
   #view: LeaderView;
-  /** In the order of the log. */
+  /** The entries that are executed and not applied yet, in log order. */
   #unapplied: ExecutedEntry[] = [];
   #unappliedBytes = 0;
 
@@ -182,8 +182,8 @@ export class LeaderExecution implements EntryBuilder<Command> {
 }
 
 // ------------------------------------------------------------------------------------------------
-// The state on which a leader executes: what this node has applied, and above it the changes of the leader's
-// own entries that are not applied here yet.
+// The state on which a leader executes: the applied state, overlaid with the changes of the
+// leader's own unapplied entries.
 //
 // Nobody else reads it: clients, the scheduler and flushes see only what is committed and applied.
 //
@@ -191,10 +191,10 @@ export class LeaderExecution implements EntryBuilder<Command> {
 //   LV1. The changes of an entry stay in the view until this node has applied the entry. If they
 //        left it at the commit, they would for a moment be neither in the view nor in the applied
 //        state.
-//   LV2. Nothing is left of changes that were taken back (`savepoint`).
+//   LV2. Nothing is left of changes that were rolled back (`savepoint`).
 //
-// The changes are kept in two generations, and a whole one is dropped when it has been applied. That
-// is cheaper than deleting each key, and lets the maps die young (base/slot-map.ts).
+// The changes are kept in two generations, and a whole one is dropped when it has been applied.
+// That is cheaper than deleting each key, and lets the maps die young (base/slot-map.ts).
 
 type KeyChange = Extract<Change, { readonly key: Key }>;
 
@@ -218,7 +218,7 @@ class LeaderView implements MutableState {
     this.#applied = applied;
   }
 
-  /** Of the changes since `begin`. */
+  /** The encoded size of the changes since `begin`. */
   get bytes(): number {
     return this.#bytes;
   }

@@ -3,7 +3,8 @@
 // Invariants
 //   LT1. A task runs from the moment the no-op entry of this node's term is applied until the node
 //        stops leading. So it sees everything that earlier leaders committed.
-//   LT2. During a quarantine, only tasks that ask for it run. The others start at the release.
+//   LT2. During a quarantine, only tasks with `runsInQuarantine` run. The others start at the
+//        release.
 //   LT3. Tasks start in the order of their list, and stop in the order in which they started.
 
 import type { Cancel, Clock, Fatal, Logger } from '../../base/ports.ts';
@@ -35,7 +36,7 @@ export interface LeaderTask {
 }
 
 export interface RunningTask {
-  /** After each applied entry. On the hot path. */
+  /** Called after each applied entry, on the hot path. */
   applied?(): void;
   /** Must cancel its timers, and propose nothing more. */
   stop(): void;

@@ -15,7 +15,7 @@ import type { TransactionStatus } from '../transaction/index.ts';
 import { applyEffects } from './effects.ts';
 
 interface LogChanges {
-  /** Each once, with its last status. Null: it was deleted. */
+  /** Each changed transaction once, with its last status, or null if it was deleted. */
   readonly transactions: readonly {
     readonly gid: string;
     readonly status: TransactionStatus | null;

@@ -18,7 +18,9 @@ export function parseEntryId(value: unknown): EntryId | undefined {
   return isValid && typeof timeMs === 'number' ? { index, term, timeMs } : undefined;
 }
 
-/** True only on proof that another leader of the same term wrote `theirs`. Ask only the leader. */
+/**
+ * True only on proof that another leader of the same term wrote `theirs`. Call only on the leader.
+ */
 export async function isFromRivalLeader(
   theirs: EntryId,
   { log, raft }: LeaderLog,

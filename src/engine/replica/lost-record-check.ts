@@ -41,7 +41,7 @@ export class LostRecordCheck {
       this.#timers.delete(cancel);
       const { generation } = this.#deps.store;
       void this.#decide(record)
-        // A failed read of a generation that was replaced ends the matter.
+        // A failed read is not retried if its generation was replaced.
         .catch((error: unknown) => generation !== this.#deps.store.generation || isFinal(error))
         .then((isDecided) => isDecided || this.check(record, attempt + 1));
     });
@@ -53,7 +53,7 @@ export class LostRecordCheck {
     for (const cancel of this.#timers) cancel();
   }
 
-  /** False: a peer has not answered. */
+  /** Resolves to false if a peer has not responded. */
   async #decide({ gid, key, isStillLost }: LostRecord): Promise<boolean> {
     const { nodeId, store, questions, logger, rebuild } = this.#deps;
     const question = { kind: QUESTION, key: Buffer.from(key, 'latin1').toString('hex') };

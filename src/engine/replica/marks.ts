@@ -7,7 +7,7 @@ import type { Files } from '../log/index.ts';
 export const REBUILD_MARK = 'rebuild-state';
 /** The directory may be a stale copy. Removed once the node has caught up (start-check.ts). */
 export const COPY_MARK = 'unverified-copy';
-/** Beside `REBUILD_MARK`: the own log has led to the wrong state, and would do so again. */
+/** Set with `REBUILD_MARK` if the node's own log led to the wrong state, and would do so again. */
 export const FROM_PEER_MARK = 'rebuild-from-peer';
 /** The log contradicts the leader's. Only an operator removes it. */
 export const DIVERGED_MARK = 'diverged-log';
@@ -43,7 +43,7 @@ export async function clearMark(files: Files, directory: string, mark: Mark): Pr
   await files.syncDirectory(directory);
 }
 
-/** Leaves the mark, then ends the process. */
+/** Writes the mark, then ends the process. */
 export function restartWith(
   mark: RestartMark,
   ports: { readonly files: Files; readonly fatal: Fatal },

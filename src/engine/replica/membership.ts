@@ -1,4 +1,4 @@
-// Wires up the parts of a replica that change the members and the leader.
+// Wires up the components of a replica that change the members and the leader.
 
 import { CLUSTER_VERSION_MAX, type RaftNode } from '../../raft/index.ts';
 import type { Command } from '../commands/index.ts';
@@ -26,7 +26,7 @@ interface Parts {
   readonly questions: Questions;
   readonly admin: Admin;
   readonly startCheck: StartCheck;
-  /** Made later. */
+  /** Created later than the others. */
   readonly coordinator: LocalCoordinator;
   readonly handOver: HandOver;
 }
@@ -88,7 +88,7 @@ export function membership(
   return { members, management, preference };
 }
 
-/** What would keep this node from being elected, or make it hand over again. */
+/** Why this node could not be elected, or would transfer leadership away again. */
 function unfitnessOf({ raft, startCheck, coordinator, log, store }: Parts): string | undefined {
   if (raft.leadership().recovering || startCheck.isUnverifiedCopy) return 'is recovering';
   if (!coordinator.counts().sessionOpen) return 'is starting';

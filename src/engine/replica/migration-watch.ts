@@ -21,7 +21,10 @@ export class MigrationWatch {
     this.#logger = logger;
   }
 
-  /** Also before the cluster has a history, and while an upgrade waits for its restart. */
+  /**
+   * Also true before the cluster has a history, and while an upgrade waits for the migration to
+   * restart.
+   */
   get isPending(): boolean {
     if (!this.#hasEnded) return true;
     return this.#version === undefined && this.#admin?.isAtLeast(LARGE_HISTORY_VERSION) === true;

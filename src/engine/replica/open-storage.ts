@@ -3,7 +3,7 @@
 // Owns: what is done when the state on disk is too old or damaged. If the log still has every
 // entry, the state is rebuilt from it. Otherwise the log is restarted, as `recovering`: a leader
 // then sends a snapshot and the entries after it, and this node does not vote before that. So no
-// entry is lost that a majority has confirmed (docs/architecture.md §Storage). The only voter
+// entry is lost that a majority has acknowledged (docs/architecture.md §Storage). The only voter
 // never restarts its log, because nobody could refill it.
 
 import type { Clock, Fatal, Logger } from '../../base/ports.ts';
@@ -53,8 +53,8 @@ export interface StorageConfig {
 
 export interface StorageOwner {
   /**
-   * Up to this index, the log on disk is final. Entries behind it may be taken back by a record
-   * that is not written yet.
+   * Up to this index, the log on disk is final. Entries after it may be truncated by a record that
+   * is not written yet.
    */
   durableIndex(): number;
   /** A flush mark is on disk: old log entries may be deleted. */
@@ -74,7 +74,7 @@ export interface Storage extends OpenedSegmentedLog {
 const FOUND_WHILE_RUNNING = { reason: 'damaged', detail: 'found while it ran' } as const;
 
 /**
- * A copy may have missed many starts of its original. If it has missed more, it is noticed again.
+ * A copy may have missed many boots of its original. If it has missed more, it is detected again.
  */
 const COPY_BOOT_STEP = 1_000;
 
@@ -88,7 +88,7 @@ function copyBootStep(clock: Clock): number {
 
 /**
  * @param node what only the running node knows; it starts after the storage is open.
- * @throws {LogError, StoreError} what opening cannot decide.
+ * @throws {LogError, StoreError} for problems that need an operator.
  */
 export async function openStorage(
   ports: StoragePorts,
@@ -131,7 +131,7 @@ export async function openStorage(
       { ...storePorts(ports, directory, () => opened, node), spaceLow },
       config.store,
     );
-  // The read that left the mark may have been wrong, so the only copy gets a second look.
+  // The read that left the mark may have been wrong, so the only copy is verified again.
   if (!marked || !canRebuild) result = await makingRoom(opened, () => tryStore(false));
   if (result?.kind === 'open' && marked) await clearMark(files, directory, REBUILD_MARK);
   if (result?.kind === 'stale' && !canRebuild) {
@@ -158,7 +158,7 @@ export async function openStorage(
   return { ...opened, opened: opened.log.opened(), store, wasStateDamaged, isCopy };
 }
 
-/** `reopen` restarts the log. Undefined: the log has every entry, and stays. */
+/** `reopen` restarts the log. It is undefined if the log has every entry, and stays. */
 async function giveUpState(
   disk: { readonly files: Files; readonly directory: string; readonly names: readonly string[] },
   before: OpenedSegmentedLog,
@@ -196,7 +196,7 @@ function hasOtherVoter({ opened: { recovered } }: OpenedSegmentedLog): boolean {
 }
 
 /**
- * A rebuild that a crash has interrupted goes on. Its log has started over, and knows only the
+ * A rebuild that a crash has interrupted continues. Its log has started over, and knows only the
  * voters that the node was formatted with, which may be itself alone.
  */
 function canRebuildFromPeer(log: OpenedSegmentedLog): boolean {
@@ -222,10 +222,9 @@ async function makingRoom<T>({ log }: OpenedSegmentedLog, open: () => Promise<T>
 }
 
 /**
- * If an old part of the log is damaged, the log can end before the index that the state has
- * reached. Or it has another entry there, because the record that took this one back is lost. The
- * state is committed and checked, so the log may begin behind it, as behind a snapshot. It stays
- * `recovering`.
+ * Restarts the log at the applied index. If an old part of the log is corrupt, the log can end
+ * before that index, or have another entry there because a truncation record is lost. The state is
+ * committed and audited, so the log may begin after it, as after a snapshot. It stays `recovering`.
  */
 async function liftLog({ log }: OpenedSegmentedLog, store: Store, logger: Logger): Promise<void> {
   const { appliedIndex: index, appliedTerm: term, appliedTimeMs: timeMs } = store.apply;
@@ -284,7 +283,7 @@ async function asideOf(files: Files, directory: string): Promise<readonly string
   return (await files.list(directory)).filter((name) => ASIDE_NAME.test(name));
 }
 
-/** The node has caught up since it set a state aside, so its present one must take that place. */
+/** The node has caught up since it set a state aside, so its present one must replace that one. */
 function isAsideOutdated({ opened, marks }: OpenedSegmentedLog, names: readonly string[]): boolean {
   return (
     opened.recovering === undefined &&
@@ -302,7 +301,7 @@ async function setStateAside(files: Files, directory: string, generation: number
   await files.syncDirectory(directory);
 }
 
-/** The node is intact again. */
+/** Deletes the set-aside states, once the node has recovered. */
 async function dropStateAside(files: Files, directory: string): Promise<void> {
   const names = await asideOf(files, directory);
   for (const name of names) await files.removeDirectory(`${directory}/${name}`);

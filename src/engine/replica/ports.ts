@@ -1,4 +1,4 @@
-// The ports and settings of a replica.
+// The dependencies and settings of a replica.
 
 import type { Logger, Random } from '../../base/ports.ts';
 import type { NodeId, RaftNodeConfig, RaftObserver, Transport } from '../../raft/index.ts';
@@ -27,7 +27,7 @@ export interface EngineFeature extends MachineFeature {
 
 export interface ReplicaPorts extends StoragePorts {
   readonly features?: readonly EngineFeature[];
-  /** They are called after those of the features. */
+  /** Called after the observers of the features. */
   readonly observers?: readonly TransactionObserver[];
   readonly random: Random;
   /** Called once, when the log is open and before consensus starts. */
@@ -36,30 +36,30 @@ export interface ReplicaPorts extends StoragePorts {
     readonly forward: ForwardTransport;
   };
   readonly caller: ParticipantCaller;
-  /** Finds out who is at a declared address. Absent: the leader adds nobody by itself. */
+  /** Identifies the node at a declared address. If absent, the leader adds no members by itself. */
   readonly probe?: (address: string) => Promise<Finding>;
-  /** Absent: alerts are only recorded. */
+  /** If absent, alerts are only recorded. */
   readonly alerts?: AlertSender;
-  /** For the lines that are not about storage. Absent: `logger` takes them, too. */
+  /** Loggers for the lines that are not about storage. Defaults to `logger`. */
   readonly loggerOf?: (module: LoggingPart) => Logger;
   readonly raftObserver?: RaftObserver;
-  /** Every entry that this node makes as a leader, before it is appended; for tests. */
+  /** Every entry that this node executes as a leader, before it is appended; for tests. */
   readonly onExecuted?: (entry: CommandEntry, applied: AppliedEntry) => void;
 }
 
 export interface ReplicaConfig extends StorageConfig {
   readonly raft: RaftNodeConfig;
-  /** Entries kept behind a compaction, for followers that lag. */
+  /** Entries kept before the compaction point, for followers that lag. */
   readonly trailingEntries: number;
   readonly scheduler: SchedulerConfig;
-  /** Absent: there are no alerts. */
+  /** If absent, there are no alerts. */
   readonly alerts?: AlertsConfig;
   readonly coordinator: CoordinatorConfig;
   /** The configured addresses. A version 1 cluster records them when its upgrade is finalized. */
   readonly addresses?: ReadonlyMap<NodeId, string>;
   /** `cluster.manage`. */
   readonly declaresInitialMembers?: boolean;
-  /** Absent: this node has no zone, and prefers none. */
+  /** If absent, this node has no zone, and prefers none. */
   readonly zones?: Zones;
   /** For the simulator. */
   readonly membersTiming?: PlanTiming;
@@ -67,7 +67,7 @@ export interface ReplicaConfig extends StorageConfig {
   readonly candidateSteadyMs?: number;
   /** For the simulator, whose runs are shorter than the default. */
   readonly outageProbationMs?: number;
-  /** For the simulator: the cluster goes on like one below version 6. */
+  /** For the simulator: the cluster behaves like one below version 6. */
   readonly isHistoryOff?: boolean;
   /** The release of Assent, which the list of members shows. */
   readonly version?: string;

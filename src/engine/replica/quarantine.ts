@@ -17,7 +17,7 @@ interface QuarantineDeps {
 export class Quarantine {
   readonly #deps: QuarantineDeps;
   #isActive = false;
-  /** Of the state that was asked last. */
+  /** The generation of the state that was read last. */
   #generation: number | undefined;
 
   constructor(deps: QuarantineDeps) {
@@ -33,7 +33,9 @@ export class Quarantine {
     if (this.#isActive || this.#generation !== this.#deps.store.generation) this.read();
   }
 
-  /** To be called when an entry has written the origin. `look` does not notice a beginning. */
+  /**
+   * To be called when an entry has written the origin. `refresh` does not detect a new quarantine.
+   */
   read(): void {
     const { store, logger, fatal } = this.#deps;
     const wasActive = this.#isActive;

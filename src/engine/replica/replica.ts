@@ -3,10 +3,10 @@
 //
 // Invariants
 //   RA1. The scheduler, like every leader task, works only while this node leads (leader-tasks.ts).
-//   RA2. Whoever is told of an applied entry can already see its changes in the state.
+//   RA2. A listener of applied entries can already see its changes in the state.
 //   RA3. Old log entries are deleted only when the state on disk contains them and a flush mark on
-//       disk says so. The last `trailingEntries` of them are kept for followers that are behind, if
-//       there is room (disk-space.ts).
+//        disk records that. The last `trailingEntries` of them are kept for followers that are
+//        behind, if there is disk space (disk-space.ts).
 
 import type { Fatal, Logger } from '../../base/ports.ts';
 import {
@@ -114,7 +114,7 @@ export class LocalReplica {
   #compactedTo: LogIndex = 0;
   #stopping: Promise<void> | undefined;
 
-  /** @throws {LogError, StoreError} what only an operator can decide. */
+  /** @throws {LogError, StoreError} for problems that need an operator. */
   static async open(ports: ReplicaPorts, config: ReplicaConfig): Promise<LocalReplica> {
     const running: { replica?: LocalReplica } = {};
     const lostEarly: LostRecord[] = [];
@@ -270,7 +270,7 @@ export class LocalReplica {
     else this.#ports.fatal(error, context);
   }
 
-  /** An error in what only watches would otherwise end every node at the same entry. */
+  /** Contains an observer's error, which would otherwise end every node at the same entry. */
   #observe(watch: () => void): void {
     try {
       watch();

@@ -2,9 +2,9 @@
 //
 // Invariants
 //   RM1. An entry is applied within one event loop iteration. Many entries are spread over several
-//       turns, so that heartbeats and clients are served in between.
-//   RM2. Listeners hear of an entry when its changes can be seen, and before the next entry is
-//       applied.
+//        iterations, so that heartbeats and clients are served in between.
+//   RM2. Listeners are notified of an entry when its changes are visible, and before the next entry
+//        is applied.
 
 import { asError } from '../../base/errors.ts';
 import type { Clock, Fatal } from '../../base/ports.ts';
@@ -26,20 +26,20 @@ export interface ReplicatedMachineDeps {
   readonly store: Store;
   readonly execution: LeaderExecution;
   readonly clock: Pick<Clock, 'monotonicMs' | 'defer'>;
-  /** After this long, others get an event loop iteration. */
+  /** After applying for this long, it yields to the event loop. */
   readonly sliceMsMax: number;
   readonly fatal: Fatal;
   readonly onApplied: (entry: AppliedEntry) => void;
-  /** A transaction's index keys changed. Called in mid-entry, so it must not read. */
+  /** A transaction's index keys changed. Called in the middle of an entry, so it must not read. */
   readonly onReindexed?: (
     name: string,
     before: readonly string[],
     after: readonly string[],
     timeMs: number,
   ) => void;
-  /** An entry has changed these catalogs and journals. This is told before `onApplied`. */
+  /** An entry has changed these catalogs and journals. Called before `onApplied`. */
   readonly onDocuments: (collections: ReadonlySet<string>) => void;
-  /** An entry has written the origin. This is told before `onApplied`. */
+  /** An entry has written the origin. Called before `onApplied`. */
   readonly onOrigin?: () => void;
   /** A leader's first entry is applied, and with it all earlier commits. */
   readonly onNoop: (term: Term) => void;
@@ -137,7 +137,7 @@ export class ReplicatedMachine implements StateMachine {
     else if (key === ORIGIN_KEY) this.#hasOriginChanged = true;
   }
 
-  /** Decodes the changes, because this node did not make the entry or has stepped down since. */
+  /** Decodes the changes, because this node did not execute the entry or has stepped down since. */
   #readChanges({ index, term, timeMs, commands: [content] }: CommandsEntry): AppliedEntry {
     if (content === undefined) throw new Error(`entry ${index} is empty`);
     const { apply } = this.#deps.store;

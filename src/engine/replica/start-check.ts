@@ -8,8 +8,8 @@
 //        its start, and has found no session of its own with this boot id or a later one there.
 //   SK2. Until then it helps elect nobody, itself included, whose log is behind that of a voter
 //        that it can reach.
-//   SK3. A directory that is known to be a copy helps elect nobody until every other voter has said
-//        where its log ends, and whether it is a copy too (copies.ts).
+//   SK3. A directory that is known to be a copy helps elect nobody until every other voter has
+//        reported where its log ends, and whether it is a copy too (copies.ts).
 //   SK4. The session opens only after a leader has compared this node's last entry with its own log
 //        (log-comparison.ts).
 
@@ -36,7 +36,7 @@ export interface StartCheckDeps {
   readonly isCopy: boolean;
   readonly copies: Pick<Copies, 'note' | 'withholdsReads'>;
   readonly log: LeaderLog['log'];
-  /** Of the log as it was opened. */
+  /** The last entry of the log when it was opened. */
   readonly lastEntry: EntryId | undefined;
   readonly store: Store;
   readonly raft: () => Pick<RaftNode, 'status' | 'readIndex' | 'durableIndex'>;
@@ -56,13 +56,15 @@ interface LogEnd {
 }
 
 interface Heard {
-  /** Undefined: the peer recovers, or its version does not say. */
+  /**
+   * The end of the peer's log. Undefined if it is recovering, or its version does not report it.
+   */
   readonly end: LogEnd | undefined;
   readonly atMs: number;
-  /** Undefined: its version knows nothing of `copies.ts`. */
+  /** Undefined if the peer's version predates copies.ts. */
   readonly bootId: number | undefined;
   readonly isCopy: boolean;
-  /** The copies that it was told of. */
+  /** The copies that were reported to the peer. */
   readonly told: readonly Copy[];
 }
 
@@ -70,9 +72,15 @@ type Fields = Readonly<Record<string, unknown>>;
 
 const QUESTION = 'startCheck';
 const RETRY_MS = 25;
-/** In election timeouts. A peer that has answered and died must not block elections for long. */
+/**
+ * How many election timeouts a response stays valid. A peer that has responded and died must not
+ * block elections for long.
+ */
 const ANSWER_COUNTS_FOR = 1;
-/** In election timeouts. Only a peer that no other node reaches could block elections longer. */
+/**
+ * For how many election timeouts votes are withheld at most. Only a peer that no other node reaches
+ * could block elections longer.
+ */
 const HOLDS_VOTES_FOR = 10;
 
 export class StartCheck {
@@ -84,7 +92,10 @@ export class StartCheck {
   #isReading = false;
   #isLogCompared = false;
   readonly #lastEntry: EntryId | undefined;
-  /** Asked for only once: under load, a slow disk never has the newest commit. */
+  /**
+   * The read index to reach. Requested only once: under load, a slow disk never has the newest
+   * commit.
+   */
   #caughtUpTo: number | undefined;
   #cancel: Cancel | undefined;
 
@@ -110,7 +121,7 @@ export class StartCheck {
     this.#look();
   }
 
-  /** Does now what the next poll would do once a leader is known. */
+  /** Checks for catch-up now, instead of at the next poll. */
   hasten(): void {
     if (this.#phase === 'checking') void this.#catchUp();
   }
@@ -120,7 +131,7 @@ export class StartCheck {
     this.#cancel?.();
   }
 
-  /** False: the state shows that this node has never opened a session, so its id is still unused. */
+  /** False if the state shows that the node never opened a session, so that its id is unused. */
   mayHaveRun(id: NodeId): boolean {
     const { raft, store } = this.#deps;
     try {
@@ -162,7 +173,7 @@ export class StartCheck {
     return this.#phase !== 'diverged';
   }
 
-  /** The copies among the voters, as far as this node has heard them. Empty unless it is one. */
+  /** The known copies among the voters. Empty unless this node is one. */
   #copies(): readonly Copy[] {
     const { nodeId, bootId, isCopy } = this.#deps;
     if (!isCopy) return [];
@@ -172,7 +183,7 @@ export class StartCheck {
     return [{ nodeId, bootId }, ...others];
   }
 
-  /** copies.ts CQ1. */
+  /** Whether the candidate has confirmed this node's list of copies (copies.ts CQ1). */
   #knowsCopies({ from, fromBoot }: Message): boolean {
     const copies = this.#copies();
     if (!areQuorum(copies, this.#deps.raft().status().configuration)) return true;
@@ -247,7 +258,7 @@ export class StartCheck {
     if (mustCompare) this.#compared(response['comparison']);
   }
 
-  /** SK4. An older leader says nothing about it. */
+  /** Handles the leader's comparison of the logs (SK4). An older leader sends none. */
   #compared(comparison: unknown): void {
     if (comparison === 'diverged') {
       this.stop();
@@ -293,7 +304,7 @@ export class StartCheck {
     onVerified();
   }
 
-  /** copies.ts CQ3, for the leader itself. */
+  /** The leader withholds read indexes from itself too (copies.ts CQ3). */
   #mustWaitForQuarantine(): boolean {
     return this.#deps.copies.withholdsReads;
   }

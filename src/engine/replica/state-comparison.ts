@@ -3,20 +3,20 @@
 // The leader appends a comparison request to the log, so that all nodes read the range at the same
 // index. Each sends it a checksum. If one differs, the next request orders that node to rebuild.
 //
-// Owns: when the leader asks, when a node answers, and when it obeys.
-// Does not own: the checksum (store/range-checksum.ts), who is wrong (verdict.ts), rebuilding
-// (open-storage.ts).
+// Owns: when the leader requests a comparison, when a node responds, and when it obeys a rebuild
+// order. Does not own: the checksum (store/range-checksum.ts), which node is wrong (verdict.ts),
+// rebuilding (open-storage.ts).
 //
 // Invariants
 //   SC1. A node is ordered to rebuild only if it was wrong about the same range twice in a row. A
 //        bit that flips while a checksum is made or checked costs nobody its state.
-//   SC2. An order counts only in the question that directly follows the one on which it rests, and
-//        whoever obeys or recovers answers nothing. As every verdict needs a majority that agrees
-//        (verdict.ts VD1), a majority never rebuilds because of it, whoever leads.
-//   SC3. An order counts only for the start of the node and for the state that gave the answer, and
-//        only for a short time. So it is not obeyed again when the log is applied once more, nor
-//        when other nodes may have failed since.
-//   SC4. A node reads one range at a time. Questions that come meanwhile get no answer.
+//   SC2. An order is valid only in the request that directly follows the one it is based on, and a
+//        node that obeys one or is recovering does not respond. As every verdict needs a majority
+//        that agrees (verdict.ts VD1), a majority never rebuilds because of it, whoever leads.
+//   SC3. An order is valid only for the boot and the state generation that responded, and only for
+//        a short time. So it is not obeyed again when the log is applied once more, nor when other
+//        nodes may have failed since.
+//   SC4. A node reads one range at a time. Requests that arrive meanwhile get no response.
 
 import { asError } from '../../base/errors.ts';
 import type { Cancel, Clock, Fatal, Logger } from '../../base/ports.ts';
@@ -35,31 +35,31 @@ export interface StateComparisonDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly fatal: Fatal;
-  /** False: the disk is nearly full, and no question should take what is left. */
+  /** False if the disk is nearly full, so that comparison entries should not use up the rest. */
   readonly hasRoom: () => boolean;
   readonly send: (to: NodeId, answer: ComparisonAnswer) => void;
   readonly rebuild: (context: Readonly<Record<string, unknown>>) => void;
 }
 
-/** Of the questions that this node has asked as the leader. */
+/** Counts the comparisons that this node has requested as the leader. */
 export interface ComparisonStats {
-  /** Every member has answered. */
+  /** Comparisons to which every member responded. */
   readonly completeCount: number;
   readonly differentCount: number;
   /** The checksums differed, and the faulty node could not be identified. */
   readonly undecidedCount: number;
 }
 
-/** A question of this leader whose answers are coming in. */
+/** A comparison whose responses this leader is collecting. */
 interface Round {
   readonly index: LogIndex;
   readonly range: Comparison['range'];
-  /** Who was wrong about this range just before (SC1). */
+  /** The node that was wrong about this range in the previous round (SC1). */
   readonly suspect: NodeId | undefined;
   readonly answers: Map<NodeId, ComparisonAnswer>;
 }
 
-/** The last question that was applied here, and the circumstances in which it was. */
+/** The last comparison request that was applied here, and its context. */
 interface Asked {
   readonly index: LogIndex;
   readonly atMs: number;
@@ -69,7 +69,7 @@ interface Asked {
 
 /** A range is in memory as a whole, and its checksum is made in one event loop iteration. */
 const RANGE_BYTES_MAX = 4 * 1024 * 1024;
-/** One interval is for the answers, and one for the order. */
+/** An order expires after this many intervals: one for the responses, and one for the order. */
 const ORDER_INTERVALS_MAX = 2;
 /**
  * For this long after an order, a silent voter is probably rebuilding, and the next one waits for
@@ -81,7 +81,9 @@ export class StateComparison {
   readonly #deps: StateComparisonDeps;
   readonly #config: StoreConfig;
   readonly #stats = { completeCount: 0, differentCount: 0, undecidedCount: 0 };
-  /** Every node keeps them, so that the next leader goes on there. */
+  /**
+   * Where the next ranges begin. Every node tracks this, so that the next leader continues there.
+   */
   readonly #next: Record<'live' | 'history', Key> = { live: '', history: '' };
   #last: 'live' | 'history' = 'history';
   #round: Round | undefined;
@@ -193,7 +195,8 @@ export class StateComparison {
   #nextRange(): Comparison['range'] {
     const { compareKeysMax, scrubBytesMax } = this.#config;
     const bytesMax = Math.min(scrubBytesMax, RANGE_BYTES_MAX);
-    // In turn, because a history that grows faster than it is compared would starve the live state.
+    // Alternates, because a history that grows faster than it is compared would starve the live
+    // state.
     const hasHistory = this.#deps.store.metrics().history.fileCount > 0;
     const { live, history } = this.#next;
     const range = hasHistory && this.#last === 'live' ? restOfHistory(history) : restOfKind(live);
@@ -209,8 +212,8 @@ export class StateComparison {
     this.#schedule();
     consensus.propose({ kind: 'compare', comparison }, 'progress', (result) => {
       this.#isProposing = false;
-      // The answers to an order are not checked. If it is not obeyed, questions would follow each
-      // other without a pause.
+      // The responses to an order are not checked. Otherwise, if it is not obeyed, requests would
+      // follow each other without a pause.
       if (!result.accepted || comparison.rebuild !== undefined) return;
       this.#round = { index: result.index, range: comparison.range, suspect, answers: new Map() };
     });

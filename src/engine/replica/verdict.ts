@@ -3,10 +3,10 @@
 // Invariants
 //   VD1. A node is wrong only if a majority of all voters agrees on another checksum. The leader
 //       counts like any other.
-//   VD2. A node that is silent holds up nothing. Whoever answers is not rebuilding, so the majority
-//       that agrees carries the cluster meanwhile.
-//   VD3. Only one node is named. If the leader is wrong it goes first, because the others would copy
-//       its state.
+//   VD2. A silent node blocks no verdict. A node that responds is not rebuilding, so the majority
+//        that agrees keeps the cluster available meanwhile.
+//   VD3. Only one node is named. If the leader is wrong it goes first, because the others would
+//        copy its state.
 
 import { type Configuration, memberIds, type NodeId } from '../../raft/index.ts';
 

@@ -28,7 +28,7 @@ import type { StateLayers } from './state-layers.ts';
 
 /** What entries are applied to: for each entry its changes, and then `commitBatch`. */
 export interface ApplyTarget extends MutableState {
-  /** The next values are views of an entry of this size, and each keeps all of it in memory. */
+  /** Accounts for an entry of this size. The next values are views of it, and keep it in memory. */
   takeEntry(bytes: number): void;
   /** Ends an entry. Call it even without changes, so that the digest is known at each index. */
   commitBatch(applied: {
@@ -38,12 +38,12 @@ export interface ApplyTarget extends MutableState {
     /** Present when the entry is a configuration: it goes into snapshots. */
     readonly configuration?: Configuration;
   }): void;
-  /** Await it before applying more. Undefined: the overlay is not full. */
+  /** Await the result before applying more. Undefined if the overlay is not full. */
   backpressure(): Promise<void> | undefined;
   readonly appliedIndex: number;
   readonly appliedTerm: number;
   readonly appliedTimeMs: number;
-  /** In effect at the applied index. */
+  /** The configuration in force at the applied index. */
   readonly configuration: Configuration;
   /** Digest at the applied index. */
   digest(): bigint;
@@ -68,7 +68,7 @@ export class ApplyState implements ApplyTarget {
   #isEntryOpen = false;
   #room: { readonly promise: Promise<void>; readonly resolve: () => void } | undefined;
   #diskReadCount = 0;
-  /** Set by the flusher: something was applied. */
+  /** Called after each applied entry. The flusher sets it. */
   onCommit: () => void = () => undefined;
 
   constructor(
@@ -110,13 +110,13 @@ export class ApplyState implements ApplyTarget {
   get diskReadCount(): number {
     return this.#diskReadCount;
   }
-  /** True inside an entry: the layers must not move. */
+  /** True inside an entry: the overlay must not be frozen. */
   get isEntryOpen(): boolean {
     return this.#isEntryOpen;
   }
 
   /**
-   * Reads the disk where memory does not know the key, which takes some microseconds.
+   * Reads the disk if the key is not in memory, which takes some microseconds.
    * @throws {STATE_DAMAGED, STATE_UNREADABLE, STATE_NO_RESOURCES, STORE_CLOSED,
    * IncompleteTransactionError}
    */
@@ -195,7 +195,7 @@ export class ApplyState implements ApplyTarget {
     return this.#digest.value();
   }
 
-  /** What the layers contain now, for a flush. */
+  /** The position and digest of the applied state, for a flush. */
   applied(): Applied {
     return { ...this.#applied, digest: this.#digest.value() };
   }

@@ -29,7 +29,7 @@ export type StaleReason =
   | 'lostTail'
   /** Flushes are missing in the middle. */
   | 'ledgerHole'
-  /** A value of the store's own is damaged, or LevelDB refuses to open its files. */
+  /** One of the store's own values is corrupt, or LevelDB refuses to open its files. */
   | 'damaged'
   /** The state differs from the one for which the log has the mark. */
   | 'digestMismatch'
@@ -47,11 +47,11 @@ export interface Stale {
 
 export interface Sound {
   readonly kind: 'sound';
-  /** Undefined: a new generation, nothing was ever flushed. */
+  /** Undefined for a new generation, to which nothing was ever flushed. */
   readonly meta: StateMeta | undefined;
   /** JSON, as it was written; undefined with `meta`. */
   readonly configuration: Uint8Array | undefined;
-  /** Where the scrub stood; undefined: at the start. */
+  /** The scrub's saved position; undefined at the start. */
   readonly scrubPosition: Uint8Array | undefined;
 }
 

@@ -20,22 +20,22 @@ export interface StoreConfig {
   /** Pairs and bytes read from LevelDB at a time by ranges, snapshots and audits. */
   readonly pageKeysMax: number;
   readonly pageBytesMax: number;
-  /** The scrub reads this much every so often, and rests after each pass. No bytes: no scrub. */
+  /** The scrub reads this much every so often, and pauses after each pass. No bytes: no scrub. */
   readonly scrubIntervalMs: number;
   readonly scrubKeysMax: number;
   readonly scrubBytesMax: number;
   readonly scrubRestMs: number;
   /**
-   * So often the nodes compare their digests and a range of so many keys, with `scrubBytesMax`
-   * bytes at most.
+   * How often the nodes compare their digests and a key range. The range has at most
+   * `compareKeysMax` keys and `scrubBytesMax` bytes.
    */
   readonly compareIntervalMs: number;
   readonly compareKeysMax: number;
   /** Payload bytes of one snapshot chunk. */
   readonly chunkBytesMax: number;
-  /** Bytes gathered before a received snapshot is written and synced. */
+  /** Bytes buffered before a received snapshot is written and synced. */
   readonly receiveBatchBytes: number;
-  /** A record of a snapshot larger than this is damage: nothing is allocated for it. */
+  /** A larger record in a snapshot counts as corruption, and nothing is allocated for it. */
   readonly recordBytesMax: number;
 }
 

@@ -1,4 +1,4 @@
-// Errors of the state store: expected failures with a code, and broken invariants.
+// Expected failures of the state store, each with a code.
 
 import { messageOf } from '../../base/errors.ts';
 import { isOutOfResources } from '../history/index.ts';
@@ -16,7 +16,7 @@ export type StoreErrorCode =
   | 'STATE_FORMAT_UNKNOWN'
   /** No space to open the state: opening LevelDB rewrites its log. */
   | 'STATE_NO_SPACE'
-  /** The process has no file descriptors or no memory left. The state on disk may be whole. */
+  /** The process has no file descriptors or no memory left. The state on disk may be intact. */
   | 'STATE_NO_RESOURCES'
   /** Another process holds the directory. */
   | 'STATE_LOCKED'
@@ -24,7 +24,7 @@ export type StoreErrorCode =
   | 'SNAPSHOT_DAMAGED'
   /** A snapshot stream that ended before its last chunk. */
   | 'SNAPSHOT_CUT'
-  /** A snapshot could not be written here, for want of space or otherwise. */
+  /** A snapshot could not be written here, for example because the disk is full. */
   | 'SNAPSHOT_NOT_STORED'
   /** Another snapshot is being received (one at a time). */
   | 'SNAPSHOT_BUSY'
@@ -74,7 +74,7 @@ export function invariant(
   if (!condition) throw new StoreInvariantError(message, state);
 }
 
-/** The cause of an error of LevelDB or the history. An unknown error counts as one of the disk. */
+/** The cause of an error of LevelDB or the history. An unknown error counts as a disk error. */
 export function kvErrorCode(error: unknown): KvErrorCode {
   const code = error instanceof Error && 'code' in error ? error.code : undefined;
   switch (code) {

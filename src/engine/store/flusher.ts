@@ -4,12 +4,11 @@
 // Invariants
 //   FL1. The applied index is written in the same batch as the changes up to it. Otherwise, after a
 //        crash between the two, entries would be applied twice or not at all.
-//   FL2. No batch contains an entry that the node's own log does not have on disk. Otherwise the
+//   FL2. No batch contains an entry that the node's own log does not have durably. Otherwise the
 //        state could contain an entry that a new leader replaces.
 //   FL3. A flush mark is written only after its batch is on disk, and before the next batch.
 //   FL4. After the first write that fails, nothing more is written. LevelDB may have written half a
-//        record to its log. It would confirm what it writes behind that, and lose it at the next
-//        start.
+//        record to its log. It would acknowledge later writes, and lose them at the next start.
 //
 // Sources: docs/architecture.md §Storage.
 
@@ -53,7 +52,7 @@ export interface FlusherParts {
   readonly sums: ShadowSums;
   readonly history: History;
   readonly onFlushed: () => void;
-  /** Where the scrub stands, to be written when it has moved; undefined: it has not. */
+  /** The scrub's position, if it has moved since the last call. */
   readonly takeScrubPosition: () => Uint8Array | undefined;
 }
 
@@ -105,7 +104,7 @@ export class Flusher {
     parts.apply.onCommit = () => this.#applied();
   }
 
-  /** What LevelDB contains. */
+  /** The position up to which LevelDB has the state. */
   get flushed(): Applied {
     return this.#flushed;
   }
@@ -120,7 +119,7 @@ export class Flusher {
     return this.#status === 'failed';
   }
 
-  /** True once the applied state and its mark are durable. False: low space, or closing. */
+  /** True once the applied state and its mark are durable. False on low space or closing. */
   flush(): Promise<boolean> {
     const { appliedIndex } = this.#parts.apply;
     if (!this.#isDirty() && this.#running === undefined) return Promise.resolve(true);
@@ -188,7 +187,7 @@ export class Flusher {
     try {
       do {
         this.#urgent = false;
-        // An entry may just be being applied.
+        // Yields first, because an entry may be in the middle of being applied.
         await this.#turn();
         while (this.#isOpen() && this.#ports.spaceLow()) {
           this.#settleWaiters({ postponed: true });

@@ -1,4 +1,5 @@
-// One open generation: a LevelDB directory with its history files, overlay, flusher, scrub and readers.
+// One open generation: a LevelDB directory with its history files, overlay, flusher, scrub and
+// readers.
 
 import type { Clock, Logger } from '../../base/ports.ts';
 import type { Configuration } from '../../raft/index.ts';
@@ -33,8 +34,8 @@ import { StateLayers } from './state-layers.ts';
 import { LayeredReader } from './state-reader.ts';
 
 /**
- * Asks peers for the first records in a range of keys by expiry. A page is complete only if it comes
- * from a peer that has applied `index`. It has no record that this node has yet to apply.
+ * Fetches from peers the first records in a range of keys by expiry. A page is complete only if it
+ * comes from a peer that has applied `index`. It has no record that this node has yet to apply.
  */
 export type FetchHistory = (range: KeyRange, index: number) => Promise<RecordPage | undefined>;
 
@@ -50,7 +51,7 @@ export interface GenerationStart {
   readonly kv: OrderedKv;
   readonly sums: ShadowSums;
   readonly history: History;
-  /** Undefined: nothing was ever flushed. */
+  /** Undefined if nothing was ever flushed. */
   readonly meta: StateMeta | undefined;
   readonly configuration: Configuration;
   readonly scrubPosition: Uint8Array | undefined;
@@ -200,7 +201,7 @@ export class Generation {
     return this.#history.files.map(({ path }) => path);
   }
 
-  /** Each names a path and the cause. */
+  /** The damaged history files. Each reason names a path and the cause. */
   get historyDamage(): readonly Pick<DamagedFile, 'reason' | 'file'>[] {
     return this.#history.damaged;
   }

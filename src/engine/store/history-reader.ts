@@ -1,5 +1,6 @@
 // Reads the history as of the applied index: the records that are not flushed yet, and the files,
-// without what the watermark has passed. Memory, files and watermark are taken in one turn.
+// without what the watermark has passed. Memory, files and watermark are taken in one event loop
+// iteration.
 
 import {
   byKey,
@@ -45,7 +46,7 @@ export class HistoryReader {
     this.#sealed = parts.reader;
   }
 
-  /** False: it has no such record. */
+  /** False if the history certainly has no such record. */
   mayHave(key: Key): boolean {
     return this.#layers.record(key) !== undefined || this.#history.mayHave(key);
   }
@@ -71,7 +72,7 @@ export class HistoryReader {
     }
   }
 
-  /** Ascending only. It may have more than `page` allows: the caller cuts it. */
+  /** Reads in ascending order only. The result may exceed `page`, so the caller truncates it. */
   async range(page: PageBounds): Promise<readonly Pair[]> {
     const { watermarkMs } = this.#layers;
     const recent = this.#layers.indexPairs(page).filter(([, value]) => this.#unlessExpired(value));
@@ -112,7 +113,7 @@ export class HistoryReader {
     };
   }
 
-  /** Those records of `page` that are unexpired, and in no other file than `damaged`. */
+  /** The records of `page` that are unexpired, and in no other file than `damaged`. */
   async missingOf(gte: Key, page: RecordPage, damaged: DamagedFile): Promise<RecordPage> {
     const missing = new Map(page.records);
     for (let from = gte; from < page.end; ) {
@@ -133,7 +134,7 @@ export class HistoryReader {
   }
 }
 
-/** At the end of a flush, its records are in both. */
+/** Merges and deduplicates: at the end of a flush, its records are in both lists. */
 function merged(stored: readonly Pair[], recent: readonly Pair[]): readonly Pair[] {
   const sorted = [...stored, ...recent].sort(byKey);
   return sorted.filter(([key], at) => key !== sorted[at + 1]?.[0]);

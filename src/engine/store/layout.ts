@@ -1,6 +1,6 @@
 // The store's own keys, under the prefix 0x00: format version, `meta` (the last flush), ledger,
-// configuration, scrub position and the facts of history files. The machine's keys start with 0x01 to 0xfe. All values are
-// sealed (see `seal`).
+// configuration, scrub position and the statistics of history files. The machine's keys start with
+// 0x01 to 0xfe. All values are sealed (see `seal`).
 
 import { Buffer } from 'node:buffer';
 import { crc32 } from 'node:zlib';
@@ -24,7 +24,7 @@ export const KEY_BYTES_MAX = 0xffff;
 export const META_KEY = toBytes('\x00meta');
 export const CONFIGURATION_KEY = toBytes('\x00configuration');
 export const SCRUB_KEY = toBytes('\x00scrub');
-/** Apart from `meta`, so that versions before 0.15 still read that. */
+/** Separate from `meta`, so that versions before 0.15 can still read that. */
 export const HISTORY_FACTS_KEY = toBytes('\x00history-facts');
 const LEDGER_PREFIX = '\x00ledger/';
 /** Bounds of all ledger keys; '0' is the byte after '/'. */
@@ -85,7 +85,7 @@ const META_BYTES = 2 + 7 * 8;
 const WATERMARK_BYTES = 6;
 const FILE_BYTES = 6 + 3 * 4;
 
-/** What ends a batch. */
+/** The writes that end every batch. */
 export function metaPuts(meta: StateMeta): readonly KvOperation[] {
   const put = sealedPut(META_KEY, encodeMeta(meta));
   if (meta.history.files.length === 0) return [put];
@@ -134,7 +134,9 @@ function decodeManifest(format: number, bytes: Buffer): Manifest | undefined {
   return { watermarkMs: bytes.readUIntBE(0, WATERMARK_BYTES), files };
 }
 
-/** For each file: number u48 · index checksum u32 · transactions u32 · first and last expiry u48. */
+/**
+ * For each file: number u48 · index checksum u32 · transactions u32 · first and last expiry u48.
+ */
 const FACTS_BYTES = 6 + 4 + 4 + 6 + 6;
 
 function encodeFacts({ files }: Manifest): Uint8Array {
@@ -209,7 +211,7 @@ export function encodeLedger(entry: LedgerEntry): Uint8Array {
   return bytes;
 }
 
-/** Undefined: damaged. */
+/** Returns undefined if the entry is corrupt. */
 export function decodeLedger(key: Uint8Array, sealed: Uint8Array): LedgerEntry | undefined {
   const value = unseal(key, sealed);
   if (value?.length !== LEDGER_BYTES || key.length !== LEDGER_PREFIX.length + 8) return undefined;
@@ -223,7 +225,7 @@ export function decodeLedger(key: Uint8Array, sealed: Uint8Array): LedgerEntry |
   };
 }
 
-/** What a batch costs LevelDB's log and table, about. */
+/** The approximate size of a batch in LevelDB's log and tables. */
 export function batchBytes(operations: readonly KvOperation[]): number {
   let bytes = 0;
   for (const operation of operations) {

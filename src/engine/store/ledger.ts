@@ -11,9 +11,12 @@ import type { StoreConfig } from './config.ts';
 import { type Applied, encodeLedger, ledgerKey, type StateMeta, sealedPut } from './layout.ts';
 import type { KvOperation } from './ports.ts';
 
-/** What ledger entry and meta add to a batch, at least: keys of 16 and 5, values of 32 and 62. */
+/**
+ * The least that a ledger entry and the meta value add to a batch: keys of 16 and 5 bytes, values
+ * of 32 and 62.
+ */
 const BOOKKEEPING_BYTES = 115;
-/** Deletes of old entries in one batch at most. */
+/** The most ledger entries that one batch deletes. */
 const DELETES_MAX = 1_000;
 
 export class Ledger {

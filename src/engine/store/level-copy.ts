@@ -21,7 +21,7 @@ const COPIED_NAME = /^(CURRENT|MANIFEST-\d+|\d+[.]log)$/;
 /** Only the first attempt has many files to link, so the later ones rarely meet a compaction. */
 const CHECKPOINT_ATTEMPTS_MAX = 100;
 
-/** Fills the empty directory `scratch`. Tables are hard-linked, so it needs little space. */
+/** Fills the empty directory `scratch`. Tables are symlinked, so it needs little space. */
 export async function copyLevel(original: string, scratch: string): Promise<void> {
   for (const name of await readdir(original)) {
     const from = resolve(original, name);

@@ -40,11 +40,11 @@ type Bytes = Uint8Array;
 type Db = Level<Bytes, Bytes>;
 type DbSnapshot = ReturnType<Db['snapshot']>;
 
-/** Operations handed to the native batch per turn: about half a millisecond. */
+/** Operations handed to the native batch per event loop iteration: about half a millisecond. */
 const SLICE_OPERATIONS = 512;
-/** The same for large values, which are copied. */
+/** The bytes handed over per iteration, because large values are copied. */
 const SLICE_BYTES = 1024 * 1024;
-/** Pairs asked of the native iterator at a time; it returns fewer when they are large. */
+/** Pairs requested from the native iterator at a time; it returns fewer when they are large. */
 const ITERATOR_PAIRS = 256;
 const ITERATOR_BYTES = 256 * 1024;
 const CHECKPOINT_PREFIX = 'checkpoint-';
@@ -103,7 +103,7 @@ export class LevelKvOpener implements CopyingKvOpener {
   }
 
   async openCopy(directory: string): Promise<OrderedKv> {
-    // LevelDB would take it for a new, empty store.
+    // LevelDB would mistake it for a new, empty store.
     if (!(await translated(readdir(directory))).includes('CURRENT'))
       throw withoutCurrent(directory);
     const scratch = await translated(mkdtemp(join(tmpdir(), 'assent-state-')));
@@ -118,7 +118,7 @@ export class LevelKvOpener implements CopyingKvOpener {
     }
   }
 
-  /** Undefined: the disk is full, or has no hard links. */
+  /** Undefined if the disk is full, or has no hard links. */
   async #openCheckpoint(directory: string): Promise<KvSnapshot | undefined> {
     let path: string | undefined;
     const discard = async (): Promise<void> => {
@@ -159,7 +159,7 @@ function withoutCurrent(directory: string): LevelKvError {
   return new LevelKvError('KV_CORRUPT', new Error(`${directory} lacks the file CURRENT`));
 }
 
-/** Those that a killed process has left. */
+/** Removes the checkpoints that a killed process has left. */
 async function removeCheckpoints(directory: string): Promise<void> {
   for (const name of await readdir(directory)) {
     if (name.startsWith(CHECKPOINT_PREFIX)) await rm(join(directory, name), { recursive: true });
@@ -286,13 +286,13 @@ async function collect(db: Db, range: KvRange, snapshot: DbSnapshot): Promise<re
   const first = await read(db.iterator({ ...options, gte, lt, limit }), limit, bytesMax);
   const last = first.pairs.at(-1)?.[0];
   if (first.isEnd || last === undefined) return first.pairs;
-  // LevelDB passes over a table that it cannot read, and tells of it only at the end of an
-  // iteration. So what was read without coming to an end is read again, up to the same key.
+  // LevelDB skips a table that it cannot read, and reports the error only at the end of an
+  // iteration. So an iteration that stopped early is repeated up to its last key.
   const ended = reverse ? { gte: last, lt } : { gte, lte: last };
   const count = first.pairs.length;
   const { pairs } = await read(db.iterator({ ...options, ...ended }), count + 1, Infinity);
   if (pairs.length === count) return pairs;
-  // This can be tried again. A table that is damaged stays so, and then the second iteration fails.
+  // The error is transient: a corrupt table would have failed the second iteration.
   throw new LevelKvError('KV_NO_RESOURCES', new Error('a table could not be opened for a moment'));
 }
 
@@ -332,7 +332,7 @@ async function translated<T>(operation: Promise<T>): Promise<T> {
   }
 }
 
-/** LevelDB tells most of its errors only in their text. */
+/** LevelDB identifies most of its errors only by their text. */
 export function classify(error: unknown): KvErrorCode {
   const text = describe(error);
   // The text also names files, whose path can be anything.

@@ -9,7 +9,9 @@ import { classify } from './level-kv.ts';
 
 export type FileLock =
   | { readonly kind: 'held'; release(): Promise<void> }
-  /** By another process. fcntl never refuses the holder, and unlocks on any close of the file. */
+  /**
+   * Another process holds it. fcntl never refuses the holder, and unlocks on any close of the file.
+   */
   | { readonly kind: 'taken' }
   /** The file cannot be written, or there is no space for the scratch directory. */
   | { readonly kind: 'unavailable' };

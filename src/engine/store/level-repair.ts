@@ -53,7 +53,7 @@ export async function requireReadableLogs(directory: string): Promise<void> {
 
 /**
  * Fails with the path and the cause if a file may not be used. LevelDB opens tables only when it
- * needs them, and takes some of these errors for others.
+ * needs them, and misreports some of these errors.
  */
 export async function requireAccess(directory: string): Promise<void> {
   const names = await readdir(directory).catch(ifAbsent(undefined));
@@ -66,13 +66,13 @@ export async function requireAccess(directory: string): Promise<void> {
   }
 }
 
-/** LevelDB would take such a directory for a new one, and delete its tables. */
+/** LevelDB would mistake such a directory for a new one, and delete its tables. */
 export async function lacksCurrent(directory: string): Promise<boolean> {
   const names: readonly string[] = await readdir(directory).catch(ifAbsent([]));
   return !names.includes('CURRENT') && names.some((name) => TABLE_NAME.test(name));
 }
 
-/** To be asked before the directory is opened. */
+/** Call before the directory is opened. */
 export async function needsRepair(directory: string): Promise<boolean> {
   const read = (name: string): Promise<string> =>
     readFile(join(directory, name), 'latin1').catch(ifAbsent(''));
@@ -107,7 +107,7 @@ export async function repair(db: Db): Promise<void> {
     else await db.put(key, value, { sync: true });
   }
   await native.compactRange(Uint8Array.of(0), Uint8Array.of(0xff));
-  // A compaction that has failed says so only to the next write.
+  // A failed compaction is reported only by the next write.
   await db.del(Uint8Array.of(0), { sync: true });
 }
 

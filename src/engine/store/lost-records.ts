@@ -3,8 +3,8 @@
 // (replica/lost-record-check.ts).
 //
 // Invariant
-//   LO1. A transaction that has lost both records does not read as absent, so its gid is not taken
-//        for a new one until an operator has discarded it.
+//   LO1. A transaction that has lost both records does not read as absent, so its gid is not
+//        mistaken for a new one until an operator has discarded it.
 
 import { Buffer } from 'node:buffer';
 import { IncompleteTransactionError, type Key, recordKeysOf } from '../state/index.ts';
@@ -20,7 +20,7 @@ export interface LostRecord {
   readonly isStillLost: () => boolean;
 }
 
-/** One is enough to have the state rebuilt. More are expected only when all nodes lack them. */
+/** One lost record triggers a rebuild. More are expected only when all nodes lack them. */
 const REPORTED_MAX = 1_000;
 
 export class LostRecords {
@@ -58,7 +58,7 @@ export class LostRecords {
     this.#blocked.delete(key);
   }
 
-  /** LevelDB was asked for `key`, and does not have it. @throws {IncompleteTransactionError} */
+  /** Call when a read of `key` from LevelDB finds nothing. @throws {IncompleteTransactionError} */
   missed(key: Key): void {
     const records = recordKeysOf(key);
     if (records === undefined) return;
@@ -72,7 +72,7 @@ export class LostRecords {
     throw new IncompleteTransactionError(gidOf(state), 'its records');
   }
 
-  /** For what vanished while the node was down. */
+  /** Detects records that vanished while the node was down, from their listing key. */
   checkListed(listingKey: Key): void {
     const records = recordKeysOf(listingKey);
     const key = records?.find((record) => !this.#records.mayHave(record));
@@ -95,7 +95,7 @@ export class LostRecords {
     return known === undefined ? this.#isOnDisk(key) : known.value !== undefined;
   }
 
-  /** Not if memory knows that it was deleted. */
+  /** False if the overlay knows that the key was deleted. */
   #isMissing(key: Key): boolean {
     return this.#layers.lookup(key) === undefined && !this.#isOnDisk(key);
   }

@@ -4,14 +4,14 @@
 //
 // Invariant
 //   OV1. If an entry has `absentBelow`, no layer below has its key. So when it is deleted, no
-//       tombstone is needed.
+//        tombstone is needed.
 
 import { createRequire } from 'node:module';
 import type sortedBtree from 'sorted-btree';
 import type { Key, KeyRange } from '../state/index.ts';
 
 export interface OverlayEntry {
-  /** Undefined: a tombstone. */
+  /** Undefined for a tombstone. */
   readonly value: Uint8Array | undefined;
   readonly absentBelow: boolean;
 }
@@ -21,12 +21,12 @@ interface Move {
   after: readonly string[];
 }
 
-/** What an entry takes in memory besides its bytes, about. */
+/** The approximate memory overhead of an entry, besides its bytes. */
 const ENTRY_OVERHEAD_BYTES = 160;
 /** Sorting this many at a range read takes some 10 ms. More are sorted in portions during apply. */
 const UNSORTED_MAX = 16_384;
 const SORTED_AT_ONCE = 4_096;
-/** To take a few from the beginning of a long list costs as much as to take many. */
+/** Removing a few keys from the front of a long array costs as much as removing many. */
 const SORTED_AT_LEAST = 512;
 const NO_VALUE = new Uint8Array(0);
 const TOMBSTONE: OverlayEntry = { value: undefined, absentBelow: false };
@@ -37,9 +37,9 @@ export class Overlay {
   /** New records of the history. They go to its files, and are never sorted here. */
   readonly records = new Map<Key, Uint8Array>();
   readonly #byKey = new Map<Key, OverlayEntry>();
-  /** The sorted keys, as each was when a range with its kind was last asked for. */
+  /** The sorted keys, each as of the last range read that covered its kind. */
   readonly #sorted: SortedMap<OverlayEntry> = createSortedMap<OverlayEntry>();
-  /** Keys that changed since; some of them more than once. */
+  /** Keys that changed since they were last sorted, possibly with duplicates. */
   #unsorted: Key[] = [];
   /** Names whose index keys are not among the entries yet. */
   #moves = new Map<string, Move>();
@@ -60,7 +60,7 @@ export class Overlay {
     return this.#byKey.get(key);
   }
 
-  /** `before` is what `get` says of the key. */
+  /** `before` must be the result of `get(key)`. */
   set(key: Key, entry: OverlayEntry, before: OverlayEntry | undefined): void {
     this.#byKey.set(key, entry);
     this.#changed(key);
@@ -81,7 +81,7 @@ export class Overlay {
     this.#bytes -= key.length + ENTRY_OVERHEAD_BYTES + sizeOf(before);
   }
 
-  /** The index keys of `name` now begin with `after`, and no more with `before`. */
+  /** Moves the index keys of `name` from the prefixes `before` to the prefixes `after`. */
   move(name: string, before: readonly string[], after: readonly string[]): void {
     this.#sortedKinds = undefined;
     const known = this.#moves.get(name);
@@ -98,7 +98,7 @@ export class Overlay {
    * does not sort the keys of thousands of finished ones.
    */
   image({ gte, lt }: KeyRange): SortedMap<OverlayEntry> {
-    // The first byte of a key says of which kind it is.
+    // The first byte of a key is its kind.
     const first = gte === '' ? 0 : gte.charCodeAt(0);
     const last = lt.charCodeAt(0) - (lt.length === 1 ? 1 : 0);
     if (this.#sortedKinds?.first !== first || this.#sortedKinds.last !== last) {

@@ -11,7 +11,7 @@ export interface KvRange {
   readonly lt: Uint8Array;
   readonly reverse?: boolean;
   readonly limit: number;
-  /** Stops after the pair that reaches this many bytes of keys and values. Absent: no bound. */
+  /** Stops after the pair that reaches this many bytes of keys and values. Unbounded if absent. */
   readonly bytesMax?: number;
 }
 
@@ -41,7 +41,7 @@ export interface OrderedKv {
    */
   checkFile?(after: string | undefined): Promise<KvFileCheck>;
   /**
-   * Frees the space of deleted keys, unless the directory's last compaction had the same occasion.
+   * Frees the space of deleted keys, unless the directory's last compaction had the same tag.
    * `mayGoOn` is awaited before each step. Absent where there are no files.
    */
   compactOnce?(compaction: KvCompaction, mayGoOn: () => Promise<boolean>): Promise<void>;
@@ -56,7 +56,7 @@ export type KvFileCheck =
 /**
  * `code` of an error of an `OrderedKv` or its opener: no space, another failure of the disk, files
  * that contradict each other, a directory that another process holds, or no file descriptors or
- * memory left. The last says nothing about the disk.
+ * memory left. The last implies no disk fault.
  */
 export type KvErrorCode = 'ENOSPC' | 'EIO' | 'KV_CORRUPT' | 'KV_LOCKED' | 'KV_NO_RESOURCES';
 
@@ -89,7 +89,7 @@ export interface FlushMark {
   readonly digest: bigint;
 }
 
-/** Of the keys whose first byte is in `from ≤ byte < to`. */
+/** A compaction of the keys whose first byte is in `from ≤ byte < to`. */
 export interface KvCompaction {
   readonly from: number;
   readonly to: number;

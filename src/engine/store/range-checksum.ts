@@ -12,12 +12,12 @@ import type { Store } from './store.ts';
 
 export interface RangeChecksum {
   readonly checksum: bigint;
-  /** Where the keys begin that it does not cover. */
+  /** The first key that the checksum does not cover. */
   readonly next: Key;
 }
 
 /**
- * Of the state as it is at the call. Entries may be applied while it is read.
+ * Checksums the state as of the call. Entries may be applied while it is read.
  * @throws {STATE_DAMAGED, STATE_UNREADABLE, STATE_NO_RESOURCES, STORE_CLOSED}
  */
 export async function checksumOfRange(

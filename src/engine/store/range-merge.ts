@@ -143,7 +143,7 @@ class DiskCursor {
   async next(): Promise<DiskHead | undefined> {
     const head = this.nextInPage();
     if (head !== undefined || this.#ended) return head;
-    // The first page need not be larger than what was asked for.
+    // The first page need not be larger than the range's limit.
     const limit =
       this.#returned === 0
         ? Math.min(this.#bounds.pageKeysMax, this.#range.limit)

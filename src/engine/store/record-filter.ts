@@ -3,11 +3,10 @@
 // leader's CPU time. A false positive costs one read. There are no false negatives (RF1).
 //
 // Invariants
-//   RF1. The filter answers only when it contains every record that LevelDB has. If one was
+//   RF1. The filter is used only when it contains every record that LevelDB has. If one was
 //        missing, a finished transaction would run again when its client repeats the submit.
 //   RF2. What a flush has written is in the filter before the flushed overlay is dropped.
-//   RF3. Nothing can be taken out of a filter. When it is full, a new one is filled in the
-//        background.
+//   RF3. A Bloom filter cannot delete keys. When it is full, a new one is filled in the background.
 //   RF4. `#stored` has no definition that a flush has deleted. Otherwise an expired gid could not
 //        be used again.
 
@@ -30,7 +29,7 @@ import type { SealedReader } from './sealed-reader.ts';
 /** Sleeps this multiple of each page's read time, to leave the disk to others. */
 const REST_FACTOR = 4;
 const REST_MS_MIN = 2;
-/** Files could not be opened. There may be some again. */
+/** The delay before a failed scan is retried, for example for lack of file descriptors. */
 const RETRY_MS = 60_000;
 
 export class RecordFilter {
@@ -39,13 +38,16 @@ export class RecordFilter {
   readonly #reader: SealedReader;
   readonly #config: Pick<StoreConfig, 'pageKeysMax' | 'pageBytesMax'>;
   readonly #onListed: ((key: Key) => void) | undefined;
-  /** The definitions that LevelDB must have. In memory, so it does not share the fate of a file. */
+  /**
+   * The definitions that LevelDB must have. Kept in memory, so that file corruption cannot affect
+   * it.
+   */
   readonly #stored = new FingerprintSet();
   /** For each page that is being read, what was deleted since that began (RF4). */
   readonly #deletedMeanwhile = new Set<Set<Key>>();
   /** Undefined until everything that LevelDB had at the start has been read. */
   #complete: KeySet | undefined;
-  /** How many keys it had when it was complete. */
+  /** The key count of `#complete` when its scan ended. */
   #countAtFirst = 0;
   #filling: KeySet | undefined;
   #cancel: (() => void) | undefined;
@@ -65,7 +67,7 @@ export class RecordFilter {
     this.#config = config;
   }
 
-  /** False: LevelDB does not have the key. */
+  /** False if LevelDB certainly does not have the key. */
   mayHave(key: Key): boolean {
     return this.#complete === undefined || !isRecordKey(key) || this.#complete.has(key);
   }
@@ -78,7 +80,7 @@ export class RecordFilter {
     const complete = this.#complete;
     if (complete === undefined) return;
     complete.add(key);
-    // Perhaps most of them have been deleted since.
+    // Many keys may have been deleted since the last fill, so a new filter can be emptier.
     if (complete.isFull && complete.count > 2 * this.#countAtFirst) this.fill();
   }
 
@@ -89,7 +91,7 @@ export class RecordFilter {
     for (const deleted of this.#deletedMeanwhile) deleted.add(key);
   }
 
-  /** True: LevelDB had this definition, and has not been told to delete it. */
+  /** True if LevelDB had this definition, and no flush has deleted it. */
   mustHave(definitionKey: Key): boolean {
     return this.#stored.has(definitionKey);
   }
@@ -113,7 +115,7 @@ export class RecordFilter {
         if (this.#onListed) this.#scan(listingRange(), this.#onListed).catch(() => undefined);
       },
       () => {
-        // Damage has been reported. Meanwhile LevelDB is asked, or the old set is.
+        // Damage has been reported. Until the retry, lookups use the old filter, or LevelDB.
         this.#filling = undefined;
         if (!this.#isStopped) this.#cancel = this.#clock.after(RETRY_MS, () => this.fill());
       },
@@ -125,7 +127,7 @@ export class RecordFilter {
     this.#cancel?.();
   }
 
-  /** False: it was stopped. */
+  /** Resolves to false if it was stopped. */
   async #scan(
     { gte, lt }: KeyRange,
     visit: (key: Key, isDeleted: boolean) => void,
@@ -183,7 +185,7 @@ export class KeySet {
   #count = 0;
   readonly #hash = new KeyHash();
 
-  /** Without the few new keys that were taken for old ones. */
+  /** The number of keys, not counting the few new ones that were false positives. */
   get count(): number {
     return this.#count;
   }
@@ -229,7 +231,7 @@ export class KeySet {
     return true;
   }
 
-  /** Odd, so that it reaches all bits. */
+  /** The probe step is odd, so that it reaches all bits. */
   #step(): number {
     return this.#hash.second | 1;
   }

@@ -18,7 +18,7 @@ export interface ScrubMetrics {
   /** Keys read in this pass, and in the last complete one (undefined: none yet). */
   readonly passKeyCount: number;
   readonly lastPassKeyCount: number | undefined;
-  /** A damaged value ended it: the replica has to be rebuilt. */
+  /** The scrub stopped at a corrupt value, so the replica must be rebuilt. */
   readonly foundDamage: boolean;
 }
 

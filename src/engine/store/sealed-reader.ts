@@ -40,7 +40,9 @@ export class SealedReader {
     return value;
   }
 
-  /** The newest value of a key that is not being flushed. @throws {STATE_DAMAGED}, LevelDB's */
+  /**
+   * The newest value of a key that is not being flushed. @throws {STATE_DAMAGED}, errors of LevelDB
+   */
   read(kv: OrderedKv, key: Key): Uint8Array | undefined {
     const name = toBytes(key);
     const sealed = kv.getSync(name);
@@ -68,7 +70,7 @@ export class SealedReader {
   /** Classifies a failed read. LevelDB's own checksums may have found the corruption first. */
   failure(error: unknown, key: Key): StoreError {
     if (error instanceof StoreError) return error;
-    // The history has noted it, and repairs the file.
+    // The history has recorded the damage, and repairs the file.
     if (error instanceof HistoryDamage)
       return new StoreError('HISTORY_DAMAGED', `a history file is damaged: ${error.message}`);
     if (kvErrorCode(error) === 'KV_CORRUPT') return this.#damaged(key, error);
@@ -90,7 +92,7 @@ export class SealedReader {
 // old one when full. Writes go to the young half, which is read first, so the cache is never stale.
 // A moved value is copied, because it shares its buffer with values about to be evicted.
 
-/** Slot of the map, and the headers of a string and of a view of bytes, about. */
+/** The approximate size of a map slot plus the headers of a string and a byte view. */
 const ENTRY_OVERHEAD_BYTES = 224;
 
 export class ReadCache {

@@ -8,7 +8,7 @@
 //
 // Invariants
 //   SH1. A value and its shadow change in the same batch.
-//   SH2. Shadows count only in the epoch in which they were written. A flush by a program that does
+//   SH2. Shadows count only in the epoch in which they were written. A flush by a release that does
 //        not keep them (0.8, after a rollback) begins a new epoch.
 
 import { Buffer } from 'node:buffer';
@@ -37,7 +37,7 @@ export class ShadowSums {
     return new ShadowSums(isKept ? bytes.readUIntBE(0, NUMBER_BYTES) : ledger + 1);
   }
 
-  /** Goes into every flush (SH2). */
+  /** The epoch marker that every flush writes (SH2). */
   stamp(ledger: number): KvOperation {
     const bytes = Buffer.alloc(2 * NUMBER_BYTES);
     bytes.writeUIntBE(this.#epoch, 0, NUMBER_BYTES);

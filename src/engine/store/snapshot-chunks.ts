@@ -1,7 +1,8 @@
 // The format of a snapshot: chunks with checksums. One has the header, then come the data, and one
 // marks the end.
 //
-//   chunk  = magic u32 · format u16 · kind u8 · 0 u8 · sequence u32 · length u32 · payload · crc u32
+//   chunk  = magic u32 · format u16 · kind u8 · 0 u8 · sequence u32 · length u32 · payload ·
+//            crc u32
 //   header = JSON: index, term, timeMs, digest, configuration
 //   data   = a stretch of the stream of records, cut anywhere:
 //            keyLength u16 · valueLength u32 · key · value with its own checksum
@@ -171,7 +172,7 @@ export interface SnapshotRecord {
   readonly record: Uint8Array;
 }
 
-/** Puts records together from pieces that were cut anywhere. */
+/** Reassembles records from chunks that were split at arbitrary offsets. */
 export class RecordParser {
   readonly #recordBytesMax: number;
   #pieces: Uint8Array[] = [];

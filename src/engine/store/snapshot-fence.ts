@@ -12,7 +12,7 @@
 //   SF2. Batches and checkpoints run one at a time, in the order of their calls.
 
 export class SnapshotFence {
-  /** Snapshots opened since the last turn ended, and those opened before that. */
+  /** Snapshots opened since the last batch ended, and those opened before that. */
   #current = 0;
   #older = 0;
   #turnCount = 0;

@@ -1,8 +1,9 @@
 // Writes a received snapshot into a new generation, which the caller removes on failure.
 //
 // Chunks and values are verified, and written in synced batches with ledger entries, the last with
-// the meta record, after the history files. The store is reopened, so that LevelDB syncs its log again, and checked against
-// the ledger and the stream's totals. Last, the directories are synced, against power failure.
+// the meta record, after the history files. The store is reopened, so that LevelDB syncs its log
+// again, and checked against the ledger and the stream's totals. Last, the directories are synced,
+// against power failure.
 
 import type { Configuration, SnapshotMeta } from '../../raft/index.ts';
 import {
@@ -45,7 +46,7 @@ import {
 export interface ReceiveTarget {
   readonly opener: KvOpener;
   readonly files: HistoryFiles;
-  /** Does not exist yet. */
+  /** The new generation's directory, which does not exist yet. */
   readonly directory: string;
   readonly config: StoreConfig;
 }
@@ -89,7 +90,7 @@ class SnapshotWriter {
   readonly #ledger: Ledger;
   readonly #parser: RecordParser;
   readonly #tally = new RecordTally();
-  /** Of the records that go to LevelDB. They come first. */
+  /** The totals of the records that go to LevelDB, which come first in the stream. */
   #liveTotals = this.#tally.totals;
   #watermarkMs = 0;
   #applied: Applied | undefined;

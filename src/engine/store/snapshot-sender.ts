@@ -23,11 +23,14 @@ export type StatePair = readonly [Key, Uint8Array];
 
 export interface StateImage {
   readonly meta: SnapshotMeta;
-  /** In the order of their keys, each checked. The pieces of history files come last. May be called more than once. */
+  /**
+   * Yields verified pairs in key order, with the pieces of history files last. May be called more
+   * than once.
+   */
   pairs(): AsyncIterable<StatePair>;
 }
 
-/** A state without the history files that no longer change, and each of those by itself. */
+/** A state split for incremental backups: each settled history file, and all the rest. */
 export interface DividedImage extends Pick<StateImage, 'pairs'> {
   readonly watermarkMs: number;
   readonly settled: readonly (Pick<StateImage, 'pairs'> & {
@@ -72,7 +75,9 @@ export class SnapshotSender implements SnapshotSource, StateImage {
     return this.#header.meta;
   }
 
-  /** @throws {STATE_DAMAGED, HISTORY_DAMAGED, STATE_UNREADABLE, STORE_CLOSED} the last: `close` came first. */
+  /**
+   * @throws {STATE_DAMAGED, HISTORY_DAMAGED, STATE_UNREADABLE}, or {STORE_CLOSED} after `close`.
+   */
   chunks(): AsyncGenerator<Uint8Array, void> {
     return snapshotChunks(
       this.#header,
@@ -91,7 +96,7 @@ export class SnapshotSender implements SnapshotSource, StateImage {
 
   divided(): DividedImage {
     const { watermarkMs } = this.#history;
-    // A file may have expired while it was merged. As a part, it would be deleted too early.
+    // A file may have expired while it was merged. As a backup part, it would be deleted too early.
     const files = this.#history.files.filter(({ index }) => index.lastExpiryMs > watermarkMs);
     const settled = settledFiles(files, this.#config.history);
     return {

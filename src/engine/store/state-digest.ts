@@ -77,7 +77,7 @@ export class StateDigest {
     for (; position < length; position += 1) this.#word(text.charCodeAt(position));
   }
 
-  /** By its checksum, so that the cost of a large value is that of one native call. */
+  /** Mixes in the value's checksum, so that a large value costs one native call. */
   #bytes(bytes: Uint8Array): void {
     this.#word(bytes.length);
     this.#word(crc32(bytes));

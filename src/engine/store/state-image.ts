@@ -26,7 +26,7 @@ export interface StoredImage extends StateImage {
   close(): Promise<void>;
 }
 
-/** Read-only. Undefined: the generation does not exist. Throws like `openStore`. */
+/** Read-only. Undefined if the generation does not exist. Throws like `openStore`. */
 export async function openImage(
   location: StoreLocation,
   expected: OpenExpectation,
@@ -72,7 +72,7 @@ export async function writeImage(
   config: StoreConfig,
 ): Promise<void> {
   const directory = generationPath(location.directory, location.generation);
-  // A digest is about the changes that the nodes of one cluster have made, so it restarts.
+  // A digest covers the changes made within one cluster, so a new cluster starts a new one.
   const header = { meta: image.meta, digest: new StateDigest().value() };
   await directories.removeDirectory(directory);
   const chunks = snapshotChunks(header, sealedPairs(image), config);

@@ -5,7 +5,7 @@
 //   LY1. What `#cache` contains is what LevelDB has, except for keys in the frozen overlay. Only
 //        synchronous reads and flushes write to it, so nothing in it is older than what was written
 //        since.
-//   LY2. Memory is counted in whole entries of the log, because a value may be a part of an entry
+//   LY2. Memory is counted in whole entries of the log, because a value may be a view of an entry
 //        and keeps all of it in memory.
 
 import { apart } from '../../base/bytes.ts';
@@ -16,14 +16,14 @@ import { Overlay, type OverlayEntry, type SortedMap } from './overlay.ts';
 import type { RecordFilter } from './record-filter.ts';
 import { ReadCache } from './sealed-reader.ts';
 
-/** A key that memory knows. Without a value: it does not exist. */
+/** A key that is in memory. An undefined value means that the key does not exist. */
 export type Known = Pick<OverlayEntry, 'value'>;
 
 /** Values share blocks of this size when they are made here (state/format.ts). */
 const SHARED_BLOCK_BYTES = 16 * 1024;
 
 export class StateLayers {
-  /** As of the applied index. */
+  /** The history's watermark as of the applied index. */
   watermarkMs = 0;
   readonly #records: Pick<RecordFilter, 'add' | 'delete'>;
   readonly #cache: ReadCache;
@@ -32,7 +32,7 @@ export class StateLayers {
   /** Bytes of the log's entries that the active overlay may keep in memory. */
   #entryBytes = 0;
 
-  /** `records` learns what LevelDB has. */
+  /** `records` is notified of the keys that each flush writes or deletes. */
   constructor(readCacheBytesMax: number, records: Pick<RecordFilter, 'add' | 'delete'>) {
     this.#records = records;
     this.#cache = new ReadCache(readCacheBytesMax);
@@ -42,7 +42,7 @@ export class StateLayers {
   get activeBytes(): number {
     return Math.max(this.#active.bytes, this.#entryBytes);
   }
-  /** Without what is left of the log's entries. */
+  /** The size of the changes alone, without the log entries that they keep in memory. */
   get changedBytes(): number {
     return this.#active.bytes;
   }
@@ -56,7 +56,7 @@ export class StateLayers {
     return this.#cache.bytes;
   }
 
-  /** Undefined: only LevelDB knows the key. */
+  /** Returns undefined if the key is not in memory, so that LevelDB must be read. */
   lookup(key: Key): Known | undefined {
     const entry = this.#active.get(key) ?? this.#frozen?.get(key);
     if (entry !== undefined) return entry;
@@ -73,17 +73,17 @@ export class StateLayers {
     this.#active.addRecord(key, record);
   }
 
-  /** What those records have in `range` of the history's indexes, in no order. */
+  /** The index pairs in `range` of the unflushed history records, in no order. */
   indexPairs(range: KeyRange): readonly Pair[] {
     return [this.#active, this.#frozen].flatMap((one) => indexPairsOf(one?.records ?? [], range));
   }
 
-  /** What LevelDB holds of a key that no layer knows, read in this very turn (LY1). */
+  /** Caches a value that was read from LevelDB in this event loop iteration (LY1). */
   remember(key: Key, value: Uint8Array): void {
     this.#cache.set(key, value);
   }
 
-  /** Values of an entry of `bytes` bytes are put (LY2). */
+  /** Accounts for a log entry of `bytes` bytes, whose values are about to be put (LY2). */
   takeEntry(bytes: number): void {
     this.#entryBytes += bytes;
   }
@@ -129,12 +129,12 @@ export class StateLayers {
     else this.#cache.set(key, apartFromEntry(value));
   }
 
-  /** After each entry: the first range that is read must not have to sort everything. */
+  /** Call after each entry, so that the next range read does not have to sort everything. */
   sortSome(): void {
     this.#active.sortSome();
   }
 
-  /** The values of the active overlay no longer keep entries of the log in memory. */
+  /** Copies the active overlay's values, so that they no longer keep log entries in memory. */
   letGoOfEntries(): void {
     this.#active.copyValues(apartFromEntry);
     this.#entryBytes = 0;

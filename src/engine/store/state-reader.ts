@@ -29,7 +29,7 @@ import type { RecordFilter } from './record-filter.ts';
 import type { SealedReader } from './sealed-reader.ts';
 import type { StateLayers } from './state-layers.ts';
 
-/** To decode so much takes about half a millisecond. */
+/** Decoding a value of this size takes about half a millisecond. */
 const LARGE_VALUE_BYTES = 128 * 1024;
 
 export class LayeredReader implements StateReader {
@@ -155,9 +155,9 @@ function withoutBookkeeping(range: KeyRange): KeyRange {
 }
 
 // ------------------------------------------------------------------------------------------------
-// Reads whole transactions: the machine says which keys one consists of, and this fetches them.
+// Reads whole transactions: the state machine names their keys, and this fetches them.
 
-/** Undefined: there is none. @throws {IncompleteTransactionError} */
+/** Undefined if the gid is unknown. @throws {IncompleteTransactionError} */
 export async function readTransaction(
   reader: Pick<StateReader, 'get'>,
   gid: string,
@@ -173,7 +173,7 @@ export async function readTransaction(
 
 /**
  * For scans over many transactions, which must not fail because one of them lacks records. One that
- * waits for a repair is not left out: a list without it would say that it never ran.
+ * waits for a repair is not left out: a list without it would imply that it never ran.
  * @throws {HISTORY_DAMAGED}, and like `get`
  */
 export function readListed(

@@ -2,7 +2,7 @@
 // The log's last `Installed` record names the current one.
 //
 // Invariants
-//   ST1. A generation is used only if the check at its opening has found no fault.
+//   ST1. A generation is used only if it has passed the audit on opening.
 //   ST2. The directory of the current generation is deleted only after another one was installed.
 //        The caller writes the `Installed` record to disk first, so the generation that the log
 //        names always exists.
@@ -53,18 +53,20 @@ export interface StorePorts {
   recordFlushMark(mark: FlushMark): Promise<void>;
   /** Called on each corrupt read, with an empty key for a corrupt file. A rebuild must follow. */
   onDamage(key: Key, generation: number): void;
-  /** Absent: there are no peers. */
+  /** Absent if there are no peers. */
   readonly fetchHistory?: FetchHistory;
-  /** A transaction lacks a record here, and perhaps on every node. Called in mid-read. */
+  /**
+   * A transaction lacks a record here, and perhaps on every node. Called in the middle of a read.
+   */
   onLostRecord?(record: LostRecord): void;
 }
 
 export type DiskPorts = Pick<StorePorts, 'opener' | 'directories' | 'files'>;
 
 export interface StoreLocation {
-  /** Holds the generations' directories; exists. */
+  /** The existing directory that holds the generations. */
   readonly directory: string;
-  /** The one that the log's last `Installed` record names, or the first. */
+  /** The generation that the log's last `Installed` record names, or the first. */
   readonly generation: number;
 }
 
@@ -154,7 +156,7 @@ export class Store {
     return this.#current.apply.appliedIndex;
   }
 
-  /** What LevelDB contains. */
+  /** The index up to which LevelDB has the state. */
   get flushedIndex(): number {
     return this.#current.flushedIndex;
   }
@@ -169,7 +171,7 @@ export class Store {
     return this.#current.historyDamage.map(({ reason }) => reason);
   }
 
-  /** True: any gid may have been in it, so this node cannot tell that one is new. */
+  /** If true, any gid may have been in the lost file, so this node cannot tell that one is new. */
   get hasLostHistoryFile(): boolean {
     return this.#current.historyDamage.some(({ file }) => file === undefined);
   }
@@ -179,12 +181,14 @@ export class Store {
     return this.#current.mergeBacklog;
   }
 
-  /** For a peer's repair: the first records in a range of keys by expiry, as of the applied index. */
+  /**
+   * For a peer's repair: the first records in a range of keys by expiry, as of the applied index.
+   */
   historyRecords(range: KeyRange): Promise<RecordPage> {
     return this.#current.historyRecords(range);
   }
 
-  /** Frees the space of what was deleted in whole kinds of keys, once per generation and occasion. */
+  /** Frees the space of what was deleted in whole kinds of keys, once per generation and tag. */
   compactOnce(range: KeyRange, occasion: string): Promise<void> {
     return this.#current.compactOnce(range, occasion);
   }
@@ -238,7 +242,7 @@ export class Store {
    * Switches to a received generation. To be called while nothing is being applied, after the
    * `Installed` record is on disk (ST2). The old generation is closed and deleted when its readers
    * and outgoing snapshots are done.
-   * @throws {STATE_DAMAGED} what was received is not what lies there.
+   * @throws {STATE_DAMAGED} if the generation is not the received snapshot.
    */
   async install(meta: SnapshotMeta, generation: number): Promise<void> {
     const { ports, config } = this.#environment;

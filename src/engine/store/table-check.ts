@@ -35,7 +35,10 @@ interface BlockHandle {
   readonly size: number;
 }
 
-/** Undefined: intact, or without a footer (still being written, or LevelDB detects it). */
+/**
+ * Returns the problem found. Undefined if the table is intact, or has no footer: then it is still
+ * being written, or LevelDB detects it.
+ */
 export async function checkTable(
   table: Buffer,
   nextTurn: () => Promise<void>,

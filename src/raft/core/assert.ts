@@ -1,12 +1,12 @@
-// Assertions of the core. They are also checked in production, because a node with a broken
-// invariant must stop before it says anything more.
+// Assertions, which also run in production: a node with a broken invariant must stop before it
+// writes or sends anything more.
 
 /** A bug here or in a peer, never an operational failure. */
 export class InvariantViolation extends Error {
   override readonly name = 'InvariantViolation';
 }
 
-/** Where every entry passes, a text with numbers is given as a function: formatting them is slow. */
+/** On a hot path, pass a constant message, or a function if it has numbers: formatting is slow. */
 export function assertThat(condition: boolean, what: string | (() => string)): asserts condition {
   if (!condition) throw new InvariantViolation(typeof what === 'string' ? what : what());
 }

@@ -1,9 +1,9 @@
 // Cluster time, which is written into the entries of the log, as the leader keeps it.
 //
-// Owns: the cluster time of the leader, and what it knows of the clocks of the other nodes. Does
-// not own: the last time in the log (state.ts), and handing over to another leader (fitness.ts).
+// Owns: the leader's cluster time, and its samples of the other nodes' clocks. Does not own: the
+// last time in the log (state.ts), and leadership transfer (fitness.ts).
 //
-// Cluster time goes on from the last time in the log, by the monotonic clock of the leader. It is
+// Cluster time continues from the last time in the log, by the monotonic clock of the leader. It is
 // slewed towards the median of the voters' wall clocks (the lower one of two), by running at most a
 // tenth faster or slower, and only while a majority with the leader agrees. When a majority first
 // agrees after a change of leader, it steps forward by up to a minute.
@@ -17,7 +17,7 @@
 //   CT1. The time is an integer and never decreases. It never depends on one wall clock alone,
 //        except in a cluster with one voter, and in a new cluster until a majority first agrees
 //        (`firstTimeMs` in leader.ts).
-//   CT2. A jump reaches the log only in an entry with commands, whose builder is told of it.
+//   CT2. A jump reaches the log only in an entry with commands, whose builder receives it.
 
 import { voterIds } from './membership.ts';
 import { hasQuorum, majorityOf } from './quorum.ts';
@@ -34,11 +34,11 @@ import type {
 
 /** Wall clocks within this distance of the median agree. */
 export const CLOCK_AGREEMENT_MS = 500;
-/** Clocks that are this far behind may just differ, and have taken a step such as a leap second. */
+/** A lag of up to this much can be ordinary skew plus a small step, such as a leap second. */
 export const SMALL_STEP_BACK_MS = 2_000;
 /** Cluster time runs at most this much faster or slower than the monotonic clock. */
 const SLEW_SHARE = 0.1;
-/** An answer that took longer is not used, because the time in it can be wrong by half of that. */
+/** A slower response is not sampled, because its time can be off by half of the round trip. */
 const ROUND_TRIP_MS_MAX = 400;
 const SAMPLE_AGE_MS_MAX = 5_000;
 const STEP_MS_MAX = 60_000;
@@ -78,7 +78,7 @@ export class ClusterClock {
   #steadySinceMs: LogTimeMs;
   /** Since when a majority has been more than a step ahead. */
   #heldSinceMs: MonotonicMs | undefined;
-  /** The jump that no entry has yet. */
+  /** A jump that no entry has recorded yet. */
   #jump: ClockJump | undefined;
   readonly #startMs: LogTimeMs;
   readonly #continuity: Continuity;
@@ -104,8 +104,8 @@ export class ClusterClock {
   }
 
   /**
-   * No majority has agreed for some seconds, or it is far from cluster time. That goes on by
-   * itself.
+   * No majority has agreed for some seconds, or the agreed time is far from cluster time, which
+   * then follows the monotonic clock alone.
    */
   get isAdrift(): boolean {
     const isFar = this.#heldSinceMs !== undefined || this.#aheadMs > STEP_MS_MAX;

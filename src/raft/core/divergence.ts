@@ -2,8 +2,8 @@
 // out (paper §5.4.3), unless a quorum has forgotten entries: their disks were rolled back.
 //
 // Invariant
-//   DV1. Such a follower stops before it acknowledges or changes anything. Its log may hold the only
-//        copy of what clients were promised.
+//   DV1. Such a follower stops before it acknowledges or changes anything. Its log may hold the
+//        only copy of what clients were promised.
 
 import type { CoreState } from './state.ts';
 import type { AppendEntries, LogIndex, Term } from './types.ts';
@@ -17,7 +17,7 @@ export function checkAgainstCommitted(state: CoreState, index: LogIndex, term: T
   if (index === 0 || index > state.commitIndex) return;
   const { trail } = state;
   const own = trail.termAt(index);
-  // Of a compacted entry it is only known that terms never decrease.
+  // The term of a compacted entry is unknown, but terms never decrease.
   if (own === undefined ? term <= trail.baseTerm : term === own) return;
   throw new DivergedLogError(`the leader has another entry at the committed index ${index}`);
 }

@@ -1,18 +1,17 @@
 // Elections: pre-vote, vote, stickiness.
 //
 // Invariants
-//   E1. A pre-vote changes neither term nor vote of the node that is asked, and nothing at all
-//       while that node has a leader (thesis §9.6).
-//   E2. A request for votes is sent, and the node's own vote counts, only when term and vote are on
-//       disk.
-//   E3. A node that has heard from a leader within the election timeout helps nobody else to become
-//       the leader, and does not try it itself. The promise is about time, so a new term does not
-//       end it. There are two exceptions: a planned transfer (thesis §4.2.3, §6.4.1), and a refused
-//       connection to the leader's port, because nobody listens there.
-//   E4. After a restart, a node may have forgotten such a promise. So it keeps quiet for one
-//       election timeout.
-//   E5. A node that recovers, installs a snapshot or has no vote never tries to become the leader.
-//       One that recovers never votes. But an outgoing voter tries until it knows that the end of
+//   E1. A pre-vote changes neither the term nor the vote of its receiver, and nothing at all while
+//       the receiver has a leader (thesis §9.6).
+//   E2. A candidate requests votes, and counts its own, only once its term and vote are durable.
+//   E3. Leader stickiness: a node that has had contact with a leader within the election timeout
+//       neither votes for another node nor campaigns. This promise is time-based, so a new term
+//       does not end it. There are two exceptions: a leadership transfer (thesis §4.2.3, §6.4.1),
+//       and a refused connection to the leader's port, which shows that its process is gone.
+//   E4. After a restart, a node may have forgotten such a promise. So it neither votes nor
+//       campaigns for one election timeout.
+//   E5. A node that is recovering, is installing a snapshot or is no voter never campaigns, and a
+//       recovering node never votes. But an outgoing voter campaigns until it knows that the end of
 //       the joint configuration is committed, because it may be the only one with that entry
 //       (thesis §4.2.2).
 
@@ -66,11 +65,13 @@ export function onElectionTimeout(state: CoreState): void {
   startPreVote(state);
 }
 
-/** Nobody listens on the port of `peer`. If it was the leader, it is not any more (E3). */
+/**
+ * `peer` refused a connection, so its process is gone. If it was the leader, stickiness ends (E3).
+ */
 export function onRefused(state: CoreState, peer: NodeId): void {
   if (state.promisedTo === peer) state.promisedAtMs = undefined;
   if (state.role !== 'follower' || state.leaderId !== peer) return;
-  // Two simultaneous candidates settle it (`settleRivalry`). More could split the vote.
+  // `breakTie` resolves two simultaneous candidates. More could split the vote.
   const delayMsMax = voterIds(state.configuration).length > 3 ? state.config.refusedDelayMsMax : 0;
   const atMs = state.nowMs + state.random() * delayMsMax;
   state.electionDeadlineMs = Math.min(state.electionDeadlineMs, atMs);
@@ -197,7 +198,7 @@ function countBallot(state: CoreState): void {
   }
 }
 
-/** Becomes a follower again and tries again soon, because this election is lost. */
+/** Steps down after a lost election, and schedules an early retry. */
 export function retryLater(state: CoreState, term: Term): void {
   becomeFollower(state, term, undefined);
   state.electionDeadlineMs = state.nowMs + state.drawRetryDelay();
@@ -205,12 +206,12 @@ export function retryLater(state: CoreState, term: Term): void {
 
 // ------------------------------------------------------------------------------------- granting
 
-/** Whether this node has promised not to help anyone but its leader into office (E3, E4). */
+/** Whether leader stickiness forbids this node to vote for `candidate` (E3, E4). */
 export function isSticky(state: CoreState, candidate: NodeId): boolean {
   if (state.role === 'leader') return true;
   if (state.promisedAtMs === undefined || state.promisedTo === candidate) return false;
-  // The sum, as where the timer is set: a difference could be rounded to less when this very moment
-  // has come, and the timer would run again and again.
+  // Uses the same sum as the timer. A difference could round down at the deadline, and the timer
+  // would then fire in a loop.
   return state.nowMs < state.promisedAtMs + state.config.electionTimeoutMs;
 }
 

@@ -1,13 +1,13 @@
 // Detects a leader whose disk hangs or is full, or whose clock is wrong. It still sends heartbeats,
-// so it must itself request a transfer, which needs no write. The transfer is started from outside,
-// because the leader first lets its calls end.
+// so it must itself request a leadership transfer, which needs no write. The replica starts the
+// transfer, because it first drains the running calls.
 //
-// Invariant: leadership only goes to a node that is known not to have the same trouble, so that it
-// does not go round in a circle when all disks are slow or full.
+// Invariant: leadership only goes to a node that is known not to have the same problem, so that it
+// does not rotate endlessly when all disks are slow or full.
 //
 // A node whose disk hangs cannot be elected again, because its own vote has to be on that disk. A
-// node with a full disk can, because it may be the only one with the whole log. It then hands over
-// again as soon as it hears of a node with room.
+// node with a full disk can, because it may be the only one with the whole log. It then transfers
+// leadership as soon as a peer reports free space.
 
 import type { LeaderState } from './leader-state.ts';
 import type { Progress } from './replication/progress.ts';
@@ -61,7 +61,7 @@ export function handOverIfUnfit(state: CoreState, leader: LeaderState): void {
 
 interface Trouble {
   readonly reason: Unfitness;
-  /** Undefined if this node does not have it. */
+  /** When the problem began; undefined if this node does not have it. */
   readonly sinceMs: MonotonicMs | undefined;
   readonly isFreeOfIt: (peer: Progress) => boolean;
 }
@@ -74,12 +74,12 @@ function isDue(state: CoreState, { reason, sinceMs }: Trouble): boolean {
   return triedAtMs === undefined || state.nowMs - triedAtMs >= pause * electionTimeoutMs;
 }
 
-/** Only the response to a heartbeat says so. */
+/** Only a heartbeat response reports a peer's disk space. */
 function hasRoom(peer: Progress): boolean {
   return peer.ackedRound > 0 && !peer.lacksRoom;
 }
 
-/** Timed from when the others committed an entry without this node, and so can do without it. */
+/** Times a disk stall from when the others committed an entry without this node. */
 function watchOwnDisk(state: CoreState, leader: LeaderState): void {
   const { durableIndex } = state.writes;
   if (state.commitIndex <= durableIndex) leader.overtaken = undefined;

@@ -2,15 +2,15 @@
 // entries.
 //
 // Invariants
-//   F1. Entries are taken back only from the first one that really conflicts. So a shorter append
-//       that comes late never removes what was confirmed (paper §5.3).
-//   F2. commitIndex never exceeds the leader's commit index, nor the last entry of which this
-//       message proves that it is the same as the leader's.
-//   F3. Entries are confirmed only when all of them are on disk here.
-//   F4. A node that recovers may vote again when it has on disk everything up to a certain commit
-//       index. It asks a leader for this index with a ReadIndexRequest. So the answer is not older
-//       than the start of this node, and comes from a leader that has committed an entry of its own
-//       term. Everything that this node may ever have confirmed is below that index.
+//   F1. The log is truncated only from the first entry that really conflicts. So a delayed, shorter
+//       append never removes acknowledged entries (paper §5.3).
+//   F2. commitIndex never exceeds the leader's commit index, nor the last index that the message
+//       proves to match the leader's log.
+//   F3. Entries are acknowledged only when all of them are durable here.
+//   F4. A recovering node may vote again once its log is durable up to a commit index that it
+//       obtained with a ReadIndexRequest. That index is no older than this boot, and comes from a
+//       leader that has committed an entry of its own term. So it covers everything that this node
+//       may ever have acknowledged.
 
 import { assertThat } from './assert.ts';
 import { becomeFollower } from './become-follower.ts';
@@ -56,9 +56,8 @@ function follow(state: CoreState, leaderId: NodeId): void {
 export function onHeartbeat(state: CoreState, message: Heartbeat): void {
   follow(state, message.from);
   noteEndedTransfers(state, message);
-  // If this log has the entry with this index and term, everything before it is the same, too. A
-  // leader that still counts on an earlier start of this node may announce more than is left here
-  // (F2).
+  // By Log Matching, an entry with this index and term proves the whole prefix. A leader that has
+  // not noticed this node's restart may announce more than this log still has (F2).
   const { commitIndex, commitTerm } = message;
   checkAgainstCommitted(state, commitIndex, commitTerm);
   if (commitIndex > state.commitIndex && state.trail.termAt(commitIndex) === commitTerm) {
@@ -84,7 +83,7 @@ function answerHeartbeat(state: CoreState, message: Heartbeat): void {
 export function onAppendEntries(state: CoreState, message: AppendEntries): void {
   follow(state, message.from);
   // The log is about to be replaced, and a write that is queued now would come after the snapshot.
-  // When the snapshot is confirmed, the leader learns where to continue.
+  // When the snapshot is acknowledged, the leader learns where to continue.
   if (state.installing !== undefined) return;
   const { entries, prevLogIndex, prevLogTerm } = message;
   assertContiguous(entries, prevLogIndex);
@@ -123,7 +122,7 @@ function appendMissing(state: CoreState, entries: readonly Entry[]): void {
   }
 }
 
-/** Confirms what is on disk here. If it is not yet, the message waits for the disk (F3). */
+/** Acknowledges up to `matchIndex`, holding the response back until that is durable (F3). */
 function acknowledge(state: CoreState, message: AppendEntries, matchIndex: LogIndex): void {
   const response = {
     kind: 'appendEntriesResponse' as const,
@@ -157,7 +156,7 @@ function sendRejection(state: CoreState, message: AppendEntries, hintIndex: LogI
   });
 }
 
-/** By this answer, a leader of an earlier term learns that there is a newer one. */
+/** The response tells a leader of an earlier term that there is a newer one. */
 export function answerStaleLeader(state: CoreState, message: AppendEntries | Heartbeat): void {
   if (message.kind === 'heartbeat') answerHeartbeat(state, message);
   else sendRejection(state, message, state.commitIndex);
@@ -173,7 +172,7 @@ function assertContiguous(entries: readonly Entry[], prevLogIndex: LogIndex): vo
 
 // -------------------------------------------------------------------------------------- snapshots
 
-/** A complete snapshot is in a new generation. It is used or deleted. Only one at a time. */
+/** Installs or discards a snapshot that was received into a new generation, one at a time. */
 export function onSnapshotReceived(state: CoreState, from: NodeId, meta: SnapshotMeta): void {
   const known = state.trail.termAt(meta.index);
   const isWrong =
@@ -238,7 +237,7 @@ function acknowledgeSnapshot(state: CoreState, to: NodeId | undefined, matchInde
   else state.outbox.release(response);
 }
 
-/** The log on disk now begins behind `index`. */
+/** The log on disk now begins after `index`. */
 export function onCompacted(state: CoreState, index: LogIndex, term: Term): void {
   if (index <= state.trail.baseIndex) return;
   // The snapshot's record has already moved the log's start. Its event does the rest.
@@ -250,7 +249,7 @@ export function onCompacted(state: CoreState, index: LogIndex, term: Term): void
   state.configurations.compactTo(index);
 }
 
-// ---------------------------------------------------------------------------------------- healing
+// ---------------------------------------------------------------------------------------- recovery
 
 /** Requests and awaits proof that this node has all that it ever acknowledged (F4). */
 export function heal(state: CoreState): void {
@@ -280,7 +279,7 @@ function askForHealIndex(state: CoreState): void {
   state.send({ kind: 'readIndexRequest', ...state.header(state.leaderId), requestId });
 }
 
-/** Returns whether the response was the response to `heal`'s question. */
+/** Returns whether the response belongs to the ReadIndexRequest of a recovery. */
 export function onHealResponse(state: CoreState, message: ReadIndexResponse): boolean {
   if (state.healRequest?.requestId !== message.requestId) return false;
   state.healRequest = undefined;

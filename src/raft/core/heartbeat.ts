@@ -2,11 +2,9 @@
 // dispatch lease and for reads.
 //
 // Invariants
-//   H1. The number of the round grows as long as the process lives. A response confirms its own
-//       round only.
-//   H2. The lease is counted from the moment in which the confirmed round was *sent*. After a node
-//       has received it, it helps nobody else to become the leader for an election timeout
-//       (thesis §6.4.1).
+//   H1. Round numbers increase for the life of the process. A response confirms only its own round.
+//   H2. The lease starts when the confirmed round was *sent*. A node that has received the round
+//       votes for no other node for an election timeout (thesis §6.4.1).
 //   H3. A heartbeat never announces a commit index above what the other node is known to have.
 
 import type { LeaderState } from './leader-state.ts';
@@ -24,7 +22,7 @@ export function broadcastRound(state: CoreState, leader: LeaderState): void {
   confirmRounds(state, leader);
 }
 
-/** Does what is due when a majority has answered a newer round. */
+/** Extends the lease and releases reads once a quorum has acknowledged a newer round. */
 export function confirmRounds(state: CoreState, leader: LeaderState): void {
   const confirmed = quorumValue(state.configuration, (id) =>
     id === state.nodeId ? state.round : (leader.progress.get(id)?.ackedRound ?? 0),

@@ -5,7 +5,7 @@ import type { ClusterClock } from './cluster-time.ts';
 import type { Progress } from './replication/progress.ts';
 import type { LogIndex, MonotonicMs, NodeId } from './types.ts';
 
-/** The times of this many rounds are remembered. Later answers are of no use. */
+/** Send times are kept for this many rounds. Responses to older rounds give no lease. */
 const ROUNDS_REMEMBERED = 64;
 
 /** The send times of the latest heartbeat rounds. */
@@ -53,12 +53,14 @@ export class PendingReads {
 }
 
 export interface LeaderState {
-  /** Peers of the configuration in force and of `farewells`, ascending by node id. */
+  /** Peers of the configuration in force and of `removedPeers`, ascending by node id. */
   peers: readonly Progress[];
   readonly progress: Map<NodeId, Progress>;
   /** Removed nodes that still get the log, and until when (members/peers.ts). */
   readonly farewells: Map<NodeId, MonotonicMs>;
-  /** Set when it is committed that this leader has no vote (members/departure.ts). */
+  /**
+   * When this leader steps down. Set once the loss of its vote is committed (members/departure.ts).
+   */
   resignsAtMs: MonotonicMs | undefined;
   /** Index of the first entry of this leader (the no-op). Reads wait until it is committed. */
   readonly ownTermIndex: LogIndex;
@@ -73,7 +75,9 @@ export interface LeaderState {
   leaseStartMs: MonotonicMs | undefined;
   /** Only this round and later ones grant a lease. During a transfer, none does. */
   leaseFromRound: number;
-  /** The commit index has passed this node's disk, and no write has ended since (fitness.ts). */
+  /**
+   * Set while the commit index is past this node's durable index and no write ends (fitness.ts).
+   */
   overtaken: { readonly durableIndex: LogIndex; readonly sinceMs: MonotonicMs } | undefined;
   /** The commit index at the last heartbeat. A follower below it is lagging. */
   commitIndexAtHeartbeat: LogIndex;

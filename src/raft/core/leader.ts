@@ -2,12 +2,12 @@
 // leadership.
 //
 // Invariants
-//   L1. Only entries of the current term are committed because a majority has them. Earlier ones
-//       are committed with them (paper §5.4.2, Figure 8).
+//   L1. Only entries of the current term are committed by counting replicas. Earlier ones are
+//       committed indirectly (paper §5.4.2, Figure 8).
 //   L2. The leader counts itself only for entries that it has on disk.
-//   L3. A leader stops leading if no majority has answered it for an election timeout
+//   L3. Check-quorum: a leader steps down if no majority has responded for an election timeout
 //       (thesis §6.2).
-//   L4. Nothing is appended while leadership is handed over.
+//   L4. Nothing is appended during a leadership transfer.
 
 import { assertThat } from './assert.ts';
 import { becomeFollower } from './become-follower.ts';
@@ -106,7 +106,7 @@ function newClock(state: CoreState): ClusterClock {
   const { lastTimeMs, lastCommands, now } = state;
   if (lastTimeMs === 0) return new ClusterClock(firstTimeMs(state), now, 'newCluster');
   if (lastCommands.atMs === undefined) {
-    // In its first boot, it continues a backup, and an operator is at hand.
+    // In its first boot, the node was restored from a backup, and an operator is present.
     return new ClusterClock(lastTimeMs, now, state.bootId === 1 ? 'newCluster' : 'outage');
   }
   // This process has measured the time without a leader, so no wall clock has to be trusted for it.
@@ -135,7 +135,7 @@ function learnVotersClocks(state: CoreState, leader: LeaderState): void {
   }
 }
 
-/** Appends the entry that the offer builds, or says why not without calling the offer. */
+/** Appends the entry that the offer builds, or returns a refusal without building it. */
 export function propose(state: CoreState, offer: EntryOffer): ProposeResult {
   const { leader, leaderId, term } = state;
   if (leader === undefined) return { accepted: false, reason: 'notLeader', leaderId, term };
@@ -201,7 +201,7 @@ export function onOwnWriteDurable(state: CoreState, leader: LeaderState): void {
   pushCommit(state, leader);
 }
 
-// ----------------------------------------------------------------------------- answers of peers
+// ---------------------------------------------------------------------------------- peer responses
 
 export function onAppendResponse(
   state: CoreState,
@@ -231,7 +231,8 @@ function onAccepted(
   peer: Progress,
   matchIndex: LogIndex,
 ): void {
-  // The node has committed entries that this log lacks, and stops when it sees that (divergence.ts).
+  // The node has committed entries that this log lacks, and stops when it sees that
+  // (divergence.ts).
   if (matchIndex > state.lastIndex) return;
   const news = peer.acknowledge(matchIndex);
   // If the other node can continue from the log, it does not need the snapshot any more.
@@ -272,12 +273,12 @@ function noteContact(state: CoreState, peer: Progress): void {
   peer.hasAnswered = true;
 }
 
-/** Another node has restarted. It may have lost what it has confirmed before. */
+/** A peer has restarted, and may have lost entries that it had acknowledged. */
 export function onPeerReboot(state: CoreState, leader: LeaderState, peerId: NodeId): void {
   const bootId = state.boots.get(peerId);
   const peer = leader.progress.get(peerId);
   if (peer === undefined || bootId === undefined) return;
-  // This node is heard for the first time since we lead, so it has confirmed nothing yet.
+  // On the first contact in this term, the peer has acknowledged nothing yet.
   if (peer.bootId === undefined) peer.bootId = bootId;
   else peer.rebooted(bootId, state.lastIndex);
 }
@@ -315,7 +316,7 @@ export function readOnLeader(
   leader: LeaderState,
   read: number | ReadIndexRequest,
 ): void {
-  // The node that asks has to apply everything that is committed before it can answer its client.
+  // The requesting node must apply everything that is committed before it responds to its client.
   if (typeof read !== 'number') onCommitInterest(state, leader, read.from, state.commitIndex);
   if (addRead(state, leader, read) === 'startRound') broadcastRound(state, leader);
 }
@@ -352,7 +353,7 @@ function hasQuorumContact(state: CoreState, leader: LeaderState): boolean {
   return leader.checkQuorumDeadlineMs > state.nowMs;
 }
 
-/** Before this moment services may be called. 0: they may not. */
+/** When the dispatch lease ends. Services may be called only before then; 0 means no lease. */
 export function leaseUntilMs(state: CoreState): number {
   // This leader may leave a single voter behind, which can elect itself at once after a restart.
   if (!isVoter(state.configuration, state.nodeId)) return 0;
@@ -366,7 +367,7 @@ function evaluateClock(state: CoreState, leader: LeaderState): void {
   else leader.suspectSinceMs ??= state.nowMs;
 }
 
-/** Hands leadership to `to`, or to the voter that has most of the log. Waiting reads fail. */
+/** Transfers leadership to `to`, or to the most caught-up voter. Waiting reads fail. */
 export function startTransfer(state: CoreState, leader: LeaderState, to: NodeId | undefined): void {
   endSparing(state, leader);
   beginTransfer(state, leader, to);

@@ -2,7 +2,7 @@
 // are kept as long as it can be truncated.
 //
 // Invariants: indexes increase. The first configuration is the one with which the log begins, and
-// is never taken back.
+// is never truncated.
 
 import { assertThat, defined } from './assert.ts';
 import type { Configuration, LogIndex, Member, NodeId } from './types.ts';
@@ -14,9 +14,12 @@ import type { Configuration, LogIndex, Member, NodeId } from './types.ts';
  *
  *   1  releases 0.3 and 0.4
  *   2  release 0.5: addresses in the configuration, changes of members, the quarantine
- *   3  releases 0.6 and 0.7: admin commands, and what they keep: the audit log, settings, tokens, targets, alerts and jobs
- *   4  release 0.8: the trace of a transaction, and what is kept for webhooks, archives and scheduled backups
- *   5  release 0.9: checks on what a leader has read, the identity of a start, and time that only elapses
+ *   3  releases 0.6 and 0.7: admin commands, and what they keep: the audit log, settings, tokens,
+ *      targets, alerts and jobs
+ *   4  release 0.8: the trace of a transaction, and what is kept for webhooks, archives and
+ *      scheduled backups
+ *   5  release 0.9: checks on what a leader has read, the identity of a start, and time that
+ *      only elapses
  *   6  release 0.11: history files
  *   7  release 0.12: declared members, paused webhooks, and the encoding of scheduled backups
  *   8  release 0.13: transactions imported from dtm, and further URL forms of services
@@ -32,7 +35,7 @@ export function clusterVersionOf({ version = 1 }: Pick<Configuration, 'version'>
   return version;
 }
 
-/** Those of `members` that have a role. */
+/** The entries of `members` that are voters or learners. */
 export function membersOf(configuration: Configuration): readonly Member[] {
   return configuration.members.filter(({ nodeId }) => isMember(configuration, nodeId));
 }
@@ -110,7 +113,7 @@ export class ConfigurationHistory {
     return this.#items.at(-2)?.configuration;
   }
 
-  /** The configuration that counted at `index`, or else the oldest one that is known. */
+  /** The configuration in force at `index`, or else the oldest one that is known. */
   at(index: LogIndex): Configuration {
     if (index >= this.#last().index) return this.#last().configuration;
     const item = this.#items.findLast((each) => each.index <= index) ?? this.#items[0];
@@ -123,7 +126,7 @@ export class ConfigurationHistory {
     this.#current = configuration;
   }
 
-  /** Takes back the configurations at or above `index`. Returns whether another one counts now. */
+  /** Drops the configurations at or above `index`. Returns whether the current one changed. */
   truncateFrom(index: LogIndex): boolean {
     const before = this.#items.length;
     while (this.#items.length > 1 && this.#last().index >= index) this.#items.pop();
@@ -131,7 +134,7 @@ export class ConfigurationHistory {
     return this.#items.length !== before;
   }
 
-  /** Forgets older configurations. `index` is committed, so they can never count again. */
+  /** Forgets older configurations. `index` is committed, so they can never be in force again. */
   compactTo(index: LogIndex): void {
     let keepFrom = 0;
     for (const [position, item] of this.#items.entries()) {

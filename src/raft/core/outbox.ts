@@ -20,7 +20,7 @@ export class Outbox {
   #entries: Entry[] = [];
   #recovered = false;
 
-  /** Sends a message at once. It must not say anything about what this node has on disk. */
+  /** Sends a message at once. It must not depend on what this node has on disk. */
   send(message: Message): void {
     this.#sends.push(message);
   }

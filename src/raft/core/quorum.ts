@@ -23,7 +23,7 @@ export function toleranceOf(voters: readonly NodeId[], isWell: (id: NodeId) => b
   return voters.filter(isWell).length - majorityOf(voters.length);
 }
 
-/** Whether an election is won, lost or open. Every node answers at most once. */
+/** Whether an election is won, lost or undecided. Every node responds at most once. */
 export function tally(
   configuration: Configuration,
   granted: ReadonlySet<NodeId>,

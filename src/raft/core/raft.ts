@@ -114,7 +114,7 @@ export class RaftCore {
     this.#end();
   }
 
-  /** Appends one entry with what is offered, or says why nothing was appended. */
+  /** Appends one entry with what is offered, or returns a refusal. */
   propose(offer: EntryOffer, now: Instant): ProposeResult {
     this.#begin(now);
     const result = propose(this.#state, offer);
@@ -122,7 +122,7 @@ export class RaftCore {
     return result;
   }
 
-  /** Starts a membership change, or says why not. An accepted one ends with `changeEnded`. */
+  /** Starts a membership change, or refuses. An accepted one ends with `changeEnded`. */
   changeMembers(change: MembersChange, now: Instant): ChangeResult {
     this.#begin(now);
     const result = beginChange(this.#state, change);
@@ -130,12 +130,12 @@ export class RaftCore {
     return result;
   }
 
-  /** What `changeMembers` would answer. */
+  /** A dry run of `changeMembers`. */
   assessChange(change: MembersChange): ChangeResult {
     return assessChange(this.#state, change);
   }
 
-  /** Appends a configuration with the same roles, or says why not. */
+  /** Appends a configuration with the same roles, or returns a refusal. */
   amendConfiguration(amendment: Amendment, now: Instant): ChangeRefusal | undefined {
     this.#begin(now);
     const refusal = amend(this.#state, amendment);
@@ -179,7 +179,9 @@ export class RaftCore {
     return this.#state.window.slice(from, to);
   }
 
-  /** Participants may be called before this moment; 0 when they may not. */
+  /**
+   * When the dispatch lease ends. Participants may be called only before then; 0 means no lease.
+   */
   leaseUntilMs(): MonotonicMs {
     return leaseUntilMs(this.#state);
   }
@@ -194,7 +196,7 @@ export class RaftCore {
     return this.#state.leader?.uncommitted.bytes ?? 0;
   }
 
-  /** The part of a commit that the network takes. Only a leader knows; others say 0. */
+  /** The network's share of the commit latency; 0 unless this node leads. */
   quorumRoundTripMs(): number {
     const { leader } = this.#state;
     return leader === undefined ? 0 : quorumRoundTripMs(this.#state, leader);
@@ -206,12 +208,12 @@ export class RaftCore {
     return leader === undefined ? lastTimeMs : Math.max(lastTimeMs, leader.clock.read(now));
   }
 
-  /** How far cluster time is ahead of the wall clocks. Only a leader knows; others say 0. */
+  /** How far cluster time is ahead of the wall clocks. It is 0 unless this node leads. */
   timeAheadMs(): number {
     return this.#state.leader?.clock.aheadMs ?? 0;
   }
 
-  /** Only a leader has any. */
+  /** Undefined unless this node leads. */
   clockEvidence(now: Instant): ClockEvidence | undefined {
     return this.#state.leader?.clock.evidence(now);
   }
@@ -280,7 +282,7 @@ export class RaftCore {
     }
   }
 
-  /** News about the own disk or about a connection. */
+  /** Handles a change in the state of the local disk or of a connection. */
   #onCondition(event: ConditionEvent): void {
     const state = this.#state;
     if (event.kind === 'room') state.lacksRoomSinceMs = event.hasRoom ? undefined : state.nowMs;
@@ -288,7 +290,7 @@ export class RaftCore {
     else if (event.kind === 'refused') onRefused(state, event.peer);
   }
 
-  /** Events for which only a leader waits. For others they come too late. */
+  /** Handles events that only a leader waits for. After it steps down, they are dropped. */
   #onLeaderEvent(event: LeaderEvent, leader: LeaderState): void {
     const state = this.#state;
     switch (event.kind) {
@@ -370,7 +372,7 @@ export class RaftCore {
       onLeaderTimeout(state, state.leader);
       return;
     }
-    // This node has begun a transfer, and has not heard of a new leader.
+    // This node has begun a transfer, and has seen no new leader.
     if (state.transfer !== undefined && state.nowMs >= state.transfer.deadlineMs) {
       endTransfer(state, false);
     }

@@ -1,10 +1,10 @@
 // Linearizable reads (ReadIndex, thesis §6.4).
 //
 // Invariants
-//   D1. A read is answered by a round that was sent after the read came, and that a majority has
-//       confirmed. (Rounds have numbers that are never used again.)
-//   D2. The index of its answer is at least the commit index at the moment when it came. The leader
-//       must have committed an entry of its own term.
+//   D1. A read is confirmed by a round that was sent after the read arrived, and that a majority
+//       has acknowledged. Round numbers are never reused.
+//   D2. A read's index is at least the commit index at its arrival. The leader must have committed
+//       an entry of its own term.
 //   D3. Every read ends once: it is ready, or it has failed. It fails if this node stops leading.
 //   D4. At most `pendingReadsMax` reads wait.
 
@@ -38,7 +38,7 @@ export function wantsRound(state: CoreState, leader: LeaderState): boolean {
   return state.commitIndex >= leader.ownTermIndex;
 }
 
-/** The round that is being sent is for all reads that wait now (D1). */
+/** Attaches all waiting reads to the round that is being sent (D1). */
 export function attachReads(state: CoreState, leader: LeaderState): void {
   const { reads } = leader;
   if (reads.local.length + reads.remote.length === 0) return;
@@ -53,7 +53,7 @@ export function attachReads(state: CoreState, leader: LeaderState): void {
   reads.remote = [];
 }
 
-/** Answers every read whose round is confirmed. */
+/** Completes every read whose round is confirmed. */
 export function confirmReads(state: CoreState, leader: LeaderState): void {
   const { reads } = leader;
   while (reads.batches.length > 0) {
@@ -81,7 +81,7 @@ export function failReads(state: CoreState, leader: LeaderState): void {
   for (const read of remote) respond(state, read, undefined);
 }
 
-/** Answers one read at once, or fails it when `index` is undefined. */
+/** Completes one read at once, or fails it when `index` is undefined. */
 function answerRead(
   state: CoreState,
   read: number | RemoteRead,
@@ -101,7 +101,7 @@ function respond(state: CoreState, read: RemoteRead, index: LogIndex | undefined
   });
 }
 
-/** A node that does not lead cannot confirm anything; the asker is told at once. */
+/** A node that does not lead cannot confirm a read, so it refuses at once. */
 export function refuseReadRequest(state: CoreState, message: ReadIndexRequest): void {
   respond(state, message, undefined);
 }
@@ -140,7 +140,7 @@ export function repeatForwardedReads(state: CoreState): void {
   sendRequest(state, { ...request, sentAtMs: state.nowMs });
 }
 
-/** The request was not answered within an election timeout. */
+/** Fails the reads whose request got no response within an election timeout. */
 export function expireForwardedReads(state: CoreState): void {
   const { request } = state.forwarded;
   if (request === undefined || state.nowMs < request.deadlineMs) return;
@@ -149,7 +149,7 @@ export function expireForwardedReads(state: CoreState): void {
   if (state.forwarded.gathered.length > 0) sendGathered(state);
 }
 
-/** The leader is not known any more, or another one is. */
+/** Fails all forwarded reads, because the leader has changed or is unknown. */
 export function failForwardedReads(state: CoreState): void {
   const { forwarded } = state;
   if (forwarded.count === 0) return;

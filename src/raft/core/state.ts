@@ -2,10 +2,9 @@
 //
 // Invariants
 //   RE1. The term never decreases. In each term, a node votes at most once (paper §5.2).
-//   RE2. commitIndex never decreases, and is never above the last index. No entry up to it is taken
-//       back (paper §5.4).
-//   RE3. A message that says something about a term, a vote or entries is sent when these are on
-//       disk.
+//   RE2. commitIndex never decreases, and is never above the last index. No entry up to it is
+//        truncated (paper §5.4).
+//   RE3. A message that depends on a term, a vote or entries is sent only when these are durable.
 //
 // Source: paper Fig. 2.
 
@@ -124,7 +123,7 @@ export class CoreState {
   appliedIndex: LogIndex;
   /** The latest time in the log. No entry has an earlier one. */
   lastTimeMs: LogTimeMs;
-  /** The time in the last entry with commands that this process has appended, and when it did. */
+  /** The cluster time of the last commands entry that this process appended, and when it did. */
   readonly lastCommands: { timeMs: LogTimeMs; atMs: MonotonicMs | undefined } = {
     timeMs: 0,
     atMs: undefined,
@@ -141,12 +140,14 @@ export class CoreState {
   /** Elections lost or split since a leader was last seen. */
   failedElections = 0;
 
-  /** The last leader heard. Kept across terms, because stickiness is time-based. */
+  /**
+   * The last leader that contacted this node. Kept across terms, because stickiness is time-based.
+   */
   promisedTo: NodeId | undefined;
-  /** When it was heard; this node votes for nobody else for an election timeout after that. */
+  /** When that contact was. This node votes for nobody else for an election timeout after it. */
   promisedAtMs: MonotonicMs | undefined;
 
-  /** Becomes false when this is on disk, and no vote is given before. */
+  /** Cleared only when the end of the recovery is durable. Until then the node does not vote. */
   recovering: boolean;
   /** The write that ends `recovering` is in progress. */
   isHealing = false;
@@ -159,10 +160,12 @@ export class CoreState {
   /** Present exactly while `role` is leader. */
   leader: LeaderState | undefined;
   change: PendingChange | undefined;
-  /** The effect `removed` has been given. */
+  /** Whether the effect `removed` was emitted. */
   isRemoved = false;
   transfer: Transfer | undefined;
-  /** Ended transfers: the leader's own, or those of the last heartbeat. Undefined: none heard. */
+  /**
+   * The leader's own ended transfers, or those of the last heartbeat; undefined before the first.
+   */
   endedTransfers: EndedTransfers | undefined;
   readonly forwarded = new ForwardedReads();
   /** The newest heartbeat round of this boot. */
@@ -170,7 +173,7 @@ export class CoreState {
   lastRequestId = 0;
   lastFetchId = 0;
   lastTransferId = 0;
-  /** When this node last asked for a hand-over, for each reason. */
+  /** When this node last requested a leadership transfer, for each reason. */
   readonly lastHandOverMs: Partial<Record<Unfitness, MonotonicMs>> = {};
   /** Since when this node's log has had no space for new work. */
   lacksRoomSinceMs: MonotonicMs | undefined;
@@ -223,7 +226,7 @@ export class CoreState {
     this.outbox.send(message);
   }
 
-  /** Answers with the current term, which has to be durable first (RE3). */
+  /** Responds with the current term, which has to be durable first (RE3). */
   reply(message: Message): void {
     if (this.writes.durableHardState.term === this.term) this.outbox.send(message);
     else this.outbox.release(message);
@@ -296,7 +299,7 @@ export class CoreState {
     this.electionDeadlineMs = this.nowMs + this.electionTimeoutMs;
   }
 
-  /** Tells the driver of role, term and leader when any of them changed. */
+  /** Emits a `role` effect if the role, term or leader has changed. */
   reportRole(): void {
     const { role, term, leaderId } = this;
     const before = this.#reported;

@@ -1,10 +1,11 @@
 // Checks the boot id and the term of every incoming message.
 //
 // Invariants
-//   B1. When a node has been heard after a restart, its messages from before are dropped.
+//   B1. Once a message from a node's newer boot has arrived, those from its older boots are
+//       dropped.
 //   B2. A message of an older term is never treated like one of the current term. If its sender
-//       could go on forever without knowing (an old leader or candidate), it is told the current
-//       term.
+//       could go on forever without knowing (an old leader or candidate), the response carries the
+//       current term.
 //   B3. A pre-vote never changes a term. A refusal by a node with a newer term does.
 //
 // Source: paper §5.1; thesis §9.6.
@@ -38,7 +39,7 @@ function noteBoot(state: CoreState, message: Message): boolean {
   return true;
 }
 
-/** A message of a newer term; returns whether to go on with it. */
+/** Handles a message of a newer term, and returns whether to process it further. */
 function adoptNewer(state: CoreState, message: Message): boolean {
   switch (message.kind) {
     case 'preVote':
@@ -80,14 +81,14 @@ function answerOlder(state: CoreState, message: Message): void {
       onPreVote(state, message);
       return;
     case 'preVoteResponse':
-      // A refusal by a node that is behind. By the round we know whether it counts.
+      // A lagging node has refused. The round shows whether the refusal counts.
       if (!message.granted) onPreVoteResponse(state, message);
       return;
     case 'requestVote':
       refuseVote(state, message);
       return;
     case 'readIndexRequest':
-      // The node that asks is behind. When it is told so, it takes over the term and asks again.
+      // The requester is behind. It adopts the term of the refusal, and retries.
       refuseReadRequest(state, message);
       return;
     case 'requestVoteResponse':

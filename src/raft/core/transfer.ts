@@ -4,9 +4,9 @@
 //   T1. There is one transfer at a time. A second one to another node replaces the first.
 //   T2. The dispatch lease ends before TimeoutNow is sent, because from then on another leader can
 //       be elected at any time. TimeoutNow may also arrive very late. So if a transfer has failed,
-//       every later heartbeat says that it is over, and whoever has answered such a heartbeat does
-//       not vote in an election for this transfer. When a majority has answered one, the lease is
-//       valid again.
+//       every later heartbeat announces its end, and a node that has acknowledged such a heartbeat
+//       does not vote in that transfer's election. When a majority has acknowledged one, the lease
+//       is valid again.
 //   T3. Every transfer ends with exactly one `transferEnded`.
 
 import type { LeaderState } from './leader-state.ts';
@@ -45,7 +45,7 @@ export function continueTransfer(state: CoreState, leader: LeaderState, target: 
   state.send({ kind: 'timeoutNow', ...state.header(target.nodeId), transferId });
 }
 
-/** Remembers what a heartbeat of the current term says about transfers. */
+/** Records the ended transfers that a heartbeat of the current term announces. */
 export function noteEndedTransfers(state: CoreState, { endedTransferId }: Heartbeat): void {
   const { endedTransfers: known, term } = state;
   if (known?.term === term && known.transferId >= endedTransferId) return;
@@ -55,7 +55,7 @@ export function noteEndedTransfers(state: CoreState, { endedTransferId }: Heartb
 /** Whether the leader has allowed its followers to elect this candidate (T2). */
 export function isElectionReleased(state: CoreState, request: RequestVote): boolean {
   const { endedTransfers } = state;
-  // After a restart, this node does not know what it has answered before.
+  // After a restart, this node does not know which heartbeats it has acknowledged.
   if (request.transferId === 0 || endedTransfers === undefined) return false;
   const askedInTerm = request.term - 1;
   return endedTransfers.term < askedInTerm || request.transferId > endedTransfers.transferId;
@@ -82,8 +82,8 @@ export function expireTransfer(state: CoreState): void {
 }
 
 /**
- * The most caught-up voter that was heard within an election timeout and that `accept` allows. Free
- * disk space comes first, and the lowest id breaks ties.
+ * The most caught-up voter that has responded within an election timeout and that `accept` allows.
+ * Free disk space comes first, and the lowest id breaks ties.
  */
 export function mostCaughtUp(
   state: CoreState,

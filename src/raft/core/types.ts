@@ -45,12 +45,12 @@ export interface Configuration {
    * member.
    */
   readonly members: readonly Member[];
-  /** The cluster version, which decides what may be written (membership.ts). Absent: 1. */
+  /** The cluster version, which decides what may be written (membership.ts). Absent means 1. */
   readonly version?: number;
 }
 
 export interface MembersView {
-  /** The last configuration in the log. It counts, but may still be taken back. */
+  /** The last configuration in the log. It is in force, but may still be truncated. */
   readonly current: Configuration;
   /** The last one that this node knows to be committed. */
   readonly committed: Configuration;
@@ -67,7 +67,7 @@ interface EntryBase {
   readonly term: Term;
   readonly timeMs: LogTimeMs;
 }
-/** At least one part for the state machine. Opaque to Raft. */
+/** Holds at least one payload for the state machine, which is opaque to Raft. */
 export interface CommandsEntry extends EntryBase {
   readonly kind: 'commands';
   readonly commands: readonly Uint8Array[];
@@ -76,7 +76,7 @@ export interface CommandsEntry extends EntryBase {
 export interface NoopEntry extends EntryBase {
   readonly kind: 'noop';
 }
-/** Counts from the moment in which it is appended, until it is taken back (thesis §4.1). */
+/** Is in force from when it is appended, unless it is truncated (thesis §4.1). */
 export interface ConfigurationEntry extends EntryBase {
   readonly kind: 'configuration';
   readonly configuration: Configuration;
@@ -132,7 +132,7 @@ export interface RequestVote extends MessageBase {
 export interface RequestVoteResponse extends MessageBase {
   readonly kind: 'requestVoteResponse';
   readonly granted: boolean;
-  /** The wall clock of the voter. So a new leader knows cluster time before it appends anything. */
+  /** The voter's wall clock, so that a new leader knows cluster time before it appends. */
   readonly wallMs?: WallMs;
 }
 export interface AppendEntries extends MessageBase {
@@ -141,7 +141,7 @@ export interface AppendEntries extends MessageBase {
   readonly prevLogTerm: Term;
   readonly entries: readonly Entry[];
   readonly commitIndex: LogIndex;
-  /** The term of the entry at `commitIndex`. It is not read here; that of a heartbeat is used. */
+  /** The term of the entry at `commitIndex`, for the check in divergence.ts. */
   readonly commitTerm: Term;
 }
 export interface AppendEntriesResponse extends MessageBase {
@@ -176,7 +176,7 @@ export interface HeartbeatResponse extends MessageBase {
   readonly wallMs: WallMs;
   /** The responder's log has no space for new work, so it would be a poor leader. */
   readonly lacksRoom?: true;
-  /** The responder does not vote at present. Said from cluster version 5 on. */
+  /** The responder is recovering and does not vote. Sent from cluster version 5 on. */
   readonly recovering?: true;
 }
 export interface TimeoutNow extends MessageBase {
@@ -191,7 +191,7 @@ export interface ReadIndexRequest extends MessageBase {
 export interface ReadIndexResponse extends MessageBase {
   readonly kind: 'readIndexResponse';
   readonly requestId: number;
-  /** Undefined: not confirmed, for example because the node does not lead any more. Ask again. */
+  /** Undefined if the read was not confirmed, as after a leader change. The requester retries. */
   readonly index: LogIndex | undefined;
 }
 export type Message =
@@ -215,7 +215,7 @@ export type RaftEvent =
   | { readonly kind: 'receive'; readonly message: Message }
   /** The write `writeId` is durable; writes complete in the order of their effects. */
   | { readonly kind: 'persisted'; readonly writeId: number }
-  /** Answer to a `fetch` effect. `entries` is empty if they have been deleted meanwhile. */
+  /** The result of a `fetch` effect. `entries` is empty if they have been deleted meanwhile. */
   | { readonly kind: 'fetched'; readonly fetchId: number; readonly entries: readonly Entry[] }
   /** The state machine has applied everything up to `index`. */
   | { readonly kind: 'applied'; readonly index: LogIndex }
@@ -242,18 +242,18 @@ export type RaftEvent =
   | { readonly kind: 'unreachable'; readonly peer: NodeId }
   /** The process of `peer` is gone: its connections were closed, and its port refuses new ones. */
   | { readonly kind: 'refused'; readonly peer: NodeId }
-  /** Another node has clients that wait for `index`. It is told at once when that is committed. */
+  /** A peer's clients wait for `index`, so the peer is notified as soon as that is committed. */
   | { readonly kind: 'commitInterest'; readonly peer: NodeId; readonly index: LogIndex };
 
 // --------------------------------------------------------------------------------- proposals
 
-/** Where the next entry of a leader will stand in the log. */
+/** The position and time of the leader's next entry. */
 export interface EntryPosition extends EntryBase {
-  /** How far `timeMs` is ahead of the wall clocks. Absent: not at all. */
+  /** How far `timeMs` is ahead of the wall clocks. Absent means 0. */
   readonly aheadMs?: number;
   /** The wall clocks do not confirm `timeMs`, which may be far from true time. */
   readonly isUnconfirmed?: boolean;
-  /** At some moment since the last entry with commands, they were far behind cluster time. */
+  /** Since the last commands entry, the wall clocks were at some point far behind cluster time. */
   readonly wasAhead?: boolean;
   /** Cluster time has jumped, and this is the first entry that shows it. */
   readonly jump?: ClockJump | undefined;
@@ -264,9 +264,14 @@ export interface EntryPosition extends EntryBase {
 export interface ClockEvidence {
   /** How far cluster time is behind the voters' wall clocks, or behind the leader's own. */
   readonly behindMs: number;
-  /** When it was last ahead of them by more than a small step. 0: never in this term. */
+  /**
+   * When cluster time was last ahead of the clocks by more than a small step; 0 if never in this
+   * term.
+   */
   readonly aheadUntilMs: LogTimeMs;
-  /** Since then, this leader's monotonic clock has moved it, without a step or a jump. */
+  /**
+   * Since this time, cluster time has followed the leader's monotonic clock without a step or jump.
+   */
   readonly steadySinceMs: LogTimeMs;
 }
 
@@ -278,17 +283,17 @@ export interface ClockJump {
 
 /** Something to append. Executed only once the core knows its position and has capacity. */
 export interface EntryOffer {
-  /** About how many bytes it will have. When it is appended, its real size counts. */
+  /** The estimated size. Once the entry is appended, its real size counts. */
   readonly bytes: number;
-  /** Called at most once. Returns at least one part, which is appended whatever its size. */
+  /** Called at most once. Returns at least one payload, which is appended whatever its size. */
   readonly build: (at: EntryPosition) => readonly Uint8Array[];
 }
 
-// ------------------------------------------------------------------------ changes of members
+// ------------------------------------------------------------------------------ membership changes
 
 /** First `add` takes effect, and then all the rest at once. */
 export interface MembersChange {
-  /** They join as learners. Their ids are higher than any that the cluster has had. */
+  /** Nodes that join as learners. Their ids must be higher than any that the cluster has had. */
   readonly add: readonly Member[];
   /** Learners, also those of `add`, that become voters when they have caught up. */
   readonly promote: readonly NodeId[];
@@ -297,7 +302,7 @@ export interface MembersChange {
   readonly remove: readonly NodeId[];
   /** How long a change of the voters may wait for the nodes that it needs. */
   readonly catchUpMsMax: number;
-  /** A cluster that survives a failure may become one that does not. */
+  /** Allows a change after which the cluster no longer survives a failure. */
   readonly acceptsNoTolerance: boolean;
 }
 
@@ -332,7 +337,7 @@ export type ChangeRefusal =
   | 'notVoter'
   | 'noVoters'
   | 'tooMany'
-  /** The voters that follow are no majority, before the change or after it. */
+  /** The healthy voters are no majority, before the change or after it. */
   | 'noQuorum'
   /** The cluster survives a failure now, and would not afterwards. */
   | 'noTolerance';
@@ -360,9 +365,9 @@ export type DropReason =
   | 'notLeader'
   | 'transferring'
   | 'overloaded'
-  /** This node's log takes no new work: no space. */
+  /** This node's log has no space for new work. */
   | 'admissionClosed'
-  /** Beyond what this leader ever takes. The limits of other nodes may differ. */
+  /** The command exceeds this leader's size limit. The limits of other nodes may differ. */
   | 'tooLarge';
 
 export interface PersistEffect {
@@ -370,12 +375,12 @@ export interface PersistEffect {
   readonly writeId: number;
   /** Present when term or vote changed. Written with, and never after, entries of that term. */
   readonly hardState: HardState | undefined;
-  /** Entries from this index on are taken back. The record of this is written before `entries`. */
+  /** Entries from this index on are truncated. The record of this is written before `entries`. */
   readonly truncateFrom: LogIndex | undefined;
   readonly entries: readonly Entry[];
-  /** This node has everything again that it may have confirmed, so it is no longer `recovering`. */
+  /** This node again has everything that it may have acknowledged, so `recovering` ends. */
   readonly recovered: boolean;
-  /** Messages about what this write puts on disk. They are sent after it, and never before. */
+  /** Messages that depend on this write, and are sent only after it is durable. */
   readonly release: readonly Message[];
 }
 
@@ -394,16 +399,15 @@ export type RaftEffect =
       readonly bytesMax: number;
     }
   /**
-   * `to` needs entries that are deleted. A snapshot is to be sent, and then `snapshotSent` to be
-   * given as an event. If one is still being sent to an earlier start of the same node, it is given
-   * up.
+   * `to` needs compacted entries: send a snapshot, and then report `snapshotSent`. A snapshot that
+   * is still being sent to an earlier boot of that node is aborted.
    */
   | { readonly kind: 'sendSnapshot'; readonly to: NodeId; readonly toBoot: BootId }
   /** Install the accepted snapshot, and then report the event `snapshotInstalled`. */
   | { readonly kind: 'installSnapshot'; readonly meta: SnapshotMeta }
   /** A received snapshot is stale or wrong: delete its generation. */
   | { readonly kind: 'discardSnapshot'; readonly meta: SnapshotMeta }
-  /** The change of members that this node has accepted is over. */
+  /** The membership change that this node accepted has ended. */
   | { readonly kind: 'changeEnded'; readonly outcome: ChangeOutcome }
   /** The removal of this node is committed, and it should stop. */
   | { readonly kind: 'removed' }
@@ -417,7 +421,7 @@ export type RaftEffect =
       readonly term: Term;
       readonly leaderId: NodeId | undefined;
     }
-  /** Leadership should go to `to`: prepare for it, then give `transferLeadership`. */
+  /** Leadership should go to `to`: prepare for it, then report `transferLeadership`. */
   | { readonly kind: 'handOver'; readonly to: NodeId; readonly reason: Unfitness }
   /** A transfer ended: `ok` when another node has been seen to lead. */
   | { readonly kind: 'transferEnded'; readonly ok: boolean };
@@ -448,7 +452,7 @@ export interface RaftConfig {
   readonly electionRetryMsMax: number;
   /** The longest pre-vote delay after the leader refuses a connection. None with three voters. */
   readonly refusedDelayMsMax: number;
-  /** The longest batching delay for followers that a commit does not need. 0: none. */
+  /** The longest batching delay for followers that a commit does not need. 0 disables it. */
   readonly spareDelayMsMax: number;
   /** Bytes of payload in one AppendEntries; one entry is always allowed. */
   readonly appendBytesMax: number;
@@ -523,7 +527,7 @@ export interface RaftStatus {
   /** Leader only: participants may be called before this moment (0.8 × election timeout). */
   readonly leaseUntilMs: MonotonicMs;
   readonly uncommittedBytes: number;
-  /** On this node, wall clock and cluster time differ by more than is allowed. */
+  /** This leader's wall clock differs from those of a majority by more than is allowed. */
   readonly clockSuspect: boolean;
   /** Leader only: no quorum of clocks agrees with cluster time, so it may be far off. */
   readonly timeAdrift: boolean;

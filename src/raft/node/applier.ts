@@ -1,9 +1,9 @@
 // The only caller of the state machine: applies committed entries in order, one batch at a time,
 // and installs received snapshots.
 //
-// Invariants: only committed entries are applied, without a gap. A snapshot is installed in its
-// turn, so never while entries are being applied. After a while of work, others get an event loop
-// iteration, so that heartbeats are answered.
+// Invariants: only committed entries are applied, without a gap. A snapshot is never installed
+// while entries are being applied. After `sliceMsMax` of work the applier yields to the event loop,
+// so that heartbeats are not delayed.
 
 import { asError } from '../../base/errors.ts';
 import type { Clock, Fatal } from '../../base/ports.ts';

@@ -1,13 +1,14 @@
 // Bounds-checked primitives for the binary formats of consensus.
 //
-// Invariants: a length is compared with what is left before anything is allocated or cut, so that a
-// damaged number cannot ask for much memory. Byte fields are views of the input and not copies.
+// Invariants: a length is compared with what is left before anything is allocated or sliced, so
+// that a damaged number cannot cause a large allocation. Byte fields are views of the input and not
+// copies.
 
 import { Buffer } from 'node:buffer';
 
 export type CodecErrorCode = 'truncated' | 'malformed' | 'unknownVersion' | 'unknownKind';
 
-/** The bytes do not have the expected format. Nothing was done because of them. */
+/** The bytes do not have the expected format. They have had no effect. */
 export class CodecError extends Error {
   readonly code: CodecErrorCode;
   readonly outcome = 'none';
@@ -59,13 +60,13 @@ export class ByteWriter {
     this.#offset = this.#bytes.writeDoubleBE(value, this.#offset);
   }
 
-  /** Without a length. */
+  /** Writes the bytes without a length prefix. */
   raw(value: Uint8Array): void {
     this.#bytes.set(value, this.#offset);
     this.#offset += value.length;
   }
 
-  /** Preceded by its length in four bytes. */
+  /** Writes the bytes after a four-byte length prefix. */
   counted(value: Uint8Array): void {
     this.u32(value.length);
     this.raw(value);
@@ -129,7 +130,7 @@ export class ByteReader {
     return this.raw(this.u32());
   }
 
-  /** A number of items, each of at least `itemBytesMin` bytes, that the rest can really hold. */
+  /** Reads an item count, and checks that so many items of `itemBytesMin` fit into the rest. */
   count(itemBytesMin: number): number {
     const count = this.u32();
     if (count * itemBytesMin > this.remaining) {
@@ -144,7 +145,7 @@ export class ByteReader {
     return value === 1;
   }
 
-  /** Nothing may follow. */
+  /** Throws if any bytes remain. */
   end(): void {
     if (this.remaining !== 0) {
       throw new CodecError('malformed', `${this.remaining} bytes follow the last field`);

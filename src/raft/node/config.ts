@@ -3,7 +3,7 @@
 import type { RaftConfig } from '../core/index.ts';
 
 export interface RaftNodeConfig extends RaftConfig {
-  /** Commands are gathered into entries of about this size; one command is always allowed. */
+  /** Commands are batched into entries of about this size; one command is always allowed. */
   readonly entryBytesMax: number;
   readonly entryCommandsMax: number;
   /** A larger command is a programming error: bodies are bounded where they arrive. */
@@ -27,7 +27,7 @@ export interface RaftNodeConfig extends RaftConfig {
   readonly applySliceMsMax: number;
   /** Reads and waits for an index that are open at once; beyond it new ones are refused. */
   readonly waitersMax: number;
-  /** An unconfirmed read is asked again after this long, until its caller's timeout. */
+  /** An unconfirmed read is retried after this long, until its caller's timeout. */
   readonly readRetryMs: number;
   /** Log kept for a snapshot's receiver, plus a share of the snapshot's size (log-pin.ts LP1). */
   readonly pinBytesMax: number;

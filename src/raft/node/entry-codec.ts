@@ -6,8 +6,8 @@
 //   configuration: the bytes of meta-codec.ts to the end
 //
 // Invariants: an entry never changes once it is made (raft paper Fig. 3, Log Matching), so its
-// remembered bytes are always right. Decoded commands are views of the input, which must not be
-// written to afterwards.
+// cached bytes are always right. Decoded commands are views of the input, which must not be written
+// to afterwards.
 
 import type { CommandsEntry, Entry } from '../core/index.ts';
 import { ByteReader, ByteWriter, CodecError } from './bytes.ts';

@@ -1,4 +1,4 @@
-// Expected failures of a Raft node, as its callers tell them apart.
+// Expected failures of a Raft node, each with a code.
 
 export type RaftNodeErrorCode =
   /** The node stops; nothing was done on behalf of the caller. */
@@ -9,7 +9,7 @@ export type RaftNodeErrorCode =
   | 'overloaded'
   /** Another snapshot is being received or installed. */
   | 'snapshotBusy'
-  /** The node that a snapshot was on its way to has restarted. */
+  /** The receiver of a snapshot has restarted. */
   | 'receiverRestarted';
 
 export class RaftNodeError extends Error {

@@ -1,8 +1,8 @@
 // Compares the wall clock with the monotonic clock, for the dispatch lease. The monotonic clock
 // stops while a VM is suspended, so an expired lease could still look valid.
 //
-// Invariant: if the clocks differ, all rounds that were sent before do not count any more. The
-// lease is valid again when a round that is sent afterwards has been confirmed.
+// Invariant: if the clocks differ, all rounds that were sent before do not give a lease. The lease
+// is valid again when a round that is sent afterwards has been confirmed.
 
 import type { MonotonicMs, WallMs } from '../core/index.ts';
 

@@ -5,9 +5,9 @@
 //   LP1. What is kept for a node is at most `pinBytesMax`, and twice what was sent of its snapshot.
 //        The bound grows with the snapshot, because a larger one takes longer, and so more is
 //        written meanwhile.
-//   LP2. What the node has confirmed no longer counts. So one that is faster than the log grows can
-//        always finish.
-//   LP3. Nothing is kept for a node that has its snapshot and confirms nothing for
+//   LP2. Entries that the receiver has acknowledged no longer count. So a receiver that is faster
+//        than the log grows can always finish.
+//   LP3. Nothing is kept for a node that has its snapshot and acknowledges nothing for
 //        `snapshotStallMsMax`.
 
 import type { LogIndex, MonotonicMs } from '../core/index.ts';
@@ -15,7 +15,7 @@ import type { LogIndex, MonotonicMs } from '../core/index.ts';
 /** The log of this node at one moment. */
 export interface LogReading {
   readonly appliedIndex: LogIndex;
-  /** Of all entries that were written since the start. */
+  /** The total size of the entries written since the process started. */
   readonly totalBytes: number;
   readonly nowMs: MonotonicMs;
 }
@@ -55,7 +55,9 @@ export class LogPin {
     this.#progressAtMs = nowMs;
   }
 
-  /** Moves behind what the node has confirmed. False: nothing is to be kept for it any more. */
+  /**
+   * Advances the pin to what the receiver has acknowledged. Returns false if it can be released.
+   */
   follow(matchIndex: LogIndex, log: LogReading): boolean {
     if (this.#progressAtMs !== undefined) {
       if (matchIndex >= log.appliedIndex) return false;

@@ -13,7 +13,7 @@ import type {
 export interface RaftMembersDeps {
   readonly core: RaftCore;
   readonly now: () => Instant;
-  /** Has the effects of the core carried out. */
+  /** Executes the core's pending effects. */
   readonly run: () => void;
 }
 
@@ -32,12 +32,12 @@ export class RaftMembers {
     return this.#deps.core.membersView();
   }
 
-  /** What `change` would answer now. */
+  /** A dry run of `change`. */
   assess(change: MembersChange): ChangeResult {
     return this.#deps.core.assessChange(change);
   }
 
-  /** Begins a change. The configurations show how far it comes. */
+  /** Begins a change. `view` shows its progress. */
   change(change: MembersChange): ChangeResult {
     const { core, now, run } = this.#deps;
     const result = core.changeMembers(change, now());
@@ -45,7 +45,7 @@ export class RaftMembers {
     return result;
   }
 
-  /** Undefined: it is appended. */
+  /** Returns undefined if the new configuration was appended. */
   amend(amendment: Amendment): ChangeRefusal | undefined {
     const { core, now, run } = this.#deps;
     const refusal = core.amendConfiguration(amendment, now());
@@ -70,7 +70,7 @@ export class RaftMembers {
     for (const listener of this.#viewListeners) listener(view);
   }
 
-  /** Called by the node for the effect of this name. */
+  /** Called by the node on the core's `removed` effect. */
   removed(): void {
     for (const listener of this.#removedListeners) listener();
   }

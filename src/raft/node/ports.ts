@@ -21,7 +21,7 @@ export interface LogBatch {
   readonly recovered: boolean;
 }
 
-/** What the log says about damage that it has found. Operators see it until the node is healed. */
+/** The corruption that the log found on opening. Operators see it until the node has recovered. */
 export interface RecoveringInfo {
   readonly reason: 'damaged' | 'ambiguous';
   readonly file: string;
@@ -57,15 +57,15 @@ export interface SnapshotSource {
 
 /** What a leader puts into an entry. */
 export interface BuiltEntry {
-  /** What is replicated: what came out of the commands. At least one part. */
+  /** The payloads to replicate, which are the effects of the commands. There is at least one. */
   readonly content: readonly Uint8Array[];
   /** How many of the offered commands it holds, from the first. The rest go into a later entry. */
   readonly takenCount: number;
 }
 
-/** Turns what was proposed into the content of entries. Only a leader is asked. */
+/** Turns proposed commands into the content of entries. Only called on a leader. */
 export interface EntryBuilder<Command> {
-  /** False: nothing can be built yet. The node asks again when more has been applied. */
+  /** False while nothing can be built. The node checks again when more has been applied. */
   isReady(): boolean;
   /** What it returns is appended at `at`, without fail. It must not throw: the node would stop. */
   build(commands: readonly Command[], at: EntryPosition): BuiltEntry;
@@ -86,9 +86,9 @@ export interface StateMachine {
 
 /** Messages between nodes. They may get lost, but within a lane they arrive in order. */
 export interface Transport {
-  /** Queues messages; those to an unreachable peer are dropped, and the receiver hears of it. */
+  /** Queues messages; those to an unreachable peer are dropped, and `unreachable` is called. */
   send(messages: readonly Message[]): void;
-  /** Streams a snapshot; resolves once the receiver says that it is durable. */
+  /** Streams a snapshot; resolves once the receiver confirms that it is durable. */
   sendSnapshot(to: NodeId, source: SnapshotSource): Promise<void>;
   start(receiver: TransportReceiver): void;
 }

@@ -3,7 +3,7 @@
 // Invariants: `done` runs exactly once for each command, and never from inside `propose`. The
 // commands of a queue keep their order, except that small ones pass large ones in the admission
 // queue. Only the admission queue is refused because of load or space. A command of the progress
-// queue waits until the core has room, and is refused only when its own queue is full (P8).
+// queue waits until the core has capacity, and is refused only when its own queue is full (P8).
 //
 // Load shedding: a command that has waited too long in the admission queue is refused. Its client
 // has probably timed out, and the result would mostly be "outcome unknown", so the time goes to
@@ -35,7 +35,7 @@ interface Proposal<Command> {
   readonly done: ProposeDone;
 }
 
-/** What became of an entry. It has the first `count` commands, at least one. */
+/** The outcome of appending an entry, which holds the first `count` commands, at least one. */
 export interface Appended {
   readonly result: ProposeResult;
   readonly count: number;
@@ -48,14 +48,14 @@ export interface ProposalsDeps<Command> {
   readonly busy: () => boolean;
   /** Asks for a call of `flush` when no event is being handled. */
   readonly wake: () => void;
-  /** False: everything waits until `schedule` is called. */
+  /** While this is false, everything waits until `schedule` is called. */
   readonly isReady: () => boolean;
   readonly append: (commands: readonly Command[], bytes: number) => Appended;
   readonly refusal: (reason: DropReason) => ProposeResult;
-  /** Only a leader checks load and space. Anyone else says who leads. */
+  /** Only a leader checks load and space. Other nodes refuse with the leader's id. */
   readonly leads: () => boolean;
   readonly admissionOpen: () => boolean;
-  /** Whether large commands wait for the next file of the log. */
+  /** Whether large commands wait for the next log segment. */
   readonly isPreparingRoom: () => boolean;
   /** Bytes that the admission queue may still append before commits must catch up. */
   readonly admissionRoomBytes: () => number;
@@ -83,7 +83,7 @@ interface Queue<Command> {
 
 /** How often waiting large commands poll for space in the log. */
 const ROOM_CHECK_MS = 20;
-/** The pause behind a large command, as a multiple of the time that its commit took. */
+/** The pause after a large command, as a multiple of the time that its commit took. */
 const REST_FACTOR = 3;
 /** Lets large transactions proceed when every commit is slow, as while a quorum is missing. */
 const REST_MS_MAX = 1_000;
@@ -94,16 +94,16 @@ export class Proposals<Command> {
     admission: { proposals: [], bytes: 0 },
     progress: { proposals: [], bytes: 0 },
   };
-  /** Of the admission queue. */
+  /** The large commands of the admission queue. */
   readonly #large: Queue<Command> = { proposals: [], bytes: 0 };
   #lastLargeIndex: LogIndex = 0;
-  /** When it was appended; undefined once its commit is known. */
+  /** When the last large entry was appended; undefined once it is committed. */
   #lastLargeAtMs: number | undefined;
   #restUntilMs = 0;
   #cancelLargeTimer: Cancel | undefined;
-  /** Small commands took all the time of the last flush. */
+  /** Small commands used up the last flush, so large ones go first in the next. */
   #isLargeNext = false;
-  /** Commands of the progress queue did. */
+  /** Progress commands used up the last flush, so admission commands go first in the next. */
   #isAdmissionNext = false;
   #scheduled = false;
   #stopped = false;
@@ -154,7 +154,7 @@ export class Proposals<Command> {
     this.schedule();
   }
 
-  /** Has `flush` called at the end of this turn, unless a write is in progress. */
+  /** Schedules `flush` for the end of this event loop iteration, unless a write is in progress. */
   schedule(): void {
     if (this.#scheduled || this.empty || this.#deps.busy()) return;
     this.#scheduled = true;
@@ -209,7 +209,7 @@ export class Proposals<Command> {
     const { limits } = this.#deps;
     if (this.#stopped) return 'notLeader';
     if (bytes > limits.commandBytesMax) return this.#deps.leads() ? 'tooLarge' : 'notLeader';
-    // A single one may be larger than all of them should be.
+    // An empty queue accepts one command that exceeds the queue's limit.
     return queue.bytes > 0 && queue.bytes + bytes > limits.queueBytesMax ? 'overloaded' : undefined;
   }
 
@@ -217,7 +217,7 @@ export class Proposals<Command> {
   #appendLarge(): void {
     const isWaiting = this.#large.proposals.length > 0;
     if (!isWaiting || this.#deps.isUncommitted(this.#lastLargeIndex)) return;
-    // A log that takes no new work at all refuses them, too.
+    // If admission is closed, large commands are refused below instead of waiting.
     const isPreparingRoom = this.#deps.isPreparingRoom() && this.#deps.admissionOpen();
     const restMs = this.#restUntilMs - this.#deps.clock.monotonicMs();
     if (isPreparingRoom || restMs > 0) {
@@ -229,7 +229,7 @@ export class Proposals<Command> {
     for (const { bytes } of entry) this.#large.bytes -= bytes;
     const admitted = this.#admit(entry);
     if (admitted.length === 0) {
-      // They were refused. The others are to hear it, too.
+      // All of these were refused. The next flush handles the remaining ones.
       this.schedule();
       return;
     }
@@ -254,7 +254,7 @@ export class Proposals<Command> {
     return count === proposals.length ? proposals : proposals.slice(0, count);
   }
 
-  /** Puts them back to where they came from, before those that came since. */
+  /** Returns proposals to the front of their queues. */
   #putBack(proposals: readonly Proposal<Command>[]): void {
     for (const queue of [this.#queues.progress, this.#queues.admission, this.#large]) {
       const own = proposals.filter((proposal) => this.#queueOf(proposal) === queue);
@@ -300,7 +300,7 @@ export class Proposals<Command> {
     return proposals.slice(0, fits);
   }
 
-  /** They are in the order in which they arrived. */
+  /** Refuses the proposals that have waited too long. They must be in arrival order. */
   #withoutLate(proposals: readonly Proposal<Command>[]): readonly Proposal<Command>[] {
     const { clock, limits } = this.#deps;
     const lateMs = clock.monotonicMs() - limits.admissionWaitMsMax;

@@ -1,7 +1,7 @@
 // A Raft node: it connects the pure core with disk, network and clock.
 //
 // Invariants: events are given to the core in one place only, one after the other. Effects are
-// carried out in order. Listeners hear of them after the step, so they never see an older state.
+// carried out in order. Listeners are notified after the step, so they never see an older state.
 // Every promise and callback ends exactly once, at the latest when the node stops.
 //
 // Sources: docs/architecture.md §Consensus; Raft paper §5; thesis §6.4, §10.2.
@@ -86,7 +86,7 @@ export class RaftNode<Command = Uint8Array> {
   #compacting: Promise<void> = Promise.resolve();
   #role: RoleChange;
   #recovering: boolean;
-  /** Own appends that are not committed, oldest first: when each was made. */
+  /** This leader's uncommitted entries with their append times, oldest first. */
   #uncommitted: { readonly index: LogIndex; readonly atMs: number }[] = [];
   readonly #roleListeners: ((change: RoleChange) => void)[] = [];
   readonly #handOverListeners: ((to: NodeId, reason: Unfitness) => void)[] = [];
@@ -202,9 +202,9 @@ export class RaftNode<Command = Uint8Array> {
     return this.#transfers.transfer(to);
   }
 
-  /** Another node has clients that wait for `index`. It is told of the commit at once. */
+  /** A peer's clients wait for `index`, so the peer is notified as soon as that is committed. */
   commitInterest(peer: NodeId, index: LogIndex): void {
-    // All commands of an entry say the same, and the core has not heard the first of them yet.
+    // All commands of an entry report the same interest, so one queued event is enough.
     const isQueued = this.#events.some(
       (event) => event.kind === 'commitInterest' && event.peer === peer && event.index === index,
     );
@@ -232,7 +232,7 @@ export class RaftNode<Command = Uint8Array> {
   /** Compacts up to `index`, if applied and not pinned. Callers keep some for slow followers. */
   compact(index: LogIndex): Promise<void> {
     const run = this.#compacting.then(() => this.#compact(index));
-    // The caller hears of a failure. It must not make later calls fail.
+    // The caller gets the rejection, which must not make later calls fail.
     this.#compacting = run.catch(() => undefined);
     return run;
   }
@@ -489,7 +489,7 @@ export class RaftNode<Command = Uint8Array> {
     return { monotonicMs: clock.monotonicMs(), wallMs: clock.wallMs() };
   }
 
-  // ------------------------------------------------------------------------------------- the parts
+  // ------------------------------------------------------------------------------------ components
 
   #makePersister(): Persister {
     const { log, clock, fatal, transport, config } = this.#deps;
@@ -504,8 +504,8 @@ export class RaftNode<Command = Uint8Array> {
       },
       persisted: (writeIds) => {
         for (const writeId of writeIds) this.#events.push({ kind: 'persisted', writeId });
-        // What gathered during this write goes into the next one, together with what still arrives
-        // in this event loop iteration: a larger entry costs hardly more than a small one.
+        // What was proposed during this write goes into the next one, together with what still
+        // arrives in this event loop iteration: a larger entry costs hardly more than a small one.
         this.#proposals.schedule();
         this.#run();
       },

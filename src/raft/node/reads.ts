@@ -25,7 +25,7 @@ export interface ReadsDeps {
   readonly ask: (readId: number) => void;
   readonly waitApplied: (index: LogIndex, timeoutMs: number) => Promise<void>;
   readonly retryMs: number;
-  /** A round that is lost on the way is asked again after this long. */
+  /** A round whose request or response is lost is retried after this long. */
   readonly roundMsMax: number;
   readonly countMax: number;
 }

@@ -50,7 +50,7 @@ interface Received {
   state: 'offered' | 'installing';
 }
 
-/** Streams in a row that have failed, to one start of a node. */
+/** Consecutive failed streams to one boot of a node. */
 interface Failures {
   readonly toBoot: BootId;
   readonly count: number;
@@ -106,7 +106,7 @@ export class Snapshots {
     }
     const failures = this.#failures.get(to);
     const isBackingOff = failures?.toBoot === toBoot && clock.monotonicMs() < failures.untilMs;
-    // One to the same start of the node is left from an earlier time as the leader.
+    // A stream to the same boot may be left over from an earlier term as leader.
     if (isBackingOff || this.#sending.has(to) || this.#sending.size >= limits.snapshotSendsMax) {
       clock.defer(() => dispatch({ kind: 'snapshotSent', to, toBoot, meta: undefined, ok: false }));
       return;
@@ -137,7 +137,8 @@ export class Snapshots {
       throw new RaftNodeError('snapshotBusy', 'another snapshot is being received or installed');
     }
     if (meta.index <= applier.appliedIndex) {
-      // It contains nothing new. The core confirms what is here, so that the sender goes on.
+      // The snapshot has nothing new. The core acknowledges what is here, so that the sender
+      // continues.
       dispatch({ kind: 'snapshotReceived', from, meta });
       return;
     }
@@ -152,7 +153,7 @@ export class Snapshots {
     dispatch({ kind: 'snapshotReceived', from, meta });
   }
 
-  /** The core has decided. What it did not accept will never be used. */
+  /** Discards the received snapshot unless the core has accepted it. */
   settle(meta: SnapshotMeta): void {
     if (this.#received?.meta === meta && this.#received.state === 'offered') this.discard(meta);
   }
@@ -256,7 +257,7 @@ export class Snapshots {
     meta: SnapshotMeta | undefined,
     error: Error | undefined,
   ): void {
-    // Another stream replaced it, so the core does not ask about this one.
+    // A stream that another has replaced is not reported to the core.
     const isCurrent = this.#sending.get(to) === sending;
     if (isCurrent) this.#sending.delete(to);
     if (this.#stopped) return;

@@ -29,7 +29,7 @@ export interface RaftNodeStatus extends RaftStatus {
     readonly waits: number;
   };
   readonly snapshot: { readonly sendingTo: readonly NodeId[]; readonly receiving: boolean };
-  /** What opening the log found, until it is healed. */
+  /** The corruption found on opening the log, until the node has recovered. */
   readonly damage: RecoveringInfo | undefined;
 }
 
@@ -44,14 +44,16 @@ export interface RaftObserver {
     readonly bytes: number;
     readonly durationMs: number;
   }): void;
-  /** Commands gathered into one entry. */
+  /** The number of commands batched into one entry. */
   gathered(commands: number): void;
   /** From append on this leader to commit. */
   committed(durationMs: number): void;
   applied(entries: number, durationMs: number): void;
   /** How late the deadline timer fired: what stalls of the event loop cost. */
   timerLate(latenessMs: number): void;
-  /** The dispatch lease now ends at this time. It is told before any message that depends on it. */
+  /**
+   * The dispatch lease now ends at this time. This is called before any message that depends on it.
+   */
   leaseChanged?(untilMs: number): void;
 }
 

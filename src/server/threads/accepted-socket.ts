@@ -1,5 +1,5 @@
 // A connection that a socket thread has accepted, with as much of a socket as Node's HTTP server
-// and our own code use. The thread holds little in either direction, so a client that does not
+// and our own code use. The thread buffers little in either direction, so a client that does not
 // read shows in `writableLength`, as on a socket.
 
 import { type Ends, errorOf, LONG_WRITE_BYTES, type OfConnection } from './messages.ts';
@@ -41,7 +41,7 @@ export class AcceptedSocket extends ThreadDuplex {
     else if (message.kind === 'closed') this.destroy(message.error && errorOf(message.error));
   }
 
-  /** Emits `timeout` whenever nothing was read or written for so long. 0: never. */
+  /** Emits `timeout` whenever nothing was read or written for so long. 0 disables it. */
   setTimeout(timeoutMs: number): this {
     clearTimeout(this.#idleTimer);
     this.#idleTimer =

@@ -1,8 +1,8 @@
 // Messages between two threads. The frequent ones travel in a ring, and wake the other thread only
-// if it has run out of work. The others are posted, as are those for which the ring has no room.
+// if it has run out of work. The others are posted, as are those for which the ring has no space.
 //
-// Invariant: messages arrive once and in order, whichever way they take. For that, each record says
-// how many messages were posted before it.
+// Invariant: messages arrive once and in order, whichever way they take. For that, each record
+// carries the count of messages posted before it.
 
 import { performance } from 'node:perf_hooks';
 import type { MessagePort, Worker } from 'node:worker_threads';
@@ -10,14 +10,14 @@ import { Ring } from './ring.ts';
 
 /** How the frequent messages become records. `numbers[0]` belongs to the channel. */
 export interface Codec<Message> {
-  /** Sets the numbers and returns the bytes. Undefined: this one is posted. */
+  /** Sets the numbers and returns the bytes. Returns undefined if the message must be posted. */
   pack(message: Message, numbers: Float64Array): Uint8Array | undefined;
   unpack(numbers: Float64Array, bytes: Buffer): Message;
 }
 
 type Port = MessagePort | Worker;
 
-/** Delivery then yields to the event loop, so that a burst delays no heartbeat. */
+/** After delivering for this long, the receiver yields, so that a burst delays no heartbeat. */
 const TURN_MS_MAX = 5;
 
 export class Sender<Message extends object> {
@@ -41,7 +41,7 @@ export class Sender<Message extends object> {
     this.#later = later;
   }
 
-  /** Its bytes are copied. */
+  /** The message's bytes are copied. */
   send(message: Message): void {
     const { numbers } = this.#ring;
     numbers[0] = this.#postedCount;
@@ -56,7 +56,7 @@ export class Sender<Message extends object> {
 
   #post(message: Message): void {
     if ('bytes' in message && message.bytes instanceof Uint8Array) {
-      // Their buffer may hold other data as well, and would be cloned whole.
+      // Copies the bytes: their buffer may hold other data as well, and would be cloned whole.
       const bytes = new Uint8Array(message.bytes);
       this.#port.postMessage({ ...message, bytes }, [bytes.buffer]);
     } else this.#port.postMessage(message, []);
@@ -70,7 +70,7 @@ export class Sender<Message extends object> {
 }
 
 export class Receiver<Message extends object> {
-  /** Messages have arrived for which the last turn had no time. */
+  /** True if messages are left that the last delivery had no time for. */
   isBehind = false;
   readonly #ring: Ring;
   readonly #codec: Codec<Message>;
@@ -109,11 +109,11 @@ export class Receiver<Message extends object> {
     }
     this.#isPolling = false;
     this.#ring.setAwake(false);
-    // Its sender may have found this thread still awake.
+    // The sender may have seen this thread as still awake, and sent no wake-up.
     if (this.#hasRecord(this.#ring.end)) this.#keepPolling();
   };
 
-  /** False: there was nothing. */
+  /** Returns whether anything was delivered. */
   #deliver(): boolean {
     const { end, numbers } = this.#ring;
     const untilMs = performance.now() + TURN_MS_MAX;

@@ -5,7 +5,9 @@ import { availableParallelism } from 'node:os';
 
 const CGROUPS = '/sys/fs/cgroup';
 
-/** Up to two cores are busy without them. Two threads move more than the main thread can use. */
+/**
+ * Up to two cores are busy without I/O threads. Two threads move more than the main thread can use.
+ */
 export function ioThreadsFor(cores: number): number {
   if (cores < 3) return 0;
   return cores < 4 ? 1 : 2;
@@ -27,7 +29,7 @@ export function availableCores(read = textOf, cores = availableParallelism()): n
   return Math.min(cores, ...limits.map(coresOf));
 }
 
-/** A group and its parents. In a container only the last may exist, as the root. */
+/** A cgroup and its ancestors. In a container only the last may exist, as the root. */
 function lineOf(path: string): readonly string[] {
   const names = path.split('/');
   return names.map((_name, at) => names.slice(0, at + 1).join('/'));

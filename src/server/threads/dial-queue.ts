@@ -1,9 +1,9 @@
 // Starts a thread's TLS connections, one for each event loop iteration. A handshake takes
-// milliseconds of CPU. Started together, they stall the thread for longer than a request may wait in
-// it, so each new connection would be closed again unused.
+// milliseconds of CPU. Started together, they stall the thread for longer than a request may wait
+// in it, so each new connection would be closed again unused.
 //
 // Invariants: targets take turns. A call's timeout runs meanwhile, so one that has waited for long
-// is refused, which is no attempt.
+// is refused, which does not count as an attempt.
 
 export const WAIT_MS_MAX = 500;
 
@@ -21,9 +21,9 @@ interface DialQueuePorts<T> {
 
 export class DialQueue<T extends Dial> {
   readonly #ports: DialQueuePorts<T>;
-  /** By id, the oldest first. */
+  /** The waiting dials by id, oldest first. */
   readonly #waiting = new Map<number, { readonly dial: T; readonly sinceMs: number }>();
-  /** The next target first. None is empty. */
+  /** The waiting dials by target, in round-robin order. No set is empty. */
   readonly #byTarget = new Map<string, Set<T>>();
   #hasDialled = false;
 

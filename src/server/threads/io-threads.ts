@@ -1,8 +1,8 @@
 // The threads that take the system calls of plaintext HTTP off the main thread. They only move
 // bytes: parsing, limits and every decision stay where they are without them.
 //
-// Invariant: the end of one is fatal, as is one that is stuck. With it goes the port, and a node that leads without a port
-// would look healthy to its peers.
+// Invariant: a thread that exits or is stuck is fatal. The listening port goes with it, and a
+// leader without a port would look healthy to its peers.
 
 import type { AddressInfo, Socket } from 'node:net';
 import { AcceptedSocket } from './accepted-socket.ts';
@@ -15,7 +15,7 @@ export interface ThreadListening extends Listening {
 }
 
 interface Listener extends ThreadListening {
-  /** Of the request to listen or to stop. */
+  /** Settles the pending request to listen or to stop. */
   settle: (outcome: AddressInfo | Error | undefined) => void;
   isStopping: boolean;
 }
@@ -46,7 +46,7 @@ export class IoThreads {
     return this.#all.length;
   }
 
-  /** Calls `run` when the main thread has heard all that has arrived from services by now. */
+  /** Calls `run` when the main thread has received all that has arrived from services by now. */
   afterReading(run: () => void): void {
     let leftCount = this.#ofServices.length;
     for (const thread of this.#ofServices) {
@@ -57,18 +57,21 @@ export class IoThreads {
     }
   }
 
-  /** Otherwise each starts when it is needed, and a new leader's first calls would wait for it. */
+  /**
+   * Starts all threads now. Otherwise they start lazily, which would delay a new leader's first
+   * calls.
+   */
   start(): void {
     for (const thread of this.#all) thread.start();
   }
 
-  /** For a new connection to a service. */
+  /** Picks the thread for a new connection to a service, round robin. */
   choose(): SocketThread {
     this.#dialCount += 1;
     return this.#ofServices[this.#dialCount % this.#ofServices.length] ?? this.#ofClients;
   }
 
-  /** On one port at a time. */
+  /** Listens on one port at a time. */
   async listen(listening: ThreadListening): Promise<AddressInfo> {
     const { host, port, backlog, connectionsMax } = listening;
     const thread = this.#ofClients;

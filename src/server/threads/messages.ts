@@ -1,4 +1,4 @@
-// What the main thread and a socket thread tell each other. Each connection has a number: positive
+// The messages between the main thread and a socket thread. Each connection has a number: positive
 // if it is dialled, negative if it is accepted.
 
 import type { AddressInfo } from 'node:net';
@@ -24,11 +24,11 @@ export interface Listening {
   readonly host: string;
   readonly port: number;
   readonly backlog: number;
-  /** Further ones are closed at once. */
+  /** Further connections are closed at once. */
   readonly connectionsMax: number;
 }
 
-/** Undefined: it was reset before it was accepted. */
+/** The addresses of a connection. They are undefined if it was reset before it was accepted. */
 export interface Ends {
   readonly remoteAddress: string | undefined;
   readonly remotePort: number | undefined;
@@ -43,7 +43,7 @@ export type ToThread =
       readonly target: string;
       readonly hostname: string;
       readonly port: number;
-      /** Undefined: the host is an address. */
+      /** The TLS server name; undefined if the host is an IP address. */
       readonly servername: string | undefined;
       readonly addresses: readonly Address[];
       /** The connection is tunnelled, and `addresses` are those of this proxy. */
@@ -59,33 +59,35 @@ export type ToThread =
       readonly kind: 'write';
       readonly id: number;
       readonly bytes: Uint8Array;
-      /** Only where a request to a service may begin. */
+      /** Set only where a request to a service may begin. */
       readonly begins: Beginning | undefined;
-      /** It is answered by `written`. */
+      /** Whether the thread responds with `written`. */
       readonly confirms: boolean;
     }
-  /** So much of what was read has been taken, so that more may be read. */
+  /** Flow control: the main thread has consumed this many bytes, so more may be read. */
   | { readonly kind: 'taken'; readonly id: number; readonly byteCount: number }
-  /** Ends the sending side. It is answered by `written`. */
+  /** Ends the sending side. The thread responds with `written`. */
   | { readonly kind: 'end'; readonly id: number }
   | { readonly kind: 'close'; readonly id: number }
-  /** It is answered by `caughtUp`, after all that has arrived on any connection by now. */
+  /**
+   * The thread responds with `caughtUp`, after all data that has arrived on any connection by now.
+   */
   | { readonly kind: 'catchUp' }
   | ({ readonly kind: 'listen' } & Listening)
   | { readonly kind: 'stopListening' };
 
-/** What was true when the main thread wrote it, and must still be true when it is sent. */
+/** What held when the main thread wrote a request, and must still hold when it is sent. */
 export interface Beginning {
-  /** By `sharedNowMs`. */
+  /** The time of the write, by `sharedNowMs`. */
   readonly atMs: number;
-  /** What the main thread had received on this connection. */
+  /** The bytes that the main thread had received on this connection. */
   readonly receivedBytes: number;
-  /** Of the write gate. */
+  /** The write gate's version of the egress policy. */
   readonly policyVersion: number;
 }
 
 export type OfConnection =
-  /** The handshake has succeeded or failed. `wasSlow`: the thread stood still meanwhile. */
+  /** The handshake has succeeded or failed. `wasSlow`: the thread stalled meanwhile. */
   | {
       readonly kind: 'checked';
       readonly id: number;
@@ -100,7 +102,7 @@ export type OfConnection =
       /** Requests started when this arrived. It cannot be the response to a later one. */
       readonly requestsSent: number;
     }
-  /** The system has taken all that was written. */
+  /** The kernel has accepted all that was written. */
   | { readonly kind: 'written'; readonly id: number }
   | { readonly kind: 'ended'; readonly id: number; readonly requestsSent: number }
   | {
@@ -113,7 +115,9 @@ export type OfConnection =
 type OfListener =
   | { readonly kind: 'listening'; readonly address: AddressInfo }
   | { readonly kind: 'accepted'; readonly id: number; readonly ends: Ends }
-  /** With an error, it never has. Without, it has stopped and all its connections are closed. */
+  /**
+   * With an error, listening failed. Without, it has stopped and all its connections are closed.
+   */
   | { readonly kind: 'notListening'; readonly error?: ErrorText };
 
 export type FromThread = OfConnection | OfListener | { readonly kind: 'caughtUp' };
@@ -128,28 +132,28 @@ export function errorOf({ message, code }: ErrorText): Error {
 }
 
 export interface ThreadData {
-  /** For the thread to say its id in the kernel, or -1. */
+  /** The thread stores its kernel id here, or -1. */
   readonly taskId: Int32Array;
   /** The rings of the two directions. */
   readonly toThread: SharedArrayBuffer;
   readonly fromThread: SharedArrayBuffer;
-  /** Of the write gate. Undefined: there is none. */
+  /** The write gate's memory, if there is a gate. */
   readonly gate: SharedArrayBuffer | undefined;
-  /** PEM text; undefined: those of Node. */
+  /** The trusted CAs in PEM. Defaults to those of Node. */
   readonly authorities: string | undefined;
   /** A request that would be sent later than this after it was written is not sent. */
   readonly sendDelayMsMax: number;
   /** While there are handshakes: when the thread last ran, in nanoseconds. Otherwise 0. */
   readonly pulse: BigInt64Array;
-  /** It serves the targets whose handshakes are quick. */
+  /** Whether this is the shared thread, which serves the targets whose handshakes are quick. */
   readonly isShared: boolean;
 }
 
-/** Of one connection, read and not taken yet. Beyond it nothing more is read. */
+/** Reading a connection pauses when this many bytes are not consumed yet. */
 export const UNTAKEN_BYTES_MAX = 64 * 1024;
 /** A writer that is this far ahead waits for a confirmation. */
 export const LONG_WRITE_BYTES = 16 * 1024;
-/** To stand still for longer is a stall. */
+/** A longer pause of the event loop counts as a stall. */
 export const STALL_MS = 100;
 
 export const WRITES: Codec<ToThread> = {

@@ -1,15 +1,15 @@
 // A queue of short records in shared memory, from one thread to one other. A record is a few
 // numbers and some bytes. It costs a tenth of a posted message.
 
-/** Of a record's bytes. */
+/** The largest payload of a record. */
 export const RECORD_BYTES_MAX = 16 * 1024;
 export const RECORD_NUMBERS = 5;
 
 /** A power of two, so that the counters may overflow. */
 const DATA_BYTES = 256 * 1024;
-/** The length, then the numbers. */
+/** A record's header: the payload length, then the numbers. */
 const HEAD_BYTES = 8 * (1 + RECORD_NUMBERS);
-/** In place of a length: the next record is at the start. */
+/** Written in place of a length when the next record is at the start of the buffer. */
 const WRAPS = -1;
 
 /** The shared cells, each in a cache line of its own. */
@@ -24,12 +24,12 @@ export function ringMemory(): SharedArrayBuffer {
 
 /** One end: a thread either puts or takes. */
 export class Ring {
-  /** Those of the record to put, or of the one that `peek` has found. */
+  /** The numbers of the record to put, or of the one that `peek` has found. */
   readonly numbers = new Float64Array(RECORD_NUMBERS);
   readonly #cells: Int32Array;
   readonly #words: Float64Array;
   readonly #bytes: Buffer;
-  /** The bytes that this end has passed. */
+  /** This end's position: the total bytes written or read, modulo 2^32. */
   #count = 0;
 
   constructor(memory: SharedArrayBuffer) {
@@ -38,12 +38,12 @@ export class Ring {
     this.#bytes = Buffer.from(memory, CELLS_BYTES);
   }
 
-  /** Where the records end that were put so far. */
+  /** The writer's position, where the records end that were put so far. */
   get end(): number {
     return Atomics.load(this.#cells, WRITTEN);
   }
 
-  /** False: it is too long, or there is no room. */
+  /** Returns false if the record is too long, or the ring is full. */
   put(bytes: Uint8Array): boolean {
     if (bytes.length > RECORD_BYTES_MAX) return false;
     const size = sizeOf(bytes.length);
@@ -64,7 +64,7 @@ export class Ring {
     return true;
   }
 
-  /** Reads the numbers of the next record. False: there is none before `end`. */
+  /** Reads the numbers of the next record. False if there is none before `end`. */
   peek(end: number): boolean {
     if (this.#count === end) return false;
     let at = this.#count & (DATA_BYTES - 1);
@@ -88,7 +88,7 @@ export class Ring {
     return bytes;
   }
 
-  /** Whether the taking thread will look again without being told. Returns what was true before. */
+  /** Sets whether the reader will poll again without a wake-up. Returns the previous value. */
   setAwake(isAwake: boolean): boolean {
     return Atomics.exchange(this.#cells, AWAKE, isAwake ? 1 : 0) === 1;
   }

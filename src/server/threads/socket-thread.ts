@@ -1,6 +1,6 @@
-// The program of a worker thread that reads and writes sockets for the main thread. TLS with
+// The entry point of a worker thread that reads and writes sockets for the main thread. TLS with
 // services always runs in such threads: a malicious certificate chain can take over a second to
-// verify, which on the main thread would cost the leadership. Plaintext does with
+// verify, which on the main thread would cost the leadership. Plaintext runs in them with
 // `node.ioThreads` (io-threads.ts).
 
 import { readlinkSync } from 'node:fs';
@@ -43,9 +43,12 @@ import { sharedNowMs, WriteGate } from './write-gate.ts';
 
 type Message<Kind> = ToThread & { readonly kind: Kind };
 
-/** Services whose last session is kept, so that the next handshake is a short one. */
+/** The most services whose last TLS session is cached for resumption. */
 const SESSIONS_MAX = 1_000;
-/** There is a new one for each client certificate, and whenever one is replaced. */
+/**
+ * The most cached TLS contexts. Each client certificate needs one, and a new one when it is
+ * replaced.
+ */
 const CONTEXTS_MAX = 40;
 
 interface Connection {
@@ -64,7 +67,7 @@ const dials = new DialQueue<Message<'open'>>({
   refuse: ({ id }) => tell({ kind: 'closed', id, requestsSent: 0, error: textOf(heldUp()) }),
 });
 const sessions = new Map<string, Buffer>();
-/** By their credentials. */
+/** TLS contexts by their credentials. */
 const contexts = new Map<string, SecureContext>();
 const { toThread, fromThread, authorities, sendDelayMsMax, pulse, isShared, ...data } =
   workerData as ThreadData;
@@ -112,7 +115,7 @@ function beat(): void {
   }
 }
 
-/** Tells whether this thread stood still during the handshake. */
+/** Reports whether this thread stalled during the handshake. */
 function timeHandshake(id: number, socket: TLSSocket, target: string, carrier: Duplex): void {
   let stallsBefore = 0;
   carrier.once('connect', () => {
@@ -193,7 +196,9 @@ function dialTls(
   return socket.on('secureConnect', () => tell({ kind: 'opened', id }));
 }
 
-/** A context takes memory, and tens of milliseconds if it has CAs to parse. So connections share it. */
+/**
+ * A context takes memory, and tens of milliseconds if it has CAs to parse. So connections share it.
+ */
 function contextOf(own: Credentials = {}): SecureContext {
   const key = JSON.stringify(own);
   const known = contexts.get(key);
@@ -236,8 +241,8 @@ function serve(id: number, socket: Duplex, isMultiplexed: boolean): void {
 let server: Server | undefined;
 let lastAcceptedId = 0;
 /**
- * Those that the main thread has not closed. A client may have reset them long ago, but what they
- * brought may still wait to be heard, and must not pile up (P8).
+ * The accepted connections that the main thread has not closed. A client may have reset one long
+ * ago, but its data may still wait for the main thread, and must not pile up (P8).
  */
 const acceptedIds = new Set<number>();
 
@@ -293,7 +298,7 @@ function holdUntilRead(connection: Connection, begins: Beginning): void {
 }
 
 function afterReading(run: () => void): void {
-  // What arrived while this thread was busy is read between the first and the second.
+  // What arrived while this thread was busy is read between the two callbacks.
   setImmediate(() => setImmediate(run));
 }
 
@@ -336,7 +341,7 @@ function hear(message: ToThread): void {
   else if (message.kind === 'catchUp') afterReading(() => tell({ kind: 'caughtUp' }));
   else if (message.kind === 'stopListening') server?.close(() => tell({ kind: 'notListening' }));
   else if (message.kind === 'open') {
-    // HTTP/2 needs few connections, and writes before they stand.
+    // HTTP/2 needs few connections, and writes before they are established.
     if (message.isPlain === true || message.http2 !== undefined) tryToOpen(message);
     else dials.add(message);
   } else {
@@ -346,7 +351,7 @@ function hear(message: ToThread): void {
       dials.delete(id);
     }
     const connection = connections.get(id);
-    // It may have closed while the message was on its way.
+    // The connection may have closed while the message was on its way.
     if (connection === undefined || connection.socket.destroyed) return;
     const { socket } = connection;
     if (message.kind === 'write') write(connection, message);

@@ -19,9 +19,9 @@ import type { WriteGate } from './write-gate.ts';
 
 export interface ThreadOptions {
   readonly sendDelayMsMax: number;
-  /** Absent: only the delay keeps a request from being sent. */
+  /** Without a gate, only `sendDelayMsMax` keeps a request from being sent. */
   readonly gate?: WriteGate | undefined;
-  /** PEM text; undefined: those of Node. */
+  /** The trusted CAs in PEM. Defaults to those of Node. */
   readonly authorities?: string | undefined;
   /** Overrides the built script. */
   readonly threadFile?: URL | undefined;
@@ -29,11 +29,11 @@ export interface ThreadOptions {
 
 export interface ThreadOwner {
   readonly name: string;
-  /** It serves the targets whose handshakes are quick. */
+  /** Whether this is the shared thread, which serves the targets whose handshakes are quick. */
   readonly isShared: boolean;
-  /** Sees all but reads, before their connection does. */
+  /** Gets every message except reads, before the connection does. */
   readonly hear: (message: FromThread) => void;
-  /** It has ended by itself, or was stuck. The next `start` or connection starts another. */
+  /** The thread has exited, or was stuck. The next `start` or connection starts another. */
   readonly died: (cause: Error) => void;
 }
 
@@ -48,7 +48,7 @@ interface Running {
   readonly worker: Worker;
   readonly sender: Sender<ToThread>;
   readonly receiver: Receiver<FromThread>;
-  /** One for each `catchUp` that is not answered yet. */
+  /** One callback for each `catchUp` that awaits its response. */
   readonly waiting: (() => void)[];
   /** The kernel's id of the thread, which it sets when it has started. */
   readonly taskId: Int32Array;
@@ -82,12 +82,12 @@ export class SocketThread {
     return this.#options.gate?.policyVersion ?? 0;
   }
 
-  /** It has said more than this thread has had time to hear. */
+  /** True if the thread has sent more messages than the main thread has had time to handle. */
   get isBehind(): boolean {
     return this.#running?.receiver.isBehind === true;
   }
 
-  /** For a connection that is dialled. */
+  /** The id for a new outgoing connection. */
   nextId(): number {
     this.#lastId += 1;
     return this.#lastId;
@@ -103,7 +103,7 @@ export class SocketThread {
     this.#running ??= this.#run();
   }
 
-  /** Whether it keeps the process alive. At first it does not. */
+  /** Sets whether the thread keeps the process alive. At first it does not. */
   hold(isHeld: boolean): void {
     if (isHeld) this.#running?.worker.ref();
     else this.#running?.worker.unref();
@@ -114,7 +114,7 @@ export class SocketThread {
     this.#running?.sender.send(message);
   }
 
-  /** Calls `run` when all that has arrived by now was heard; never if the thread ends before. */
+  /** Calls `run` when all that has arrived by now was handled; never if the thread ends before. */
   afterReading(run: () => void): void {
     if (this.#running === undefined) {
       run();

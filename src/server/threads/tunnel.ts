@@ -10,7 +10,7 @@ const HEAD_BYTES_MAX = 16 * 1024;
 
 export class Tunnel extends Duplex {
   readonly #socket: Socket;
-  /** Of the proxy's response. Undefined: it has agreed. */
+  /** The proxy's response so far. Undefined once it has accepted the tunnel. */
   #head: Buffer | undefined = Buffer.alloc(0);
 
   /** `authority`: the host and port to reach. `lookup` resolves the proxy's name. */

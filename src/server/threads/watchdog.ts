@@ -1,5 +1,5 @@
-// Decides that a thread is stuck: it has left a probe unanswered for `STUCK_MS` in which it could
-// have answered.
+// Decides that a thread is stuck: it has not responded to a probe for `STUCK_MS`, during which it
+// could have.
 //
 // Invariant: time in which the process was frozen, or the thread waited for a core, is no evidence.
 
@@ -7,7 +7,9 @@ import { readFileSync } from 'node:fs';
 
 export const STUCK_MS = 5_000;
 export const CHECK_MS = 250;
-/** For a thread that starts, or waits for the disk, as on a machine that swaps. */
+/**
+ * The weight of time in which a thread starts, or waits for the disk, as on a machine that swaps.
+ */
 const WEAK_EVIDENCE = 1 / 12;
 /** The unit of /proc, on every architecture that Node runs on. */
 const CLOCK_TICK_MS = 10;
@@ -16,7 +18,7 @@ export type ThreadState =
   | { readonly kind: 'starting' | 'inDiskWait' | 'blocked' }
   | { readonly kind: 'runnable'; readonly cpuMs: number };
 
-/** Pure. */
+/** Accumulates the evidence that a thread is stuck. Pure. */
 export class Watchdog {
   #evidenceMs = 0;
   #cpuMs: number | undefined;
@@ -37,7 +39,10 @@ export class Watchdog {
   }
 }
 
-/** `taskId`: the kernel's. 0: the thread has not told it yet. Without /proc, it counts as blocked. */
+/**
+ * `taskId` is the kernel's id, or 0 until the thread reports it. Without /proc, a thread counts as
+ * blocked.
+ */
 export function stateOf(taskId: number): ThreadState {
   if (taskId === 0) return { kind: 'starting' };
   let fields: readonly string[];

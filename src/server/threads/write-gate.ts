@@ -14,10 +14,10 @@ export function sharedNowMs(): number {
   return seconds * 1_000 + nanoseconds / 1e6;
 }
 
-/** It is closed until it is told of a lease. */
+/** The gate is closed until `leaseChanged` reports a lease. */
 export class WriteGate {
   readonly memory: SharedArrayBuffer;
-  /** Only the main thread knows it. A request takes it along. */
+  /** Valid only in the main thread. Each request carries the version that allowed it. */
   policyVersion = 0;
   readonly #cells: BigInt64Array;
 

@@ -122,7 +122,7 @@ export class Trail {
     this.#terms = [];
   }
 
-  /** The last index up to `index` with a term of at most `term`. Undefined: before the log. */
+  /** The last index up to `index` with a term of at most `term`. Undefined if compacted. */
   lastWithTermAtMost(index: LogIndex, term: Term): LogIndex | undefined {
     let candidate = Math.min(index, this.#lastIndex);
     if (candidate < this.#baseIndex) return undefined;

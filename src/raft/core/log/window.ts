@@ -112,7 +112,7 @@ export class Window {
 }
 
 // ------------------------------------------------------------------------------------------------
-// How many bytes an entry counts in all limits of the core: its content and a fixed amount.
+// The size of an entry for all limits of the core: its content plus a fixed overhead.
 
 /** A generous estimate per entry, and per command in it. */
 const OVERHEAD_BYTES = 32;

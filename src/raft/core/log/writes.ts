@@ -1,11 +1,11 @@
 // Tracks which part of the log, and which HardState, is durable on this node.
 //
 // Invariants
-//   W1. Writes end in the order of their ids. When one is reported, all before it have ended, too.
-//   W2. durableIndex never covers an entry that was replaced later. When entries are taken back,
-//       the writes in progress count only up to there. (Otherwise the end of an old write would
-//       seem to be that of a new one with the same index.)
-//   W3. durableHardState changes only when the write that contains it has ended.
+//   W1. Writes complete in the order of their ids. Reporting one completes all earlier ones.
+//   W2. durableIndex never covers an entry that was replaced later. A truncation lowers what the
+//       outstanding writes cover. Otherwise an old write would vouch for a new entry with the same
+//       index.
+//   W3. durableHardState changes only when the write that contains it has completed.
 //
 // Sources: paper Fig. 2 ("updated on stable storage before responding to RPCs"); thesis §10.2.1.
 
@@ -16,7 +16,7 @@ interface Write {
   readonly writeId: number;
   readonly hardState: HardState | undefined;
   readonly recovered: boolean;
-  /** The last index that is on disk after this write. It is lowered when entries are taken back. */
+  /** The last index that is durable after this write. A truncation lowers it. */
   attestsTo: LogIndex;
 }
 
@@ -40,7 +40,7 @@ export class Writes {
     return this.#durableHardState;
   }
 
-  /** The end of `recovering` is on the disk. */
+  /** Whether the record that ends `recovering` is durable. */
   get recovered(): boolean {
     return this.#recovered;
   }

@@ -1,4 +1,4 @@
-// A leader changes the members, step by step (thesis §4.2.1, §4.3).
+// Drives a membership change on the leader, step by step (thesis §4.2.1, §4.3).
 //
 // To replace node 3 by node 4, it appends a configuration in which 4 is a learner, waits until 4
 // has caught up, appends the joint configuration of {1, 2, 3} and {1, 2, 4}, and then that of {1,
@@ -6,16 +6,16 @@
 //
 // Invariants
 //   M1. A configuration is appended only when the one before it and an entry of this term are
-//       committed, and never while leadership is handed over.
-//   M2. Whoever leads ends a joint configuration, also if another leader has begun it. The steps
-//       before it are known only to the leader that was asked.
-//   M3. The voters change only when the new ones, and enough of the others, have answered a roll
-//       call. So commits do not wait for a node that is far behind, or that was dead when the
-//       change was asked for.
+//       committed, and never during a leadership transfer.
+//   M2. Any leader completes a joint configuration, even one that another leader began. The steps
+//       before it are known only to the leader that received the request.
+//   M3. The voters change only when the new ones, and enough of the others, have passed a readiness
+//       check. So commits do not wait for a node that is far behind, or that was dead when the
+//       change was requested.
 //   M4. The dispatch lease outlasts a change. The new voters can elect on their own only when a
 //       majority of them has the joint entry. That was sent after every round that the old voters
-//       alone have confirmed, so these nodes keep to the leader for longer than its lease. From the
-//       roll call, a majority of them knows which transfers are over (transfer.ts T2).
+//       alone have confirmed, so these nodes stick to the leader for longer than its lease. From
+//       the readiness check, a majority of them knows which transfers are over (transfer.ts T2).
 //   M5. Every accepted change ends with exactly one `changeEnded`.
 
 import { broadcastRound } from '../heartbeat.ts';
@@ -52,7 +52,7 @@ export function assessChange(state: CoreState, request: MembersChange): ChangeRe
   if (leader === undefined) return { accepted: false, reason: 'notLeader', tolerance: undefined };
   const reason = obstacleOf(state, leader) ?? flawOf(configuration, request);
   if (reason !== undefined) return { accepted: false, reason, tolerance: undefined };
-  // The nodes to be promoted count as well, because the change waits until they are (M3).
+  // Nodes to be promoted count as healthy, because the change waits until they are (M3).
   const isWell = (id: NodeId): boolean =>
     request.promote.includes(id) || isFollowing(state, leader, id);
   const tolerance = toleranceAround(configuration, request, isWell);
@@ -63,7 +63,7 @@ export function assessChange(state: CoreState, request: MembersChange): ChangeRe
   return { accepted: true, tolerance };
 }
 
-/** Begins a change, or says why not. A change that is refused leaves no trace. */
+/** Begins a change, or returns a refusal. A change that is refused leaves no trace. */
 export function beginChange(state: CoreState, request: MembersChange): ChangeResult {
   const { leader, configuration } = state;
   const result = assessChange(state, request);
@@ -80,7 +80,7 @@ export function beginChange(state: CoreState, request: MembersChange): ChangeRes
   return result;
 }
 
-/** Appends the configuration with other addresses or a higher cluster version, or says why not. */
+/** Appends the configuration with other addresses or a higher cluster version, or refuses. */
 export function amend(state: CoreState, amendment: Amendment): ChangeRefusal | undefined {
   const { leader, configuration } = state;
   if (leader === undefined) return 'notLeader';
@@ -145,14 +145,15 @@ function changeRoles(state: CoreState, leader: LeaderState, change: PendingChang
 }
 
 /**
- * Returns whether enough nodes are there (M3). A node is there if, within an election timeout, it
- * answers a new round, may vote, and has all that was committed when the round was sent. After that
- * time the roll is called again.
+ * Returns whether enough nodes are ready (M3). A node is ready if, within an election timeout, it
+ * acknowledges a new round, may vote, and has all that was committed when the round was sent. After
+ * that time the check starts again.
  */
 function callRoll(state: CoreState, leader: LeaderState, change: PendingChange): boolean {
   if (change.rollCall === undefined || state.nowMs >= change.rollCall.untilMs) {
     broadcastRound(state, leader);
-    // A transfer that fails takes as long, so no roll call from before it counts afterwards (M4).
+    // A transfer that fails takes as long, so no readiness check from before it counts afterwards
+    // (M4).
     const untilMs = state.nowMs + state.config.electionTimeoutMs;
     change.rollCall = { round: state.round, index: state.commitIndex, untilMs };
   }

@@ -1,10 +1,10 @@
-// What a node does when it has lost its vote, or its place in the cluster (thesis §4.2.2).
+// What a node does when it is demoted or removed (thesis §4.2.2).
 //
 // Invariants
-//   X1. A leader without a vote leads until this configuration is committed. Then it hands over,
-//       and stops leading after an election timeout even if nobody has taken over.
-//   X2. A node says that it is removed only when that is committed, because until then the others
-//       may need it. It says so once after each start, and not while it leads.
+//   X1. A leader without a vote leads until this configuration is committed. Then it transfers
+//       leadership, and steps down after an election timeout even if nobody has taken over.
+//   X2. A node reports its removal only when that is committed, because until then the others may
+//       need it. It reports it once per boot, and not while it leads.
 
 import { becomeFollower } from '../become-follower.ts';
 import { broadcastRound } from '../heartbeat.ts';

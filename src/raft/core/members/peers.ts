@@ -1,5 +1,5 @@
-// The leader's replication targets. A removed node learns of its removal from the log, so it is
-// served a while longer (its "farewell"), without counting in any quorum.
+// The leader's replication targets. A removed node learns of its removal from the log, so it gets
+// entries for a while longer, without counting in any quorum.
 
 import type { LeaderState } from '../leader-state.ts';
 import { memberIds, wasRemoved } from '../membership.ts';
@@ -8,7 +8,7 @@ import type { CoreState } from '../state.ts';
 import type { NodeId } from '../types.ts';
 import { MEMBERS_MAX } from './plan.ts';
 
-/** A farewell lasts for so many election timeouts. No message says that it has arrived. */
+/** A removed peer gets entries for this many election timeouts. It never confirms its removal. */
 const FAREWELL_TIMEOUTS = 10;
 
 /** Called by a new leader, and for a new configuration. */
@@ -18,7 +18,7 @@ export function trackMembers(state: CoreState, leader: LeaderState): void {
   for (const id of memberIds(previous ?? current)) bidFarewell(state, leader, id);
 }
 
-/** Begins a farewell, if the node was removed. */
+/** Keeps replicating to the node for a while, if it was removed. */
 export function bidFarewell(state: CoreState, leader: LeaderState, id: NodeId): void {
   if (id === state.nodeId || !wasRemoved(state.configuration, id)) return;
   const { farewells } = leader;

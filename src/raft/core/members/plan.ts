@@ -21,7 +21,7 @@ import type {
 export const VOTERS_MAX = 9;
 export const MEMBERS_MAX = 16;
 
-/** What is wrong with the change, whichever nodes are up. `current` is not joint. */
+/** Validates the change, regardless of which nodes are up. `current` must not be joint. */
 export function flawOf(current: Configuration, change: MembersChange): ChangeRefusal | undefined {
   const { add, promote, demote, remove } = change;
   const added = add.map((member) => member.nodeId);

@@ -1,7 +1,7 @@
 // How many appends may be in flight to a follower, and when the next may leave.
 //
-// A nearby follower gets `inflightAppendsMax`. More would only wait in its queue, while entries that
-// wait here share an append, whose cost hardly depends on its size. A distant one gets further
+// A nearby follower gets `inflightAppendsMax`. More would only wait in its queue, while entries
+// that wait here share an append, whose cost hardly depends on its size. A distant one gets further
 // appends to fill its round trip, so that an entry does not wait for the response to an earlier
 // one. These are paced: otherwise a burst would use them all up, and the rest of the round trip
 // would pass without any.
@@ -45,7 +45,7 @@ export class RoundTrip {
   }
 }
 
-/** How long after the last append the next may leave. Infinity: only after a response. */
+/** How long after the last append the next may be sent; Infinity if only after a response. */
 export function appendSpacingMs(
   { inflightAppendsMax, pacedAppendsMax }: RaftConfig,
   inflightCount: number,

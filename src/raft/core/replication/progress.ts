@@ -7,10 +7,10 @@
 //
 // Invariants
 //   G1. 0 ≤ matchIndex < nextIndex.
-//   G2. matchIndex only grows. But when the node has restarted, it begins at 0 again, because the
-//       disk may have lost what was confirmed before.
-//   G3. In `snapshot`, and while it is paused, no entries are sent to it.
-//   G4. In `snapshot`, a snapshot is being sent to the node since its last start.
+//   G2. matchIndex only grows, but is reset to 0 when the peer restarts, because its disk may have
+//       lost acknowledged entries.
+//   G3. No entries are sent to a peer that is in `snapshot` or paused.
+//   G4. In `snapshot`, a snapshot is being sent to the peer's current boot.
 //
 // Sources: paper §5.3; thesis §10.2.1 (pipelining).
 
@@ -30,11 +30,11 @@ export class Progress {
   state: ProgressState = 'probe';
   /** While probing: an append was sent, or failed to send. A heartbeat response unpauses. */
   paused = false;
-  /** When the last append with entries left. */
+  /** When the last append with entries was sent. */
   appendedAtMs: MonotonicMs = 0;
   /** When an append that waits only for its spacing may leave (pipeline.ts). */
   pacedUntilMs: MonotonicMs = Number.POSITIVE_INFINITY;
-  /** The `fetch` that must be answered before more can be sent. */
+  /** The `fetch` that must complete before more can be sent. */
   fetchId: number | undefined;
   /** The boot id to which a snapshot is being sent, even if the state has changed since. */
   streamingTo: BootId | undefined;
@@ -43,16 +43,16 @@ export class Progress {
   hasAnswered = false;
   /** According to its last heartbeat response, its log has no space for new work. */
   lacksRoom = false;
-  /** By the same answer, it does not vote. */
+  /** According to its last heartbeat response, the peer is recovering and does not vote. */
   isRecovering = false;
-  /** The newest heartbeat round of this leadership that was answered; 0 for none. */
+  /** The newest heartbeat round of this leadership that was acknowledged; 0 for none. */
   ackedRound = 0;
   /** Clients of the peer wait for indexes within `[interestFrom, interestTo]`; 0 for none. */
   interestFrom: LogIndex = 0;
   interestTo: LogIndex = 0;
-  /** The largest commit index of which an append may have told this node. */
+  /** The highest commit index that was sent to the peer in an append. */
   commitSent: LogIndex = 0;
-  /** Set while the node is a spare: entries behind this one can wait (spares.ts). */
+  /** Set while the node is a spare: entries after this one can wait (spares.ts). */
   sparedAfterIndex: LogIndex | undefined;
   /** When a client of the node last waited for a commit or a read. */
   hadClientsAtMs: MonotonicMs = Number.NEGATIVE_INFINITY;
@@ -68,7 +68,7 @@ export class Progress {
     this.lastContactMs = at.nowMs;
   }
 
-  /** The node has restarted: nothing that was known of it counts any more (G2). */
+  /** The peer has restarted, so all its progress is reset (G2). */
   rebooted(bootId: BootId, lastIndex: LogIndex): void {
     this.bootId = bootId;
     this.matchIndex = 0;
@@ -81,7 +81,7 @@ export class Progress {
     this.becomeProbe(lastIndex + 1);
   }
 
-  /** The peer holds everything up to `index`. Returns whether that is news. */
+  /** The peer holds everything up to `index`. Returns whether `matchIndex` advanced. */
   acknowledge(index: LogIndex): boolean {
     const news = index > this.matchIndex;
     if (news) this.matchIndex = index;
@@ -90,7 +90,7 @@ export class Progress {
     return news;
   }
 
-  /** Handles a rejected append: the logs may match up to `agreeIndex`. False: it is stale. */
+  /** Handles a rejected append: the logs may match up to `agreeIndex`. False if it is stale. */
   reject(rejectedIndex: LogIndex, agreeIndex: LogIndex): boolean {
     if (this.state === 'snapshot') return false;
     if (this.state === 'replicate') {

@@ -3,8 +3,8 @@
 // Invariants
 //   R1. Entries of an append are contiguous and follow prevLogIndex.
 //   R2. At most inflightAppendsMax + pacedAppendsMax appends with inflightBytesMax bytes are in
-//       progress. One append with one entry is always allowed, however large it is.
-//   R3. There is no queue for a node. What is to be sent is always taken from the log.
+//       flight. One append with one entry is always allowed, however large it is.
+//   R3. There is no per-peer send queue. Entries are always taken from the log.
 //
 // Sources: paper §5.3; thesis §10.2.1.
 
@@ -54,7 +54,7 @@ export function replicateTo(state: CoreState, peer: Progress): void {
   }
 }
 
-/** When the next paced append is due. Infinity: none waits. */
+/** When the next paced append is due; Infinity if none waits. */
 export function pacingDeadlineMs(leader: LeaderState): MonotonicMs {
   let deadlineMs = Number.POSITIVE_INFINITY;
   for (const peer of leader.peers) deadlineMs = Math.min(deadlineMs, peer.pacedUntilMs);
@@ -68,7 +68,7 @@ export function sendEmptyAppend(state: CoreState, peer: Progress): void {
   else sendEntries(state, peer, []);
 }
 
-/** Tells the commit index at once to peers whose clients wait for it. */
+/** Sends the commit index at once to peers whose clients wait for it. */
 export function pushCommit(state: CoreState, leader: LeaderState): void {
   for (const peer of leader.peers) {
     if (peer.interestFrom === 0 || state.commitIndex < peer.interestFrom) continue;
@@ -110,14 +110,14 @@ export function onFetched(
   }
   if (first.index === peer.nextIndex && state.trail.termAt(first.index - 1) !== undefined) {
     const fitting = fittingOf(state, peer, entries);
-    // Other appends must be confirmed first. Then the entries are read again.
+    // Other appends must be acknowledged first. Then the entries are read again.
     if (fitting.length === 0) return;
     sendEntries(state, peer, fitting);
   }
   replicateTo(state, peer);
 }
 
-/** Those of `entries` that may be sent now: as for entries in memory, at least one if it fits. */
+/** The prefix of `entries` that may be sent now, by the same limits as for cached entries. */
 function fittingOf(state: CoreState, peer: Progress, entries: readonly Entry[]): readonly Entry[] {
   const room = roomFor(state, peer);
   const roomForOne =
@@ -145,7 +145,7 @@ function roomFor(state: CoreState, peer: Progress): number {
   return Math.min(appendBytesMax, inflightBytesMax - peer.inflights.bytes);
 }
 
-/** A snapshot has been sent. matchIndex changes only when the node itself confirms it. */
+/** A snapshot has been sent. matchIndex changes only on the peer's acknowledgement. */
 export function onSnapshotSent(
   state: CoreState,
   peer: Progress,

@@ -7,10 +7,10 @@
 // 100, and alone gets 101 to 114. The next race is 115, and node 3 gets 101 to 115 in one append.
 //
 // Invariants
-//   SP1. No entry is kept from a spare for longer than `spareDelayMsMax`. This is also the longest
-//        that a commit waits because the wrong follower was chosen.
-//   SP2. A node that has just asked for a commit or a read is no spare, and neither is anybody
-//        while leadership is handed over.
+//   SP1. No entry is withheld from a spare for longer than `spareDelayMsMax`. This is also the
+//        longest that a commit waits because the wrong follower was chosen.
+//   SP2. A node whose clients have just waited for a commit or a read is no spare, and there are
+//        none during a leadership transfer.
 
 import type { LeaderState } from '../leader-state.ts';
 import { hasQuorum } from '../quorum.ts';
@@ -37,11 +37,12 @@ export function replicateNewEntry(state: CoreState, leader: LeaderState): void {
   leader.race = { index: state.lastIndex, startedAtMs: state.nowMs, isDecided: false };
 }
 
-/** A follower has confirmed entries. If that decides the race, the slower ones become spares. */
+/** A follower has acknowledged entries. If that decides the race, the slower ones become spares. */
 export function judgeRace(state: CoreState, leader: LeaderState): void {
   const { race } = leader;
   if (race === undefined || race.isDecided) return;
-  // The leader counts as fast, because it makes no further entry before its own disk has this one.
+  // The leader counts as fast, because it appends no further entry before its own disk has this
+  // one.
   race.isDecided = hasQuorum(
     state.configuration,
     (id) => id === state.nodeId || (leader.progress.get(id)?.matchIndex ?? 0) >= race.index,
@@ -61,7 +62,7 @@ export function noteClients(state: CoreState, peer: Progress): void {
   replicateTo(state, peer);
 }
 
-/** When what is kept back must be sent (SP1). Infinity: nothing is kept back. */
+/** When withheld entries must be sent (SP1); Infinity if there are none. */
 export function sparingDeadlineMs(state: CoreState, { race }: LeaderState): MonotonicMs {
   if (race?.isDecided !== true || race.index === state.lastIndex) return Number.POSITIVE_INFINITY;
   return race.startedAtMs + state.config.spareDelayMsMax;
