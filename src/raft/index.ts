@@ -1,3 +1,4 @@
+export { assertThat, defined, InvariantViolation } from './core/assert.ts';
 export {
   CLOCK_AGREEMENT_MS,
   CLUSTER_VERSION_MAX,

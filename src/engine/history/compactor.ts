@@ -3,10 +3,12 @@
 
 import { backoffMs } from '../../base/backoff.ts';
 import { messageOf } from '../../base/errors.ts';
-import type { Cancel, Clock, Logger } from '../../base/ports.ts';
+import type { Cancel, Clock, Fatal, Logger } from '../../base/ports.ts';
+import { assertThat, InvariantViolation } from '../../raft/index.ts';
 import type { DamagedFile } from './damage.ts';
 import { HistoryDamage } from './errors.ts';
 import type { History } from './history.ts';
+import type { HistoryFile } from './history-file.ts';
 import { historyPath } from './history-file.ts';
 import { mergeInto } from './merge.ts';
 import { chooseMerge } from './merge-policy.ts';
@@ -15,6 +17,7 @@ import { type RepairPorts, repairFile } from './repair.ts';
 export interface CompactorPorts extends Omit<RepairPorts, 'fetch' | 'pause'> {
   readonly clock: Clock;
   readonly logger: Pick<Logger, 'info' | 'warn'>;
+  readonly fatal: Fatal;
   spaceLow(): boolean;
   /** Called at the start of each attempt to repair the file. */
   fetcherFor(damaged: DamagedFile): RepairPorts['fetch'];
@@ -105,6 +108,7 @@ export class Compactor {
       ports.logger.info({ file }, 'a history file was repaired');
       await ports.flush();
     } catch (error) {
+      if (error instanceof InvariantViolation) this.#fail(error);
       if (!this.#isStopped)
         ports.logger.warn({ file, error: messageOf(error) }, 'a history file was not repaired');
     }
@@ -120,6 +124,7 @@ export class Compactor {
       const isExtended = await this.#history.extendGidFilter(() => this.#isStopped);
       return (await this.#merge()) || isExtended;
     } catch (error) {
+      if (error instanceof InvariantViolation) this.#fail(error);
       // A file is marked as damaged now, and is not chosen again.
       if (error instanceof HistoryDamage && this.#history.damaged !== damaged) return true;
       this.#mergesFromMs = clock.monotonicMs() + MERGE_RETRY_MS;
@@ -142,6 +147,11 @@ export class Compactor {
       const count = inputs.reduce((sum, { index }) => sum + index.transactionCount, 0);
       const merge = { inputs, watermarkMs, pause: () => this.#pause() };
       const output = await folder.write(count, (writer) => mergeInto(writer, merge, folder.config));
+      // Inputs may share records after a repair, so their sum is no lower bound.
+      const isKept = ({ index }: HistoryFile): boolean =>
+        index.firstExpiryMs <= watermarkMs ||
+        index.transactionCount <= output.index.transactionCount;
+      assertThat(inputs.every(isKept), 'a merge keeps every unexpired transaction');
       await folder.sync().catch(async (error: unknown) => {
         await output.release();
         await folder.remove(output.path);
@@ -152,6 +162,12 @@ export class Compactor {
     } finally {
       await view.close();
     }
+  }
+
+  /** Other errors are retried, but a bug could replace good files by wrong ones. */
+  #fail(error: InvariantViolation): void {
+    this.#isStopped = true;
+    this.#ports.fatal(error, { component: 'history' });
   }
 
   /** Resolves to undefined on `stop`, so that closing the store does not wait for a peer. */

@@ -3,6 +3,7 @@
 
 import { Buffer } from 'node:buffer';
 import { KeyHash } from '../../base/key-hash.ts';
+import { assertThat } from '../../raft/index.ts';
 import type { FileHandle } from '../log/index.ts';
 import {
   EXPIRY_BYTES,
@@ -84,6 +85,8 @@ export class FileWriter {
    * Copies a block of another file unchanged. Not for blocks of gids, which the filter must see.
    */
   copy(block: Uint8Array, facts: BlockFacts): void {
+    assertThat(facts.lastKey > this.#lastKey, 'the blocks of a history file ascend');
+    assertThat(block.length === facts.bytes, 'a copied block has the size that the index records');
     this.#endBlock();
     this.#lastKey = facts.lastKey;
     this.#blocks.push(facts);
@@ -113,7 +116,12 @@ export class FileWriter {
       indexOffset: this.#offset - block.length,
       indexChecksum: checksumOfBlock(block),
     };
-    return new HistoryFile(this.#handle, entry, new FileIndex(contentOfBlock(block)));
+    const index = new FileIndex(contentOfBlock(block));
+    assertThat(
+      index.offsetOf(index.blockCount) === entry.indexOffset,
+      'the index covers exactly the blocks that were written',
+    );
+    return new HistoryFile(this.#handle, entry, index);
   }
 
   #count(key: Key, expiryMs: number): void {

@@ -12,6 +12,7 @@
 //   HF5. A damaged or lost file stays in the manifest until it is repaired or has expired. Reading
 //        what it may hold fails, and never reports it as absent.
 
+import { assertThat } from '../../raft/index.ts';
 import type { Key, KeyRange } from '../state/index.ts';
 import { type DamagedFile, expiryRangeOf, mayHaveHad, UNKNOWN_FACTS } from './damage.ts';
 import { HistoryDamage } from './errors.ts';
@@ -265,6 +266,7 @@ export class History {
 
   /** Writes files that no reader sees yet (HF1), and resolves to their size. */
   async stage(records: Iterable<Pair>, nowMs: number, pause: () => Promise<void>): Promise<number> {
+    assertThat(this.#staged.length === 0, 'the files of the previous flush are committed');
     for await (const file of this.folder.writeRecords(records, nowMs, pause))
       this.#staged.push(file);
     await this.folder.sync();
@@ -273,6 +275,7 @@ export class History {
 
   /** The manifest for the batch that flushes `watermarkMs`. */
   manifest(watermarkMs: number): Manifest {
+    assertThat(watermarkMs >= this.#flushedWatermarkMs, 'the watermark never decreases');
     this.#hasUnflushedRepair = false;
     const open = [...this.#files, ...this.#staged].map(({ entry, index }) => ({
       entry,
@@ -299,6 +302,11 @@ export class History {
   async deleteRetired(manifest: Manifest): Promise<void> {
     const named = new Set(manifest.files.map(({ entry }) => entry.number));
     const unnamed = this.#retired.filter(({ entry }) => !named.has(entry.number));
+    const inUse = new Set(this.#files.map(({ entry }) => entry.number));
+    assertThat(
+      unnamed.every(({ entry }) => !inUse.has(entry.number)),
+      'HF2: no file in use is deleted',
+    );
     this.#retired = this.#retired.filter(({ entry }) => named.has(entry.number));
     for (const { entry, file } of unnamed) {
       await this.folder.remove(historyPath(this.folder.directory, entry.number));

@@ -19,7 +19,7 @@
 
 import { Buffer } from 'node:buffer';
 import { crc32 } from 'node:zlib';
-import type { LogIndex } from '../../raft/index.ts';
+import { assertThat, type LogIndex } from '../../raft/index.ts';
 import { LogError } from './errors.ts';
 import {
   alignUp,
@@ -109,6 +109,10 @@ export class BatchEncoder {
     place: BatchPlace,
     previousChain: number,
   ): EncodedBatch {
+    assertThat(
+      place.offset > 0 && place.offset % SECTOR_BYTES === 0,
+      'a batch starts at a sector after the segment header',
+    );
     const bytes = this.#buffer(sized.extentBytes);
     const placed: PlacedRecord[] = [];
     let at = HEADER_BYTES;
@@ -120,6 +124,12 @@ export class BatchEncoder {
       chain = bytes.readUInt32BE(at);
       at = end;
     }
+    // `parseRecords` checks the same, and would take the batch for corruption.
+    assertThat(
+      at === HEADER_BYTES + sized.recordsBytes && sized.fields.length === records.length,
+      'a batch has the records that its header announces',
+    );
+    assertThat(at < bytes.length, 'LB4: a batch ends with padding');
     bytes.fill(PAD_BYTE, at);
     const endChain = crc32(bytes.subarray(at), chain);
     this.#writeHeader(bytes, place, {

@@ -7,6 +7,7 @@
 //   LW3. Calls do not overlap, because `SegmentedLog` queues them.
 
 import type { Logger } from '../../base/ports.ts';
+import { assertThat } from '../../raft/index.ts';
 import { BatchEncoder, sizeBatch } from './batch.ts';
 import type { LogConfig } from './config.ts';
 import { errorCode, LogError } from './errors.ts';
@@ -51,6 +52,8 @@ export class LogWriter {
   readonly #segments: Segment[];
   #chain: number;
   #supply: SegmentSupply | undefined;
+  /** Stays set after a failed write, so that nothing is written after a partial batch. */
+  #isWriting = false;
 
   constructor(
     context: WriterContext,
@@ -79,6 +82,8 @@ export class LogWriter {
 
   /** Resolves when the records are durable and applied to `state`. */
   async write(records: readonly LogRecord[]): Promise<void> {
+    assertThat(!this.#isWriting, 'LW3: the log writes one batch at a time');
+    this.#isWriting = true;
     const sized = sizeBatch(records);
     const active = await this.#segmentFor(sized.extentBytes);
     const place = { segment: active.sequence, offset: active.endOffset };
@@ -91,6 +96,7 @@ export class LogWriter {
       voidBases(this.#segments, record, this.state);
       this.state.apply(record, active.sequence, offset);
     }
+    this.#isWriting = false;
   }
 
   /**
@@ -125,6 +131,11 @@ export class LogWriter {
   /** Deletes the segments before `first`, once the slots durably record the new start. */
   async dropBefore(first: Segment): Promise<void> {
     const { files, directory, slots, logger } = this.#context;
+    assertThat(
+      this.#segments.includes(first) && first.baseIsLive,
+      'the log can start at the segment',
+    );
+    assertThat(first.base.index <= this.state.provenIndex, 'LG3: only flushed entries are deleted');
     await slots.writeBoth({ firstSegment: first.sequence });
     if (first.base.index > this.state.base.index) this.state.compactTo(first.base);
     const dropped = this.#segments.splice(0, this.#segments.indexOf(first));

@@ -12,14 +12,15 @@
 
 import { asError } from '../../base/errors.ts';
 import type { Cancel, Clock, Fatal, Logger } from '../../base/ports.ts';
-import type {
-  Entry,
-  LogBatch,
-  LogIndex,
-  LogStorage,
-  OpenedLog,
-  SnapshotMeta,
-  Term,
+import {
+  assertThat,
+  type Entry,
+  type LogBatch,
+  type LogIndex,
+  type LogStorage,
+  type OpenedLog,
+  type SnapshotMeta,
+  type Term,
 } from '../../raft/index.ts';
 import type { LogConfig } from './config.ts';
 import { errorCode, LogError } from './errors.ts';
@@ -260,7 +261,7 @@ export class SegmentedLog implements LogStorage {
 
   async #append(batch: LogBatch, done: () => void): Promise<void> {
     const { hardState, truncateFrom } = batch;
-    const { slots } = this.#parts;
+    const { slots, writer } = this.#parts;
     this.#check(batch);
     const records: LogRecord[] = [];
     if (hardState !== undefined) records.push({ kind: 'hardState', hardState });
@@ -270,6 +271,11 @@ export class SegmentedLog implements LogStorage {
     const write = this.#write(records);
     if (hardState === undefined) await write;
     else await Promise.all([write, slots.write({ hardState })]);
+    const last = batch.entries.at(-1);
+    assertThat(
+      last === undefined || last.index === writer.state.lastIndex,
+      'LG1: acknowledged entries are in the log',
+    );
     if (!this.#hasFailed()) done();
   }
 

@@ -9,7 +9,7 @@
 
 import { Buffer } from 'node:buffer';
 import { crc32 } from 'node:zlib';
-import type { BootId, HardState } from '../../raft/index.ts';
+import { assertThat, type BootId, type HardState } from '../../raft/index.ts';
 import { LogError } from './errors.ts';
 import { asBuffer, FORMAT_VERSION, readUint, SECTOR_BYTES, writeUint } from './layout.ts';
 import type { FileHandle } from './ports.ts';
@@ -137,6 +137,16 @@ export class SlotFile {
       sequence: this.#current.sequence + 1,
       fields: { ...this.#current.fields, ...changes },
     };
+    const { hardState, bootId } = this.#current.fields;
+    assertThat(
+      next.fields.hardState.term >= hardState.term,
+      'the term in the slots never decreases',
+    );
+    assertThat(next.fields.bootId >= bootId, 'the boot id never decreases');
+    assertThat(
+      next.fields.firstSegment <= next.fields.activeSegment,
+      'the slots keep the active segment',
+    );
     const offset = next.sequence % 2 === 0 ? 0 : SLOT_DISTANCE_BYTES;
     await this.#handle.writeAt(offset, encodeSlot(next.sequence, next.fields, this.#seed));
     await this.#handle.datasync();

@@ -12,6 +12,7 @@
 //   prefixes = count u8 · each prefix
 
 import { Buffer } from 'node:buffer';
+import { assertThat } from '../../raft/index.ts';
 import type { AppliedEntry } from '../commands/index.ts';
 import { FormatError, type Key, type MutableState } from '../state/index.ts';
 import { decodeOutcomes, encodeOutcomes, type Outcomes } from '../wire/index.ts';
@@ -154,6 +155,7 @@ class EffectsWriter {
         this.u8(REINDEX);
         this.#text(change.name);
         for (const prefixes of [change.before, change.after]) {
+          assertThat(prefixes.length <= 0xff, 'the count of prefixes fits into a byte');
           this.u8(prefixes.length);
           for (const prefix of prefixes) this.#text(prefix);
         }
@@ -162,6 +164,11 @@ class EffectsWriter {
   }
 
   end(outcomes: Uint8Array): Uint8Array {
+    // The buffer is uninitialized, and a wrong entry would stop every node that applies it.
+    assertThat(
+      this.#at + outcomes.length === this.#bytes.length,
+      'the effects fill their buffer exactly',
+    );
     this.#bytes.set(outcomes, this.#at);
     return this.#bytes;
   }

@@ -11,7 +11,13 @@
 //        too much is unapplied.
 
 import type { Clock } from '../../base/ports.ts';
-import type { BuiltEntry, EntryBuilder, EntryPosition, Term } from '../../raft/index.ts';
+import {
+  assertThat,
+  type BuiltEntry,
+  type EntryBuilder,
+  type EntryPosition,
+  type Term,
+} from '../../raft/index.ts';
 import type { AppliedEntry, Command, CommandEntry } from '../commands/index.ts';
 import type { Machine } from '../machine/index.ts';
 import {
@@ -105,7 +111,11 @@ export class LeaderExecution implements EntryBuilder<Command> {
   }
 
   build(commands: readonly Command[], at: EntryPosition): BuiltEntry {
-    if (at.term !== this.#term) throw new Error(`term ${at.term} cannot execute yet`);
+    assertThat(at.term === this.#term, 'LE1: this term cannot execute yet');
+    assertThat(
+      at.index > (this.#unapplied.at(-1)?.applied.index ?? 0),
+      'entries are executed in log order',
+    );
     const { entryBytesMax, sliceMsMax } = this.#limits;
     const startedMs = this.#clock.monotonicMs();
     const view = this.#view;
@@ -170,7 +180,11 @@ export class LeaderExecution implements EntryBuilder<Command> {
   /** The entry, if this leader executed and still has it. Otherwise the caller decodes it. */
   find({ index, term }: Pick<EntryPosition, 'index' | 'term'>): ExecutedEntry | undefined {
     const [first] = this.#unapplied;
-    return first?.applied.index === index && first.applied.term === term ? first : undefined;
+    assertThat(
+      first === undefined || (first.applied.index === index && first.applied.term === term),
+      'LE2: no executed entry was skipped or replaced',
+    );
+    return first;
   }
 
   /** The entry that `find` gave has been applied. */

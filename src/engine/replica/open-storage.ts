@@ -7,6 +7,7 @@
 // never restarts its log, because nobody could refill it.
 
 import type { Clock, Fatal, Logger } from '../../base/ports.ts';
+import { assertThat } from '../../raft/index.ts';
 import {
   type Files,
   type FlushMark,
@@ -155,6 +156,10 @@ export async function openStorage(
   const { store } = result;
   if (opened.opened.recovering === undefined) await dropStateAside(files, directory);
   await liftLog(opened, store, logger);
+  assertThat(
+    opened.log.termAt(store.appliedIndex) === store.apply.appliedTerm,
+    'the log continues the state',
+  );
   return { ...opened, opened: opened.log.opened(), store, wasStateDamaged, isCopy };
 }
 

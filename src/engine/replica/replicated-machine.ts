@@ -8,13 +8,14 @@
 
 import { asError } from '../../base/errors.ts';
 import type { Clock, Fatal } from '../../base/ports.ts';
-import type {
-  CommandsEntry,
-  Entry,
-  SnapshotMeta,
-  SnapshotSource,
-  StateMachine,
-  Term,
+import {
+  assertThat,
+  type CommandsEntry,
+  type Entry,
+  type SnapshotMeta,
+  type SnapshotSource,
+  type StateMachine,
+  type Term,
 } from '../../raft/index.ts';
 import type { AppliedEntry } from '../commands/index.ts';
 import { collectionOfKey, gidOfChangedKey, type Key, ORIGIN_KEY } from '../state/index.ts';
@@ -98,6 +99,8 @@ export class ReplicatedMachine implements StateMachine {
   #applyOne(entry: Entry): void {
     const { store, onApplied, onNoop } = this.#deps;
     const { index, term, timeMs } = entry;
+    assertThat(index === store.apply.appliedIndex + 1, 'entries are applied without a gap');
+    assertThat(term >= store.apply.appliedTerm, 'the applied term never decreases');
     const applied = entry.kind === 'commands' ? this.#makeChanges(entry) : undefined;
     store.apply.commitBatch({
       index,

@@ -5,7 +5,7 @@
 //        no reader and no flush ever sees a part of it.
 //   AS2. The applied index only grows.
 
-import type { Configuration } from '../../raft/index.ts';
+import { assertThat, type Configuration } from '../../raft/index.ts';
 import {
   expiryOfValue,
   IncompleteTransactionError,
@@ -16,7 +16,6 @@ import {
   type MutableState,
   WATERMARK_KEY,
 } from '../state/index.ts';
-import { invariant } from './errors.ts';
 import type { HistoryReader } from './history-reader.ts';
 import type { KvLease } from './kv-lease.ts';
 import { type Applied, KEY_BYTES_MAX, KEYS_FROM } from './layout.ts';
@@ -158,10 +157,7 @@ export class ApplyState implements ApplyTarget {
   }
 
   commitBatch(applied: Parameters<ApplyTarget['commitBatch']>[0]): void {
-    invariant(applied.index > this.#applied.index, 'AS2: index grows', {
-      from: this.#applied.index,
-      to: applied.index,
-    });
+    assertThat(applied.index > this.#applied.index, 'AS2: the applied index grows');
     this.#applied = { index: applied.index, term: applied.term, timeMs: applied.timeMs };
     if (applied.configuration !== undefined) this.#configuration = applied.configuration;
     this.#isEntryOpen = false;
@@ -201,10 +197,9 @@ export class ApplyState implements ApplyTarget {
   }
 
   #mutate(key: Key): void {
-    invariant(
+    assertThat(
       key >= KEYS_FROM && key < LIVE_END && key.length <= KEY_BYTES_MAX,
       'a key is outside of the keyspace of the machine',
-      { key },
     );
     this.#isEntryOpen = true;
   }

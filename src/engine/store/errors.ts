@@ -55,25 +55,6 @@ export function isHistoryDamaged(error: unknown): boolean {
   return error instanceof StoreError && error.code === 'HISTORY_DAMAGED';
 }
 
-/** A broken invariant: a bug. */
-export class StoreInvariantError extends Error {
-  readonly state: Readonly<Record<string, unknown>>;
-
-  constructor(message: string, state: Readonly<Record<string, unknown>>) {
-    super(message);
-    this.name = 'StoreInvariantError';
-    this.state = state;
-  }
-}
-
-export function invariant(
-  condition: boolean,
-  message: string,
-  state: Readonly<Record<string, unknown>>,
-): asserts condition {
-  if (!condition) throw new StoreInvariantError(message, state);
-}
-
 /** The cause of an error of LevelDB or the history. An unknown error counts as a disk error. */
 export function kvErrorCode(error: unknown): KvErrorCode {
   const code = error instanceof Error && 'code' in error ? error.code : undefined;

@@ -14,11 +14,10 @@
 
 import { asError } from '../../base/errors.ts';
 import type { Clock, Fatal } from '../../base/ports.ts';
-import type { Configuration } from '../../raft/index.ts';
+import { assertThat, type Configuration } from '../../raft/index.ts';
 import type { History, Manifest } from '../history/index.ts';
 import type { ApplyState } from './apply-state.ts';
 import type { StoreConfig } from './config.ts';
-import { invariant } from './errors.ts';
 import type { KvLease } from './kv-lease.ts';
 import {
   type Applied,
@@ -202,7 +201,7 @@ export class Flusher {
 
   async #flushOnce(): Promise<void> {
     const { layers, apply, history } = this.#parts;
-    invariant(!apply.isEntryOpen, 'AS1: a flush between entries', { index: apply.appliedIndex });
+    assertThat(!apply.isEntryOpen, 'AS1: a flush begins between entries');
     const applied = apply.applied();
     const { configuration } = apply;
     const startedMs = this.#ports.clock.monotonicMs();
@@ -249,6 +248,12 @@ export class Flusher {
     batch: Batch,
     history: Manifest,
   ): Promise<void> {
+    assertThat(!this.#batchInFlight, 'FL4: no batch follows one that has not succeeded');
+    assertThat(applied.index >= this.#flushed.index, 'the flushed index never decreases');
+    assertThat(
+      applied.index <= this.#ports.durableIndex(),
+      'FL2: only durable entries are flushed',
+    );
     const { operations, meta } = this.#parts.ledger.next(applied, batch.bytes);
     const stamp = this.#parts.sums.stamp(meta.ledger);
     const bookkeeping = [...operations, stamp, ...metaPuts({ ...meta, history })];

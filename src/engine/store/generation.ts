@@ -153,10 +153,11 @@ export class Generation {
     this.#wakeHistory();
   }
 
-  #makeCompactor({ clock, logger, fetchHistory }: GenerationPorts): Compactor {
+  #makeCompactor({ clock, logger, fatal, fetchHistory }: GenerationPorts): Compactor {
     return new Compactor(this.#history, {
       clock,
       logger,
+      fatal,
       nowMs: () => this.#apply.appliedTimeMs,
       watermarkMs: () => this.#layers.watermarkMs,
       spaceLow: this.#spaceLow,

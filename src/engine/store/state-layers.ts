@@ -9,9 +9,9 @@
 //        and keeps all of it in memory.
 
 import { apart } from '../../base/bytes.ts';
+import { assertThat } from '../../raft/index.ts';
 import { indexPairsOf, type Pair } from '../history/index.ts';
 import type { Key, KeyRange } from '../state/index.ts';
-import { invariant } from './errors.ts';
 import { Overlay, type OverlayEntry, type SortedMap } from './overlay.ts';
 import type { RecordFilter } from './record-filter.ts';
 import { ReadCache } from './sealed-reader.ts';
@@ -109,7 +109,7 @@ export class StateLayers {
 
   /** The active overlay becomes the frozen one. */
   freeze(): Overlay {
-    invariant(this.#frozen === undefined, 'one flush at a time', {});
+    assertThat(this.#frozen === undefined, 'one flush runs at a time');
     const frozen = this.#active;
     frozen.settle();
     this.#frozen = frozen;

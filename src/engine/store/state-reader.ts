@@ -2,6 +2,7 @@
 // iteration, so a read sees one applied index, however many pages it takes.
 
 import type { Clock } from '../../base/ports.ts';
+import { assertThat } from '../../raft/index.ts';
 import type { Pair } from '../history/index.ts';
 import {
   DamagedRecordError,
@@ -18,7 +19,7 @@ import {
 } from '../state/index.ts';
 import type { Transaction } from '../transaction/index.ts';
 import type { StoreConfig } from './config.ts';
-import { invariant, StoreError } from './errors.ts';
+import { StoreError } from './errors.ts';
 import type { HistoryReader } from './history-reader.ts';
 import type { KvLease } from './kv-lease.ts';
 import { KEYS_FROM, toBytes } from './layout.ts';
@@ -115,7 +116,7 @@ export class LayeredReader implements StateReader {
       range.gte < LIVE_END ? this.#liveRange(range) : [],
       this.#history.range(range),
     ]);
-    invariant(range.reverse !== true || history.length === 0, 'the history is read forwards', {});
+    assertThat(range.reverse !== true || history.length === 0, 'the history is read forwards');
     let bytesLeft = range.bytesMax ?? Number.POSITIVE_INFINITY;
     return [...live, ...history].slice(0, range.limit).filter(([key, value]) => {
       const hasRoom = bytesLeft > 0;

@@ -12,7 +12,7 @@
 
 import { asError } from '../../base/errors.ts';
 import type { Clock, Fatal, Logger } from '../../base/ports.ts';
-import type { Configuration, SnapshotMeta } from '../../raft/index.ts';
+import { assertThat, type Configuration, type SnapshotMeta } from '../../raft/index.ts';
 import {
   EMPTY_MANIFEST,
   History,
@@ -245,6 +245,7 @@ export class Store {
    * @throws {STATE_DAMAGED} if the generation is not the received snapshot.
    */
   async install(meta: SnapshotMeta, generation: number): Promise<void> {
+    assertThat(generation !== this.#current.number, 'ST2: an install replaces another generation');
     const { ports, config } = this.#environment;
     const location = { directory: this.#directory, generation };
     const opened = await openSound(

@@ -7,6 +7,7 @@
 
 import { asError } from '../../base/errors.ts';
 import type { Clock, Fatal } from '../../base/ports.ts';
+import { assertThat } from '../core/assert.ts';
 import type { Entry, LogIndex, MonotonicMs } from '../core/index.ts';
 import { encodeEntry } from './entry-codec.ts';
 import type { LogStorage, StateMachine } from './ports.ts';
@@ -69,6 +70,7 @@ export class Applier {
       this.#fail(new Error('a second install while one waits'), { index });
       return;
     }
+    assertThat(index > this.#appliedIndex, 'a snapshot is newer than the applied state');
     this.#install = { index, run, done };
     this.#pump();
   }

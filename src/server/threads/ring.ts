@@ -1,6 +1,8 @@
 // A queue of short records in shared memory, from one thread to one other. A record is a few
 // numbers and some bytes. It costs a tenth of a posted message.
 
+import { assertThat } from '../../raft/index.ts';
+
 /** The largest payload of a record. */
 export const RECORD_BYTES_MAX = 16 * 1024;
 export const RECORD_NUMBERS = 5;
@@ -81,9 +83,16 @@ export class Ring {
   take(): Buffer {
     const at = this.#count & (DATA_BYTES - 1);
     const length = this.#words[at / 8] ?? 0;
+    // A wrong length would hand one connection's bytes to another.
+    const size = sizeOf(length);
+    assertThat(
+      length >= 0 && length <= RECORD_BYTES_MAX && at + size <= DATA_BYTES,
+      'a record lies within the ring',
+    );
+    assertThat(size <= ((this.end - this.#count) | 0), 'only written records are taken');
     const bytes = Buffer.allocUnsafe(length);
     this.#bytes.copy(bytes, 0, at + HEAD_BYTES, at + HEAD_BYTES + length);
-    this.#count = (this.#count + sizeOf(length)) | 0;
+    this.#count = (this.#count + size) | 0;
     Atomics.store(this.#cells, TAKEN, this.#count);
     return bytes;
   }

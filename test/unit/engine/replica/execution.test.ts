@@ -12,7 +12,7 @@ import { LeaderExecution } from '../../../../src/engine/replica/leader-execution
 import { ReplicatedMachine } from '../../../../src/engine/replica/replicated-machine.ts';
 import type { Store } from '../../../../src/engine/store/index.ts';
 import type { OperationResult } from '../../../../src/engine/transaction/index.ts';
-import type { CommandsEntry } from '../../../../src/raft/index.ts';
+import { type CommandsEntry, InvariantViolation } from '../../../../src/raft/index.ts';
 import { DEFAULTS, result, START_MS, sagaInput } from '../machine/fixtures.ts';
 import { contents, StoreFixture, settle } from '../store/harness.ts';
 
@@ -24,6 +24,8 @@ class Node {
   readonly store: Store;
   readonly execution: LeaderExecution;
   readonly applied: AppliedEntry[] = [];
+  /** The store's applied index at each notification. */
+  readonly visibleIndexes: number[] = [];
   readonly fatals: Error[] = [];
   readonly #machine: ReplicatedMachine;
   /** What each look at the clock takes. */
@@ -47,7 +49,10 @@ class Node {
       clock,
       sliceMsMax: 5,
       fatal: (error) => void this.fatals.push(error),
-      onApplied: (entry) => void this.applied.push(entry),
+      onApplied: (entry) => {
+        this.applied.push(entry);
+        this.visibleIndexes.push(store.appliedIndex);
+      },
       onDocuments: () => undefined,
       onNoop: never,
     });
@@ -189,6 +194,15 @@ describe('a leader', () => {
     expect(leader.resultOf(1)).toMatchObject({ kind: 'success', status: 'submitted' });
   });
 
+  it('stops if another entry is applied in place of one that it still executes on', async () => {
+    const leader = await Node.open();
+    const entry = new Log(leader).append(SESSION);
+    void leader.apply({ ...entry, term: 2 });
+    await settle();
+    expect(leader.fatals).toEqual([expect.any(InvariantViolation)]);
+    expect(leader.store.appliedIndex).toBe(0);
+  });
+
   it('waits while much is not applied, and ends an entry that is large or takes long', async () => {
     const limits = { entryBytesMax: 3_000, sliceMsMax: 5, unappliedBytesMax: 4_000 };
     const leader = await Node.open({}, limits);
@@ -265,6 +279,32 @@ describe('a follower', () => {
     await settle();
     expect(follower.fatals.map(String)).toEqual([expect.stringContaining('200')]);
     expect(follower.store.appliedIndex).toBe(1);
+  });
+
+  it.each([
+    ['leaves a gap', { index: 3 }],
+    ['was applied already', { index: 1 }],
+    ['has a lower term', { term: 0 }],
+  ])('stops at an entry that %s, before it changes anything', async (_what, position) => {
+    const follower = await Node.open();
+    const log = new Log(await Node.open());
+    await follower.apply(log.append(SESSION));
+    const before = await contents(follower.store);
+    void follower.apply({ ...log.append(log.submit('a')), ...position });
+    await settle();
+    expect(follower.fatals).toEqual([expect.any(InvariantViolation)]);
+    expect(await contents(follower.store)).toEqual(before);
+  });
+
+  it('RM2: notifies listeners when an entry is visible, and before the next one is', async () => {
+    const follower = await Node.open();
+    const log = new Log(await Node.open());
+    await follower.apply(
+      log.append(SESSION),
+      log.append(log.submit('a')),
+      log.append(log.stop('a')),
+    );
+    expect(follower.visibleIndexes).toEqual([1, 2, 3]);
   });
 
   it('applies many entries over several turns, each of them whole', async () => {

@@ -1,7 +1,8 @@
 // Applying, flushing and reading the state.
 
 import { describe, expect, test } from 'vitest';
-import { type Store, StoreInvariantError } from '../../../../src/engine/store/index.ts';
+import type { Store } from '../../../../src/engine/store/index.ts';
+import { InvariantViolation } from '../../../../src/raft/index.ts';
 import { exitCodeOf } from '../../../../src/server/node/exit.ts';
 import {
   applyEntry,
@@ -45,11 +46,11 @@ describe('apply', () => {
 
   test('refuses keys outside of the keyspace of the machine, and an index that does not grow', async () => {
     const store = await new StoreFixture(1).open();
-    expect(() => store.apply.put('\x00x', bytes(''))).toThrow(StoreInvariantError);
-    expect(() => store.apply.put('\xffx', bytes(''))).toThrow(StoreInvariantError);
+    expect(() => store.apply.put('\x00x', bytes(''))).toThrow(InvariantViolation);
+    expect(() => store.apply.put('\xffx', bytes(''))).toThrow(InvariantViolation);
     store.apply.commitBatch({ index: 5, term: 1, timeMs: 0 });
     expect(() => store.apply.commitBatch({ index: 5, term: 1, timeMs: 0 })).toThrow(
-      StoreInvariantError,
+      InvariantViolation,
     );
   });
 });

@@ -132,6 +132,15 @@ describe('the applier', () => {
     expect(applier.appliedIndex).toBe(12);
   });
 
+  it('installs no snapshot that would take the state back', async () => {
+    const { applier, clock, trace } = setUp();
+    applier.commit(2);
+    await clock.advance(10);
+    const run = async (): Promise<void> => void trace.push('install');
+    expect(() => applier.install(2, run, () => undefined)).toThrow('newer than the applied state');
+    expect(trace).toEqual(['applied 2']);
+  });
+
   it('gives the event loop back after a slice of work', async () => {
     const { applier, clock, machine, trace } = setUp({ entriesMax: 1 });
     machine.applyMs = 3;

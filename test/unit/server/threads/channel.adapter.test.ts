@@ -68,3 +68,13 @@ it('keeps its records when its counters overflow', () => {
   }
   expect([wrongCount, takenCount]).toEqual([0, putCount]);
 });
+
+it('stops at a record that was never written, or whose length is corrupt', () => {
+  const memory = ringMemory();
+  const reader = new Ring(memory);
+  expect(() => reader.take()).toThrow('only written records');
+  new Ring(memory).put(Buffer.alloc(777));
+  const words = new Float64Array(memory);
+  words[words.indexOf(777)] = RECORD_BYTES_MAX + 1;
+  expect(() => reader.take()).toThrow('within the ring');
+});
