@@ -3,8 +3,7 @@
 //
 // Invariants
 //   RA1. The scheduler, like every leader task, works only while this node leads (leader-tasks.ts).
-//   RA2. A listener of applied entries can already see its changes in the state.
-//   RA3. Old log entries are deleted only when the state on disk contains them and a flush mark on
+//   RA2. Old log entries are deleted only when the state on disk contains them and a flush mark on
 //        disk records that. The last `trailingEntries` of them are kept for followers that are
 //        behind, if there is disk space (disk-space.ts).
 
@@ -247,7 +246,7 @@ export class LocalReplica {
     return expiryHorizonMs(this.store, now);
   }
 
-  /** Deletes old log entries that the state on disk contains (RA3), many at a time. */
+  /** Deletes old log entries that the state on disk contains (RA2), many at a time. */
   compactBehind(flushedIndex: LogIndex): void {
     const { trailingEntries } = this.#config;
     const target = flushedIndex - trailingEntries;

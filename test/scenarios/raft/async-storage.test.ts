@@ -52,7 +52,7 @@ describe('completions', () => {
     }
   });
 
-  test('a write that never completes is never acknowledged, and the entry is not there after the restart (paper §5.3)', () => {
+  test('F3: a write that never completes is never acknowledged, and the entry is not there after the restart (paper §5.3)', () => {
     const { cluster, node } = slowFollower(1);
     node.receive(append({ from: 2, to: 1, term: 1 }, [0, 0], entriesOf([1])));
     cluster.advanceOnly(1, ET / 2);
@@ -120,7 +120,7 @@ describe('completions', () => {
 });
 
 describe('crashes', () => {
-  test('a vote is not given before it is on the disk, so a crash cannot make it two (paper §5.2)', () => {
+  test('RE3: a vote is not given before it is on the disk, so a crash cannot make it two (paper §5.2)', () => {
     const cluster = new ScenarioCluster({ nodes: 3 });
     const voter = cluster.node(1);
     voter.manualDisk = true;
@@ -141,7 +141,7 @@ describe('crashes', () => {
     expect(cluster.take({ kind: 'requestVoteResponse' })).toMatchObject([{ granted: false }]);
   });
 
-  test('a candidate asks for votes only once its own term and vote are on the disk (paper §5.2)', () => {
+  test('E2: a candidate asks for votes only once its own term and vote are on the disk (paper §5.2)', () => {
     const cluster = new ScenarioCluster({ nodes: 3 });
     const node = cluster.node(1);
     node.manualDisk = true;
@@ -182,7 +182,7 @@ describe('crashes', () => {
     }
   });
 
-  test('a leader sends before its own fsync but counts itself only after it (thesis §10.2.1)', () => {
+  test('L2: a leader sends before its own fsync but counts itself only after it (thesis §10.2.1)', () => {
     const cluster = new ScenarioCluster({ nodes: 3 });
     const leader = cluster.elect(1);
     cluster.advance(HEARTBEAT * 2);

@@ -35,7 +35,7 @@ describe('terms', () => {
     }
   });
 
-  test('a message of a lower term changes nothing and is answered, if at all, with the current term (paper §5.1)', () => {
+  test('B2: a message of a lower term changes nothing and is answered, if at all, with the current term (paper §5.1)', () => {
     const cluster = new ScenarioCluster({ nodes: 3, logs: [[1, 5]] });
     const node = cluster.node(1);
     node.receive(heartbeat({ from: 2, to: 1, term: 5 }));
@@ -136,7 +136,7 @@ describe('elections', () => {
     expect(node.role).toBe('candidate');
   });
 
-  test('a node gives one vote per term, repeats it to the same candidate, and remembers it over a restart (paper §5.2)', () => {
+  test('RE1: a node gives one vote per term, repeats it to the same candidate, and remembers it over a restart (paper §5.2)', () => {
     const cluster = new ScenarioCluster({ nodes: 3 });
     const voter = cluster.node(1);
     const answerTo = (from: number): boolean | undefined => {
@@ -295,7 +295,7 @@ describe('elections', () => {
     expect(leader.role).toBe('follower');
   });
 
-  test('a leader does not campaign; neither does a learner, nor a node that installs a snapshot (thesis §4.2.1)', () => {
+  test('E5: a leader does not campaign; neither does a learner, nor a node that installs a snapshot (thesis §4.2.1)', () => {
     const cluster = new ScenarioCluster({ nodes: 3, learners: 1 });
     const leader = cluster.elect(1);
     const { term } = leader;

@@ -46,7 +46,7 @@ describe('flow control', () => {
     expect(leader.commitIndex).toBe(1);
   });
 
-  test('a full window pauses; a heartbeat answer lets one append through, and the lost ones are sent again (thesis §10.2.1)', () => {
+  test('R2: a full window pauses; a heartbeat answer lets one append through, and the lost ones are sent again (thesis §10.2.1)', () => {
     const { cluster, leader } = leaderOf(3, { inflightAppendsMax: 2 });
     cluster.isolate(3);
     for (const command of ['a', 'b', 'c', 'd']) {
@@ -172,7 +172,7 @@ describe('flow control', () => {
     }
   });
 
-  test('a log that is sent in parts, by bytes, arrives whole and in order (thesis §10.2.1)', () => {
+  test('R1: a log that is sent in parts, by bytes, arrives whole and in order (thesis §10.2.1)', () => {
     const { cluster, leader } = leaderOf(3, { appendBytesMax: 250 });
     cluster.isolate(3);
     cluster.isolate(2);

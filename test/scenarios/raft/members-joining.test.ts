@@ -70,7 +70,7 @@ describe('a new node', () => {
     });
   });
 
-  test('is promoted when it has caught up, and not for entries that are old by then (thesis §4.2.1)', () => {
+  test('M3: is promoted when it has caught up, and not for entries that are old by then (thesis §4.2.1)', () => {
     const { cluster, leader } = serving({ nodes: 3, learners: 1 });
     const learner = cluster.node(4);
     learner.manualDisk = true;
@@ -144,7 +144,7 @@ describe('a new node', () => {
 });
 
 describe('a change is refused', () => {
-  test('while another one is not committed (thesis §4.1)', () => {
+  test('M1: while another one is not committed (thesis §4.1)', () => {
     const { cluster, leader } = serving({ nodes: 3, newcomers: 2 });
     leader.change({ add: [member(4)] });
     expect(leader.change({ add: [member(5)] })).toMatchObject({ reason: 'changeUnderWay' });
@@ -244,7 +244,7 @@ describe('a change is refused', () => {
   });
 
   test.each([2, 4])(
-    'when it adds the removed id %i, also after the log has forgotten it',
+    'N2: when it adds the removed id %i, also after the log has forgotten it',
     (nodeId) => {
       const { cluster, leader } = serving({ nodes: 4 });
       leader.change({ remove: [nodeId] });

@@ -39,7 +39,7 @@ describe('a joint configuration', () => {
     },
   );
 
-  test('is ended by the next leader, when that one has committed it (thesis §4.3)', () => {
+  test('M2: is ended by the next leader, when that one has committed it (thesis §4.3)', () => {
     const { cluster, leader } = joint({ nodes: 3, learners: 1 }, { promote: [4], remove: [1] });
     const next = cluster.node(2);
     cluster.deliver({ to: 2 });
@@ -122,7 +122,7 @@ describe('a joint configuration', () => {
 });
 
 describe('the dispatch lease', () => {
-  test('holds at every step of a change in which the leader stays', () => {
+  test('M4: holds at every step of a change in which the leader stays', () => {
     const { cluster, leader } = serving(SIX);
     leader.change({ promote: [4, 5], remove: [2, 3] });
     do {

@@ -6,7 +6,7 @@ import { requestVote } from './messages.ts';
 import { ET, HEARTBEAT } from './timeouts.ts';
 
 describe('a leader that removes itself', () => {
-  test('leads without counting itself until that is committed, and hands over at once (thesis §4.2.2)', () => {
+  test('X1: leads without counting itself until that is committed, and hands over at once (thesis §4.2.2)', () => {
     const { cluster, leader } = joint({ nodes: 3 }, { remove: [1] });
     exchangeAppends(cluster, [2, 3]);
     exchangeAppends(cluster, [2]);
@@ -21,7 +21,7 @@ describe('a leader that removes itself', () => {
     expect(leader.roles.slice(roles)).not.toContain('preCandidate');
   });
 
-  test('stops leading although nobody takes over (thesis §4.2.2)', () => {
+  test('X1: stops leading although nobody takes over (thesis §4.2.2)', () => {
     const { cluster, leader } = joint({ nodes: 3 }, { remove: [1] });
     exchangeAppends(cluster, [2, 3]);
     exchangeAppends(cluster, [2, 3]);
@@ -32,7 +32,7 @@ describe('a leader that removes itself', () => {
     expect(cluster.leader?.id).toBe(2);
   });
 
-  test('says that this is done, also if it is handing over already', () => {
+  test('M5: says that this is done, also if it is handing over already', () => {
     const { cluster, leader } = joint({ nodes: 3 }, { remove: [1] });
     exchangeAppends(cluster, [2, 3]);
     leader.transferTo(3);
@@ -62,7 +62,7 @@ describe('a leader that removes itself', () => {
 });
 
 describe('a removed follower', () => {
-  test.each([4, 5])('learns of it, and is sent nothing after a while (node %i)', (id) => {
+  test.each([4, 5])('X2: learns of it, and is sent nothing after a while (node %i)', (id) => {
     const { cluster, leader } = serving({ nodes: 4, learners: 1 });
     leader.change({ remove: [id] });
     cluster.advance(HEARTBEAT);
@@ -73,7 +73,7 @@ describe('a removed follower', () => {
     expect(cluster.sent.filter(({ from, to }) => from === id || to === id)).toEqual([]);
   });
 
-  test('says so again after a restart', () => {
+  test('X2: says so again after a restart', () => {
     const { cluster, leader } = serving({ nodes: 4 });
     const node = cluster.node(4);
     leader.change({ remove: [4] });

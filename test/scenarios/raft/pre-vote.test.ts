@@ -32,7 +32,7 @@ describe('pre-vote', () => {
     expect(cluster.node(3).commands).toEqual(['a']);
   });
 
-  test('a granted pre-vote echoes the term that was asked for and leaves the term of the voter alone (thesis §9.6)', () => {
+  test('E1, B3: a granted pre-vote echoes the term that was asked for and leaves the term of the voter alone (thesis §9.6)', () => {
     const cluster = new ScenarioCluster({ nodes: 3 });
     const voter = cluster.node(1);
     cluster.nowMs += 2 * ET;
@@ -55,7 +55,7 @@ describe('pre-vote', () => {
     expect(cluster.leader?.term).toBeGreaterThan(9);
   });
 
-  test('a refused pre-vote that shows a higher term makes the asker a follower of that term (thesis §9.6)', () => {
+  test('B3: a refused pre-vote that shows a higher term makes the asker a follower of that term (thesis §9.6)', () => {
     const cluster = new ScenarioCluster({ nodes: 3 });
     const node = cluster.node(1);
     cluster.nowMs += 2 * ET;
@@ -103,7 +103,7 @@ describe('stickiness', () => {
     expect(ask()).toBe(true);
   });
 
-  test('a promise to the leader binds the one who made it, whatever terms it hears of', () => {
+  test('E3: a promise to the leader binds the one who made it, whatever terms it hears of', () => {
     const cluster = new ScenarioCluster({ nodes: 3 });
     const leader = cluster.elect(1);
     cluster.advance(HEARTBEAT * 2);
@@ -138,7 +138,7 @@ describe('stickiness', () => {
     expect(cluster.leader?.term).toBeGreaterThan(30);
   });
 
-  test('a vote is refused while a leader is heard, even at a higher term; a transfer overrides that (thesis §4.2.3)', () => {
+  test('E3: a vote is refused while a leader is heard, even at a higher term; a transfer overrides that (thesis §4.2.3)', () => {
     const cluster = new ScenarioCluster({ nodes: 3 });
     const leader = cluster.elect(1);
     cluster.advance(HEARTBEAT * 2);
@@ -164,7 +164,7 @@ describe('stickiness', () => {
     expect(cluster.take({ kind: 'preVoteResponse', from: 2 })).toMatchObject([{ granted: true }]);
   });
 
-  test('granting a pre-vote is not contact with a leader (thesis §9.6)', () => {
+  test('E1: granting a pre-vote is not contact with a leader (thesis §9.6)', () => {
     const cluster = new ScenarioCluster({ nodes: 3 });
     cluster.elect(1);
     const voter = cluster.node(2);
@@ -179,7 +179,7 @@ describe('stickiness', () => {
 });
 
 describe('check-quorum', () => {
-  test('a leader that hears a quorum stays, and one that does not steps down within two timeouts (thesis §6.2)', () => {
+  test('L3: a leader that hears a quorum stays, and one that does not steps down within two timeouts (thesis §6.2)', () => {
     const cluster = new ScenarioCluster({ nodes: 5 });
     const leader = cluster.elect(1);
     cluster.isolate(4);

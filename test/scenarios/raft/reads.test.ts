@@ -17,7 +17,7 @@ function serving(nodes = 3): { cluster: ScenarioCluster; leader: ScenarioNode } 
 }
 
 describe('ReadIndex', () => {
-  test('a read is answered only after a quorum confirmed a round that began after it (thesis §6.4)', () => {
+  test('D1: a read is answered only after a quorum confirmed a round that began after it (thesis §6.4)', () => {
     const { cluster, leader } = serving();
     const old = leader.read();
     cluster.settle();
@@ -36,7 +36,7 @@ describe('ReadIndex', () => {
     expect(leader.reads.get(read)).toBe(2);
   });
 
-  test('a new leader defers reads to its first own commit, then answers them all (thesis §6.4)', () => {
+  test('D2: a new leader defers reads to its first own commit, then answers them all (thesis §6.4)', () => {
     const { cluster, leader } = serving();
     leader.crash();
     const next = cluster.node(2);
@@ -64,7 +64,7 @@ describe('ReadIndex', () => {
     }
   });
 
-  test('an answer to an earlier round confirms no later read, however often it is repeated (thesis §6.4)', () => {
+  test('H1: an answer to an earlier round confirms no later read, however often it is repeated (thesis §6.4)', () => {
     const { cluster, leader } = serving();
     leader.read();
     cluster.deliver({ kind: 'heartbeat' });
@@ -148,7 +148,7 @@ describe('ReadIndex', () => {
     expect(leader.status.leaseUntilMs).toBeLessThanOrEqual(cluster.nowMs);
   });
 
-  test('reads that are never confirmed do not pile up: beyond a bound they fail (thesis §6.4)', () => {
+  test('D4: reads that are never confirmed do not pile up: beyond a bound they fail (thesis §6.4)', () => {
     const cluster = new ScenarioCluster({ nodes: 3, config: { pendingReadsMax: 5 } });
     const leader = cluster.elect(1);
     cluster.advance(HEARTBEAT * 2);
@@ -160,7 +160,7 @@ describe('ReadIndex', () => {
     expect(reads.every((read) => leader.reads.get(read) === 'failed')).toBe(true);
   });
 
-  test('a leader that steps down fails the reads that wait, and answers none (thesis §6.4)', () => {
+  test('D3: a leader that steps down fails the reads that wait, and answers none (thesis §6.4)', () => {
     const { cluster, leader } = serving();
     const reads = [leader.read(), leader.read()];
     cluster.take();

@@ -41,7 +41,7 @@ describe('a follower', () => {
     },
   );
 
-  test('a shorter append that agrees with the log truncates nothing; a conflict truncates from itself on (paper §5.3)', () => {
+  test('F1: a shorter append that agrees with the log truncates nothing; a conflict truncates from itself on (paper §5.3)', () => {
     const { cluster, node } = follower([1, 1, 1, 1], 2);
     node.receive(append({ from: 2, to: 1, term: 2 }, [0, 0], entriesOf([1, 1])));
     expect(node.logTerms).toEqual([1, 1, 1, 1]);
@@ -51,7 +51,7 @@ describe('a follower', () => {
     expect(answers(cluster)).toEqual([{ accepted: true, matchIndex: 3 }]);
   });
 
-  test('an append that arrives again, below what is committed, is acknowledged and changes nothing (paper §5.3)', () => {
+  test('RE2: an append that arrives again, below what is committed, is acknowledged and changes nothing (paper §5.3)', () => {
     const { cluster, node } = follower([1, 1, 1], 1);
     node.receive(append({ from: 2, to: 1, term: 1 }, [3, 1], [], [3, 1]));
     expect(node.commitIndex).toBe(3);
@@ -72,7 +72,7 @@ describe('a follower', () => {
     { entries: 2, leaderCommit: 2, commit: 2 },
     { entries: 2, leaderCommit: 9, commit: 3 },
   ])(
-    'with $entries entries behind 1 and leader commit $leaderCommit commits $commit (paper §5.3)',
+    'F2: with $entries entries behind 1 and leader commit $leaderCommit commits $commit (paper §5.3)',
     ({ entries, leaderCommit, commit }) => {
       // Entry 3 of term 1 is not known to be the leader's.
       const { node } = follower([1, 1, 1], 2);
@@ -192,7 +192,7 @@ function largestBelow(terms: readonly number[], index: number, term: number): nu
 }
 
 describe('commit', () => {
-  test('a heartbeat carries no commit index beyond what the follower holds (paper §5.3)', () => {
+  test('H3: a heartbeat carries no commit index beyond what the follower holds (paper §5.3)', () => {
     const { cluster, leader } = leaderOf(3);
     cluster.isolate(3);
     leader.propose('a');
@@ -205,7 +205,7 @@ describe('commit', () => {
     }
   });
 
-  test('commits an old-term entry only through one of its own term (paper §5.4.2, Fig. 8)', () => {
+  test('L1: commits an old-term entry only through one of its own term (paper §5.4.2, Fig. 8)', () => {
     const cluster = new ScenarioCluster({
       nodes: 5,
       logs: [[1, 2], [1, 2], [1], [1], [1, 3]],

@@ -33,7 +33,7 @@ function stream(cluster: ScenarioCluster, leader: ScenarioNode, ok = true): void
 }
 
 describe('a leader', () => {
-  test('stops appends to a follower behind its first entry, and goes on behind the snapshot once it is there (paper §7)', () => {
+  test('G3: stops appends to a follower behind its first entry, and goes on behind the snapshot once it is there (paper §7)', () => {
     const { cluster, leader } = behind();
     expect(leader.peer(3).state).toBe('snapshot');
     cluster.take();
@@ -124,7 +124,7 @@ describe('a leader', () => {
 });
 
 describe('a follower that dies while a snapshot is on its way to it', () => {
-  test('is sent another one when it is back, although nobody says what became of the first (paper §7)', () => {
+  test('G4: is sent another one when it is back, although nobody says what became of the first (paper §7)', () => {
     const { cluster, leader } = behind();
     cluster.node(3).restart();
     cluster.advanceUntil(() => leader.snapshotsAsked.length > 1);
@@ -254,7 +254,7 @@ describe('a follower', () => {
     expect(cluster.node(3).log).toEqual(next.log.slice(-cluster.node(3).log.length));
   });
 
-  test('a recovering node gives no vote and no pre-vote, and does not campaign, until it is healed (thesis §3.8)', () => {
+  test('E5: a recovering node gives no vote and no pre-vote, and does not campaign, until it is healed (thesis §3.8)', () => {
     const cluster = new ScenarioCluster({ nodes: 3 });
     const leader = cluster.elect(1);
     for (const command of ['a', 'b', 'c']) {

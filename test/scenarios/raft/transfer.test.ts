@@ -68,7 +68,7 @@ describe('transfer', () => {
     expect(leader.transfers).toEqual([false, false, false]);
   });
 
-  test('a transfer that comes to nothing ends after an election timeout, and proposals are taken again (thesis §3.10)', () => {
+  test('T3: a transfer that comes to nothing ends after an election timeout, and proposals are taken again (thesis §3.10)', () => {
     const { cluster, leader } = serving();
     cluster.isolate(2);
     leader.transferTo(2);
@@ -79,7 +79,7 @@ describe('transfer', () => {
     expect(leader.propose('b').accepted).toBe(true);
   });
 
-  test('a second transfer to another target replaces the first; the same target changes nothing (thesis §3.10)', () => {
+  test('T1: a second transfer to another target replaces the first; the same target changes nothing (thesis §3.10)', () => {
     const { cluster, leader } = serving();
     cluster.isolate(2);
     leader.transferTo(2);
@@ -91,7 +91,7 @@ describe('transfer', () => {
     expect(cluster.leader?.id).toBe(3);
   });
 
-  test('proposals are refused during a transfer (thesis §3.10)', () => {
+  test('L4: proposals are refused during a transfer (thesis §3.10)', () => {
     const { leader } = serving();
     leader.transferTo(3);
     expect(leader.propose('b')).toMatchObject({ accepted: false, reason: 'transferring' });
@@ -175,7 +175,7 @@ describe('the dispatch lease during a transfer', () => {
     ['the target was paused', true, 1.5],
     ['the target was paused for a long time', true, 10],
   ])(
-    'is never held by two: TimeoutNow arrives after the transfer expired; %s (thesis §3.10, §6.4.1)',
+    'T2: is never held by two: TimeoutNow arrives after the transfer expired; %s (thesis §3.10, §6.4.1)',
     (_when, isPaused, timeouts) => {
       const { cluster, leader } = serving();
       const target = cluster.node(2);

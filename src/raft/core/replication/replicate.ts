@@ -4,7 +4,8 @@
 //   R1. Entries of an append are contiguous and follow prevLogIndex.
 //   R2. At most inflightAppendsMax + pacedAppendsMax appends with inflightBytesMax bytes are in
 //       flight. One append with one entry is always allowed, however large it is.
-//   R3. There is no per-peer send queue. Entries are always taken from the log.
+//
+// There is no per-peer send queue. Entries are always taken from the log.
 //
 // Sources: paper §5.3; thesis §10.2.1.
 

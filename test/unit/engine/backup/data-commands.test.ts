@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { encodeBackup } from '../../../../src/engine/backup/backup-file.ts';
 import { bootstrapCluster, takeCensus } from '../../../../src/engine/backup/index.ts';
-import { NodeFiles } from '../../../../src/engine/log/index.ts';
+import { identityOf, NodeFiles } from '../../../../src/engine/log/index.ts';
 import { stateKey } from '../../../../src/engine/state/index.ts';
 import {
   DEFAULT_STORE_CONFIG,
@@ -62,7 +62,7 @@ function bytesIn(folder: string) {
 }
 
 describe('a state on disk', HANGS, () => {
-  it('keeps every byte when it is verified, even of tables that LevelDB does not know', async () => {
+  it('SV2: keeps every byte when it is verified, even of tables that LevelDB does not know', async () => {
     const state = await makeNode();
     const next = 1 + Math.max(...readdirSync(state).map((name) => Number.parseInt(name, 10) || 0));
     for (let number = next; number < next + 5; number += 1)
@@ -123,6 +123,13 @@ describe('making a new cluster', HANGS, () => {
     expect(readdirSync(root)).toEqual(['backup']);
     await data('restore', file, '--accept-damage', '--accept-data-loss');
     expect(readdirSync(join(root, 'new'))).toContain('identity');
+  });
+
+  it('BD1: gives it another id than the old one', async () => {
+    const file = join(root, 'backup');
+    await writeFile(file, encodeBackup(SOURCE));
+    await data('restore', file, '--accept-data-loss');
+    expect((await identityOf(files, join(root, 'new'))).clusterId).not.toBe(SOURCE.clusterId);
   });
 
   it('names the first uncertain gids, and says that the way back to an older release ends', async () => {

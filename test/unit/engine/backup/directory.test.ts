@@ -64,7 +64,7 @@ async function* cutOff(work: (disk: Disk) => Promise<unknown>, prepare?: typeof 
 }
 
 describe('founding a cluster on an old state', () => {
-  it('leaves the whole node in quarantine or none after a power cut, and can be repeated', async () => {
+  it('BD2, BD3, BD4, BD5: leaves the whole node in quarantine or none after a power cut, and can be repeated', async () => {
     for await (const { disk, isDone, starts } of cutOff(found)) {
       if (!starts && !isDone) {
         await expect(seenByNode(disk)).rejects.toMatchObject({ code: 'NOT_FORMATTED' });
@@ -130,7 +130,7 @@ describe('founding a cluster on an old state', () => {
 });
 
 describe('resetting a directory', () => {
-  it('never leaves a part that can be opened or formatted after a power cut, and can be repeated', async () => {
+  it('BD5: never leaves a part that can be opened or formatted after a power cut, and can be repeated', async () => {
     for await (const { disk, isDone, starts } of cutOff(reset, found)) {
       if (starts) expect(await seenByNode(disk)).toEqual(FOUNDED);
       if ((await disk.files.list(directory)).length > 0) {

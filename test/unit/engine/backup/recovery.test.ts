@@ -205,7 +205,7 @@ describe('a node that was restored from a backup of last week', () => {
       await start();
     }
 
-    it('lets none time out or go on without its own release, whoever asks, and also after a restart', async () => {
+    it('RY3: lets none time out or go on without its own release, whoever asks, and also after a restart', async () => {
       await recover((old) => {
         for (let at = 0; at < 250; at += 1) old.submit(sagaInput(`s${at}`, 1));
       });
@@ -327,6 +327,15 @@ describe('a node that was restored from a backup of last week', () => {
         expect(await statusOf('lost')).toBeUndefined();
       },
     );
+  });
+
+  it('RY2: refuses a second backup until the first is closed', async () => {
+    const first = await of(recovery.backup());
+    expect(await of(recovery.backup())).toMatchObject({ code: 'OVERLOADED' });
+    if (first.kind === 'value') await first.value.close();
+    const next = await of(recovery.backup());
+    if (next.kind === 'value') await next.value.close();
+    expect([first.kind, next.kind]).toEqual(['value', 'value']);
   });
 
   it('RY1: refuses a backup rather than give an older state when its disk is nearly full', async () => {

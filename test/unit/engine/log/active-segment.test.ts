@@ -13,7 +13,7 @@ describe('a segment that was begun just before a crash, and used after it,', () 
   it.each<[string, (files: MemoryFiles) => void]>([
     ['a bit of its header flips', (files) => files.flipBit(SECOND, 40, 1)],
     ['its file is lost', (files) => files.lose(SECOND)],
-  ])('is missed when %s', async (_name, harm) => {
+  ])('LW2: is missed when %s', async (_name, harm) => {
     const files = await formatted();
     const { log, fatal } = await open(files);
     await append(log, large(1));

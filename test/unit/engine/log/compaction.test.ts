@@ -68,7 +68,7 @@ describe('compaction', () => {
     expect(summary(await reading)).toEqual(summary(entries(1, 50, 1, 'x'.repeat(400))));
   });
 
-  it('above the flush mark is a broken invariant', async () => {
+  it('LG3: above the flush mark is a broken invariant', async () => {
     const { log, fatal } = await filled(await formatted());
     await log.flushMark({ appliedIndex: 30, ledger: 1, digest: 1n });
     void log.compact(31);

@@ -116,7 +116,7 @@ describe('a batch that was written and not flushed', () => {
     }
   });
 
-  it('of payloads of zeroes is told from a torn one by the number of its empty sectors', async () => {
+  it('LB3: of payloads of zeroes is told from a torn one by the number of its empty sectors', async () => {
     const last = [entry(5, 1, '\0'.repeat(2_000)), entry(6)];
     const image = await unflushed({ entries: last });
     const sectors = image.files.dirtySectors(SEGMENT);
@@ -157,7 +157,7 @@ describe('a batch that was written and not flushed', () => {
     }
   });
 
-  it('is on stable storage before an opening that saw it reports it', async () => {
+  it('OP2: is on stable storage before an opening that saw it reports it', async () => {
     const image = await unflushed({ entries: LAST });
     const files = image.files.clone();
     // The process was killed; the page cache lived on. Then the power went.
@@ -203,7 +203,7 @@ async function workload(log: Awaited<ReturnType<typeof open>>['log'], acked: Ack
 }
 
 describe('a disk that fails', () => {
-  it('at the n-th operation, for every n, loses nothing that was reported', async () => {
+  it('OP1: at the n-th operation, for every n, loses nothing that was reported', async () => {
     let failures = 0;
     for (const lose of [true, false]) {
       for (let nth = 1; ; nth += 1) {

@@ -54,7 +54,7 @@ function blankRegion(bytes: Uint8Array, offset: number): boolean {
 const EVERY_NTH_BYTE = 5;
 
 describe('an entry that a truncation has replaced', () => {
-  it('is not taken for the new one when the disk writes it in its place', async () => {
+  it('LB2: is not taken for the new one when the disk writes it in its place', async () => {
     const files = await formatted();
     const { log, fatal } = await open(files);
     await append(log, { hardState: hard(1, 1), entries: entries(1, 5) });
@@ -75,7 +75,7 @@ describe('an entry that a truncation has replaced', () => {
 });
 
 describe('one flipped bit', () => {
-  it('in any segment is found and named, or lies where nothing was written', async () => {
+  it('LB1: in any segment is found and named, or lies where nothing was written', async () => {
     const original = await smallLog();
     const reference = await open(original.clone(), SMALL);
     const all = summary(await readAll(reference.log));
@@ -232,7 +232,7 @@ describe('damage', () => {
     expect(opened.recovered.lastIndex).toBe(2);
   });
 
-  it('is not seen where a power cut has ended the last write within a sector', async () => {
+  it('LB4: is not seen where a power cut has ended the last write within a sector', async () => {
     for (let length = 280; length < 1_000; length += 8) {
       const whole = await formatted();
       const { log } = await open(whole);
@@ -406,7 +406,7 @@ describe('a node whose votes cannot be known', () => {
     expect(await codeOf(open(files, SMALL))).toBe('IDENTITY_LOST');
   });
 
-  it('because a slot and the log are damaged is refused', async () => {
+  it('OP4: because a slot and the log are damaged is refused', async () => {
     const files = await smallLog();
     files.flipBit(`${DIRECTORY}/slots`, 40, 1);
     damageEntry3(files);

@@ -96,7 +96,7 @@ describe('a newer version', () => {
 });
 
 describe('a payload that looks like a batch', () => {
-  it('is not taken for one: headers are sealed with the identity of the directory', async () => {
+  it('LB1: is not taken for one: headers are sealed with the identity of the directory', async () => {
     const files = await oneBatch();
     const forged = Buffer.from(files.content(SEGMENT).subarray(512, 1_024)).toString('latin1');
     const { log } = await open(files);

@@ -86,7 +86,7 @@ describe('a formatted directory', () => {
     expect(await codeOf(open(files))).toBe('IDENTITY_MISMATCH');
   });
 
-  it('counts its openings durably', async () => {
+  it('OP3: counts its openings durably', async () => {
     const files = await formatted();
     expect((await open(files)).opened.bootId).toBe(1);
     expect((await reopened(files)).opened.bootId).toBe(2);
@@ -122,7 +122,7 @@ describe('an append', () => {
     expect(kinds).toEqual(['write', 'datasync']);
   });
 
-  it('is not done before its flush, nor inside the call', async () => {
+  it('LG1: is not done before its flush, nor inside the call', async () => {
     const files = await formatted();
     const { log } = await open(files);
     const order: string[] = [];
@@ -138,7 +138,7 @@ describe('an append', () => {
     expect(order.indexOf('done')).toBeGreaterThan(order.indexOf('datasync'));
   });
 
-  it('puts term and vote into the slots before it is done', async () => {
+  it('LG1: puts term and vote into the slots before it is done', async () => {
     const files = await formatted();
     const { log } = await open(files);
     await append(log, { hardState: hard(3, 2) });

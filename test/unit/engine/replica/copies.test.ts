@@ -56,7 +56,7 @@ describe.each([
   [3, 3],
   [5, 3],
 ])('of %i nodes, %i are known copies', (nodes, count) => {
-  it('P3: the quarantine begins, and survives the marks and a restart', async () => {
+  it('P3, CQ2: the quarantine begins, and survives the marks and a restart', async () => {
     const cluster = await rolledBack(nodes, count);
     for (let round = 0; round < 2; round += 1) {
       await restartAll(cluster);
@@ -159,7 +159,7 @@ describe.each([
   ['the same term', 1],
 ])('an unnoticed copy helps to elect a leader of %s', (_what, elections) => {
   it.each([0, 30])(
-    'P1: the witness stops and keeps its data, after %i new entries',
+    'P1, SK4: the witness stops and keeps its data, after %i new entries',
     async (count) => {
       const cluster = await new Cluster(3).start();
       const [witness, restored, other] = cluster.hosts as [ReplicaHost, ReplicaHost, ReplicaHost];

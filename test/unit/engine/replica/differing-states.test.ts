@@ -107,7 +107,7 @@ describe('with the comparison too slow to help, a leader', () => {
     },
   );
 
-  it('P3: does not run a transaction again whose records both vanish while it leads', async () => {
+  it('P3, LO1: does not run a transaction again whose records both vanish while it leads', async () => {
     const cluster = await harmedLeader(() => true);
     const { kv } = cluster.hosts[1] as ReplicaHost;
     for (const key of [definitionKey('g7'), stateKey('g7')])

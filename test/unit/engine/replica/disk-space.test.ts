@@ -41,7 +41,7 @@ describe('the tail of the log', () => {
   it.each([
     ['is kept while it is within its bytes', 100_000, 12, 1],
     ['is cut to its bytes, in whole files', 20_000, 12, 9],
-    ['keeps what the state on disk lacks', 0, 3, 4],
+    ['RA2: keeps what the state on disk lacks', 0, 3, 4],
   ])('%s', async (_name, trailingBytesMax, flushedIndex, firstIndex) => {
     const { node, storage, log } = await twelveSegments(flushedIndex, { trailingBytesMax });
     await tidy(node, storage);

@@ -129,7 +129,7 @@ describe('a leader', () => {
     expect(leader.resultOf(4)).toMatchObject({ kind: 'success', status: 'submitted' });
   });
 
-  it('sees a later change of its own when only an earlier one of the same transaction is applied', async () => {
+  it('LV1: sees a later change of its own when only an earlier one of the same transaction is applied', async () => {
     const leader = await Node.open();
     const log = new Log(leader);
     const submitted = log.append(SESSION, log.submit('g'));
@@ -155,7 +155,7 @@ describe('a leader', () => {
     for (const lag of [0, 1, 2, 3, 5]) expect(await entriesWith(lag)).toEqual(neverApplied);
   });
 
-  it('sees its earlier change again when a later one of the same key is taken back', async () => {
+  it('LV2: sees its earlier change again when a later one of the same key is taken back', async () => {
     const statusChanged = (_state: unknown, before: unknown): void => {
       if (before !== undefined) throw new Error('a defect');
     };
@@ -168,7 +168,7 @@ describe('a leader', () => {
     expect(leader.applied[0]?.changes).toHaveLength(1);
   });
 
-  it('executes nothing before the first entry of its own term is applied', async () => {
+  it('LE1: executes nothing before the first entry of its own term is applied', async () => {
     const leader = await Node.open();
     expect(leader.execution.isReady()).toBe(false);
     const at = { index: 1, term: 1, timeMs: START_MS };
@@ -178,7 +178,7 @@ describe('a leader', () => {
     expect(() => leader.execution.build([SESSION], { ...at, term: 2 })).toThrow();
   });
 
-  it('forgets what it executed when it stops leading: others may have replaced it', async () => {
+  it('LE2: forgets what it executed when it stops leading: others may have replaced it', async () => {
     const leader = await Node.open();
     const log = new Log(leader);
     await leader.apply(log.append(SESSION));
@@ -203,7 +203,7 @@ describe('a leader', () => {
     expect(leader.store.appliedIndex).toBe(0);
   });
 
-  it('waits while much is not applied, and ends an entry that is large or takes long', async () => {
+  it('LE4: waits while much is not applied, and ends an entry that is large or takes long', async () => {
     const limits = { entryBytesMax: 3_000, sliceMsMax: 5, unappliedBytesMax: 4_000 };
     const leader = await Node.open({}, limits);
     const log = new Log(leader);
@@ -256,7 +256,7 @@ describe('a leader', () => {
 });
 
 describe('a follower', () => {
-  it('tells its clients what came out, and which transactions to look at', async () => {
+  it('LE3: tells its clients what came out, and which transactions to look at', async () => {
     const leader = await Node.open();
     const follower = await Node.open();
     const log = new Log(leader);
@@ -307,7 +307,7 @@ describe('a follower', () => {
     expect(follower.visibleIndexes).toEqual([1, 2, 3]);
   });
 
-  it('applies many entries over several turns, each of them whole', async () => {
+  it('RM1: applies many entries over several turns, each of them whole', async () => {
     const leader = await Node.open();
     const follower = await Node.open();
     const log = new Log(leader);

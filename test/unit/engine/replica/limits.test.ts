@@ -50,7 +50,7 @@ describe.each([
   ['its state', [stateKey('big')]],
   ['both records', [definitionKey('big'), stateKey('big')]],
 ])('an unfinished transaction that lacks %s on every node', (_what, lostKeys) => {
-  it('P8: ends no leader, is never taken for new, and can be discarded', async () => {
+  it('P8, LO1: ends no leader, is never taken for new, and can be discarded', async () => {
     const cluster = await new Cluster(3).start();
     const execute = (kind: 'prepare' | 'submit', transaction: ReturnType<typeof sagaInput>) =>
       cluster.settled(

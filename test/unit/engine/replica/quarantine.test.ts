@@ -38,7 +38,7 @@ async function termsBegun(events: (tasks: LeaderTasks) => void): Promise<readonl
 }
 
 describe('the release of a quarantine', () => {
-  it('does not start the scheduler of a node that has stopped leading', async () => {
+  it('RA1: does not start the scheduler of a node that has stopped leading', async () => {
     const terms = await termsBegun((tasks) => {
       tasks.lead(8);
       tasks.stopLeading();

@@ -25,7 +25,7 @@ async function started() {
 }
 
 it.each([1, 3])(
-  'P1: a node that has missed %i of its starts confirms only what it has done',
+  'P1, SK1: a node that has missed %i of its starts confirms only what it has done',
   async (starts) => {
     const { cluster, restored, other, prepare, restart } = await started();
     restored.kill(false);

@@ -105,7 +105,7 @@ it.each([1, 2, 3])(
 describe.each(['a power cut', 'kill -9', 'a full disk'])(
   'after %s at any operation on a file',
   (fault) => {
-    it('the state is that of a flush, goes on, and leaves no stray file', async () => {
+    it('HF1, HF2: the state is that of a flush, goes on, and leaves no stray file', async () => {
       for (let number = 1; ; number += 1) {
         const random = seededRandom(number);
         const { node, store, log } = await filled(5, 0);
@@ -146,7 +146,7 @@ describe.each(['a power cut', 'kill -9', 'a full disk'])(
   },
 );
 
-it('the watermark deletes whole files, but only once it is flushed', async () => {
+it('HF3: the watermark deletes whole files, but only once it is flushed', async () => {
   const { node, store, log } = await filled();
   store.apply.put(WATERMARK_KEY, encodeWatermark(1_000_000));
   store.apply.commitBatch({ index: 13, term: 1, timeMs: 1_000_000 });
@@ -161,7 +161,7 @@ it('the watermark deletes whole files, but only once it is flushed', async () =>
   expect([reopened.metrics().history.fileCount, node.files.paths()]).toEqual([0, []]);
 });
 
-it('a snapshot has the history of its index, although its files are merged and dropped meanwhile', async () => {
+it('HF4: a snapshot has the history of its index, although its files are merged and dropped meanwhile', async () => {
   const { store, log } = await filled();
   const image = await store.snapshot();
   for (let at = 0; at < 30; at += 1) {

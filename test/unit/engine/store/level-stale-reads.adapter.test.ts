@@ -93,7 +93,7 @@ test('snapshot-fence.ts SF1: no snapshot outlives two batches', async () => {
   await kv.close();
 });
 
-test('a checkpoint holds up no batch, and keeps its state while LevelDB compacts', async () => {
+test('SF2: a checkpoint holds up no batch, and keeps its state while LevelDB compacts', async () => {
   const kv = await new LevelKvOpener({ writeBufferBytes: 64 * 1024 }).open(directory);
   const write = (round: number): Promise<void> =>
     kv.batch(

@@ -14,7 +14,7 @@ describe('opening', () => {
     }
   }
 
-  test('finds a flush that is missing in the middle', async () => {
+  test('ST1: finds a flush that is missing in the middle', async () => {
     let found = 0;
     for (let back = 1; back < 20; back += 1) {
       const fixture = new StoreFixture(back);
@@ -113,7 +113,7 @@ describe('opening', () => {
     await expect(fixture.open()).rejects.toMatchObject({ code: 'STATE_LOCKED' });
   });
 
-  test('the ledger forgets old flushes, but none that a write-ahead log may still hold', async () => {
+  test('LD1: the ledger forgets old flushes, but none that a write-ahead log may still hold', async () => {
     const fixture = new StoreFixture(1, { ...SMALL_CONFIG, writeBufferBytes: 400 });
     const store = await fixture.open();
     for (let index = 1; index <= 300; index += 1) {

@@ -75,7 +75,7 @@ describe('the records of a store', () => {
     expect(filter.mustHave('\x01kept')).toBe(false);
   });
 
-  test('P1: that are on disk are found, before and after everything is known, and new ones are not looked for', async () => {
+  test('P1, RF1, RF2: that are on disk are found, before and after everything is known, and new ones are not looked for', async () => {
     const fixture = new StoreFixture(1);
     let store = await fixture.open();
     await settle();
@@ -110,7 +110,7 @@ describe('the records of a store', () => {
     await store.close();
   });
 
-  test('P1: are known by the old set until the new one is complete', async () => {
+  test('P1, RF3: are known by the old set until the new one is complete', async () => {
     const pages = [gids(0, 3), [], gids(0, 3), []].map((keys) =>
       keys.map((key) => [Buffer.from(key, 'latin1'), new Uint8Array(1)] as const),
     );

@@ -210,7 +210,7 @@ describe('a snapshot', () => {
     expect(await store.receive(meta, stream(chunks))).toBeGreaterThan(1);
   });
 
-  test('is received one at a time', async () => {
+  test('ST3: is received one at a time', async () => {
     const { meta, chunks } = await sent();
     const store = await new StoreFixture(2).open();
     const first = store.receive(meta, stream(chunks));
@@ -220,7 +220,7 @@ describe('a snapshot', () => {
     await first;
   });
 
-  test('a discarded generation is deleted, the current one never', async () => {
+  test('ST2: a discarded generation is deleted, the current one never', async () => {
     const { meta, chunks } = await sent();
     const fixture = new StoreFixture(2);
     const store = await fixture.open();

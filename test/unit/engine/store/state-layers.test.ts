@@ -129,7 +129,7 @@ it('a value that stays in the cache does not keep the block that it shared', () 
   expect(layers.lookup('a')?.value?.buffer.byteLength).toBe(100);
 });
 
-it('a new value takes no place in the cache, and a deleted one leaves it', () => {
+it('LY1: a new value takes no place in the cache, and a deleted one leaves it', () => {
   const layers = new StateLayers(2_000, NO_FILTER);
   layers.put('new', new Uint8Array(100), true);
   written(layers, 'old', new Uint8Array(100));

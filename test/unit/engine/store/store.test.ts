@@ -32,7 +32,7 @@ describe('apply', () => {
     expect([text(again.apply.get('a')), text(again.apply.get('b'))]).toEqual(['1', '2']);
   });
 
-  test('a small value does not keep a large entry in memory once it is flushed', async () => {
+  test('LY2: a small value does not keep a large entry in memory once it is flushed', async () => {
     const store = await new StoreFixture(1).open();
     const entry = new Uint8Array(1_000_000).fill(65);
     store.apply.takeEntry(entry.length);
@@ -44,7 +44,7 @@ describe('apply', () => {
     expect(store.apply.get('a')?.buffer.byteLength).toBeLessThan(1_000);
   });
 
-  test('refuses keys outside of the keyspace of the machine, and an index that does not grow', async () => {
+  test('AS2: refuses keys outside of the keyspace of the machine, and an index that does not grow', async () => {
     const store = await new StoreFixture(1).open();
     expect(() => store.apply.put('\x00x', bytes(''))).toThrow(InvariantViolation);
     expect(() => store.apply.put('\xffx', bytes(''))).toThrow(InvariantViolation);
@@ -132,6 +132,32 @@ describe('flush', () => {
     expect(fixture.marks).toEqual([{ appliedIndex: 2, ledger: 1, digest: store.apply.digest() }]);
   });
 
+  test('FL1, FL3, SH1: writes a change, its shadow and the index in one batch, and then the mark', async () => {
+    const fixture = new StoreFixture(1);
+    const { opener } = fixture.disk;
+    const open = opener.open.bind(opener);
+    const batches: { readonly keys: readonly string[]; readonly markCount: number }[] = [];
+    opener.open = async (path) => {
+      const kv = await open(path);
+      const batch = kv.batch.bind(kv);
+      kv.batch = async (operations, options) => {
+        await batch(operations, options);
+        const keys = operations.map(({ key }) => text(key) ?? '');
+        batches.push({ keys, markCount: fixture.marks.length });
+      };
+      return kv;
+    };
+    const store = await fixture.open();
+    for (const index of [1, 2]) {
+      await applyEntry(store, index, [['\x09topic', `version ${index}`]]);
+      await store.flush();
+    }
+    expect(batches.map(({ markCount }) => markCount)).toEqual([0, 1]);
+    expect(batches[1]?.keys).toEqual(
+      expect.arrayContaining(['\x09topic', '\x00sum/\x09topic', '\x00meta']),
+    );
+  });
+
   test('begins at once when enough bytes wait', async () => {
     const fixture = new StoreFixture(1, { ...SMALL_CONFIG, flushBytes: 1_000 });
     const store = await fixture.open();
@@ -150,7 +176,7 @@ describe('flush', () => {
     expect(store.metrics().flush.flushCount).toBe(1);
   });
 
-  test('never passes the durable log of its own node', async () => {
+  test('FL2: never passes the durable log of its own node', async () => {
     const fixture = new StoreFixture(1);
     const store = await fixture.open();
     fixture.durable = 1;
@@ -210,7 +236,7 @@ describe('flush', () => {
     expect(store.metrics().overlayBytes).toBeLessThan(3_000);
   });
 
-  test('a key that lives and dies between two flushes is never written', async () => {
+  test('OV1: a key that lives and dies between two flushes is never written', async () => {
     const fixture = new StoreFixture(1);
     const store = await fixture.open();
     await applyEntry(store, 1, [
@@ -243,7 +269,7 @@ describe('flush', () => {
     ['a full disk', 'ENOSPC', 75],
     ['a failed sync', 'EIO', 70],
   ])(
-    '%s ends the process at the first failed write, and nothing is written after it',
+    'FL4: %s ends the process at the first failed write, and nothing is written after it',
     async (_, code, exitCode) => {
       const fixture = new StoreFixture(1);
       const store = await fixture.open();

@@ -141,7 +141,7 @@ describe('while leading', () => {
   });
 });
 
-test('readings are integers and never decrease, whatever the clocks do', () => {
+test('CT1: readings are integers and never decrease, whatever the clocks do', () => {
   const wild = fc.integer({ min: -5_000_000, max: 5_000_000 });
   const step = fc.record({
     elapsedMs: fc.double({ min: 0, max: 20_000, noNaN: true }),

@@ -10,14 +10,14 @@ test('a new peer is probed at the end of the log', () => {
   expect([peer.state, peer.matchIndex, peer.nextIndex]).toEqual(['probe', 0, 11]);
 });
 
-test('acknowledgements in any order never take the match index back', () => {
+test('G2: acknowledgements in any order never take the match index back', () => {
   const peer = fresh();
   expect(peer.acknowledge(7)).toBe(true);
   expect(peer.acknowledge(4)).toBe(false);
   expect([peer.matchIndex, peer.nextIndex]).toEqual([7, 11]);
 });
 
-test('a refusal moves a probe to the last possible agreement, never to the match or below', () => {
+test('G1: a refusal moves a probe to the last possible agreement, never to the match or below', () => {
   const peer = fresh();
   expect(peer.reject(10, 4)).toBe(true);
   expect(peer.nextIndex).toBe(5);
@@ -44,7 +44,7 @@ test('a refusal does not end a pending snapshot', () => {
   expect(peer.state).toBe('snapshot');
 });
 
-test('a newer boot of the peer voids everything that was known of it', () => {
+test('G2: a newer boot of the peer voids everything that was known of it', () => {
   const peer = fresh();
   peer.acknowledge(8);
   peer.becomeReplicate();

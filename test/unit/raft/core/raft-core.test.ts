@@ -49,7 +49,7 @@ describe('elections', () => {
     expect(cluster.leader).toBeDefined();
   });
 
-  test('a node that restarts gives no vote before an election timeout has passed', () => {
+  test('E4: a node that restarts gives no vote before an election timeout has passed', () => {
     const cluster = new Cluster();
     const leader = cluster.elect();
     const [voter, asker] = cluster.nodes.filter((node) => node !== leader);
@@ -156,7 +156,7 @@ describe('replication', () => {
     expect(follower.status.commitIndex).toBe(2);
   });
 
-  test('acknowledgements of an earlier boot are dropped, and a new boot starts at match 0', () => {
+  test('B1: acknowledgements of an earlier boot are dropped, and a new boot starts at match 0', () => {
     const cluster = new Cluster();
     const leader = cluster.elect();
     const follower = cluster.nodes.find((node) => node !== leader)!;
@@ -205,7 +205,7 @@ describe('reads', () => {
 });
 
 describe('the dispatch lease', () => {
-  test('is counted from the send time of the last confirmed round', () => {
+  test('H2: is counted from the send time of the last confirmed round', () => {
     const cluster = new Cluster();
     const leader = cluster.elect();
     const before = leader.core!.leaseUntilMs();
@@ -321,7 +321,7 @@ describe('a recovering node', () => {
     expect(cluster.leader).toBeDefined();
   });
 
-  test('an announcement that may be from before its boot heals nothing', () => {
+  test('F4: an announcement that may be from before its boot heals nothing', () => {
     const { cluster, leader, sick } = damaged();
     sick.step({
       kind: 'receive',

@@ -43,7 +43,7 @@ describe('a follower that a commit does not need', () => {
     expect(followers.map(lagOf)).toEqual([0, 0]);
   });
 
-  test('gets what was kept back in one write when the time is over', () => {
+  test('SP1: gets what was kept back in one write when the time is over', () => {
     const { cluster, spare, lagOf } = afterRace();
     spare.effects.length = 0;
     cluster.run(DELAY_MS);
@@ -72,7 +72,7 @@ describe('a follower that a commit does not need', () => {
     expect(followers.map(lagOf)).toEqual([1, 0]);
   });
 
-  test('gets everything at once while its clients wait for commits', () => {
+  test('SP2: gets everything at once while its clients wait for commits', () => {
     const { cluster, leader, spare, commit, lagOf } = afterRace();
     leader.step({ kind: 'commitInterest', peer: spare.id, index: leader.status.lastIndex });
     cluster.settle();
@@ -91,7 +91,7 @@ describe('a follower that a commit does not need', () => {
     expect(spare.commitIndex).toBe(leader.status.lastIndex);
   });
 
-  test('can be handed the leadership without waiting for any timer', () => {
+  test('SP2: can be handed the leadership without waiting for any timer', () => {
     const { cluster, leader, spare } = afterRace();
     leader.step({ kind: 'transferLeadership', to: spare.id });
     cluster.settle();

@@ -3,7 +3,7 @@ import { Writes } from '../../../../src/raft/core/log/writes.ts';
 
 const START = { term: 1, vote: undefined };
 
-test('nothing counts before its write completes', () => {
+test('W3: nothing counts before its write completes', () => {
   const writes = new Writes(3, START);
   const writeId = writes.begin(5, { term: 2, vote: 1 });
   expect([writes.durableIndex, writes.durableHardState.term]).toEqual([3, 1]);
@@ -11,7 +11,7 @@ test('nothing counts before its write completes', () => {
   expect([writes.durableIndex, writes.durableHardState]).toEqual([5, { term: 2, vote: 1 }]);
 });
 
-test('completing a write completes those before it, and repeats are harmless', () => {
+test('W1: completing a write completes those before it, and repeats are harmless', () => {
   const writes = new Writes(0, START);
   const first = writes.begin(1, undefined);
   const second = writes.begin(2, undefined);
@@ -21,7 +21,7 @@ test('completing a write completes those before it, and repeats are harmless', (
   expect(writes.durableIndex).toBe(2);
 });
 
-test('a write that a truncation overtook does not attest what replaced its entries', () => {
+test('W2: a write that a truncation overtook does not attest what replaced its entries', () => {
   const writes = new Writes(2, START);
   const overtaken = writes.begin(6, undefined);
   writes.truncateFrom(4);
