@@ -305,7 +305,7 @@ export class History {
     const inUse = new Set(this.#files.map(({ entry }) => entry.number));
     assertThat(
       unnamed.every(({ entry }) => !inUse.has(entry.number)),
-      'HF2: no file in use is deleted',
+      'no file in use is deleted (HF2)',
     );
     this.#retired = this.#retired.filter(({ entry }) => named.has(entry.number));
     for (const { entry, file } of unnamed) {

@@ -129,7 +129,7 @@ export class BatchEncoder {
       at === HEADER_BYTES + sized.recordsBytes && sized.fields.length === records.length,
       'a batch has the records that its header announces',
     );
-    assertThat(at < bytes.length, 'LB4: a batch ends with padding');
+    assertThat(at < bytes.length, 'a batch ends with padding (LB4)');
     bytes.fill(PAD_BYTE, at);
     const endChain = crc32(bytes.subarray(at), chain);
     this.#writeHeader(bytes, place, {

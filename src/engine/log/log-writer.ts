@@ -82,7 +82,7 @@ export class LogWriter {
 
   /** Resolves when the records are durable and applied to `state`. */
   async write(records: readonly LogRecord[]): Promise<void> {
-    assertThat(!this.#isWriting, 'LW3: the log writes one batch at a time');
+    assertThat(!this.#isWriting, 'the log writes one batch at a time (LW3)');
     this.#isWriting = true;
     const sized = sizeBatch(records);
     const active = await this.#segmentFor(sized.extentBytes);
@@ -135,7 +135,10 @@ export class LogWriter {
       this.#segments.includes(first) && first.baseIsLive,
       'the log can start at the segment',
     );
-    assertThat(first.base.index <= this.state.provenIndex, 'LG3: only flushed entries are deleted');
+    assertThat(
+      first.base.index <= this.state.provenIndex,
+      'only flushed entries are deleted (LG3)',
+    );
     await slots.writeBoth({ firstSegment: first.sequence });
     if (first.base.index > this.state.base.index) this.state.compactTo(first.base);
     const dropped = this.#segments.splice(0, this.#segments.indexOf(first));

@@ -274,7 +274,7 @@ export class SegmentedLog implements LogStorage {
     const last = batch.entries.at(-1);
     assertThat(
       last === undefined || last.index === writer.state.lastIndex,
-      'LG1: acknowledged entries are in the log',
+      'acknowledged entries are in the log (LG1)',
     );
     if (!this.#hasFailed()) done();
   }

@@ -111,7 +111,7 @@ export class LeaderExecution implements EntryBuilder<Command> {
   }
 
   build(commands: readonly Command[], at: EntryPosition): BuiltEntry {
-    assertThat(at.term === this.#term, 'LE1: this term cannot execute yet');
+    assertThat(at.term === this.#term, 'this term cannot execute yet (LE1)');
     assertThat(
       at.index > (this.#unapplied.at(-1)?.applied.index ?? 0),
       'entries are executed in log order',
@@ -182,7 +182,7 @@ export class LeaderExecution implements EntryBuilder<Command> {
     const [first] = this.#unapplied;
     assertThat(
       first === undefined || (first.applied.index === index && first.applied.term === term),
-      'LE2: no executed entry was skipped or replaced',
+      'no executed entry was skipped or replaced (LE2)',
     );
     return first;
   }

@@ -157,7 +157,7 @@ export class ApplyState implements ApplyTarget {
   }
 
   commitBatch(applied: Parameters<ApplyTarget['commitBatch']>[0]): void {
-    assertThat(applied.index > this.#applied.index, 'AS2: the applied index grows');
+    assertThat(applied.index > this.#applied.index, 'the applied index grows (AS2)');
     this.#applied = { index: applied.index, term: applied.term, timeMs: applied.timeMs };
     if (applied.configuration !== undefined) this.#configuration = applied.configuration;
     this.#isEntryOpen = false;

@@ -201,7 +201,7 @@ export class Flusher {
 
   async #flushOnce(): Promise<void> {
     const { layers, apply, history } = this.#parts;
-    assertThat(!apply.isEntryOpen, 'AS1: a flush begins between entries');
+    assertThat(!apply.isEntryOpen, 'a flush begins between entries (AS1)');
     const applied = apply.applied();
     const { configuration } = apply;
     const startedMs = this.#ports.clock.monotonicMs();
@@ -248,11 +248,11 @@ export class Flusher {
     batch: Batch,
     history: Manifest,
   ): Promise<void> {
-    assertThat(!this.#batchInFlight, 'FL4: no batch follows one that has not succeeded');
+    assertThat(!this.#batchInFlight, 'no batch follows one that has not succeeded (FL4)');
     assertThat(applied.index >= this.#flushed.index, 'the flushed index never decreases');
     assertThat(
       applied.index <= this.#ports.durableIndex(),
-      'FL2: only durable entries are flushed',
+      'only durable entries are flushed (FL2)',
     );
     const { operations, meta } = this.#parts.ledger.next(applied, batch.bytes);
     const stamp = this.#parts.sums.stamp(meta.ledger);

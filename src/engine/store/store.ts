@@ -245,7 +245,7 @@ export class Store {
    * @throws {STATE_DAMAGED} if the generation is not the received snapshot.
    */
   async install(meta: SnapshotMeta, generation: number): Promise<void> {
-    assertThat(generation !== this.#current.number, 'ST2: an install replaces another generation');
+    assertThat(generation !== this.#current.number, 'an install replaces another generation (ST2)');
     const { ports, config } = this.#environment;
     const location = { directory: this.#directory, generation };
     const opened = await openSound(
