@@ -76,7 +76,7 @@ function isDue(state: CoreState, { reason, sinceMs }: Trouble): boolean {
 
 /** Only a heartbeat response reports a peer's disk space. */
 function hasRoom(peer: Progress): boolean {
-  return peer.ackedRound > 0 && !peer.lacksRoom;
+  return peer.ackedRound > 0 && !peer.isSpaceLow;
 }
 
 /** Times a disk stall from when the others committed an entry without this node. */

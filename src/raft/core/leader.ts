@@ -255,7 +255,7 @@ export function onHeartbeatResponse(
   const { round } = message;
   if (round >= leader.firstRound && round <= state.round) {
     if (round > peer.ackedRound) peer.ackedRound = round;
-    peer.lacksRoom = message.lacksRoom === true;
+    peer.isSpaceLow = message.lacksRoom === true;
     peer.isRecovering = message.recovering === true;
     const sentAtMs = leader.roundTimes.sentAt(round);
     if (sentAtMs !== undefined) {

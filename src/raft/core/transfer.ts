@@ -101,5 +101,7 @@ export function mostCaughtUp(
 }
 
 function isBetter(peer: Progress, other: Progress): boolean {
-  return peer.lacksRoom === other.lacksRoom ? peer.matchIndex > other.matchIndex : other.lacksRoom;
+  return peer.isSpaceLow === other.isSpaceLow
+    ? peer.matchIndex > other.matchIndex
+    : other.isSpaceLow;
 }

@@ -42,7 +42,7 @@ export class Progress {
   lastContactMs: MonotonicMs;
   hasAnswered = false;
   /** According to its last heartbeat response, its log has no space for new work. */
-  lacksRoom = false;
+  isSpaceLow = false;
   /** According to its last heartbeat response, the peer is recovering and does not vote. */
   isRecovering = false;
   /** The newest heartbeat round of this leadership that was acknowledged; 0 for none. */
