@@ -61,7 +61,7 @@ export class AcceptedSocket extends ThreadDuplex {
     this.#idleTimer?.refresh();
     this.#unconfirmedBytes += bytes.length;
     const confirms = this.#unconfirmedBytes >= LONG_WRITE_BYTES;
-    this.thread.tell({ kind: 'write', id: this.id, bytes, begins: undefined, confirms });
+    this.thread.send({ kind: 'write', id: this.id, bytes, begins: undefined, confirms });
     if (confirms) {
       this.#unconfirmedBytes = 0;
       this.#confirmed = done;
@@ -73,7 +73,7 @@ export class AcceptedSocket extends ThreadDuplex {
   }
 
   override _final(done: () => void): void {
-    this.thread.tell({ kind: 'end', id: this.id });
+    this.thread.send({ kind: 'end', id: this.id });
     this.#endTimer = setTimeout(() => this.destroy(), this.#endTimeoutMs).unref();
     this.#confirmed = () => {
       clearTimeout(this.#endTimer);

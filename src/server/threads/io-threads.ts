@@ -79,7 +79,7 @@ export class IoThreads {
     thread.hold(true);
     const outcome = await new Promise<Parameters<Listener['settle']>[0]>((settle) => {
       this.#listener = { ...listening, settle, isStopping: false };
-      thread.tell({ kind: 'listen', host, port, backlog, connectionsMax });
+      thread.send({ kind: 'listen', host, port, backlog, connectionsMax });
     });
     if (outcome !== undefined && !(outcome instanceof Error)) return outcome;
     this.#forgetListener();
@@ -93,7 +93,7 @@ export class IoThreads {
     listener.isStopping = true;
     await new Promise((settle) => {
       listener.settle = settle;
-      this.#ofClients.tell({ kind: 'stopListening' });
+      this.#ofClients.send({ kind: 'stopListening' });
     });
     this.#forgetListener();
   }

@@ -29,12 +29,12 @@ export class ThreadDuplex extends Duplex {
 
   override _read(): void {
     if (this.#untakenBytes < UNTAKEN_BYTES_MAX / 2) return;
-    this.thread.tell({ kind: 'taken', id: this.id, byteCount: this.#untakenBytes });
+    this.thread.send({ kind: 'taken', id: this.id, byteCount: this.#untakenBytes });
     this.#untakenBytes = 0;
   }
 
   override _destroy(error: Error | null, done: (error: Error | null) => void): void {
-    this.thread.tell({ kind: 'close', id: this.id });
+    this.thread.send({ kind: 'close', id: this.id });
     done(error);
   }
 }

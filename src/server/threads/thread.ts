@@ -109,7 +109,7 @@ export class SocketThread {
     else this.#running?.worker.unref();
   }
 
-  tell(message: ToThread): void {
+  send(message: ToThread): void {
     if (message.kind === 'open') this.start();
     this.#running?.sender.send(message);
   }
@@ -121,7 +121,7 @@ export class SocketThread {
       return;
     }
     this.#running.waiting.push(run);
-    this.tell({ kind: 'catchUp' });
+    this.send({ kind: 'catchUp' });
   }
 
   async close(): Promise<void> {

@@ -97,7 +97,7 @@ export class ThreadConnections {
       if (stream.destroyed) return;
       const servername = to.servername ?? (isIP(hostname) === 0 ? hostname : undefined);
       try {
-        thread.tell({
+        thread.send({
           kind: 'open',
           id,
           target,
@@ -259,7 +259,7 @@ export class ThreadStream extends ThreadDuplex {
         if (this.#unsent.length === 0) this.#confirm();
         else {
           const bytes = this.#nextPiece();
-          this.thread.tell({
+          this.thread.send({
             kind: 'write',
             id: this.id,
             bytes,
@@ -337,7 +337,7 @@ export class ThreadStream extends ThreadDuplex {
       begins = { atMs, receivedBytes: this.bytesRead, policyVersion: this.#policyVersion };
       this.#requestsWritten += 1;
     }
-    this.thread.tell({ kind: 'write', id: this.id, bytes, begins, confirms });
+    this.thread.send({ kind: 'write', id: this.id, bytes, begins, confirms });
     this.#isBetweenRequests = false;
   }
 

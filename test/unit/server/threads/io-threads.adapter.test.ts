@@ -302,7 +302,7 @@ it('P8: counts a connection that was reset until the main thread has dealt with 
   );
   onTestFinished(() => thread.close());
   thread.start();
-  thread.tell({ kind: 'listen', host: '127.0.0.1', port: 0, backlog: 16, connectionsMax: 1 });
+  thread.send({ kind: 'listen', host: '127.0.0.1', port: 0, backlog: 16, connectionsMax: 1 });
   await expect.poll(() => heard.length).toBe(1);
   const { address } = heard.pop() as FromThread & { kind: 'listening' };
   const isAccepted = async (): Promise<boolean> => {
@@ -315,7 +315,7 @@ it('P8: counts a connection that was reset until the main thread has dealt with 
     return true;
   };
   expect([await isAccepted(), await isAccepted()]).toEqual([true, false]);
-  thread.tell({ kind: 'close', id: -1 });
+  thread.send({ kind: 'close', id: -1 });
   await new Promise<void>((resolve) => thread.afterReading(resolve));
   expect(await isAccepted()).toBe(true);
 });

@@ -47,7 +47,7 @@ function threadTo(origin: string, program = SOCKET_THREAD) {
     await expect.poll(() => messages.map((message) => message.kind)).toContain(kind);
     return messages.find((message) => message.kind === kind)!;
   };
-  const tell = (message: ToThread): void => thread.tell(message);
+  const tell = (message: ToThread): void => thread.send(message);
   const addresses = [{ address: '127.0.0.1', family: 4 }];
   const at = { hostname: 'localhost', port: Number(new URL(origin).port), addresses };
   tell({ kind: 'open', id: 1, target: origin, servername: 'localhost', ...at });
@@ -258,7 +258,7 @@ it('writes no request behind bytes that nobody asked for and nobody has read', a
 
 /** A connection for HTTP/2 whose thread is played by the test. */
 function multiplexed() {
-  const tell = vi.spyOn(SocketThread.prototype, 'tell').mockReturnValue();
+  const tell = vi.spyOn(SocketThread.prototype, 'send').mockReturnValue();
   ends.push(() => tell.mockRestore());
   const to = { hostname: 'localhost', port: '443', http2: {} };
   const stream = connections().connect(to, lookup, () => undefined);
