@@ -2,14 +2,14 @@
 // segment, generation. Each write replaces the older slot, with a checksum and a sequence number.
 //
 // Invariants
-//   Term and vote never go back (raft paper §5.1, §5.4; thesis §3.8). Segments before `firstSegment` are not
-//   needed any more. The header of `activeSegment`, and of every segment before it, was on disk: if one is
-//   missing or unreadable, it is damaged, and not just unfinished. If both slots are damaged, it cannot be
-//   known for whom this node has voted, and it does not start.
+// Term and vote never go back (Raft paper §5.1, §5.4; thesis §3.8). Segments before `firstSegment`
+// are no longer needed. The headers of `activeSegment` and all earlier segments were durable, so
+// one that is missing or unreadable is corrupt, not just torn. If both slots are corrupt, the
+// node's vote is unknown, and it does not start.
 
 import { Buffer } from 'node:buffer';
 import { crc32 } from 'node:zlib';
-import type { BootId, HardState } from '../../raft/index.ts';
+import { assertThat, type BootId, type HardState } from '../../raft/index.ts';
 import { LogError } from './errors.ts';
 import { asBuffer, FORMAT_VERSION, readUint, SECTOR_BYTES, writeUint } from './layout.ts';
 import type { FileHandle } from './ports.ts';
@@ -115,14 +115,14 @@ export class SlotFile {
     return this.#current.fields;
   }
 
-  /** Resolves when the changed facts are on stable storage. Calls are carried out in order. */
+  /** Resolves when the changed fields are on stable storage. Calls are carried out in order. */
   write(changes: Partial<SlotFields>): Promise<void> {
     const write = this.#writing.then(() => this.#writeOne(changes));
     this.#writing = write;
     return write;
   }
 
-  /** As `write`, but into both slots, so that no older fact is left. */
+  /** Like `write`, but into both slots, so that no older value is left. */
   async writeBoth(changes: Partial<SlotFields>): Promise<void> {
     await this.write(changes);
     await this.write({});
@@ -137,6 +137,16 @@ export class SlotFile {
       sequence: this.#current.sequence + 1,
       fields: { ...this.#current.fields, ...changes },
     };
+    const { hardState, bootId } = this.#current.fields;
+    assertThat(
+      next.fields.hardState.term >= hardState.term,
+      'the term in the slots never decreases',
+    );
+    assertThat(next.fields.bootId >= bootId, 'the boot id never decreases');
+    assertThat(
+      next.fields.firstSegment <= next.fields.activeSegment,
+      'the slots keep the active segment',
+    );
     const offset = next.sequence % 2 === 0 ? 0 : SLOT_DISTANCE_BYTES;
     await this.#handle.writeAt(offset, encodeSlot(next.sequence, next.fields, this.#seed));
     await this.#handle.datasync();

@@ -4,22 +4,20 @@
 // Invariants
 //   FL1. The applied index is written in the same batch as the changes up to it. Otherwise, after a
 //        crash between the two, entries would be applied twice or not at all.
-//   FL2. No batch contains an entry that the node's own log does not have on disk. Otherwise the
+//   FL2. No batch contains an entry that the node's own log does not have durably. Otherwise the
 //        state could contain an entry that a new leader replaces.
 //   FL3. A flush mark is written only after its batch is on disk, and before the next batch.
 //   FL4. After the first write that fails, nothing more is written. LevelDB may have written half a
-//        record to its log. It would confirm what it writes behind that, and lose it at the next
-//        start.
+//        record to its log. It would acknowledge later writes, and lose them at the next start.
 //
 // Sources: docs/architecture.md §Storage.
 
 import { asError } from '../../base/errors.ts';
 import type { Clock, Fatal } from '../../base/ports.ts';
-import type { Configuration } from '../../raft/index.ts';
+import { assertThat, type Configuration } from '../../raft/index.ts';
 import type { History, Manifest } from '../history/index.ts';
 import type { ApplyState } from './apply-state.ts';
 import type { StoreConfig } from './config.ts';
-import { invariant } from './errors.ts';
 import type { KvLease } from './kv-lease.ts';
 import {
   type Applied,
@@ -53,7 +51,7 @@ export interface FlusherParts {
   readonly sums: ShadowSums;
   readonly history: History;
   readonly onFlushed: () => void;
-  /** Where the scrub stands, to be written when it has moved; undefined: it has not. */
+  /** The scrub's position, if it has moved since the last call. */
   readonly takeScrubPosition: () => Uint8Array | undefined;
 }
 
@@ -105,7 +103,7 @@ export class Flusher {
     parts.apply.onCommit = () => this.#applied();
   }
 
-  /** What LevelDB contains. */
+  /** The position up to which LevelDB has the state. */
   get flushed(): Applied {
     return this.#flushed;
   }
@@ -120,7 +118,7 @@ export class Flusher {
     return this.#status === 'failed';
   }
 
-  /** True once the applied state and its mark are durable. False: low space, or closing. */
+  /** True once the applied state and its mark are durable. False on low space or closing. */
   flush(): Promise<boolean> {
     const { appliedIndex } = this.#parts.apply;
     if (!this.#isDirty() && this.#running === undefined) return Promise.resolve(true);
@@ -188,7 +186,7 @@ export class Flusher {
     try {
       do {
         this.#urgent = false;
-        // An entry may just be being applied.
+        // Yields first, because an entry may be in the middle of being applied.
         await this.#turn();
         while (this.#isOpen() && this.#ports.spaceLow()) {
           this.#settleWaiters({ postponed: true });
@@ -203,7 +201,7 @@ export class Flusher {
 
   async #flushOnce(): Promise<void> {
     const { layers, apply, history } = this.#parts;
-    invariant(!apply.isEntryOpen, 'AS1: a flush between entries', { index: apply.appliedIndex });
+    assertThat(!apply.isEntryOpen, 'a flush begins between entries (AS1)');
     const applied = apply.applied();
     const { configuration } = apply;
     const startedMs = this.#ports.clock.monotonicMs();
@@ -250,6 +248,12 @@ export class Flusher {
     batch: Batch,
     history: Manifest,
   ): Promise<void> {
+    assertThat(!this.#batchInFlight, 'no batch follows one that has not succeeded (FL4)');
+    assertThat(applied.index >= this.#flushed.index, 'the flushed index never decreases');
+    assertThat(
+      applied.index <= this.#ports.durableIndex(),
+      'only durable entries are flushed (FL2)',
+    );
     const { operations, meta } = this.#parts.ledger.next(applied, batch.bytes);
     const stamp = this.#parts.sums.stamp(meta.ledger);
     const bookkeeping = [...operations, stamp, ...metaPuts({ ...meta, history })];

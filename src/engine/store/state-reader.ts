@@ -2,6 +2,7 @@
 // iteration, so a read sees one applied index, however many pages it takes.
 
 import type { Clock } from '../../base/ports.ts';
+import { assertThat } from '../../raft/index.ts';
 import type { Pair } from '../history/index.ts';
 import {
   DamagedRecordError,
@@ -18,7 +19,7 @@ import {
 } from '../state/index.ts';
 import type { Transaction } from '../transaction/index.ts';
 import type { StoreConfig } from './config.ts';
-import { invariant, StoreError } from './errors.ts';
+import { StoreError } from './errors.ts';
 import type { HistoryReader } from './history-reader.ts';
 import type { KvLease } from './kv-lease.ts';
 import { KEYS_FROM, toBytes } from './layout.ts';
@@ -29,7 +30,7 @@ import type { RecordFilter } from './record-filter.ts';
 import type { SealedReader } from './sealed-reader.ts';
 import type { StateLayers } from './state-layers.ts';
 
-/** To decode so much takes about half a millisecond. */
+/** Decoding a value of this size takes about half a millisecond. */
 const LARGE_VALUE_BYTES = 128 * 1024;
 
 export class LayeredReader implements StateReader {
@@ -115,7 +116,7 @@ export class LayeredReader implements StateReader {
       range.gte < LIVE_END ? this.#liveRange(range) : [],
       this.#history.range(range),
     ]);
-    invariant(range.reverse !== true || history.length === 0, 'the history is read forwards', {});
+    assertThat(range.reverse !== true || history.length === 0, 'the history is read forwards');
     let bytesLeft = range.bytesMax ?? Number.POSITIVE_INFINITY;
     return [...live, ...history].slice(0, range.limit).filter(([key, value]) => {
       const hasRoom = bytesLeft > 0;
@@ -155,9 +156,9 @@ function withoutBookkeeping(range: KeyRange): KeyRange {
 }
 
 // ------------------------------------------------------------------------------------------------
-// Reads whole transactions: the machine says which keys one consists of, and this fetches them.
+// Reads whole transactions: the state machine names their keys, and this fetches them.
 
-/** Undefined: there is none. @throws {IncompleteTransactionError} */
+/** Undefined if the gid is unknown. @throws {IncompleteTransactionError} */
 export async function readTransaction(
   reader: Pick<StateReader, 'get'>,
   gid: string,
@@ -173,7 +174,7 @@ export async function readTransaction(
 
 /**
  * For scans over many transactions, which must not fail because one of them lacks records. One that
- * waits for a repair is not left out: a list without it would say that it never ran.
+ * waits for a repair is not left out: a list without it would imply that it never ran.
  * @throws {HISTORY_DAMAGED}, and like `get`
  */
 export function readListed(

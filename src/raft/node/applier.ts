@@ -1,12 +1,13 @@
 // The only caller of the state machine: applies committed entries in order, one batch at a time,
 // and installs received snapshots.
 //
-// Invariants: only committed entries are applied, without a gap. A snapshot is installed in its
-// turn, so never while entries are being applied. After a while of work, others get an event loop
-// iteration, so that heartbeats are answered.
+// Invariants: only committed entries are applied, without a gap. A snapshot is never installed
+// while entries are being applied. After `sliceMsMax` of work the applier yields to the event loop,
+// so that heartbeats are not delayed.
 
 import { asError } from '../../base/errors.ts';
 import type { Clock, Fatal } from '../../base/ports.ts';
+import { assertThat } from '../core/assert.ts';
 import type { Entry, LogIndex, MonotonicMs } from '../core/index.ts';
 import { encodeEntry } from './entry-codec.ts';
 import type { LogStorage, StateMachine } from './ports.ts';
@@ -69,6 +70,7 @@ export class Applier {
       this.#fail(new Error('a second install while one waits'), { index });
       return;
     }
+    assertThat(index > this.#appliedIndex, 'a snapshot is newer than the applied state');
     this.#install = { index, run, done };
     this.#pump();
   }

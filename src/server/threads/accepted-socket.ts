@@ -1,5 +1,5 @@
 // A connection that a socket thread has accepted, with as much of a socket as Node's HTTP server
-// and our own code use. The thread holds little in either direction, so a client that does not
+// and our own code use. The thread buffers little in either direction, so a client that does not
 // read shows in `writableLength`, as on a socket.
 
 import { type Ends, errorOf, LONG_WRITE_BYTES, type OfConnection } from './messages.ts';
@@ -41,7 +41,7 @@ export class AcceptedSocket extends ThreadDuplex {
     else if (message.kind === 'closed') this.destroy(message.error && errorOf(message.error));
   }
 
-  /** Emits `timeout` whenever nothing was read or written for so long. 0: never. */
+  /** Emits `timeout` whenever nothing was read or written for so long. 0 disables it. */
   setTimeout(timeoutMs: number): this {
     clearTimeout(this.#idleTimer);
     this.#idleTimer =
@@ -61,7 +61,7 @@ export class AcceptedSocket extends ThreadDuplex {
     this.#idleTimer?.refresh();
     this.#unconfirmedBytes += bytes.length;
     const confirms = this.#unconfirmedBytes >= LONG_WRITE_BYTES;
-    this.thread.tell({ kind: 'write', id: this.id, bytes, begins: undefined, confirms });
+    this.thread.send({ kind: 'write', id: this.id, bytes, begins: undefined, confirms });
     if (confirms) {
       this.#unconfirmedBytes = 0;
       this.#confirmed = done;
@@ -73,7 +73,7 @@ export class AcceptedSocket extends ThreadDuplex {
   }
 
   override _final(done: () => void): void {
-    this.thread.tell({ kind: 'end', id: this.id });
+    this.thread.send({ kind: 'end', id: this.id });
     this.#endTimer = setTimeout(() => this.destroy(), this.#endTimeoutMs).unref();
     this.#confirmed = () => {
       clearTimeout(this.#endTimer);

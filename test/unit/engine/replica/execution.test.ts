@@ -12,7 +12,7 @@ import { LeaderExecution } from '../../../../src/engine/replica/leader-execution
 import { ReplicatedMachine } from '../../../../src/engine/replica/replicated-machine.ts';
 import type { Store } from '../../../../src/engine/store/index.ts';
 import type { OperationResult } from '../../../../src/engine/transaction/index.ts';
-import type { CommandsEntry } from '../../../../src/raft/index.ts';
+import { type CommandsEntry, InvariantViolation } from '../../../../src/raft/index.ts';
 import { DEFAULTS, result, START_MS, sagaInput } from '../machine/fixtures.ts';
 import { contents, StoreFixture, settle } from '../store/harness.ts';
 
@@ -24,6 +24,8 @@ class Node {
   readonly store: Store;
   readonly execution: LeaderExecution;
   readonly applied: AppliedEntry[] = [];
+  /** The store's applied index at each notification. */
+  readonly visibleIndexes: number[] = [];
   readonly fatals: Error[] = [];
   readonly #machine: ReplicatedMachine;
   /** What each look at the clock takes. */
@@ -47,7 +49,10 @@ class Node {
       clock,
       sliceMsMax: 5,
       fatal: (error) => void this.fatals.push(error),
-      onApplied: (entry) => void this.applied.push(entry),
+      onApplied: (entry) => {
+        this.applied.push(entry);
+        this.visibleIndexes.push(store.appliedIndex);
+      },
       onDocuments: () => undefined,
       onNoop: never,
     });
@@ -124,7 +129,7 @@ describe('a leader', () => {
     expect(leader.resultOf(4)).toMatchObject({ kind: 'success', status: 'submitted' });
   });
 
-  it('sees a later change of its own when only an earlier one of the same transaction is applied', async () => {
+  it('LV1: sees a later change of its own when only an earlier one of the same transaction is applied', async () => {
     const leader = await Node.open();
     const log = new Log(leader);
     const submitted = log.append(SESSION, log.submit('g'));
@@ -150,7 +155,7 @@ describe('a leader', () => {
     for (const lag of [0, 1, 2, 3, 5]) expect(await entriesWith(lag)).toEqual(neverApplied);
   });
 
-  it('sees its earlier change again when a later one of the same key is taken back', async () => {
+  it('LV2: sees its earlier change again when a later one of the same key is taken back', async () => {
     const statusChanged = (_state: unknown, before: unknown): void => {
       if (before !== undefined) throw new Error('a defect');
     };
@@ -163,7 +168,7 @@ describe('a leader', () => {
     expect(leader.applied[0]?.changes).toHaveLength(1);
   });
 
-  it('executes nothing before the first entry of its own term is applied', async () => {
+  it('LE1: executes nothing before the first entry of its own term is applied', async () => {
     const leader = await Node.open();
     expect(leader.execution.isReady()).toBe(false);
     const at = { index: 1, term: 1, timeMs: START_MS };
@@ -173,7 +178,7 @@ describe('a leader', () => {
     expect(() => leader.execution.build([SESSION], { ...at, term: 2 })).toThrow();
   });
 
-  it('forgets what it executed when it stops leading: others may have replaced it', async () => {
+  it('LE2: forgets what it executed when it stops leading: others may have replaced it', async () => {
     const leader = await Node.open();
     const log = new Log(leader);
     await leader.apply(log.append(SESSION));
@@ -189,7 +194,16 @@ describe('a leader', () => {
     expect(leader.resultOf(1)).toMatchObject({ kind: 'success', status: 'submitted' });
   });
 
-  it('waits while much is not applied, and ends an entry that is large or takes long', async () => {
+  it('stops if another entry is applied in place of one that it still executes on', async () => {
+    const leader = await Node.open();
+    const entry = new Log(leader).append(SESSION);
+    void leader.apply({ ...entry, term: 2 });
+    await settle();
+    expect(leader.fatals).toEqual([expect.any(InvariantViolation)]);
+    expect(leader.store.appliedIndex).toBe(0);
+  });
+
+  it('LE4: waits while much is not applied, and ends an entry that is large or takes long', async () => {
     const limits = { entryBytesMax: 3_000, sliceMsMax: 5, unappliedBytesMax: 4_000 };
     const leader = await Node.open({}, limits);
     const log = new Log(leader);
@@ -242,7 +256,7 @@ describe('a leader', () => {
 });
 
 describe('a follower', () => {
-  it('tells its clients what came out, and which transactions to look at', async () => {
+  it('LE3: tells its clients what came out, and which transactions to look at', async () => {
     const leader = await Node.open();
     const follower = await Node.open();
     const log = new Log(leader);
@@ -267,7 +281,33 @@ describe('a follower', () => {
     expect(follower.store.appliedIndex).toBe(1);
   });
 
-  it('applies many entries over several turns, each of them whole', async () => {
+  it.each([
+    ['leaves a gap', { index: 3 }],
+    ['was applied already', { index: 1 }],
+    ['has a lower term', { term: 0 }],
+  ])('stops at an entry that %s, before it changes anything', async (_what, position) => {
+    const follower = await Node.open();
+    const log = new Log(await Node.open());
+    await follower.apply(log.append(SESSION));
+    const before = await contents(follower.store);
+    void follower.apply({ ...log.append(log.submit('a')), ...position });
+    await settle();
+    expect(follower.fatals).toEqual([expect.any(InvariantViolation)]);
+    expect(await contents(follower.store)).toEqual(before);
+  });
+
+  it('RM2: notifies listeners when an entry is visible, and before the next one is', async () => {
+    const follower = await Node.open();
+    const log = new Log(await Node.open());
+    await follower.apply(
+      log.append(SESSION),
+      log.append(log.submit('a')),
+      log.append(log.stop('a')),
+    );
+    expect(follower.visibleIndexes).toEqual([1, 2, 3]);
+  });
+
+  it('RM1: applies many entries over several turns, each of them whole', async () => {
     const leader = await Node.open();
     const follower = await Node.open();
     const log = new Log(leader);
