@@ -56,7 +56,7 @@ describe('a cluster is founded', () => {
     expect(await second()).toMatchObject({ version: 1 });
   });
 
-  it('only after two rounds with the same answers', async () => {
+  it('BT2: only after two rounds with the same answers', async () => {
     const { nodes, rounds } = world('a');
     expect((await rounds.next()).kind).toBe('wait');
     nodes.set('10.0.0.3', waiting('d'));
@@ -70,7 +70,7 @@ describe('no cluster is founded', () => {
     ['does not answer', { kind: 'unreachable', reason: 'silence' }],
     ['is 3 here, and 5', waiting('c', { expect: 5 })],
     ['lead to the same node', waiting('b')],
-  ])('by a majority of empty nodes, and they say why: %s', async (text, third) => {
+  ])('BT1: by a majority of empty nodes, and they say why: %s', async (text, third) => {
     const { nodes, second } = world('a');
     nodes.set('10.0.0.3', third);
     expect(await second()).toEqual({
@@ -96,7 +96,7 @@ describe('no cluster is founded', () => {
     },
   );
 
-  it.each([2, 4])('while the name stands for %i nodes', async (count) => {
+  it.each([2, 4])('BT1: while the name stands for %i nodes', async (count) => {
     const { dns, nodes, second } = world('a');
     nodes.set('10.0.0.4', waiting('d'));
     dns.set('nodes', [...nodes.keys()].slice(0, count));

@@ -38,6 +38,7 @@ function startingNode({ isBuilt = true } = {}) {
 }
 
 describe('the files of the console', () => {
+  // CO2: the engine of this node is not open.
   it('give the page at each of its addresses, also to a stranger who follows a link from elsewhere', async () => {
     const { get } = startingNode();
     for (const path of CONSOLE_PAGES) {
@@ -68,7 +69,7 @@ describe('the files of the console', () => {
     }
   });
 
-  it("leave dtm's 404 to every other path", async () => {
+  it("CO1: leave dtm's 404 to every other path", async () => {
     const { get } = startingNode();
     const assets = ['', 'c.js', 'a.js.map', 'a.js.br', '..%2Fsecret.js', 'a.js%00', '__proto__'];
     for (const path of [
@@ -112,7 +113,7 @@ describe('the files of the console', () => {
     expect(await sent('br, gzip')).toEqual([gzipSync('packed'), 'gzip']);
   });
 
-  it('say how they are built while they are missing, and are read once when they are there', async () => {
+  it('CO3: say how they are built while they are missing, and are read once when they are there', async () => {
     const { get, build, remove } = startingNode({ isBuilt: false });
     expect((await get('/')).body).toContain('npm run build');
     build();

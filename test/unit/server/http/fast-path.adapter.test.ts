@@ -170,7 +170,7 @@ it('answers as Node does, whichever lines a head has', async () => {
   );
 });
 
-it('takes requests again after those that it has left to Node', async () => {
+it('FP1: leaves a split request to Node, and takes requests again after it', async () => {
   const { open, parsed, gids } = await served();
   const { ask, send, next } = await open(submit('first'));
   await ask(submit('a'));
@@ -236,7 +236,7 @@ it('closes a connection for idleness only when its taken request is answered', a
   await once(busy.socket, 'close');
 });
 
-it('frees the slot of a client that leaves before its response', async () => {
+it('RP2: frees the slot of a client that leaves before its response', async () => {
   const { api, open, gids, hold, metrics } = await served();
   const { socket, send } = await open(PING);
   const release = hold();

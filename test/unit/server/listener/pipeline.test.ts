@@ -7,7 +7,7 @@ function pipelineOf(authorizer: object, protocol: object) {
   return new RequestPipeline(limits, deps as never, protocol as never);
 }
 
-it('a handler gets only the engine that the permit allows, and its outcome is reported', async () => {
+it('RP1: a handler gets only the engine that the permit allows, and its outcome is reported', async () => {
   const permit = {} as never;
   const authorizer = { engineFor: vi.fn(() => 'restricted'), answered: vi.fn() };
   const protocol = { handle: (_: unknown, engine: unknown) => engine, codeOf: () => 'CODE' };
