@@ -4,9 +4,9 @@
 // Invariants
 //   BT1. A cluster is bootstrapped only if the seeds are exactly `cluster.expect` nodes, and all are
 //       empty and expect as many. So nodes that have lost their data bootstrap nothing while a seed
-//       has data, or is not heard.
-//   BT2. Only the node with the lowest birth id bootstraps it, after two rounds of questions with
-//       the same answers. Between the rounds all were empty at the same moment, so none of them has
+//       has data, or is unreachable.
+//   BT2. Only the node with the lowest birth id bootstraps it, after two rounds of probes with
+//       the same results. Between the rounds all were empty at the same moment, so none of them has
 //       served another cluster.
 //   BT3. A node that has met a member of a cluster never bootstraps one, whatever becomes of that
 //       member (joining.ts). Its clients would take the empty cluster for the one that they know.
@@ -16,7 +16,7 @@ import type { Member } from '../../raft/index.ts';
 import type { Newcomer, Probe } from '../peer/index.ts';
 
 export interface BootstrapPorts {
-  /** The IP addresses of a name. Empty: it has none at the moment. */
+  /** The IP addresses of a name, or none if it does not resolve at the moment. */
   readonly resolve: (host: string) => Promise<readonly string[]>;
   readonly probe: (address: HostPort) => Promise<Probe>;
 }
@@ -24,7 +24,7 @@ export interface BootstrapPorts {
 export type Round =
   | { readonly kind: 'found'; readonly voters: readonly Member[]; readonly version: number }
   | { readonly kind: 'wait'; readonly reason: string }
-  /** BT3. */
+  /** A seed belongs to a cluster (BT3). */
   | { readonly kind: 'exists'; readonly reason: string };
 
 /** A name may stand for any number of addresses. */

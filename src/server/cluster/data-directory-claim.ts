@@ -43,7 +43,7 @@ export class DataDirectoryClaim {
   }
 
   async #takeName(directory: string): Promise<void> {
-    // While it is open, no other directory gets the inode, even when this one is deleted.
+    // While this handle is open, no other directory gets the inode, even if this one is deleted.
     const handle: FileHandle = await open(directory, 'r');
     this.#releases.push(() => handle.close());
     const { dev, ino } = await handle.stat({ bigint: true });

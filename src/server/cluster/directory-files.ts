@@ -1,4 +1,4 @@
-// What joining and removal share of a data directory.
+// The files and errors that joining and removal share.
 
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';

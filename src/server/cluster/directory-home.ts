@@ -19,7 +19,9 @@ import { IDENTITY_NAME, type Identity, NodeFiles, SLOTS_NAME } from '../../engin
 import { COPY_MARK, clearMark, setMark } from '../../engine/replica/index.ts';
 
 const HOME_NAME = 'identity.home';
-/** Free once a directory is formatted. Older releases delete it in a reset, unlike a new name. */
+/**
+ * A name that is unused after formatting. Older releases delete it in a reset, unlike a new name.
+ */
 const STAMP_NAME = 'identity.new';
 const NEXT_STAMP_NAME = 'identity.tmp';
 const RENEWAL_MS = 500;
@@ -58,7 +60,7 @@ export class DirectoryHome {
     const self = new DirectoryHome(directory, home, hasBirthTimes);
     const isCopy = before === home ? await self.#wasPutBack() : before.startsWith(`${birthId} `);
     if (isCopy) await setMark(files, directory, COPY_MARK);
-    // It was reformatted, and what an earlier node has left says nothing about this one.
+    // The directory was reformatted, so a mark from the earlier node no longer applies.
     else if (before !== home && before !== '') await clearMark(files, directory, COPY_MARK);
     // A full disk must not stop the start. The next one tries again.
     if (before !== home)

@@ -1,4 +1,4 @@
-// Probes a declared address for the leader, which adds an empty node there without asking anybody.
+// Probes a declared address for the leader, which adds an empty node there automatically.
 //
 // Invariant: a node counts as empty only if it has proved `cluster.secret` or shown a peer
 // certificate. Otherwise whoever could listen at the address of a dead member would get all data.
@@ -17,7 +17,7 @@ function other(reason: string): Finding {
   return { kind: 'other', reason };
 }
 
-/** Why this cluster cannot add a node that waits. */
+/** Why this cluster cannot add the joining node, or undefined. */
 export function objectionTo({ formerClusterId }: Newcomer, clusterId: string): string | undefined {
   if (formerClusterId === undefined || formerClusterId === clusterId) return undefined;
   return 'was removed from another cluster, and still has its data; empty its directory';

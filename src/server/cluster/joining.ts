@@ -57,7 +57,7 @@ export interface JoiningPorts {
   readonly dialing: DialDeps;
   /** The removed member whose data is still in the directory. */
   readonly former?: Identity | undefined;
-  /** Told what the node waits for, whenever that changes. */
+  /** Receives what the node waits for, whenever that changes. */
   readonly waitsFor: (reason: string) => void;
 }
 
@@ -136,7 +136,7 @@ export class Joining {
     }
   }
 
-  /** bootstrap.ts BT3. */
+  /** Records that this node must never bootstrap a cluster (bootstrap.ts BT3). */
   #giveUpBootstrap(): Promise<void> {
     const { config, logger } = this.#ports;
     this.#room?.stopExpecting();
@@ -209,7 +209,7 @@ export class Joining {
   }
 
   async #resolve(host: string): Promise<readonly string[]> {
-    // The attempt to reach a name that is not found says why.
+    // If the name does not resolve, the probe reports why.
     const found = await lookup(host, { all: true }).catch(() => []);
     const addresses = found.map(({ address }) => address);
     this.#seeds.set(host, addresses);
@@ -217,7 +217,7 @@ export class Joining {
   }
 
   #isNear(remoteAddress: string): boolean {
-    // Whoever admits a removed node makes it give up its data. A source address is too little for that.
+    // Admitting a removed node makes it give up its data, so a source address is not enough proof.
     if (this.#ports.former !== undefined) return false;
     const address = remoteAddress.replace(/^::ffff:/, '');
     return isLoopback(address) || [...this.#seeds.values()].flat().includes(address);

@@ -38,7 +38,7 @@ export function markMetCluster(directory: string): Promise<void> {
   return writeDurably(directory, REMOVED_NAME, text);
 }
 
-/** A node that was removed from one has met it too. */
+/** True for a removed node too. */
 export async function hasMetCluster(directory: string): Promise<boolean> {
   return (await readdir(directory)).includes(REMOVED_NAME);
 }
@@ -68,7 +68,7 @@ export async function moveAside(directory: string, { nodeId }: Identity): Promis
   }
 }
 
-/** Before a directory without an identity is formatted. */
+/** To be called before a directory without an identity is formatted. */
 export async function unmarkRemoved(directory: string): Promise<void> {
   await rm(join(directory, REMOVED_NAME), { force: true });
 }

@@ -47,7 +47,7 @@ export class AlertWebHook implements AlertSender {
     );
   }
 
-  /** Ends what is in progress. */
+  /** Aborts the deliveries in progress. */
   close(): Promise<void> {
     return this.#poster.close();
   }

@@ -19,7 +19,7 @@ export function checkAllowed(egress: Egress, url: string, field: string): void {
   if (refusal !== undefined) throw new InvalidRequestError(`${field} ${refusal}`);
 }
 
-/** Says which of its URLs is forbidden and why, or undefined. */
+/** Which of the transaction's URLs is forbidden and why, or undefined. */
 export function forbiddenUrlOf(
   egress: Pick<Egress, 'refusalOfText' | 'refusalOfHost'>,
   input: Pick<TransactionInput, 'type' | 'queryPrepared' | 'options'> & Partial<TransactionInput>,
@@ -44,8 +44,8 @@ export function forbiddenUrlOf(
 }
 
 /**
- * Refuses only a new transaction: the policy may have changed since an existing one was accepted,
- * whose client must not hear that nothing was done (P6). Calls are checked anyway.
+ * Refuses only a new transaction. The policy may have changed since an existing one was accepted,
+ * whose client must not be told that nothing was done (P6). Calls are checked anyway.
  */
 export async function refusalIfNew(
   coordinator: Coordinator,

@@ -3,13 +3,13 @@
 
 import { createHash } from 'node:crypto';
 
-/** What the barrier's table holds. */
+/** The size of the barrier table's gid column. */
 const GID_CHARS_MAX = 128;
 const HASH_CHARS = 32;
 
 export interface ParentRun {
   readonly gid: string;
-  /** Undefined: the first. */
+  /** Undefined for the first generation. */
   readonly generation: number | undefined;
 }
 

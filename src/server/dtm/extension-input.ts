@@ -54,7 +54,7 @@ export function isOptionsHeader(name: string): boolean {
   return name.length === OPTIONS_HEADER.length && /^assent-options$/i.test(name);
 }
 
-/** Undefined: it has none. @throws InvalidRequestError */
+/** Undefined: the transaction has no extensions. @throws InvalidRequestError */
 export function extensionsOf(
   given: GivenTransaction,
   type: TransactionType,
@@ -232,7 +232,7 @@ function headersOf(
   throw new InvalidRequestError(`${field} must not have options of Assent; use branch_headers`);
 }
 
-/** The saga pattern checks what they refer to. */
+/** The saga pattern checks what the inputs refer to. */
 function inputsOf(inputs: ReadonlyMap<string, string>, field: string): StepValues | undefined {
   for (const [name, reference] of inputs) {
     checkShownText(name, `a key of ${field}`, NAME_LENGTH_MAX);

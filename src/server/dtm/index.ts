@@ -1,6 +1,6 @@
-// The protocol-neutral requests. An HTTP, JSON-RPC or gRPC codec parses its bytes into a `Given…`,
-// validates it (an InvalidRequestError's message is for the client), calls a function here, and
-// encodes the `Reply`. Only the error catalogue knows status codes.
+// The protocol-neutral requests. An HTTP, JSON-RPC or gRPC codec parses its bytes into a `Raw…`
+// type, validates it (an InvalidRequestError's message is for the client), calls a function here,
+// and encodes the `Reply`. Only the error catalogue knows status codes.
 
 export { checkCorrection, checkHeaderChanges, lostRegistration } from './correction-input.ts';
 export type { InputLimits } from './input-limits.ts';

@@ -1,5 +1,5 @@
-// How much a client may ask for in one transaction. The same for every protocol, checked before
-// anything is replicated, and each by one look at the value (P8).
+// The size limits of one transaction. They are the same for every protocol, and are checked in one
+// pass before anything is replicated (P8).
 
 import { workflowDataOf } from '../../engine/patterns/index.ts';
 import {
@@ -13,13 +13,13 @@ import {
 import { InvalidRequestError } from '../listener/errors.ts';
 import { printable } from './validation.ts';
 
-/** Of JSON: that of a body and that in a text which is parsed later. */
+/** The JSON limits apply to a body, and to any text in it that is parsed later. */
 export interface InputLimits extends JsonLimits {
-  /** A step of a saga has two. */
+  /** A saga's step has two rows. */
   readonly rowsMax: number;
   /** All payloads and texts of a transaction together. */
   readonly transactionBytesMax: number;
-  /** Of all types but workflows, whose input it holds. */
+  /** Applies to all types but workflows, which keep their input in `custom_data`. */
   readonly customDataBytesMax: number;
 }
 

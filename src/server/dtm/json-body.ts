@@ -36,7 +36,7 @@ export function parseJson(text: string, limits: JsonLimits, subject = 'the body'
   }
 }
 
-/** Of an object whose known keys are all in lower case. */
+/** The fields of an object whose known keys are all in lower case. */
 class ExactFields {
   readonly #object: Readonly<Record<string, unknown>>;
 
@@ -49,7 +49,7 @@ class ExactFields {
   }
 }
 
-/** Names must be lower case, and none that every object has. */
+/** Names must be in lower case, and not properties of `Object.prototype`. */
 export class BodyReader<Name extends string> {
   readonly #names: ReadonlyMap<string, Name>;
   readonly #limits: JsonLimits;
@@ -160,7 +160,7 @@ export interface GivenStep {
   readonly compensate: string;
   /** The legacy form of a payload; empty: none. */
   readonly data: string;
-  /** Its `STEP_FIELDS`, as they came. */
+  /** The step's `STEP_FIELDS`, not yet validated. */
   readonly options?: JsonObject;
 }
 

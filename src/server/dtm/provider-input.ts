@@ -38,7 +38,7 @@ interface Given {
   readonly prefix?: string;
 }
 
-/** What an action and its compensation have alike. @throws InvalidRequestError */
+/** Reads the options that actions and compensations share. @throws InvalidRequestError */
 function providerCallOf({ idempotency, holder, place, prefix = '' }: Given): ProviderCall {
   const field = `${place}.idempotency`;
   const given = objectOf(idempotency, field, ['header', 'lifetime_ms', 'lookup']);
@@ -95,7 +95,7 @@ function lookupOf(given: unknown, actionUrl: string, field: string): ProviderCal
   if (typeof url !== 'string') throw wrongType(`${field}.url`, 'a URL', url);
   checkBranchUrl(url, 'http', `${field}.url`);
   checkProviderUrl(url, [KEY_PLACEHOLDER], `${field}.url`);
-  // It shares the action's limits, pauses and egress check.
+  // The lookup shares the action's limits, pauses and egress check.
   if (new URL(url).origin !== new URL(actionUrl).origin)
     throw new InvalidRequestError(`${field}.url must have the scheme, host and port of its action`);
   return { url, settleMs: durationOf(settleMs, `${field}.settle_ms`) };
@@ -131,7 +131,7 @@ export function checkObjectPayload(json: string, field: string): void {
 interface GivenProviderStep {
   readonly action: string;
   readonly compensate: string;
-  /** Its fields, with objects and arrays parsed. */
+  /** The step's fields, with objects and arrays parsed. */
   readonly fields: JsonObject;
   readonly options: StepOptions;
   readonly isOfSaga: boolean;
@@ -254,7 +254,7 @@ function headersOf(holder: JsonObject, place: string): ProviderCall['headers'] {
   return given.size === 0 ? undefined : checkBranchHeaders(given, 'http', `${place}.headers`);
 }
 
-/** It is part of the row's state, which every attempt rewrites. */
+/** Bounds a call's size, because it is part of the row's state, which every attempt rewrites. */
 function bounded(call: ProviderCall, place: string): ProviderCall {
   const bytes = Buffer.byteLength(JSON.stringify(call));
   checkBytes(`the headers, inputs, rules and lookup of ${place}`, bytes, CALL_BYTES_MAX);

@@ -7,7 +7,7 @@ import { objectOf, wrongType } from './json-body.ts';
 import { fieldValuesOf, pointerOf } from './outcome-input.ts';
 
 const REFUSALS_MAX = 32;
-/** These can come before the provider has looked at the key. */
+/** A provider can send these statuses before it has checked the key. */
 const NO_REFUSALS: readonly unknown[] = [401, 407, 408, 409, 425, 429];
 const RULE = `a list of at most ${REFUSALS_MAX} statuses from 400 to 499, except ${NO_REFUSALS.join(', ')}, which say nothing about an earlier attempt`;
 

@@ -43,7 +43,7 @@ export interface GivenTransaction {
   /** `name`, `labels` and `outcome` as they came, if there are any. */
   readonly extensions?: JsonObject | undefined;
 }
-/** Numbers as they came: what is no integer in range is refused by its name. */
+/** The numbers are not yet validated, so that an error can name the option. */
 export interface GivenOptions {
   readonly waitResult: boolean;
   readonly concurrent: boolean;
@@ -75,7 +75,7 @@ const TYPE_LENGTH_MAX = 64;
 const TEN_YEARS_S = 315_360_000;
 const RETRIES_MAX = 1_000_000;
 const TOPIC = 'topic://';
-/** Each is read whole when its message is created, and may have a thousand long URLs. */
+/** Each topic is read in full when its message is created, and may have a thousand long URLs. */
 const TOPICS_MAX = 20;
 
 export function isTransactionType(text: string): text is TransactionType {
@@ -213,7 +213,7 @@ function wrongTransactionType(type: string): InvalidRequestError {
   );
 }
 
-/** No more of it is ever remembered. */
+/** Truncates a reason to the length that is stored. */
 function shortReason(reason: string): string {
   return truncateText(reason, REASON_BYTES_MAX);
 }
@@ -237,7 +237,7 @@ function workflowFieldsOf(
     : { workflowEnd, workflowRun: checkRun(run, 'req_extra.run') };
 }
 
-/** Of a workflow's submit: how the client's run ended. */
+/** How the client's run ended, according to a workflow's submit. */
 function workflowEndOf(extra: ReadonlyMap<string, string>): WorkflowEnd | undefined {
   const status = extra.get('status') ?? '';
   if (status === '') return undefined;

@@ -33,10 +33,10 @@ export interface RequestsOptions {
   readonly operationTimeoutMs: number;
 }
 
-/** Each of them is read completely, and may have some megabytes. */
+/** Each woken transaction is read in full, and may have some megabytes. */
 const WOKEN_AT_ONCE = 20;
 
-/** For resetCronTime. */
+/** The result of resetCronTime. */
 export interface Woken {
   readonly count: number;
   readonly hasRemaining: boolean;
@@ -132,7 +132,7 @@ export class TransactionRequests {
     return waitReply(await coordinator.waitResult(gid), gid, 'abort');
   }
 
-  /** `by`: who asked, as it is recorded. */
+  /** `by` is the requester, as it is recorded. */
   async forceStop(coordinator: Coordinator, named: NamedTransaction, by: string): Promise<Reply> {
     const { gid, rollbackReason: reason } = named;
     const request = { kind: 'forceStop', gid, by, reason, ...this.#strictness() } as const;

@@ -27,7 +27,7 @@ const DROPPED_FROM_A_GID = /[\n\r;]/g;
 
 /** dtm deletes these from a gid in the body of a POST, and nowhere else (docs/protocol.md §1.1). */
 export function cleanGid(gid: string): string {
-  // Whatever is deleted from a longer one, it is refused.
+  // A longer gid is refused, whatever is deleted from it.
   return gid.length > CLEANED_LENGTH_MAX ? gid : gid.replace(DROPPED_FROM_A_GID, '');
 }
 
@@ -102,7 +102,7 @@ const SERVICE_FORMS: ReadonlyMap<string, string> = new Map([
 ]);
 
 const CONTROL = /[\p{Cc}\p{Cs}]/u;
-/** Transactions name the same few URLs again and again. Those of HTTP pass with every protocol. */
+/** Caches of valid URLs, which repeat often. HTTP URLs are valid with every protocol. */
 const knownHttpUrls = new Set<string>();
 const knownGrpcUrls = new Set<string>();
 const KNOWN_URLS_MAX = 1_024;
@@ -131,7 +131,7 @@ export function checkBranchUrl(url: string, protocol: Protocol | undefined, fiel
     refuse('must be like daprhttp://DAPR_ENV/app-id/path, without ".."');
   if (protocol === 'http')
     refuse('must be empty or an http:// or https:// URL (a gRPC service needs "protocol": "grpc")');
-  // As it will be dialled: what the caller could not read would be retried forever.
+  // Uses the caller's parser, because a URL that it cannot read would be retried forever.
   if (typeof parseGrpcUrl(url, false) === 'string') {
     const example = SERVICE_FORMS.get(/^\w+(?=:\/\/)/.exec(url)?.[0] ?? '');
     if (example !== undefined) refuse(`must be like ${example}`);
@@ -149,7 +149,7 @@ const TOKEN = /^[!#$%&'*+.^_`|~0-9A-Za-z-]+$/;
 const METADATA_KEY = /^[0-9A-Za-z_.-]+$/;
 const HOST = /^(?:[\w.-]+|\[[\da-f:.]+\])(?::[1-9]\d{0,4})?$/i;
 const NOT_IN_A_HEADER = /[^\P{Cc}\t]/u;
-/** With the last, a client could reach what the egress policy does not see. */
+/** With Proxy-Authorization, a client could reach what the egress policy does not see. */
 const FORBIDDEN_HEADERS: ReadonlySet<string> = new Set(['__proto__', 'proxy-authorization']);
 
 function checkHeader(name: string, value: string, protocol: Protocol, field: string): void {

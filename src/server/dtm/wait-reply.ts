@@ -14,13 +14,13 @@ import {
   unknownReply,
 } from '../listener/reply.ts';
 
-/** dtm's words, which precede what a branch answered. */
+/** dtm's text, which precedes a branch's response. */
 export const RESULT_HINT =
   'your http/grpc result should be specified as in:\nhttps://dtm.pub/summary/arch.html#http\nunkown result will be retried: ';
 
 const STILL_RUNNING = 'the request is on record, but its calls have not ended in time';
 
-/** `waited`: what was asked. */
+/** `waited` is the request that has waited. */
 export function waitReply(outcome: WaitOutcome, gid: string, waited: 'submit' | 'abort'): Reply {
   switch (outcome.kind) {
     case 'unknown':

@@ -25,13 +25,13 @@ import { checkObjectPayload, workflowActionOf, workflowCompensationOf } from './
 import { traceOf } from './stack-input.ts';
 import { checkBranchUrl, checkRun } from './validation.ts';
 
-/** The first letter keeps it apart from the callback's branch id, 00. */
+/** The leading letter keeps a name distinct from the callback's branch id, 00. */
 const NAME = /^[A-Za-z][\w.:-]{0,99}$/;
 const NAME_RULE = 'a letter, then at most 99 letters, digits and _ . : -';
 /** The nth wait for a repeatable signal. */
 const SLOT = /#[1-9]\d{0,5}$/;
 const EVENTS_MAX = 1_000;
-/** The command that records them also creates them. */
+/** The command that records the children also creates them. */
 const CHILDREN_MAX = 200;
 /** The year 9999. */
 const DATE_MS_MAX = 253_402_300_799_999;
@@ -41,7 +41,7 @@ const CALLBACKS_MAX = 16;
 const CALLBACK_CHARS_MAX = 8_192;
 const SIGNAL_BYTES_MAX = 64 * 1024;
 
-/** The members of one JSON object, whose errors name their place in the body. */
+/** The members of one JSON object. Errors name their path in the body. */
 export class Members {
   readonly #object: Readonly<Record<string, unknown>>;
   readonly #prefix: string;
@@ -320,7 +320,7 @@ function stepOf(event: Members, name: string, limits: InputLimits): StepEvent {
   };
 }
 
-/** The cluster never calls it. */
+/** The service URL is only recorded: the cluster never calls it. */
 function serviceOf(event: Members): { readonly service?: string } {
   if (!event.has('service')) return {};
   const service = event.text('service');
@@ -345,7 +345,7 @@ function cleanupOf(event: Members, limits: InputLimits): Compensation {
   return { url: urlOf(call), payload: call.text('payload', limits.transactionBytesMax) };
 }
 
-/** Its `start` has the fields of `startWorkflow`. */
+/** The event's `start` has the fields of `startWorkflow`. */
 function childOf(
   event: Members,
   name: string,

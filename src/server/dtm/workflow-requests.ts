@@ -31,7 +31,7 @@ import { newKeySeed } from './provider-input.ts';
 interface Options {
   readonly defaults: TransactionDefaults;
   readonly operationTimeoutMs: number;
-  /** The simulator has its own. */
+  /** The simulator injects a deterministic one. */
   readonly newKeySeed?: () => string;
 }
 
@@ -102,7 +102,7 @@ export class WorkflowRequests {
   }
 
   /**
-   * A long poll: it responds at the workflow's end, or after some seconds. `hold` is told of the
+   * A long poll, which responds at the workflow's end or after some seconds. `hold` receives the
    * workflow that stays in memory meanwhile.
    */
   async poll(
@@ -120,7 +120,9 @@ export class WorkflowRequests {
     return outcome.kind === 'unknown' ? found : successReply(outcome.transaction);
   }
 
-  /** The program calls the steps itself, so the egress policy concerns only what a rollback calls. */
+  /**
+   * The worker calls the steps itself, so the egress policy concerns only what a rollback calls.
+   */
   #forbiddenUrlOf({ events }: Checkpoint): string | undefined {
     for (const event of events) {
       if (event.type === 'child') {

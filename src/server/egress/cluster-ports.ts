@@ -8,17 +8,17 @@ import type { Config } from '../config/index.ts';
 import type { Listeners, Whereabouts } from '../network/members.ts';
 import type { MemberPorts } from './decision.ts';
 
-/** A greeting is short. */
+/** The addresses must fit into a hello. */
 const TOLD_HOSTS_MAX = 12;
 
-/** Without loopback and link-local ones, which mean something else on every machine. */
+/** Leaves out loopback and link-local addresses, which mean something else on every machine. */
 function interfaceAddresses(): readonly string[] {
   try {
     return Object.values(networkInterfaces())
       .flatMap((entries = []) => entries.map(({ address }) => address))
       .filter((address) => !isLoopbackHost(address) && !address.startsWith('fe80:'));
   } catch {
-    // A sandbox may forbid the question. A call that comes back is then refused where it arrives.
+    // A sandbox may forbid this call. A branch call that loops back is then refused on arrival.
     return [];
   }
 }
@@ -28,7 +28,7 @@ function isLoopbackHost(host: string): boolean {
   return address === undefined ? isLoopbackName(host) : isLoopbackAddress(address);
 }
 
-/** What this node tells the others. */
+/** What this node announces to its peers. */
 export function listenersOf({ httpPort, grpcPort, peerPort }: Config['listen']): Listeners {
   return { hosts: interfaceAddresses().slice(0, TOLD_HOSTS_MAX), httpPort, grpcPort, peerPort };
 }
@@ -47,7 +47,7 @@ export function clusterPorts(
     ],
     listeners: undefined,
   };
-  // No greeting names this port, so it is taken to be the same everywhere.
+  // The handshake does not carry this port, so it is assumed to be the same on all nodes.
   const monitoring = listen.monitoringPort === 0 ? [] : [listen.monitoringPort];
   return [self, ...members].map(({ addresses, listeners }) => {
     const known = addresses

@@ -15,9 +15,9 @@ import { findRule, hasAllPorts, hasPort, type Rule } from '../config/egress-rule
 
 /** The ports of one member. */
 export interface MemberPorts {
-  /** Its names and addresses, as `plainHost` spells them. */
+  /** The member's names and addresses, normalized by `plainHost`. */
   readonly hosts: ReadonlySet<string>;
-  /** It runs on this machine, so loopback leads to it. */
+  /** The member runs on this machine, so loopback leads to it. */
   readonly isHere: boolean;
   readonly httpPort: number;
   readonly otherPorts: readonly number[];
@@ -33,13 +33,13 @@ export interface Policy {
 }
 
 export interface Place {
-  /** As `plainHost` spells it. */
+  /** The host, normalized by `plainHost`. */
   readonly host: string;
   readonly port: number;
   /** Undefined: the host is a name that has not been looked up. */
   readonly address: Address | undefined;
   readonly isPing: boolean;
-  /** Its port comes from records that have not been looked up. */
+  /** The port comes from SRV records that have not been looked up. */
   readonly hasAnyPort?: boolean;
 }
 
@@ -134,7 +134,7 @@ function forAnyPort(policy: Policy, port: number): Policy {
   };
 }
 
-/** They end with the first that denies. */
+/** Runs the checks in order, and stops at the first denial. */
 export function stepsFor(whole: Policy, place: Place): readonly Step[] {
   const { host, port, address, hasAnyPort = false } = place;
   const policy = hasAnyPort ? forAnyPort(whole, port) : whole;

@@ -1,5 +1,5 @@
 // The egress policy of a running node, which guards against SSRF (docs/operations/egress.md).
-// Invariant: nothing is remembered beyond a change of the policy.
+// Invariant: no cached decision survives a change of the policy.
 
 import { isIP, type LookupFunction } from 'node:net';
 import { createSecureContext, type SecureContext } from 'node:tls';
@@ -48,19 +48,21 @@ export interface Explanation {
   readonly steps: readonly Step[];
 }
 
-/** The step that speaks against a call, or null. */
+/** The check that a destination has failed, or null. */
 type Objection = Step | null;
 
 const PING_PATH = '/api/ping';
 /** Further addresses of a name are not used, so they need no check (P8). */
 const ADDRESSES_MAX = 16;
 const REMEMBERED_MAX = 2_048;
-/** No URL of a step is longer, but a step that names a topic can fill a whole request. */
+/**
+ * Longer keys are not cached. No URL is longer, but a step that names a topic can fill a request.
+ */
 const REMEMBERED_LENGTH_MAX = 4_096;
 /** Machines and the names of members can get other addresses. */
 const REFRESH_MS = 30_000;
 const WARN_EVERY_MS = 1_000;
-/** Programs disagree about the host of such a URL. */
+/** URL parsers disagree about the host of such a URL. */
 const AMBIGUOUS_HOST = /^https?:\/\/[^/?#]*[\\\s]/i;
 const SERVICE_CREDENTIALS =
   /^\w+:\/\/[^/?]*@|^(?:consul|nacos):[^?]*\?(?:[^/]*&)?(?:token|password)=/i;
@@ -69,13 +71,15 @@ const NO_CREDENTIALS = wrongForm(
 );
 
 export class Egress implements EgressPolicy {
-  /** Unguarded. All callers share it, because its limits protect the thread pool. */
+  /**
+   * The lookup without policy checks. All callers share it, as its limits protect the thread pool.
+   */
   readonly lookup: LookupFunction;
-  /** How the services of transactions are found. */
+  /** Service discovery for branch calls. */
   readonly services: Required<NamePorts>;
   /** The node's own requests share this time budget for reading responses (guarded-http.ts). */
   readonly reading: PacedReading;
-  /** The CAs of outgoing TLS, as PEM. Undefined: those of Node. */
+  /** The CAs of outgoing TLS, as PEM. Undefined: Node's defaults. */
   readonly authorities: string | undefined;
   readonly #parts: EgressParts;
   #secureContext: SecureContext | undefined;
@@ -83,7 +87,7 @@ export class Egress implements EgressPolicy {
   #members: readonly Whereabouts[] = [];
   #memberAddresses = new Map<string, readonly string[]>();
   #cancelRefresh: Cancel | undefined;
-  /** The same URLs come again and again, and others at least have the same host. */
+  /** Caches by URL and by destination. URLs repeat often, and different ones often share a host. */
   readonly #byText = new Map<string, Objection>();
   readonly #byPlace = new Map<string, Objection>();
   /** The address with which a URL has last passed. Callers keep their parsed URLs. */
@@ -137,7 +141,7 @@ export class Egress implements EgressPolicy {
       : undefined;
   }
 
-  /** Of `authorities`, which take tens of milliseconds to parse. */
+  /** The cached context for `authorities`, which take tens of milliseconds to parse. */
   get secureContext(): SecureContext | undefined {
     if (this.authorities !== undefined)
       this.#secureContext ??= createSecureContext({ ca: this.authorities });
@@ -147,18 +151,18 @@ export class Egress implements EgressPolicy {
   refusal(url: URL, address = ''): string | undefined {
     const passed = this.#passed.get(url);
     if (passed === address || (passed !== undefined && address === '')) return undefined;
-    // It names no destination. The registry and each instance are checked when they are dialled.
+    // Such a URL has no host. The registry and each instance are checked when they are dialled.
     if (address === '' && url.protocol === LISTED_PROTOCOL) return undefined;
     const objection = this.#objectionTo(url, address);
     if (objection === null) this.#passed.set(url, address);
-    // A call that goes on is asked about again with its address, and is counted then.
+    // An audited call is checked again with its address, and is counted then.
     return address === '' && objection?.result === 'audited'
       ? undefined
       : this.#tell(objection, 'call');
   }
 
   refusalToDial(origin: URL, address: string): string | undefined {
-    // The connection may be for a ping. Each request on it is asked about with its own path.
+    // The connection may be for a ping. Each request on it is checked with its own path.
     const objection = this.#objectionTo(new URL(PING_PATH, origin), address);
     return objection?.result === 'denied' ? this.#tell(objection, 'call') : undefined;
   }
@@ -248,7 +252,7 @@ export class Egress implements EgressPolicy {
     this.#renew();
     for (const name of known.keys()) {
       void this.#addressesOf(name).then((addresses) => {
-        // A member stays where it was while its name server is away.
+        // A member keeps its addresses while its name server is down.
         if (addresses.length === 0) return;
         known.set(name, addresses);
         this.#renew();
@@ -299,8 +303,8 @@ export class Egress implements EgressPolicy {
   }
 
   /**
-   * If the text names a service: what is dialled first, which is its registry, its sidecar or its
-   * list of addresses. A step says why there is nothing.
+   * For a service URL, returns what is dialled first: its registry, its sidecar or its list of
+   * addresses. Returns a failed step if the URL is invalid.
    */
   #hostsOf(text: string): URL[] | Step | undefined {
     const url = parseServiceUrl(withoutPlainScheme(text));
@@ -317,7 +321,7 @@ export class Egress implements EgressPolicy {
     return urls.map((one) => new URL(one));
   }
 
-  /** As the callers will read it. A string says why they cannot. */
+  /** Parses the URL as the callers will. Returns it, or why it is invalid. */
   #urlOf(text: string): URL | string {
     const { dockerHost } = this.#parts;
     const parsed = (isHttpUrl(text) ? parseCallUrl : parseGrpcUrl)(text, dockerHost);
@@ -347,7 +351,7 @@ export class Egress implements EgressPolicy {
     return objection;
   }
 
-  /** Counts and logs an objection. Returns the refusal, if it is one. */
+  /** Counts and logs a violation. Returns the refusal, unless the violation is only audited. */
   #tell(objection: Objection, stage: 'registration' | 'call'): string | undefined {
     if (objection === null) return undefined;
     const { clock, logger, metrics } = this.#parts;
@@ -365,7 +369,7 @@ export class Egress implements EgressPolicy {
   }
 }
 
-/** As the callers name it. */
+/** The target's name, as the callers spell it. */
 function targetOf(url: URL): string {
   return url.protocol === 'grpc:' ? url.host : url.origin;
 }

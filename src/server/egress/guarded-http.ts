@@ -2,7 +2,7 @@
 // policy, which guards against SSRF.
 //
 // Most of these requests are rare, and have a connection of their own. Spans and webhooks reuse
-// connections, so the policy is asked again before each of their requests.
+// connections, so the policy is checked again before each of their requests.
 
 import type { Socket } from 'node:net';
 import type { Readable } from 'node:stream';
@@ -144,14 +144,14 @@ async function readBody(body: Readable, chunksMax: number): Promise<Buffer> {
 
 export interface GuardedConnections {
   readonly connect: buildConnector.connector;
-  /** Of each request. A proxy may need the whole URL, and its credentials. */
+  /** The request target. A proxy may need the whole URL, and its credentials. */
   readonly path: string;
   readonly proxyHeaders: Readonly<Record<string, string>>;
-  /** Closes those that the policy has come to refuse. To be called before each request. */
+  /** Closes the connections that the policy now refuses. To be called before each request. */
   readonly closeRefused: () => void;
 }
 
-/** For a pool or a client of undici that asks for nothing but `url`. */
+/** A connector for an undici pool or client that requests only `url`. */
 export function guardedConnections(
   egress: Network,
   url: URL,
@@ -167,7 +167,7 @@ export function guardedConnections(
       sockets.delete(socket);
       if (sockets.size === 0) open.delete(address);
     });
-    // Otherwise a few answers with endless headers would hold up a leader until it is deposed.
+    // Otherwise a few responses with endless headers would stall a leader until it is deposed.
     egress.reading.pace(socket, url.origin);
   };
   const lookup = egress.guard(egress.lookup, url.origin);

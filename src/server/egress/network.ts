@@ -1,4 +1,4 @@
-// What a node's own requests need to leave it: names, the proxy, the CAs and the policy.
+// What a node's own outgoing requests need: name resolution, the proxy, the CAs and the policy.
 
 import type { Egress } from './egress.ts';
 

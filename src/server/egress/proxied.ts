@@ -16,7 +16,7 @@ interface Way {
   readonly dial: buildConnector.connector;
 }
 
-/** `checked` hears of the address by which the policy has allowed the destination. */
+/** `checked` receives the address for which the policy has allowed the destination. */
 export function proxiedConnector(
   { egress, url, proxy, timeoutMs, dial }: Way,
   checked: (socket: Socket, address: string) => void,

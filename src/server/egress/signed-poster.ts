@@ -21,17 +21,17 @@ export interface PosterOptions {
 }
 
 interface Message {
-  /** It is the same in every attempt. */
+  /** The id is the same in every attempt. */
   readonly id: string;
   readonly body: string;
-  /** Each gives one signature. */
+  /** Each secret adds one signature. */
   readonly secrets: readonly string[];
 }
 
 /** A response that is no success. */
 export interface Rejection {
   readonly status: number;
-  /** Zero if it names no time. */
+  /** Zero without a Retry-After header. */
   readonly retryAfterMs: number;
 }
 
@@ -92,7 +92,7 @@ export class SignedPoster {
     );
   }
 
-  /** Ends what is in progress. */
+  /** Aborts the requests in progress. */
   close(): Promise<void> {
     return this.#pool.destroy();
   }
@@ -138,7 +138,7 @@ class Attempt implements Dispatcher.DispatchHandler {
     this.#end(error.message === '' ? (error.code ?? error.name) : error.message);
   }
 
-  /** `trouble` counts only if no status has come. */
+  /** `problem` is reported only if no status has arrived. */
   #end(trouble: string): void {
     const [done, status] = [this.#done, this.#status];
     if (done === undefined) return;

@@ -26,7 +26,7 @@ export function readAuthorities(egress: Config['egress'], logger: Logger): strin
     }
   });
   if (own.length === 0) return undefined;
-  // An explicit list replaces these too.
+  // An explicit list of CAs would replace these too, so they are added.
   const extra = certificatesIn(process.env['NODE_EXTRA_CA_CERTS'] ?? '');
   return [...new Set([...rootCertificates, ...extra, ...own])].join('\n');
 }

@@ -16,13 +16,13 @@ export interface Connection {
 export class CallTurns {
   readonly #clock: Clock;
   readonly #read = new Set<Connection>();
-  /** Not read at the moment. The one that has waited longest is the first. */
+  /** The paused connections, the longest waiting first. */
   readonly #unread = new Set<Connection>();
   /** Calls that have not begun, by connection. The first is the next to begin one. */
   readonly #waiting = new Map<Connection, (() => void)[]>();
-  /** What the calls of this event loop iteration have taken. Undefined: there is none so far. */
+  /** The time spent on calls in this event loop iteration. Undefined: there was none so far. */
   #spentMs: number | undefined;
-  /** How many connections are read again next. */
+  /** How many connections are resumed next. */
   #nextCount = 1;
 
   constructor(clock: Clock) {
@@ -70,7 +70,7 @@ export class CallTurns {
     while (this.#waiting.size > 0 && !this.#isOver()) this.#beginNext();
     if (this.#unread.size === 0) return;
     this.#readNext();
-    // There is another turn, even if no call waits.
+    // Schedules another turn, even if no call waits.
     this.#isOver();
   }
 
@@ -93,7 +93,7 @@ export class CallTurns {
     this.#read.clear();
   }
 
-  /** Twice as many each time, unless calls had to wait again. */
+  /** Resumes twice as many connections each time, unless calls had to wait again. */
   #readNext(): void {
     let left = this.#nextCount;
     this.#nextCount *= 2;

@@ -32,13 +32,14 @@ export interface PortParts {
   readonly openSession: OpenSession;
   /** Ends a call whose headers are beyond the limits. */
   readonly oversized: (stream: CallStream) => void;
-  /** In the call's turn. Its stream is open. */
+  /** Runs in the call's turn, if its stream is still open. */
   readonly arrived: (head: CallHead) => void;
 }
 
 /**
- * A client queues the calls beyond it, so a burst is paced rather than refused. Calls that wait for
- * their transactions would block that queue, so the limit grows with them, in steps of this size.
+ * A client queues the calls beyond this limit, so a burst is paced rather than refused. Calls that
+ * wait for their transactions would block that queue, so the limit grows with them, in steps of
+ * this size.
  */
 const STREAMS_MAX = 500;
 /** With the default of `headerBytesMax`, more would not fit anyway. */
@@ -48,7 +49,7 @@ const KEEPALIVE_TIMEOUT_MS = 20_000;
 const AGE_GRACE_MS = 60_000;
 /** How long a client whose certificate is no longer trusted may delay the final GOAWAY. */
 const RETIRE_WAIT_MS_MAX = 1_000;
-/** Either way, so that clients that came together do not leave together. */
+/** Jitter in both directions, so that clients that connected together do not reconnect together. */
 const AGE_JITTER = 0.1;
 const REPEATED_HEADERS: ReadonlySet<string> = new Set([
   ...[':status', 'content-type', 'grpc-accept-encoding', 'grpc-encoding'],
@@ -113,8 +114,8 @@ export class ClientConnection implements TransferHost, WaitObserver {
   }
 
   /**
-   * The same, but calls are broken off after `graceMs`. One that crosses the GOAWAY is served, since
-   * grpc-go does not send a long message again that was refused.
+   * Like `retire`, but aborts the calls after `graceMs`. A call that races with the GOAWAY is
+   * served, since grpc-go does not resend a long message that was refused.
    */
   sendAway(graceMs: number): void {
     this.#session.closeGracefully(graceMs / 2);

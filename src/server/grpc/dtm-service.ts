@@ -1,4 +1,5 @@
-// Serves the methods of dtm's service: decodes a call's message, admits and executes it, and answers.
+// Serves the methods of dtm's service: decodes a call's message, admits and executes it, and
+// responds.
 
 import assert from 'node:assert';
 import type { MethodDefinition } from '@grpc/grpc-js';
@@ -34,13 +35,13 @@ type Pipeline = RequestPipeline<CallHead, GrpcRequest, Reply<object>>;
 
 interface Route extends UnaryMethod {
   readonly method: Method | StandaloneMethod;
-  /** Its name in metrics. */
+  /** The method's label in metrics. */
   readonly api: string;
   readonly codec: MethodDefinition<object, object>;
   readonly fieldLimits: FieldLimits;
 }
 
-/** The way back to a client. Both do nothing if the call has ended. */
+/** Responds to a client. Both methods do nothing if the call has ended. */
 export interface Responder {
   succeed(message: Buffer): void;
   fail(status: CallStatus): void;
@@ -57,7 +58,7 @@ interface Served {
 type Unadmitted = Omit<GrpcRequest, 'ticket'>;
 
 const NO_BYTES = Buffer.alloc(0);
-/** Those that take a DtmRequest, whose field 3 is a message in turn (proto/dtmgimp.proto). */
+/** The methods that take a DtmRequest, whose field 3 is a nested message (proto/dtmgimp.proto). */
 const TRANSACTION_METHODS: ReadonlySet<string> = new Set([
   'Submit',
   'Prepare',
@@ -81,7 +82,7 @@ function servedNow(route: Route, call: Responder, connection: WaitObserver): Ser
 export class DtmService {
   readonly #deps: DtmServiceDeps;
   readonly #pipeline: Pipeline;
-  /** By path. */
+  /** The routes by path. */
   readonly #routes: ReadonlyMap<string | undefined, Route>;
 
   constructor(limits: DtmServiceLimits, deps: DtmServiceDeps, pipeline: Pipeline) {
@@ -154,7 +155,8 @@ export class DtmService {
     const { admission } = this.#pipeline;
     const { method, message, headers, permit } = request;
     const { priority } = method;
-    // A service that forwards its metadata cannot forward this: its library overwrites it.
+    // A service that forwards its metadata cannot forward the user agent: its library overwrites
+    // it.
     if (isCallOfNode({ 'user-agent': headers['user-agent'] })) {
       this.#answer(served, request, OWN_CALL);
       return;

@@ -10,7 +10,7 @@ import { clientOf, FairShare } from '../listener/fair-share.ts';
 const LOOK_MS = 100;
 /** Twice what a client sends that reads 100 MB/s and acknowledges every frame. */
 const EMPTY_BYTES_PER_LOOK = 32 * 1024;
-/** How much may come beyond that. */
+/** The burst allowed beyond that rate. */
 const EMPTY_BYTES_MAX = 256 * 1024;
 /** The limits of one address and of the port, as multiples of the two above. */
 const ADDRESS_FACTOR = 8;
@@ -29,13 +29,13 @@ interface Watched {
 
 interface Traffic {
   readonly client: string;
-  /** Below TLS, whose records can be empty as well. */
+  /** The socket below TLS, whose records can be empty as well. */
   readonly wire: Watched;
-  /** Up to the last check. */
+  /** Bytes read up to the last check. */
   readBytes: number;
   /** Bytes of calls since the last check. */
   callBytes: number;
-  /** What no call explains, less what is allowed. */
+  /** Bytes outside any call, minus the allowance. */
   emptyBytes: number;
 }
 
@@ -45,9 +45,9 @@ type Senders = Map<Watched, number>;
 export class EmptyFrames {
   readonly #headerBytesMax: number;
   readonly #all = new Map<Watched, Traffic>();
-  /** As `emptyBytes`, by address, and under undefined for the port. */
+  /** Like `emptyBytes`, by address. The key undefined stands for the whole port. */
   #shared = new Map<string | undefined, number>();
-  /** For how many more checks. */
+  /** Throttled addresses, with the number of checks that their penalty still lasts. */
   readonly #suspects = new Map<string, number>();
   readonly #delayed = new FairShare<() => void>();
   #timer: NodeJS.Timeout | undefined;
@@ -80,15 +80,15 @@ export class EmptyFrames {
   }
 
   /**
-   * Every call explains the longest headers there may be, and with them the frames that its
-   * response needs. A client that fills this up with empty frames gains little: the call itself
+   * Each call is credited with the maximum header size, which also covers the frames that its
+   * response causes. A client that fills this up with empty frames gains little: the call itself
    * costs about as much.
    */
   callBegan(socket: Watched): void {
     this.contentArrived(socket, this.#headerBytesMax);
   }
 
-  /** The rest of its content is in flight, and arrives without an event. */
+  /** Credits the rest of the call's content, which is in flight and arrives without an event. */
   callCutShort(socket: Watched): void {
     this.contentArrived(socket, WINDOW_BYTES);
   }
@@ -98,7 +98,7 @@ export class EmptyFrames {
     if (traffic !== undefined) traffic.callBytes += bytes;
   }
 
-  /** Closes those that have sent too much. The timer calls it. */
+  /** Closes the connections that have exceeded a budget. The timer calls this. */
   look(): void {
     this.#admitDelayed();
     const groups = new Map<string | undefined, Senders>();

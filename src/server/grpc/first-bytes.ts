@@ -5,7 +5,7 @@ import type { Socket } from 'node:net';
 
 export interface FirstBytesOptions {
   readonly httpPort: number;
-  /** A connection that says nothing for this long is closed. */
+  /** A connection that sends nothing for this long is closed. */
   readonly timeoutMs: number;
   /** Takes over every other connection, as if it had not been read from. */
   readonly accept: (socket: Socket) => void;

@@ -44,9 +44,9 @@ export interface GrpcServerLimits
 export interface GrpcServerDeps extends PipelineDeps, DtmServiceDeps {
   /** Undefined: plaintext. */
   readonly tls: PortTls | undefined;
-  /** Told to those who speak HTTP/1 here. */
+  /** Named in the error for clients that send HTTP/1 to this port. */
   readonly httpPort: number;
-  /** Beside dtm's service: health, reflection. */
+  /** The services besides dtm's: health and reflection. */
   readonly others: readonly LibraryService[];
   /** Ends what would keep connections open forever. */
   readonly closing: () => void;
@@ -58,7 +58,7 @@ const CLOSE_GRACE_MS = 200;
 export class GrpcServer {
   readonly #deps: GrpcServerDeps;
   readonly #pipeline: RequestPipeline<CallHead, GrpcRequest, Reply<object>>;
-  /** By path. */
+  /** The access rules by path. */
   readonly #rules: ReadonlyMap<string | undefined, RouteRule>;
   readonly #dtm: DtmService;
   readonly #library: LibraryServices;
@@ -66,7 +66,7 @@ export class GrpcServer {
   readonly #connections: Connections<CallStream>;
   readonly #emptyFrames: EmptyFrames;
   readonly #parts: PortParts;
-  /** Undefined: it does not speak HTTP/2 yet. */
+  /** The value is undefined until the socket's HTTP/2 session begins. */
   readonly #sockets = new Map<Socket, ClientConnection | undefined>();
   readonly #handshakes: Handshakes | undefined;
   #allClosed: (() => void) | undefined;
@@ -172,7 +172,7 @@ export class GrpcServer {
     });
   }
 
-  /** False: there is no room for it. */
+  /** Tracks a socket. False: the port is full, and the socket was closed. */
   #keep(socket: Socket): boolean {
     if (!this.#connections.accept(socket)) return false;
     this.#sockets.set(socket, undefined);
@@ -180,7 +180,7 @@ export class GrpcServer {
       this.#sockets.delete(socket);
       if (this.#sockets.size === 0) this.#allClosed?.();
     });
-    // What a broken connection reports is told by the end of its calls.
+    // A broken connection shows in the end of its calls.
     socket.on('error', () => undefined);
     return true;
   }
@@ -205,7 +205,7 @@ export class GrpcServer {
     });
   }
 
-  /** With a status, because proxies turn a reset into an error that clients retry. */
+  /** Responds with a status, because proxies turn a reset into an error that clients retry. */
   #refuseHeaders(stream: CallStream, bytesMax: number): void {
     const errorCode = 'HEADERS_TOO_LARGE';
     const message = `the metadata must be at most ${HEADERS_MAX} fields and ${bytesMax} bytes`;

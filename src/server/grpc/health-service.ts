@@ -20,7 +20,7 @@ interface HealthCheckResponse {
 type ServingStatus = 'SERVING' | 'NOT_SERVING' | 'SERVICE_UNKNOWN';
 type Watch = ServerWritableStream<HealthCheckRequest, HealthCheckResponse>;
 interface Watcher {
-  /** Its address: a call no longer tells it when its connection has ended. */
+  /** The peer address, which a call no longer provides once its connection has ended. */
   readonly client: string;
   told: ServingStatus;
 }
@@ -60,7 +60,7 @@ export class HealthService {
     };
   }
 
-  /** Ends the streams of those who watch. */
+  /** Ends all watch streams. */
   close(): void {
     for (const call of this.#watchers.keys()) {
       this.#forget(call);
@@ -90,7 +90,7 @@ export class HealthService {
     this.#timer ??= setInterval(() => this.#look(), LOOK_MS);
   }
 
-  /** The oldest watcher of the connection that has the most gives way. */
+  /** Evicts the oldest watcher of the connection that has the most. */
   #makeRoom(): void {
     let most: ReadonlySet<Watch> = new Set();
     for (const watchers of this.#byClient.values()) {

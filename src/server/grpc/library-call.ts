@@ -19,7 +19,7 @@ import { ACCEPTED_ENCODINGS, type CallStatus, libraryStatus } from './status.ts'
 import { Transfer } from './transfer.ts';
 
 export interface LibraryMethod {
-  /** Of dtm's methods that use the engine. */
+  /** Defined only for dtm's methods that use the engine. */
   readonly priority: Priority | undefined;
   readonly isStreaming: boolean;
 }
@@ -33,7 +33,10 @@ export class LibraryCall extends ServerInterceptingCall {
   readonly #transfer: Transfer;
   #hasEnded = false;
 
-  /** `duplex`: the stream as the library has it. `started`: gets the metadata that its handler will. */
+  /**
+   * `duplex` is the library's view of the stream. `started` gets the metadata that the handler
+   * will.
+   */
   constructor(
     next: ServerInterceptingCallInterface,
     { head, permit, duplex }: { head: CallHead; permit: Permit; duplex: Duplex },

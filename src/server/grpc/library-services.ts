@@ -31,7 +31,7 @@ export interface LibraryService {
   readonly implementation: UntypedServiceImplementation;
 }
 
-/** What is asked beside dtm's service is a name. */
+/** Health and reflection requests contain only a name. */
 const SHORT_BYTES_MAX = 4_096;
 /** Beyond these, Node resets a stream. Up to them, headers over our limits get a status. */
 const NODE_HEADERS_MAX = 2_048;
@@ -53,7 +53,7 @@ export class LibraryServices {
     for (const { service, implementation } of others) {
       this.#server.addService(withShortRequests(service.definition), implementation);
     }
-    // As bytes, because a message's fields are counted before it is decoded.
+    // Messages pass as bytes, because their fields are counted before they are decoded.
     const same = (bytes: Buffer): Buffer => bytes;
     for (const path of dtm.paths) this.#server.register(path, this.#serveDtm, same, same, 'unary');
   }
@@ -107,12 +107,12 @@ export class LibraryServices {
 }
 
 /**
- * Only what decides how a call goes on. The library would split all metadata, of which HPACK makes
- * kilobytes from a few bytes, and print what it finds invalid, tokens included. Without an encoding
- * it inflates nothing.
+ * Passes only the headers that control a call. The library would split all metadata, of which HPACK
+ * makes kilobytes from a few bytes, and print what it finds invalid, tokens included. Without an
+ * encoding it inflates nothing.
  */
 function headersForLibrary(headers: Headers): Headers {
-  // Its own arithmetic overflows with long timeouts.
+  // The library's own arithmetic overflows with long timeouts.
   const timeoutMs = timeoutMsOf(headers);
   const timeout = timeoutMs === undefined ? {} : { 'grpc-timeout': `${timeoutMs}m` };
   return { ':path': headers[':path'], 'content-type': 'application/grpc', ...timeout };

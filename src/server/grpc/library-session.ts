@@ -21,7 +21,7 @@ import type { CallSession, CallSessionParts, CallStream } from './transport.ts';
  */
 const RESETS_MAX = 400;
 const RESETS_WAIT_MS_MAX = 1_000;
-/** For the client to read the last frames. */
+/** The time for the client to read the last frames. */
 const LINGER_MS = 1_000;
 
 export class LibrarySession implements CallSession {
@@ -127,9 +127,9 @@ export class NodeStream implements CallStream {
     raw.once('end', () => {
       this.hasArrived ||= !this.isClosed;
     });
-    // One that is reset with NO_ERROR would stay until its unread data has been read.
+    // A stream that is reset with NO_ERROR would stay until its unread data has been read.
     raw.once('aborted', () => setImmediate(() => raw.destroy()));
-    // Its call learns of the close.
+    // The call learns of an error from the close.
     raw.on('error', () => undefined);
   }
 
@@ -179,7 +179,9 @@ class Relay extends Duplex {
     this.#readOrWait();
   }
 
-  /** Behind what has been written: Node writes only whole frames, and first of all its settings. */
+  /**
+   * Appends a frame. That is safe, because Node writes only whole frames, and its settings first.
+   */
   insert(frame: Buffer): void {
     if (this.writable && this.#socket.bytesWritten > 0) this.write(frame);
   }

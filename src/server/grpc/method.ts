@@ -10,7 +10,7 @@ import type { InvalidStatus } from './status.ts';
 export interface Method<Message = never> {
   readonly name: string;
   readonly priority: Priority;
-  /** Its calls may wait for a transaction, and its handler tells their ticket. */
+  /** The method's calls may wait for a transaction. Its handler then updates their ticket. */
   readonly mayWait?: boolean;
   readonly invalid: (message: Message) => InvalidStatus;
   /** Resolves to the message of the response. */
@@ -21,7 +21,7 @@ export interface Method<Message = never> {
   ) => Promise<Reply<object>>;
 }
 
-/** Answered without the engine: also while it starts. */
+/** A method that is served without the engine, and so also during startup. */
 export interface StandaloneMethod {
   readonly name: string;
   handle(actor: Actor): object;

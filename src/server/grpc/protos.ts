@@ -12,7 +12,7 @@ import protobuf from 'protobufjs';
 export interface LoadedService {
   readonly name: string;
   readonly definition: Readonly<Record<string, MethodDefinition<object, object>>>;
-  /** With descriptors. It is made at its first use. */
+  /** The definition with descriptors, loaded on first use. */
   readonly all: PackageDefinition;
 }
 
@@ -20,7 +20,10 @@ export interface LoadedService {
 const FOLDER = new URL('../../../proto/', import.meta.url);
 const OPTIONS = { keepCase: true, longs: Number, enums: String, defaults: true, oneofs: true };
 
-/** It always makes descriptors, which take a tenth of a node's start. Only reflection needs them. */
+/**
+ * The loader always builds descriptors, which take a tenth of a node's start. Only reflection needs
+ * them.
+ */
 function loader(): typeof Loader {
   return createRequire(import.meta.url)('@grpc/proto-loader') as typeof Loader;
 }

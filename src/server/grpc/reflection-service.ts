@@ -1,5 +1,5 @@
-// grpc.reflection.v1alpha: what tools without proto files ask. By name of a file, of a service, of
-// a method or of a message; a file is answered with those it imports.
+// grpc.reflection.v1alpha, for tools without proto files. They look up a file, a service, a method
+// or a message by name, and get the file with its imports.
 
 import {
   type ServerDuplexStream,
@@ -65,7 +65,7 @@ export class ReflectionService {
     this.#services = reflected.map(({ service }) => service.name).sort();
   }
 
-  /** Made for the first question, because it would slow every start. */
+  /** Built on the first request, because it would slow every start. */
   get #index(): Index {
     this.#madeIndex ??= indexOf(this.#reflected);
     return this.#madeIndex;
@@ -81,7 +81,7 @@ export class ReflectionService {
             ...this.#answer(request),
           });
           if (wantsMore) return;
-          // Who does not read the responses is not asked for more: they would pile up here.
+          // Backpressure: responses that the client does not read would pile up here.
           call.pause();
           call.once('drain', () => call.resume());
         });

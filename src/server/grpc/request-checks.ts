@@ -62,7 +62,7 @@ export class PrefixCheck {
   readonly #isStreaming: boolean;
   #hasMessage = false;
   #prefixBytes = 0;
-  /** Of the current message: as far as its prefix has been read, then what is left of it. */
+  /** The current message's length while its prefix is read, and then its remaining bytes. */
   #length = 0;
 
   constructor(headers: Headers, isStreaming: boolean) {

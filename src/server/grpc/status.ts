@@ -13,16 +13,18 @@ import {
 import { wellFormed } from '../listener/text.ts';
 import type { CallStream } from './transport.ts';
 
-/** What dtm answers where it finds a request impossible: a panic, or an error that it returns. */
+/**
+ * dtm's status for an invalid request: INTERNAL where it panics, UNKNOWN where it returns an error.
+ */
 export type InvalidStatus = Status.INTERNAL | Status.UNKNOWN;
 
 /** Compressed requests are refused (request-checks.ts), so none may be invited. */
 export const ACCEPTED_ENCODINGS = 'identity';
 
-/** Percent-encoded, with its trailers, it must fit into the 8 KiB that some clients allow. */
+/** A percent-encoded message and its trailers must fit into the 8 KiB that some clients allow. */
 const MESSAGE_BYTES_MAX = 6_000;
 
-/** What the catalogue may use. Neither of the two answers about transactions is among them (P7). */
+/** The statuses that error codes may map to. The two for transaction outcomes are excluded (P7). */
 const CATALOGUED: ReadonlyMap<number, Status> = new Map(
   [
     Status.INVALID_ARGUMENT,
@@ -42,10 +44,10 @@ const ALL = Object.values(Status).filter((code) => typeof code !== 'string');
 export interface CallStatus {
   readonly code: number;
   readonly message: string;
-  /** Of the catalogue. */
+  /** A code from `ERROR_CODES`. */
   readonly errorCode?: string | undefined;
   readonly retryAfterMs?: number | undefined;
-  /** For a request that is no gRPC. Otherwise 200. */
+  /** Set for a request that is not gRPC. The default is 200. */
   readonly httpStatus?: number;
 }
 
@@ -65,7 +67,7 @@ export function errorStatus(
   }
 }
 
-/** As a response that has only trailers. It does nothing if the call has ended. */
+/** Sends a trailers-only response. Does nothing if the call has ended. */
 export function sendStatus(stream: CallStream, status: CallStatus): void {
   stream.end(undefined, {
     ':status': String(status.httpStatus ?? 200),
@@ -76,7 +78,7 @@ export function sendStatus(stream: CallStream, status: CallStatus): void {
   });
 }
 
-/** The same, for the gRPC library to send. */
+/** Converts a status for the gRPC library to send. */
 export function libraryStatus(status: CallStatus): StatusObject {
   const metadata = new Metadata();
   for (const [name, value] of Object.entries(metadataOf(status))) {
@@ -94,11 +96,14 @@ function metadataOf({ errorCode, retryAfterMs }: CallStatus): Record<string, str
   };
 }
 
-/** A status has one text: behind dtm's words stands the reason, where they tell none or mislead. */
+/**
+ * A status has only one text, so the detail follows dtm's message where that is vague or
+ * misleading.
+ */
 function withDetail({ message, detail }: FailureReply): string {
   if (detail === undefined) return message;
   if (message !== NOT_FINISHED && !detail.startsWith(GID_TAKEN)) return message;
-  // Quoted on by a service, that word would make its coordinator wait instead of roll back.
+  // If a service passed that word on, its coordinator would wait instead of rolling back.
   return `${message} (${detail.replaceAll('ONGOING', 'ongoing')})`;
 }
 

@@ -14,7 +14,7 @@ import type { CallStream } from './transport.ts';
 export interface TransferLimits {
   /** From the call's headers to its half-close. Client-streaming calls may take longer. */
   readonly receiveTimeoutMs: number;
-  /** From a response to the moment at which its client has taken it. */
+  /** From sending a response until its client has read it. */
   readonly sendTimeoutMs: number;
 }
 
@@ -33,7 +33,7 @@ export interface TransferHost {
 const LONG_ANSWER_BYTES = 16 * 1024;
 /** Anyone may call the health service, and could otherwise use up the budget of all others. */
 const UNPRIORITIZED_BYTES_MAX = 8 * 1024;
-/** node:http2 holds every response for a moment, so only one that stays this long is untaken. */
+/** node:http2 buffers every response for a moment, so one counts as unread only after this long. */
 const SEND_GRACE_MS = 1_000;
 
 export class Transfer {
@@ -47,10 +47,10 @@ export class Transfer {
   #answerBytes = 0;
   readonly #receiveTimer: NodeJS.Timeout | undefined;
   #sendTimer: NodeJS.Timeout | undefined;
-  /** While the client does not take a response, the call counts as unfinished again. */
+  /** While the client does not read a response, the call counts as unfinished again. */
   #sent: (() => void) | undefined;
 
-  /** `priority`: of dtm's methods that use the engine. */
+  /** `priority` is defined only for dtm's methods that use the engine. */
   constructor(
     stream: CallStream,
     host: TransferHost,
@@ -69,7 +69,7 @@ export class Transfer {
         : setTimeout(() => stream.reset(ERROR.CANCEL), host.limits.receiveTimeoutMs);
   }
 
-  /** False: there is no room, and the stream has been reset. */
+  /** False: the bytes exceed a limit, and the stream has been reset. */
   received(bytes: number): boolean {
     const host = this.#host;
     const held = this.#requestBytes;
@@ -94,7 +94,7 @@ export class Transfer {
     this.messageTaken();
   }
 
-  /** After a message of so many bytes was written to the stream. */
+  /** To be called after a response message of this length was written to the stream. */
   answered(bytes: number): void {
     const stream = this.#stream;
     if (!stream.hasData) return;

@@ -3,7 +3,10 @@
 
 import type { Clock } from '../../base/ports.ts';
 
-/** Each takes up to 20 KiB, and costs a client a few bytes. Beyond this, one is disconnected. */
+/**
+ * Each call takes up to 20 KiB, and costs a client a few bytes. Beyond this, a connection is
+ * closed.
+ */
 const UNFINISHED_MAX = 4_096;
 const STILL_MS = 1_000;
 
@@ -64,17 +67,17 @@ export class UnfinishedCalls {
   #endWorst(): void {
     const worst = worstOf(this.#connections.values(), this.#clock.monotonicMs() - STILL_MS);
     if (worst === undefined) return;
-    // Its calls are told of later, one by one.
+    // The connection's calls report their ends later, one by one.
     this.#connections.delete(worst.connection);
     this.#total -= worst.count;
-    // Not while one of its calls begins.
+    // Deferred, because one of the connection's calls may be starting right now.
     this.#clock.defer(() => worst.connection.destroy());
   }
 }
 
 /**
- * Of those that have stood still for a while, the one with the most calls. But if all of these
- * together have fewer than one other connection, they are not the cause, and that one goes.
+ * Chooses the stalled connection with the most calls. But if all stalled ones together have fewer
+ * than one other connection, they are not the cause, and that one is chosen.
  */
 function worstOf(all: Iterable<Unfinished>, stillSinceMs: number): Unfinished | undefined {
   let largest: Unfinished | undefined;

@@ -48,7 +48,7 @@ export interface ApiServerDeps extends PipelineDeps {
   readonly routes: readonly Route[];
   /** Undefined: plaintext. */
   readonly tls: PortTls | undefined;
-  /** They serve the port only without TLS, which needs the socket itself. */
+  /** I/O threads serve the port only without TLS, which needs the socket itself. */
   readonly ioThreads?: IoThreads | undefined;
   readonly operator: OperatorRoutesOptions;
 }
@@ -57,7 +57,7 @@ export interface ApiServerDeps extends PipelineDeps {
 const CONNECTIONS_CHECK_MS_MAX = 2_000;
 /** Connections beyond the limit that an I/O thread may hold. */
 const UNHEARD_MAX = 1_024;
-/** Idle connections are closed at once; the last answers have this long to leave. */
+/** Idle connections are closed at once. The last responses have this long to be sent. */
 const CLOSE_GRACE_MS = 200;
 const JSON_TYPE = 'application/json; charset=utf-8';
 /** Browsers must not run, cache or frame admin responses. dtm's routes keep dtm's headers. */
@@ -66,12 +66,12 @@ const BROWSER_HEADERS = new Map([
   ['cache-control', 'no-store'],
   ['content-security-policy', "default-src 'none'; frame-ancestors 'none'"],
 ]);
-/** Of a name in a path; Fastify's default of 100 is shorter than a topic's name may be. */
+/** The limit for a path parameter. Fastify's default of 100 is too short for a topic's name. */
 const SEGMENT_LENGTH_MAX = 1_024;
 
 /** Pipelined requests per connection, so that one client cannot take all slots. */
 const PIPELINED_MAX = 32;
-/** Enough for the end of a login. */
+/** Enough for the request that completes a login. */
 const STRANGER_BODY_BYTES_MAX = 16 * 1_024;
 
 export class ApiServer {
@@ -89,7 +89,7 @@ export class ApiServer {
   readonly #ioThreads: IoThreads | undefined;
   /** By path: the routes that need no router. */
   readonly #direct: ReadonlyMap<string, (exchange: Exchange) => void>;
-  /** Apart from the requests, which shall not wait behind clients that have gone. */
+  /** A separate queue, so that requests do not wait behind disconnects. */
   readonly #endTurns = new TurnQueue(systemClock);
   #isTracking = false;
 
@@ -146,7 +146,7 @@ export class ApiServer {
       host,
       port,
       backlog: BACKLOG,
-      // The main thread chooses which ones to evict, but must hear of the new ones first.
+      // The main thread chooses which connections to evict, but must learn of the new ones first.
       connectionsMax: connectionsMax + UNHEARD_MAX,
       sendTimeoutMs,
       accepted: (socket) => server.emit('connection', socket),
@@ -246,7 +246,7 @@ export class ApiServer {
    */
   #rejectBytes(error: { readonly code?: string }, socket: Socket): void {
     if (socket.writableFinished) {
-      // Its last answer has left, and was counted.
+      // The connection's last response was sent and counted.
       socket.destroy();
       return;
     }
@@ -424,7 +424,7 @@ export class ApiServer {
 
   #send(exchange: Exchange, answer: Answer, closes = false): void {
     const headers: Record<string, string> = { 'content-type': answer.contentType ?? JSON_TYPE };
-    // The only place that tells an invalid request from a failed call: both are dtm's 500.
+    // Only this header distinguishes an invalid request from a failed call: both are dtm's 500.
     if (answer.code !== undefined) headers['assent-code'] = answer.code;
     if (answer.headers !== undefined) Object.assign(headers, answer.headers);
     // A Basic challenge would make a browser prompt, and then send the token with every request.

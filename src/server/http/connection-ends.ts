@@ -1,6 +1,6 @@
-// What happens when clients go away is Node's doing, and costs it much time when thousands do so at
-// once, or one with thousands of requests open. Here it is made cheaper, and interrupted for
-// others.
+// Node's handling of a disconnect is slow when thousands of clients leave at once, or one with
+// thousands of open requests. These wrappers make it cheaper, and spread it over event loop
+// iterations.
 
 import type { Socket } from 'node:net';
 import type { TurnQueue } from '../../base/turn-queue.ts';

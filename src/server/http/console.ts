@@ -4,8 +4,8 @@
 //   CO1. What a client sends is only ever a key of a map, and never a path on disk.
 //   CO2. It needs neither the engine nor a majority, because the console is wanted most when these
 //       are missing.
-//   CO3. The files are read at the first request for one of them. All answers share these bytes, so
-//       they need no admission.
+//   CO3. The files are read at the first request for one of them. All responses share these bytes,
+//       so they need no admission.
 
 import { readdir, readFile } from 'node:fs/promises';
 import { extname, join } from 'node:path';
@@ -16,7 +16,7 @@ import { gunzip } from 'node:zlib';
 import type { FastifyInstance } from 'fastify';
 import { CONSOLE_PAGES } from '../access/index.ts';
 
-/** It is the same folder whether this file runs from src/ or from dist/. */
+/** The folder is the same whether this file runs from src/ or from dist/. */
 export const CONSOLE_DIRECTORY = fileURLToPath(new URL('../../../dist/console', import.meta.url));
 
 const HEADERS = {
@@ -101,7 +101,7 @@ export function registerConsole(app: FastifyInstance, directory: string): void {
     app.get(path, async (request, reply) => {
       const page = (await build())?.page;
       void reply.headers(HEADERS);
-      // It applies to every port of a host, and developers run everything on localhost.
+      // HSTS applies to every port of a host, and developers run everything on localhost.
       if (request.raw.socket instanceof TLSSocket && request.hostname !== 'localhost') {
         void reply.header('strict-transport-security', `max-age=${YEAR_SECONDS}`);
       }

@@ -1,4 +1,4 @@
-// One request and the way back to its client, whoever has found its route.
+// One request and the means to respond to it, for the direct routes, Fastify and the fast path.
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { Readable } from 'node:stream';
@@ -15,7 +15,7 @@ import {
 /** A request without its body. The object identifies it throughout its life. */
 export interface Incoming extends Arrival {
   readonly method?: string | undefined;
-  /** All of it has arrived. */
+  /** The whole request has arrived. */
   readonly complete: boolean;
   readonly destroyed: boolean;
 }
@@ -23,7 +23,7 @@ export interface Incoming extends Arrival {
 export interface Exchange {
   readonly request: Incoming;
   readonly query: unknown;
-  /** Parts of the path that the route has names for. */
+  /** The route's path parameters. */
   readonly parameters: unknown;
   readBody(reader: BodyReader): void;
   /** To be called before the last response of a connection, if the body was not read to its end. */
@@ -53,7 +53,7 @@ class ParsedExchange {
   }
 }
 
-/** Found by its whole path, so there is nothing to be taken from it. */
+/** A request that matched an exact path, so it has no query and no path parameters. */
 export class DirectExchange extends ParsedExchange implements Exchange {
   readonly query = NOTHING;
   readonly parameters = NOTHING;
@@ -78,7 +78,7 @@ export class DirectExchange extends ParsedExchange implements Exchange {
   }
 }
 
-/** Found by Fastify. */
+/** A request that Fastify has routed. */
 export class RoutedExchange extends ParsedExchange implements Exchange {
   readonly query: unknown;
   readonly parameters: unknown;
@@ -106,7 +106,7 @@ export class RoutedExchange extends ParsedExchange implements Exchange {
   }
 }
 
-/** Undefined: it is long, and is written part by part, with backpressure. */
+/** Undefined: the body is long, and is written part by part, with backpressure. */
 export function wholeText(body: string | PartedText): string | undefined {
   if (typeof body === 'string') return body;
   const [only = ''] = body.parts;

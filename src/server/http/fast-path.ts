@@ -21,7 +21,9 @@ import { type SimpleHead, SimpleHeads } from './simple-head.ts';
 export interface FastPathParts {
   readonly server: Server;
   readonly connections: Connections<Incoming>;
-  /** Who serves a POST to this target on this connection. Undefined: it is left to Node. */
+  /**
+   * The handler for a POST to this URL on this connection. Undefined: the request is left to Node.
+   */
   readonly handlerOf: (url: string, socket: Socket) => ((exchange: Exchange) => void) | undefined;
 }
 
@@ -55,7 +57,7 @@ class Lane {
   readonly #parse: Feed;
   readonly #heads: SimpleHeads;
   readonly #parts: FastPathParts;
-  /** What Node's parser still lacks of its request. Negative: that is not known any more (FP2). */
+  /** The bytes that Node's parser still lacks of its request. Negative: no longer known (FP2). */
   #owedBytes = 0;
   /** Only after its first request does Node replace the headers' timeout with that of idleness. */
   #isNew = true;
@@ -116,7 +118,7 @@ class Lane {
   }
 }
 
-/** It is its own request, and writes the bytes that Node would. */
+/** Both the request and its exchange. It writes the same bytes as Node would. */
 class FastExchange implements Exchange, Incoming {
   readonly request: Incoming = this;
   readonly query = NOTHING;
@@ -146,7 +148,7 @@ class FastExchange implements Exchange, Incoming {
   }
 
   discardBody(): void {
-    // Nothing of it is left on the connection.
+    // The whole body has already been read.
   }
 
   takeOver(): never {
@@ -161,18 +163,18 @@ class FastExchange implements Exchange, Incoming {
       head += `Connection: keep-alive\r\nKeep-Alive: timeout=${this.#lane.keepAliveS}\r\n`;
     }
     const whole = wholeText(body);
-    const parts = typeof body === 'string' || whole !== undefined ? [] : body.parts;
-    this.#write(`${head}\r\n${whole ?? ''}`, parts, 0);
+    const pieces = typeof body === 'string' || whole !== undefined ? [] : body.parts;
+    this.#write(`${head}\r\n${whole ?? ''}`, pieces, 0);
   }
 
   /** Each part is written when the one before has left. */
-  #write(text: string, parts: readonly string[], next: number): void {
+  #write(text: string, pieces: readonly string[], next: number): void {
     // The client has left, or ended its side. The close of the connection ends the request.
     if (!this.socket.writable) return;
     this.socket.write(text, () => {
-      const part = parts[next];
+      const part = pieces[next];
       if (part === undefined) this.#lane.ended(this);
-      else this.#write(part, parts, next + 1);
+      else this.#write(part, pieces, next + 1);
     });
   }
 }

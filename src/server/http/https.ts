@@ -7,7 +7,7 @@ import type { Connections } from '../listener/listening.ts';
 import { Handshakes, type PortTls, REJECTIONS, type Rejection } from '../tls/index.ts';
 
 export interface Https {
-  /** Its next response must close it. */
+  /** Whether the socket's next response must close it. */
   isRetired(socket: Socket): boolean;
   /** Closes the connections whose handshake has not ended. */
   close(): void;

@@ -14,7 +14,7 @@ const ALL_ESCAPED = /[<>&\u2028\u2029]/g;
 
 export function jsonText(value: unknown): string {
   const text = JSON.stringify(value);
-  // One look is cheaper than a replacement, and most replies need none.
+  // A test is cheaper than a replacement, and most replies need none.
   return ESCAPED.test(text) ? text.replace(ALL_ESCAPED, (unit) => ESCAPES[unit] ?? unit) : text;
 }
 

@@ -30,7 +30,7 @@ export class PartedText {
 }
 
 export class LongValue {
-  /** What its text is at least as long as. */
+  /** A lower bound for the length of the JSON text. */
   readonly lengthMin: number;
   /** The value itself, if it is a text that turned out to be short. */
   readonly shortText: string | undefined;
@@ -74,7 +74,7 @@ export class LongValue {
 
 export type View = Record<string, unknown>;
 
-/** The values that are no `LongValue` have room whatever `lengthMax` says: they are short. */
+/** Only a `LongValue` is omitted for `lengthMax`. Other values are short, and always included. */
 export async function viewText(
   view: View,
   lengthMax: number,
@@ -125,7 +125,7 @@ function shortViewText(view: View): string | undefined {
   return jsonTextWithoutReservedWords(short);
 }
 
-/** The JSON text of a text. */
+/** A string as JSON text, in pieces. */
 export function* textPieces(text: string): Generator<string> {
   if (text.length <= PIECE_LENGTH) {
     yield jsonTextWithoutReservedWords(text);

@@ -27,7 +27,7 @@ export function registerOperatorRoutes(app: FastifyInstance, options: OperatorRo
   app.all('/api/ping', (_request, reply) => {
     void reply.header('content-type', 'application/json; charset=utf-8').send(pong);
   });
-  // Articles about dtm tell people to look here; like /livez it says that the node answers.
+  // Articles about dtm point people here. Like /livez, it only shows that the node responds.
   app.get('/api/health', (_request, reply) => sendJson(reply, 200, { result: 'success' }));
   registerMonitoringRoutes(app, options);
 }

@@ -5,7 +5,7 @@ import { REQUEST_PACE, TimeSlice } from '../../base/time-slice.ts';
 import { CrowdedError } from '../listener/admission.ts';
 import type { ApiRequest } from './route.ts';
 
-/** One for each large response. */
+/** Each large response gets its own time slice. */
 export function requestSlice(): TimeSlice {
   return new TimeSlice(systemClock, REQUEST_PACE);
 }
@@ -23,12 +23,12 @@ export class FewAtATime {
     this.#limits = limits;
   }
 
-  /** @throws CrowdedError when too many wait, or nobody waits for this one any more */
+  /** @throws CrowdedError if the queue is full, or the client has left */
   async serve<T>({ isGone }: Pick<ApiRequest, 'isGone'>, work: () => Promise<T>): Promise<T> {
     const { atOnceMax, waitingMax } = this.#limits;
     if (this.#atOnce < atOnceMax) this.#atOnce += 1;
     else if (this.#waiting.length >= waitingMax) throw new CrowdedError();
-    // Whoever is done hands over the place.
+    // A request that finishes hands its slot to the next.
     else await new Promise<void>((begin) => this.#waiting.push(begin));
     try {
       if (isGone()) throw new CrowdedError();

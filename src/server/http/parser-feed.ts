@@ -16,7 +16,7 @@ const NOT_ASCII = /[\x80-\xff]/g;
 /** A chunked body may consist of empty lines. The rest of such a read is one piece. */
 const GUESSES_PER_READ_MAX = 64;
 
-/** The latest that the parser has begun during one piece. */
+/** The last request that the parser has created while it was fed the current piece. */
 let begun: IncomingMessage | undefined;
 
 /** For the server's option `IncomingMessage`. Its `request` event omits those that Node answers itself. */
@@ -53,9 +53,9 @@ class ParserFeed {
   readonly #socket: Socket;
   readonly #parse: (bytes: Buffer) => void;
   #phase: Phase = 'between';
-  /** While its body arrives. */
+  /** The request whose body is arriving. */
   #request: IncomingMessage | undefined;
-  /** Of that body. Undefined: it is chunked. */
+  /** The remaining bytes of that body. Undefined: it is chunked. */
   #owedBytes: number | undefined;
   /** The current line has nothing but CR so far. */
   #isLineEmpty = true;
@@ -88,8 +88,8 @@ class ParserFeed {
   }
 
   /**
-   * Returns their end. They are a piece of their own, because they may end a head that began unseen,
-   * in a piece that had no guess left.
+   * Returns the end of the empty lines. They are fed separately, because they may end a head that
+   * began unnoticed, in a piece that was fed after the guesses ran out.
    */
   #feedEmptyLines(bytes: Buffer, start: number): number {
     let at = start;

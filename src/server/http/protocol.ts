@@ -8,7 +8,7 @@ import { type DiscardLimits, Parameters } from './request-body.ts';
 import { type Answer, errorAnswer, replyAnswer } from './response.ts';
 import type { ApiRequest, Route } from './route.ts';
 
-/** A request that is complete, and what was true when it became so. */
+/** A complete request, with the load at the time of its arrival. */
 export interface HttpRequest
   extends PermittedRequest,
     Pick<ApiRequest, 'ticket' | 'hold' | 'isCrowded'> {

@@ -7,7 +7,7 @@ import type { Priority } from '../../base/priority.ts';
 import type { Admission } from '../listener/admission.ts';
 import { InvalidRequestError } from '../listener/errors.ts';
 
-/** After so many bytes a body lets others go first. Nearly every body is shorter. */
+/** Reading a body yields to others after this many bytes. Nearly every body is shorter. */
 const TURN_BYTES = 32 * 1024;
 /** Node reads 64 KiB of each at once, so this takes about a millisecond. */
 const BODIES_PER_TURN = 16;
@@ -16,7 +16,7 @@ const BODIES_PER_TURN = 16;
 const DISCARDED_BYTES_MAX = 32 * 1024 * 1024;
 const DISCARDING_MS_MAX = 5_000;
 
-/** dtm's. */
+/** dtm's default page size. */
 const DEFAULT_LIMIT = 100;
 
 export type BodyOutcome =
@@ -96,10 +96,10 @@ export function readRequestBody(
 }
 
 /**
- * To be called before the last answer of a connection is sent, if the body of its request may still
- * arrive. The system resets a connection that is closed with bytes unread, and the client then
- * loses the response (RFC 9112, section 9.6). So only the sending side is closed at first, and the
- * rest of the body is thrown away, within bounds.
+ * To be called before the last response of a connection is sent, if the body of its request may
+ * still arrive. The kernel resets a connection that is closed with unread bytes, and the client
+ * then loses the response (RFC 9112, section 9.6). So only the sending side is closed at first, and
+ * the rest of the body is discarded, within bounds.
  */
 export function discardBeforeClosing(request: IncomingMessage, limits: DiscardLimits): void {
   const { socket } = request;
@@ -177,7 +177,7 @@ export class Parameters {
     return Number(text);
   }
 
-  /** How many entries a page may have: `most` at most, also when more are asked for. */
+  /** The page size, capped at `most`. */
   limit(most: number): number {
     const asked = this.integer('limit') ?? DEFAULT_LIMIT;
     if (asked < 1) throw new InvalidRequestError(`limit must be at least 1, is ${asked}`);

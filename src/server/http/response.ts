@@ -1,4 +1,4 @@
-// What a route answers over HTTP: the mapping of replies to statuses and JSON text.
+// A route's HTTP response: the mapping of replies to statuses and JSON text.
 //
 // Source: docs/protocol.md §1.2.
 
@@ -13,12 +13,12 @@ export interface Answer {
   readonly status: number;
   /** JSON text; in parts where it may be long. */
   readonly body: string | PartedText;
-  /** It is sent in place of the body. */
+  /** If present, the stream is sent instead of the body. */
   readonly stream?: Stream;
   readonly headers?: Readonly<Record<string, string>>;
   /** Undefined: JSON. */
   readonly contentType?: string;
-  /** Undefined: a response of the log. */
+  /** Undefined: the response is a success or a transaction's outcome. */
   readonly code: ErrorCode | undefined;
   readonly retryAfterMs: number | undefined;
 }
@@ -45,7 +45,9 @@ export function streamAnswer(contentType: string, stream: Stream): Answer {
   return { status: 200, body: '', stream, contentType, code: undefined, retryAfterMs: undefined };
 }
 
-/** A response about the transaction: the text says which, and `detail` must not say otherwise. */
+/**
+ * A transaction's outcome. Clients search the text for `word`, so `detail` must not contradict it.
+ */
 function businessAnswer(
   status: 409 | 425,
   word: 'FAILURE' | 'ONGOING',
@@ -108,7 +110,7 @@ export function overloadedAnswer(message: string): Answer {
   return errorAnswer('OVERLOADED', message, RETRY_LATER);
 }
 
-/** `view`: the response of a success; without it, that of a success with nothing to return. */
+/** `view` builds the response to a success. The default has no data. */
 export function replyAnswer<T>(
   reply: Reply<T>,
   view?: (value: T) => Answer,

@@ -10,7 +10,7 @@ import type { Parameters } from './request-body.ts';
 import type { Answer } from './response.ts';
 
 export interface ApiRequest {
-  /** It acts in the name of the actor. */
+  /** The engine, acting on behalf of the actor. */
   readonly coordinator: Coordinator;
   readonly parameters: Parameters;
   /** The segment of the path that the route names with a colon; empty for others. */
@@ -20,9 +20,9 @@ export interface ApiRequest {
   readonly actor: Actor;
   readonly arrival: Arrival;
   readonly ticket: Ticket;
-  /** Room is left for progress alone: what turns out to be new work must be refused. */
+  /** Only the reserve for running transactions is left, so new work must be refused. */
   readonly isCrowded: boolean;
-  /** Its client has left: the response would go nowhere. */
+  /** Whether the client has disconnected. */
   readonly isGone: () => boolean;
   /** Counts bytes read for the response as in flight until it is built. @throws CrowdedError */
   readonly hold: (bytes: number) => void;
@@ -37,11 +37,11 @@ export interface Route {
   /** The metrics label: from a fixed set, whatever the client sent (docs/protocol.md §12.27). */
   readonly api: string;
   readonly priority: Priority;
-  /** Answered without the engine: also while it starts. */
+  /** The route is served without the engine, and so also during startup. */
   readonly standalone: boolean;
-  /** It is never refused for load, and not counted in the metrics. */
+  /** A probe is never refused for load, and not counted in the metrics. */
   readonly isProbe?: boolean;
-  /** Its requests may wait for a transaction, and its handler tells their `ticket`. */
+  /** The route's requests may wait for a transaction. Its handler then updates their `ticket`. */
   readonly mayWait?: boolean;
   readonly handle: Handle;
 }

@@ -13,7 +13,7 @@ export interface SimpleHead {
   readonly bodyBytes: number;
 }
 
-/** Both are below the limits of Node's parser, whatever the settings. */
+/** Both limits are below those of Node's parser, whatever the settings. */
 const HEAD_BYTES_MAX = 4_000;
 const HEADERS_MAX = 50;
 const KNOWN_MAX = 256;
@@ -22,7 +22,7 @@ const END = Buffer.from('\r\n\r\n');
 const REQUEST_LINE = /^(GET|POST|DELETE) (\/[!-~]*) HTTP\/1\.1$/;
 const HEADER_LINE = /^([A-Za-z][\w-]*): ([!-~](?:[ -~]*[!-~])?)$/;
 const LENGTH = /^(?:0|[1-9]\d{0,8})$/;
-/** They change the framing or the connection, or Node treats them in a way of its own. */
+/** Headers that change the framing or the connection, or that Node treats specially. */
 const SPECIAL: ReadonlySet<string> = new Set([
   'expect',
   'proxy-connection',
@@ -32,7 +32,7 @@ const SPECIAL: ReadonlySet<string> = new Set([
 ]);
 
 export class SimpleHeads {
-  /** A client sends the same few again and again. */
+  /** A cache, because a client sends the same few heads again and again. */
   readonly #known = new Map<string, SimpleHead>();
 
   /** The head that `bytes` begin with. Undefined: it is incomplete, or not simple. */

@@ -37,7 +37,7 @@ export class Uploads {
     return new AdmissionTicket(admission, 'slot');
   }
 
-  /** Its body is complete, or never will be. */
+  /** The request's body is complete, or never will be. */
   arrived(request: Incoming): void {
     if (this.#arriving.size > 0) this.#arriving.delete(request);
   }

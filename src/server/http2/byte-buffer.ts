@@ -13,7 +13,7 @@ export class ByteBuffer {
     this.#capacityMin = capacityMin;
   }
 
-  /** Makes room for `count` more bytes, and returns `bytes`. */
+  /** Ensures capacity for `count` more bytes, and returns `bytes`. */
   reserve(count: number): Buffer {
     const { bytes, length } = this;
     if (length + count <= bytes.length) return bytes;

@@ -1,5 +1,5 @@
-// The client's side of an HTTP/2 connection.
-// Invariant: a stream is `isRefused` only if the server has said that it did not look at it.
+// The client's side of an HTTP/2 connection. Invariant: a stream is `isRefused` only if the server
+// guarantees that it did not process it.
 
 import type { Duplex } from 'node:stream';
 import { type Field, type Headers, sizeOf } from './fields.ts';
@@ -10,7 +10,7 @@ import { Http2Stream, type StreamReader } from './stream.ts';
 export interface ClientSessionParts extends SessionParts {
   /** The server has sent settings. `streamsMax` may have changed, also to 0. */
   readonly settled: () => void;
-  /** It takes no further request. Told before the streams that the server refuses are closed. */
+  /** The session takes no more requests. Called before the refused streams are closed. */
   readonly ending: () => void;
   readonly streamClosed: () => void;
 }
@@ -19,7 +19,7 @@ export interface ClientSessionParts extends SessionParts {
 const SENT_HEADER_BYTES_MAX = 64 * 1024;
 
 export class ClientSession extends Http2Session {
-  /** 0 until the server has spoken. */
+  /** 0 until the server's SETTINGS arrive. */
   streamsMax = 0;
   readonly #parts: ClientSessionParts;
   #hasSettings = false;
@@ -32,31 +32,31 @@ export class ClientSession extends Http2Session {
     this.greet([[SETTING.enablePush, 0]]);
   }
 
-  /** It takes no further request. */
+  /** The session takes no more requests. */
   get hasEnded(): boolean {
     return this.#isEnding || this.isClosed;
   }
 
   /**
-   * Writes the fields of all `parts`. The session must not have ended.
+   * Writes the fields of all `headerSets`. The session must not have ended.
    * @throws if they are too long; nothing is written then.
    */
-  request(parts: readonly Headers[], reader: StreamReader): Http2Stream {
+  request(headerSets: readonly Headers[], reader: StreamReader): Http2Stream {
     let bytes = 0;
-    for (const headers of parts) {
+    for (const headers of headerSets) {
       for (const name in headers) bytes += sizeOf(name, headers[name] ?? '');
     }
     if (bytes > SENT_HEADER_BYTES_MAX) throw new Error(`its headers have ${bytes} bytes`);
     this.lastStreamId += this.lastStreamId === 0 ? 1 : 2;
     const stream = new Http2Stream(this.lastStreamId, this.host);
     this.streams.set(stream.id, stream);
-    this.host.writer.headers(stream.id, parts, false);
+    this.host.writer.headers(stream.id, headerSets, false);
     stream.read(reader);
     if (stream.id === LOW_31_BITS) this.#end();
     return stream;
   }
 
-  /** Breaks off the streams that are open. */
+  /** Closes the connection, and aborts the open streams. */
   close(): void {
     if (this.isClosed) return;
     this.sendGoaway(ERROR.NO_ERROR);

@@ -1,16 +1,16 @@
 // Header fields: which are valid (RFC 9113 §8.2, §8.3), and how a list of them becomes an object.
 // Both are as in node:http2, since access control reads the result.
 
-/** Names are in lower case. It has no prototype. */
+/** Names are in lower case. The object has no prototype. */
 export type Headers = Readonly<Record<string, string | undefined>>;
 
-/** `ignored`: it has characters that no field may have. `malformed` ends its stream. */
+/** `ignored`: the field has invalid characters. `malformed`: it resets its stream. */
 type Kind = 'pseudo' | 'regular' | 'ignored' | 'malformed';
 
 export interface Field {
   readonly name: string;
   readonly value: string;
-  /** By its name alone. */
+  /** The kind by the name alone. */
   readonly nameKind: Kind;
   readonly kind: Kind;
 }
@@ -33,7 +33,7 @@ const OF_CONNECTION: ReadonlySet<string> = new Set([
   'transfer-encoding',
   'upgrade',
 ]);
-/** Of these, the first counts. The values of others are joined. */
+/** If one of these headers is repeated, the first wins. The values of others are joined. */
 const SINGLE: ReadonlySet<string> = new Set([
   'authorization',
   'content-type',
@@ -48,7 +48,7 @@ const PSEUDO: Readonly<Record<Section, readonly string[]>> = {
 };
 const STATUS = /^[1-9]\d\d$/;
 
-/** `nameKind`: if it is known. One byte can refer to a name of kilobytes. */
+/** Pass `nameKind` if it is known, because one byte can refer to a name of kilobytes. */
 export function fieldOf(name: string, value: string, nameKind = kindOfName(name)): Field {
   return { name, value, nameKind, kind: kindOf(name, value, nameKind) };
 }

@@ -41,7 +41,7 @@ interface OpenBlock {
 }
 
 export class FrameReader {
-  /** How many frames it has read. */
+  /** Frames read since the session last reset this count. */
   frameCount = 0;
   readonly #listener: FrameListener;
   readonly #blockBytesMax: number;
@@ -58,7 +58,7 @@ export class FrameReader {
     this.#blockBytesMax = blockBytesMax;
   }
 
-  /** No further frame is told, not even of the current read. */
+  /** Reports no more frames, not even from the current read. */
   stop(): void {
     this.#isStopped = true;
   }
@@ -178,7 +178,7 @@ function contentOf(payload: Buffer, flags: number, skippedBytes: number): Buffer
   return payload.subarray(start, end);
 }
 
-/** Of a setting that is repeated, the last value counts, but of the table size the least. */
+/** If a setting is repeated, the last value wins, but for the table size the smallest. */
 function settingsOf(payload: Buffer): ReadonlyMap<number, number> {
   if (payload.length % SETTING_BYTES !== 0) throw wrongSize();
   if (payload.length > SETTINGS_MAX * SETTING_BYTES) {

@@ -23,7 +23,7 @@ export class FrameWriter {
     this.#written = written;
   }
 
-  /** What has not left this process. */
+  /** Bytes that have not left this process yet. */
   get backlogBytes(): number {
     return this.#out.length + this.#socket.writableLength;
   }
@@ -79,7 +79,7 @@ export class FrameWriter {
     if (bytes.length > 0 && this.#socket.writable) this.#socket.write(bytes, this.#written);
   };
 
-  /** Also makes room for the payload. */
+  /** Also reserves capacity for the payload. */
   #head(type: number, flags: number, streamId: number, length: number): void {
     const out = this.#out;
     const bytes = out.reserve(FRAME_HEAD_BYTES + length);

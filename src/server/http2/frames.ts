@@ -71,7 +71,9 @@ export class ConnectionError extends Error {
   }
 }
 
-/** `frames`: whole ones. Their sender must close the connection then (RFC 9113 §5.4.1). */
+/**
+ * `frames` must be complete frames. Such a GOAWAY obliges its sender to close (RFC 9113 §5.4.1).
+ */
 export function hasErrorGoaway(frames: Buffer): boolean {
   const codeAt = FRAME_HEAD_BYTES + 4;
   for (let at = 0; at + codeAt + 4 <= frames.length; ) {

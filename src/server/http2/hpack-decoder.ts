@@ -8,7 +8,7 @@ import { huffmanDecoded } from './huffman.ts';
 
 export interface HeaderLimits {
   readonly headersMax: number;
-  /** Of all fields of a block, decoded. */
+  /** The limit for all decoded fields of a block. */
   readonly headerBytesMax: number;
 }
 
@@ -21,7 +21,7 @@ function invalid(what: string): ConnectionError {
 
 export class HpackDecoder {
   readonly #limits: HeaderLimits;
-  /** The newest is the last. */
+  /** The dynamic table, with the newest entry last. */
   readonly #table: Field[] = [];
   #tableBytes = 0;
   #capacityBytes = TABLE_BYTES_MAX;

@@ -15,7 +15,7 @@ const COLON = 58;
 
 export class HpackEncoder {
   readonly #repeated: ReadonlySet<string>;
-  /** By name and value: how many entries were made before it. */
+  /** The insertion index of each table entry, by name and value. */
   readonly #entries = new Map<string, Map<string, number>>();
   #entryCount = 0;
   #freeBytes = TABLE_BYTES_MAX;
@@ -26,7 +26,7 @@ export class HpackEncoder {
     this.#repeated = repeated;
   }
 
-  /** The peer's limit. One below the default ends the use of the table. */
+  /** Applies the peer's limit. Any limit below the default disables the table. */
   limitTable(bytesMax: number): void {
     if (bytesMax >= TABLE_BYTES_MAX) return;
     this.#entries.clear();

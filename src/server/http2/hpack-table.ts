@@ -16,7 +16,7 @@ const ENTRIES = `
   proxy-authorization|range|referer|refresh|retry-after|server|set-cookie
   strict-transport-security|transfer-encoding|user-agent|vary|via|www-authenticate`;
 
-/** The first has the index 1. */
+/** HPACK's indexes begin at 1. */
 export const STATIC_TABLE: readonly Field[] = ENTRIES.trim()
   .split(/\||\n +/)
   .map((entry) => {

@@ -2,7 +2,7 @@
 
 import { ConnectionError, ERROR } from './frames.ts';
 
-/** In bits, by symbol (RFC 7541, appendix B). The code is canonical, so they determine it. */
+/** Code lengths in bits, by symbol (RFC 7541, appendix B). They determine the canonical code. */
 const CODE_LENGTHS = `
   13 23 28 28 28 28 28 28 28 24 30 28 28 30 28 28 28 28 28 28 28 28 30 28 28 28 28 28 28 28 28 28
   6 10 10 12 13 6 8 11 10 10 8 11 8 6 6 6 5 5 5 6 6 6 6 6 6 6 7 8 15 6 12 10
@@ -18,7 +18,7 @@ const CODE_BITS_MIN = 5;
 const CODE_BITS_MAX = 30;
 const PADDING_BITS_MAX = 7;
 
-/** A step holds the next node in its low byte, a symbol in the second, and these. */
+/** A step holds the next node in its low byte, a symbol in the second, and these flags. */
 const HAS_SYMBOL = 1 << 16;
 const IS_INVALID = 1 << 17;
 

@@ -13,7 +13,7 @@ export class ResetBudget {
     this.#clock = clock;
   }
 
-  /** Counts one more. Returns how many have not been forgiven yet. */
+  /** Counts one more reset. Returns the level of the bucket. */
   spend(): number {
     const nowMs = this.#clock.monotonicMs();
     this.#count = Math.max(0, this.#count - (nowMs - this.#atMs) * FORGIVEN_PER_MS) + 1;

@@ -9,18 +9,18 @@ const BACKLOG_BYTES_MAX = 64 * 1024;
 
 export interface Sender {
   readonly hasData: boolean;
-  /** What its own window allows. */
+  /** The stream's flow-control window. */
   readonly windowBytes: number;
   /** Writes one frame of at most `bytesMax`, and returns its length. */
   sendFrame(bytesMax: number): number;
-  /** It has sent all that it had. */
+  /** The sender has no data left. */
   drained(): void;
 }
 
 export class SendFlow {
-  /** Of the connection. */
+  /** The connection's flow-control window. */
   windowBytes = DEFAULT_WINDOW_BYTES;
-  /** With which each stream begins. The peer may change it at any time. */
+  /** The window with which each stream begins. The peer may change it at any time. */
   initialWindowBytes = DEFAULT_WINDOW_BYTES;
   readonly #writer: FrameWriter;
   readonly #waiting: Sender[] = [];

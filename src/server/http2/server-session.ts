@@ -1,6 +1,5 @@
-// The server's side of an HTTP/2 connection.
-// Invariant: a stream that is refused, or is above the id of a GOAWAY, is never told of. So its
-// client may send it again.
+// The server's side of an HTTP/2 connection. Invariant: a stream that is refused, or is above the
+// id of a GOAWAY, is never passed to `opened`. So its client may send it again.
 
 import type { Duplex } from 'node:stream';
 import type { Cancel } from '../../base/ports.ts';
@@ -12,7 +11,9 @@ import { Http2Stream } from './stream.ts';
 
 export interface ServerSessionParts extends SessionParts {
   readonly streamsMax: number;
-  /** Told after the read that brought it, so most requests are complete. It may be closed by then. */
+  /**
+   * Called after the whole read, so most requests are complete. The stream may be closed by then.
+   */
   readonly opened: (stream: Http2Stream, headers: Headers) => void;
   /** Instead of `opened`, for headers beyond the limits. Without it, the stream is reset. */
   readonly oversized?: (stream: Http2Stream) => void;
@@ -20,8 +21,8 @@ export interface ServerSessionParts extends SessionParts {
 }
 
 /**
- * Streams that end before they are told of cost a client nothing, and evade `streamsMax` (rapid
- * reset). Behind a proxy, others share its connection, so that is first closed without failing them.
+ * Streams that end before `opened` cost a client nothing, and evade `streamsMax` (rapid reset).
+ * Behind a proxy, other clients share the connection, so it is first closed gracefully.
  */
 const WASTED_GRACEFUL_MAX = 1_000;
 const WASTED_MAX = 10_000;
@@ -33,13 +34,13 @@ export class ServerSession extends Http2Session {
   #opened: { readonly stream: Http2Stream; readonly headers: Headers }[] = [];
   /** What a GOAWAY has named as the last stream. A later one must not name more. */
   #lastServedId: number | undefined;
-  /** The highest that `opened` has been told of. */
+  /** The highest stream id that was passed to `opened`. */
   #lastToldId = 0;
   #streamsMax: number;
   readonly #wasted: ResetBudget;
-  /** Of `closeGracefully`. */
+  /** The timers of `closeGracefully`. */
   readonly #timers: Cancel[] = [];
-  /** What waits for the answers to pings, in their order. */
+  /** The callbacks of unacknowledged pings, in order. */
   readonly #pings: (() => void)[] = [];
 
   constructor(socket: Duplex, parts: ServerSessionParts) {
@@ -140,7 +141,9 @@ export class ServerSession extends Http2Session {
     this.#pings.shift()?.();
   }
 
-  /** A call that was told of has passed the limits that bound all calls, so its cancel is free. */
+  /**
+   * A stream that was passed to `opened` is subject to the limits on calls, so its cancel is free.
+   */
   protected override streamCancelled(stream: Http2Stream): void {
     if (stream.id > this.#lastToldId) this.streamWasted();
   }

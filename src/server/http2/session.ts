@@ -2,7 +2,7 @@
 // client-session.ts and server-session.ts add who opens streams.
 //
 // Invariants
-//   HT1. When the connection ends, every stream is closed, and then `closed` is told once.
+//   HT1. When the connection ends, every stream is closed, and then `closed` is called once.
 //   HT2. A peer that does not read is not read from, so responses cannot pile up (P8).
 //   HT3. The event loop goes on after a bounded number of frames, whatever a peer sends (P8).
 
@@ -32,23 +32,23 @@ export interface SessionParts extends HeaderLimits {
   readonly clock: Clock;
   /** The header names whose values recur, and are no secrets. */
   readonly repeatedHeaders: ReadonlySet<string>;
-  /** `why`: what the network or the peer said. */
+  /** `why` is the network error, or the error from the peer's GOAWAY. */
   readonly closed: (why: string) => void;
 }
 
-/** Of the connection. It is renewed as data arrives: the windows of streams bound what is held. */
+/** The connection's window. It is renewed as data arrives: the stream windows bound the memory. */
 const RECEIVE_WINDOW_BYTES = 1024 * 1024;
 /** Well above what DATA frames alone can cause, or two peers could wait for each other. */
 const BACKLOG_BYTES_MAX = 256 * 1024;
 const FRAMES_PER_TURN_MAX = 1_000;
 /** Header blocks take time by their length. So many bytes of them count like a frame. */
 const BLOCK_BYTES_PER_FRAME = 64;
-/** Pings and settings in one read. Each must be answered. */
+/** The limit of pings and settings in one read. Each must be acknowledged. */
 const ACKS_PER_READ_MAX = 1_000;
 /** A shorter header block ends only its stream if it is beyond the limits. */
 const BLOCK_BYTES_MIN = 64 * 1024;
 const FRAME_BYTES_SETTING_MAX = 2 ** 24 - 1;
-/** For the peer to read the last frames: closing with unread input would reset the connection. */
+/** The time for the peer to read the last frames. Closing with unread input would cause a reset. */
 const LINGER_MS = 1_000;
 
 export abstract class Http2Session {
@@ -56,7 +56,7 @@ export abstract class Http2Session {
   isClosed = false;
   protected readonly host: StreamHost;
   protected readonly streams = new SlotMap<number, Http2Stream>();
-  /** The highest that the client has used. */
+  /** The highest stream id that the client has used. */
   protected lastStreamId = 0;
   readonly #socket: Duplex;
   readonly #parts: SessionParts;
@@ -68,7 +68,9 @@ export abstract class Http2Session {
   #isHeld = false;
   #isYielding = false;
   #isReading = true;
-  /** From a GOAWAY. It explains the end of the connection better than the socket does. */
+  /**
+   * The error from a GOAWAY, which explains the end of the connection better than the socket does.
+   */
   #peerError: string | undefined;
   #cancelLinger: Cancel | undefined;
 
@@ -173,7 +175,7 @@ export abstract class Http2Session {
     isEnd: boolean,
   ): void;
   protected abstract streamClosed(stream: Http2Stream): void;
-  /** Whatever the code, the peer has not looked at streams above `lastId` (RFC 9113 §6.8). */
+  /** Whatever the code, the peer has not processed streams above `lastId` (RFC 9113 §6.8). */
   protected abstract goawayReceived(lastId: number, code: number): void;
   protected abstract sendGoaway(code: number): void;
   protected settingsChanged?(settings: ReadonlyMap<number, number>): void;

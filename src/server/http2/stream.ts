@@ -1,6 +1,5 @@
-// One HTTP/2 stream (RFC 9113 §5.1), of a client or of a server.
-// Invariants: a reader hears `closed` once, and nothing after it. While a stream is paused, it holds
-// at most one window of data.
+// One HTTP/2 stream (RFC 9113 §5.1), of a client or of a server. Invariants: a reader gets `closed`
+// once, and nothing after it. While a stream is paused, it holds at most one window of data.
 
 import { ByteBuffer } from './byte-buffer.ts';
 import type { Headers } from './fields.ts';
@@ -9,7 +8,7 @@ import { DEFAULT_WINDOW_BYTES, ERROR, errorName, FLAG, FRAME, WINDOW_BYTES_MAX }
 import type { Sender, SendFlow } from './send-flow.ts';
 
 export interface StreamReader {
-  /** Of a response. */
+  /** The headers of a response. */
   head?(headers: Headers): void;
   /** `bytes` are to be copied, if they are kept. */
   data(bytes: Buffer): void;
@@ -24,7 +23,7 @@ export interface StreamHost {
   readonly isServer: boolean;
   readonly writer: FrameWriter;
   readonly flow: SendFlow;
-  /** Called before the reader hears of it. */
+  /** Called before the reader's `closed`. */
   closed(stream: Http2Stream): void;
 }
 
@@ -35,9 +34,9 @@ export class Http2Stream implements Sender {
   /** The peer has sent everything. */
   hasArrived = false;
   isClosed = false;
-  /** By its own word, the peer has not looked at the request. */
+  /** The peer guarantees that it has not processed the request. */
   isRefused = false;
-  /** Why it was closed early. */
+  /** Why the stream was closed early. */
   problem: string | undefined;
   /** What the peer's `content-length` still promises. Undefined: it is not checked. */
   owedBytes: number | undefined;
@@ -49,7 +48,7 @@ export class Http2Stream implements Sender {
   #isEndTold = false;
   /** What the peer has used of its window. */
   #receivedBytes = 0;
-  /** Its window, less the initial one. */
+  /** The send window, minus the initial one. */
   #creditBytes = 0;
   readonly #unsent: Uint8Array[] = [];
   #isEnding = false;
@@ -81,7 +80,7 @@ export class Http2Stream implements Sender {
     this.#goOn();
   }
 
-  /** The head of a response. */
+  /** Sends the headers of a response. */
   respond(headers: Headers): void {
     if (!this.isClosed && !this.#isEnding) this.#host.writer.headers(this.id, [headers], false);
   }
@@ -161,7 +160,7 @@ export class Http2Stream implements Sender {
     return isEnd ? this.owedBytes === 0 : this.owedBytes >= 0;
   }
 
-  /** False: it is beyond the window. */
+  /** False: the data exceeds the window. */
   receiveData(bytes: Buffer, frameBytes: number): boolean {
     this.#receivedBytes += frameBytes;
     if (this.#receivedBytes > DEFAULT_WINDOW_BYTES) return false;
@@ -182,7 +181,7 @@ export class Http2Stream implements Sender {
     if (this.#hasSentEnd) this.close(undefined);
   }
 
-  /** Without a frame. */
+  /** Closes the stream locally, without sending a frame. */
   close(problem: string | undefined): void {
     if (this.isClosed) return;
     this.isClosed = true;
@@ -200,7 +199,7 @@ export class Http2Stream implements Sender {
     if (this.#unsent.push(bytes) === 1) this.#host.flow.add(this);
   }
 
-  /** The reader has all data so far. */
+  /** After the reader has consumed all data: reports the end, or renews the window. */
   #goOn(): void {
     if (this.#isPaused || this.isClosed || this.#isEndTold) return;
     if (this.hasArrived) {

@@ -25,7 +25,7 @@ export interface Refusal {
 }
 
 export interface RouteRule {
-  /** It is never a text of the client. */
+  /** The route's name, which never comes from the client. */
   readonly name: string;
   /** Undefined: the table lacks the route, so nobody may use it. */
   readonly needs: Endpoint['needs'] | 'probe' | undefined;

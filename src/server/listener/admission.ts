@@ -6,10 +6,10 @@
 // Large bodies and responses leave a quarter of the bytes to small ones. Otherwise a few clients
 // with large requests would starve all others.
 //
-// A request that waits for a transaction costs only memory. It trades its slot for a place to wait
-// (ticket.ts), and keeps its bytes, because the wait holds the transaction. Only a request's content
-// says whether it waits. So if a small one that may wait finds no slot, it is read in the
-// *overflow*, which has as much room as there are free places to wait. Its bodies may never arrive
+// A request that waits for a transaction costs only memory. It trades its slot for a waiting slot
+// (ticket.ts), and keeps its bytes, because the wait holds the transaction. Only a request's
+// content says whether it waits. So if a small one that may wait finds no slot, it is read in the
+// *overflow*, whose capacity is the number of free waiting slots. Its bodies may never arrive
 // (Slowloris), and nothing evicts them, so they get only a small share of the bytes.
 
 import type { Priority } from '../../base/priority.ts';
@@ -29,7 +29,7 @@ const LARGE_SHARE = 3 / 4;
 const OVERFLOW_SHARE = 1 / 8;
 const WAITING_PER_SLOT = 4;
 
-/** A limit has no room for the request or its response. It can be retried. */
+/** The request or its response exceeds an admission limit. It can be retried. */
 export class CrowdedError extends Error {
   override readonly name = 'CrowdedError';
   readonly code = 'OVERLOADED';
@@ -58,7 +58,7 @@ export class Admission {
     this.turns = new EngineTurns(systemClock, Math.ceil(inflightRequestsMax / 2));
   }
 
-  /** Those that are not known to wait. */
+  /** The requests in flight, without those that wait for a transaction. */
   get requests(): number {
     return this.#requests + this.#overflow;
   }
@@ -69,7 +69,7 @@ export class Admission {
     return this.#bytes;
   }
 
-  /** New work is no longer taken: what is in flight beyond it came in as progress. */
+  /** Whether the limit for new work is exceeded, and the reserve for running work is in use. */
   get isCrowded(): boolean {
     const { inflightRequestsMax, inflightBytesMax } = this.#limits;
     return this.#requests > inflightRequestsMax || this.#bytes > inflightBytesMax;
@@ -86,7 +86,7 @@ export class Admission {
     return true;
   }
 
-  /** The other one is about to leave. */
+  /** Takes the slot of an evicted request, which is about to leave. */
   enterInsteadOfAnother(): void {
     this.#requests += 1;
   }
@@ -112,7 +112,9 @@ export class Admission {
     this.#overflowBytes -= bodyBytes;
   }
 
-  /** False: refused. After true, `leaveWaiting` must follow. The reserve of bytes is not for these. */
+  /**
+   * False: refused. After true, `leaveWaiting` must follow. Waiters may not use the byte reserve.
+   */
   enterWaiting(): boolean {
     const hasRoom = this.#waiting < this.waitingMax && this.#bytes <= this.#limits.inflightBytesMax;
     if (hasRoom) this.#waiting += 1;

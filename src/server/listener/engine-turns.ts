@@ -30,7 +30,10 @@ export class EngineTurns {
     return true;
   }
 
-  /** If none is free. Resolves to the time that is left, and `give` must follow; undefined: too late. */
+  /**
+   * Queues for a turn. Resolves to the time left, and `give` must follow, or to undefined on
+   * timeout.
+   */
   take(timeoutMs: number): Promise<number | undefined> {
     return new Promise((resolve) => {
       const cancelTimer = this.#clock.after(QUEUED_SHARE * timeoutMs, () => {

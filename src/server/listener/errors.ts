@@ -1,7 +1,7 @@
-// Every error code that the API can answer with, in one place. docs/errors.md is tested against it.
+// Every error code that the API can respond with, in one place. docs/errors.md is tested against it.
 //
 // Invariant (P7): FAILURE and ONGOING, HTTP 409 and 425, gRPC ABORTED (10) and FAILED_PRECONDITION
-// (9) are answers about transactions. No code of this catalogue uses them: a client would take a
+// (9) are outcomes of transactions. No code of this catalogue uses them: a client would take a
 // condition of the cluster for a business result.
 
 export interface ErrorSpec {
@@ -248,7 +248,7 @@ export const ERROR_CODES = {
 
 export type ErrorCode = keyof typeof ERROR_CODES;
 
-/** A request that is refused for what it says. Expected: never logged as an error. */
+/** A request with invalid content. This is expected, and never logged as an error. */
 export class InvalidRequestError extends Error {
   override readonly name = 'InvalidRequestError';
   readonly code = 'INVALID_REQUEST';

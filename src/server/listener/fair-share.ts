@@ -43,12 +43,12 @@ export class FairShare<T> {
     return this.#clients.keys();
   }
 
-  /** The oldest first. */
+  /** The client's items, the oldest first. */
   of(client: string): ReadonlySet<T> {
     return this.#held.get(client) ?? new Set();
   }
 
-  /** What the client holds that has the most. */
+  /** The items of the client that holds the most. */
   largest(): ReadonlySet<T> {
     let largest: ReadonlySet<T> = new Set();
     for (const held of this.#held.values()) if (held.size > largest.size) largest = held;

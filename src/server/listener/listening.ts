@@ -150,20 +150,20 @@ const CHECK_MS_MAX = 2_000;
 
 interface Open<Request> {
   readonly request: Request;
-  /** To be called when its response has left. */
+  /** Called when the request's response has been sent. */
   done: (() => void) | undefined;
-  /** To be called when the responses to all requests before it have left. */
+  /** Called when the responses to all earlier requests have been sent. */
   begin: (() => void) | undefined;
 }
 
 interface Connection<Request> {
-  /** Those whose response has not left yet, in their order: few, and gone soon. */
+  /** The requests whose response has not been sent yet, in order. They are few and short-lived. */
   readonly requests: Open<Request>[];
-  /** After its response the connection is closed. */
+  /** The request after whose response the connection is closed. */
   last: Request | undefined;
-  /** Since when something has waited to be read. */
+  /** Since when the client has left response data unread. */
   unreadSinceMs: number | undefined;
-  /** It stops being read at the end of this turn. */
+  /** The socket is paused at the end of this tick. */
   isPausing: boolean;
   hasServed: boolean;
 }
@@ -172,7 +172,7 @@ interface Connection<Request> {
 export class Connections<Request> {
   readonly #limits: ConnectionLimits;
   readonly #all = new Map<Socket, Connection<Request>>();
-  /** Those without a request; the longest idle first. */
+  /** The connections without a request, the longest idle first. */
   readonly #idle = new Set<Socket>();
   readonly #shares = new FairShare<Socket>();
   #timer: NodeJS.Timeout | undefined;
@@ -224,7 +224,7 @@ export class Connections<Request> {
     if (connection !== undefined) connection.unreadSinceMs = undefined;
   }
 
-  /** Its response has left this process, or never will. */
+  /** The request's response has left this process, or never will. */
   requestEnded(socket: Socket, request: Request): void {
     const connection = this.#all.get(socket);
     if (connection === undefined) return;
@@ -275,36 +275,38 @@ export class Connections<Request> {
     });
   }
 
-  /** In the order in which they began. */
+  /** The connection's open requests, in order. */
   requestsOf(socket: Socket): readonly Request[] {
     return (this.#all.get(socket)?.requests ?? []).map(({ request }) => request);
   }
 
-  /** How many of its requests wait for their responses to leave. */
+  /** How many of the connection's requests wait for their responses to be sent. */
   countOf(socket: Socket): number {
     return this.#all.get(socket)?.requests.length ?? 0;
   }
 
-  /** It has no open request, and may have another. */
+  /** Whether the connection has no open request, and may take another. */
   isIdle(socket: Socket): boolean {
     const connection = this.#all.get(socket);
     return connection?.requests.length === 0 && connection.last === undefined;
   }
 
-  /** Closes those between two requests. A new one is about to send its first, and stays. */
+  /**
+   * Closes connections that are between requests. A new one is about to send its first, and stays.
+   */
   closeIdle(): void {
     for (const socket of this.#idle) {
-      // One that has ended its side waits for its client to take the last response.
+      // A half-closed socket waits for its client to read the last response.
       if (this.#all.get(socket)?.hasServed === true && socket.writable) socket.destroy();
     }
   }
 
-  /** No request behind its last one is served. */
+  /** Whether the connection's last request is chosen, so that no later one is served. */
   isEnding(socket: Socket): boolean {
     return this.#all.get(socket)?.last !== undefined;
   }
 
-  /** False: that was known. */
+  /** Closes the connection after this request's response. False: a close was already scheduled. */
   closeAfter(socket: Socket, request: Request): boolean {
     const connection = this.#all.get(socket);
     if (connection === undefined || connection.last !== undefined) return false;
@@ -312,7 +314,7 @@ export class Connections<Request> {
     return true;
   }
 
-  /** It has ended, or goes on as another socket, with TLS. */
+  /** Stops tracking a socket that has closed, or that continues as a TLS socket. */
   forget(socket: Socket): void {
     const requests = this.#all.get(socket)?.requests ?? [];
     this.#all.delete(socket);
@@ -324,7 +326,10 @@ export class Connections<Request> {
     this.#timer = undefined;
   }
 
-  /** Idle ones first, from the address with the most. One over its share evicts only its own. */
+  /**
+   * Evicts idle connections first, from the address with the most. One over its share loses its
+   * own.
+   */
   #displacedBy(client: string): Socket | undefined {
     const own = this.#shares.of(client);
     const richer = this.#shares.richerThan(client);

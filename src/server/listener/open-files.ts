@@ -4,12 +4,12 @@
 import { readFileSync } from 'node:fs';
 import type { Config } from '../config/index.ts';
 
-/** The state, the log, the history and the other nodes. */
+/** Descriptors for the state, the log, the history and the peer connections. */
 const OTHER_FILES = 2_000;
 
 type Settings = Pick<Config, 'api' | 'participants'>;
 
-/** `limits`: as the kernel lists those of a process. */
+/** `limits` is the content of /proc/self/limits. */
 function openFilesMaxIn(limits: string): number {
   return Number(/^Max open files +(\d+)/m.exec(limits)?.[1] ?? Number.POSITIVE_INFINITY);
 }
@@ -30,7 +30,7 @@ export function callsMaxOf({ api, participants }: Settings, limits: string): num
   return Math.min(participants.callsMax, Math.max(left, Math.floor(limit / 2)));
 }
 
-/** Empty where the system does not tell. */
+/** Empty on systems without /proc. */
 export function processLimits(): string {
   try {
     return readFileSync('/proc/self/limits', 'utf8');

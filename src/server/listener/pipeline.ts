@@ -44,7 +44,7 @@ export interface Protocol<Head, Request, Response> {
   /** True drops a request whose client left during an asynchronous authorization. */
   isAbandoned(head: Head): boolean;
   refuse(head: Head, refusal: Refusal): void;
-  /** It is served without the engine, so also while the node starts. */
+  /** Whether the request is served without the engine, and so also during startup. */
   isStandalone(request: Request): boolean;
   header(request: Request, name: string): unknown;
   handle(request: Request, engine: Coordinator): Promise<Response> | Response;

@@ -29,9 +29,9 @@ interface Explained {
 export interface ErrorReply extends Explained {
   readonly kind: 'error';
   /**
-   * Of the catalogue, which also says whether to retry and whether it may have happened. Undefined:
-   * dtm's plain error, and the transaction goes on, as when a branch that was waited for gave no
-   * result.
+   * A code from `ERROR_CODES`, which also says whether to retry and whether the request may have
+   * taken effect. Undefined: dtm's plain error, and the transaction goes on, as when an awaited
+   * branch gave no result.
    */
   readonly code: ErrorCode | undefined;
   readonly message: string;
@@ -86,7 +86,9 @@ export function unknownReply(gid: string, message: string): ErrorReply {
 /** How `detail` begins when a request is refused for the transaction that its gid already names. */
 export const GID_TAKEN = 'this gid belongs to another transaction';
 
-/** Without it, a client that queries the gid takes the other transaction for its own. */
+/**
+ * Without this detail, a client that queries the gid mistakes the other transaction for its own.
+ */
 function gidTaken(differsIn: string): string {
   const verb = differsIn.endsWith('s') ? 'differ' : 'differs';
   return `${GID_TAKEN}: its ${differsIn} ${verb}. Nothing was done for this request`;
@@ -134,5 +136,5 @@ export function readReply<T>(outcome: ReadOutcome<T>): SuccessReply<T> | ErrorRe
   }
 }
 
-/** dtm's words for a saga or a message that goes on; they tell nothing about the reason. */
+/** dtm's message for a saga or a message that is still running. It does not give the reason. */
 export const NOT_FINISHED = 'wait result not return success: FAILURE';

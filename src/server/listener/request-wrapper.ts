@@ -8,7 +8,7 @@ export type RequestWrapper = (
   header: (name: string) => unknown,
 ) => WrappedRequest | undefined;
 
-/** Stands in for the engine during one request, and is told of the response. */
+/** Stands in for the engine during one request, and is notified of the response. */
 export interface WrappedRequest extends Coordinator {
   answeredByHttp(route: { readonly method: string; readonly path: string }, status: number): void;
   answeredByGrpc(

@@ -1,6 +1,6 @@
-// What an admitted request holds until its response (admission.ts), and how its handler trades that.
-// Invariants: it holds exactly one of a slot, a place in the overflow and a place to wait. Whatever
-// refuses a request here does so before the engine has seen it.
+// What an admitted request holds until its response (admission.ts), and how its handler trades
+// that. Invariants: a request holds exactly one of a slot, an overflow slot and a waiting slot. A
+// refusal here comes before the engine has seen the request.
 
 import type { Priority } from '../../base/priority.ts';
 import { type Admission, CrowdedError } from './admission.ts';
@@ -13,9 +13,11 @@ const TOO_MANY_WAITING =
 export interface Ticket {
   /** The request needs a slot. @throws CrowdedError */
   work(priority: Priority): void;
-  /** It will wait for a transaction, and gives its slot up. @throws CrowdedError */
+  /** The request will wait for a transaction, and gives up its slot. @throws CrowdedError */
   wait(): void;
-  /** The same for a request that is too late to be refused: without a place, it keeps its slot. */
+  /**
+   * Like `wait`, when it is too late to refuse: without a waiting slot, the request keeps its own.
+   */
   waitIfRoom(): void;
   /** After `wait`: `run` uses the engine, for what is left of `timeoutMs`. @throws CrowdedError */
   inTurn<T>(timeoutMs: number, run: (leftMs: number) => Promise<T>): Promise<T>;
@@ -84,7 +86,7 @@ export class AdmissionTicket implements Ticket {
     }
   }
 
-  /** Once, at the request's end. `bytes`: what it has taken. */
+  /** To be called once, at the request's end. `bytes`: what it has taken. */
   leave(bytes: number): void {
     this.#admission.giveBytes(bytes);
     this.#giveBack();

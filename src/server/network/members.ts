@@ -4,16 +4,16 @@ import type { HostPort } from '../../base/addresses.ts';
 
 /** Where a node listens, so that no peer calls it as a service. Unknown to version 0.5. */
 export interface Listeners {
-  /** The addresses of its machine. */
+  /** The IP addresses of the node's machine. */
   readonly hosts: readonly string[];
   readonly httpPort: number;
   readonly grpcPort: number;
   readonly peerPort: number;
 }
 
-/** All that is known of where a member is. */
+/** Everything that is known about a member's addresses. */
 export interface Whereabouts {
-  /** Of its peer port. */
+  /** The addresses of the member's peer port. */
   readonly addresses: readonly HostPort[];
   readonly listeners: Listeners | undefined;
 }

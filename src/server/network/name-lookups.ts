@@ -9,9 +9,8 @@
 // shows whether its server responds. The result still comes from the thread, which also reads the
 // hosts file.
 //
-// Invariant: names whose server is silent leave places to all others, and names that were not found
-// last time leave some to those that were. So services that cannot be found do not hold up those
-// that can.
+// Invariant: names whose server is silent leave slots for all others, and names that were not found
+// last time leave a slot for those that were. So unresolvable services do not delay the rest.
 
 import dns from 'node:dns';
 import type { LookupFunction } from 'node:net';
@@ -29,7 +28,7 @@ interface Wanted {
   readonly name: string;
   readonly sinceMs: number;
   readonly everyone: Done[];
-  /** Its DNS server is probed first. Then it waits in the queue. */
+  /** `asked`: the DNS server is being probed. After that, the name waits in the queue. */
   state: 'asked' | 'waiting' | 'lookedUp' | 'givenUp';
 }
 
@@ -39,33 +38,33 @@ interface Lookup {
   readonly begin: () => void;
 }
 
-/** Of the eight that Node has for it with the recommended `UV_THREADPOOL_SIZE=16`. */
+/** Half of the eight lookup threads that Node has with the recommended `UV_THREADPOOL_SIZE=16`. */
 const LOOKUPS_MAX = 4;
-/** Those that were not found last time. */
+/** The limit for names that were not found last time. */
 const NOT_FOUND_MAX = 3;
 const SILENT_MAX = 2;
-/** Each has a socket. */
+/** Each probe has a socket. */
 const QUESTIONS_MAX = 256;
 /** A lookup that fails sooner blocks nothing, so it does not count against the name. */
 const SLOW_MS = 1_000;
 /** By then the callers have timed out. A later call probes again. */
 const WAIT_MS_MAX = 5_000;
-/** Whose standing is remembered. */
+/** The size of the cache of name statuses. */
 const NAMES_MAX = 10_000;
 
 export class NameLookups {
   readonly #ask: LookupFunction;
   readonly #question: Question;
   readonly #nowMs: () => number;
-  /** In the order of their first request. */
+  /** Pending lookups, in the order of their first request. */
   readonly #wanted = new Map<string, Wanted>();
-  /** Questions that have not been put. */
+  /** Probes that have not started. */
   readonly #questions: (() => void)[] = [];
   #questionsRunning = 0;
   /** Lookups that have not started. */
   #queue: Lookup[] = [];
   readonly #running: Record<Standing, number> = { silent: 0, answered: 0, found: 0 };
-  /** Of names about which no question is needed. The hosts file has localhost. */
+  /** The names that need no probe. Nor does localhost, which is in the hosts file. */
   readonly #standings = new Map<string, Standing>();
 
   constructor(
@@ -78,7 +77,7 @@ export class NameLookups {
     this.#nowMs = nowMs;
   }
 
-  /** For `connect`. It is never asked about addresses. */
+  /** A lookup function for `connect`, which never passes it an IP address. */
   readonly lookup: LookupFunction = (name, options, done) => {
     const { family = 0, hints = 0, all = false } = options;
     const key = JSON.stringify([name, family, hints, all]);
@@ -168,9 +167,9 @@ export class NameLookups {
   }
 
   #failedSlowly(name: string, standing: Standing): void {
-    // Its server may only have been away for a while, so next time the question is put.
+    // The server's outage may be temporary, so probe it next time.
     if (standing === 'found') this.#standings.delete(name);
-    // The question did not show how slow it is, and would not next time.
+    // The probe did not reveal how slow the lookup is, and would not next time.
     else if (standing === 'answered') this.#remember(name, 'silent');
   }
 

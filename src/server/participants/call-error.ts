@@ -6,7 +6,7 @@ import type { CallOutcome } from '../../engine/targets/index.ts';
 /** A path may be very long. In a sentence it is cut (P8). */
 const PATH_LENGTH_MAX = 200;
 
-/** Words for errors of the network, by the code that their text contains. */
+/** Descriptions of network errors, by the code in their message. */
 const NETWORK_WORDS: readonly (readonly [RegExp, string])[] = [
   [/ECONNREFUSED/, 'connection refused'],
   [/ENOTFOUND/, 'host name not found'],
@@ -20,7 +20,7 @@ const NETWORK_WORDS: readonly (readonly [RegExp, string])[] = [
 
 export type UnknownOutcome = Extract<CallOutcome, { readonly detail: string }>;
 
-/** What was asked: the method of HTTP and the path, or the method of gRPC. Without any query. */
+/** The HTTP method and path, or the gRPC method, without the query. */
 export function requestName(method: string, path: string): string {
   const queryAt = path.indexOf('?');
   const bare = queryAt === -1 ? path : path.slice(0, queryAt);
@@ -28,13 +28,15 @@ export function requestName(method: string, path: string): string {
   return method === '' ? shown : `${method} ${shown}`;
 }
 
-/** `reason` in this node's own words; `said` is what the participant or the network said. */
+/**
+ * `reason` is this node's description, and `cause` the text from the participant or the network.
+ */
 export function unknownOutcome(reason: string, said: string, durationMs: number): UnknownOutcome {
   const detail = said === '' ? reason : `${reason}: ${said}`;
   return { kind: 'unknown', reason, detail, durationMs };
 }
 
-/** Why a response that was received whole is no result. */
+/** Why a complete response decides no outcome. */
 export function unusableAnswer(status: number): string {
   if (status === 200) return 'answered 200, but without a result of JSON-RPC';
   const redirect = status >= 300 && status < 400 && status !== 304;
@@ -42,14 +44,14 @@ export function unusableAnswer(status: number): string {
   return `answered ${status}${where}; only 200 means done`;
 }
 
-/** The same under a client's rule for outcomes. `lacksField`: by its status it would be a success. */
+/** Why a response decides nothing under an outcome rule. `lacksField`: its status means success. */
 export function unruledAnswer(status: number, lacksField: boolean): string {
   return lacksField
     ? `sent an answer (${status}) without a value that the outcome rule lists`
     : `answered ${status}, which is no result by the outcome rule`;
 }
 
-/** A worker has the same words (client/durable/attempt.ts). */
+/** Workers use the same message (client/durable/attempt.ts). */
 export function refusalOfRepeat(status: number): string {
   return `answered ${status}, which refuses only a first attempt, and this may be a repeat (if the provider has declined it, record that with "assent txn resolve")`;
 }

@@ -11,7 +11,7 @@ const COMPACT_AT = 1024;
 export class CallQueue<Call> {
   /** Most calls find the queue empty and leave it at once. They need no lane. */
   #first: Call | undefined;
-  /** By route, the next one first. None is empty. */
+  /** The non-empty lanes by route, in round-robin order. */
   readonly #lanes = new Map<string | undefined, Lane<Call>>();
   #size = 0;
 

@@ -7,13 +7,13 @@ export interface ParticipantsConfig {
   readonly queuePerTargetMax: number;
   /** Calls waiting for a free connection to any target, HTTP and gRPC each. */
   readonly queueTotalMax: number;
-  /** For HTTP and gRPC each. Beyond it, an idle or unresponsive target is evicted. */
+  /** The limit for HTTP and gRPC each. Beyond it, an idle or unresponsive target is evicted. */
   readonly targetsMax: number;
   /** Requests in flight to all targets, HTTP and gRPC each. A target may always have a few. */
   readonly inflightTotalMax: number;
   /** Distinct branch URLs whose parsed form is remembered. */
   readonly parsedUrlsMax: number;
-  /** A longer answer is an unknown outcome. */
+  /** A longer response is an unknown outcome. */
   readonly answerBytesMax: number;
   /** Memory for the responses over HTTP that are arriving, all together. */
   readonly answersBytesMax: number;
@@ -27,7 +27,7 @@ export interface ParticipantsConfig {
   readonly keepAliveMs: number;
   /** How long a path's first connections are watched for a second response, unused. 0: never. */
   readonly watchMs: number;
-  /** Error pages and pages behind redirects are read like any answer, as dtm does. */
+  /** Error pages and pages behind redirects are read like any response, as dtm does. */
   readonly trustAnyPage: boolean;
   /** Consecutive failures to connect that open a target's circuit. */
   readonly circuitFailuresMax: number;
@@ -36,11 +36,11 @@ export interface ParticipantsConfig {
   /** After this time, a name is resolved again and an ejected address is retried. */
   readonly addressRefreshMs: number;
   readonly userAgent: string;
-  /** Asked only when calls are made, because a node that waits to join has no cluster yet. */
+  /** A function, because a node that waits to join has no cluster id yet. */
   readonly clusterId?: () => string;
   /** An idle gRPC channel is closed after one to two times this long. */
   readonly grpcIdleMs: number;
-  /** PEM texts; undefined: plaintext, as dtm calls. Without CAs: those of Node. */
+  /** PEM texts. Undefined: plaintext, as in dtm. Without CAs, Node's defaults apply. */
   readonly grpcTls:
     | {
         readonly authorities: Uint8Array | undefined;

@@ -8,13 +8,13 @@ const SLOT_MS = 10;
 const SLOT_COUNT = 1024;
 /** Each timeout closes a connection and records a result, so a wave of them would delay healthy calls. */
 const PACE = { workMs: 1, restMs: 4 };
-/** For those that are this late. */
+/** A faster pace for deadlines that are `lateMs` overdue. */
 const CATCH_UP = { lateMs: 2_000, workMs: 5, restMs: 0 };
 
 export interface Deadline {
   readonly atMs: number;
   readonly slot: number;
-  /** Its position in the slot; -1 when it has left the slot. */
+  /** The index in the slot, or -1 after removal. */
   position: number;
   /** Cleared at the end, because the object may linger and would keep the closure alive. */
   run: (() => void) | undefined;
@@ -24,11 +24,11 @@ export class Deadlines {
   readonly #clock: Clock;
   readonly #slots = Array.from({ length: SLOT_COUNT }, (): Deadline[] => []);
   #size = 0;
-  /** Slots before this tick have been looked at. */
+  /** Slots before this tick have been processed. */
   #tick: number;
   #armedForTick = Infinity;
   #cancelTimer: Cancel | undefined;
-  /** Passed and not run yet, in order. */
+  /** Expired deadlines that have not run yet, in order. */
   // eslint-disable-next-line no-restricted-syntax -- Few calls reach their deadline.
   readonly #passed = new Set<Deadline>();
   #cancelRest: Cancel | undefined;
@@ -48,7 +48,7 @@ export class Deadlines {
       this.#tick = tickOf(nowMs);
     }
     const atMs = nowMs + Math.max(0, delayMs);
-    // Rounded up, because a slot is looked at when its time begins, and no deadline may be early.
+    // Rounded up, because a slot is processed when its time begins, and no deadline may be early.
     const tick = Math.max(this.#tick, tickOf(atMs) + 1);
     const slot = this.#slotAt(tick);
     const deadline: Deadline = { atMs, slot: tick % SLOT_COUNT, position: slot.length, run };
@@ -71,7 +71,7 @@ export class Deadlines {
     }
   }
 
-  /** The last one of the slot takes its position. */
+  /** Removes in constant time, by moving the slot's last deadline into the gap. */
   #leaveSlot(deadline: Deadline): void {
     const slot = this.#slotAt(deadline.slot);
     const last = slot.pop();

@@ -5,20 +5,20 @@ import type { Clock } from '../../base/ports.ts';
 
 const TURN_MS_MAX = 2;
 
-/** One who has work to do, piece by piece. */
+/** A task that does its work piece by piece. */
 export interface Worker {
   readonly target: string;
-  /** Runs when its turn comes; it may then do one piece, and more if nobody else waits. */
+  /** Runs in the task's turn. It may then do one piece, and more if no other task waits. */
   readonly goOn: () => void;
   isWaiting: boolean;
 }
 
 export class FairTurns {
   readonly #clock: Clock;
-  /** When the first one went on in this turn. */
+  /** When work began in this event loop iteration. */
   #startedAtMs: number | undefined;
   #chosen: Worker | undefined;
-  /** By target; both in the order in which they go on. */
+  /** Waiting tasks by target. Targets and their tasks are in FIFO order. */
   readonly #waiting = new Map<string, Worker[]>();
 
   constructor(clock: Clock) {
@@ -92,7 +92,7 @@ export class FairTurns {
 // milliseconds for 64 KiB.
 
 const FIRST_PIECES_BYTES = 1024;
-/** Headers that are as long as undici allows have ended by then, however short each of them is. */
+/** Headers within undici's limit have ended after this many bytes, however short each one is. */
 const HEADERS_BYTES_MAX = 64 * 1024;
 const PIECE_BYTES = 16 * 1024;
 
@@ -109,12 +109,12 @@ export class PacedReading {
     const reader: Worker = {
       target,
       goOn: () => {
-        // The reader was told before that there was nothing to read.
+        // The last read returned nothing, so the reader waits for this event.
         if (!socket.destroyed) socket.emit('readable');
       },
       isWaiting: false,
     };
-    /** How many bytes were read since there was last nothing to read. */
+    /** Bytes read since the socket's buffer was last empty. */
     let bytes = 0;
     socket.read = (size?: number): unknown => {
       const { readableLength } = socket;

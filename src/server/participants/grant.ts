@@ -4,7 +4,7 @@ import type { SignedCall } from '../../client/signature/token.ts';
 import type { BranchCall } from '../../engine/targets/index.ts';
 import type { Credentials } from '../threads/index.ts';
 
-/** Calls with different ones never share a connection or a TLS session. */
+/** Calls with different identities never share a connection or a TLS session. */
 export interface ClientIdentity {
   /** Changes with the certificate, the key or the CAs. */
   readonly id: string;
@@ -13,12 +13,12 @@ export interface ClientIdentity {
 
 /** The credentials of one call. */
 export interface Grant {
-  /** By their names in lower case. They replace the transaction's own. */
+  /** Headers that replace the transaction's own. Their names are in lower case. */
   readonly headers: Readonly<Record<string, string>>;
   readonly identity: ClientIdentity | undefined;
-  /** Whether they may follow a redirect to this URL. */
+  /** Whether the credentials may follow a redirect to this URL. */
   covers(url: URL): boolean;
-  /** The service has answered 401 or UNAUTHENTICATED. */
+  /** The service has responded with 401 or UNAUTHENTICATED. */
   rejected(): void;
 }
 

@@ -54,12 +54,12 @@ export class SigningKeys implements Reloadable {
     }
   }
 
-  /** Without HS256 keys, which have no public part. */
+  /** The public keys. HS256 keys have no public part, and are left out. */
   get published(): Jwks {
     return this.#keys.published;
   }
 
-  /** `issuer` is asked only when calls are made, because a node that waits to join has no cluster. */
+  /** `issuer` is a function, because a node that waits to join has no cluster id yet. */
   signAs(issuer: () => string): Sign {
     let made: { readonly keys: KeySet; readonly signer: Signer } | undefined;
     return (call) => {

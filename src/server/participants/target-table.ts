@@ -23,12 +23,14 @@ import { FairTurns } from './fair-turns.ts';
 import type { ClientIdentity } from './grant.ts';
 import { type Connections, type QueuedCall, Target } from './target.ts';
 
-/** What a request says about its target. `silent`: it is there, and did not answer in time. */
+/**
+ * What a request showed about its target. `silent`: it was reached, but did not respond in time.
+ */
 export type Reach = 'answered' | 'silent' | 'notConnected' | 'nothing';
 
 export type NotSent = Extract<CallOutcome, { kind: 'notSent' }>;
 
-/** In flight to one target, however many there are to others. */
+/** The calls in flight that each target is guaranteed, whatever the total. */
 const INFLIGHT_PER_TARGET_MIN = 2;
 /** A target that is silent for this long may be evicted. It is dtm's default call timeout. */
 const SILENT_MS = 3_000;
@@ -54,7 +56,7 @@ export class TargetTable<T extends Connections, C extends QueuedCall> {
   #queuedCount = 0;
   #inflightCount = 0;
   #useCount = 0;
-  /** In the order in which they get the next free slots. */
+  /** Targets that wait for the global limit, in the order in which they get free slots. */
   #waitingForRoom: Target<T, C>[] = [];
   #cancelGivingUp: Cancel | undefined;
   #nextGivingUpMs = 0;
@@ -66,7 +68,7 @@ export class TargetTable<T extends Connections, C extends QueuedCall> {
     this.#turns = new FairTurns(parts.clock);
   }
 
-  /** Undefined: as many targets as are allowed are busy. */
+  /** Finds or creates a target. Undefined: the table is full, and none can be evicted. */
   find(name: string, identity?: ClientIdentity): Target<T, C> | undefined {
     const key = identity === undefined ? name : `${name} ${identity.id}`;
     let target = this.#targets.get(key);
@@ -161,21 +163,23 @@ export class TargetTable<T extends Connections, C extends QueuedCall> {
     }
   }
 
-  /** For the target with this public name. Of several spellings, the most recently used. */
+  /**
+   * The connections of the target with this public name; the most recently used, if several match.
+   */
   named(name: string): T | undefined {
     return [...this.#targets.values()]
       .sort((one, other) => other.lastUse - one.lastUse)
       .find((target) => targetNameOf(target.name) === name)?.connections;
   }
 
-  /** Those of targets that have nothing to do. */
+  /** The connections of idle targets. */
   idleConnections(): readonly T[] {
     return [...this.#targets.values()]
       .filter((target) => target.isIdle)
       .map((target) => target.connections);
   }
 
-  /** Those that are busy or broken. */
+  /** The targets that are busy, or whose circuit is not closed. */
   statuses(): readonly TargetStatus[] {
     const busy: TargetStatus[] = [];
     for (const target of this.#targets.values()) {
@@ -284,7 +288,7 @@ export class TargetTable<T extends Connections, C extends QueuedCall> {
     });
   }
 
-  /** Whether a target waits for long that has no more calls in flight than each may have. */
+  /** Whether a target has waited too long with only its guaranteed calls in flight. */
   #isAnyStarved(): boolean {
     const sinceMs = this.#parts.clock.monotonicMs() - WAIT_MS_MAX;
     return this.#waitingForRoom.some(
@@ -325,7 +329,7 @@ export class TargetTable<T extends Connections, C extends QueuedCall> {
       if (!target.mayConnect) {
         return;
       }
-      // To break off a connection costs many times as much as to read a response.
+      // A broken connection costs many times as much CPU as a response.
       if (target.isBreaking && !this.#turns.mayGoOn(target.sender)) {
         return;
       }

@@ -21,7 +21,7 @@ export interface QueuedCall {
   probe: boolean;
   /** Dispatched, and not written yet. */
   isConnecting?: boolean;
-  /** Calls with different ones take turns in the queue. */
+  /** Calls with different routes take turns in the queue. */
   readonly routeName?: string | undefined;
   mayWrite(): boolean;
   /** The call gets a connection. Later, exactly one `slotFreed` follows. */
@@ -35,13 +35,13 @@ export interface QueuedCall {
 export interface Connections {
   /** How many calls could be written now without a new connection. Absent: connects are not paced. */
   readonly idleCount?: number;
-  /** Closes idle connections at once and breaks busy ones, whose calls are told `why`. */
+  /** Closes idle connections at once, and aborts busy ones with the error `why`. */
   close(why?: string): Promise<void>;
 }
 
 export class Target<T extends Connections, C extends QueuedCall> {
   readonly name: string;
-  /** In its table. Calls with a client certificate have a target of their own. */
+  /** The key in the target table. Calls with a client certificate have a target of their own. */
   key: string;
   readonly circuit: Circuit;
   readonly connections: T;
@@ -50,14 +50,14 @@ export class Target<T extends Connections, C extends QueuedCall> {
   inflightCount = 0;
   /** The last call ended without a response. So its calls are started only a few at a time. */
   isBreaking = false;
-  /** Grows with every call over all targets: the smallest is the least recently used. */
+  /** A logical timestamp for LRU eviction. */
   lastUse = 0;
-  /** When it last answered, or when its first call after a pause was sent. */
+  /** When the target last responded, or when its first call after being idle was sent. */
   heardAtMs = 0;
   hasAnswered = false;
-  /** Its next call waits until another one ends anywhere. */
+  /** Since when the next call has waited for the global limit of calls in flight. */
   waitsSinceMs: number | undefined;
-  /** Its queue is looked at again in the next event loop iteration. */
+  /** The queue is processed again in the next event loop iteration. */
   isPumpDue = false;
   #connectingCount = 0;
   readonly #queue = new CallQueue<C>();
@@ -89,7 +89,7 @@ export class Target<T extends Connections, C extends QueuedCall> {
     this.#connectingCount += 1;
   }
 
-  /** It is written, or never will be. Idempotent. */
+  /** The call has been written, or never will be. Idempotent. */
   endConnecting(call: C): void {
     if (call.isConnecting === true) this.#connectingCount -= 1;
     call.isConnecting = false;

@@ -1,9 +1,9 @@
 // Checks that a certificate is bound to the node that presents it
 // (docs/operations/certificates.md).
 //
-// A certificate is bound by the alternative names `assent://node/ID` and `assent://host/HOST`. One
-// without them may be shared by all nodes, so it is held only to what this process has seen: a node
-// that had a certificate of its own cannot come with that of another.
+// A certificate is bound by the subject alternative names `assent://node/ID` and
+// `assent://host/HOST`. An unbound one may be shared by all nodes, so it is only trusted on first
+// use: a node that had a certificate of its own cannot later present another node's.
 
 import type { Socket } from 'node:net';
 import { type PeerCertificate, TLSSocket } from 'node:tls';

@@ -73,7 +73,7 @@ class Attempt {
     this.#socket.once('connect', () => this.#connected());
   }
 
-  /** False: it had ended before. */
+  /** Aborts the attempt. False: it had ended before. */
   giveUp(): boolean {
     if (!this.#end()) return false;
     this.#parser.close();

@@ -10,7 +10,7 @@ export type PeerErrorCode =
   | 'snapshotDamaged'
   | 'snapshotCut'
   | 'snapshotStalled'
-  /** The receiver would not take the snapshot. */
+  /** The receiver has rejected the snapshot. */
   | 'snapshotRejected'
   | 'unreachable'
   | 'closing'

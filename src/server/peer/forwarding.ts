@@ -81,7 +81,7 @@ export class ForwardClient {
   reply(payload: Buffer): void {
     const { id, body } = splitId(payload);
     const open = this.#open.get(id);
-    // A reply after the timeout: its request has been called lost.
+    // The reply is late: the request has already been reported as lost.
     if (open === undefined) return;
     this.#open.delete(id);
     open.done({ kind: 'reply', bytes: body });
@@ -137,7 +137,7 @@ export class ForwardServer {
   request(payload: Buffer): void {
     const { id, body } = splitId(payload);
     const handler = this.#handler();
-    // Unanswered: the sender's timeout calls it lost.
+    // Without a reply, the sender's timeout reports the request as lost.
     if (handler === undefined) return;
     // The sender forgets a request at its timeout while this side may still work on it.
     if (this.#inflight >= 2 * this.#limits.forwardInflightMax) {

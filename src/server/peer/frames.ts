@@ -76,23 +76,23 @@ export class FrameParser {
     this.#onFrame = onFrame;
   }
 
-  /** The other side has said who it is: from the next frame on. */
+  /** Switches to the limit and handler of an authenticated connection, from the next frame on. */
   handOver(bytesMax: number, onFrame: FrameHandler): void {
     this.#bytesMax = bytesMax;
     this.#onFrame = onFrame;
   }
 
-  /** It holds for both directions of the connection. */
+  /** Checksums apply to both directions of the connection. */
   get hasChecksums(): boolean {
     return this.#checkBytes > 0;
   }
 
-  /** From the next frame on. */
+  /** Requires checksums from the next frame on. */
   expectChecksums(): void {
     this.#checkBytes = CHECK_BYTES;
   }
 
-  /** Nothing that is still buffered will be handed out. */
+  /** Discards the buffered bytes, and emits no more frames. */
   close(): void {
     this.#closed = true;
     this.#chunks = [];

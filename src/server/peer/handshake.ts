@@ -1,11 +1,12 @@
 // The peer handshake: the first message in each direction identifies its sender.
 //
-// Invariants: nothing is read from or written to a connection before both sides agreed on cluster,
-// node ids, birth ids and protocol version: a node that lost its data, or belongs to another
-// cluster, could otherwise help a second leader into office; a process that is older than one
-// already seen of the same node is refused, so that a zombie cannot speak for it.
+// Invariants: nothing is read from or written to a connection before both sides have agreed on
+// cluster, node ids, birth ids and protocol version. Otherwise a node that lost its data, or
+// belongs to another cluster, could help to elect a second leader. A process with an older boot id
+// than one already seen is refused, so that a zombie cannot act for its node.
 //
-// Layout: magic u32, version u16, then JSON, which this version and later ones may extend.
+// Layout: magic u32, version u16, then JSON, which later versions may extend. The property names of
+// the messages below are part of the wire format.
 
 import { Buffer } from 'node:buffer';
 import { parseAddress } from '../../base/addresses.ts';
@@ -24,39 +25,42 @@ export interface SelfIdentity {
   readonly birthId: string;
   readonly clusterId: string;
   readonly bootId: BootId;
-  /** The highest cluster version that it knows. Nothing newer is sent to it. Absent: 1. */
+  /** The highest cluster version that the node supports. Nothing newer is sent to it. Absent: 1. */
   readonly clusterVersionMax?: number;
-  /** Its address and the checksum of its initial members, for nodes that lack them (roster.ts). */
+  /**
+   * The node's address and the checksum of its initial members, for peers that lack them
+   * (roster.ts).
+   */
   readonly address?: string | undefined;
   readonly origin?: number | undefined;
   readonly listeners?: Listeners | undefined;
 }
 
-/** How the cluster began. A node needs this to read the log from its first entry. */
+/** The cluster's initial configuration. A node needs it to read the log from its first entry. */
 export interface Founding {
   readonly voters: readonly Member[];
   readonly version?: number;
 }
 
-/** What a node without data says of itself. */
+/** How an empty node that waits to join identifies itself. */
 export interface Newcomer {
   readonly birthId: string;
   readonly clusterVersionMax: number;
-  /** Its setting `cluster.expect`. */
+  /** The node's `cluster.expect`. */
   readonly expect: number;
-  /** Its setting `listen.advertisedAddress`. */
+  /** The node's `listen.advertisedAddress`. */
   readonly address?: string | undefined;
-  /** It was removed from this cluster, and no other may add it. */
+  /** The cluster from which the node was removed. No other may add it. */
   readonly formerClusterId?: string | undefined;
 }
 
 export interface Hello extends SelfIdentity {
   readonly lane: Lane;
-  /** Whom the sender means to speak to. */
+  /** The intended recipient. */
   readonly toNodeId: NodeId;
-  /** Empty when the sender does not know it. */
+  /** The recipient's birth id, or empty if the sender does not know it. */
   readonly toBirthId: string;
-  /** Admits a node that waits. */
+  /** The initial configuration, sent to admit a joining node. */
   readonly founding?: Founding | undefined;
 }
 
@@ -79,7 +83,7 @@ export type RefusalCode = (typeof REFUSAL_CODES)[number];
 export interface Refusal {
   readonly code: RefusalCode;
   readonly message: string;
-  /** Present with `waiting`. */
+  /** The joining node, if the code is `waiting`. */
   readonly newcomer?: Newcomer | undefined;
 }
 
@@ -91,7 +95,7 @@ export type Judged<T> =
 export interface KnownPeer {
   readonly nodeId: NodeId;
   readonly birthId: string;
-  /** Newest boot seen, by either direction. */
+  /** The newest boot id seen on a connection in either direction. */
   readonly bootId: BootId | undefined;
 }
 
@@ -103,7 +107,9 @@ export function encodeWelcome(self: SelfIdentity): Buffer {
   return encodeIdentified(self);
 }
 
-/** The first frame of a sealed handshake. Version 0.8 ignores the nonce, and answers any hello. */
+/**
+ * The first frame of a sealed handshake. Version 0.8 ignores the nonce, and responds to any hello.
+ */
 export function encodeOpening(nonce: string, hello: Buffer | undefined): Buffer {
   return encodeIdentified({ ...(hello && parseObject(hello.subarray(PREFIX_BYTES))), nonce });
 }
@@ -264,7 +270,9 @@ function judgeSender(
   return undefined;
 }
 
-/** Both sides can find a boot older. The message, the same in all versions, says whose. */
+/**
+ * Either side may find a boot id outdated. The message, the same in all versions, names the node.
+ */
 export function callsUsOutdated({ code, message }: Refusal, peer: NodeId): boolean {
   return code === 'olderBoot' && !message.includes(` of node ${peer} `);
 }
@@ -316,7 +324,7 @@ function parseObject(bytes: Buffer): Fields | undefined {
     const parsed: unknown = JSON.parse(bytes.toString('utf8'));
     return parsed !== null && typeof parsed === 'object' ? (parsed as Fields) : undefined;
   } catch {
-    // Not JSON is one of the ways of being malformed; the caller says so.
+    // The caller reports this as a malformed message.
     return undefined;
   }
 }

@@ -35,8 +35,8 @@ export interface InboundDeps {
 }
 
 /**
- * If a process dies with a ping unread, its system resets that connection, which proves nothing
- * (peer.ts). So each lane is pinged at its own pace, and hardly ever all at the same moment.
+ * If a process dies with a ping unread, its kernel resets that connection, which is no proof of its
+ * death (peer.ts). So each lane is pinged at its own interval, and hardly ever all at once.
  */
 const KEEPALIVE_SHARES = { control: 1, append: 0.83, forward: 0.71, snapshot: 1 } as const;
 
@@ -76,7 +76,7 @@ export class InboundConnection {
         this.#parser.push(chunk);
       } catch (cause) {
         if (!(cause instanceof PeerError)) throw cause;
-        // The frame may have come in one piece with the greeting, and then the link has the socket.
+        // The frame may have arrived together with the hello, and then the link owns the socket.
         this.#link?.close(cause);
         this.#end(cause);
       }
@@ -88,7 +88,7 @@ export class InboundConnection {
     });
   }
 
-  /** Undefined: an unknown node. */
+  /** Undefined until the handshake is accepted. */
   get hello(): Hello | undefined {
     return this.#hello;
   }
@@ -122,7 +122,7 @@ export class InboundConnection {
     if (!judged.ok) {
       this.#deps.refused(judged.refusal);
       this.#parser.close();
-      // The reason is flushed before the socket closes; the greeting's deadline bounds the rest.
+      // The reason is flushed before the socket closes. The handshake timeout bounds the wait.
       this.#socket.end(reception.answer(FRAME.refuse, encodeRefusal(judged.refusal)));
       return;
     }
@@ -158,7 +158,7 @@ export class InboundConnection {
       case 'forward': {
         const send = (frame: Buffer): boolean => {
           const taken = link.send(frame);
-          // A peer that asks and does not read the responses would be owed more and more.
+          // Replies would pile up for a peer that sends requests and does not read.
           if (!taken) link.close(new PeerError('unexpectedFrame', 'replies are not read'));
           return taken;
         };

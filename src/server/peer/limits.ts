@@ -7,9 +7,9 @@ export interface PeerLimits {
    * be set, twice, as a command may contain it.
    */
   readonly frameBytesMax: number;
-  /** Largest frame of a connection that has not said who it is. */
+  /** Largest frame before the handshake is complete. */
   readonly helloBytesMax: number;
-  /** Connections that have not said who they are. */
+  /** Connections whose handshake is not complete. */
   readonly strangersMax: number;
   /** Bytes that wait to be written, per peer and lane; one frame is always allowed. */
   readonly controlQueueBytesMax: number;
@@ -32,7 +32,9 @@ export interface PeerLimits {
   readonly snapshotBufferBytesMax: number;
   /** At most one report that a peer is unreachable, and one that it refused, in this time. */
   readonly reportMs: number;
-  /** How long a removed node stays connected, to learn of that and serve its last clients. */
+  /**
+   * How long a removed node stays connected, to learn of its removal and serve its last clients.
+   */
   readonly farewellMs: number;
   readonly closeMsMax: number;
 }

@@ -1,8 +1,8 @@
 // One end of an established connection: frames, coalesced writes, pings and the idle timeout.
 //
-// Invariants: `closed` runs exactly once; no frame is handed out after it. A silence is trusted
-// only after the sockets have been read once more, because after a stall of this process the data
-// that disproves it may still lie in the buffer.
+// Invariants: `closed` runs exactly once, and no frame is emitted after it. The idle timeout fires
+// only after the sockets have been polled once more, because after a stall of this process the
+// peer's data may still be in the buffer.
 
 import type { Buffer } from 'node:buffer';
 import type { Socket } from 'node:net';
@@ -97,7 +97,7 @@ export class Link {
     if (this.#closed) return;
     this.#queue.flush();
     this.#socket.end();
-    // Whatever the other end still sends is read away, else its close would never arrive.
+    // Discard whatever the peer still sends, or its close would never arrive.
     this.#socket.resume();
     const { clock, limits } = this.#deps;
     const cancel = clock.after(limits.closeMsMax, () => this.#socket.destroy());

@@ -1,8 +1,9 @@
-// Mutual TLS 1.3 between nodes. The certificate proves a node, and the hello says which. So its
-// name need not match the dialled address, and a node can move without a new certificate.
+// Mutual TLS 1.3 between nodes. The certificate proves that the peer is a node, and the hello says
+// which. So its name need not match the dialled address, and a node can move without a new
+// certificate.
 //
-// Invariants: nothing is sent to a node whose certificate was not accepted. What is dialled with
-// TLS is never tried again in plaintext, so nobody on the way can force that.
+// Invariants: nothing is sent to a node whose certificate was not accepted. A dial with TLS never
+// falls back to plaintext, so an attacker cannot force a downgrade.
 
 import { connect, createSecureContext, type SecureContext } from 'node:tls';
 import type { Config } from '../config/index.ts';

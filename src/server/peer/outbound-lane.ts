@@ -21,7 +21,7 @@ export interface OutboundDeps {
   readonly limits: PeerLimits;
   readonly logger: Logger;
   readonly queueBytesMax: number;
-  /** Asked for each attempt. */
+  /** Called for each attempt. */
   readonly target: () => DialTarget;
   readonly opened: (identity: SelfIdentity) => void;
   /** A connection that was in use is gone. */
@@ -72,7 +72,7 @@ export class OutboundLane {
     return this.#link?.sendNow(frame) ?? false;
   }
 
-  /** The peer has been heard of by another way: a pause before the next attempt ends. */
+  /** Skips the backoff, because the peer is known to be alive. */
   nudge(): void {
     if (this.#cancelPause !== undefined) this.#attempt();
   }

@@ -48,13 +48,13 @@ import { type SnapshotSending, sendSnapshot } from './snapshot-sender.ts';
 export interface PeerNetworkDeps {
   readonly self: SelfIdentity;
   readonly roster: RosterSettings;
-  /** Whether a member may have run before. An empty node then does not get its id again. */
+  /** Whether a member may have run before. If so, an empty node does not get its id again. */
   readonly hasRun?: (id: NodeId) => boolean;
-  /** Another node says that this one was removed from the cluster. */
+  /** A peer reports that this node was removed from the cluster. */
   readonly removed: () => void;
-  /** Another node has seen a later start of this one. */
+  /** A peer has seen a newer boot id of this node. */
   readonly outdated?: () => void;
-  /** Is told where the members are, whenever this may have changed. */
+  /** Receives the members' addresses whenever they may have changed. */
   readonly located?: (members: readonly Whereabouts[]) => void;
   readonly listen: { readonly host: string; readonly port: number };
   readonly clock: Clock;
@@ -84,10 +84,10 @@ export class PeerNetwork implements Transport, ForwardTransport {
   readonly #sockets: SocketFactory;
   readonly #peers = new Map<NodeId, Peer>();
   readonly #roster: Roster;
-  /** Peers that are no members any more, and are dropped soon. */
+  /** Timers that drop the peers that are no longer members. */
   readonly #farewells = new Map<NodeId, Cancel>();
   readonly #inbound = new Set<InboundConnection>();
-  /** Those of them that have not said who they are. */
+  /** The inbound connections whose handshake is not complete. */
   readonly #strangers = new FairShare<InboundConnection>();
   readonly #bindings: Bindings;
   readonly #snapshots = new Set<SnapshotSending>();
@@ -107,7 +107,7 @@ export class PeerNetwork implements Transport, ForwardTransport {
     this.#bindings = new Bindings(deps.self.nodeId, deps.trust?.isBindingRequired === true);
   }
 
-  /** What this node proves to the members, and asks of them. */
+  /** The secrets that this node proves to members, and requires of them. */
   secrets(emptyBirthId?: string): Secrets {
     const { self, roster, trust = DEFAULT_TRUST } = this.#deps;
     const { clusterVersion } = this.#roster;
@@ -131,15 +131,15 @@ export class PeerNetwork implements Transport, ForwardTransport {
     });
   }
 
-  /** Connects to the members of these configurations, and lets go of others. */
+  /** Connects to the members of these configurations, and disconnects from other nodes. */
   follow(view: MembersView): void {
     const { address: before } = this.#self();
     this.#roster.follow(view);
     this.#updatePeers();
     const { address } = this.#self();
     if (before === undefined || address === undefined || address === before) return;
-    // A node that cannot answer at the old address gets no entries, so it must hear of the new one
-    // in a hello.
+    // A node that is unreachable at its old address gets no entries, so peers must learn the new
+    // one from a hello.
     for (const peer of this.#peers.values()) peer.greetAgain();
   }
 
@@ -289,7 +289,7 @@ export class PeerNetwork implements Transport, ForwardTransport {
     });
     this.#peers.set(contact.nodeId, peer);
     if (this.#receiver !== undefined) peer.start();
-    // It may have connected before its address was known.
+    // The peer may have connected before its address was known.
     for (const { hello } of this.#inbound) {
       if (hello?.nodeId === contact.nodeId) peer.inboundOpened(hello);
     }

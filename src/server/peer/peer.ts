@@ -50,9 +50,9 @@ export interface PeerDeps {
   readonly observer: PeerObserver;
   readonly unreachable: (peer: NodeId) => void;
   readonly refused: (peer: NodeId) => void;
-  /** The peer says that this node was removed from the cluster. */
+  /** The peer reports that this node was removed from the cluster. */
   readonly removed: () => void;
-  /** The peer has seen a later start of this node. */
+  /** The peer has seen a newer boot id of this node. */
   readonly outdated?: (() => void) | undefined;
   /** Whether the peer may have run before this process began. */
   readonly hasRun?: ((peer: NodeId) => boolean) | undefined;
@@ -67,9 +67,9 @@ function laneOf(message: Message): KeptLane {
 }
 
 export class Peer {
-  /** Replaced when the configuration changes. Connections that stand are kept. */
+  /** Replaced when the configuration changes. Established connections are kept. */
   contact: Contact;
-  /** The last attempt to reach it has found another node, without data. Only for display. */
+  /** The last dial found an empty node at the peer's address. Only for display. */
   isEmpty = false;
   readonly #deps: PeerDeps;
   readonly #lanes: Readonly<Record<KeptLane, OutboundLane>>;
@@ -81,15 +81,17 @@ export class Peer {
   #bootId: BootId | undefined;
   /** Connections from the peer, without those for snapshots, which end whenever one is complete. */
   readonly #inbound = new Set<Hello>();
-  /** The peer has closed one of them, and has opened none since. */
+  /** The peer has closed an inbound connection, and has opened none since. */
   #hasHungUp = false;
-  /** By lane, because after a restart of the peer they lead to different programs for a moment. */
+  /**
+   * Kept per lane, because for a moment after the peer's restart they lead to different processes.
+   */
   readonly #versionMax = { control: 1, append: 1, forward: 1 };
-  /** Where it has last answered. */
+  /** The address at which the peer last responded. */
   #answeredAt: HostPort | undefined;
-  /** It has said that it waits to be admitted. */
+  /** The peer has reported that it waits to be admitted. */
   #isWaiting = false;
-  /** Each kind is logged once, until a connection stands again. */
+  /** Each refusal code is logged once, until a connection is established again. */
   readonly #toldRefusals = new Set<RefusalCode>();
   #closed = false;
 
@@ -160,7 +162,7 @@ export class Peer {
     this.#deps.observer.dropped(this.contact.nodeId, 'forward');
   }
 
-  /** A process of this peer has connected to this node: it lives. */
+  /** The peer has connected to this node, so it is alive. */
   inboundOpened(hello: Hello): void {
     const { bootId } = hello;
     if (hello.lane !== 'snapshot') this.#inbound.add(hello);
@@ -201,7 +203,7 @@ export class Peer {
     this.#forwarding.disconnected();
   }
 
-  /** The message without what the version of the peer does not know. */
+  /** Strips the fields that the peer's version does not know. */
   #readable(message: Message): Message {
     if (message.kind !== 'heartbeatResponse' || this.#versionMax.control > 1) return message;
     const { kind, from, to, term, fromBoot, round, wallMs } = message;

@@ -1,10 +1,10 @@
 // The peers of this node, and their addresses. Pure.
 //
-// It follows the configurations in the log. But a node that is behind does not know the newest
-// members, nor their newest addresses, and one of them may lead. So each node says its own address
-// when it connects, and a node that the committed configuration cannot know yet is trusted. That is
-// safe because a directory gets its id only when the configuration that adds it is committed
-// (waiting-room.ts): whoever has an id of this cluster is a member, or has been one.
+// The roster follows the configurations in the log. But a lagging node does not know the newest
+// members, nor their newest addresses, and one of them may be the leader. So each node announces
+// its address when it connects, and a node that is too new for the committed configuration is
+// trusted. That is safe because a directory gets its id only when the configuration that adds it is
+// committed (waiting-room.ts): a node with an id of this cluster is a member, or has been one.
 
 import { crc32 } from 'node:zlib';
 import { type HostPort, parseAddress } from '../../base/addresses.ts';
@@ -23,7 +23,7 @@ import type { Founding, Refusal, SelfIdentity } from './handshake.ts';
 
 export interface RosterSettings {
   readonly founding: Founding;
-  /** From `cluster.peers`. They are tried last, and are all there is under cluster version 1. */
+  /** The addresses from `cluster.peers`. They are tried last. Cluster version 1 has no others. */
   readonly fallbacks: ReadonlyMap<NodeId, string>;
   /** Used instead of any other address. */
   readonly overrides: ReadonlyMap<NodeId, string>;
@@ -32,9 +32,9 @@ export interface RosterSettings {
 export interface Contact {
   readonly nodeId: NodeId;
   readonly birthId: string;
-  /** To be tried in turn. */
+  /** The addresses to try, in order. */
   readonly addresses: readonly [HostPort, ...HostPort[]];
-  /** What it needs to format its directory. Undefined: it must not do so. */
+  /** What the peer needs to format its directory. Undefined: it must not do so. */
   readonly founding: Founding | undefined;
 }
 
@@ -46,7 +46,7 @@ export class Roster {
   readonly origin: number;
   readonly #nodeId: NodeId;
   readonly #settings: RosterSettings;
-  /** What other nodes have said of themselves. */
+  /** The identities and addresses that peers have announced in their hellos. */
   readonly #announced = new Map<NodeId, Member>();
   readonly #listeners = new Map<NodeId, Listeners | undefined>();
   #view: MembersView | undefined;
@@ -67,7 +67,7 @@ export class Roster {
     return Math.max(committed, this.#settings.founding.version ?? 1);
   }
 
-  /** Where the cluster knows a node. Its own word counts only while it is too new to be known. */
+  /** A node's known hosts. Its announced address counts only while it is not a known member. */
   hostsOf({ nodeId, address }: SelfIdentity): readonly string[] {
     const member = this.#members().get(nodeId);
     const texts =
@@ -110,13 +110,13 @@ export class Roster {
     return (this.#announced.get(nodeId) ?? this.#members().get(nodeId))?.birthId;
   }
 
-  /** A node was accepted. */
+  /** Records what an accepted peer has announced. */
   heard({ nodeId, birthId, address, listeners }: SelfIdentity): void {
     this.#listeners.set(nodeId, listeners);
     if (address !== undefined) this.#announced.set(nodeId, { nodeId, birthId, address });
   }
 
-  /** Of all members, this node included. */
+  /** The addresses of all members, this node included. */
   whereabouts(): readonly Whereabouts[] {
     const { fallbacks, overrides } = this.#settings;
     const members = this.#members();
@@ -136,7 +136,7 @@ export class Roster {
     const { founding, fallbacks, overrides } = this.#settings;
     const members = this.#members();
     const contacts: Contact[] = [];
-    // What a node says of itself outweighs an entry that may be taken back.
+    // A peer's announcement overrides a log entry, which may still be truncated.
     for (const { nodeId, birthId, address } of new Map([...members, ...this.#announced]).values()) {
       const override = overrides.get(nodeId);
       const recorded = members.get(nodeId)?.address;

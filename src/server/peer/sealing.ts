@@ -19,9 +19,9 @@ import { FRAME, makeFrame } from './frames.ts';
 import { encodeOpening, nonceOfOpening } from './handshake.ts';
 
 export interface Secrets {
-  /** One that both sides have is enough. */
+  /** The two sides need one key in common. */
   readonly keys: readonly string[];
-  /** Whether a node counts that proves nothing, because it has version 0.8 or older. */
+  /** Whether to accept a node that proves no secret, because it has version 0.8 or older. */
   readonly allowsUnsealed: boolean;
 }
 
@@ -42,7 +42,7 @@ function seal(key: Buffer, iv: Buffer, plain: Buffer): Buffer {
   return Buffer.concat([cipher.update(plain), cipher.final(), cipher.getAuthTag()]);
 }
 
-/** Undefined: it was sealed with another key, or changed. */
+/** Undefined: the message was sealed with another key, or tampered with. */
 function unseal(key: Buffer, iv: Buffer, sealed: Buffer): Buffer | undefined {
   if (sealed.length <= TAG_BYTES) return undefined;
   const cipher = createDecipheriv('aes-256-gcm', key, iv).setAuthTag(sealed.subarray(-TAG_BYTES));
@@ -86,7 +86,7 @@ export class Introduction {
 export type Received =
   | { readonly kind: 'challenge'; readonly frame: Buffer }
   | { readonly kind: 'hello'; readonly payload: Buffer }
-  /** It has another secret, or has not tried to prove one. */
+  /** The dialer has another secret, or has not tried to prove one. */
   | { readonly kind: 'wrongSecret' | 'unsealed' };
 
 /** The side that listens. */

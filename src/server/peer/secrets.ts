@@ -1,8 +1,8 @@
 // Which secrets a node proves and accepts on the peer port (docs/security.md). Pure.
 //
-// Without `cluster.secret`, members use the birth ids of the initial members, which every member
-// has and no outsider is told. A node that waits knows nothing yet, so without the setting it can
-// go only by its certificate, or by where a connection comes from.
+// Without `cluster.secret`, members use the birth ids of the initial members, which only members
+// know. A joining node does not know them yet, so without the setting it can rely only on the
+// certificate or the source address of a connection.
 
 import { itemsOf } from '../../base/parse.ts';
 import { INTEGRITY_VERSION } from '../../engine/commands/index.ts';
@@ -11,11 +11,11 @@ import type { Founding } from './handshake.ts';
 import type { Secrets } from './sealing.ts';
 
 export interface PeerTrust {
-  /** From `cluster.secret`. */
+  /** The values of `cluster.secret`. */
   readonly secrets: readonly string[];
-  /** Whether nodes without one of them count, too. */
+  /** Whether nodes without one of these secrets are accepted too. */
   readonly isSecretOptional: boolean;
-  /** Every connection has shown the certificate of a node. */
+  /** Every connection has presented a peer certificate. */
   readonly isCertified: boolean;
   readonly isBindingRequired: boolean;
 }
@@ -27,7 +27,7 @@ export const DEFAULT_TRUST: PeerTrust = {
   isBindingRequired: false,
 };
 
-/** A public value. */
+/** A well-known key for nodes that have no secret. */
 const NO_SECRET = 'none';
 
 export function trustOf({ cluster, peerTls }: Config): PeerTrust {
@@ -61,7 +61,7 @@ export function memberSecrets(
   };
 }
 
-/** For asking who waits at an address. The question gives nothing away. */
+/** The secrets for probing an address. A probe reveals nothing. */
 export function probeSecrets({ secrets, isSecretOptional }: PeerTrust): Secrets {
   const keys = isSecretOptional ? [...secrets, NO_SECRET] : secrets;
   return { keys, allowsUnsealed: isSecretOptional };

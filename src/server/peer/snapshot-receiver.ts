@@ -41,7 +41,7 @@ export class SnapshotReceiver {
     this.#take = take;
   }
 
-  /** @throws {PeerError} when the frame has no place in a stream. */
+  /** @throws {PeerError} if the frame is not valid in a snapshot stream. */
   frame(type: number, payload: Buffer): void {
     switch (type) {
       case FRAME.snapshotBegin:
@@ -92,7 +92,7 @@ export class SnapshotReceiver {
     this.#link.finish();
   }
 
-  /** Tells the sender that this process lives, also while the machine syncs what it received. */
+  /** Sends keepalives to the sender, also while the state machine syncs what it has received. */
   #sayProgress(): void {
     this.#cancelProgress = this.#clock.after(this.#limits.snapshotStallMs / 4, () => {
       if (!this.#link.isOpen) return;

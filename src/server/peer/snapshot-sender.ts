@@ -15,7 +15,7 @@ import { Link } from './link.ts';
 
 export const CHUNK_HEADER_BYTES = 8;
 export const END_BYTES = 16;
-/** A socket that holds more than this is sure to say when it has drained. */
+/** A socket that buffers more than this is sure to emit `drain`. */
 const DRAIN_BYTES = 64 * 1024;
 
 /** A signal that may be awaited again and again. */

@@ -1,9 +1,9 @@
-// The peer port of an empty node that waits to join. It tells its birth id to those it trusts
+// The peer port of an empty node that waits to join. It reveals its birth id to trusted peers
 // (secrets.ts). The cluster commits a configuration with that id, and its hello assigns the node
 // id.
 //
-// Invariant: the node takes an identity only for its own birth id. So a node that was wiped is
-// never taken for the one that was at its address before.
+// Invariant: the node accepts an identity only for its own birth id. So a wiped node is never
+// mistaken for the one that was at its address before.
 
 import type { Buffer } from 'node:buffer';
 import { once } from 'node:events';
@@ -29,7 +29,7 @@ import { DEFAULT_TRUST, probeSecrets } from './secrets.ts';
 export interface WaitingPorts {
   readonly secretsFor: (address: string) => Secrets;
   readonly admitted: (identity: Identity) => void;
-  /** A member of a cluster has looked for another node at this address. */
+  /** A member of a cluster has dialled this address, expecting another node. */
   readonly metCluster?: () => void;
 }
 
@@ -56,7 +56,7 @@ export class WaitingRoom {
     this.#server.on('error', () => undefined);
   }
 
-  /** From now on it tells the other empty nodes that it bootstraps no cluster with them. */
+  /** From now on, reports to other empty nodes that this one takes part in no bootstrap. */
   stopExpecting(): void {
     this.#self = { ...this.#self, expect: 0 };
   }
@@ -173,7 +173,7 @@ export function probe(
             resolve({ kind: 'unreachable', reason: failure.refusal.message });
           } else if (failure.kind === 'handshake') {
             const { code, newcomer } = failure.refusal;
-            // The right node finds nothing wrong with the hello but its sender.
+            // The expected node objects only to the hello's sender.
             const isSought = code === 'unknownPeer' || code === 'notReady';
             resolve(
               newcomer === undefined

@@ -20,7 +20,7 @@ interface CertificatesParts {
   readonly metrics: Metrics;
 }
 
-/** The files are read, and not watched, because a watch misses a link that is pointed elsewhere. */
+/** The files are polled, because a watch misses a symlink that is pointed elsewhere. */
 const READ_EVERY_MS = 2_000;
 /** Rate-limited, because anyone who reaches a port can cause a rejection. */
 const WARN_EVERY_MS = 10_000;
@@ -31,7 +31,7 @@ export class Certificates {
   #cancelReading: Cancel | undefined;
   readonly keyrings: Keyring[] = [];
   readonly others: Reloadable[] = [];
-  /** Each is undefined where plaintext is spoken. */
+  /** Each of these is undefined where plaintext is used. */
   readonly http: PortTls | undefined;
   readonly grpc: PortTls | undefined;
   readonly peer: PortTls | undefined;
@@ -69,13 +69,13 @@ export class Certificates {
     this.#report();
   }
 
-  /** Other files of secrets are reloaded, reported and monitored like these. Before `start`. */
+  /** Adds other secret files to reload, report and monitor. To be called before `start`. */
   follow(files: Reloadable): void {
     this.others.push(files);
     this.#report();
   }
 
-  /** From now on the files are read again and again. */
+  /** Starts polling the files. */
   start(): void {
     if (this.keyrings.length + this.others.length === 0) return;
     this.#cancelReading = this.#parts.clock.after(READ_EVERY_MS, () => {

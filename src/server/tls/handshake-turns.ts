@@ -28,7 +28,7 @@ export class HandshakeTurns<T> {
   readonly #clients = new Set<string>();
   readonly #running = new FairShare<T>();
   readonly #beganAtMs = new Map<T, number>();
-  /** In this event loop iteration. */
+  /** The handshakes begun in this event loop iteration. */
   #starts = 0;
   #isScheduled = false;
   #cancelRetry: Cancel | undefined;
@@ -43,7 +43,7 @@ export class HandshakeTurns<T> {
     this.#turn();
   }
 
-  /** It has ended, in whatever way. */
+  /** Removes a handshake that has succeeded or failed. */
   delete(handshake: T): void {
     this.#waiting.delete(handshake);
     this.#running.delete(handshake);

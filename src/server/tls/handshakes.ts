@@ -22,20 +22,23 @@ export interface PortTls extends Trust {
 export interface HandshakesOptions {
   readonly protocol: Pick<TlsOptions, 'ALPNProtocols' | 'minVersion'>;
   readonly timeoutMs: number;
-  /** Beyond it, the busiest address's oldest is closed. Absent: the port's own limit applies. */
+  /**
+   * Beyond this limit, the busiest address's oldest connection is closed. Absent: the port's
+   * applies.
+   */
   readonly pendingMax?: number;
   /** Takes over a connection. `wire` is the one that the port had accepted. */
   readonly secured: (socket: TLSSocket, wire: Socket) => Retire;
   /** Takes over a connection that does not begin with a handshake. Absent: it is rejected. */
   readonly plain?: ((socket: Socket) => void) | undefined;
-  /** What tells the other side, in its protocol, why it is rejected. */
+  /** Builds the response, in the port's protocol, that explains a rejection. */
   readonly explain: (reason: Rejection) => string | Buffer | undefined;
 }
 
 interface Pending {
   readonly address: string | undefined;
   readonly cancel: Cancel;
-  /** It has sent data, unlike a TCP health check, and was not yet counted as rejected. */
+  /** The client has sent data, unlike a TCP health check, and was not yet counted as rejected. */
   isCountable: boolean;
 }
 
@@ -84,7 +87,7 @@ export class Handshakes {
     wire.once('data', (bytes: Buffer) => this.#began(wire, bytes));
   }
 
-  /** Closes those that have not been handed on. */
+  /** Closes the connections that have not been handed on. */
   close(): void {
     for (const wire of this.#pending.keys()) {
       this.#release(wire);
@@ -147,7 +150,7 @@ export class Handshakes {
     this.#count(wire, reason);
     const answer = this.#options.explain(reason);
     if (answer === undefined) socket.destroy();
-    // Clients do not expect a response before they have asked.
+    // Clients do not expect a response before their request.
     else socket.once('data', () => socket.end(answer, () => socket.destroy())).resume();
   }
 

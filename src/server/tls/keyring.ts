@@ -25,15 +25,15 @@ export type Use = 'api' | 'peer' | 'participants' | 'etcd';
 export interface KeyringParts {
   readonly files: Files;
   readonly isStrict: boolean;
-  /** What this use asks beyond the others. @throws UnusableFilesError */
+  /** Further validation for this use. @throws UnusableFilesError */
   readonly check?: (material: Material) => void;
   readonly clock: Clock;
   readonly logger: Logger;
 }
 
 /**
- * Ends a connection without failing a request, and is called again and again until it has ended.
- * `isLate`: the other side has had time to leave by itself.
+ * Ends a connection without failing a request. It is called repeatedly until the connection has
+ * ended. `isLate`: the other side has had time to disconnect by itself.
  */
 export type Retire = (isLate: boolean) => void;
 
@@ -45,7 +45,7 @@ interface Resting {
 }
 
 const LATE_MS = 5_000;
-/** Whatever still runs then is cut off. */
+/** A retired connection is destroyed after this long. */
 const RETIRED_MS_MAX = 60_000;
 
 export class Keyring {
@@ -104,7 +104,7 @@ export class Keyring {
       chain.add(one);
     }
     const [leafMs = Infinity, ...aboveMs] = [...chain].map((one) => Date.parse(one.valid_to));
-    // The handshake has succeeded, so it did not rest on what had expired by then.
+    // The handshake has succeeded, so it did not depend on certificates that had already expired.
     const nowMs = this.#parts.clock.wallMs();
     const othersMs = [...aboveMs, ...material.certificates.map(expiryMsOf)];
     const expiryMs = Math.min(leafMs, ...othersMs.filter((atMs) => atMs > nowMs));

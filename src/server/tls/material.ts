@@ -6,7 +6,7 @@ import { readFileSync, statSync } from 'node:fs';
 import { createSecureContext } from 'node:tls';
 import { messageOf } from '../../base/errors.ts';
 
-/** Its message names the setting and the file, and never quotes the file. */
+/** The message names the setting and the file, and never quotes the content. */
 export class UnusableFilesError extends Error {
   override readonly name = 'UnusableFilesError';
   readonly code = 'TLS_FILES_UNUSABLE';
@@ -21,7 +21,7 @@ export type Pem = Parts<Buffer | undefined>;
 
 export interface Material {
   readonly pem: Pem;
-  /** That of this node, and then its chain. */
+  /** This node's certificate, followed by its chain. */
   readonly certificates: readonly X509Certificate[];
   readonly authorities: readonly X509Certificate[];
 }
@@ -62,7 +62,7 @@ export function materialOf(files: Files, pem: Pem): Material {
   return { pem, certificates, authorities };
 }
 
-/** As Node names the parts. */
+/** Converts to Node's TLS options. */
 export function optionsOf(pem: Pem): Record<'ca' | 'cert' | 'key', Buffer | undefined> {
   return { ca: pem.authorities, cert: pem.certificates, key: pem.privateKey };
 }

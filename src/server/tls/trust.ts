@@ -18,7 +18,7 @@ export const REJECTIONS = {
 export type Rejection = keyof typeof REJECTIONS;
 
 export interface Trust {
-  /** Whether the other side must show a certificate. One that it shows must be good in any case. */
+  /** Whether the other side must present a certificate. If it presents one, that must be valid. */
   readonly isCertificateRequired: boolean;
   /** Present where only nodes are accepted. */
   readonly peerNames?: readonly string[];
@@ -37,7 +37,7 @@ export function shownBy(socket: TLSSocket): DetailedPeerCertificate | undefined 
   return shown?.raw === undefined ? undefined : (shown as DetailedPeerCertificate);
 }
 
-/** Undefined: it is accepted. */
+/** Undefined: the certificate is accepted. */
 export function rejectionOf(
   socket: TLSSocket,
   shown: DetailedPeerCertificate | undefined,

@@ -14,7 +14,7 @@ import { givenStepsOfText } from '../json-body.ts';
 
 type Texts = Readonly<Record<string, string>>;
 
-/** As decoded: every field is there, with its default. */
+/** The decoded message, in which absent fields have their defaults. */
 export interface DtmRequest {
   readonly Gid: string;
   readonly TransType: string;
@@ -80,7 +80,7 @@ export function givenTransaction(request: DtmRequest, limits: JsonLimits): Given
     rollbackReason: request.RollbackReason,
     options: {
       waitResult: options?.WaitResult ?? false,
-      // Neither can be said over gRPC.
+      // dtm's gRPC API has neither of these two options.
       concurrent: false,
       retryCount: undefined,
       timeoutToFailS: options?.TimeoutToFail,
@@ -135,7 +135,9 @@ export function progressesReply(transaction: Transaction): DtmProgressesReply {
   };
 }
 
-/** A map of the wire. The library makes an object of it, on which this key is no plain property. */
+/**
+ * Converts a protobuf map. The library decodes it to an object, on which `__proto__` is special.
+ */
 function textsOf(texts: Texts, field: string): ReadonlyMap<string, string> {
   if (Object.hasOwn(texts, '__proto__')) {
     throw new InvalidRequestError(`${field} must not contain the key __proto__`);

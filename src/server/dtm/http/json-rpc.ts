@@ -45,7 +45,7 @@ const METHOD_NOT_FOUND = -32_601;
 const INTERNAL_ERROR = -32_603;
 const FAILURE = -32_901;
 const SHOWN_LENGTH_MAX = 60;
-/** Of its JSON text: it is echoed. */
+/** Bounds the id's JSON text, because it is echoed. */
 const ID_LENGTH_MAX = 1_024;
 /** JSON text of the id where none could be read, as dtm has it. */
 const NO_ID = '""';
@@ -78,7 +78,7 @@ function noCall(id: string, code: number, message: string): NoCall {
   return { kind: 'noCall', id, code, message };
 }
 
-/** What dtm's decoder could not hold is a parse error to it, and its id is lost. */
+/** A request that dtm's decoder cannot represent is a parse error, and its id is lost. */
 function readCall(text: string, limits: JsonLimits): Call | NoCall {
   const parsed = parseJson(text, limits);
   if (typeof parsed !== 'object' || parsed === null || Array.isArray(parsed)) {
@@ -161,7 +161,7 @@ function replyAnswer(id: string, reply: Reply<unknown>): Answer {
   }
 }
 
-/** What `detail` quotes must not pass for another answer about the transaction. */
+/** Text quoted in `detail` must not be mistaken for another outcome of the transaction. */
 function businessAnswer(
   id: string,
   code: number,
@@ -175,7 +175,7 @@ function businessAnswer(
   return answer(answerText(id, error, 'null'), undefined);
 }
 
-/** What dtm does not say stands in `data`: a condition of the cluster says its code there. */
+/** Fields that dtm lacks go into `data`, including the code of a cluster error. */
 function errorObject(reply: ErrorReply): Readonly<Record<string, unknown>> {
   const { code, message, detail, gid, retryAfterMs } = reply;
   const error = { code: INTERNAL_ERROR, message };

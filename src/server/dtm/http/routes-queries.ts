@@ -33,7 +33,7 @@ export interface QueryRoutesOptions {
   readonly requests: TransactionRequests;
 }
 
-/** Of each kind of request that is served a few at a time. */
+/** The queue limit for each kind of request with limited concurrency. */
 const WAITING_MAX = 100;
 const POSITION_LENGTH_MAX = 1_024;
 const STATUSES: ReadonlySet<string> = new Set([

@@ -46,7 +46,7 @@ async function pageText(page: TopicPage, time: TimeFormat, lengthMax: number, ac
   const timeSlice = requestSlice();
   const kv = new PartedText();
   for (const [at, topic] of page.topics.entries()) {
-    // A topic is shown whole, however long it is: what may be subscribed bounds it.
+    // A topic is never truncated. The limits on subscriptions bound its size.
     const shown = await viewText(
       topicView(topic, time, actor),
       Number.POSITIVE_INFINITY,

@@ -11,9 +11,11 @@ import { shownLease } from '../index.ts';
 import { maskedView } from './masked-view.ts';
 import { branchRows, branchView, transactionView, type ViewTimes } from './transaction-view.ts';
 
-/** Of one transaction in a list; `query` shows the long values that are left out there. */
+/**
+ * The limit for one transaction in a list. `query` shows the long values that are omitted there.
+ */
 export const LISTED_LENGTH_MAX = 64 * 1024;
-/** What a row may need without its payload: so much is kept free for each. */
+/** The space reserved for each row, without its payload. */
 const ROW_LENGTH = 1_024;
 
 /** What a transaction holds in memory, near enough: its payloads, its texts and its rows. */
@@ -114,7 +116,7 @@ export async function workflowText(
   return text;
 }
 
-/** `all` with a gid: its one transaction has all the room. */
+/** The response to `all` with a gid, whose one transaction may use the whole size limit. */
 export async function foundText(
   transaction: Transaction,
   position: string,

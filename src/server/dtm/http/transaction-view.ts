@@ -76,10 +76,10 @@ function stepsView({ definition }: Transaction): readonly View[] {
 }
 
 function payloadsValue(payloads: readonly Payload[]): LongValue {
-  // Those of a listed transaction that are stored apart are so long that they were not even read.
+  // In a list, separately stored payloads are so long that they were not even read.
   const wasRead = payloads.every((payload) => payload instanceof Uint8Array);
   let lengthMin = wasRead ? 0 : Number.POSITIVE_INFINITY;
-  // Of three bytes of UTF-8 at least one unit of text is made.
+  // Three bytes of UTF-8 decode to at least one code unit.
   for (const payload of payloads) lengthMin += payload.length / 3;
   return LongValue.texts(payloads.length, lengthMin, (at) => {
     const { buffer, byteOffset, length } = payloadBytes(payloads[at] ?? new Uint8Array());
@@ -109,7 +109,7 @@ export function transactionView(transaction: Transaction, times: ViewTimes): Vie
   };
   const { steps } = definition;
   if (steps.length > 0) view['steps'] = LongValue.list(stepsView(transaction));
-  // Behind those of the steps stand the payloads of registered branches.
+  // The payloads of registered branches follow those of the steps.
   const payloads = definition.payloads.slice(0, steps.length);
   if (payloads.length > 0) view['payloads'] = payloadsValue(payloads);
   view['status'] = state.status;
@@ -135,7 +135,7 @@ export function transactionView(transaction: Transaction, times: ViewTimes): Vie
   return times.isMasked === true ? maskedView(view, stepsView(transaction)) : view;
 }
 
-/** Nothing finished is due. dtm leaves the time there at which it would have looked again. */
+/** A finished transaction is never due, but dtm keeps the time of its next scheduled check. */
 function lastDueMs({ finishTimeMs, rollbackTimeMs, intervalMs }: Transaction['state']) {
   const endMs = finishTimeMs ?? rollbackTimeMs;
   return endMs === undefined ? undefined : endMs + intervalMs;
@@ -147,7 +147,7 @@ export interface BranchRow {
   readonly progress: BranchProgress;
 }
 
-/** Those that clients see, in the order of creation. */
+/** The rows that clients see, in the order of creation. */
 export function branchRows({ definition, state }: Transaction): readonly BranchRow[] {
   return definition.branches.flatMap((branch, row) => {
     const progress = state.branches[row];
@@ -179,7 +179,7 @@ export function branchView(
   if (progress.isCommitted === true) view['committed'] = true;
   putTime(view, 'finish_time', progress.finishTimeMs, time);
   const error = rowError(definition, progress);
-  // One attempt that succeeded is nothing to speak of.
+  // A successful first attempt is not worth showing.
   if (error !== undefined || progress.attemptCount > 1) {
     view['attempt_count'] = progress.attemptCount;
   }

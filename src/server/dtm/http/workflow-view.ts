@@ -54,7 +54,7 @@ function startMsOf({ state }: Transaction): number {
   return state.lineage?.startMs ?? state.createTimeMs;
 }
 
-/** Those of an earlier run are left out, so that this one registers them again. */
+/** Cleanups of an earlier run are left out, so that this run registers them again. */
 function cleanupsOf(
   { definition, state }: Transaction,
   known: number,
@@ -197,7 +197,7 @@ export function runView(
       name,
       branch_id: branchId === name ? undefined : branchId,
       attempts: attemptCount,
-      // Its key comes with the next checkpoint.
+      // The step's key comes with the next checkpoint.
       retry_in_ms: key && isItsTurn && idempotency === undefined ? 1 : waitMs,
       idempotency,
       queued,

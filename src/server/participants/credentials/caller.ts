@@ -45,7 +45,7 @@ export class CredentialCaller implements ParticipantCaller {
     this.#inner = inner;
     this.#store = store;
     this.#clock = clock;
-    // The parsers of the transports, so that the target is the one that they dial.
+    // The transports' own parsers, so that credentials are chosen for the target that is dialled.
     this.#httpUrls = new CallUrlCache(parsedUrlsMax, false);
     this.#grpcUrls = new GrpcUrlCache(parsedUrlsMax, false);
   }

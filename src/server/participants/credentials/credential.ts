@@ -23,9 +23,9 @@ import type { Entry } from './entries.ts';
 
 export interface Credential extends Scope {
   readonly entry: Entry;
-  /** A hash of the entry and of all that it names. */
+  /** A hash of the entry and of the secrets that it refers to. */
   readonly digest: string;
-  /** By their names in lower case. */
+  /** Header names are in lower case. */
   readonly headers: Readonly<Record<string, string>>;
   /** The encodings in which a response may echo the secrets in `headers`. */
   readonly spellings: readonly string[];
@@ -40,7 +40,7 @@ export interface Sources extends TokenPorts {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly files: SecretFiles;
-  /** Relative paths begin here. */
+  /** The base of relative paths. */
   readonly directory: string;
   readonly environment: Readonly<Record<string, string | undefined>>;
 }
@@ -87,7 +87,7 @@ export function readCredential(
   };
 }
 
-/** Without the CAs, which are those of the target. */
+/** Leaves out the CAs, which apply to the target and not to its token endpoint. */
 function ownOf(tls: ClientIdentity['tls'] | undefined): ClientIdentity['tls'] | undefined {
   return tls && { cert: tls.cert ?? '', key: tls.key ?? '' };
 }

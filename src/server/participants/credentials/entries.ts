@@ -19,7 +19,7 @@ import { EVERYBODY } from '../../../client/credentials/shared/scope.ts';
 import { INVALID_TARGET, targetNameOf } from '../../../engine/transaction/index.ts';
 
 const TOKENS_MAX = 256;
-/** Each TLS thread keeps a context for every one. */
+/** Each TLS thread keeps a secure context per certificate. */
 const CERTIFICATES_MAX = 32;
 
 export interface Entry extends TargetCredentials {
@@ -67,7 +67,7 @@ function entriesIn(file: unknown): readonly Entry[] {
   return entries;
 }
 
-/** A string says what is wrong. */
+/** Returns the entries, or a validation error. */
 export function parseEntries(text: string): readonly Entry[] | string {
   const document = parseDocument(text, { uniqueKeys: true, logLevel: 'silent' });
   const [error] = document.errors;

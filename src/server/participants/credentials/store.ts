@@ -76,7 +76,7 @@ export class CredentialStore implements Reloadable {
     if (this.#all !== before) logger.info({ type: this.use }, 'this node uses new credentials');
   }
 
-  /** Ends the requests for access tokens. */
+  /** Aborts pending requests for access tokens. */
   close(): void {
     this.#stopping.abort();
   }
@@ -103,7 +103,7 @@ export class CredentialStore implements Reloadable {
     return problems;
   }
 
-  /** Undefined: it was not edited. @throws UnusableFilesError */
+  /** Undefined: the file is unchanged. @throws UnusableFilesError */
   #readEdited(): { readonly text: string; readonly all: readonly Credential[] } | undefined {
     const text = this.#sources.files.text(this.#file, false);
     if (text === this.#text) return undefined;

@@ -4,9 +4,11 @@ export interface Instance {
   /** A name, or an address without brackets. */
   readonly host: string;
   readonly port: number;
-  /** Its share of calls within its priority. With 0 it is used only when no weighted one works. */
+  /**
+   * The share of calls within a priority. An instance with 0 is used only if no weighted one works.
+   */
   readonly weight: number;
-  /** The lowest that has a working instance gets all calls. */
+  /** The lowest priority that has a working instance gets all calls. */
   readonly priority: number;
   /** The name for certificate verification and the egress policy. Often equal to `host`. */
   readonly name: string;

@@ -8,7 +8,7 @@ import type { LookupFunction } from 'node:net';
 import type { Directory } from './directory.ts';
 import { instanceOf, type NamePorts } from './places.ts';
 
-/** The usual port is a part of every target's name, so it counts as none. */
+/** A target's name includes the default port, so that port counts as absent. */
 const SRV_TARGET = /^(?:http:\/\/(_[\w.-]+)(?::80)?|(?:https:\/\/)?(_[\w.-]+)(?::443)?)$/;
 /** Consul has a tag in the place of the protocol: `_pay._blue.service.consul`. */
 const SRV_HOST = /^_[\w-]+\._(?:tcp|[\w-]+(?=\.service\.))\.([a-z0-9][\w.-]*)$/i;
@@ -22,7 +22,7 @@ export function srvServiceOf(target: string): string | undefined {
   return SRV_HOST.exec(plain ?? secure ?? '')?.[1];
 }
 
-/** `servers`: none means those of the machine, and then `system` finds the addresses. */
+/** Without `servers`, the machine's name servers are used, and `system` resolves addresses. */
 export function serviceNames(
   servers: readonly string[],
   system: LookupFunction,
@@ -41,7 +41,7 @@ export function serviceNames(
     } catch (cause) {
       const { code } = cause as NodeJS.ErrnoException;
       if (code === dns.NOTFOUND || code === dns.NODATA || code === dns.BADNAME) return [];
-      // Its own words, such as ECONNREFUSED, would be taken for those of the service.
+      // The resolver's error, such as ECONNREFUSED, would be mistaken for one from the service.
       throw unanswered(name);
     }
   };

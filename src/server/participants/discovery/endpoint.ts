@@ -1,14 +1,14 @@
 // Load balancing: one address of a target with its health, and the choice of the address for the
 // next call. Pure: the time is passed in.
 //
-// Invariant: an address that is left out only comes behind all others. So a target never runs out
-// of addresses by this.
+// Invariant: an ejected address is only ranked behind all others, so ejection never leaves a target
+// without addresses.
 
 import { addressText } from '../../../base/addresses.ts';
 import { backoffMs } from '../../../base/backoff.ts';
 import type { AddressStatus } from '../../../engine/targets/index.ts';
 
-/** What a call showed of an address. `failed`: reached, but no response or a server error. */
+/** What a call showed about an address. `failed`: reached, but no response or a server error. */
 export type Verdict = 'worked' | 'failed' | 'unreachable';
 
 /** Another address is tried when a connection or lookup has stalled this long. */
@@ -16,29 +16,29 @@ export const PATIENCE_MS = 500;
 
 const FAILURES_MAX = 5;
 const PAUSE_GROWTH_MAX = 8;
-/** Above all that priorities add to a rank. */
+/** Exceeds any rank that comes from a priority. */
 const LEFT_OUT_RANK = 2 ** 40;
 
 export interface Place {
-  /** As the directory or the URL names it. */
+  /** The host as the directory or the URL names it. */
   readonly host: string;
   readonly address: string;
   readonly port: number;
-  /** For the header Host, the certificate and the egress policy. */
+  /** The name for the Host header, certificate verification and the egress policy. */
   readonly name: string;
   readonly weight: number;
   readonly priority: number;
 }
 
 export class Endpoint {
-  /** Its weight and its priority may change. */
+  /** A refresh may change the weight and the priority. */
   place: Place;
-  /** Its scheme, name and port. */
+  /** The origin: scheme, name and port. */
   readonly url: URL;
   health: AddressStatus['health'] = 'healthy';
-  /** How many answers in a row have not named it. */
+  /** How many consecutive lookups have not returned this address. */
   missedCount = 0;
-  /** Grows by its weight while others are chosen. */
+  /** The current weight of smooth weighted round-robin. It grows while others are chosen. */
   credit = 0;
   triedAtMs = -Infinity;
   #failureCount = 0;
@@ -46,7 +46,7 @@ export class Endpoint {
   #probeAtMs = 0;
   readonly #pauseMs: number;
 
-  /** `pauseMs`: for how long it is left out at first. */
+  /** `pauseMs` is the duration of the first ejection. */
   constructor(place: Place, protocol: string, pauseMs: number) {
     this.place = place;
     this.url = new URL(`${protocol}//${addressText({ host: place.name, port: place.port })}`);
@@ -57,7 +57,7 @@ export class Endpoint {
     return this.health !== 'healthy' && nowMs < this.#probeAtMs;
   }
 
-  /** The lowest is called. */
+  /** The endpoint with the lowest rank is preferred. */
   rank(nowMs: number): number {
     const listed = 2 * this.place.priority + (this.place.weight > 0 ? 0 : 1);
     if (!this.isLeftOut(nowMs)) return listed;
@@ -79,7 +79,7 @@ export class Endpoint {
     this.#probeCount = 0;
   }
 
-  /** True: it keeps failing. */
+  /** Counts a failure. True: the limit of consecutive failures is reached. */
   failed(): boolean {
     this.#failureCount += 1;
     return this.#failureCount >= FAILURES_MAX;

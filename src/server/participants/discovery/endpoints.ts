@@ -28,23 +28,25 @@ export interface EndpointPorts extends NamePorts {
 interface EndpointsOwner {
   readonly addressRefreshMs: number;
   readonly countMax: number;
-  /** A lookup has ended, or is not waited for any longer. */
+  /** A lookup has ended or timed out. */
   readonly settled: () => void;
-  /** Its connections are no longer needed. */
+  /** The endpoint is gone, so its connections can be closed. */
   readonly dropped: (endpoint: Endpoint) => void;
 }
 
 /** Stale-while-revalidate for this long, so that a busy target never waits for a lookup. */
 const OVERDUE_MS_MAX = 1_000;
-/** DNS may rotate addresses. A missing one gets no calls, but stays connected this many times. */
+/**
+ * DNS may rotate addresses. A missing one gets no calls, but stays connected for this many lookups.
+ */
 const MISSED_MAX = 2;
 
 export class Endpoints {
-  /** Those that may be called. */
+  /** The endpoints that may be called. */
   list: readonly Endpoint[] = [];
-  /** A directory gives the names and ports, so they are not those of the URL. */
+  /** Names and ports come from a directory, and not from the URL. */
   readonly isFromDirectory: boolean;
-  /** The URL names an address. */
+  /** The URL has an IP address, so there are no lookups. */
   readonly #isFixed: boolean = false;
   readonly #target: string;
   readonly #ports: EndpointPorts;
@@ -82,7 +84,7 @@ export class Endpoints {
     return this.#error ?? new Error(`ENOTFOUND ${this.#target} has no address${why}`);
   }
 
-  /** A call is about to be made. */
+  /** To be called before each call. */
   refreshIfDue(): void {
     if (this.#isFixed || this.#isAsking) return;
     const { clock } = this.#ports;
@@ -96,7 +98,7 @@ export class Endpoints {
     void findPlaces(this.#ports, this.#target, known).then((found) => this.#take(found));
   }
 
-  /** The service may have moved, so the next call asks first. */
+  /** The service may have moved, so the next call starts a lookup. */
   doubt(): void {
     this.#dueAtMs = -Infinity;
   }
@@ -179,7 +181,7 @@ export class Endpoints {
       endpoint.missedCount = 0;
       return endpoint;
     });
-    // What was earned under large weights would take very long to spend under small ones.
+    // Credit earned under large weights would take very long to spend under small ones.
     const isReweighted = totalWeightOf(this.list) !== before;
     for (const [key, endpoint] of this.#known) {
       if (isReweighted) endpoint.credit = 0;

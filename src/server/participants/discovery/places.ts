@@ -1,8 +1,7 @@
 // Resolves a target once to its addresses and ports.
 //
-// Invariant: "there is no such name" is a response, because its old addresses may belong to another
-// service by now. Every other error of a lookup says nothing, and what was known of that host
-// stays.
+// Invariant: NXDOMAIN removes a host's addresses, because they may belong to another service by
+// now. After any other lookup error, the host keeps its last known addresses.
 
 import { ADDRCONFIG } from 'node:dns';
 import { isIP, type LookupFunction } from 'node:net';
@@ -13,20 +12,20 @@ import type { Directory, Instance } from './directory.ts';
 import type { Place } from './endpoint.ts';
 
 export interface NamePorts {
-  /** The same for all callers (name-lookups.ts). */
+  /** Shared by all callers (name-lookups.ts). */
   readonly lookup: LookupFunction;
   readonly directories?: readonly Directory[];
-  /** Undefined: it is dialled directly. */
+  /** Undefined: the URL is dialled directly. */
   readonly proxyFor?: (url: URL) => HttpProxy | undefined;
 }
 
 export interface Found {
   readonly places: readonly Place[];
-  /** Why some or all of them are only those that were known. */
+  /** Why some or all of the addresses are stale. */
   readonly error: Error | undefined;
 }
 
-/** Of the instances of a target, and of the addresses of each (P8). */
+/** Bounds the instances of a target, and the addresses of each (P8). */
 export const PLACES_MAX = 64;
 
 /** From a range for documentation (RFC 5737), so no address in an allowlist matches it. */
@@ -45,7 +44,7 @@ export function protocolOf(target: string): string {
   return /^https?:(?=\/\/)/.exec(target)?.[0] ?? (isOnlyHttp(target) ? 'http:' : 'grpc:');
 }
 
-/** The host and the port that a target names by itself. */
+/** The host and port in the target itself, without a directory. */
 export function instanceOf(target: string): Instance {
   const protocol = protocolOf(target);
   const url = new URL(protocol === 'grpc:' ? `grpc://${target}` : target);
@@ -59,7 +58,7 @@ export function directoryOf({ directories }: NamePorts, target: string): Directo
   return directories?.find((one) => one.lists(target));
 }
 
-/** It never rejects. */
+/** Never rejects. */
 export async function findPlaces(
   ports: NamePorts,
   target: string,
@@ -79,7 +78,7 @@ export async function findPlaces(
           ({ name, port }) =>
             port > 0 && URL.canParse(`grpc://${addressText({ host: name, port })}`),
         )
-        // Name servers shuffle their responses, and of too many the same should be taken each time.
+        // Name servers shuffle their records. Sorting makes the limit keep the same ones each time.
         .sort((a, b) => a.priority - b.priority || a.host.localeCompare(b.host) || a.port - b.port)
         .slice(0, PLACES_MAX)
         .map((instance) => {
@@ -108,7 +107,7 @@ function byFamily(places: readonly Place[]): readonly Place[] {
   return places.map((one) => (isIP(one.address) === family ? one : { ...one, priority: 1 }));
 }
 
-/** Among others, an instance must not get more calls because it has more addresses. */
+/** If there are several instances, each one's weight is split among its addresses. */
 function placesOf(
   instance: Instance,
   lookup: LookupFunction,

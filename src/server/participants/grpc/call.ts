@@ -37,13 +37,13 @@ export interface GrpcCallOwner {
   readonly deadlines: Deadlines;
   nowMs(): number;
   dispatched(call: GrpcCall): void;
-  /** The connection stands, and the request is written to it. */
+  /** The connection is established, and the request is about to be written. */
   connected(call: GrpcCall): void;
   slotFreed(call: GrpcCall, reach: Reach): void;
   settled(call: GrpcCall, outcome: CallOutcome): void;
 }
 
-/** How often a call is resent that a closing service reports as unprocessed. */
+/** The limit for resending a call that a closing service reports as unprocessed. */
 const REFUSALS_MAX = 3;
 
 export class GrpcCall implements QueuedCall, ChannelCall {
@@ -55,7 +55,7 @@ export class GrpcCall implements QueuedCall, ChannelCall {
   #headers: Headers;
   probe = false;
   isConnecting = false;
-  /** Its number among the calls that its caller has dispatched. */
+  /** The key among the caller's calls in flight. */
   dispatchNumber = 0;
   isSettled = false;
   #startedAtMs = 0;
@@ -67,7 +67,7 @@ export class GrpcCall implements QueuedCall, ChannelCall {
   #connection: GrpcConnection | undefined;
   #endpoint: Endpoint | undefined;
   #exchange: GrpcExchange | undefined;
-  /** How many answers its connection had heard when it was written. */
+  /** The connection's `responseCount` when the request was written. */
   #answersBefore = 0;
 
   constructor(
@@ -106,7 +106,7 @@ export class GrpcCall implements QueuedCall, ChannelCall {
     }
     const refusal = this.#owner.egress.refusal(endpoint.url, endpoint.place.address);
     if (refusal !== undefined) {
-      // The name may have an address by now that is allowed.
+      // The name may resolve to an allowed address by now.
       connection.retire(refusal);
       this.notConnected(refusal);
       return;
@@ -114,7 +114,7 @@ export class GrpcCall implements QueuedCall, ChannelCall {
     this.#owner.connected(this);
     const { message, timeoutMs } = this.#request;
     const headers = this.#headers;
-    // However long it waited for its turn: that was not the service's fault.
+    // The timeout starts now, because the time in the queue was not the service's fault.
     this.#endAfter(timeoutMs);
     this.#connection = connection;
     this.#endpoint = endpoint;
@@ -129,7 +129,7 @@ export class GrpcCall implements QueuedCall, ChannelCall {
   }
 
   notConnected(why: string): void {
-    // A refusal says nothing of the service, and an open circuit would hide its reason.
+    // An egress refusal is no fault of the service, and an open circuit would hide its reason.
     if (why.startsWith(EGRESS_REFUSAL))
       this.#end('nothing', unknownOutcome(why, '', this.#durationMs()));
     else if (why.startsWith(NOT_SENT)) this.#neverWritten('queueFull');
@@ -144,7 +144,7 @@ export class GrpcCall implements QueuedCall, ChannelCall {
     this.#settle(outcome);
   }
 
-  /** Breaks a running call off. */
+  /** Aborts a running call. */
   cancel(why = ''): void {
     this.#exchange?.cancel();
     this.#end('nothing', this.#unknown(brokenOff(why)));
@@ -156,7 +156,7 @@ export class GrpcCall implements QueuedCall, ChannelCall {
     this.#endAfter(this.#waitMsMax);
   }
 
-  /** How long it waits for a connection. */
+  /** The timeout for getting a connection. */
   get #waitMsMax(): number {
     return Math.min(this.#owner.connectTimeoutMs, this.#request.timeoutMs);
   }
@@ -190,7 +190,7 @@ export class GrpcCall implements QueuedCall, ChannelCall {
     }
   }
 
-  /** Unless it was refused before, when something had been written. */
+  /** The outcome is `notSent`, unless the request was written before and refused. */
   #neverWritten(reason: NotSent['reason']): void {
     const outcome: CallOutcome =
       this.#refusalCount === 0
@@ -243,14 +243,14 @@ export class GrpcCall implements QueuedCall, ChannelCall {
     const kind = readGrpcStatus(code, message);
     if (kind === 'success') return { kind, detail: '', durationMs };
     if (kind !== 'unknown') return { kind, detail: this.#cut(message), durationMs };
-    // Services end calls themselves at the deadline that they were told.
+    // Services end calls themselves at the deadline in `grpc-timeout`.
     const { timeoutMs } = this.#request;
     return code === DEADLINE_EXCEEDED && durationMs >= timeoutMs - 1
       ? this.#unknown(noAnswerWithin(timeoutMs, true))
       : this.#unknown(`answered ${nameOf(code)}; only OK means done`, message);
   }
 
-  /** Of a call that was dispatched. Later ends are of no interest. */
+  /** Ends a dispatched call. Idempotent. */
   #end(reach: Reach, outcome: CallOutcome): void {
     if (this.isSettled) return;
     if (this.#deadline !== undefined) this.#owner.deadlines.remove(this.#deadline);
@@ -259,7 +259,7 @@ export class GrpcCall implements QueuedCall, ChannelCall {
     this.#owner.settled(this, outcome);
   }
 
-  /** Of a call that was not. */
+  /** Ends a call that was never dispatched. */
   #settle(outcome: NotSent): void {
     if (this.isSettled) return;
     this.isSettled = true;
@@ -284,7 +284,7 @@ export class GrpcCall implements QueuedCall, ChannelCall {
   }
 }
 
-/** Those that stand for a 5xx of HTTP. */
+/** The statuses that correspond to HTTP's 5xx. */
 const SERVER_ERRORS: ReadonlySet<number> = new Set([
   Status.UNKNOWN,
   Status.DEADLINE_EXCEEDED,
@@ -302,7 +302,7 @@ function verdictOf(answer: GrpcAnswer, hasConnectionEnded: boolean): Verdict | u
   return answer.kind === 'refused' ? undefined : 'unreachable';
 }
 
-/** Services of other makers send numbers that are no status. */
+/** Some gRPC implementations send codes that are not in the specification. */
 function nameOf(code: number): string {
   const name: unknown = Status[code];
   return typeof name === 'string' ? name : `status ${code}`;

@@ -36,7 +36,7 @@ export interface GrpcCallerPorts extends EndpointPorts {
   /** Overrides the built worker script. */
   readonly tlsThreadFile?: URL;
   readonly gate?: WriteGate;
-  /** PEM text; undefined: those of Node. */
+  /** PEM text. Undefined: Node's default CAs. */
   readonly authorities?: string | undefined;
 }
 
@@ -49,7 +49,7 @@ export class GrpcCaller implements ParticipantCaller {
   readonly #metadata: CallMetadata;
   readonly #targets: TargetTable<GrpcChannel, GrpcCall>;
   readonly #owner: GrpcCallOwner;
-  /** By the order in which they were dispatched. */
+  /** Keyed by `dispatchNumber`. */
   readonly #inflight = new SlotMap<number, GrpcCall>();
   #lastDispatch = 0;
   readonly #deadlines: Deadlines;
@@ -137,7 +137,7 @@ export class GrpcCaller implements ParticipantCaller {
     return this.#targets.statuses();
   }
 
-  /** Calls that run end on the connections that they have. Later ones get new connections. */
+  /** Running calls finish on their connections. Later calls get new ones. */
   replaceTls(grpcTls: ParticipantsConfig['grpcTls']): void {
     this.#tls = tlsOf(grpcTls);
   }
@@ -153,7 +153,7 @@ export class GrpcCaller implements ParticipantCaller {
     this.#deadlines.close();
   }
 
-  /** Without CAs of its own, a client certificate is used with those of all gRPC services. */
+  /** A client identity without CAs of its own uses those configured for all gRPC services. */
   #tlsAs({ tls }: ClientIdentity): () => Credentials {
     let made: { readonly from: Credentials | undefined; readonly tls: Credentials } | undefined;
     return () => {
@@ -176,7 +176,7 @@ export class GrpcCaller implements ParticipantCaller {
     const usedBeforeMs = this.#clock.monotonicMs() - this.#idleMs;
     let open = false;
     for (const channel of this.#targets.idleConnections()) {
-      // It is idle, so nothing waits for this. A busy channel is checked when its call ends.
+      // No call waits for an idle channel to close. A busy one is checked when its call ends.
       if (channel.usedAtMs <= usedBeforeMs) void channel.close();
       else if (channel.isOpen) open = true;
     }
@@ -205,7 +205,7 @@ export class GrpcCaller implements ParticipantCaller {
     this.#targets.enqueue(target, made);
   }
 
-  /** A string says why nothing can be sent. */
+  /** Returns the request, or why it cannot be sent. */
   #requestOf(call: GrantedCall, url: GrpcUrl): GrpcRequest | string {
     const refused = this.#egress.refusal(url.url);
     if (refused !== undefined) {

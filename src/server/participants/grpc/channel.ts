@@ -1,6 +1,5 @@
-// Connects to the addresses of one gRPC target, and hands the connections to the calls that wait.
-// Invariant: a call that waits is handed a connection, or told that there is none, unless it is
-// withdrawn.
+// Connects to the addresses of one gRPC target, and hands the connections to waiting calls.
+// Invariant: a waiting call gets a connection or `notConnected`, unless it is withdrawn.
 
 import { isIP } from 'node:net';
 import type { Cancel } from '../../../base/ports.ts';
@@ -20,7 +19,7 @@ const ADDRESSES_MAX = 16;
 const FLOOD_PAUSE_MS = 10_000;
 
 export interface ChannelCall {
-  /** `connection` takes a call now. */
+  /** `connection` has a free stream for the call. */
   write(connection: GrpcConnection, endpoint: Endpoint): void;
   /** No address of the target could be connected to. */
   notConnected(why: string): void;
@@ -34,7 +33,7 @@ export interface GrpcChannelParts extends EndpointPorts {
   readonly answerBytesMax: number;
   readonly connectTimeoutMs: number;
   readonly addressRefreshMs: number;
-  /** Ends the calls that run on the channel. */
+  /** Aborts the channel's running calls. */
   readonly breakOff: (channel: GrpcChannel, why: string) => void;
 }
 
@@ -44,16 +43,16 @@ export class GrpcChannel implements Connections {
   readonly idleCount = 0;
   readonly #parts: GrpcChannelParts;
   readonly #pool: ConnectionPool;
-  /** With which the connections were made. */
+  /** The TLS settings of the current connections. */
   #tls: Credentials | undefined;
   readonly #target: string;
   readonly #floodedUntilMs = new WeakMap<Endpoint, number>();
-  /** In the order in which they came. */
+  /** Calls that wait for a stream, in FIFO order. */
   readonly #waiting = new Set<ChannelCall>();
-  /** Until the next call. What a lookup finds is of no interest then. */
+  /** While closed, the result of a lookup is ignored. The next call reopens the channel. */
   #isClosed = false;
   #cancelPatience: Cancel | undefined;
-  /** When its last call ended, in monotonic time. */
+  /** When the last call ended, in monotonic time. */
   usedAtMs = -Infinity;
 
   constructor(target: string, parts: GrpcChannelParts) {
@@ -79,17 +78,17 @@ export class GrpcChannel implements Connections {
     return !this.#pool.isEmpty;
   }
 
-  /** Some address of the service has spoken. */
+  /** At least one connection has received the server's SETTINGS. */
   get isConnected(): boolean {
     return this.endpoints.list.some(this.#pool.hasSpoken);
   }
 
-  /** Its TLS waits for that of another target. */
+  /** The target's TLS thread is busy with another target. */
   get isHeldUp(): boolean {
     return this.#parts.secure.isHeldUp(this.#target);
   }
 
-  /** Hands the call a connection, or tells it that there is none. False: it waits. */
+  /** Hands the call a connection, or reports that there is none. False: the call is queued. */
   take(call: ChannelCall): boolean {
     this.#isClosed = false;
     if (this.#tls !== this.#parts.tls()) {
@@ -98,7 +97,7 @@ export class GrpcChannel implements Connections {
     }
     const { endpoints } = this;
     const isComplete = endpoints.list.every(this.#pool.hasSpoken);
-    // Nobody waits for them any more, and this call would wait for nothing.
+    // Drop stale connection attempts: no call waits for them, and this one would wait in vain.
     if (!isComplete && this.#waiting.size === 0) this.giveUpConnecting();
     endpoints.refreshIfDue();
     if (!isComplete && !endpoints.isAwaited) {
@@ -118,7 +117,7 @@ export class GrpcChannel implements Connections {
     return false;
   }
 
-  /** The call no longer waits. */
+  /** Removes a call from the queue. */
   withdraw(call: ChannelCall): void {
     this.#waiting.delete(call);
   }
@@ -142,7 +141,7 @@ export class GrpcChannel implements Connections {
     if (isAwaited) return undefined;
     const pool = this.#pool;
     if (list.length === 1) return list.find(pool.isFree);
-    // Otherwise a reserve would get calls only because it was the first to speak.
+    // Otherwise a fallback address would get calls only because it connected first.
     const isExpected = (one: Endpoint): boolean =>
       this.#cancelPatience !== undefined && one.health === 'healthy' && pool.has(one);
     const candidates = list.filter((one) => pool.hasSpoken(one) || isExpected(one));
@@ -154,7 +153,8 @@ export class GrpcChannel implements Connections {
     const connection = pool.freeOf(endpoint);
     if (connection === undefined) return;
     call.write(connection, endpoint);
-    // No call waits while other addresses take its share, so their weights would not hold.
+    // Other addresses take a full one's share without any call waiting, which would skew the
+    // weights.
     if (this.endpoints.list.length > 1 && !pool.isFree(endpoint)) pool.grow([endpoint], 1);
   }
 
@@ -167,7 +167,7 @@ export class GrpcChannel implements Connections {
     return (this.#floodedUntilMs.get(endpoint) ?? 0) > this.#parts.clock.monotonicMs();
   }
 
-  /** Makes the connections that are missing, for the calls that wait. */
+  /** Opens the missing connections for the waiting calls. */
   #serve(): void {
     const { endpoints } = this;
     if (this.#isClosed || endpoints.isAwaited) return;
@@ -189,7 +189,7 @@ export class GrpcChannel implements Connections {
       }
       const refusal = this.endpoints.refusal(endpoint);
       if (refusal !== undefined) return refusal;
-      // To connect is its probe, so no call has to be one.
+      // Connecting serves as the probe, so no call has to.
       if (endpoint.health === 'unreachable') endpoint.tried(nowMs);
       this.#pool.open(endpoint);
       if (this.endpoints.list.length > 1) this.#bePatient();
@@ -201,7 +201,7 @@ export class GrpcChannel implements Connections {
     const { clock, answerBytesMax, budget, secure, lookup } = this.#parts;
     const { address, port, name } = endpoint.place;
     const http2 = this.#tls;
-    // The certificate must be for the name, which the connection would not know.
+    // The certificate is verified for the name, but the connection only knows the address.
     const servername = isIP(name) === 0 ? name : undefined;
     const proxy = this.#parts.proxyFor?.(endpoint.url);
     const hostname = proxy === undefined ? address : name;
@@ -212,7 +212,7 @@ export class GrpcChannel implements Connections {
       host: address,
       port,
       authority: endpoint.url.host,
-      // The session hears of its errors.
+      // The session receives the stream's errors.
       dialInThread:
         (http2 ?? proxy) &&
         (() => secure.connect({ ...to, http2: http2 ?? {} }, lookup, () => undefined)),
@@ -260,7 +260,7 @@ export class GrpcChannel implements Connections {
     else if (!this.isConnected) endpoints.doubt();
     if (this.#waiting.size === 0 || endpoints.isAwaited) return;
     if (connection.isConnected) {
-      // It worked until now, so calls that waited for a free stream on it get a new connection.
+      // The connection worked until now, so calls that waited for its streams get a new one.
       endpoints.refreshIfDue();
       this.#serve();
     } else if (endpoints.list.some((one) => this.#pool.has(one))) {

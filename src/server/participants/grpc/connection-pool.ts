@@ -6,19 +6,19 @@ import type { Cancel, Clock } from '../../../base/ports.ts';
 import { choose, type Endpoint } from '../discovery/endpoint.ts';
 import type { GrpcConnection } from './connection.ts';
 
-/** Of all addresses together (P8). With 100 streams each, that is over 25,000 calls. */
+/** The limit for all addresses together (P8). With 100 streams each, that is over 25,000 calls. */
 export const SURPLUS_MAX = 256;
-/** Their handshakes delay the calls that share a TLS thread. */
+/** Limits concurrent handshakes, which delay the calls that share a TLS thread. */
 const CONNECTING_MAX = 16;
 const SURPLUS_IDLE_MS = 10_000;
-/** An address that has refused a surplus connection is asked again at the next sweep. */
+/** An address that has refused a surplus connection is tried again at the next sweep. */
 const SWEEP_MS = 1_000;
 
 export interface ConnectionPoolParts {
   readonly clock: Clock;
   readonly connectTimeoutMs: number;
   readonly dial: (endpoint: Endpoint) => GrpcConnection;
-  /** False: the egress policy refuses it. */
+  /** False: the egress policy refuses the endpoint. */
   readonly mayDial: (endpoint: Endpoint) => boolean;
   /** The pool may be able to grow again. */
   readonly swept: () => void;
@@ -26,7 +26,7 @@ export interface ConnectionPoolParts {
 
 export class ConnectionPool {
   readonly #parts: ConnectionPoolParts;
-  /** The oldest first. No list is empty. */
+  /** Each endpoint's connections, the oldest first. No list is empty. */
   readonly #connections = new Map<Endpoint, readonly GrpcConnection[]>();
   readonly #refusing = new Set<Endpoint>();
   #surplusCount = 0;
@@ -60,7 +60,7 @@ export class ConnectionPool {
     this.#sweepLater();
   }
 
-  /** Opens connections to some of these addresses, until there will be streams for so many calls. */
+  /** Opens connections to some of these endpoints, until there will be `callCount` more streams. */
   grow(endpoints: readonly Endpoint[], callCount: number): void {
     const spoken = endpoints.filter(this.hasSpoken);
     let missingCount = callCount;
@@ -79,7 +79,7 @@ export class ConnectionPool {
     }
   }
 
-  /** For a connection that has ended. False: it had left the pool before. */
+  /** Removes a connection that has ended. False: it had left the pool before. */
   remove(endpoint: Endpoint, connection: GrpcConnection): boolean {
     const all = this.#of(endpoint);
     const others = all.filter((one) => one !== connection);
@@ -95,7 +95,7 @@ export class ConnectionPool {
     return true;
   }
 
-  /** Those that have not spoken for so long are not waited for any longer. */
+  /** Retires the connections that were not established within the connect timeout. */
   giveUpConnecting(): void {
     const { clock, connectTimeoutMs } = this.#parts;
     const beforeMs = clock.monotonicMs() - connectTimeoutMs;
@@ -105,7 +105,7 @@ export class ConnectionPool {
     }
   }
 
-  /** This says nothing about its health. Calls that run go on. */
+  /** Retires an endpoint's connections, without affecting its health. Running calls finish. */
   leave(endpoint: Endpoint): void {
     const all = this.#of(endpoint);
     if (this.#connections.delete(endpoint)) this.#surplusCount -= all.length - 1;
@@ -123,7 +123,7 @@ export class ConnectionPool {
     return this.#connections.get(endpoint) ?? NONE;
   }
 
-  /** What a further connection to it is expected to take. */
+  /** How many streams another connection to the endpoint is expected to allow. */
   #streamsMaxOf(endpoint: Endpoint): number {
     return this.#of(endpoint).find(isConnected)?.streamsMax ?? 0;
   }

@@ -1,7 +1,6 @@
-// One HTTP/2 connection to one address of a gRPC service.
-// Invariant: a call that is written goes out at once. The service has said how many it takes, and
-// more are not written. Only of a message that is longer than the service's window, the rest goes
-// out as the service reads.
+// One HTTP/2 connection to one address of a gRPC service. Invariant: a request is never queued
+// here, because no more are written than the service's stream limit allows. Only the part of a
+// message that exceeds the service's flow-control window waits until the service reads.
 
 import { connect, type Socket } from 'node:net';
 import type { Clock } from '../../../base/ports.ts';
@@ -15,7 +14,7 @@ import { REPEATED_HEADERS } from './request.ts';
 /** Per connection. A server may allow only 100 (RFC 9113 §6.5.2), and may announce that late. */
 const STREAMS_MAX = 100;
 
-/** Of a response's headers, and again of its trailers. */
+/** The limits for a response's headers, and again for its trailers. */
 const HEADERS_MAX = 512;
 const HEADER_BYTES_MAX = 64 * 1024;
 /** The byte allowance for a response's headers, and again for its end and data in transit. */
@@ -28,16 +27,16 @@ export interface GrpcConnectionParts {
   readonly clock: Clock;
   readonly host: string;
   readonly port: number;
-  /** For calls whose URL names no host. */
+  /** The `:authority` of calls whose URL names no host. */
   readonly authority: string;
   readonly isPlain: boolean;
   /** For TLS and proxies. Undefined: the socket is on this thread. */
   readonly dialInThread: (() => ThreadStream) | undefined;
   readonly budget: FrameBudget;
   readonly answerBytesMax: number;
-  /** It takes calls, or takes them again. */
+  /** The connection has a free stream. */
   readonly free: (connection: GrpcConnection) => void;
-  /** It takes no further call. `why`: what the network said. */
+  /** The connection takes no more calls. `why` is the network error or other cause. */
   readonly ended: (connection: GrpcConnection, why: string) => void;
 }
 
@@ -49,13 +48,13 @@ export class GrpcConnection implements Budgeted, ExchangeOwner {
   readonly #origin: Headers;
   #explainedBytes = 0;
   hasFlooded = false;
-  /** The service has spoken. */
+  /** The server's SETTINGS have arrived. */
   isConnected = false;
   #hasEnded = false;
   #isFreeDue = false;
-  /** Of the service, to any call. */
+  /** How many responses have begun on this connection. */
   answerCount = 0;
-  /** A call was written to it. */
+  /** At least one call was written. */
   wasUsed = false;
   readonly beganAtMs: number;
   #idleSinceMs: number;
@@ -110,13 +109,13 @@ export class GrpcConnection implements Budgeted, ExchangeOwner {
     this.#session.destroy(FLOODED);
   }
 
-  /** It takes no further call. */
+  /** The connection takes no more calls. */
   get hasEnded(): boolean {
-    // The session knows of its end before it tells.
+    // The session ends before it reports that.
     return this.#hasEnded || this.#session.hasEnded;
   }
 
-  /** How many calls it takes at once. 0 until the service has spoken. */
+  /** The limit of concurrent calls. It is 0 until the server's SETTINGS arrive. */
   get streamsMax(): number {
     return Math.min(this.#session.streamsMax, STREAMS_MAX);
   }
@@ -140,7 +139,7 @@ export class GrpcConnection implements Budgeted, ExchangeOwner {
     return exchange;
   }
 
-  /** It takes no further call, and is closed when those that run have ended. */
+  /** Stops taking calls, and closes the connection when the running ones have ended. */
   retire(why = 'closed'): void {
     this.#end(why);
     this.#closeWhenIdle();
@@ -171,7 +170,7 @@ export class GrpcConnection implements Budgeted, ExchangeOwner {
   #closeWhenIdle(): void {
     if (!this.#hasEnded || this.#session.streamCount > 0) return;
     if (this.isConnected) this.#session.close();
-    // It would go on trying to connect.
+    // Otherwise the socket would go on trying to connect.
     else this.#session.destroy();
   }
 

@@ -16,9 +16,9 @@ export type GrpcAnswer =
   | { readonly kind: 'status'; readonly code: number; readonly message: string }
   /** The response is not valid gRPC. `how` continues a sentence after the method's name. */
   | { readonly kind: 'unusable'; readonly how: string }
-  /** By its own word, the service has not looked at the request. */
+  /** The service guarantees that it has not processed the request. */
   | { readonly kind: 'refused' }
-  /** It was held up in this node, and has not left it. */
+  /** The request was delayed in this node, and never left it. */
   | { readonly kind: 'unsent' }
   | { readonly kind: 'brokenOff'; readonly why: string };
 
@@ -29,7 +29,7 @@ export interface ExchangeOwner {
 }
 
 const OK = 0;
-/** What a status is taken for that is no number. */
+/** The code for a non-numeric status. */
 const UNKNOWN = 2;
 const HTTP_OK = 200;
 const OF_GATEWAY = [502, 503, 504];
@@ -40,7 +40,7 @@ export class GrpcExchange implements StreamReader {
   #ended: ((answer: GrpcAnswer) => void) | undefined;
   #httpStatus = 0;
   #receivedBytes = 0;
-  /** What the prefix of the response says. */
+  /** The length in the response's message prefix. */
   #messageBytes = 0;
   #answer: GrpcAnswer | undefined;
 
@@ -58,7 +58,7 @@ export class GrpcExchange implements StreamReader {
     sendMessage(this.#stream, message);
   }
 
-  /** Nothing more is heard of it. */
+  /** Resets the stream without calling `ended`. */
   cancel(): void {
     this.#ended = undefined;
     this.#stream.reset(ERROR.CANCEL);
@@ -68,7 +68,7 @@ export class GrpcExchange implements StreamReader {
     this.#owner.headArrived();
     this.#httpStatus = Number(headers[':status']);
     const type = headers['content-type'];
-    // The page of a gateway has no messages, and decides nothing.
+    // A gateway's error page has no messages, and decides no outcome.
     if (type === undefined ? this.#httpStatus !== HTTP_OK : !/^application\/grpc/i.test(type)) {
       this.#breakOff(this.#noGrpc());
     }
@@ -91,7 +91,7 @@ export class GrpcExchange implements StreamReader {
   /** A status counts only where the response ends. */
   end(last: Headers | undefined): void {
     this.#answer = last && this.#statusOf(last);
-    // A service may answer before it has read everything.
+    // A service may respond before it has read the whole request.
     if (this.#stream.hasData) this.#stream.reset(ERROR.CANCEL);
   }
 

@@ -4,13 +4,13 @@
 import type { Cancel, Clock } from '../../../base/ports.ts';
 
 const LOOK_MS = 100;
-/** For pings, settings and window updates. */
+/** The allowance per check for pings, settings and window updates. */
 const EMPTY_BYTES_PER_LOOK = 32 * 1024;
-/** How much may come beyond that. */
+/** The burst allowed beyond that allowance. */
 const EMPTY_BYTES_MAX = 256 * 1024;
 
 export interface Budgeted {
-  /** All that was read, less what calls explain. It may shrink. */
+  /** Bytes read, minus those accounted to calls. It may shrink. */
   readonly unexplainedBytes: number;
   flooded(): void;
 }

@@ -1,7 +1,7 @@
 // The two messages of protobuf that a node makes for its calls. Three fields are not worth a
 // library. Pure.
 
-/** Of a field with bytes, a string or a message. */
+/** The wire type of bytes, strings and messages. */
 const LENGTH_DELIMITED = 2;
 
 /** A workflow callback's request, `WorkflowData{1 Data}` of proto/workflow.proto (docs/protocol.md §3.5). */
@@ -26,12 +26,12 @@ export function withInvocation(
   const fields = fieldsIn(payload);
   if (fields === undefined) return undefined;
   const given = fields.filter(([number]) => number === 3).map(([, bytes]) => bytes);
-  // Of a field that occurs twice, the last counts.
+  // If a field occurs twice, the last one wins.
   const message = Buffer.concat([...given, bytesField(1, Buffer.from(method))]);
   return Buffer.concat([bytesField(1, Buffer.from(app)), bytesField(3, message)]);
 }
 
-/** The request has two. */
+/** A valid request has two fields. */
 const FIELDS_MAX = 16;
 
 function fieldsIn(message: Uint8Array): (readonly [number, Uint8Array])[] | undefined {

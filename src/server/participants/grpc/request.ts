@@ -15,24 +15,24 @@ import { DAPR_APP_KEY, LISTED_PROTOCOL, outsideContainer, ParseCache } from '../
 import type { DaprInvocation } from './messages.ts';
 
 export interface GrpcUrl {
-  /** Whom to connect to. Limits, circuit breaker and channel belong to it. */
+  /** What is dialled. Limits, circuit breaker and channel are per target. */
   readonly target: string;
   /** The `:authority` header. Undefined: the instance's name, from its connection. */
   readonly authority: string | undefined;
-  /** With its leading slash. */
+  /** The method's path, with a leading slash. */
   readonly method: string;
-  /** For the egress policy. */
+  /** The URL that the egress policy checks. */
   readonly url: URL;
   /** The value of `DAPR_APP_KEY`. */
   readonly daprApp?: string | undefined;
-  /** What is to be set in the payload of a call through Dapr that is not proxied. */
+  /** The fields to set in the payload of a Dapr call that is not proxied. */
   readonly invocation?: DaprInvocation | undefined;
 }
 
 const AUTHORITY = /^(?:[A-Za-z0-9](?:[A-Za-z0-9._-]*)|\[[0-9A-Fa-f:.]+\])(?::\d{1,5})?$/;
 const METHOD = /^\/[!-~]+$/;
 
-/** A string instead of a URL says why there is none. */
+/** Returns the URL, or why it is invalid. */
 export function parseGrpcUrl(given: string, dockerHost: boolean): GrpcUrl | string {
   const text = withoutPlainScheme(given);
   const listed = parseGrpcServiceUrl(text);
@@ -68,7 +68,7 @@ function serviceGrpcUrl({ registry, target, service, path, isProxied }: ServiceU
   return { ...listed, method: '/dapr.proto.runtime.v1.Dapr/InvokeService', invocation };
 }
 
-/** Remembers up to `sizeMax` parsed URLs. */
+/** Caches up to `sizeMax` parsed URLs. */
 export class GrpcUrlCache extends ParseCache<GrpcUrl | string> {
   constructor(sizeMax: number, dockerHost: boolean) {
     super(sizeMax, (text) => parseGrpcUrl(text, dockerHost));
@@ -84,7 +84,7 @@ export class GrpcUrlCache extends ParseCache<GrpcUrl | string> {
 // (UTF-8''%C3%BC for ü). Ids never are: a check-back would find nothing, and drop the message.
 
 const LEGAL_KEY = /^[0-9a-z_.-]+$/;
-/** They belong to the connection, or to gRPC itself. */
+/** Headers that belong to the connection, or to gRPC itself. */
 const RESERVED: ReadonlySet<string> = new Set([
   'connection',
   'content-length',
@@ -107,7 +107,7 @@ const OURS: ReadonlySet<string> = new Set([
   'dtm-op',
   'dtm-dtm',
 ]);
-/** Those that HPACK may abbreviate: not the gid, and no branch header, which may be a secret. */
+/** Headers that HPACK may index: not the gid, and no branch header, which may be a secret. */
 export const REPEATED_HEADERS: ReadonlySet<string> = new Set([
   ...[':method', ':scheme', ':authority', ':path', 'te', 'content-type', 'user-agent'],
   ...['grpc-timeout', 'dtm-trans_type', 'dtm-branch_id', 'dtm-op', 'dtm-dtm', CLUSTER_ID_KEY],
@@ -132,7 +132,7 @@ export interface GrpcRequest {
   readonly message: Uint8Array;
   readonly headers: Headers;
   readonly timeoutMs: number;
-  /** Signs it at this moment. Undefined: calls are not signed. */
+  /** Signs the call with the current time. Undefined: calls are not signed. */
   readonly signature?: (() => string) | undefined;
   readonly grant?: Grant | undefined;
 }
@@ -150,7 +150,7 @@ export class CallMetadata {
     this.#clusterId = clusterId;
   }
 
-  /** All headers of the call. A string says why there are none. */
+  /** Returns all headers of the call, or why they are invalid. */
   of(call: GrantedCall, { authority, method, daprApp }: GrpcUrl): Headers | string {
     let more = this.#prepared.get(call.headers);
     if (more === undefined) {
@@ -208,7 +208,7 @@ function branchHeaders(headers: Readonly<Record<string, string>>): BranchHeaders
 
 const TIMEOUT_DIGITS_MAX = 8;
 
-/** As the protocol has it: at most eight digits and a unit. */
+/** gRPC's format: at most eight digits and a unit. */
 function timeoutText(timeoutMs: number): string {
   const inMs = String(Math.ceil(timeoutMs));
   return inMs.length <= TIMEOUT_DIGITS_MAX ? `${inMs}m` : `${Math.ceil(timeoutMs / 1000)}S`;

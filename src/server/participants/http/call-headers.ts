@@ -36,11 +36,11 @@ export function isCallOfNode(headers: Readonly<Record<string, unknown>>): boolea
   );
 }
 
-/** Names and values, alternating. */
+/** Builds header lists, in which names and values alternate. */
 export class CallHeaders {
   readonly #userAgent: string;
   readonly #clusterId: (() => string) | undefined;
-  /** For the many transactions that have no headers of their own. */
+  /** The shared list for the many transactions without headers of their own. */
   #common: string[] | undefined;
   // All calls of a transaction have the same object of options, so they can share one array.
   readonly #prepared = new WeakMap<Readonly<Record<string, string>>, string[]>();
@@ -123,7 +123,7 @@ export function withHeader(headers: readonly string[], name: string, value: stri
   return [...without(headers, new Set([name])), name, value];
 }
 
-/** Replaces those of the same names, which are in lower case. */
+/** Adds `more`, replacing headers of the same names. Those must be in lower case. */
 export function withHeaders(
   headers: readonly string[],
   more: Readonly<Record<string, string>>,
@@ -131,7 +131,7 @@ export function withHeaders(
   return [...without(headers, new Set(Object.keys(more))), ...Object.entries(more).flat()];
 }
 
-/** Without a signature, which a service may have passed on from a call to itself. */
+/** Removes any signature that a service has passed on from a call to itself, and adds ours. */
 export function withSignature(headers: readonly string[], signature: string | undefined): string[] {
   const kept = without(headers, SIGNATURE);
   if (signature !== undefined) kept.push('Assent-Signature', signature);

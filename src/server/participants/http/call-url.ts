@@ -4,7 +4,9 @@ import { percentDecoded } from '../../../base/parse.ts';
 import type { BranchCall } from '../../../engine/targets/index.ts';
 import { parseServiceUrl, type ServiceUrl } from '../../../engine/transaction/index.ts';
 
-/** Of the parsed URL of a service whose instances a directory lists. It has no host to check. */
+/**
+ * The protocol in the parsed URL of a service from a directory. Such a URL has no host to check.
+ */
 export const LISTED_PROTOCOL = 'listed:';
 /** The header that tells Dapr's sidecar where a proxied call goes. */
 export const DAPR_APP_KEY = 'dapr-app-id';
@@ -51,13 +53,13 @@ export interface CallUrl {
   readonly origin: string;
   /** Path and query, ending where the call's parameters are appended. */
   readonly prefix: string;
-  /** From user information in the URL. */
+  /** The Authorization header for the user information in the URL. */
   readonly authorization: string | undefined;
   /** The value of `DAPR_APP_KEY`. */
   readonly daprApp?: string | undefined;
 }
 
-/** A string instead of a URL says why there is none. */
+/** Returns the URL, or why it is invalid. */
 export function parseCallUrl(text: string, dockerHost: boolean): CallUrl | string {
   const service = parseServiceUrl(text);
   if (service?.transport === 'http') return serviceCallUrl(service);
@@ -126,7 +128,7 @@ export function branchQuery(call: BranchCall): string {
   return `branch_id=${escapeQuery(call.branchId)}&gid=${escapeQuery(call.gid)}&op=${escapeQuery(call.op)}&trans_type=${call.type}`;
 }
 
-/** Remembers up to `sizeMax` parsed URLs. */
+/** Caches up to `sizeMax` parsed URLs. */
 export class CallUrlCache extends ParseCache<CallUrl | string> {
   constructor(sizeMax: number, dockerHost: boolean) {
     super(sizeMax, (text) => parseCallUrl(text, dockerHost));

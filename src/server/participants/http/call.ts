@@ -50,7 +50,7 @@ export interface HttpConnections extends Connections {
 }
 
 export interface DispatchedCall extends ResponseHandler {
-  /** For reports. */
+  /** The gid is only used in log lines. */
   readonly gid: string | undefined;
   /** For a test cluster, which cannot read the step from a request without dtm's query. */
   readonly call?: BranchCall | undefined;
@@ -78,7 +78,7 @@ export interface RoutedCall extends DispatchedCall {
 export interface Routes extends Connections {
   readonly endpoints: Endpoints;
   dispatch(call: RoutedCall): void;
-  /** Nothing was written to `tried`. If there is no other address, the call hears `error` again. */
+  /** Nothing was written to `tried`. If there is no other address, the call gets `error` again. */
   tryElsewhere(call: RoutedCall, tried: Route, error: Error): void;
 }
 
@@ -93,13 +93,13 @@ export interface HttpCallOwner {
   readonly trustAnyPage: boolean;
   readonly sign: Sign | undefined;
   nowMs(): number;
-  /** The call's time begins to run. */
+  /** The call's timeout starts. */
   started(call: HttpCall): void;
-  /** The connection stands, and the current request is written to it. */
+  /** The connection is established, and the current request is about to be written. */
   connected(call: HttpCall): void;
   /** The call's current request has left its connection. */
   slotFreed(call: HttpCall, reach: Reach): void;
-  /** The response asks for another address. */
+  /** The response is a redirect. */
   redirected(call: HttpCall, status: number, location: string): void;
   settled(call: HttpCall, outcome: CallOutcome): void;
 }
@@ -114,15 +114,15 @@ export class HttpCall implements RoutedCall, QueuedCall {
   readonly #owner: HttpCallOwner;
   readonly #form: HttpForm;
 
-  /** Where the current hop goes. */
+  /** The target of the current hop. */
   target: HttpTarget;
   url: URL;
   path: string;
   method: HttpMethod;
-  /** Without credentials and signature, which are decided for each hop. */
+  /** The headers without credentials and signature, which are decided for each hop. */
   ownHeaders: string[];
   headers: string[];
-  /** Once a redirect has left its scope, no later one brings it back. */
+  /** Once a redirect has left the grant's scope, no later one restores it. */
   grant: Grant | undefined;
   body: HttpBody;
   route: Route | undefined;
@@ -146,7 +146,7 @@ export class HttpCall implements RoutedCall, QueuedCall {
   #answer: AnswerText | undefined;
   #answerBytes = 0;
   #redirection: Redirection | undefined;
-  /** Otherwise a service could have calls signed for another, by redirecting them. */
+  /** Ends signing, or a service could get calls signed for another by redirecting them. */
   #hasLeftRoute = false;
 
   constructor(
@@ -275,7 +275,7 @@ export class HttpCall implements RoutedCall, QueuedCall {
     return unknownOutcome(reason, said, this.#durationMs());
   }
 
-  /** A part of its response has arrived in time, and is read soon. */
+  /** Part of the response has arrived in time, and waits to be read. */
   get hasUnread(): boolean {
     return this.#controller?.hasUnread === true;
   }
@@ -432,7 +432,7 @@ export class HttpCall implements RoutedCall, QueuedCall {
     );
   }
 
-  /** The body cannot be read whole. There may be a refusal in it, so a 200 is no success. */
+  /** For a body that cannot be read in full. It may contain a refusal, so a 200 is no success. */
   #byStatus(what: string, said = ''): CallOutcome {
     const status = this.#dtmStatus();
     if (status !== 409 && status !== 425) return this.unknown(what, said);

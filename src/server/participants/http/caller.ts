@@ -55,10 +55,10 @@ export interface HttpCallerPorts extends EndpointPorts {
   /** Overrides the built worker script. */
   readonly tlsThreadFile?: URL;
   readonly gate?: WriteGate;
-  /** PEM text; undefined: those of Node. */
+  /** PEM text. Undefined: Node's default CAs. */
   readonly authorities?: string | undefined;
   readonly ioThreads?: IoThreads | undefined;
-  /** For the test kit: it takes the place of all sockets. */
+  /** Replaces all sockets, for the test kit. */
   readonly connectionsTo?: (origin: string) => HttpConnections;
 }
 
@@ -74,7 +74,7 @@ export class HttpCaller implements ParticipantCaller {
   readonly #egress: EgressPolicy;
   readonly #answering: Answering;
   readonly #deadlines: Deadlines;
-  /** Apart, so that the failover to another address does not wait for a wave of timeouts. */
+  /** A separate wheel, so that failover to another address does not wait for a wave of timeouts. */
   readonly #searchDeadlines: Deadlines;
   readonly #urls: CallUrlCache;
   readonly #headers: CallHeaders;
@@ -149,7 +149,7 @@ export class HttpCaller implements ParticipantCaller {
     this.callAs(branchForm, call, mayWrite, done);
   }
 
-  /** As `call`, but with another form of request and answer, and with the same targets. */
+  /** Like `call`, with another format of request and response. The targets are shared. */
   callAs(form: HttpForm, call: BranchCall, mayWrite: () => boolean, done: Done): void {
     this.#answering.duringCall(() => this.#start(form, call, mayWrite, done));
   }
@@ -232,7 +232,7 @@ export class HttpCaller implements ParticipantCaller {
     const own = url.origin === call.url.origin ? call.ownHeaders : withoutHost(call.ownHeaders);
     const kept = url.hostname === call.url.hostname ? own : withoutSecrets(own);
     const authorization = authorizationOf(url);
-    // A relative address has the user information of the one before, which says nothing new.
+    // A relative location inherits the previous URL's user information, which is nothing new.
     const isNew = authorization !== authorizationOf(call.url);
     const headers = markedForRedirect(withAuthorization(kept, authorization, isNew), url);
     call.follow({ target, url, headers, keepBody, grant });
@@ -248,7 +248,9 @@ export class HttpCaller implements ParticipantCaller {
     });
   }
 
-  /** If this process was held up, many answers wait to be read. Those that came in time count. */
+  /**
+   * After a stall of this process, many responses wait to be read. Those that came in time count.
+   */
   #timedOut(call: HttpCall, extensionCount = 0): void {
     const isHeldUp = this.#threads.isHeldUp(call.target.name);
     if (call.hasUnread) call.deadline = this.#deadlines.add(0, () => this.#timedOut(call));

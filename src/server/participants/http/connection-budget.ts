@@ -2,7 +2,7 @@
 // ones count, because a backlog that moves from service to service leaves thousands at each.
 
 export interface IdleHolder {
-  /** False: it has none. */
+  /** False: there is no idle connection. */
   closeOldestIdle(): boolean;
 }
 
@@ -15,7 +15,7 @@ export class ConnectionBudget {
     this.#countMax = countMax;
   }
 
-  /** Closes an idle connection if this one needs its place. */
+  /** Counts a new connection. Beyond the limit, an idle one is closed. */
   opening(): void {
     this.#count += 1;
     if (this.#count <= this.#countMax) return;

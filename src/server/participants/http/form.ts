@@ -22,7 +22,7 @@ export interface HttpRequest {
   readonly body: HttpBody;
 }
 
-/** In parts if several calls share some of the bytes. Null: no body. */
+/** A list of chunks lets several calls share bytes. Null: no body. */
 export type HttpBody = Uint8Array | readonly Uint8Array[] | null;
 
 export function lengthOf(body: HttpBody): number {
@@ -33,10 +33,10 @@ export function lengthOf(body: HttpBody): number {
 }
 
 export interface HttpForm {
-  /** A string says why nothing can be sent. */
+  /** Returns the request, or why it cannot be sent. */
   request(call: BranchCall, url: CallUrl): HttpRequest | string;
   readonly read: (status: number, answer: Said, trustAnyPage: boolean) => AnswerKind;
-  /** Its responses are more than the words that they contain. */
+  /** `read` needs the whole body, and not only the reserved words in it. */
   readonly readsWholeAnswers: boolean;
 }
 
@@ -81,7 +81,9 @@ export function readHttpAnswer(status: number, answer: Said, trustAnyPage = fals
 
 const STATED_ONGOING = /"dtm_result\\?"\s*:\s*\\?"ONGOING\\?"/;
 const STATED_FAILURE = /"dtm_result\\?"\s*:\s*\\?"FAILURE\\?"/;
-/** As a field. In a string, such as a user's text that the service echoes, the quotes are escaped. */
+/**
+ * Matches only a real field: in a string, such as an echoed user's text, the quotes are escaped.
+ */
 const STATED_IN_OBJECT = /(?<!\\)"dtm_result"\s*:\s*"(FAILURE|ONGOING)"/;
 const LAST_WORD = /(?:^"?|[\s:])(FAILURE|ONGOING)"?$/;
 

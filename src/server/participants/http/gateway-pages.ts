@@ -15,12 +15,12 @@ export function wordInError(status: number, text: string): string | undefined {
   const beginning = text.slice(0, SEARCHED_LENGTH_MAX);
   const stated = DTM_RESULT.exec(beginning)?.[1];
   if (stated !== undefined) return stated;
-  // Frameworks answer the errors of a handler with these.
+  // Frameworks respond to a handler's errors with these statuses.
   if ((status !== 500 && status !== 400) || isPage(text)) return undefined;
   return (LAST_WORD_OF_MESSAGE.exec(beginning) ?? LAST_WORD.exec(text))?.[1];
 }
 
-/** How a call came to the address that answered. */
+/** The redirects that led a call to the address that responded. */
 export interface Redirection {
   /** The URL of the call, with its query. */
   readonly from: URL;

@@ -10,7 +10,7 @@ import { type AnswerKind, type HttpForm, readHttpAnswer } from './form.ts';
 import { jsonRpcParams } from './json-rpc-params.ts';
 import type { Said } from './response-text.ts';
 
-// Like those of dtm: 22 digits and letters that are not easily confused.
+// The ids are like dtm's: 22 digits and letters that are not easily confused.
 const ID_ALPHABET = '23456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz';
 const ID_LENGTH = 22;
 
@@ -27,7 +27,7 @@ export class JsonRpcCaller implements ParticipantCaller {
     this.#http.callAs(this.#form, call, mayWrite, done);
   }
 
-  /** The HTTP caller has them. */
+  /** The HTTP caller reports the shared targets. */
   targets(): readonly TargetStatus[] {
     return [];
   }
@@ -84,7 +84,7 @@ export function jsonRpcForm(newId: () => string): HttpForm {
   };
 }
 
-/** First read like any HTTP answer. If that is a success, the body may still contain an error. */
+/** Classifies the response like any other. A success may still have an error in its body. */
 export function readJsonRpcAnswer(status: number, said: Said, trustAnyPage = false): AnswerKind {
   const kind = readHttpAnswer(status, said, trustAnyPage);
   if (kind !== 'success') {

@@ -42,7 +42,7 @@ export interface WrittenRequest {
   readonly handler: ResponseHandler;
   readonly path: string;
   readonly gid: string | undefined;
-  /** In latin1. */
+  /** The request line and headers, in latin1. */
   readonly head: string;
   readonly body: HttpBody;
   readonly bodyBytes: number;
@@ -54,7 +54,7 @@ export interface ConnectionParts {
   readonly lookup: LookupFunction;
   /** Undefined: the socket is on this thread. */
   readonly threads: ThreadConnections | undefined;
-  /** For `turns`. */
+  /** The key for fair scheduling in `turns`. */
   readonly target: string;
   readonly hostname: string;
   readonly port: number;
@@ -63,32 +63,36 @@ export interface ConnectionParts {
   readonly tls?: Credentials | undefined;
   readonly connectTimeoutMs: number;
   readonly lastHead: LastHead;
-  /** The connection stands, and has no call any more. */
+  /** The connection is open and idle. */
   readonly freed: (connection: PlainHttpConnection) => void;
   /** An unsolicited response has arrived after the call of this transaction. */
   readonly answeredTwice: (gid: string | undefined) => void;
-  /** While it was idle, or before any response to the request that followed. */
+  /**
+   * The service closed the connection while it was idle, or before responding to the next request.
+   */
   readonly closedByService: (connection: PlainHttpConnection) => void;
   /** The connection is closed. */
   readonly closed: (connection: PlainHttpConnection) => void;
 }
 
 const READ_BYTES = 16 * 1024;
-/** Shared by all connections: what was read is taken before the next one reads. */
+/** Shared by all connections: each read is consumed before the next one. */
 const READ_BUFFER = Buffer.allocUnsafeSlow(READ_BYTES);
 /** Smaller requests are copied together, which costs less than to write them in parts. */
 const COPIED_BYTES_MAX = 16 * 1024;
-/** Some servers say 408 when they close an idle connection. */
+/**
+ * Matches a response other than 408, which some servers send when they close an idle connection.
+ */
 const UNASKED_RESPONSE = /HTTP\/\d\.\d +(?!408)\d{3}/;
 const UNASKED_BYTES_MAX = 1024;
 const NO_HEADERS: Readonly<Record<string, string>> = {};
 
 export class PlainHttpConnection implements RequestController {
-  /** After this time it must not be used any more. */
+  /** The connection must not be reused after this time. */
   idleUntilMs = Infinity;
-  /** When it was last put aside. */
+  /** When the connection last became idle. */
   idleSinceMs = -Infinity;
-  /** Of the last request that was answered. Undefined: there was none. */
+  /** The path of the last request that got a response. Undefined: there was none. */
   lastPath: string | undefined;
 
   readonly #parts: ConnectionParts;
@@ -97,14 +101,14 @@ export class PlainHttpConnection implements RequestController {
   readonly #worker: Worker;
   /** Bytes that were read before it was this connection's turn. Until then nothing more is read. */
   #held: Buffer | undefined;
-  /** Why it broke, if its call has not been told yet, because it was not its turn. */
+  /** An error that waits for this connection's turn to be reported to the call. */
   #broken: Error | undefined;
   #cancelConnectTimeout: Cancel | undefined;
   #request: WrittenRequest | undefined;
   #isWritten = false;
   #isAnswered = false;
   #lastGid: string | undefined;
-  /** The service has ended the connection behind the bytes that are held. */
+  /** The service has closed its side after the bytes in `#held`. */
   #hasEnded = false;
 
   /** Connects in order to write this request. */
@@ -118,7 +122,7 @@ export class PlainHttpConnection implements RequestController {
     this.#socket.on('error', (error) => this.#lost(error));
     this.#socket.on('close', () => {
       this.#breakOff(new errors.SocketError('closed'));
-      // Until its call has been told, the pool must know it.
+      // The pool keeps the connection until its call has been notified.
       if (this.#broken === undefined) parts.closed(this);
     });
   }
@@ -163,17 +167,19 @@ export class PlainHttpConnection implements RequestController {
     return stream;
   }
 
-  /** Of the last response. */
+  /** The status of the last response. */
   get status(): number {
     return this.#reader.status;
   }
 
-  /** It served an earlier request, whose duplicate response could be mistaken for this one's. */
+  /**
+   * The connection served an earlier request, whose duplicate response could pass for this one's.
+   */
   get isReused(): boolean {
     return this.#isWritten && this.lastPath !== undefined;
   }
 
-  /** How long it may wait for its next request. */
+  /** How long the connection may stay idle. */
   get keepAliveMs(): number {
     return this.#reader.keepAliveMs;
   }
@@ -182,12 +188,12 @@ export class PlainHttpConnection implements RequestController {
     return this.#socket.destroyed;
   }
 
-  /** When something is reported to a call, it may end its request at once. */
+  /** Check this after each callback, because a call may abort its request in one. */
   get #isBusy(): boolean {
     return this.#request !== undefined;
   }
 
-  /** Only for a connection that stands and has no call. */
+  /** The connection must be open and idle. */
   send(request: WrittenRequest): void {
     this.#request = request;
     this.#isWritten = false;
@@ -210,7 +216,7 @@ export class PlainHttpConnection implements RequestController {
     }
   }
 
-  /** Its call, if it has one, ends with this error. */
+  /** Closes the connection. Its call, if any, ends with this error. */
   close(error: Error): void {
     this.#cancelConnectTimeout?.();
     this.#cancelConnectTimeout = undefined;
@@ -231,7 +237,7 @@ export class PlainHttpConnection implements RequestController {
   }
 
   #connectTimedOut(): void {
-    // It stands, or is closed.
+    // Already connected or closed.
     if (this.#cancelConnectTimeout === undefined) return;
     const { hostname, port, connectTimeoutMs } = this.#parts;
     const attempted = `attempted address: ${hostname}:${port}, timeout: ${connectTimeoutMs}ms`;
@@ -244,18 +250,18 @@ export class PlainHttpConnection implements RequestController {
       socket.write(head, 'latin1');
       return;
     }
-    const parts = body instanceof Uint8Array ? [body] : body;
+    const chunks = body instanceof Uint8Array ? [body] : body;
     // Corked, because a thread sends or refuses one write as a whole.
     if (head.length + bodyBytes > COPIED_BYTES_MAX) {
       socket.cork();
       socket.write(head, 'latin1');
-      for (const part of parts) socket.write(part);
+      for (const part of chunks) socket.write(part);
       socket.uncork();
       return;
     }
     const bytes = Buffer.allocUnsafe(head.length + bodyBytes);
     let at = bytes.write(head, 'latin1');
-    for (const part of parts) {
+    for (const part of chunks) {
       bytes.set(part, at);
       at += part.length;
     }
@@ -263,7 +269,7 @@ export class PlainHttpConnection implements RequestController {
     else socket.write(bytes);
   }
 
-  /** False: nothing more is to be read for now. */
+  /** False: stop reading for now. */
   #read(length: number, buffer: Uint8Array): boolean {
     // Not queued: by their turn there may be a request, and they would pass as its response.
     if (!this.#isWritten) {
@@ -301,7 +307,7 @@ export class PlainHttpConnection implements RequestController {
     const held = this.#held;
     this.#held = undefined;
     const broken = this.#broken;
-    // What arrived before it broke may be a complete answer.
+    // What arrived before the error may be a complete response.
     if (held !== undefined && (broken !== undefined || !this.isClosed)) {
       this.#take(held, held.length);
       if (this.#hasEnded) this.#ended();
@@ -331,7 +337,7 @@ export class PlainHttpConnection implements RequestController {
     }
     const { surplus } = this.#reader;
     if (surplus !== undefined && this.isReused && isResponse(surplus)) {
-      // The first of the two may be the second answer to the call before.
+      // The first of the two may be a duplicate response to the previous call.
       const gid = this.#request?.gid;
       this.close(new errors.SocketError('two responses to one request'));
       this.#parts.answeredTwice(gid);
@@ -350,7 +356,7 @@ export class PlainHttpConnection implements RequestController {
     if (isComplete && this.#isBusy) this.#complete(handler);
   }
 
-  /** Those that callers look at. */
+  /** Only the headers that callers use. */
   #headers(): Readonly<Record<string, string>> {
     const { location, contentEncoding, retryAfter } = this.#reader;
     if (location === undefined && contentEncoding === undefined && retryAfter === undefined)
@@ -367,7 +373,7 @@ export class PlainHttpConnection implements RequestController {
     this.#lastGid = this.#request?.gid;
     this.#request = undefined;
     this.#isWritten = false;
-    // If a service answers before it has read the whole request, it may never read the rest.
+    // If a service responds before it has read the whole request, it may never read the rest.
     this.idleUntilMs = Infinity;
     const { keepsAlive, surplus } = this.#reader;
     if (keepsAlive && this.#socket.writableLength === 0) this.#parts.freed(this);
@@ -400,17 +406,17 @@ const HEADER_NAME = /^[!#$%&'*+.^_`|~0-9A-Za-z-]+$/;
 const INVALID_IN_VALUE = /[^\t\x20-\x7e\x80-\xff]/;
 
 export class RequestHeads {
-  /** Of the URL, with the port unless it is 80. */
+  /** The URL's host, with the port unless it is the default. */
   readonly #host: string;
   readonly #origin: string;
   readonly #proxyLine: string;
   /** Most calls have the same headers, so the lines of the last ones are kept. */
   #lastHeaders: readonly string[] | undefined;
   #lastLines = '';
-  /** Up to the last header's value. Signed calls differ only in that. */
+  /** The lines up to the last header's value. Signed calls differ only in that value. */
   #lastPrefix = '';
 
-  /** `proxy`: it gets the requests, without TLS. */
+  /** With a `proxy`, requests are sent to it in plaintext, in absolute form. */
   constructor(host: string, proxy?: HttpProxy) {
     this.#host = host;
     this.#origin = proxy === undefined ? '' : `http://${host}`;

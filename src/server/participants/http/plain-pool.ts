@@ -1,10 +1,9 @@
 // The keep-alive pool for one address, with one connection per call; its owner limits the calls.
 // undici takes more CPU (docs/benchmarks.md), and refuses responses that dtm accepts.
 //
-// Invariant: before a request is written to a connection that was used before, the event loop has
-// looked at this connection. So we notice if the service has closed it, or has sent something that
-// nobody asked for. If the service closes it later, the request is not sent again, because it may
-// have taken effect.
+// Invariant: the event loop polls a used connection before another request is written to it. So we
+// notice if the service has closed it, or has sent unsolicited bytes. If the service closes it
+// later, the request is not sent again, because it may have taken effect.
 
 import { errors } from 'undici';
 import type { HttpProxy } from '../../../base/addresses.ts';
@@ -24,7 +23,7 @@ import type { ThreadConnections } from './thread-connections.ts';
 
 /** Closed this long before the service's keep-alive timeout, so that no request races with it. */
 const BEFORE_CLOSE_MS = 2000;
-/** A scan for expired connections pauses a millisecond for so many. Each is also checked when taken. */
+/** Scans for expired connections are 1 ms apart per this many. Each is also checked when taken. */
 const SCANNED_PER_MS = 50;
 
 interface PoolPorts extends Pick<ConnectionParts, 'clock' | 'turns' | 'lookup' | 'tls'> {
@@ -32,9 +31,9 @@ interface PoolPorts extends Pick<ConnectionParts, 'clock' | 'turns' | 'lookup' |
   readonly reuse: ReusePolicy;
   /** Shared by all targets. */
   readonly budget?: ConnectionBudget;
-  /** A target with https needs it. */
+  /** Required for an https target. */
   readonly threads?: ThreadConnections;
-  /** `lookup` is then asked for its name. */
+  /** With a proxy, `lookup` resolves the proxy's name. */
   readonly proxy?: HttpProxy | undefined;
 }
 
@@ -43,14 +42,14 @@ export class PlainHttpPool implements HttpConnections, IdleHolder {
   readonly #keepAliveMs: number;
   readonly #reuse: ReusePolicy;
   readonly #budget: ConnectionBudget | undefined;
-  /** They are watched for an unsolicited response, and then closed. */
+  /** Connections that are watched for an unsolicited response, and then closed. */
   readonly #watched = new Map<PlainHttpConnection, Cancel>();
   readonly #heads: RequestHeads;
   readonly #parts: ConnectionParts;
   readonly #all = new Set<PlainHttpConnection>();
-  /** In the order of their last use, the latest at the end. */
+  /** Idle connections, the most recently used at the end. */
   #idle: PlainHttpConnection[] = [];
-  /** Their responses ended since the last turn. */
+  /** Connections whose responses ended since the last turn. */
   #justFreed: PlainHttpConnection[] = [];
   #waiting: DispatchedCall[] = [];
   /** Calls that wait for a just-freed connection. Each waits once, so that it cannot starve. */
@@ -199,7 +198,9 @@ export class PlainHttpPool implements HttpConnections, IdleHolder {
     this.#tidyLater();
   }
 
-  /** Once for each turn, because thousands close together when a service restarts. */
+  /**
+   * Prunes once per turn, because thousands of connections close together when a service restarts.
+   */
   #tidyLater(): void {
     if (this.#idle.length === 0 || this.#isClosed) return;
     this.#isUntidy = true;
@@ -229,7 +230,8 @@ export class PlainHttpPool implements HttpConnections, IdleHolder {
       const cancel = this.#clock.after(watchMs, () => connection.close(idleTooLong()));
       this.#watched.set(connection, cancel);
     } else {
-      // Where no request was written to it, the service counts from the one before.
+      // If no request was written after all, the service's idle timer still runs from the one
+      // before.
       connection.idleUntilMs = Math.min(connection.idleUntilMs, nowMs + idleMs);
       this.#addIdle(connection);
       this.#awaitIdleEnd(nowMs);
@@ -240,7 +242,7 @@ export class PlainHttpPool implements HttpConnections, IdleHolder {
     if (this.#idle.push(connection) === 1) this.#budget?.hasIdle(this);
   }
 
-  /** One timer for all: it runs when the first of them may have been idle for too long. */
+  /** One timer serves all idle connections. It fires when the first may have expired. */
   #awaitIdleEnd(nowMs: number): void {
     if (this.#cancelIdleTimer !== undefined || this.#idle.length === 0) return;
     const firstMs = this.#idle.reduce((first, one) => Math.min(first, one.idleUntilMs), Infinity);

@@ -12,7 +12,7 @@ const HEAD_BYTES_MAX = 10 * 1024 * 1024;
 /** The limit for a chunk line, all trailers, and relevant headers. Other lines are truncated. */
 const LINES_BYTES_MAX = 16 * 1024;
 
-/** What comes next. */
+/** What the parser expects next. */
 type Phase =
   | 'status'
   | 'header'
@@ -30,7 +30,7 @@ const CARRIAGE_RETURN = 13;
 const SPACE = 32;
 const COLON = 58;
 
-/** 1: may stand in a line. 2: may also stand in the name of a header. */
+/** By character code. 1: valid in a line. 2: also valid in a header name. */
 const CHARACTERS = Uint8Array.from({ length: 256 }, (_, code) => {
   if (/[!#$%&'*+.^_`|~0-9A-Za-z-]/.test(String.fromCharCode(code))) return 2;
   return code === TAB || (code >= SPACE && code !== 127) ? 1 : 0;
@@ -57,11 +57,11 @@ const ANNOUNCED_TIMEOUT = /timeout=(\d{1,9})/i;
 interface Field {
   readonly name: string;
   value: string;
-  /** No blank stands before its colon. */
+  /** There is no whitespace before the colon. */
   readonly isExact: boolean;
 }
 
-/** What the status line and the headers of a response have said. */
+/** A parsed status line and headers, with their bytes. */
 interface KnownHead {
   readonly bytes: Uint8Array;
   readonly status: number;
@@ -93,7 +93,7 @@ export class ResponseReader {
   contentEncoding: string | undefined;
   /** The connection may be used again when the response is complete. */
   keepsAlive = false;
-  /** After so long without a request, the other side closes the connection. */
+  /** The idle timeout that the service has announced. */
   keepAliveMs = Infinity;
   /** What followed the response in the last `read`. It shares the memory of what was read. */
   surplus: Buffer | undefined;
@@ -109,10 +109,10 @@ export class ResponseReader {
   /** Bytes that are still to come of the body, or of its current chunk. */
   #leftBytes = 0;
   #linesBytes = 0;
-  /** The beginning of a line, in the pieces in which it came. */
+  /** The chunks of an incomplete line. */
   #begun: Buffer[] = [];
   #begunBytes = 0;
-  /** In `read`: the first byte that was not looked at. */
+  /** The offset of the next unparsed byte during `read`. */
   #at = 0;
   readonly #lastHead: LastHead;
 
@@ -129,7 +129,7 @@ export class ResponseReader {
     return this.#phase === 'untilClose' || this.#phase === 'trailer';
   }
 
-  /** The next response may come. */
+  /** Prepares for the next response. */
   reset(): void {
     this.status = 0;
     this.surplus = undefined;
@@ -308,7 +308,7 @@ export class ResponseReader {
     const isExact = colon === nameEnd && nameEnd > from;
     if (!isExact) this.#doubt();
     this.#lastField = undefined;
-    // Most headers do not matter here. Those that do have names of these lengths.
+    // Most headers are irrelevant, and the length of the name rules them out cheaply.
     if (!FIELD_LENGTHS.has(nameEnd - from)) return;
     const name = valueIn(bytes, from, colon).toLowerCase();
     if (!FIELDS.has(name)) return;
@@ -353,7 +353,7 @@ export class ResponseReader {
     this.#linesBytes = 0;
     this.#leftBytes = length;
     this.#phase = hasNoBody ? 'nothing' : phase;
-    // The body that a 204 announces may come all the same.
+    // A 204 that announces a body may send it after all.
     const mayGoOn = status === 204 && (length > 0 || phase === 'chunkSize');
     if (this.#isDoubtful || isDoubtful || mayGoOn || this.#phase === 'untilClose') this.#doubt();
   }

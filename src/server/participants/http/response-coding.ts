@@ -9,7 +9,7 @@ import * as zlib from 'node:zlib';
 import { ResponseReader } from './plain-response.ts';
 
 interface Compression {
-  /** Up to this length a few milliseconds are enough, whatever is in it. */
+  /** Input up to this length decompresses in a few milliseconds, whatever its content. */
   readonly quickBytesMax: number;
   readonly now: (bytes: Buffer, limit: { maxOutputLength: number }) => Buffer;
   readonly inPool: (bytes: Buffer, limit: { maxOutputLength: number }) => Promise<Buffer>;
@@ -42,7 +42,7 @@ export class AnswerDecoder {
     this.#bytesMax = bytesMax;
   }
 
-  /** Undefined: it is damaged, too large, or in an unknown compression. Never rejects. */
+  /** Undefined: the body is corrupt, too large, or in an unknown encoding. Never rejects. */
   async decode(
     coded: Buffer,
     codings: string,

@@ -9,7 +9,7 @@ import { addPiece } from '../../../base/pieces.ts';
 const WORDS = ['ONGOING', 'FAILURE'] as const;
 type ReservedWord = (typeof WORDS)[number];
 
-/** What a response says. A string will do. */
+/** A response body, as far as classification needs it. A string satisfies this interface. */
 export interface Said {
   includes(word: ReservedWord): boolean;
   /** Trimmed. Only the start of a long response, unless it is needed in full. */
@@ -57,7 +57,7 @@ export class AnswerText implements Said {
     this.#isNeededWhole = isNeededWhole;
   }
 
-  /** Copies what it keeps of `bytes`. False: there is no memory for it. */
+  /** Adds a chunk, copying what is kept. False: the memory budget is exhausted. */
   add(bytes: Buffer): boolean {
     if (this.#found !== undefined) {
       this.#search(bytes, this.#found);
@@ -71,7 +71,7 @@ export class AnswerText implements Said {
     return true;
   }
 
-  /** What was kept. */
+  /** The bytes that were kept. */
   bytes(): Buffer {
     const [only] = this.#pieces;
     return this.#pieces.length === 1 && only !== undefined ? only : Buffer.concat(this.#pieces);
@@ -86,7 +86,7 @@ export class AnswerText implements Said {
     return this.#text;
   }
 
-  /** Nothing of it is needed any more. */
+  /** Releases the memory. */
   drop(): void {
     this.#memory.giveBack(this.#counted);
     this.#keptBytes = 0;

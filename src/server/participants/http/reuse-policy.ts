@@ -1,15 +1,18 @@
-// Whether the connections of one HTTP target may be used again. Pure: time is passed in.
+// Whether the connections of one HTTP target may be reused. Pure: time is passed in.
 //
-// HTTP/1.1 does not say which request a response belongs to. So if a service answers a call twice,
-// the second response is taken for that of the next call on the connection. That is a bug of a
-// handler, and shows when the handler is called. So the first connections on which a path answers
-// with a status are not used again, but watched. A target that is caught gets a new connection for
-// each call.
+// HTTP/1.1 does not say which request a response belongs to. So if a service responds to a call
+// twice, the second response is taken for that of the next call on the connection. That is a bug in
+// a handler, and shows when the handler is called. So the first connections for each path and
+// status are watched instead of reused. A target that is caught gets a new connection for each
+// call.
 //
-// A call that crosses the service's closing of an idle connection has an unknown outcome. So once a
-// target has closed one earlier than expected, its connections are kept for half that time.
+// A call that races with the service's closing of an idle connection has an unknown outcome. So
+// once a target has closed one earlier than expected, its connections are kept for half that time.
 
-/** Of one path and status: all until the first watch has ended, within these bounds. */
+/**
+ * For each path and status, all connections are watched until the first watch ends, within these
+ * bounds.
+ */
 const WATCHED_PER_ROUTE_MIN = 3;
 const WATCHED_PER_ROUTE_MAX = 16;
 /** Bounds the extra connections, because paths with ids are all new. */
@@ -23,7 +26,7 @@ const IDLE_MS_MIN = 250;
 export class ReusePolicy {
   readonly #watchMs: number;
   readonly #caught: (gid: string | undefined) => void;
-  /** How many connections were watched for each, and when the first watch ends. */
+  /** By path and status: how many connections were watched, and when the first watch ends. */
   readonly #routes = new Map<string, { count: number; readonly untilMs: number }>();
   /** When each of the present watches ends, in order. */
   readonly #watchEndsMs: number[] = [];
@@ -70,7 +73,7 @@ export class ReusePolicy {
     return this.#watchMs;
   }
 
-  /** `gid`: of the last call on the connection. */
+  /** `gid` identifies the last call on the connection. */
   answeredTwice(gid: string | undefined, nowMs: number): void {
     this.#distrustedUntilMs = nowMs + DISTRUST_MS;
     this.#routes.clear();

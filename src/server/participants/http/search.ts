@@ -1,9 +1,9 @@
 // Races connections to a target's addresses, like Happy Eyeballs (RFC 8305). The next attempt
 // starts at once on a refusal, and in parallel if an address stays silent.
 //
-// Invariant: the request is written at most once. Every connection asks right before it writes, and
-// only the first that asks may. From then on the call hears all that becomes of that one, and no
-// other address is tried.
+// Invariant: the request is written at most once. Every connection calls `onRequestStart` right
+// before it writes, and all but the first are aborted. From then on the call gets all events of
+// that one, and no other address is tried.
 
 import { errors } from 'undici';
 import type { Clock } from '../../../base/ports.ts';
@@ -18,12 +18,12 @@ export interface SearchOwner {
   readonly deadlines: Deadlines;
   readonly connectTimeoutMs: number;
   readonly routeTo: (endpoint: Endpoint) => Route;
-  /** They are told to go on when the lookup has settled. */
+  /** Searches to resume when the lookup has settled. */
   readonly waiting: Set<HttpSearch>;
   closedWith: Error | undefined;
 }
 
-/** Connections that are being made for one request (P8). */
+/** The limit of concurrent connection attempts for one request (P8). */
 const AT_ONCE_MAX = 3;
 /** Limits retries of unreachable addresses, so that an outage does not dial all for each call. */
 const HOPELESS_MAX = 3;
@@ -157,8 +157,9 @@ export class HttpSearch {
 }
 
 /**
- * Those for a call that has tried an unreachable address already. If it went by rank, rare calls
- * would use up their tries on the same few of the first priority, and never come to one that works.
+ * The candidates for a call that has already tried an unreachable address. By rank alone,
+ * infrequent calls would use up their tries on the same few of the first priority, and never reach
+ * one that works.
  */
 function afterProbe(untried: readonly Endpoint[]): readonly Endpoint[] {
   const hopeful = untried.filter(({ health }) => health !== 'unreachable');

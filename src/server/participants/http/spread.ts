@@ -88,7 +88,7 @@ export class HttpSpread implements Routes {
     const { address } = endpoint.place;
     const family = isIP(address);
     const pool = this.#parts.pool(endpoint.url.origin, (_name, options, done) => {
-      // A socket does not expect the response at once.
+      // A socket expects its lookup to be asynchronous.
       clock.defer(() => {
         const refusal = this.endpoints.refusal(endpoint);
         if (refusal !== undefined) done(new Error(refusal), '');
@@ -98,7 +98,7 @@ export class HttpSpread implements Routes {
     });
     const route = new PooledRoute(endpoint, this.endpoints, pool, () => {
       this.#routes.delete(endpoint);
-      // Not from inside one of its own reports.
+      // Deferred, because this may run inside one of the pool's callbacks.
       clock.defer(() => void pool.close());
     });
     this.#routes.set(endpoint, route);
@@ -137,7 +137,7 @@ class PooledRoute implements Route {
     if (this.#isDropped) this.drop();
   }
 
-  /** Calls that run go on. */
+  /** Closes the pool when its running calls have ended. */
   drop(): void {
     this.#isDropped = true;
     if (this.#callCount === 0) this.#drained();

@@ -34,13 +34,15 @@ interface TlsDestination {
   readonly port: string;
   /** Default: the host, unless it is an address. */
   readonly servername?: string | null | undefined;
-  /** Whom slow handshakes are attributed to. Default: host and port. See `ioThreadsOf` too. */
+  /**
+   * The target that slow handshakes are attributed to. Default: host and port. See `ioThreadsOf`.
+   */
   readonly target?: string;
   /** For HTTP/2, with these certificates. The caller then enforces `connectTimeoutMs`. */
   readonly http2?: Credentials;
   /** For HTTP/1.1, with a client certificate. */
   readonly tls?: Credentials | undefined;
-  /** To tunnel through. `lookup` is then asked for its name. */
+  /** The proxy to tunnel through. `lookup` then resolves the proxy's name. */
   readonly proxy?: HttpProxy | undefined;
   /** Without TLS, although no I/O thread serves the target. */
   readonly isPlain?: boolean;
@@ -49,7 +51,9 @@ interface TlsDestination {
 const HTTPS_PORT = 443;
 /** A longer write goes to the thread in pieces, so a service that does not read holds no copy of it. */
 const PIECE_BYTES = 256 * 1024;
-/** Of HTTP/2, where a service can ask for short frames without reading them. */
+/**
+ * Bounds unconfirmed HTTP/2 writes, because a service can provoke short frames and not read them.
+ */
 const UNCHECKED_BYTES_MAX = 64 * 1024;
 
 export class ThreadConnections {
@@ -118,12 +122,12 @@ export class ThreadConnections {
     return stream;
   }
 
-  /** A connection of the target waits, or has just waited, for those of others. */
+  /** Whether a connection of the target waits, or has just waited, for those of other targets. */
   isHeldUp(target: string): boolean {
     return this.#threads.isHeldUp(target);
   }
 
-  /** Those that serve an http:// origin, without TLS. Undefined: it is none, or there are none. */
+  /** The I/O threads for an http:// origin. Undefined: it has another scheme, or there are none. */
   ioThreadsOf(target: string): IoThreads | undefined {
     return target.startsWith('http://') ? this.#parts.ioThreads : undefined;
   }
@@ -151,7 +155,7 @@ function unsent(why: string): Error {
   return new Error(`${NOT_SENT}: ${why}`);
 }
 
-/** Tells once whether a connection stands. */
+/** Reports the result of connecting exactly once. */
 class Attempt {
   cancelTimeout: Cancel | undefined;
   #callback: buildConnector.Callback | undefined;
@@ -186,25 +190,25 @@ export class ThreadStream extends ThreadDuplex {
   readonly #isMultiplexed: boolean;
   /** How many requests the thread had sent when the connection ended. */
   #requestsSent = Infinity;
-  /** Of HTTP/2: when the first request was made that the next write contains. */
+  /** HTTP/2 only: when the first request in the next write was made. */
   #requestedAtMs: number | undefined;
   readonly #attempt: Attempt;
   #hasEnded = false;
   /** Nothing was written since data last arrived, so the next write may start a request. */
   #isBetweenRequests = true;
   #requestsWritten = 0;
-  /** Of a long write that is not confirmed yet. */
+  /** The length of a long write that the thread has not confirmed yet. */
   #unconfirmedBytes = 0;
-  /** What the thread does not have yet of that write. */
+  /** The part of the long write that has not been passed to the thread. */
   #unsent: Uint8Array[] = [];
-  /** Of HTTP/2: written since a confirmation was last asked for. */
+  /** HTTP/2 only: bytes written since the last request for a confirmation. */
   #uncheckedBytes = 0;
   /**
-   * When something was heard while a long write was not confirmed. The service may answer
-   * without reading the whole request, and the next one then waits here.
+   * When data arrived during an unconfirmed long write. The service may respond without reading the
+   * whole request, and the next request then waits here.
    */
   #answeredEarlyAtMs: number | undefined;
-  /** Of the write gate, when the next request was allowed. */
+  /** The write gate's policy version at the time when the next request was allowed. */
   #policyVersion = 0;
   #written: (() => void) | undefined;
 
@@ -295,12 +299,12 @@ export class ThreadStream extends ThreadDuplex {
   }
 
   /** What is written at once is sent or refused together. */
-  override _writev(parts: readonly { chunk: Uint8Array }[], done: (error?: Error) => void): void {
+  override _writev(chunks: readonly { chunk: Uint8Array }[], done: (error?: Error) => void): void {
     if (!this.#isMultiplexed && this.#isBetweenRequests && this.readableLength > 0) {
       done(new errors.SocketError('bytes that nobody asked for'));
       return;
     }
-    this.#unsent = parts.map(({ chunk }) => chunk);
+    this.#unsent = chunks.map(({ chunk }) => chunk);
     const length = lengthOf(this.#unsent);
     if (this.#isMultiplexed) this.#uncheckedBytes += length;
     const confirms = length >= LONG_WRITE_BYTES || this.#uncheckedBytes >= UNCHECKED_BYTES_MAX;
@@ -313,12 +317,12 @@ export class ThreadStream extends ThreadDuplex {
   }
 
   #nextPiece(): Uint8Array {
-    const parts = this.#unsent;
+    const chunks = this.#unsent;
     const taken: Uint8Array[] = [];
-    for (let room = PIECE_BYTES, part = parts.shift(); part !== undefined; part = parts.shift()) {
+    for (let room = PIECE_BYTES, part = chunks.shift(); part !== undefined; part = chunks.shift()) {
       taken.push(part.subarray(0, room));
       if (part.length > room) {
-        parts.unshift(part.subarray(room));
+        chunks.unshift(part.subarray(room));
         break;
       }
       room -= part.length;
@@ -355,7 +359,7 @@ export class ThreadStream extends ThreadDuplex {
     return sharedNowMs();
   }
 
-  /** Behind a long write: what arrives now cannot be its response. */
+  /** Whether a request waits behind a long write. Data that arrives now cannot be its response. */
   #isRequestQueued(): boolean {
     return this.#answeredEarlyAtMs !== undefined && this.writableLength > this.#unconfirmedBytes;
   }
@@ -371,7 +375,7 @@ export class ThreadStream extends ThreadDuplex {
 
   #errorOf(error: ErrorText, requestsSent: number): Error {
     const { message, code } = error;
-    // Of HTTP/2, other requests may be in progress.
+    // With HTTP/2, other requests may be in progress.
     if (code === 'HELD_UP' && !(this.#isMultiplexed && this.#requestsWritten > 0))
       return unsent(message);
     return this.#attempt.isOver ? this.#endError(message, requestsSent) : errorOf(error);

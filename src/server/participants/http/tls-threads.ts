@@ -19,7 +19,7 @@ export interface ThreadParts extends ThreadOptions {
 export const EXTENSION_MS = 100;
 export const EXTENSIONS_MAX = 100;
 const TRIAL_THREADS = 3;
-/** After a stall, what waited for it needs some time to be done. */
+/** After a stall, the backlog needs this long to clear. */
 const AFTER_STALL_MS = 1_000;
 const VERDICTS_MAX = 4_096;
 
@@ -33,7 +33,7 @@ export class TlsThreads {
 
   constructor(parts: ThreadParts) {
     const judged = (target: string, verdict: Verdict | undefined): void => {
-      // Among the slow ones, it takes a quick handshake to be cleared.
+      // A slow target is cleared only by a quick handshake.
       if (verdict === undefined && this.#verdicts.get(target) === 'slow') return;
       if (this.#verdicts.size >= VERDICTS_MAX) this.#verdicts.clear();
       if (verdict === undefined) this.#verdicts.delete(target);
@@ -77,7 +77,7 @@ export class TlsThreads {
 
 interface Served {
   readonly target: string;
-  /** Its handshake overlapped with one of another target, so a stall may be that one's fault. */
+  /** The handshake overlapped with another target's, which may be the cause of a stall. */
   hadCompany: boolean;
 }
 
@@ -87,7 +87,7 @@ class TlsThread {
   readonly #isShared: boolean;
   readonly #judged: (target: string, verdict: Verdict | undefined) => void;
   readonly #served = new Map<number, Served>();
-  /** By target: the number of its connections, and those that do not stand yet. */
+  /** By target: the number of connections, and those that are still connecting. */
   readonly #counts = new Map<string, number>();
   readonly #opening = new Map<string, Set<Served>>();
   #lastStall: { readonly target: string; readonly atMs: number } | undefined;
@@ -101,7 +101,7 @@ class TlsThread {
     this.#isShared = isShared;
     this.#judged = judged;
     const hear = (message: FromThread): void => this.#hear(message);
-    // Its connections break, and the next one starts it again.
+    // If the thread dies, its connections break, and the next one restarts it.
     this.thread = new SocketThread(parts, { name: 'TLS', isShared, hear, died: () => undefined });
   }
 
