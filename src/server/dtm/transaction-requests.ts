@@ -128,7 +128,7 @@ export class TransactionRequests {
     const waits =
       outcome.kind === 'applied' && outcome.result.kind === 'success' && outcome.result.waitResult;
     if (!waits) return operationReply(outcome, gid);
-    ticket.waitIfRoom();
+    ticket.tryWait();
     return waitReply(await coordinator.waitResult(gid), gid, 'abort');
   }
 

@@ -18,7 +18,7 @@ export interface Ticket {
   /**
    * Like `wait`, when it is too late to refuse: without a waiting slot, the request keeps its own.
    */
-  waitIfRoom(): void;
+  tryWait(): void;
   /** After `wait`: `run` uses the engine, for what is left of `timeoutMs`. @throws CrowdedError */
   inTurn<T>(timeoutMs: number, run: (leftMs: number) => Promise<T>): Promise<T>;
 }
@@ -29,7 +29,7 @@ const ignore = (): void => undefined;
 export const UNLIMITED: Ticket = {
   work: ignore,
   wait: ignore,
-  waitIfRoom: ignore,
+  tryWait: ignore,
   inTurn: (timeoutMs, run) => run(timeoutMs),
 };
 
@@ -64,11 +64,11 @@ export class AdmissionTicket implements Ticket {
   }
 
   wait(): void {
-    this.waitIfRoom();
+    this.tryWait();
     if (this.#holds !== 'waiting') throw new CrowdedError(TOO_MANY_WAITING);
   }
 
-  waitIfRoom(): void {
+  tryWait(): void {
     if (this.#holds === 'waiting' || !this.#admission.enterWaiting()) return;
     this.#giveBack();
     this.#holds = 'waiting';

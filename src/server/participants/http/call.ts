@@ -439,18 +439,22 @@ export class HttpCall implements RoutedCall, QueuedCall {
     return this.#outcomeOf(PLAIN_ENCODING.test(this.#encoding) ? (this.#answer ?? '') : '');
   }
 
-  #outcomeOf(said: Said): CallOutcome {
+  #outcomeOf(responseBody: Said): CallOutcome {
     const { detailBytesMax, trustAnyPage } = this.#owner;
     const status = this.#status;
     const rule = this.call.outcomeRule;
     const kind =
       rule === undefined
-        ? this.#form.read(status, said, trustAnyPage)
-        : readByRule(this.#form, rule, { status, said }, trustAnyPage);
+        ? this.#form.read(status, responseBody, trustAnyPage)
+        : readByRule(this.#form, rule, { status, said: responseBody }, trustAnyPage);
     const hasValues = kind === 'success' && this.call.isSource === true;
     const bytesMax = hasValues ? READ_RESPONSE_LENGTH_MAX : detailBytesMax;
-    const detail = truncateText(said.toString(), bytesMax);
-    if (rule !== undefined && status === 401 && isSignatureRejection(status, said.toString()))
+    const detail = truncateText(responseBody.toString(), bytesMax);
+    if (
+      rule !== undefined &&
+      status === 401 &&
+      isSignatureRejection(status, responseBody.toString())
+    )
       return this.unknown(unusableAnswer(status), detail);
     if (kind === 'unknown') return this.unknown(this.#whyNoResult(), detail);
     const way = this.#redirection;
@@ -459,7 +463,7 @@ export class HttpCall implements RoutedCall, QueuedCall {
         `answered ${status} after a redirect, which says nothing of the call`,
         detail,
       );
-    if (way !== undefined && !trustAnyPage && !isAnswerToCall(way, said.toString())) {
+    if (way !== undefined && !trustAnyPage && !isAnswerToCall(way, responseBody.toString())) {
       const what = `answered ${this.#status} after a redirect and without a dtm_result, like a login page`;
       return this.unknown(what, detail);
     }

@@ -8,7 +8,7 @@ import { ManualClock } from '../../../helpers/manual-clock.ts';
 const LIMITS = { inflightRequestsMax: 2, inflightBytesMax: 1_000, waitingRequestsMax: 3 };
 
 it('in any order of requests, the bounds hold and nothing leaks (P8)', () => {
-  const action = fc.constantFrom('enter', 'enter', 'work', 'wait', 'waitIfRoom', 'leave');
+  const action = fc.constantFrom('enter', 'enter', 'work', 'wait', 'tryWait', 'leave');
   fc.assert(
     fc.property(fc.array(fc.tuple(action, fc.nat()), { minLength: 20, maxLength: 40 }), (steps) => {
       const admission = new Admission(LIMITS);
