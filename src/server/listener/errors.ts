@@ -1,4 +1,4 @@
-// Every error code that the API can respond with, in one place. docs/errors.md is tested against it.
+// Every error code of the API, in one place. docs/errors.md is tested against it.
 //
 // Invariant (P7): FAILURE and ONGOING, HTTP 409 and 425, gRPC ABORTED (10) and FAILED_PRECONDITION
 // (9) are outcomes of transactions. No code of this catalogue uses them: a client would take a
