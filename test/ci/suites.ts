@@ -246,6 +246,15 @@ export const SUITES: readonly Suite[] = [
     load: 'alone',
   },
   {
+    // Too short to judge trends. It keeps every fault, chore and audit of the long run working.
+    name: 'soak',
+    lane: 'system',
+    seconds: 330,
+    command: 'npm run --silent soak -- --minutes 4',
+    files: ['test/soak/'],
+    needs: ['build'],
+  },
+  {
     name: 'grpc-go',
     lane: 'system',
     seconds: 90,

@@ -89,9 +89,9 @@ export class Supervised {
   #wake: () => void = () => undefined;
 
   /** `launcher` stands before the command of the node, and must replace itself with it. */
-  constructor(node: Place, launcher: readonly string[] = []) {
+  constructor(node: Place, launcher: readonly string[] = [], main = MAIN) {
     this.node = node;
-    this.ended = this.#run(launcher);
+    this.ended = this.#run([...launcher, process.execPath, main]);
   }
 
   /** Ends the process and the supervision. */
@@ -103,9 +103,9 @@ export class Supervised {
     await this.ended;
   }
 
-  async #run(launcher: readonly string[]): Promise<number | string> {
+  async #run(command: readonly string[]): Promise<number | string> {
     for (;;) {
-      const child = spawnNode(this.node, launcher);
+      const child = spawnNode(this.node, command);
       this.node.child = child;
       const [code, signal] = (await once(child, 'exit')) as [number | null, string | null];
       this.node.child = undefined;
@@ -127,9 +127,9 @@ export class Supervised {
   }
 }
 
-function spawnNode(node: Place, launcher: readonly string[]): ChildProcess {
+function spawnNode(node: Place, command: readonly string[]): ChildProcess {
   const log = openSync(join(node.directory, 'node.log'), 'a');
-  const [program, ...args] = [...launcher, process.execPath, MAIN];
+  const [program = '', ...args] = command;
   const child = spawn(program, [...args, '--config', join(node.directory, 'node.yaml')], {
     stdio: ['ignore', log, log],
     env: { ...process.env, UV_THREADPOOL_SIZE: '16' },

@@ -1,0 +1,164 @@
+// One node: its settings, its process, and what is measured of it.
+
+import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import type { AnswerOf, EndpointName, InputOf } from '../../../src/contract/index.ts';
+import { Supervised } from '../../chaos/lib/storage-cluster.ts';
+import type { Patience } from '../../chaos/rig/patience.ts';
+import { residentMiB } from '../../helpers/processes.ts';
+import { v1At } from '../../helpers/v1.ts';
+import type { NodeSample } from '../trends/samples.ts';
+import { LAUNCHER, PORTS, type Site } from './site.ts';
+
+export const LEAKS = ['memory', 'descriptors'] as const;
+export type Leak = (typeof LEAKS)[number];
+
+const MIB = 1024 * 1024;
+
+export class SoakNode {
+  readonly id: number;
+  readonly name: string;
+  readonly host: string;
+  readonly url: string;
+  readonly directory: string;
+  readonly configFile: string;
+  readonly #site: Site;
+  readonly #leak: Leak | undefined;
+  #process: Supervised | undefined;
+
+  constructor(site: Site, id: number, host: string, leak?: Leak) {
+    this.#site = site;
+    this.#leak = leak;
+    this.id = id;
+    this.name = `node ${id}`;
+    this.host = host;
+    this.url = `https://${host}:${PORTS.http}`;
+    this.directory = join(site.directory, `node-${id}`);
+    this.configFile = join(this.directory, 'node.yaml');
+    mkdirSync(this.directory);
+  }
+
+  /** `sections` are added to what every node has. */
+  configure(sections: object): void {
+    const { id, host, directory } = this;
+    const settings = {
+      node: { id, dataDir: join(directory, 'data') },
+      listen: {
+        host,
+        httpPort: PORTS.http,
+        grpcPort: PORTS.grpc,
+        peerHost: host,
+        peerPort: PORTS.peer,
+      },
+      security: { profile: 'strict', adminToken: this.#adminToken },
+      // The log is short, so that it is compacted often, and a node that was away may need a snapshot.
+      log: { segmentBytes: MIB, ballastBytes: MIB },
+      raft: { trailingEntries: 200, windowBytesMax: MIB },
+      api: { transactionBytesMax: '256KiB' },
+      ...sections,
+    };
+    writeFileSync(this.configFile, JSON.stringify(settings, undefined, 2));
+  }
+
+  start(main = this.#site.programs.current): void {
+    const environment = [
+      `NODE_OPTIONS=--require "${this.#site.programs.preload}"`,
+      `SOAK_HEAP_FILE=${this.#heapFile}`,
+      `SOAK_LEAK=${this.#leak ?? ''}`,
+    ];
+    const place = { directory: this.directory, child: undefined };
+    this.#process = new Supervised(place, [...LAUNCHER, 'env', ...environment], main);
+  }
+
+  get pid(): number | undefined {
+    return this.#process?.node.child?.pid;
+  }
+
+  /** How its process has ended although nobody ended it. */
+  get unexpectedExit(): number | string | undefined {
+    return this.#process?.exits[0];
+  }
+
+  signal(signal: 'SIGSTOP' | 'SIGCONT' | 'SIGUSR2'): void {
+    this.#process?.node.child?.kill(signal);
+  }
+
+  async kill(): Promise<void> {
+    const running = this.#process;
+    this.#process = undefined;
+    await running?.end('SIGKILL');
+  }
+
+  async stop(patience: Patience): Promise<void> {
+    const running = this.#process!;
+    this.#process = undefined;
+    running.node.child?.kill('SIGTERM');
+    try {
+      await patience.until(`${this.name} has stopped`, async () => running.exits.length > 0);
+    } finally {
+      await running.end('SIGKILL');
+    }
+    const [exit] = running.exits;
+    if (exit !== 0) throw new Error(`${this.name} ended with ${exit!} after SIGTERM`);
+  }
+
+  v1<N extends EndpointName>(
+    name: N,
+    input?: InputOf<N>,
+    token = this.#adminToken,
+  ): Promise<AnswerOf<N>> {
+    return v1At(this.url)(name, input, { authorization: `Bearer ${token}` }).catch(
+      (error: unknown) => {
+        // The message is often that of the response, or only "fetch failed".
+        const { message, cause } = error as Error;
+        const detail = cause instanceof Error ? `: ${cause.message}` : '';
+        throw Object.assign(error as Error, {
+          message: `${name} at ${this.name}: ${message}${detail}`,
+        });
+      },
+    );
+  }
+
+  /** `withHeap` costs a full garbage collection. */
+  async measure(patience: Patience, withHeap: boolean): Promise<NodeSample> {
+    const heapMiB = withHeap ? await this.#heapMiB(patience) : null;
+    const { role } = await patience.until(`${this.name} responds`, () => this.v1('GET /v1/node'));
+    const sizes = await patience.until(`the files of ${this.name} are listed`, async () =>
+      fileSizesIn(join(this.directory, 'data')),
+    );
+    return {
+      id: this.id,
+      isLeader: role === 'leader',
+      heapMiB,
+      residentMiB: residentMiB(this.pid!),
+      descriptors: readdirSync(`/proc/${this.pid!}/fd`).length,
+      files: sizes.length,
+      filesMiB: sizes.reduce((sum, bytes) => sum + bytes, 0) / MIB,
+    };
+  }
+
+  async #heapMiB(patience: Patience): Promise<number> {
+    rmSync(this.#heapFile, { force: true });
+    this.signal('SIGUSR2');
+    const heapBytes = await patience.until(`${this.name} reports its heap`, async () =>
+      Number(readFileSync(this.#heapFile, 'utf8')),
+    );
+    return heapBytes / MIB;
+  }
+
+  get #adminToken(): string {
+    return this.#site.read('admin-token').trim();
+  }
+
+  get #heapFile(): string {
+    return join(this.directory, 'heap-bytes');
+  }
+}
+
+/** It throws if a file is deleted meanwhile. */
+function fileSizesIn(directory: string): readonly number[] {
+  return readdirSync(directory, { recursive: true, encoding: 'utf8' })
+    .map((name) => statSync(join(directory, name)))
+    .filter((stat) => stat.isFile())
+    .map(({ size }) => size);
+}

@@ -1,0 +1,88 @@
+// The faults of a run. None of them restarts the survivor.
+
+import { together } from '../chaos/rig/patience.ts';
+import type { SoakNode } from './cluster/node.ts';
+import { type Scene, type SoakEvent, served } from './scene.ts';
+
+type Heal = () => void;
+type Harm = (scene: Scene, victim: SoakNode) => Promise<Heal>;
+
+const linger = ({ patience, random }: Scene) => patience.pause(random.between(1000, 5000));
+
+const kill: Harm = async (_scene, victim) => {
+  await victim.kill();
+  return () => victim.start();
+};
+
+const stop: Harm = async ({ patience }, victim) => {
+  await victim.stop(patience);
+  return () => victim.start();
+};
+
+const pause: Harm = async (_scene, victim) => {
+  victim.signal('SIGSTOP');
+  return () => victim.signal('SIGCONT');
+};
+
+const partition: Harm = async ({ cluster }, victim) => cluster.isolate(victim);
+
+/** The two other nodes must serve meanwhile. */
+function harmOne(harm: Harm, role: 'leader' | 'follower'): SoakEvent {
+  return async (scene) => {
+    const { cluster, random } = scene;
+    const isRestart = harm === kill || harm === stop;
+    const victim = random.pick(isRestart ? cluster.except(cluster.survivor) : cluster.nodes);
+    await cluster.makeLeader(role === 'leader' ? victim : random.pick(cluster.except(victim)));
+    scene.note(`the victim is ${victim.name}`);
+    const heal = await harm(scene, victim);
+    await cluster.leader(cluster.except(victim));
+    await served(scene, `without ${victim.name}`);
+    await linger(scene);
+    heal();
+  };
+}
+
+const killMajority: SoakEvent = async (scene) => {
+  const victims = scene.cluster.except(scene.cluster.survivor);
+  await together(victims.map((victim) => victim.kill()));
+  await linger(scene);
+  for (const victim of victims) victim.start();
+};
+
+const transferLeadership: SoakEvent = async ({ cluster, random }) => {
+  for (const node of random.shuffle(cluster.nodes)) await cluster.makeLeader(node);
+};
+
+function harmBank(condition: 'slow' | 'failing'): SoakEvent {
+  return async (scene) => {
+    scene.bank.condition = condition;
+    await linger(scene);
+    if (condition === 'failing') scene.bank.dropConnections();
+    scene.bank.condition = 'healthy';
+  };
+}
+
+/** A slow bank makes sure that steps are running. */
+const killWorker: SoakEvent = async (scene) => {
+  scene.bank.condition = 'slow';
+  await scene.patience.pause(1500);
+  await scene.worker.kill();
+  scene.bank.condition = 'healthy';
+  await linger(scene);
+  await scene.worker.start(scene.patience);
+};
+
+export const FAULTS: Readonly<Record<string, SoakEvent>> = {
+  'kill-leader': harmOne(kill, 'leader'),
+  'kill-follower': harmOne(kill, 'follower'),
+  'kill-majority': killMajority,
+  'restart-leader': harmOne(stop, 'leader'),
+  'pause-leader': harmOne(pause, 'leader'),
+  'pause-follower': harmOne(pause, 'follower'),
+  'partition-leader': harmOne(partition, 'leader'),
+  'partition-follower': harmOne(partition, 'follower'),
+  'transfer-leadership': transferLeadership,
+  'slow-service': harmBank('slow'),
+  'failing-service': harmBank('failing'),
+  'kill-worker': killWorker,
+};
