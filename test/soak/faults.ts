@@ -1,8 +1,11 @@
 // The faults of a run. None of them restarts the survivor.
 
+import { insist } from '../chaos/lib/insist.ts';
 import { together } from '../chaos/rig/patience.ts';
-import type { SoakNode } from './cluster/node.ts';
+import { SEGMENT_BYTES, type SoakNode } from './cluster/node.ts';
 import { type Scene, type SoakEvent, served } from './scene.ts';
+
+const FILLER_BYTES = 100_000;
 
 type Heal = () => void;
 type Harm = (scene: Scene, victim: SoakNode) => Promise<Heal>;
@@ -49,6 +52,27 @@ const killMajority: SoakEvent = async (scene) => {
   for (const victim of victims) victim.start();
 };
 
+/** The node stays down until the survivor, which leads, has dropped the entries that it lacks. */
+const forceSnapshot: SoakEvent = async ({ cluster, load, patience, random }) => {
+  const { survivor } = cluster;
+  const victim = random.pick(cluster.except(survivor));
+  const view = () => survivor.v1('GET /v1/node');
+  await cluster.makeLeader(survivor);
+  await victim.kill();
+  const { lastIndex = 0 } = await patience.until('the leader responds', view);
+  const client = load.newClient([survivor.host]);
+  // The log is compacted by whole segments, which the transfers alone would take minutes to fill.
+  const filler = { action: '', compensate: '', payload: 'x'.repeat(FILLER_BYTES) };
+  for (let bytes = 0; bytes <= SEGMENT_BYTES; bytes += FILLER_BYTES)
+    await insist(() => client.saga().add(filler).submit());
+  client.close();
+  await patience.until(
+    `the log is compacted beyond ${lastIndex}`,
+    async () => ((await view()).firstIndex ?? 0) > lastIndex + 1,
+  );
+  victim.start();
+};
+
 const transferLeadership: SoakEvent = async ({ cluster, random }) => {
   for (const node of random.shuffle(cluster.nodes)) await cluster.makeLeader(node);
 };
@@ -81,6 +105,7 @@ export const FAULTS: Readonly<Record<string, SoakEvent>> = {
   'pause-follower': harmOne(pause, 'follower'),
   'partition-leader': harmOne(partition, 'leader'),
   'partition-follower': harmOne(partition, 'follower'),
+  'force-snapshot': forceSnapshot,
   'transfer-leadership': transferLeadership,
   'slow-service': harmBank('slow'),
   'failing-service': harmBank('failing'),

@@ -14,6 +14,7 @@ export const LEAKS = ['memory', 'descriptors'] as const;
 export type Leak = (typeof LEAKS)[number];
 
 const MIB = 1024 * 1024;
+export const SEGMENT_BYTES = MIB;
 
 export class SoakNode {
   readonly id: number;
@@ -52,7 +53,7 @@ export class SoakNode {
       },
       security: { profile: 'strict', adminToken: this.#adminToken },
       // The log is short, so that it is compacted often, and a node that was away may need a snapshot.
-      log: { segmentBytes: MIB, ballastBytes: MIB },
+      log: { segmentBytes: SEGMENT_BYTES, ballastBytes: MIB },
       raft: { trailingEntries: 200, windowBytesMax: MIB },
       api: { transactionBytesMax: '256KiB' },
       ...sections,
