@@ -42,7 +42,7 @@ export const upgrade: SoakEvent = async (scene) => {
   note(`upgraded from ${before[0]!} to ${after[0]!}`);
 };
 
-export function useToken({ load, site }: Pick<Scene, 'load' | 'site'>, secret: string): void {
+export function installToken({ load, site }: Pick<Scene, 'load' | 'site'>, secret: string): void {
   load.token = secret;
   site.write('service-token', secret);
 }
@@ -58,7 +58,7 @@ function tokenRotation(): SoakEvent {
     );
     const invalid = retired;
     retired = load.token;
-    useToken(scene, secret!);
+    installToken(scene, secret!);
     await served(scene, 'with the new token');
     for (const node of invalid === undefined ? [] : cluster.nodes) {
       await patience.until(`${node.name} rejects the token before last`, () =>

@@ -1,7 +1,7 @@
 // The faults of a run. None of them restarts the survivor.
 
 import { insist } from '../chaos/lib/insist.ts';
-import { together } from '../chaos/rig/patience.ts';
+import { together } from '../chaos/rig/timeouts.ts';
 import { SEGMENT_BYTES, type SoakNode } from './cluster/node.ts';
 import { type Scene, type SoakEvent, served } from './scene.ts';
 

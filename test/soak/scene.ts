@@ -1,6 +1,6 @@
 // What the faults and chores of a run work with.
 
-import type { Patience } from '../chaos/rig/patience.ts';
+import type { Patience } from '../chaos/rig/timeouts.ts';
 import type { Prng } from '../simulation/prng.ts';
 import type { Cluster } from './cluster/cluster.ts';
 import type { Site } from './cluster/site.ts';

@@ -4,10 +4,10 @@
 import { appendFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Agent, setGlobalDispatcher } from 'undici';
-import { Patience } from '../chaos/rig/patience.ts';
+import { Patience } from '../chaos/rig/timeouts.ts';
 import { treeCpuMicros } from '../helpers/processes.ts';
 import { Prng } from '../simulation/prng.ts';
-import { chores, upgrade, useToken } from './chores.ts';
+import { chores, installToken, upgrade } from './chores.ts';
 import { Cluster } from './cluster/cluster.ts';
 import type { Leak } from './cluster/node.ts';
 import { CALLER, type Site } from './cluster/site.ts';
@@ -122,7 +122,7 @@ export class SoakRun {
     const { secret } = await patience.until('the token is created', () =>
       cluster.survivor.v1('POST /v1/tokens', { name: CALLER, role: 'service' }),
     );
-    useToken(this.#scene, secret!);
+    installToken(this.#scene, secret!);
     await bank.start(site);
     await worker.start(patience);
     load.run().catch((error: unknown) => this.fail(String(error)));

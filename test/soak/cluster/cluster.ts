@@ -4,7 +4,7 @@
 import { randomBytes } from 'node:crypto';
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { type Patience, together } from '../../chaos/rig/patience.ts';
+import { type Patience, together } from '../../chaos/rig/timeouts.ts';
 import { Links } from './links.ts';
 import { type Leak, SoakNode } from './node.ts';
 import { PORTS, type Site } from './site.ts';

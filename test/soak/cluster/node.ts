@@ -4,7 +4,7 @@ import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync }
 import { join } from 'node:path';
 import type { AnswerOf, EndpointName, InputOf } from '../../../src/contract/index.ts';
 import { Supervised } from '../../chaos/lib/storage-cluster.ts';
-import type { Patience } from '../../chaos/rig/patience.ts';
+import type { Patience } from '../../chaos/rig/timeouts.ts';
 import { residentMiB } from '../../helpers/processes.ts';
 import { v1At } from '../../helpers/v1.ts';
 import type { NodeSample } from '../trends/samples.ts';

@@ -4,7 +4,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { closeSync, openSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Patience } from '../../chaos/rig/patience.ts';
+import type { Patience } from '../../chaos/rig/timeouts.ts';
 import { CALLER, LAUNCHER, PORTS, type Site } from '../cluster/site.ts';
 
 export class WorkerProcess {

@@ -1,5 +1,5 @@
 // The program that runs the workflows. Its arguments: its URL, the folder of `assent init`, its token's name, and the
-// nodes' URLs. It also serves the reference request, which shows how fast the host is without any node.
+// nodes' URLs. It also serves a request that shows how fast the host is without any node.
 
 import { readFileSync } from 'node:fs';
 import { open } from 'node:fs/promises';

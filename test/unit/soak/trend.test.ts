@@ -42,7 +42,7 @@ it('applies the larger of the two tolerances', () => {
 });
 
 it('ignores what is outside the period', () => {
-  const points = series((at) => (at < 50 ? at : 50));
+  const points = series((at) => Math.min(at, 50));
   expect(trendOf(points, { fromMs: 50, toMs: 100 }, TOLERANCE).kind).toBe('steady');
 });
 

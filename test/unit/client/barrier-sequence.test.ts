@@ -1,0 +1,112 @@
+import Database from 'libsql';
+import { expect, it } from 'vitest';
+import {
+  Branch,
+  barrierSchema,
+  branchFromQuery,
+  FailureError,
+  sqliteBarrier,
+} from '../../../src/client/index.ts';
+
+function bank() {
+  const database = new Database(':memory:');
+  for (const statement of barrierSchema('sqlite')) database.exec(statement);
+  database.exec('CREATE TABLE paid (item TEXT PRIMARY KEY)');
+  const barrier = sqliteBarrier(database);
+  const errors: unknown[] = [];
+  return {
+    errors,
+    barrier,
+    paid: () => database.prepare('SELECT item FROM paid ORDER BY item').raw().all().flat(),
+    /** Fails with the next of `errors`, if there is one. */
+    pay: (branch: Branch, item: string) =>
+      barrier.call(branch, (db) => {
+        if (errors.length > 0) throw errors.shift();
+        db.prepare('INSERT INTO paid VALUES (?)').run(item);
+      }),
+    deliver: (handler: (branch: Branch) => void) => {
+      const branch = new Branch({
+        gid: 'g',
+        transactionType: 'saga',
+        branchId: '01',
+        op: 'action',
+      });
+      return branch.calls.within(() => Promise.resolve().then(() => handler(branch)));
+    },
+  };
+}
+
+const DEADLOCK = Object.assign(new Error('deadlock detected'), { code: '40P01' });
+
+it('a handler that retries after a deadlock pays once, however often it is called', async () => {
+  const { errors, pay, paid, deliver } = bank();
+  let count = 0;
+  const handler = (branch: Branch) => {
+    try {
+      pay(branch, `payment ${++count}`);
+    } catch {
+      pay(branch, `payment ${++count}`);
+    }
+  };
+  errors.push(DEADLOCK);
+  await expect(deliver(handler)).rejects.toThrow(/must not be retried.*deadlock detected/);
+  await deliver(handler);
+  await deliver(handler);
+  expect(paid()).toEqual(['payment 3']);
+});
+
+it('BS1: a fallback after an unknown outcome is rejected, also with another function', async () => {
+  const { errors, pay, paid, deliver, barrier } = bank();
+  errors.push(DEADLOCK);
+  const handler = (branch: Branch) => {
+    try {
+      pay(branch, 'card');
+    } catch {
+      barrier.call(branch, (db) => db.exec("INSERT INTO paid VALUES ('wallet')"));
+    }
+  };
+  await expect(deliver(handler)).rejects.toThrow('followed by another after an error');
+  await deliver(handler);
+  expect(paid()).toEqual(['card']);
+});
+
+it.each([
+  ['a deadlock fails the request, whose repeat pays all', DEADLOCK, true, ['a', 'b']],
+  ['a refusal skips its item', new FailureError('no'), false, ['b']],
+  ['a violated constraint fails it too, as it may be retried', { code: '23505' }, true, ['a', 'b']],
+])('in a loop that swallows errors, %s', async (_, error, fails, items) => {
+  const { errors, pay, paid, deliver } = bank();
+  const handler = (branch: Branch) => {
+    for (const item of ['a', 'b']) {
+      try {
+        pay(branch, item);
+      } catch {
+        // Best effort.
+      }
+    }
+  };
+  errors.push(error);
+  if (fails) await expect(deliver(handler)).rejects.toThrow('must not be retried');
+  await deliver(handler);
+  await deliver(handler);
+  expect(paid()).toEqual(items);
+});
+
+it.each([
+  ['branch_id=zurich&branch_id=01&gid=g&op=action&trans_type=saga', 'branch_id'],
+  [{ gid: ['group-5', 'g'], branch_id: '01', op: 'action', trans_type: 'msg' }, 'gid'],
+  ['op=debit&branch_id=01&gid=g&op=action&trans_type=saga', 'op'],
+])('a barrier rejects a branch that the URL of its step has overridden: %j', (query, name) => {
+  const { pay, paid } = bank();
+  expect(() => pay(branchFromQuery(query), 'a')).toThrow(`the query has ${name} twice`);
+  expect(paid()).toEqual([]);
+});
+
+it.each([
+  'gid=g&branch_id=01&gid=g&op=action&trans_type=saga',
+  'op=credit&branch_id=01&gid=g&op=action&trans_type=msg',
+])('a parameter that cannot confuse two calls is allowed: %s', (query) => {
+  const { pay, paid } = bank();
+  pay(branchFromQuery(query), 'a');
+  expect(paid()).toEqual(['a']);
+});
