@@ -4,11 +4,11 @@
 import { openSync, renameSync, writeFileSync } from 'node:fs';
 import { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
-import { setFlagsFromString } from 'node:v8';
+import { getHeapCodeStatistics, setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { BroadcastChannel, isMainThread, threadId } from 'node:worker_threads';
 
-const LEAKED_BYTES_PER_REQUEST = 1024;
+const LEAKED_BYTES_PER_REQUEST = 2048;
 const REQUESTS_PER_LEAKED_DESCRIPTOR = 100;
 
 const channel = new BroadcastChannel('soak');
@@ -25,7 +25,9 @@ function heapBytes(): number {
   collect();
   collect();
   const { heapUsed, external } = process.memoryUsage();
-  return heapUsed + external;
+  // At a low rate, V8 goes on compiling for a long time. RSS covers the code.
+  const code = getHeapCodeStatistics();
+  return heapUsed + external - code.code_and_metadata_size - code.bytecode_and_metadata_size;
 }
 
 function reportHeapOnSignal(file: string): void {

@@ -12,7 +12,7 @@ export const PORTS = { http: 9789, grpc: 9790, peer: 9791, bank: 9792, worker: 9
 /** The name of the token of the clients and the worker. */
 export const CALLER = 'transfers';
 /** A program does not get the terminal's Ctrl+C, and ends together with this process, even if that is killed. */
-export const LAUNCHER = ['setsid', 'setpriv', '--pdeathsig', 'KILL'];
+export const LAUNCHER = ['setsid', 'setpriv', '--pdeathsig', 'KILL'] as const;
 const COMMAND_MS_MAX = 120_000;
 
 /** The process id makes these loopback addresses the run's own. */
@@ -74,7 +74,7 @@ export class Site {
   }
 
   async #run(main: string, words: readonly string[]): Promise<string> {
-    const [program = '', ...args] = [...LAUNCHER, process.execPath, main, ...words];
+    const [program, ...args] = [...LAUNCHER, process.execPath, main, ...words];
     const env = { ...process.env, UV_THREADPOOL_SIZE: '16', NO_PROXY: '*' };
     const options = { cwd: this.directory, env, timeout: COMMAND_MS_MAX };
     try {

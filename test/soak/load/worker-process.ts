@@ -23,7 +23,7 @@ export class WorkerProcess {
   async start(patience: Patience): Promise<void> {
     const site = this.#site;
     const endpoints = site.hosts.map((host) => `https://${host}:${PORTS.http}`);
-    const [program = '', ...args] = [...LAUNCHER, process.execPath, site.programs.worker];
+    const [program, ...args] = [...LAUNCHER, process.execPath, site.programs.worker];
     const log = openSync(join(site.directory, 'worker.log'), 'a');
     this.#child = spawn(program, [...args, site.workerUrl, site.path(), CALLER, ...endpoints], {
       stdio: ['ignore', log, log],

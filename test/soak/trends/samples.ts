@@ -7,7 +7,7 @@ import type { Period } from './trend.ts';
 export interface NodeSample {
   readonly id: number;
   readonly isLeader: boolean;
-  /** Of all threads, with their buffers, after a full garbage collection. Only the survivor has it. */
+  /** Of all threads, with buffers and without code, after a full garbage collection. Only the survivor has it. */
   readonly heapMiB: number | null;
   readonly residentMiB: number;
   readonly descriptors: number;
