@@ -15,7 +15,9 @@ const TOLERANCES = {
   filesMiB: { absolute: 4, share: 0 },
 } as const satisfies Partial<Record<keyof NodeSample, Tolerance>>;
 const LATENCY: Tolerance = { absolute: 2, share: 0.5 };
-const RELATIVE_LATENCY: Tolerance = { absolute: 0, share: 0.25 };
+const REFERENCE: Tolerance = { absolute: 0, share: 0.25 };
+/** A saga passes through more processes than the reference, so a busy host slows it more. */
+const RELATIVE_LATENCY: Tolerance = { absolute: 0, share: 1 };
 
 export interface Verdict {
   /** A line for each series. */
@@ -60,33 +62,38 @@ export function judgeTrends({ samples, period, survivorId }: Recording): Verdict
   );
   const ofLatency = [true, false].flatMap((leads) => {
     const name = `while node ${survivorId} ${leads ? 'leads' : 'follows'}`;
-    const latencyOf = ({ nodes, latencyMs }: Sample) =>
-      nodes.some((one) => one.id === survivorId && one.isLeader === leads) ? latencyMs : null;
-    return latencyRows(
-      row(`latencyMs ${name}`, LATENCY, latencyOf),
-      row(
-        `latency / reference ${name}`,
-        RELATIVE_LATENCY,
-        (one) => (latencyOf(one) ?? Number.NaN) / (one.referenceMs ?? Number.NaN),
-      ),
+    const inRole = (read: (sample: Sample) => number | null) => (sample: Sample) =>
+      sample.nodes.some((one) => one.id === survivorId && one.isLeader === leads)
+        ? read(sample)
+        : null;
+    const ratioOf = (one: Sample) =>
+      (one.latencyMs ?? Number.NaN) / (one.referenceMs ?? Number.NaN);
+    const latency = row(
+      `latencyMs ${name}`,
+      LATENCY,
+      inRole((one) => one.latencyMs),
     );
+    const reference = row(
+      `referenceMs ${name}`,
+      REFERENCE,
+      inRole((one) => one.referenceMs),
+    );
+    const relative = row(`latency / reference ${name}`, RELATIVE_LATENCY, inRole(ratioOf));
+    const isHostToBlame = reference.trend.kind === 'rising' && relative.trend.kind === 'steady';
+    return [
+      isHostToBlame ? { ...latency, excuse: 'the host has got slower too' } : latency,
+      ...[reference, relative].map((one) => ({ ...one, excuse: 'that alone is no problem' })),
+    ];
   });
   const rows = [...ofSurvivor, ...ofEveryNode, ...ofLatency];
   return { table: rows.map(lineOf).join('\n'), problems: rows.flatMap(problemsOf) };
 }
 
-/** A host that gets busier raises only the first, and one that gets quieter may raise the second. */
-function latencyRows(absolute: Row, relative: Row): readonly Row[] {
-  const isSteady = [absolute, relative].some(({ trend }) => trend.kind === 'steady');
-  return [absolute, relative].map((row) =>
-    isSteady && row.trend.kind === 'rising' ? { ...row, excuse: 'the host has changed' } : row,
-  );
-}
-
 function lineOf({ name, trend, excuse }: Row): string {
   if (trend.kind === 'tooFewSamples') return `${name.padEnd(42)} too few samples`;
   const floors = trend.floors.map((floor) => floor.toFixed(1).padStart(7)).join('');
-  const outcome = excuse === undefined ? trend.kind : `${trend.kind}, but ${excuse}`;
+  const outcome =
+    excuse === undefined || trend.kind === 'steady' ? trend.kind : `rising, but ${excuse}`;
   return `${name.padEnd(42)}${floors}   may grow by ${trend.growthMax.toFixed(1)}: ${outcome}`;
 }
 

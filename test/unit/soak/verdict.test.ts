@@ -2,6 +2,8 @@ import { expect, it } from 'vitest';
 import type { NodeSample, Sample } from '../../soak/trends/samples.ts';
 import { judgeTrends } from '../../soak/trends/verdict.ts';
 
+const LATENCY_RISES = ['leads', 'follows'].map((role) => `latencyMs while node 1 ${role} rises`);
+
 interface Changes {
   readonly node?: (at: number, node: NodeSample) => Partial<NodeSample>;
   readonly sample?: (at: number) => Partial<Sample>;
@@ -47,9 +49,9 @@ it.for(['files', 'filesMiB'] as const)(
 );
 
 it('finds a rising latency, also while the host gets busier', () => {
-  expect(problemsWith({ sample: (at) => ({ latencyMs: 10 + at / 10 }) })).toHaveLength(4);
-  const sample = (at: number) => ({ latencyMs: 10 + at, referenceMs: 2 + at / 20 });
-  expect(problemsWith({ sample })).toHaveLength(4);
+  expect(problemsWith({ sample: (at) => ({ latencyMs: 10 + at / 10 }) })).toEqual(LATENCY_RISES);
+  const sample = (at: number) => ({ latencyMs: 10 + at, referenceMs: 2 + at / 50 });
+  expect(problemsWith({ sample })).toEqual(LATENCY_RISES);
 });
 
 it('does not blame the nodes for a host that gets busier or quieter', () => {
