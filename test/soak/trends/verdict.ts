@@ -7,7 +7,8 @@ import type { NodeSample, Recording, Sample } from './samples.ts';
 import { QUARTER_SAMPLES_MIN, type Tolerance, type Trend, trendOf } from './trend.ts';
 
 const TOLERANCES = {
-  heapMiB: { absolute: 4, share: 0 },
+  // The buckets of engine/store/fingerprint-set.ts are allocated over hours, and take up to 4 MiB of this.
+  heapMiB: { absolute: 6, share: 0 },
   // The allocator keeps what a backlog or a snapshot once needed.
   residentMiB: { absolute: 0, share: 0.2 },
   descriptors: { absolute: 15, share: 0 },
@@ -79,7 +80,7 @@ export function judgeTrends({ samples, period, survivorId }: Recording): Verdict
       inRole((one) => one.referenceMs),
     );
     const relative = row(`latency / reference ${name}`, RELATIVE_LATENCY, inRole(ratioOf));
-    const isHostToBlame = reference.trend.kind === 'rising' && relative.trend.kind === 'steady';
+    const isHostToBlame = hasGrown(reference.trend) && relative.trend.kind === 'steady';
     return [
       isHostToBlame ? { ...latency, excuse: 'the host has got slower too' } : latency,
       ...[reference, relative].map((one) => ({ ...one, excuse: 'that alone is no problem' })),
@@ -87,6 +88,13 @@ export function judgeTrends({ samples, period, survivorId }: Recording): Verdict
   });
   const rows = [...ofSurvivor, ...ofEveryNode, ...ofLatency];
   return { table: rows.map(lineOf).join('\n'), problems: rows.flatMap(problemsOf) };
+}
+
+/** Also if it has stopped growing early. */
+function hasGrown(trend: Trend): boolean {
+  return (
+    trend.kind !== 'tooFewSamples' && trend.floors.at(-1)! - trend.floors[0]! > trend.growthMax
+  );
 }
 
 function lineOf({ name, trend, excuse }: Row): string {
