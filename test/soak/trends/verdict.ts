@@ -17,7 +17,7 @@ const TOLERANCES = {
 } as const satisfies Partial<Record<keyof NodeSample, Tolerance>>;
 const LATENCY: Tolerance = { absolute: 2, share: 0.5 };
 const REFERENCE: Tolerance = { absolute: 0, share: 0.25 };
-/** A saga passes through more processes than the reference, so a busy host slows it more. */
+/** A saga passes through more processes than the request without a node, so a busy host slows it more. */
 const RELATIVE_LATENCY: Tolerance = { absolute: 0, share: 1 };
 
 export interface Verdict {
