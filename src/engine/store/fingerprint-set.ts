@@ -55,6 +55,13 @@ export class FingerprintSet {
     firsts.copyWithin(at, last, last + 1);
     seconds.copyWithin(at, last, last + 1);
     this.#sizes[bucket] = last;
+    // Otherwise the memory of a backlog would stay allocated.
+    if (last === 0) this.#buckets.delete(bucket);
+  }
+
+  /** How many buckets have memory allocated. */
+  get bucketCount(): number {
+    return this.#buckets.size;
   }
 
   /** The key's position in its bucket, or -1. */

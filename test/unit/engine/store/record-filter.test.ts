@@ -9,6 +9,16 @@ import { applyEntry, ManualClock, StoreFixture, settle, text } from './harness.t
 const gids = (from: number, count: number): readonly string[] =>
   Array.from({ length: count }, (_, at) => `\x02${from + at}-4f1c-9b2e`);
 
+test('a set of fingerprints frees its memory when its keys are deleted', () => {
+  const set = new FingerprintSet();
+  const [kept = '', ...backlog] = gids(0, 20_000);
+  for (const key of [kept, ...backlog]) set.add(key);
+  for (const key of backlog) set.delete(key);
+  expect([set.bucketCount, set.has(kept)]).toEqual([1, true]);
+  for (const key of backlog) set.add(key);
+  expect(backlog.every((key) => set.has(key))).toBe(true);
+});
+
 describe('a set of keys', () => {
   test('forgets none, and takes hardly any new key for an old one', () => {
     const set = new KeySet();
