@@ -14,13 +14,15 @@ export function href(path: string, query: Query = {}): string {
   return search === '' ? path : `${path}?${search}`;
 }
 
-/** What a proxy has put before our paths. Every page has a single segment, so it is all the others. */
+/**
+ * Returns a proxy's path prefix. Every page has a single segment, so it is all the earlier ones.
+ */
 export function pathPrefix(): string {
   // With two slashes at its start, it would name a host.
   return location.pathname.replace(/\/[^/]*$/, '').replace(/^\/+/, '/');
 }
 
-/** Without the prefix. */
+/** Returns the page's path without the prefix. */
 export function pagePath(): string {
   return location.pathname.slice(location.pathname.lastIndexOf('/'));
 }

@@ -104,7 +104,7 @@ export function AccountMenu() {
   const logout = useMutation({
     mutationFn: async () => {
       const loggedOut = call('POST /v1/logout', {});
-      // A token that only this page holds is forgotten whether or not the node answers.
+      // A token that only this page holds is forgotten whether or not the node responds.
       if (heldToken.get() === undefined) await loggedOut;
       else loggedOut.catch(() => undefined);
     },

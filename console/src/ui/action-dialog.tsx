@@ -28,10 +28,10 @@ const REASON_LENGTH_MAX = 500;
 
 interface ChangeProps<Input, Answer> {
   readonly title: ReactNode;
-  /** Another one needs another preview. */
+  /** A change of endpoint needs a new preview. */
   readonly endpoint?: string;
   readonly send: (input: Input, signal?: AbortSignal) => Promise<Answer>;
-  /** It is undefined while the fields are incomplete. */
+  /** The input is undefined while the fields are incomplete. */
   readonly input: Omit<Input, 'reason' | 'dryRun'> | undefined;
   readonly confirmLabel: string;
   readonly command: (reason: string) => string;
@@ -43,7 +43,7 @@ interface ChangeProps<Input, Answer> {
   readonly blocked?: (answer: Answer) => string | undefined;
   readonly reason?: 'optional' | 'required' | 'none';
   readonly destructive?: boolean;
-  /** What must be typed before it is sent. */
+  /** The text that must be typed before the change is sent. */
   readonly confirmText?: string;
   /** What must be read before the dialog closes. Without it, a success closes the dialog. */
   readonly result?: (answer: Answer, previewed: Answer | undefined) => ReactNode;

@@ -11,7 +11,7 @@ const useWords = defineWords(
 
 interface Change {
   readonly name: string;
-  /** Undefined: there was no such value. */
+  /** A side is undefined if the value did not exist there. */
   readonly before: string | undefined;
   readonly after: string | undefined;
 }

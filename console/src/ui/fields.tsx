@@ -79,8 +79,8 @@ export function TextField({
 }
 
 /**
- * Its value follows each key, so that a preview does too. The number field of React Aria waits until it is left, and
- * writes to innerHTML, which the policy forbids.
+ * The value follows each keystroke, so that a preview does too. The number field of React Aria
+ * waits for blur, and writes to innerHTML, which the content security policy forbids.
  */
 export function NumberField({
   value,

@@ -7,7 +7,7 @@ import { TONE_ICONS, type Tone } from './status.tsx';
 
 interface PageProps {
   readonly title: string;
-  /** It is shown in the place of the title. */
+  /** The heading is shown instead of the title. */
   readonly heading?: ReactNode;
   readonly description?: ReactNode;
   readonly actions?: ReactNode;

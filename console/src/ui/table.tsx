@@ -3,7 +3,7 @@ import { Empty } from './layout.tsx';
 import { useWords } from './words.ts';
 
 export interface Column<Row> {
-  /** No two columns of a table have the same. */
+  /** Headers are unique within a table. */
   readonly header: string;
   readonly cell: (row: Row) => ReactNode;
   readonly align?: 'end';

@@ -6,7 +6,7 @@ import { type Group, MANY } from './tally.ts';
 import type { AlertsConfig } from './types.ts';
 
 const SAMPLES_MAX = 5;
-/** Statistics that have changed are recorded this often, also when no message is due. */
+/** Changed statistics are recorded at this interval, even when no message is due. */
 const REFRESH_MS = 10_000;
 
 /** `count` can exceed the group's size: held-back transactions have made no attempt. */
@@ -26,7 +26,7 @@ export function openedAlert(id: string, group: Group, count: number, nowMs: numb
   };
 }
 
-/** What becomes of an open alert. Undefined: nothing changes now. */
+/** Returns the next state of an open alert, or undefined if nothing changes now. */
 export function advancedAlert(
   alert: Alert,
   group: Group,
@@ -35,7 +35,7 @@ export function advancedAlert(
   { quietMs, updateIntervalMs }: AlertsConfig,
 ): Alert | undefined {
   const { message, delivery } = alert;
-  // So the messages of one alert arrive in their order, and a repeated one says the same.
+  // Waiting keeps the messages of an alert in order, and a resent message identical.
   if (delivery === 'pending') return undefined;
   const told = (event: 'update' | 'end', changed: Alert): Alert => ({
     ...changed,

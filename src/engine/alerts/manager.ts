@@ -31,7 +31,7 @@ interface AlertManagerPorts {
   readonly clock: Clock;
   readonly nowMs: () => number;
   readonly logger: Pick<Logger, 'debug' | 'warn'>;
-  /** Undefined: there is no webhook. */
+  /** The sender is undefined if no webhook is configured. */
   readonly sender: AlertSender | undefined;
   readonly admin: Pick<Admin, 'isAvailable' | 'state' | 'propose' | 'watch'>;
   readonly questions: Pick<Questions, 'answerAsLeader' | 'askLeader'>;
@@ -43,10 +43,10 @@ export class AlertManager {
   readonly #config: AlertsConfig;
   readonly #tally: Tally;
   readonly #notifier: Notifier | undefined;
-  /** Those of this leader by their ids, the oldest first. */
+  /** This leader's alerts by id, the oldest first. */
   readonly #alerts = new Map<string, Alert>();
   readonly #unrecorded = new Set<string>();
-  /** What the state has. Undefined: it is read when it is needed next. */
+  /** A cache of the replicated alerts, or undefined if they must be read again. */
   #recorded: readonly Alert[] | undefined;
   #term: number | undefined;
   #openedCount = 0;
@@ -67,7 +67,10 @@ export class AlertManager {
     });
   }
 
-  /** On any node, oldest first. Undefined: only the leader has them (AM4), and it is silent. */
+  /**
+   * Lists the alerts on any node, oldest first. Returns undefined if only the leader has them (AM4)
+   * and it does not respond.
+   */
   async list(): Promise<readonly Alert[] | undefined> {
     const { admin, questions } = this.#ports;
     if (admin.isAvailable) return this.#readRecorded();

@@ -11,7 +11,7 @@ const PAUSE_MS_MAX = 60_000;
 interface NotifierPorts {
   readonly clock: Clock;
   readonly sender: AlertSender;
-  /** It was delivered, or its last attempt has failed. */
+  /** Called when a message was delivered, or its last attempt has failed. */
   readonly ended: (alert: Alert, outcome: AlertOutcome) => void;
 }
 
@@ -25,7 +25,7 @@ interface Delivery {
 export class Notifier {
   readonly #ports: NotifierPorts;
   readonly #config: AlertsConfig;
-  /** By the id of the alert, in order of arrival. */
+  /** The pending deliveries by alert id, in order of arrival. */
   readonly #deliveries = new Map<string, Delivery>();
   #inflightCount = 0;
   #sentCount = 0;

@@ -21,7 +21,7 @@ export const MANY = 'many';
 /** Beyond this, a group takes only the few members that it needs for its alert. */
 const TRANSACTIONS_MAX = 200_000;
 const MEMBERS_MIN = 100;
-/** Of one transaction. */
+/** The rows and groups that are counted for one transaction are bounded. */
 const ROWS_MAX = 32;
 const GROUPS_OF_ONE_MAX = 4;
 const URL_BYTES_MAX = 2_048;
@@ -29,14 +29,14 @@ const URL_BYTES_MAX = 2_048;
 export interface Group {
   readonly target: string;
   readonly errorKind: string;
-  /** When each was created, by gid. */
+  /** The creation time of each transaction, by gid. */
   readonly members: Map<string, number>;
-  /** The members that have reached the limit of errors. */
+  /** The members that have reached the error limit. */
   readonly persistent: Set<string>;
   example: AlertExample;
-  /** Of its open alert. */
+  /** The id of the group's open alert. */
   alertId: string | undefined;
-  /** When it was last seen to have a cause for an alert. */
+  /** The last time at which the group met the condition for an alert. */
   causeMs: number;
 }
 
@@ -56,7 +56,7 @@ export class Tally {
     return this.#groups.size === 0;
   }
 
-  /** Forgets those that have neither members nor an alert, and returns the others. */
+  /** Drops the groups that have neither members nor an alert, and returns the others. */
   groups(): readonly Group[] {
     for (const [key, { members, alertId }] of this.#groups) {
       if (members.size === 0 && alertId === undefined) this.#groups.delete(key);
@@ -121,7 +121,7 @@ function hasHadError({ unknownCount }: BranchProgress): boolean {
   return unknownCount > 0;
 }
 
-/** The obstacles that are errors. Calls no pattern, because it runs during apply. */
+/** Returns the blockers that are errors. It runs during apply, so it calls no pattern. */
 function causesOf(transaction: Transaction, rule: Rule): readonly Cause[] {
   const { definition, state } = transaction;
   const { gid, status, parked } = state;

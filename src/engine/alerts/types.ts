@@ -1,5 +1,5 @@
-// An alert tells an operator that calls of one target keep failing in the same way. This file has
-// types only.
+// Types of alerts. An alert notifies an operator that calls to one target keep failing in the same
+// way.
 
 import type { Alert } from '../admin/index.ts';
 
@@ -18,9 +18,9 @@ export interface AlertsConfig {
   readonly retryLimit: number;
   /** Upper limit of the backoff of rows. */
   readonly intervalMsMax: number;
-  /** The least time between two messages about an alert that stays open. */
+  /** The minimum interval between two messages about an open alert. */
   readonly updateIntervalMs: number;
-  /** An alert ends when it has had no cause for so long. */
+  /** An alert is resolved when its condition has been false for this long. */
   readonly quietMs: number;
   readonly inflightMax: number;
   /** Attempts to deliver one message. */
@@ -35,6 +35,6 @@ export interface AlertStats {
   readonly inflightCount: number;
   /** Messages that were delivered. */
   readonly sentCount: number;
-  /** Given up after all attempts. */
+  /** Messages that were dropped after their last attempt. */
   readonly failedCount: number;
 }

@@ -3,9 +3,9 @@
 // Invariants
 //   PZ1. A candidate is in the zone that it prefers itself. It therefore never hands over for a
 //        zone, so nodes with different settings cannot pass leadership back and forth.
-//   PZ2. It has been fit at every look for `steadyMs`, without a restart.
-//   PZ3. It has, and has applied, what the leader had applied at the look before. Nothing is
-//        appended while a transfer waits for it.
+//   PZ2. A candidate has been eligible at every poll for `steadyMs`, without a restart.
+//   PZ3. A candidate has stored and applied what the leader had applied at the previous poll.
+//        Nothing is appended while a transfer waits for it.
 
 import {
   type BootId,
@@ -15,13 +15,13 @@ import {
   type NodeId,
 } from '../../raft/index.ts';
 
-/** Empty: none. */
+/** An empty string means no zone. */
 export interface Zones {
   readonly zone: string;
   readonly preferredZone: string;
 }
 
-/** What a node says of itself when the leader asks. */
+/** A node's report of whether it could lead, sent at the leader's request. */
 export interface Candidacy extends Zones {
   readonly bootId: BootId;
   readonly appliedIndex: LogIndex;
@@ -45,7 +45,7 @@ export interface Candidate {
 export interface Look {
   readonly zone: string;
   readonly voters: readonly Voter[];
-  /** What the leader had applied at the look before. */
+  /** The leader's applied index at the previous poll. */
   readonly earlierIndex: LogIndex;
   readonly nowMs: MonotonicMs;
   readonly steadyMs: number;
@@ -53,7 +53,7 @@ export interface Look {
 
 export type Choice = { readonly to: NodeId } | { readonly reason: string };
 
-/** The voters that are fit now. `earlier`: those of the look before. */
+/** Returns the voters that are eligible now. `earlier` has the candidates of the previous poll. */
 export function candidatesOf(look: Look, earlier: readonly Candidate[]): readonly Candidate[] {
   return look.voters
     .filter((voter) => voter.zone === look.zone && objectionTo(voter, look) === undefined)
@@ -67,7 +67,7 @@ export function candidatesOf(look: Look, earlier: readonly Candidate[]): readonl
     );
 }
 
-/** The candidate that has been fit for longest, or why there is none. */
+/** Returns the candidate that has been eligible for longest, or why there is none. */
 export function choose(look: Look, candidates: readonly Candidate[]): Choice {
   const [first] = candidates.toSorted((a, b) => a.fitSinceMs - b.fitSinceMs);
   if (first !== undefined) {

@@ -15,7 +15,7 @@ const DECLARED_MIN = 3;
 /** An address at which the cluster is not yet as declared. */
 export interface Pending {
   readonly address: string;
-  /** False: its member is to leave. */
+  /** False means that the member at this address is to be removed. */
   readonly isDeclared: boolean;
   readonly reason: string;
 }
@@ -23,15 +23,15 @@ export interface Pending {
 /** A declared address, and the members that are recorded there. */
 export interface Seat {
   readonly address: string;
-  /** The newest. */
+  /** The newest member at the address. */
   readonly holder: Member | undefined;
-  /** A voter that keeps its vote until the holder, a learner, takes it. */
+  /** A voter that keeps its vote until `current`, a learner, is promoted in its place. */
   readonly predecessor: Member | undefined;
 }
 
 export interface Seating {
   readonly seats: readonly Seat[];
-  /** The members that have no seat. */
+  /** The members that belong to no declared address. */
   readonly surplus: readonly Member[];
 }
 
@@ -63,7 +63,9 @@ export function hasVoter({ holder }: Seat, voters: readonly NodeId[]): boolean {
   return holder !== undefined && voters.includes(holder.nodeId);
 }
 
-/** What the configuration alone shows. The leader's plan knows the reasons. */
+/**
+ * Returns the differences that the configuration alone shows. The leader's plan has the reasons.
+ */
 export function differencesOf(
   addresses: readonly string[],
   configuration: Configuration,
@@ -86,7 +88,7 @@ export function differencesOf(
   ];
 }
 
-/** What is wrong with a list of well-formed addresses. */
+/** Validates a list of well-formed addresses, and returns the error if there is one. */
 export function problemOfList(addresses: readonly string[]): string | undefined {
   if (addresses.length < DECLARED_MIN || addresses.length > VOTERS_MAX) {
     return `declare ${DECLARED_MIN} to ${VOTERS_MAX} addresses, not ${addresses.length}`;
@@ -96,7 +98,7 @@ export function problemOfList(addresses: readonly string[]): string | undefined 
   return twice === undefined ? uselessAddress(addresses) : `${twice} is named twice`;
 }
 
-/** Why the leader would undo an operator's request. */
+/** Returns why the reconciler would undo an operator's request, if it would. */
 export function conflictOf(
   request: MembershipRequest,
   addresses: readonly string[],

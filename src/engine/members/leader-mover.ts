@@ -1,5 +1,5 @@
-// The leader's loop for the preferred zone: look at the voters, choose one (candidates.ts), record
-// the move (admin/leader-moves.ts), and hand over. It lives for one term.
+// The leader's loop for the preferred zone: poll the voters, choose one (candidates.ts), record the
+// move (admin/leader-moves.ts), and hand over. It lives for one term.
 
 import type { Cancel, Clock, Logger } from '../../base/ports.ts';
 import { isJoint, type LogIndex, type NodeId, type RaftNode } from '../../raft/index.ts';
@@ -18,7 +18,7 @@ import {
 
 export interface LeaderMoverDeps {
   readonly nodeId: NodeId;
-  /** Its fields are kept current. */
+  /** The fields are updated in place when the settings change. */
   readonly zones: Zones;
   readonly raft: Pick<RaftNode, 'members' | 'leadership' | 'appliedIndex' | 'status'>;
   readonly admin: Pick<Admin, 'state' | 'propose' | 'isAtLeast'>;
@@ -29,13 +29,13 @@ export interface LeaderMoverDeps {
   readonly logger: Logger;
   readonly electionTimeoutMs: number;
   readonly steadyMs?: number | undefined;
-  /** `isStillWanted` is asked when the calls have settled. */
+  /** `isStillWanted` is checked when the calls in flight have drained. */
   readonly handOver: (to: NodeId, isStillWanted: () => Promise<boolean>) => Promise<boolean>;
 }
 
 export interface PreferenceStatus {
   readonly zone: string;
-  /** Why the leader is not in it. */
+  /** Why the leader is not in that zone. */
   readonly reason?: string | undefined;
 }
 
@@ -46,7 +46,7 @@ export class LeaderMover {
   readonly #deps: LeaderMoverDeps;
   #candidates: readonly Candidate[] = [];
   #earlierIndex: LogIndex;
-  /** The outcome of the last look. */
+  /** The outcome of the last poll. */
   #last: PreferenceStatus | undefined;
   #cancelPause: Cancel | undefined;
   #isStopped = false;
@@ -93,7 +93,7 @@ export class LeaderMover {
     this.#earlierIndex = appliedIndex;
   }
 
-  /** Undefined: this node need not hand over for `zone`. */
+  /** Returns undefined if this node need not hand over for `zone`. */
   async #look(zone: string): Promise<Choice | undefined> {
     const { raft, admin, clock, zones, steadyMs = STEADY_MS } = this.#deps;
     const earlier = this.#candidates;
@@ -139,7 +139,7 @@ export class LeaderMover {
     logger.warn({ to, zone }, 'the node of the preferred zone has not taken over');
   }
 
-  /** Settling the calls takes time, and a transfer to a node that is gone would stop all commits. */
+  /** Draining the calls takes time, and a transfer to a dead node would stop all commits. */
   async #isStillFit(zone: string, to: NodeId): Promise<boolean> {
     const { clock, zones } = this.#deps;
     const voters = await this.#askVoters([to]);

@@ -1,6 +1,5 @@
 // The preferred zone on any node: whether this node could lead, and why the leader is elsewhere. On
-// the leader, it runs the mover. Elections know nothing of zones, so availability does not depend
-// on them.
+// the leader, it runs the mover. Elections ignore zones, so availability does not depend on them.
 
 import type { BootId, NodeId } from '../../raft/index.ts';
 import { holdLeader } from '../admin/index.ts';
@@ -30,14 +29,16 @@ export class LeaderPreference {
     this.#isStopping = true;
   }
 
-  /** An operator has chosen this leader. Best effort: the transfer has succeeded in any case. */
+  /**
+   * Pins the leader that an operator has chosen. Best effort: the transfer has already succeeded.
+   */
   async hold(leaderId: NodeId): Promise<void> {
     const { admin } = this.#deps;
     if (admin.isAtLeast(ROUTES_VERSION))
       await admin.propose(holdLeader, { leaderId }, { actor: CLUSTER_ACTOR });
   }
 
-  /** As the leader sees it. Undefined: no zone is preferred. */
+  /** Returns the leader's view, or undefined if no zone is preferred. */
   async status(): Promise<PreferenceStatus | undefined> {
     const { raft, questions, zones, electionTimeoutMs } = this.#deps;
     const { leaderId } = raft.leadership();
@@ -53,7 +54,7 @@ export class LeaderPreference {
     return { zone, reason };
   }
 
-  /** As a leader task. */
+  /** Starts the leader task. */
   start(): { stop(): void } {
     const mover = new LeaderMover(this.#deps);
     this.#mover = mover;

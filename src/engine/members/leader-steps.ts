@@ -6,8 +6,8 @@
 //       majority has just confirmed.
 //   LS2. The voters do not change while one that stays is recovering. It would be counted, but could
 //       not elect anybody.
-//   LS3. The cluster version rises only when every member has just said that it knows the new one,
-//       or a majority has and the operator gives up the others.
+//   LS3. The cluster version rises only when every member has just reported that it supports the
+//       new one, or a majority has and the operator accepts that the others are unreachable.
 //   LS4. A leader that is to lose its vote hands over first if it can, so that its running calls are
 //       not repeated.
 
@@ -46,7 +46,7 @@ export interface LeaderStepsDeps {
   readonly nodeId: NodeId;
   readonly raft: MembersConsensus;
   readonly electionTimeoutMs: number;
-  /** Asks these members how they are. */
+  /** Polls these members for their status. */
   readonly survey: (ids: readonly NodeId[]) => Promise<readonly MemberDescription[]>;
   readonly handOver: (to: NodeId | undefined) => Promise<boolean>;
   readonly isStopped: () => boolean;
@@ -58,15 +58,15 @@ interface Terms {
 }
 
 /**
- * Election timeouts that a roll call may take. Then the request must be retried, so that nothing
- * happens long after its timeout.
+ * The readiness check may take this many election timeouts. Then the request must be retried, so
+ * that nothing happens long after its timeout.
  */
 const CATCH_UP_TIMEOUTS = 3;
 
 const ELECTION = unfinished('no majority of the voters follows a leader');
 const COMMIT = unfinished('a change of the members is not committed yet');
 
-/** A linearizable read of the configuration. Undefined: no quorum confirmed it in time. */
+/** Reads the configuration linearizably. Returns undefined if no quorum confirms it in time. */
 export async function confirmedConfiguration(
   raft: MembersConsensus,
   timeoutMs: number,
@@ -87,7 +87,9 @@ export class LeaderSteps {
     this.#deps = deps;
   }
 
-  /** `isCurrent`: whether the request still holds in this configuration. It is asked last, too. */
+  /**
+   * `isCurrent` says whether the request is still valid. It is checked again just before a change.
+   */
   async step(
     request: MembershipRequest,
     leftMs: number,
@@ -154,7 +156,7 @@ export class LeaderSteps {
       const members = await survey([...staying, ...roles.promote]);
       const recovering = members.find(({ state }) => state === 'recovering');
       if (recovering !== undefined) return unfinished(`node ${recovering.id} is recovering`);
-      // The core takes no other change while it waits, so ask only if the wait will be short.
+      // The core accepts no other change while it waits, so start only if the wait will be short.
       if (members.some(({ role, state }) => role === 'learner' && state !== 'well')) return waiting;
       const heir = leaving.includes(nodeId) ? members.find(canLead) : undefined;
       if (heir !== undefined && (await handOver(heir.id))) return ELECTION;
@@ -202,13 +204,13 @@ export class LeaderSteps {
       const states = members.map(({ id, state }) => `node ${id} is ${state}`).join(', ');
       return refused(`nobody can take over: ${states}`);
     }
-    // If all are able, the core knows best who should.
+    // If all can lead, the Raft core chooses the best one.
     const heir = able.length === members.length ? to : able[0]?.id;
     if (await handOver(heir)) return ELECTION;
     return refused('no other node has taken over within an election timeout');
   }
 
-  /** Time has passed since the step was planned. */
+  /** Checks that the step is still valid, because time has passed since it was planned. */
   #stillCounts(configuration: Configuration): boolean {
     const { raft, isStopped } = this.#deps;
     return !isStopped() && raft.members.view().current === configuration;

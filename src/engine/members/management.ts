@@ -16,7 +16,7 @@ export interface ManagementDeps extends Omit<ReconcilerDeps, 'nodeId' | 'declara
   readonly raft: MembersConsensus;
   readonly admin: Pick<Admin, 'state' | 'propose' | 'watch'>;
   readonly questions: Questions;
-  /** `cluster.manage`. */
+  /** The setting `cluster.manage`. */
   readonly declaresInitialMembers: boolean;
 }
 
@@ -30,14 +30,15 @@ export class Management {
     deps.questions.answer('plan', () => this.#reconciler?.report);
   }
 
-  /** As this node has applied it. */
+  /** The declaration in this node's applied state. */
   get declaration(): Declaration {
     return declarationOf(this.#deps.admin.state, this.#deps.identity.clusterId);
   }
 
   /**
-   * Calls `listener` now, and whenever it may have changed. A learner of a managed cluster is about
-   * to leave or to get a vote. As a ready pod, it would let a drain evict a voter too many.
+   * Calls `listener` now, and whenever the standby state may have changed. A learner of a managed
+   * cluster is about to be removed or promoted. As a ready pod, it would let a drain evict one
+   * voter too many.
    */
   watchStandby(listener: (isStandby: boolean) => void): void {
     const { admin, raft, identity } = this.#deps;
@@ -70,7 +71,7 @@ export class Management {
     ];
   }
 
-  /** As a leader task. */
+  /** Starts the leader task. */
   start(): { stop(): void } {
     const { admin, identity } = this.#deps;
     const unwatch = admin.watch(DECLARATION, () => {
@@ -99,7 +100,7 @@ export class Management {
     this.#reconciler = undefined;
   }
 
-  /** Only in a cluster that this release has bootstrapped, and that nobody has changed since. */
+  /** Applies only to a cluster that this release has bootstrapped, and that is unchanged since. */
   #declareInitialMembers(): void {
     const { admin, raft, clock, identity, declaresInitialMembers, electionTimeoutMs } = this.#deps;
     if (!declaresInitialMembers || (identity.version ?? 1) < MANAGEMENT_VERSION) return;

@@ -31,18 +31,18 @@ export interface MembersDeps {
   readonly electionTimeoutMs: number;
   readonly clusterVersionMax: number;
   readonly facts: () => NodeFacts;
-  /** Such a node does not vote freely either. */
+  /** A node that runs on an unverified copy does not vote freely, so it counts as recovering. */
   readonly isUnverifiedCopy?: () => boolean;
-  /** From the settings. They count until the configuration has addresses. */
+  /** The addresses in the settings, which are used until the configuration has its own. */
   readonly addresses: ReadonlyMap<NodeId, string>;
   readonly handOver: (to: NodeId | undefined) => Promise<boolean>;
 }
 
-/** A request is repeated so often within one election timeout. */
+/** A request is retried this many times per election timeout. */
 const REPEATS_PER_TIMEOUT = 20;
 /** Election timeouts for one step: confirm the leader, poll the members, maybe transfer. */
 const STEP_TIMEOUTS = 6;
-/** A member that has applied so many entries fewer than this node is called behind. */
+/** A member counts as behind if its applied index lags this node's by more than this. */
 const LAG_ENTRIES_MAX = 1_000;
 
 export class Members {
@@ -71,7 +71,7 @@ export class Members {
     this.#isStopped = true;
   }
 
-  /** Undefined: no majority has confirmed it in time. */
+  /** Returns undefined if no quorum confirms the configuration in time. */
   configuration(timeoutMs: number): Promise<Configuration | undefined> {
     return confirmedConfiguration(this.#deps.raft, timeoutMs);
   }
@@ -106,7 +106,7 @@ export class Members {
       if (nowMs >= untilMs || this.#isStopped) return outcome;
       if (outcome.kind === 'refused') {
         if (outcome.code !== 'CHANGE_UNSAFE') return outcome;
-        // A new leader has not heard from all its followers yet, and takes them for dead.
+        // A new leader has not had contact with all its followers yet, and considers them dead.
         unsafeSinceMs ??= nowMs;
         if (nowMs - unsafeSinceMs >= electionTimeoutMs) return outcome;
       } else {
@@ -160,7 +160,7 @@ export class Members {
     return { clusterVersionMax, appliedIndex: raft.appliedIndex, isRecovering, ...facts() };
   }
 
-  /** Asks these members how they are. */
+  /** Polls these members for their status. */
   async survey(ids: readonly NodeId[]): Promise<readonly MemberDescription[]> {
     const { raft, addresses, electionTimeoutMs } = this.#deps;
     const { current } = raft.members.view();
@@ -209,7 +209,7 @@ const FIELD_TYPES: Readonly<Record<MembershipRequest['kind'], Readonly<Record<st
   finalize: { clusterVersion: 'number' },
 };
 
-/** A newer node may ask for something that this one does not know. */
+/** A newer node may send a request that this version does not support. */
 function isMembershipRequest(request: unknown): request is MembershipRequest {
   const fields = (request ?? {}) as Readonly<Record<string, unknown>>;
   return Object.entries(FIELD_TYPES).some(

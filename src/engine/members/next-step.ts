@@ -26,7 +26,7 @@ export type Step =
   | { readonly kind: 'handOver'; readonly to: NodeId | undefined }
   | Refused;
 
-/** From this cluster version on, the members can change, and nodes can be asked how they are. */
+/** From this cluster version on, the members can change, and nodes report their status. */
 const MEMBERS_VERSION = 2;
 
 const WILDCARD = /^(0[.]0[.]0[.]0|\[::\]):|:0$/;
@@ -187,7 +187,7 @@ export function refused(message: string): Refused {
   return { kind: 'refused', code: 'CHANGE_REFUSED', message };
 }
 
-/** Undefined: the obstacle passes by itself. */
+/** Returns undefined for a transient refusal, after which the request is retried. */
 export function refusalOf(
   reason: ChangeRefusal,
   tolerance: FailureTolerance | undefined,

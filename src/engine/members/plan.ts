@@ -1,8 +1,8 @@
 // Plans how the leader brings the members in line with the declared addresses. Pure.
 //
 // Invariants
-//   ML1. A member at a declared address is removed only for an empty node at that address. Silence
-//        alone removes nobody.
+//   ML1. A member at a declared address is removed only for an empty node at that address. Being
+//        unreachable is never enough.
 //   ML2. A voter that is replaced keeps its vote until its successor takes it, in one change.
 //   ML3. There are never fewer voters than declared addresses, unless there already were.
 //   ML4. No step lowers the failure tolerance, except to what the declared list has when all its
@@ -45,14 +45,14 @@ export function timingFor(electionTimeoutMs: number): PlanTiming {
 
 export interface MemberView {
   readonly state: MemberDescription['state'];
-  /** How long this leader has seen it in this state. */
+  /** How long this leader has seen the member in this state. */
   readonly stateMs: number;
-  /** How long it has had its role under this declaration. */
+  /** How long the member has had its role under this declaration. */
   readonly roleMs: number;
 }
 
 export interface Situation {
-  /** Committed, and not joint. */
+  /** The configuration is committed, and not joint. */
   readonly configuration: Configuration;
   readonly declaration: Declaration;
   readonly leaderId: NodeId;
@@ -60,20 +60,20 @@ export interface Situation {
   readonly nowMs: number;
   readonly timing: PlanTiming;
   readonly viewOf: (id: NodeId) => MemberView;
-  /** What a probe has found at a declared address, and for how long it has found the same. */
+  /** The result of probing a declared address, and for how long it has been the same. */
   readonly findingAt: (address: string) => (Finding & { readonly forMs: number }) | undefined;
 }
 
 export interface PlannedStep {
-  /** For the audit log. */
+  /** The action's name in the audit log. */
   readonly action: string;
   readonly request: MembershipRequest;
-  /** The birth id of the empty node for which a member has to go. */
+  /** The birth id of the empty node that replaces a member. */
   readonly replacedBy?: string;
 }
 
 export interface PlanItem extends Pending {
-  /** Absent: it waits. */
+  /** The step is absent while the item has to wait. */
   readonly step?: PlannedStep;
 }
 
@@ -83,7 +83,8 @@ type Move = Pick<PlanItem, 'reason' | 'step'>;
 export function plan(situation: Situation): readonly PlanItem[] {
   const { configuration, declaration, leaderId, viewOf } = situation;
   const { seats, surplus } = seatingOf(declaration.addresses, configuration);
-  // The dead go first, which can only raise the tolerance. The leader goes last, to hand over once.
+  // Dead members are removed first, which can only raise the tolerance. The leader is removed last,
+  // so that it hands over only once.
   const rankOf = ({ nodeId }: Member): number =>
     viewOf(nodeId).state === 'well' ? 1 + Number(nodeId === leaderId) : 0;
   const leaving = surplus.toSorted((a, b) => rankOf(a) - rankOf(b) || b.nodeId - a.nodeId);
@@ -100,7 +101,7 @@ export function plan(situation: Situation): readonly PlanItem[] {
   ];
 }
 
-/** Undefined: it has a voter that responds. */
+/** Returns undefined if the address has a voter that responds. */
 function forSeat(situation: Situation, seat: Seat, leaving: readonly Member[]): Move | undefined {
   const { holder } = seat;
   if (holder === undefined || situation.viewOf(holder.nodeId).state === 'unreachable') {
@@ -209,7 +210,7 @@ function whyItKeepsItsVote(
   seats: readonly Seat[],
 ): string | undefined {
   const works = (one: NodeId): boolean => viewOf(one).state === 'well';
-  // A mistyped address leads nowhere, or to this very member.
+  // A mistyped address is unreachable, or resolves to this very member.
   const isAwaited = works(id) && !seats.every((seat) => hasVoter(seat, voters));
   if (voters.length <= seats.length || isAwaited) return 'until every declared address has a voter';
   const declaredTolerance = Math.floor((seats.length - 1) / 2);

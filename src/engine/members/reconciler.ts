@@ -4,7 +4,7 @@
 //
 // Invariants
 //   RC1. A step begins only while the configuration and the declaration are those of its plan.
-//   RC2. Its audit record is committed first.
+//   RC2. A step's audit record is committed before the step begins.
 
 import type { Cancel, Clock, Logger } from '../../base/ports.ts';
 import {
@@ -49,23 +49,23 @@ export interface PlanReport {
 }
 
 const ROUND_PAUSE_MS_MAX = 1_000;
-/** A refused step rests for so many rounds, and the others get their turn. */
+/** A refused step is skipped for this many rounds, so that the others can run. */
 const REFUSED_ROUNDS = 5;
 const UNSEEN: MemberView = { state: 'unreachable', stateMs: 0, roleMs: 0 };
 
-/** What has become of a step that is still planned. */
+/** The progress of a step that is still planned. */
 interface Attempt {
   isRecorded: boolean;
-  /** Why it did not go on. */
+  /** Why the step could not be completed. */
   obstacle?: string | undefined;
   restsUntilRound: number;
 }
 
 export class Reconciler {
-  /** Undefined until the first plan. */
+  /** The report is undefined until the first plan. */
   report: PlanReport | undefined;
   readonly #deps: ReconcilerDeps;
-  /** Since when each fact of the last round has held. */
+  /** Since when each observation of the last round has been unchanged. */
   #sinceMs = new Map<string, number>();
   #attempts = new Map<string, Attempt>();
   #round = 0;

@@ -2,15 +2,15 @@
 
 import type { FailureTolerance, LogIndex, NodeId } from '../../raft/index.ts';
 
-/** Names the desired end state, so it is idempotent, also across leaders. */
+/** A request names the desired end state, so it is idempotent, also across leaders. */
 export type MembershipRequest =
   | {
       readonly kind: 'add';
       readonly address: string;
       readonly birthId: string;
-      /** It is to get no vote. */
+      /** True if the node is not to be promoted. */
       readonly asLearner: boolean;
-      /** This node is removed in the step in which the new one gets its role. */
+      /** The member that is removed in the same change in which the new one gets its role. */
       readonly replaces?: NodeId;
       /** The assigned id, once known. If someone removes the node, it is not added again. */
       readonly id?: NodeId;
@@ -22,9 +22,9 @@ export type MembershipRequest =
       readonly acceptsNoTolerance: boolean;
     }
   | { readonly kind: 'move'; readonly id: NodeId; readonly address: string }
-  /** This node is to lead. */
+  /** Makes the node `id` the leader. */
   | { readonly kind: 'lead'; readonly id: NodeId }
-  /** Any other than this node is to lead. */
+  /** Makes any node other than `id` the leader. */
   | { readonly kind: 'resign'; readonly id: NodeId }
   | Finalization;
 
@@ -55,10 +55,10 @@ export interface Done {
   readonly tolerance?: FailureTolerance | undefined;
 }
 
-/** Not fulfilled yet, though part of it may be, and a started step may still finish. */
+/** The request is not fulfilled yet, though part of it may be, and a started step may finish. */
 export interface Unfinished {
   readonly kind: 'unfinished';
-  /** What it waits for, in words. */
+  /** Describes what the request waits for. */
   readonly message: string;
   readonly id?: NodeId | undefined;
   readonly tolerance?: FailureTolerance | undefined;
@@ -72,17 +72,17 @@ interface DiskStats {
   readonly isLow: boolean;
 }
 
-/** What only operators want to know of a node. Nodes of 0.6 and before do not tell it. */
+/** Details of a node that only operators need. Nodes of 0.6 and before do not report them. */
 export interface NodeFacts {
   readonly version?: string | undefined;
   readonly disk?: DiskStats | undefined;
-  /** History files that wait for their repair. Nodes before 0.15 do not tell it. */
+  /** The number of history files that await repair. Nodes before 0.15 do not report it. */
   readonly damagedFileCount?: number | undefined;
   /** `node.zone`, if it is set. */
   readonly zone?: string | undefined;
 }
 
-/** What a node says of itself when another one asks. */
+/** A node's status, as it reports it to a peer. */
 export interface SelfReport extends NodeFacts {
   readonly clusterVersionMax: number;
   readonly appliedIndex: LogIndex;
@@ -93,7 +93,7 @@ export interface MemberDescription extends NodeFacts {
   readonly id: NodeId;
   readonly address: string | undefined;
   readonly role: 'voter' | 'learner';
-  /** `older`: it is connected, but its version cannot be asked how it is. */
+  /** `older` means that the node is connected, but too old to report its status. */
   readonly state: 'well' | 'behind' | 'recovering' | 'unreachable' | 'older';
   readonly clusterVersionMax: number | undefined;
   readonly appliedIndex: LogIndex | undefined;
@@ -102,13 +102,13 @@ export interface MemberDescription extends NodeFacts {
 export interface ClusterDescription {
   readonly clusterVersion: number;
   readonly leaderId: NodeId | undefined;
-  /** How many more voters may fail. Negative: so many are missing for a majority. */
+  /** How many more voters may fail. If negative, that many are missing for a quorum. */
   readonly tolerance: number;
   readonly members: readonly MemberDescription[];
 }
 
-/** Who is at the address of a peer port. */
+/** The result of probing the address of a peer port. */
 export type Finding =
-  /** A node that waits to be added, and has proved that it may be. */
+  /** An empty node that waits to be added, and has authenticated itself. */
   | { readonly kind: 'empty'; readonly birthId: string; readonly clusterVersionMax: number }
   | { readonly kind: 'other'; readonly reason: string };

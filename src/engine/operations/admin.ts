@@ -16,7 +16,7 @@ import { type LocalCoordinator, notFinalized } from './coordinator.ts';
 import type { RefusalCode } from './types.ts';
 
 export type Proposed<Answer> =
-  /** It has been applied on this node, at this index of the log. */
+  /** The command has been applied on this node, at this log index. */
   | { readonly kind: 'done'; readonly index: number; readonly answer: Answer }
   | {
       readonly kind: 'failed';
@@ -43,17 +43,17 @@ export class Admin {
     this.#deps = deps;
   }
 
-  /** False until this node has applied the end of an upgrade. */
+  /** False until this node has applied the finalization of an upgrade. */
   get isAvailable(): boolean {
     return this.isAtLeast(ADMIN_VERSION);
   }
 
-  /** Whether this node has applied that cluster version, which never goes back. */
+  /** Whether this node has applied that cluster version. The version never decreases. */
   isAtLeast(version: number): boolean {
     return this.clusterVersion >= version;
   }
 
-  /** The applied one. */
+  /** The cluster version in this node's applied state. */
   get clusterVersion(): number {
     return clusterVersionOf(this.#deps.store.apply.configuration);
   }
@@ -68,7 +68,7 @@ export class Admin {
     return this.isAvailable ? { asker, ...request } : request;
   }
 
-  /** Resolves when the command is applied on this node. A quarantine does not hold it back. */
+  /** Resolves when the command is applied on this node. A quarantine does not block it. */
   async propose<Input, Answer>(
     command: AdminCommand<Input, Answer>,
     input: Input,
@@ -114,7 +114,7 @@ export class Admin {
     };
   }
 
-  /** Without names: any collection may have changed. */
+  /** Without `names`, any collection may have changed. */
   changed(names?: ReadonlySet<string>): void {
     for (const { name, listener } of this.#watchers) {
       if (names === undefined || names.has(name)) listener(this.state);

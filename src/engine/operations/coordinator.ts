@@ -43,13 +43,13 @@ import type {
 } from './types.ts';
 import { Waits } from './waits.ts';
 
-/** Reads the applied state of this node. It is the newest one if a ReadIndex was made before. */
+/** Reads this node's applied state. The reads are linearizable after a ReadIndex. */
 export interface TransactionReads {
   load(gid: string): Promise<Transaction | undefined>;
-  /** Undefined: `position` is not one that this scan has given out. */
+  /** Returns undefined if `position` is not a cursor of this scan. */
   list(filter: ListFilter): Promise<ListPage | undefined>;
   dueAfter(dueMs: number, limit: number): Promise<readonly string[]>;
-  /** Undefined: `position` is not one that this scan has given out. */
+  /** Returns undefined if `position` is not a cursor of this scan. */
   topics(filter: TopicFilter): Promise<TopicPage | undefined>;
 }
 
@@ -218,7 +218,7 @@ export class LocalCoordinator implements Coordinator {
     return { kind: 'applied', result: { kind: 'error', message } };
   }
 
-  /** As `execute`, for what an operator has decided. A quarantine does not hold it back. */
+  /** Like `execute`, for an operator's request. A quarantine does not block it. */
   repair(request: OperationRequest, timeoutMs: number): Promise<OperationOutcome> {
     return this.#operations.execute(request, timeoutMs);
   }
@@ -271,7 +271,7 @@ export class LocalCoordinator implements Coordinator {
     return this.readHere(load);
   }
 
-  /** Asks no other node, so what `load` sees may be old. */
+  /** Reads locally, so `load` may see stale data. */
   async readHere<T>(load: () => Promise<T>): Promise<Read<T>> {
     try {
       return { kind: 'value', value: await load() };
@@ -341,7 +341,7 @@ function usesHeaderOptions(request: OperationRequest): boolean {
 // ------------------------------------------------------------------------------------------------
 // The error for an unreadable state. The client may retry elsewhere; this node rebuilds or stops.
 
-/** @throws `error` itself, when it is no expected failure of the store but a defect. */
+/** @throws `error` itself, if it is a defect and not an expected failure of the store. */
 function readRefusal(error: unknown): {
   readonly code: RefusalCode;
   readonly message: string;

@@ -16,7 +16,7 @@ import type { Consensus } from './types.ts';
 
 export type ForwardResult =
   | { readonly kind: 'reply'; readonly bytes: Uint8Array }
-  /** Certainly never written: no connection, a full queue, or the network is closing. */
+  /** The request was never written: no connection, a full queue, or the network is closing. */
   | { readonly kind: 'notSent' }
   /** The connection broke, or no reply came in time, after the request may have been written. */
   | { readonly kind: 'lost' };
@@ -24,18 +24,18 @@ export type ForwardResult =
 export type ForwardHandler = (
   from: NodeId,
   request: Uint8Array,
-  /** Has an effect only once, and only while the connection stands. */
+  /** Only the first call has an effect, and only while the connection is open. */
   reply: (bytes: Uint8Array) => void,
 ) => void;
 
 export interface ForwardTransport {
   forward(to: NodeId, request: Uint8Array, done: (result: ForwardResult) => void): void;
-  /** Replaces the handler. Requests that arrive without one are left unanswered. */
+  /** Replaces the handler. Requests that arrive while there is none get no reply. */
   onForward(handler: ForwardHandler): void;
   /** Best effort, without a reply. Ordered with everything else forwarded to this node. */
   notify(to: NodeId, bytes: Uint8Array): void;
   onNotify(handler: (from: NodeId, bytes: Uint8Array) => void): void;
-  /** The highest cluster version that the connected peer supports. Undefined: not connected. */
+  /** The highest cluster version that the peer supports, or undefined if it is not connected. */
   clusterVersionMaxOf(to: NodeId): number | undefined;
 }
 
@@ -43,7 +43,7 @@ export interface ForwardTransport {
 // The wire format: a validated command (not the client's request), and its outcome.
 
 const FORWARD_FORMAT = 1;
-/** The first byte of a request that is no command (operations/questions.ts). */
+/** The first byte of an RPC (operations/questions.ts), as opposed to a command. */
 export const QUESTION_FORMAT = 2;
 const REPLY_BYTES = 1 + 1 + 8 + 8 + 8;
 const REASONS = [
@@ -67,7 +67,7 @@ export function encodeForward(command: Uint8Array, priority: Priority): Uint8Arr
   return bytes;
 }
 
-/** The command has bytes of its own: its payloads are kept until the transaction ends. */
+/** Copies the command's bytes, because its payloads are kept until the transaction ends. */
 export function decodeForward(bytes: Uint8Array): {
   readonly command: Uint8Array;
   readonly priority: Priority;
@@ -109,7 +109,7 @@ export function decodeForwardReply(bytes: Uint8Array): ProposeResult {
 // The leader's side: forwarded commands, a former leader's call results, and state checksums. A
 // follower refuses them and names the leader. It never forwards them again.
 
-/** Takes a result that a former leader has sent: the scheduler. */
+/** Passes a call result from a former leader to the scheduler. */
 export type LateResult = (gid: string, result: BranchResult) => void;
 
 export type AnswerHandler = (from: NodeId, answer: ComparisonAnswer) => void;
@@ -153,7 +153,7 @@ export function forwardAnswer(
   forward.notify(leaderId, encodeForward(encodeAnswer(answer), 'progress'));
 }
 
-/** What gets lost here is called again (P5). */
+/** If a result is lost on the way, its call is repeated (P5). */
 export function forwardLateResult(
   forward: ForwardTransport,
   leaderId: NodeId,

@@ -2,8 +2,8 @@
 // its result is applied here, and merges the attempts into one outcome.
 //
 // Invariants
-//   OO1. A result is given only after this node has applied it. Otherwise the answer is "refused" or
-//       "unknown" (P6).
+//   OO1. A result is given only after this node has applied it. Otherwise the response is "refused"
+//       or "unknown" (P6).
 //   OO2. The response is "refused" only if no attempt can be in a log. If one attempt ended as
 //       unknown, a later refusal changes nothing: the operation stays unknown until its result is
 //       read (docs/architecture.md §Consensus).
@@ -90,9 +90,9 @@ export class OpenOperations {
   }
 
   /**
-   * Resolves exactly once, at most SWEEP_MS later than `timeoutMs`.
-   * @param isHeldBack whether a quarantine forbids it. This is asked only when the session is open,
-   * because before that a new node may not have the state that tells.
+   * Resolves exactly once, at most SWEEP_MS later than `timeoutMs`. `isHeldBack` says whether a
+   * quarantine forbids the operation. It is checked only when the session is open, because before
+   * that a new node may not have the state that records the quarantine.
    */
   execute(
     request: OperationRequest,
@@ -131,12 +131,12 @@ export class OpenOperations {
     });
   }
 
-  /** The leader has changed: what was given to the old one must be proposed again. */
+  /** The leader has changed, so what was sent to the old one must be proposed again. */
   leadershipChanged(): void {
     const { term } = this.#consensus.leadership();
     for (const operation of this.#open.values()) {
       if (operation.state === 'waiting' || operation.offeredTerm === term) continue;
-      // A leader that never answered may still have appended it.
+      // A leader that never replied may still have appended the operation.
       operation.maybeAppended = true;
       operation.state = 'waiting';
     }
@@ -266,7 +266,7 @@ export class OpenOperations {
     });
   }
 
-  /** Hands a command to the leader, here or over the peer link. */
+  /** Proposes a command to the leader, locally or by forwarding it. */
   #offer(
     command: Command,
     priority: Priority,

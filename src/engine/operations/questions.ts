@@ -1,8 +1,8 @@
-// RPCs ("questions") for node-local information. They share the forwarding channel, and are told
-// apart by their first byte. They are rare, so the rest is JSON.
+// RPCs between nodes, for node-local information. They share the forwarding channel, and are
+// distinguished by their first byte. They are rare, so the rest is JSON.
 //
-// Invariant: no question is sent to a node of 0.3 or 0.4, whose process would end at a first byte
-// that it does not know. A later version refuses a question that it does not know, and goes on.
+// Invariant: no RPC is sent to a node of 0.3 or 0.4, whose process would exit at an unknown first
+// byte. Later versions refuse an unknown RPC, and keep running.
 
 import { Buffer } from 'node:buffer';
 import type { Clock } from '../../base/ports.ts';
@@ -10,12 +10,12 @@ import type { NodeId } from '../../raft/index.ts';
 import { type ForwardTransport, QUESTION_FORMAT } from './forwarding.ts';
 import type { Consensus } from './types.ts';
 
-/** Nodes that know this cluster version can be asked. */
+/** Nodes that support this cluster version serve RPCs. */
 const QUESTIONS_VERSION = 2;
 
-/** Its other fields may come from a newer version, so the handler validates them. */
+/** The other fields may come from a newer version, so the handler validates them. */
 type Question = Readonly<Record<string, unknown>> & { readonly kind: string };
-/** Undefined: the question is not understood. */
+/** A handler returns undefined if it does not understand the request. */
 type Answerer = (question: Question) => object | undefined | Promise<object | undefined>;
 
 interface QuestionsDeps {
@@ -40,12 +40,12 @@ export class Questions {
     this.#deps = deps;
   }
 
-  /** Says how this node answers questions of one kind. */
+  /** Registers the handler for requests of one kind. */
   answer(kind: string, answerer: Answerer): void {
     this.#answerers.set(kind, answerer);
   }
 
-  /** Serves `askLeader`, only if this node leads and has applied all earlier commits. */
+  /** Serves `callLeader`, only if this node leads and has applied all earlier commits. */
   answerAsLeader(kind: string, list: (question: Question) => readonly unknown[]): void {
     const { raft, leaderTimeoutMs } = this.#deps;
     this.answer(kind, (question) =>
@@ -56,12 +56,12 @@ export class Questions {
     );
   }
 
-  /** Whether a node is connected, and too old to be asked. */
+  /** Whether a node is connected, and too old to serve RPCs. */
   isOlder(id: NodeId): boolean {
     return (this.#deps.forward.clusterVersionMaxOf(id) ?? QUESTIONS_VERSION) < QUESTIONS_VERSION;
   }
 
-  /** Undefined: no response came. */
+  /** Returns undefined if no response comes in time. */
   async ask(id: NodeId, question: Question, timeoutMs: number): Promise<unknown> {
     const { nodeId, forward, clock } = this.#deps;
     if (id === nodeId) return this.#answerTo(question);
@@ -75,7 +75,7 @@ export class Questions {
     });
   }
 
-  /** Undefined: no leader has answered, or it does not know the question. */
+  /** Returns undefined if no leader responds, or if it does not support the request. */
   async askLeader(question: Question): Promise<readonly unknown[] | undefined> {
     const { raft, leaderTimeoutMs } = this.#deps;
     const { leaderId } = raft.leadership();
@@ -97,7 +97,7 @@ function encode(value: object): Uint8Array {
   return Buffer.concat([Buffer.of(QUESTION_FORMAT), Buffer.from(JSON.stringify(value))]);
 }
 
-/** Undefined: it is not readable. */
+/** Returns undefined if the bytes are malformed. */
 function decode(bytes: Uint8Array): unknown {
   try {
     return JSON.parse(Buffer.from(bytes).toString('utf8', 1)) ?? undefined;

@@ -11,7 +11,7 @@ import type {
   TransactionType,
 } from '../transaction/index.ts';
 
-/** Why a request was not carried out. Never a response about a transaction (P7). */
+/** Why a request was not executed. A refusal says nothing about a transaction (P7). */
 export type RefusalCode =
   | 'NO_LEADER'
   | 'OVERLOADED'
@@ -41,11 +41,11 @@ export type OperationOutcome =
 /** How far a transaction was when the wait for it ended (docs/protocol.md §5.4). */
 export type WaitOutcome =
   | { readonly kind: 'final'; readonly transaction: Transaction }
-  /** It is not finished: a call has ended without a result, and nothing is due at once. */
+  /** The transaction is unfinished: a call has ended without a result, and nothing is due yet. */
   | { readonly kind: 'notFinished'; readonly transaction: Transaction }
   /** The wait has lasted RequestTimeout + 4 s, and a call is still running or was held back. */
   | { readonly kind: 'timedOut'; readonly transaction: Transaction }
-  /** A leader or a quorum was missing meanwhile. */
+  /** There was no leader or no quorum at some time during the wait. */
   | { readonly kind: 'unknown'; readonly message: string };
 
 export interface ListFilter {
@@ -55,7 +55,7 @@ export interface ListFilter {
   readonly createdToMs: number | undefined;
   readonly position: string;
   readonly limit: number;
-  /** The page ends early with the transaction at which what was read reaches this. */
+  /** The page ends early with the transaction at which the bytes read reach this limit. */
   readonly bytesMax: number;
 }
 export interface ListPage {
@@ -64,11 +64,11 @@ export interface ListPage {
   readonly nextPosition: string;
 }
 export interface TopicFilter {
-  /** Selects one topic; empty: all. */
+  /** The name of one topic, or empty for all. */
   readonly name: string;
   readonly position: string;
   readonly limit: number;
-  /** The page ends early with the topic at which what was read reaches this. */
+  /** The page ends early with the topic at which the bytes read reach this limit. */
   readonly bytesMax: number;
 }
 export type Read<T> =
@@ -117,7 +117,7 @@ export interface Consensus {
 }
 
 export interface OperationsConfig {
-  /** Operations of this node that are not answered yet; beyond it new ones are refused. */
+  /** The limit of this node's pending operations. Beyond it, new ones are refused. */
   readonly openOperationsMax: number;
   /** How long an operation that was never handed to a leader waits for one. */
   readonly waitLeaderMs: number;

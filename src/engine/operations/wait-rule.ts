@@ -1,5 +1,5 @@
-// When a waiting client is told "not finished" (docs/protocol.md §5.4): a recorded call has left
-// its row open, and nothing is due within 500 ms, which covers the quick retries of `retry_limit`.
+// When a waiting client gets "not finished" (docs/protocol.md §5.4): a recorded call has left its
+// row open, and nothing is due within 500 ms, which covers the quick retries of `retry_limit`.
 //
 // Any node can decide this, by asking the pattern what a leader with only the log would do. A
 // running call is not in the log, so it looks due, and the client keeps waiting. Nobody waits for a
@@ -43,11 +43,11 @@ export function isNotFinishedButIdle(transaction: Transaction, nowMs: number): b
   return waitUntilMs === undefined || waitUntilMs - nowMs > MOMENT_MS;
 }
 
-/** Why a transaction is not finished, as far as its state tells: what the client is answered by. */
+/** Why a transaction is unfinished, as far as its state shows. This determines the response. */
 export type Unfinished =
   /** A message with a delay is accepted, and is sent later (docs/protocol.md §12.21). */
   | { readonly kind: 'delayed' }
-  /** How the last call of a row that holds it up ended. */
+  /** How the last call of a blocking row ended. */
   | {
       readonly kind: 'failure' | 'ongoing' | 'unknown';
       readonly url: string;

@@ -32,7 +32,7 @@ export class Waits {
   readonly #logTimeNowMs: () => number;
   readonly #nodeId: number;
   readonly #waits = new SlotMap<string, Wait[]>();
-  /** Transactions that are being read for those who wait; true: there was news meanwhile. */
+  /** The transactions that are being read for waiters. True means that one changed meanwhile. */
   readonly #reading = new SlotMap<string, boolean>();
   /** What the leader's own operations changed in this event loop iteration. Saves a read. */
   readonly #recent = new SlotMap<string, Recent>();
@@ -57,7 +57,7 @@ export class Waits {
     return this.#count;
   }
 
-  /** Ends once, within `timeoutMs`. The caller's operation on `gid` has been applied here. */
+  /** Resolves once, within `timeoutMs`. The caller's operation on `gid` has been applied here. */
   wait(gid: string, timeoutMs: number): Promise<WaitOutcome> {
     return new Promise((resolve) => {
       const wait: Wait = {
@@ -130,7 +130,7 @@ export class Waits {
   /** One read of a transaction at a time, however many wait for it and however often it changes. */
   #readAgain(gid: string): void {
     const isReading = this.#reading.has(gid);
-    // What is read now may be older than the change that asks for this.
+    // A read in progress may return a state from before this change.
     this.#reading.set(gid, isReading);
     if (!isReading) this.#read(gid);
   }
@@ -218,7 +218,7 @@ export class RemoteWaits {
     this.#commitInterest = commitInterest;
   }
 
-  /** On the leader, for every entry that it applies. */
+  /** The leader calls this for every entry that it applies. */
   applied(entry: AppliedEntry): void {
     for (const { gid, after, opId } of entry.changes) {
       const status = after?.state.status;

@@ -22,7 +22,7 @@ import {
   UNTIL_RETRIED_MS,
 } from '../transaction/index.ts';
 
-/** A part of an index. */
+/** A key range of an index. */
 export interface Walk extends KeyRange {
   readonly gidOf: (key: Key) => string;
 }
@@ -46,7 +46,7 @@ export function maySleep({ status, type }: Kind): boolean {
   return type === 'workflow' && status === 'prepared';
 }
 
-/** Newest first, so new transactions cannot prolong it. Retries do not move these keys. */
+/** Scans newest first, so new transactions cannot prolong it. Retries do not move these keys. */
 export function listingWalks(kind: Kind): readonly Walk[] {
   const ranges = listRanges({
     ...kind,
@@ -62,7 +62,9 @@ export function dueWalk(fromMs: number, toMs: number): Walk {
   return { ...dueRange(fromMs, toMs), gidOf: (key) => dueOfKey(key).gid };
 }
 
-/** Those that have failed calls, are due before `untilMs`, or await an operator. */
+/**
+ * Covers the transactions that have failed calls, are due before `untilMs`, or await an operator.
+ */
 export function awakeWalks(untilMs: number): readonly Walk[] {
   return [
     { ...stuckRange(), gidOf: (key) => stuckOfKey(key).gid },
@@ -84,7 +86,7 @@ export async function* pagesOf(
   }
 }
 
-/** Of any kind. Undefined: there are over `countMax`, or too many to keep. */
+/** Covers all kinds. Returns undefined if there are over `countMax`, or too many to keep. */
 export async function awakeGids(
   reader: () => StateReader,
   {

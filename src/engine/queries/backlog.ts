@@ -28,14 +28,14 @@ import type { Circumstances } from './explanation.ts';
 import { MANY_WORKFLOWS, type OpenWorkflows } from './open-workflows.ts';
 
 export interface BacklogSource {
-  /** It changes when a snapshot is installed. */
+  /** The reader changes when a snapshot is installed. */
   readonly reader: () => StateReader;
   readonly clock: Pick<Clock, 'monotonicMs' | 'after'>;
   readonly circumstances: () => Circumstances;
 }
 
 export interface UnfinishedSource extends BacklogSource {
-  /** It changes with `reader`. */
+  /** The counter is replaced together with `reader`. */
   readonly workflows: () => OpenWorkflows;
 }
 
@@ -48,19 +48,19 @@ export interface BacklogGroup {
 type Counts = Omit<BacklogGroup, 'labels'>;
 
 export interface Trouble {
-  /** By status and cause. */
+  /** The stuck transactions, grouped by status and cause. */
   readonly stuck: readonly BacklogGroup[];
   readonly overdueCount: number;
   readonly overdueMsMax: number;
 }
 
 const STATUSES = TRANSACTION_STATUSES.filter((status) => !isFinal(status));
-/** A transaction counts under the first one that applies. */
+/** A transaction counts under the first cause that applies. */
 const CAUSES = ['parked', 'failing', 'not_called', 'ongoing'];
 const READS_AT_ONCE = 16;
 const PACE = { workMs: 4, restMs: 16 };
 
-/** By status and pattern. Reads only keys. */
+/** Counts by status and pattern. Reads only keys. */
 export async function countUnfinished(source: UnfinishedSource): Promise<readonly BacklogGroup[]> {
   const timeSlice = new TimeSlice(source.clock, PACE);
   const groups: BacklogGroup[] = [];
@@ -122,12 +122,12 @@ function causeOf({ errorKind }: Obstacle): string {
   return CAUSES.includes(errorKind) ? errorKind : 'failing';
 }
 
-/** For how long a result should have been recorded. What is held back on purpose is not overdue. */
+/** Returns how late a result is. A call that is held back on purpose is not overdue. */
 function overdueMs(transaction: Transaction, now: Circumstances): number {
   const { dueMs = now.nowMs, updateTimeMs } = transaction.state;
   const lateMs = now.nowMs - overdueAtMs(transaction) - Math.max(0, dueMs - updateTimeMs);
   if (lateMs <= 0 || now.isQuarantined) return 0;
-  // What only waits for its client is not overdue.
+  // A transaction that only waits for its client is not overdue.
   const planned = plannedActions(transaction, now.nowMs);
   if (planned?.call.length === 0 && planned.record === undefined) return 0;
   const isHeldOnPurpose = (row: number): boolean => {
@@ -158,7 +158,7 @@ async function* unfinished(source: UnfinishedSource): AsyncGenerator<Transaction
   }
 }
 
-/** Of many workflows, it reads all only if even more transactions are awake. */
+/** If there are many workflows, all are read only if even more transactions are awake. */
 async function* suspectsOf(
   source: UnfinishedSource,
   kind: Kind,

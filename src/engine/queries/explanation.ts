@@ -2,8 +2,8 @@
 // Pure.
 //
 // Invariants
-//   XP1. The sentence has nothing that a participant has answered, and of a URL only the target. So
-//       everybody may read it. (A paused prefix is an operator's text.)
+//   XP1. The sentence contains nothing from a participant's response, and only the target of a URL.
+//       So everybody may read it. (A paused prefix is an operator's text.)
 
 import {
   awaitedRows,
@@ -36,7 +36,7 @@ export type Hold =
       readonly kind: 'paused';
       readonly by: string;
       readonly untilMs: number | undefined;
-      /** The prefix that is paused. Undefined: the whole target is. */
+      /** The paused path prefix, or undefined if the whole target is paused. */
       readonly path?: string | undefined;
     };
 
@@ -45,11 +45,11 @@ export interface Circumstances {
   readonly isQuarantined: boolean;
   readonly holdOf: (target: string, path: string) => Hold | undefined;
   readonly isHeld: IsHeld;
-  /** Whether an operator has limited its rate or its concurrency. */
+  /** Whether an operator has limited the rate or the concurrency of a target or path. */
   readonly isLimited?: IsHeld;
-  /** Those for which an operator has set rules. */
+  /** The path prefixes for which an operator has set rules. */
   readonly prefixesOf?: (target: string) => readonly string[];
-  /** Where the leader holds the calls of the transaction that is explained. */
+  /** The leader's queues in which the calls of the transaction wait. */
   readonly waits?: readonly TransactionWait[];
 }
 
@@ -141,7 +141,7 @@ function waitOf(transaction: Transaction, circumstances: Circumstances): Wait {
   return withOtherWaysOut(transaction, wait);
 }
 
-/** Undefined: none of its calls is queued. */
+/** Returns undefined if none of the transaction's calls is queued. */
 function queuedWait(transaction: Transaction, { nowMs, waits }: Circumstances): Wait | undefined {
   const ofProgram = permitWait(transaction, nowMs);
   if (ofProgram !== undefined) return withOtherWaysOut(transaction, ofProgram);
@@ -158,7 +158,7 @@ function queuedWait(transaction: Transaction, { nowMs, waits }: Circumstances): 
   });
 }
 
-/** A step that its program runs is queued in the replicated state (execution/permits). */
+/** A step that a worker runs is queued in the replicated state (execution/permits). */
 function permitWait(transaction: Transaction, nowMs: number): Wait | undefined {
   const { branches } = transaction.state;
   const rows = awaitedRows(transaction, nowMs);
@@ -174,7 +174,7 @@ function permitWait(transaction: Transaction, nowMs: number): Wait | undefined {
   };
 }
 
-/** Only a pause holds a call that the program makes. */
+/** Only a pause holds back a call that a worker makes. */
 export function holdOn(
   transaction: Transaction,
   { row, target, path }: Obstacle,

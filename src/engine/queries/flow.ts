@@ -18,11 +18,11 @@ function secondOf(timeMs: number): Second {
 }
 
 export class Flow {
-  /** Those in which something happened, the oldest first. */
+  /** The seconds in which something happened, the oldest first. */
   readonly #seconds: Second[] = [];
   readonly #knownFromMs: number;
 
-  /** `appliedMs`: the time of the last entry that is not counted. */
+  /** `appliedMs` is the time of the last entry that is not counted. */
   constructor(appliedMs: number) {
     this.#knownFromMs = secondOf(appliedMs).timeMs + SECOND_MS;
   }

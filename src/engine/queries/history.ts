@@ -4,7 +4,7 @@
 // Invariants
 //   HI1. What was not counted is null, never zero: the time before the node's start, and any in which
 //        no quorum confirmed that its state was current.
-//   HI2. It holds a day of steps at most, and at most one sample of the stuck count runs.
+//   HI2. At most a day of buckets is kept, and at most one sample of the stuck count runs.
 
 import type { Cancel, Clock } from '../../base/ports.ts';
 import type { Flow } from './flow.ts';
@@ -14,13 +14,13 @@ export interface HistoryDeps {
   readonly clock: Pick<Clock, 'monotonicMs' | 'after'>;
   readonly nowMs: () => number;
   readonly seconds: Flow['history'];
-  /** Whether this node has applied all that was committed at the call. Neither of them rejects. */
+  /** Whether this node has applied all earlier commits. Neither this nor `sampleStuck` rejects. */
   readonly isCurrent: () => Promise<boolean>;
   readonly sampleStuck: () => Promise<StuckSample | undefined>;
 }
 
 interface Step {
-  /** How many of its seconds were counted. */
+  /** How many seconds of the bucket were counted. */
   seconds: number;
   begun: number;
   succeeded: number;
@@ -37,7 +37,7 @@ const UNSETTLED_SECONDS = 3;
 const REST_FACTOR = 9;
 
 export class History {
-  /** By their start. */
+  /** The buckets by their start time. */
   readonly #steps = new Map<number, Step>();
   /** A node does not know the cluster's time when it starts. */
   #uptimeMs = (): number => 0;
@@ -46,7 +46,7 @@ export class History {
 
   record(deps: HistoryDeps): Cancel {
     let isStopped = false;
-    // In the middle of each step, so that a late timer skips none.
+    // Ticks in the middle of each bucket, so that a late timer skips none.
     const plan = (): Cancel =>
       deps.clock.after(1.5 * STEP_MS - (deps.nowMs() % STEP_MS), () => {
         cancel = plan();
@@ -68,7 +68,9 @@ export class History {
     };
   }
 
-  /** Points at equal distances, the oldest first. Each has the mean rates, and the most stuck. */
+  /**
+   * Returns evenly spaced points, oldest first, each with the mean rates and the peak stuck count.
+   */
   read(nowMs: number, spanMs: number) {
     const stepMs = Math.ceil(spanMs / POINTS_MAX / STEP_MS) * STEP_MS;
     const length = Math.ceil(spanMs / stepMs);

@@ -28,7 +28,7 @@ export class StateQueries implements TransactionReads {
   readonly #reader: () => StateReader;
   readonly #clock: Pick<Clock, 'monotonicMs' | 'after'>;
 
-  /** The reader changes when a snapshot is installed, so it is asked for at each question. */
+  /** The reader changes when a snapshot is installed, so it is fetched for each query. */
   constructor(reader: () => StateReader, clock: Pick<Clock, 'monotonicMs' | 'after'>) {
     this.#reader = reader;
     this.#clock = clock;
@@ -63,7 +63,7 @@ export class StateQueries implements TransactionReads {
     };
   }
 
-  /** Without the payloads that are stored apart: no list shows them. */
+  /** Skips the payloads that are stored separately, because no list shows them. */
   async #readListed(gid: string): Promise<Read<Transaction | undefined>> {
     const reader = this.#reader();
     let bytes = 0;
@@ -76,7 +76,7 @@ export class StateQueries implements TransactionReads {
     return { value, bytes };
   }
 
-  /** One more than `limit` when more remain. */
+  /** Returns one more than `limit` if more remain. */
   async dueAfter(dueMs: number, limit: number): Promise<readonly string[]> {
     const range = dueRange(dueMs + 1, END_OF_TIME_MS);
     const pairs = await this.#reader().range({ ...range, limit: limit + 1 });
@@ -111,7 +111,7 @@ export class StateQueries implements TransactionReads {
 // ------------------------------------------------------------------------------------------------
 // Reads values of unknown size with bounded memory, in slices sized by the previous values.
 
-/** The longest slice. So many large values may follow small ones before this is noticed. */
+/** The longest slice. This many large values may be read after small ones before it shrinks. */
 const SLICE_LENGTH_MAX = 16;
 const SLICE_BYTES = 1024 * 1024;
 

@@ -2,8 +2,8 @@
 // on leader and followers.
 //
 // Invariants
-//   MO1. While nobody asks, applying an entry decodes and remembers no transaction for this. Only
-//       the flow and the open workflows are counted, from the index keys.
+//   MO1. Until a count is requested, applying an entry decodes and remembers no transaction for the
+//       statistics. Only the flow and the open workflows are counted, from the index keys.
 
 import type { AppliedEntry } from '../commands/index.ts';
 import { allRulesOf, pauseOf, type TargetRecord } from '../execution/index.ts';
@@ -27,14 +27,16 @@ interface MonitorDeps {
 const IDLE_MS = 120_000;
 
 export class Monitor {
-  /** Empty unless the node records it. */
+  /** The history is empty unless the node records it. */
   readonly longHistory = new History();
   readonly #deps: MonitorDeps;
   #flow: Flow;
   #workflows: OpenWorkflows;
   #survey: Survey | undefined;
   #askedMs = 0;
-  /** By the entry being applied. Most transactions end between two counts, and are never read. */
+  /**
+   * The transactions that the current entry ends. Most end between two counts, and are never read.
+   */
   readonly #ended = new Set<string>();
 
   constructor(deps: MonitorDeps) {
@@ -85,7 +87,7 @@ export class Monitor {
     return this.#survey.count();
   }
 
-  /** Told while an entry is applied. */
+  /** Called while an entry is applied. */
   reindexed(
     name: string,
     before: readonly string[],

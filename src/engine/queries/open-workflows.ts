@@ -1,5 +1,5 @@
-// Counts the `prepared` workflows, most of which sleep. It reads their listing keys once, when it is
-// first asked, and from then on follows the applied entries. A snapshot replaces it.
+// Counts the `prepared` workflows, most of which sleep. It reads their listing keys once, on first
+// use, and from then on follows the applied entries. A snapshot replaces it.
 //
 // Invariant
 //   OW1. `count` is the number of keys below `#countedTo` as of the applied index. A page is as of
@@ -12,11 +12,11 @@ import {
   type StateReader,
 } from '../state/index.ts';
 
-/** With fewer, reading them all costs little, and needs no assumptions about which are asleep. */
+/** With fewer workflows, reading all is cheap, and needs no assumptions about which are asleep. */
 export const MANY_WORKFLOWS = 1_000;
 
 const PREFIX = listingPrefix('prepared', 'workflow');
-/** No time has seven such bytes, and no gid has one. */
+/** This sorts after every key: no time has seven 0xff bytes, and no gid has one. */
 const END = PREFIX + '\xff'.repeat(7);
 
 export class OpenWorkflows {
@@ -24,14 +24,14 @@ export class OpenWorkflows {
   #count = 0;
   #countedTo: Key = PREFIX;
   #step: Promise<void> | undefined;
-  /** While a page is read. */
+  /** The changes that arrive while a page is read. */
   #changes: (readonly [Key, number])[] | undefined;
 
   constructor(reader: () => Pick<StateReader, 'range'>) {
     this.#reader = reader;
   }
 
-  /** Too low until `isComplete`. */
+  /** The count is too low until `isComplete`. */
   get count(): number {
     return this.#count;
   }
@@ -49,13 +49,13 @@ export class OpenWorkflows {
     await this.#step;
   }
 
-  /** When the oldest was created. Infinite: there is none. */
+  /** Returns when the oldest was created, or infinity if there is none. */
   async oldestMs(): Promise<number> {
     const [last] = await this.#reader().range({ gte: PREFIX, lt: END, limit: 1, reverse: true });
     return (last && createTimeOfListingKey(last[0])) ?? Number.POSITIVE_INFINITY;
   }
 
-  /** As `MutableState.reindex`. The listing prefix comes first. */
+  /** Takes the arguments of `MutableState.reindex`. The listing prefix comes first. */
   reindexed(name: string, before: readonly string[], after: readonly string[]): void {
     const from = before[0];
     const to = after[0];

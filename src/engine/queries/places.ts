@@ -20,11 +20,11 @@ import {
 import { isFinal, TRANSACTION_STATUSES, type TransactionStatus } from '../transaction/index.ts';
 
 export interface Places {
-  /** Empty only at the end. */
+  /** The list is empty only at the end of the search. */
   readonly places: readonly Place[];
-  /** True: it is known that none follow. */
+  /** True if it is known that no more entries follow. */
   readonly isLast: boolean;
-  /** How many indexes were read, each for up to `limit` places. */
+  /** How many indexes were read, each for up to `limit` entries. */
   readonly indexCount: number;
 }
 
@@ -35,7 +35,7 @@ interface Query extends Omit<ListQuery, 'status'> {
 
 const GID_PAGE_BYTES_MAX = 1024 * 1024;
 
-/** At most `limit`. Undefined: invalid cursor. */
+/** Returns at most `limit` entries, or undefined for an invalid cursor. */
 export async function placesAfter(
   reader: () => StateReader,
   filter: TransactionFilter,
@@ -57,7 +57,7 @@ export async function placesAfter(
   return places && { places, isLast: false, indexCount: 1 };
 }
 
-/** Those from before the start of the index are all older, and so come last (state/terms.ts TI1). */
+/** Transactions that predate the index are all older, and so come last (state/terms.ts TI1). */
 async function placesByTerms(
   reader: () => StateReader,
   terms: readonly string[],
@@ -85,8 +85,9 @@ async function placesByTerms(
 }
 
 /**
- * Of sorted pages that begin at one place. The page that reaches furthest is that of the rarest
- * term, so it sets the pace, and the others rule out what they can. Its last one stays as the cursor.
+ * Intersects sorted pages that begin at the same cursor. The page that reaches furthest belongs to
+ * the rarest term, so it drives the scan, and the others filter it as far as they reach. Its last
+ * entry is kept as the cursor.
  */
 function intersection(
   pages: readonly (readonly string[])[],
@@ -112,14 +113,14 @@ function listingOf(query: Query): readonly (KeyRange | undefined)[] {
   );
 }
 
-/** The first `limit` of all ranges. A live copy has the place of its record. */
+/** Returns the first `limit` sort keys of all ranges. A live copy sorts like its history record. */
 async function ordersIn(
   reader: () => StateReader,
   ranges: readonly (KeyRange | undefined)[],
   limit: number,
 ): Promise<readonly string[] | undefined> {
   if (!ranges.every((range) => range !== undefined)) return undefined;
-  // All reads start in one turn, so a transaction that changes status is in exactly one.
+  // All reads start in one tick, so a transaction that changes status is in exactly one range.
   const pages = await Promise.all(ranges.map((range) => reader().range({ ...range, limit })));
   return [...new Set(pages.flat().map(([key]) => orderOfKey(key)))].sort().slice(0, limit);
 }
@@ -136,7 +137,7 @@ async function placesByGid(
   const pages = await Promise.all(
     ranges.map((range) => reader().range({ ...range, limit, bytesMax })),
   );
-  // Behind the end of a page that was cut short, its range may have gids that were not read.
+  // After the end of a truncated page, its range may have gids that were not read.
   const ends = pages
     .filter(
       (page) => page.reduce((sum, [key, { length }]) => sum + key.length + length, 0) >= bytesMax,

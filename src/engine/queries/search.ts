@@ -2,8 +2,8 @@
 // finished ones goes by gid, because a time index cannot find a few among millions.
 //
 // Invariants
-//   SE1. A cursor is a place in an order in which no transaction ever moves. So a search meets each
-//        one at most once, and can be continued on any node.
+//   SE1. A cursor is a position in an order in which no transaction ever moves. So a search visits
+//        each one at most once, and can be continued on any node.
 //   SE2. One page reads a bounded number of keys, transactions and bytes. It may be empty although
 //        more follow.
 
@@ -16,7 +16,7 @@ import { placesAfter } from './places.ts';
 
 export interface Search {
   readonly filter: TransactionFilter;
-  /** Empty: from the beginning. */
+  /** An empty cursor starts at the beginning. */
   readonly cursor: string;
   readonly limit: number;
   readonly nowMs: number;
@@ -25,22 +25,25 @@ export interface Search {
 }
 
 export interface SearchPage {
-  /** Without the payloads that are stored apart. */
+  /** The transactions lack the payloads that are stored separately. */
   readonly transactions: readonly Transaction[];
-  /** Undefined: the search is complete. */
+  /** The cursor is undefined when the search is complete. */
   readonly cursor: string | undefined;
   /** How many transactions were read. */
   readonly scanned: number;
 }
 
 const KEYS_MAX = 10_000;
-/** The default. This many take about 200 ms, which suits interactive search. */
+/** The default limit. Reading this many takes about 200 ms, which suits interactive search. */
 const SCANNED_MAX = 500;
 const BYTES_MAX = 8 * 1024 * 1024;
 const PLACES_AT_ONCE = 500;
 const READS_AT_ONCE = 16;
 
-/** `reader` is called per read, because a snapshot replaces it. Undefined: invalid cursor. */
+/**
+ * `reader` is called per read, because a snapshot replaces it. Returns undefined for an invalid
+ * cursor.
+ */
 export async function searchTransactions(
   reader: () => StateReader,
   search: Search,
@@ -83,7 +86,7 @@ export async function searchTransactions(
 
 const COUNT_BOUNDS = { keysMax: 50_000, scannedMax: 5_000 };
 
-/** How many match. If it is not complete, a bound was reached, and at least so many match. */
+/** Counts the matches. An incomplete count has reached a limit, and is a lower bound. */
 export async function countTransactions(
   reader: () => StateReader,
   search: Omit<Search, 'cursor' | 'limit'>,
@@ -110,7 +113,9 @@ export async function countTransactions(
   return { count, isComplete: cursor === undefined };
 }
 
-/** The keys by time have status, type and time. Those by gid have nothing else. */
+/**
+ * The keys of the time index have status, type and time. Those of the gid index have only the gid.
+ */
 function isDecidedByKeys(filter: TransactionFilter): boolean {
   const isByGid = filter.gidPrefix !== undefined && (filter.statuses?.some(isFinal) ?? true);
   const known = isByGid ? [] : ['statuses', 'type', 'createdFromMs', 'createdToMs'];

@@ -1,10 +1,11 @@
-// Counts the stuck transactions for the history. It runs whether or not anybody looks, so unlike
-// survey.ts it follows no changes, and unlike backlog.ts it does not read all that are unfinished.
+// Counts the stuck transactions for the history. It runs even if nobody views the history, so
+// unlike survey.ts it follows no changes, and unlike backlog.ts it does not read all that are
+// unfinished.
 //
 // Invariants
-//   SQ1. It looks only at those in the stuck index, those that are due, and a few that are due
-//        next. So the number of sleeping workflows does not affect its cost.
-//   SQ2. Its reads are bounded. If a bound cuts it short, the count is called incomplete.
+//   SQ1. A sample reads only the transactions in the stuck index, those that are due, and a few
+//        that are due next. So the number of sleeping workflows does not affect its cost.
+//   SQ2. A sample's reads are bounded. If it reaches a bound, the count is marked as incomplete.
 
 import { TimeSlice } from '../../base/time-slice.ts';
 import { obstacleOf } from '../descriptions/index.ts';
@@ -19,7 +20,9 @@ export interface StuckSample {
 
 const BOUNDS = {
   keysMax: 200_000,
-  /** The stuck index can have a workflow that has moved on. Beyond these, it is taken on trust. */
+  /**
+   * The stuck index can list a workflow that has moved on. Entries beyond this are not verified.
+   */
   checkedMax: 1_000,
   dueMax: 20_000,
   /** A first call that is held back has no failed attempt, and is due only after a retry interval. */
@@ -27,7 +30,7 @@ const BOUNDS = {
 };
 const SOON_MS = 3_600_000;
 const KEYS_AT_ONCE = 1_000;
-/** Few, because those that arrive together are decoded without a pause. */
+/** Small, because reads that complete together are decoded without yielding. */
 const READS_AT_ONCE = 4;
 const PACE = { workMs: 4, restMs: 16 };
 
@@ -35,7 +38,7 @@ export async function sampleStuck(source: BacklogSource, bounds = BOUNDS): Promi
   const timeSlice = new TimeSlice(source.clock, PACE);
   const nowMs = Math.floor(source.circumstances().nowMs);
   const failed = new Set<string>();
-  /** False: `max` has cut it short. */
+  /** Returns false if `max` has truncated the result. */
   const collect = async (
     gids: Set<string>,
     range: { readonly gte: Key; readonly lt: Key },

@@ -2,15 +2,16 @@
 // each; later counts read only those that changed.
 //
 // Invariants
-//   SU1. When the indexes have been walked, every unfinished transaction has a current sketch or is
-//        marked as unread, unless SU4 spares it or something was dropped for lack of room. A count
-//        is called complete only if nothing is unread and nothing was dropped.
+//   SU1. When the indexes have been scanned, every unfinished transaction has a current summary or
+//        is marked as unread, unless SU4 exempts it or something was dropped for lack of capacity.
+//        A count is marked as complete only if nothing is unread and nothing was dropped.
 //   SU2. Memory and the time of one count are bounded. A count whose time is up is continued by the
 //        next one.
 //   SU3. Transactions that only wait, such as sleeping workflows, have a bound of their own. So
 //        however many there are, they hide no stuck one.
-//   SU4. Of many workflows, those that have no failed call and are due beyond the horizon are only
-//        counted (open-workflows.ts). Each count moves the horizon, and reads what it has passed.
+//   SU4. If there are many workflows, those that have no failed call and are due beyond the horizon
+//        are only counted (open-workflows.ts). Each count moves the horizon, and reads what it has
+//        passed.
 
 import type { Clock } from '../../base/ports.ts';
 import { TimeSlice } from '../../base/time-slice.ts';
@@ -51,10 +52,14 @@ export interface Count extends Tally {
 }
 
 const WEIGHT_MAX = 100_000;
-/** Of those that wait for longer than `ASLEEP_MS_MIN`, as a multiple of the other bound. */
+/**
+ * The bound on transactions that wait for over `ASLEEP_MS_MIN`, as a multiple of the main bound.
+ */
 const ASLEEP_FACTOR = 5;
 const ASLEEP_MS_MIN = 60_000;
-/** Beyond the longest parking, which leaves no key in the stuck index. */
+/**
+ * The horizon exceeds the longest parking time, because parking leaves no key in the stuck index.
+ */
 const HORIZON_MS = 25 * 3_600_000;
 const COUNT_MS_MAX = 4_000;
 const KEYS_AT_ONCE = 1_000;
@@ -65,16 +70,16 @@ export class Survey {
   readonly #weightMax: number;
   readonly #sketches = new Map<string, Sketch>();
   readonly #unread = new Set<string>();
-  /** Those of the sketches that SU3 is about. */
+  /** The gids of the summaries that fall under SU3. */
   readonly #asleep = new Set<string>();
   #hasDroppedAsleep = false;
-  /** Of the other sketches. */
+  /** The total weight of the other summaries. */
   #weight = 0;
-  /** Those of the sketches that `deps.workflows` counts too. */
+  /** The gids of the summaries that `deps.workflows` counts too. */
   readonly #workflows = new Set<string>();
-  /** What is left to walk. Undefined: it must begin anew. */
+  /** The remaining index scans, or undefined if they must start over. */
   #walks: Walk[] | undefined;
-  /** Infinite: there were few workflows. */
+  /** The horizon is infinite if there were few workflows. */
   #horizonMs = Number.POSITIVE_INFINITY;
   #hasDropped = false;
   #counting: Promise<Count> | undefined;
@@ -95,7 +100,7 @@ export class Survey {
     this.#unread.delete(gid);
   }
 
-  /** It hears of no more changes. A count that is in progress cannot be complete any more. */
+  /** The survey receives no more changes, so a count in progress cannot be complete. */
   abandon(): void {
     this.#hasDropped = true;
   }
@@ -151,7 +156,7 @@ export class Survey {
     };
   }
 
-  /** SU4. */
+  /** Plans the index scans, which skip distant sleepers (SU4). */
   #planWalks(horizonMs: number): Walk[] {
     if (this.#walks === undefined) {
       const areMany = this.#deps.workflows.count >= MANY_WORKFLOWS;
@@ -167,7 +172,10 @@ export class Survey {
     return this.#walks;
   }
 
-  /** Resolves to its rest, if any. `changed` catches a transaction that moves in the index meanwhile. */
+  /**
+   * Scans a page, and returns the rest of the range. `changed` catches a transaction that moves in
+   * the index meanwhile.
+   */
   async #walk({ gte, lt, gidOf }: Walk): Promise<readonly Walk[]> {
     const pairs = await this.#deps.store.reader.range({ gte, lt, limit: KEYS_AT_ONCE });
     for (const [key] of pairs) {
@@ -234,7 +242,7 @@ function weightOf({ obstacles, ifHeld }: Sketch): number {
   return Math.max(1, obstacles.length + ifHeld.length);
 }
 
-/** One that lacks records is left out. */
+/** Returns undefined for a transaction that lacks records. */
 function readAtOnce(state: ReadableState, gid: string): Transaction | undefined {
   try {
     return readNow(state, gid, 'withoutPayloads');

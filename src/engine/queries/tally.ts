@@ -13,20 +13,20 @@ import type { Circumstances } from './explanation.ts';
 export interface Sketch {
   readonly status: TransactionStatus;
   readonly createdMs: number;
-  /** Only if it is stuck, or can be. */
+  /** The name is set only if the transaction is stuck, or can be. */
   readonly name: string | undefined;
-  /** One for each target, path, kind of error and place of an exception. */
+  /** There is one blocker for each target, path, error kind and exception site. */
   readonly obstacles: readonly Obstacle[];
-  /** These count only while their target is held back. */
+  /** These blockers count only while their target is held back. */
   readonly ifHeld: readonly Obstacle[];
-  /** From this time on it may be wrong, although the transaction has not changed. */
+  /** From this time on the summary may be stale, even if the transaction has not changed. */
   readonly validUntilMs: number;
 }
 
 interface StuckGroup {
   readonly target: string;
   readonly route: string;
-  /** That of one of its calls. All have the same rules. */
+  /** The path of one of the group's calls. The same rules apply to all of them. */
   readonly path: string;
   readonly errorKind: string;
   readonly thrownAt: string | undefined;
@@ -35,7 +35,7 @@ interface StuckGroup {
   nextTryMs: number | undefined;
   /** Some names of its transactions, the first in alphabetical order. */
   readonly names: string[];
-  /** The oldest first. */
+  /** Sample transactions, the oldest first. */
   readonly samples: { readonly gid: string; readonly createdMs: number }[];
 }
 
@@ -45,7 +45,7 @@ export interface Tally {
   readonly oldestMs: number;
   readonly stuckCount: number;
   readonly oldestStuckMs: number;
-  /** The largest first. */
+  /** The groups, the largest first. */
   readonly groups: readonly Readonly<StuckGroup>[];
 }
 
@@ -61,7 +61,7 @@ const SAMPLES_MAX = 5;
 const REVIEW_MS_MIN = 1_000;
 const NONE: readonly Obstacle[] = [];
 
-/** Undefined: it has ended. */
+/** Returns undefined if the transaction has ended. */
 export function sketchOf(transaction: Transaction, nowMs: number): Sketch | undefined {
   const { status, createTimeMs } = transaction.state;
   if (isFinal(status)) return undefined;

@@ -25,7 +25,7 @@ export function rowName(branch: BranchDefinition | undefined): string {
 const SUCCESS = 'the service responds with a success';
 const REACHED = 'the service can be reached';
 
-/** By the kind of error: what the call did, and what would end that. */
+/** For each error kind, what the call did and what would fix it. */
 const ERRORS: Readonly<Record<string, readonly [string, string]>> = {
   timeout: ['did not respond in time', 'the service responds within the request timeout'],
   connect_timeout: ['took no connection in time', REACHED],
@@ -80,7 +80,7 @@ export function errorWords(
   return { what, cure };
 }
 
-/** For the reasons that transaction/texts.ts makes. */
+/** These patterns match the reasons that transaction/texts.ts makes. */
 const ROLLBACKS: readonly (readonly [RegExp, string])[] = [
   [/^url:|^fail message lost$/, 'a service refused it'],
   [/^Timeout after \d+ seconds$/, 'its time was up'],
@@ -93,7 +93,7 @@ const ROLLBACKS: readonly (readonly [RegExp, string])[] = [
   [/^Not submitted within/, 'it was never submitted'],
 ];
 
-/** Without anything that a client or a participant wrote. Undefined: nothing would be left. */
+/** Describes a reason without any text from a client or a participant, or returns undefined. */
 export function rollbackWords(reason: string): string | undefined {
   return ROLLBACKS.find(([pattern]) => pattern.test(reason))?.[1];
 }

@@ -67,7 +67,7 @@ export function branchCall(
   return definition.options.extensions === undefined ? plain : extended(plain, transaction, row);
 }
 
-/** execution/principals.ts PR5. */
+/** Returns the principals that authorize the call (execution/principals.ts PR5). */
 function principalsOf({ definition }: Transaction, row: number): BranchCall['principals'] {
   const { principals, subscribedBy } = definition.options;
   const by = subscribedBy?.find(([, rows]) => rows.includes(row))?.[0];
@@ -94,7 +94,7 @@ function extended(call: BranchCall, transaction: Transaction, row: number): Bran
   };
 }
 
-/** Only a row that no call needs is content with an empty response. */
+/** Whether other calls take values from the row's response, which then must not be empty. */
 function isSourceRow(transaction: Transaction, row: number): boolean {
   return valuesNeededOf(transaction, row, '') !== undefined;
 }
@@ -106,7 +106,10 @@ export type CallEnd = Exclude<CallOutcome, { kind: 'notSent' }> & {
   readonly values?: StepValues;
 };
 
-/** A success gets the values that other calls need, or is none (patterns/saga-results.ts RV1). */
+/**
+ * Adds the values that other calls need to a success. Without them, the outcome is unknown
+ * (patterns/saga-results.ts RV1).
+ */
 export function withValues(transaction: Transaction, row: number, end: CallEnd): CallEnd {
   if (end.kind !== 'success') return end;
   const isPlain = transaction.definition.options.extensions === undefined;
@@ -133,9 +136,12 @@ export interface StartedCall {
   readonly generation?: number | undefined;
   /** Cluster time at which the request was written or, until then, requested. */
   atMs: number;
-  /** The transport was allowed to write it. */
+  /** Set once the transport was allowed to write the request. */
   mayBeSent?: true;
-  /** These two are for a lookup, as of `atMs`: of its key, and of cluster time (`ClockEvidence`). */
+  /**
+   * A lookup needs these as of `atMs`: whether the key may have expired, and since when cluster
+   * time has been steady (`ClockEvidence`).
+   */
   mayBeForgotten?: boolean;
   steadySinceMs?: number | undefined;
 }

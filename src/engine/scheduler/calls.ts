@@ -2,17 +2,17 @@
 //
 // Invariants
 //   CL1. Just before a request is written, four things are checked: this node has led without a
-//       break since the call was asked for, it holds the dispatch lease, the transaction has the
+//       break since the call was requested, it holds the dispatch lease, the transaction has the
 //       same status as then, and no later time for the call has been committed. (A workflow that
 //       reports progress postpones its callback in this way.) Nor is a call written that a repair
 //       has withdrawn.
 //   CL2. A transaction has at most `callsPerTransactionMax` calls in progress. It may start a
-//       further call to a target only while it has fewer calls there than it has places left. With
-//       a limit of 8, one target gets at most 4.
+//       further call to a target only while it has fewer calls there than it has free slots. With a
+//       limit of 8, one target gets at most 4.
 //   CL3. The same rule holds for the transactions in memory that call a target. A transaction that
-//       finds no place need not stay in memory: it is woken when a call to that target ends.
+//       finds no slot need not stay in memory: it is woken when a call to that target ends.
 //   CL4. Every call passes the throttle of its target (targets/throttle.ts). One that is held back
-//       there is no attempt.
+//       there does not count as an attempt.
 
 import type { Cancel } from '../../base/ports.ts';
 import { mayBeForgotten, type Pattern } from '../patterns/index.ts';
@@ -45,9 +45,9 @@ export interface CallEvents {
   /** How many transactions wait for a due time in memory, and whether that is the limit. */
   waitingCount(): number;
   isCrowded(): boolean;
-  /** Free capacity for more transactions. */
+  /** Returns the free capacity for more transactions. */
   room(): Room;
-  /** A target that it waits for may have capacity again. */
+  /** A target that the transaction waits for may have capacity again. */
   wake(gid: string): void;
 }
 
@@ -145,7 +145,7 @@ export class Calls {
     return lookMs;
   }
 
-  /** Whether it may have one more call at the target (CL2). */
+  /** Whether the transaction may start one more call to the target (CL2). */
   #hasRoom(run: Run, target: string): boolean {
     const takenCount = run.callsAt.get(target)?.count ?? 0;
     const leftCount = this.#config.callsPerTransactionMax - run.inflight.size;
@@ -250,7 +250,7 @@ export class Calls {
     if (transport.hasQueued && !route.unsent.has(run.gid)) route.unsent.set(run.gid, nowMs);
   }
 
-  /** CL1, for a call that is asked for now. */
+  /** Returns the check of CL1 for a call that is requested now. */
   #writeCheckOf(run: Run, call: StartedCall, target: string): () => boolean {
     const { row } = call;
     const leadershipId = this.#leadershipId;
@@ -341,7 +341,7 @@ export class Calls {
 
   /** Nothing was sent. The call is tried again, and does not count as an attempt. */
   #notSent(run: Run, target: string, { reason, retryAfterMs }: NotSent): undefined {
-    // The throttle holds it back from now on.
+    // The throttle holds the call back from now on.
     if (reason === 'circuitOpen' && this.#throttle.queues.get(target)?.isDown === true) return;
     // Without the lease, the transaction waits for the lease. All other reasons are about the
     // target, and hold for the other calls to it as well.

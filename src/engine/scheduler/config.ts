@@ -30,7 +30,7 @@ export interface SchedulerConfig extends ThrottleConfig, BacklogConfig {
   readonly retryIntervalMsMax: number;
   /** Initial backoff before a refused proposal is retried. It doubles up to a second. */
   readonly proposeRetryMs: number;
-  /** While calls wait for the dispatch lease, it is asked this often. */
+  /** While calls wait for the dispatch lease, it is polled at this interval. */
   readonly leasePollMs: number;
   /** A call that its target's queue refused is tried again no sooner than this. */
   readonly refusedCallDelayMsMin: number;

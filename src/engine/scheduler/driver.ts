@@ -8,7 +8,7 @@
 //       order in which they were decided.
 //   DR3. A result is held until it is recorded, or until its row has ended and needs no result any
 //       more.
-//   DR4. If the work on a transaction throws an error, no other transaction is concerned. This one
+//   DR4. If the work on a transaction throws an error, no other transaction is affected. This one
 //       is parked, and its pattern is not asked again until the parking is over.
 
 import { backoffMs } from '../../base/backoff.ts';
@@ -45,8 +45,8 @@ import type { Room } from './target-places.ts';
 import { WideTurns } from './wide-turns.ts';
 
 /**
- * While cluster time is ahead of the clocks, these may be set again at any moment. So a date is
- * looked at with exponential backoff.
+ * While cluster time is ahead of the wall clocks, they may be corrected at any moment. So a date is
+ * rechecked with exponential backoff.
  */
 const DATE_RECHECK_MS_MIN = 1000;
 const DATE_RECHECK_MS_MAX = 10 * 60_000;
@@ -55,18 +55,18 @@ const PROPOSE_RETRY_MS_MAX = 1000;
 const RESULTS_AT_ONCE_MAX = 512;
 const NO_ROWS: readonly number[] = [];
 
-/** What became of a run after it was driven. */
+/** Callbacks that report the state of a run after it was driven. */
 export interface DriverEvents {
-  /** Work is in progress; evaluate again at `lookMs` if nothing happens before. */
+  /** Work is in progress; evaluate again at `wakeMs` if nothing happens before. */
   busy(run: Run, lookMs: number | undefined): void;
-  /** Nothing is in progress: it may leave memory until `lookMs` or a command. */
+  /** Nothing is in progress, so the run may leave memory until `wakeMs` or a command. */
   resting(run: Run, lookMs: number | undefined): void;
   /** How many transactions wait for a due time in memory, and whether that is the limit. */
   waitingCount(): number;
   isCrowded(): boolean;
-  /** Free capacity for more transactions. */
+  /** Returns the free capacity for more transactions. */
   room(): Room;
-  /** A target that it waits for may have capacity again. */
+  /** A target that the transaction waits for may have capacity again. */
   wake(gid: string): void;
 }
 
@@ -187,7 +187,7 @@ export class Driver {
     if (run.fault !== undefined) {
       lookMs = this.#park(run, run.fault, nowMs);
     }
-    // Without the lease it keeps its turn, or the whole backlog would be read one by one.
+    // Without the lease the run keeps its slot, or the whole backlog would be read one by one.
     if (!run.waitsForLease) this.#throttle.looked(run.gid, run.heldBackAt, run.isDeferred);
     if (run.isAtRest) {
       this.#postpone(run, lookMs, nowMs);
@@ -313,7 +313,7 @@ export class Driver {
       gid: run.gid,
       expectStatus,
       results: isWhole ? record.results : record.results.slice(0, RESULTS_AT_ONCE_MAX),
-      // What follows from all of them is decided when they are on record.
+      // The decision waits until all results are recorded.
       decision: isWhole ? record.decision : undefined,
       retries: isWhole ? record.retries : 0,
     };
@@ -331,7 +331,7 @@ export class Driver {
     }
   }
 
-  /** One at a time (DR2). Returns when to try again, if not now. */
+  /** Proposes one command at a time (DR2). Returns when to try again, if not now. */
   #propose(run: Run, command: LeaderCommand, nowMs: number): number | undefined {
     if (run.outstanding !== undefined) {
       return undefined;

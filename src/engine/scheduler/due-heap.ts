@@ -4,7 +4,7 @@ export interface HeapEntry {
   readonly gid: string;
   /** The due time. */
   readonly atMs: number;
-  /** The due time in the index. Undefined: the index does not have it. */
+  /** The due time in the index, or undefined if the index has no such entry. */
   readonly dueMs: number | undefined;
 }
 
@@ -61,7 +61,7 @@ export class DueHeap {
   /** Keeps the earliest `count` entries and returns the others. */
   keepEarliest(count: number): readonly HeapEntry[] {
     if (this.#entries.length <= count) return [];
-    // To sort only the numbers is many times faster than to sort the entries.
+    // Sorting only the numbers is many times faster than sorting the entries.
     const lastMs = Float64Array.from(this.#entries, ({ atMs }) => atMs).sort()[count - 1] ?? -1;
     const entries = this.#entries;
     const dropped: HeapEntry[] = [];

@@ -5,7 +5,7 @@
 //       refill finds it, which reads the due index from `horizon` on. So an entry may be left out
 //       only if the refill will find it in time: its due time in the index is at or after the
 //       horizon, outside the range that is being read now, at or after the time of the next read,
-//       and at or before the time to look.
+//       and at or before the wake-up time.
 //   DU2. When there are too many entries, the latest are dropped. The horizon then moves back to the
 //       earliest due time among them, so that the refill finds them again. This takes longer the
 //       more entries there are, so a tenth of them is dropped at once. The index is read again when
@@ -13,8 +13,9 @@
 //       yet.
 //   DU3. Transactions that are being driven have entries of their own, which are never dropped,
 //       because nothing else would wake them. There are only as many as may be driven at once.
-//   DU4. So have those that a target holds back, whose number the throttle limits. They take no room
-//       from the others, and a refill leaves them alone although they are overdue.
+//   DU4. Transactions that a target holds back also have entries of their own, and the throttle
+//       limits their number. They take no capacity from the others, and a refill skips them
+//       although they are overdue.
 
 import type { Cancel, Clock } from '../../base/ports.ts';
 import type { SchedulerConfig } from './config.ts';
@@ -36,9 +37,9 @@ export interface DueWindowPorts {
     after: string | undefined,
     limit: number,
   ) => Promise<Page<DueEntry>>;
-  /** True if it is being driven or in a queue: a refill leaves it alone. */
+  /** True if the transaction is being driven or queued, so that a refill skips it. */
   readonly isKnown: (gid: string) => boolean;
-  /** `dueMs`: the due time in the index, if it is known. */
+  /** `dueMs` is the due time in the index, if it is known. */
   readonly onDue: (gid: string, dueMs: number | undefined) => void;
   /** Called after a batch of `onDue`. */
   readonly onDueEnd: () => void;
@@ -48,9 +49,9 @@ export interface DueWindowPorts {
 export class DueWindow {
   readonly #ports: DueWindowPorts;
   readonly #config: SchedulerConfig;
-  /** Those that are driven now. */
+  /** The transactions that are being driven. */
   readonly #driven = new DueHeap();
-  /** Those that only wait. */
+  /** The idle transactions, which only wait. */
   readonly #resting = new DueHeap();
   readonly #heldBack = new DueHeap();
   #open = false;
@@ -61,8 +62,8 @@ export class DueWindow {
   /** The upper end of the read in progress. */
   #readingToMs = Number.NEGATIVE_INFINITY;
   /**
-   * Entries were dropped, and the index is not read before this. Everything that is due earlier is
-   * in memory.
+   * After entries were dropped, the index is not read before this time. Everything that is due
+   * earlier is in memory.
    */
   #rereadAtMs: number | undefined;
   /**
@@ -78,7 +79,7 @@ export class DueWindow {
     this.#config = config;
   }
 
-  /** Transactions that only wait. */
+  /** The number of idle transactions. */
   get restingCount(): number {
     return this.#resting.size;
   }
@@ -96,7 +97,7 @@ export class DueWindow {
     return Math.ceil(this.#config.dueEntriesMax * 0.9);
   }
 
-  /** Whether it has got entries from the index since it was opened. */
+  /** Whether the window has loaded entries from the index since it was opened. */
   get hasRefilled(): boolean {
     return this.#hasRefilled;
   }
@@ -105,12 +106,12 @@ export class DueWindow {
     return this.#horizonMs;
   }
 
-  /** When the next of those that are here is looked at. */
+  /** The earliest wake-up time in the window. */
   get nextLookMs(): number {
     return this.#first()?.atMs ?? Number.POSITIVE_INFINITY;
   }
 
-  /** When the transaction is looked at, if it is here. */
+  /** Returns the transaction's wake-up time, if it is in the window. */
   lookAtMs(gid: string): number | undefined {
     return this.#get(gid)?.atMs;
   }
@@ -136,7 +137,7 @@ export class DueWindow {
     this.#disarm();
   }
 
-  /** A transaction that is driven wants to be looked at. */
+  /** Sets the wake-up time of a transaction that is being driven. */
   wake(gid: string, atMs: number): void {
     this.#resting.delete(gid);
     if (this.#driven.get(gid)?.atMs !== atMs) {
@@ -145,7 +146,7 @@ export class DueWindow {
     }
   }
 
-  /** A transaction leaves memory. `atMs` undefined: nothing to wait for but a command. */
+  /** A transaction leaves memory. Without `atMs`, it waits only for a command. */
   rest(gid: string, atMs: number | undefined, dueMs: number | undefined): void {
     this.#driven.delete(gid);
     this.#heldBack.delete(gid);
@@ -162,7 +163,7 @@ export class DueWindow {
   }
 
   /**
-   * A transaction leaves memory, and its target will wake it. `atMs`: its timeout, or the time of
+   * A transaction leaves memory, and its target will wake it. `atMs` is its timeout, or the time of
    * another call.
    */
   holdBack(gid: string, atMs = Number.POSITIVE_INFINITY): void {
@@ -201,7 +202,7 @@ export class DueWindow {
     let firstAtMs = Number.POSITIVE_INFINITY;
     for (const entry of dropped) {
       if (entry.dueMs === undefined) {
-        // The index does not have it, so it must stay.
+        // The index does not have the entry, so it must stay.
         this.#resting.set(entry);
       } else {
         lowestMs = Math.min(lowestMs, entry.dueMs);

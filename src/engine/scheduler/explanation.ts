@@ -19,9 +19,9 @@ export interface SchedulerStats {
 
 export type Explanation =
   | { readonly kind: 'notLeading' }
-  /** Its turn has not come yet, or it is being read from the state. */
+  /** The transaction is queued, or is being read from the state. */
   | { readonly kind: 'queued' }
-  /** Nothing is in progress. `lookAtMs` undefined: it is looked at when it is due. */
+  /** Nothing is in progress. Without `wakeAtMs`, the transaction wakes at its due time. */
   | { readonly kind: 'resting'; readonly lookAtMs: number | undefined }
   | {
       readonly kind: 'running';

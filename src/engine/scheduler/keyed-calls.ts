@@ -68,7 +68,9 @@ export function gated(
   return { call, announced: those('announce').slice(0, capacity), unsent: those('unsent') };
 }
 
-/** The results that were not sent are added. Only this node's own have that mark. */
+/**
+ * Adds the rows whose results are marked as unsent. Only this node's own results have that mark.
+ */
 export function withKeyChanges(command: AdvanceCommand, changes?: KeyChanges): AdvanceCommand {
   if (changes === undefined) return command;
   const { announced } = changes;
@@ -80,7 +82,10 @@ export function withKeyChanges(command: AdvanceCommand, changes?: KeyChanges): A
     : { ...command, keys: { announced, unsent } };
 }
 
-/** An attempt that is not made, so that the transaction shows as stuck with the reason (keyed-steps.ts IK4). */
+/**
+ * Returns the result of an attempt that is not made, so that the transaction shows as stuck with
+ * the reason (keyed-steps.ts IK4).
+ */
 export function notRepeatedResult(
   transaction: Transaction,
   row: number,
@@ -106,7 +111,7 @@ export function keyedResult(
   return call.mayBeSent ? result : { ...result, isUnsent: true };
 }
 
-/** An action that is still on its way is not found either, so a 404 counts only after a while. */
+/** An action that is still in flight is not found either, so a 404 counts only after a while. */
 function withSettleTime(
   transaction: Transaction,
   call: StartedCall,

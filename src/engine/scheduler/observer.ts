@@ -5,20 +5,22 @@ import type { BranchCall } from '../targets/index.ts';
 import type { Transaction } from '../transaction/index.ts';
 import type { CallEnd } from './branch-call.ts';
 
-/** A call that was sent, as an operator is told of it. */
+/** A call that was sent, as it is reported to operators. */
 export interface EndedCall {
   readonly call: BranchCall;
   readonly end: CallEnd;
   readonly attempt: number;
-  /** Undefined: it is not tried again by itself. */
+  /** The delay is undefined if the call is not retried automatically. */
   readonly retryInMs: number | undefined;
 }
 
-/** All of it is on the hot path, and must not throw. Only the leader makes calls. */
+/** All methods are on the hot path, and must not throw. Only the leader makes calls. */
 export interface TransactionObserver {
-  /** Before anything follows from the entry, so that a log shows a decision before its calls. */
+  /**
+   * Called before anything follows from the entry, so that logs show a decision before its calls.
+   */
   beforeApplied?(entry: AppliedEntry): void;
-  /** After the parts of the replica have seen the entry. */
+  /** Called after the replica's components have seen the entry. */
   applied?(entry: AppliedEntry): void;
   /** May add headers, such as a trace context. The other methods get the call that it returns. */
   withContext?(call: BranchCall, transaction: Transaction): BranchCall;

@@ -42,11 +42,11 @@ export interface TransactionSource {
 }
 
 export type ProposeOutcome =
-  /** It will be applied at this index, or this node stops leading. */
+  /** The command will be applied at this index, unless this node stops leading. */
   { readonly kind: 'appended'; readonly index: number } | { readonly kind: 'rejected' };
 
 export interface Proposer {
-  /** With the priority `progress`. `done` runs once, never synchronously. */
+  /** Proposes with the priority `progress`. `done` runs once, never synchronously. */
   propose(command: Command, done: (outcome: ProposeOutcome) => void): void;
 }
 
@@ -57,23 +57,23 @@ export interface SchedulerPorts {
   readonly proposer: Proposer;
   readonly caller: ParticipantCaller;
   readonly patterns: Patterns;
-  /** The dispatch lease holds at this moment. */
+  /** Whether the dispatch lease holds at this moment. */
   readonly lease: () => boolean;
   /** Cluster time, as the leader would stamp a command now. */
   readonly logTimeNowMs: () => number;
-  /** How far that is ahead of the wall clocks. Absent: not at all. */
+  /** How far cluster time is ahead of the wall clocks. The default is zero. */
   readonly timeAheadMs?: () => number;
-  /** What this leader has seen of the wall clocks. Absent: they agree with cluster time. */
+  /** What this leader has seen of the wall clocks. By default they agree with cluster time. */
   readonly clockEvidence?: () => ClockEvidence | undefined;
-  /** Until when the log says that cluster time was ahead of them. Absent: it never was. */
+  /** Until when cluster time was ahead of the wall clocks, according to the log. */
   readonly recordedAheadUntilMs?: () => number;
-  /** The result of a call that ended after this node stopped leading, for the new leader. */
+  /** Sends the new leader the result of a call that ended after this node stopped leading. */
   readonly forwardResult: (gid: string, result: BranchResult) => void;
   readonly targets: Targets;
   readonly alerts: AlertManager | undefined;
   /** Driving a transaction threw, and it is parked. Must not throw. */
   readonly drivingFailed?: (transaction: Transaction, error: Error) => void;
-  /** Told of a transaction that lacks records, each time it is due. Must not throw. */
+  /** Called each time that a transaction which lacks records is due. Must not throw. */
   readonly incomplete?: (error: IncompleteTransactionError) => void;
   readonly observer?: Required<TransactionObserver>;
   readonly fatal: Fatal;

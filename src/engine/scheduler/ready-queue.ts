@@ -29,7 +29,7 @@ export class ReadyQueue {
     return this.#ready.has(gid);
   }
 
-  /** A newer state replaces an older one. False: the queue is full. */
+  /** A newer state replaces an older one. Returns false if the queue is full. */
   set(transaction: Transaction): boolean {
     const { gid } = transaction.definition;
     const before = this.#ready.get(gid);

@@ -13,11 +13,11 @@ export interface RetentionDeps
   extends Pick<SchedulerPorts, 'clock' | 'source' | 'proposer' | 'fatal'> {
   /** What has expired by this time may be deleted. */
   readonly expiryHorizonMs: () => Promise<number>;
-  /** True: expired transactions are left to the archive, which deletes them when it has them. */
+  /** If true, the archive deletes expired transactions, after it has stored them. */
   readonly hasArchive: () => boolean;
 }
 
-/** A leader task: it starts when it is made, and lives for one term. */
+/** A leader task that starts in its constructor, and lives for one term. */
 export class Retention {
   readonly #deps: RetentionDeps;
   readonly #config: SchedulerConfig;

@@ -38,7 +38,7 @@ export type LeaderCommand = Extract<
 /** A command in progress: proposed, and not applied yet. */
 export interface Outstanding {
   readonly command: LeaderCommand;
-  /** Known once it is appended. */
+  /** The log index, known once the command is appended. */
   index: number | undefined;
 }
 
@@ -59,7 +59,7 @@ export class Run implements Knowledge {
   refusedCount = 0;
   /** Calls in progress, by target, and the bytes with which the transaction is counted there. */
   readonly callsAt = new Map<string, { count: number; readonly bytes: number }>();
-  /** Targets that did not take a call, and when to try them again. */
+  /** Targets that did not accept a call, and when to try them again. */
   deferred: Map<string, number> | undefined;
   /** The routes at which the throttle held back a call in the last evaluation. They wake it. */
   heldBackAt: Set<Route> | undefined;
@@ -67,13 +67,13 @@ export class Run implements Knowledge {
   isDeferred = false;
   /** Calls wait for the dispatch lease. */
   waitsForLease = false;
-  /** What its pattern last asked for; undefined: this leader does not know the pattern. */
+  /** The pattern's last actions, or undefined if this leader does not know the pattern. */
   actions: NextActions | undefined;
-  /** The error that driving it threw. It will be parked, and its pattern is not called again. */
+  /** The error that driving threw. The run will be parked, and its pattern is not called again. */
   fault: string | undefined;
   lookAtMs: number | undefined;
   memoryBytes: number;
-  /** By URL, only if it is wide: each evaluation would parse the URLs of all rows that wait. */
+  /** A cache by URL for wide runs, or each evaluation would parse the URLs of all waiting rows. */
   #destinations: Map<string, Destination> | undefined;
 
   constructor(
@@ -91,7 +91,7 @@ export class Run implements Knowledge {
     this.memoryBytes = memoryBytesOf(transaction);
   }
 
-  /** Takes over the state that was committed since. */
+  /** Adopts a newer committed state. */
   update(transaction: Transaction): void {
     this.transaction = transaction;
     this.memoryBytes = memoryBytesOf(transaction);
@@ -122,7 +122,7 @@ export class Run implements Knowledge {
     return command?.kind === 'advance' && command.decision !== undefined;
   }
 
-  /** What it waits for, in a few words. */
+  /** Describes what the run waits for, in a few words. */
   get waitingFor(): string {
     const failed = this.fault ?? this.transaction.state.parked?.reason;
     if (failed !== undefined && this.actions === undefined) {
@@ -133,11 +133,13 @@ export class Run implements Knowledge {
     return `a leader that knows the pattern ${this.transaction.definition.type}`;
   }
 
-  /** Since when it has made no progress, excluding planned waits. Infinite: it has a new result. */
+  /**
+   * Since when the run has made no progress, excluding planned waits. Infinite after a new result.
+   */
   get stalledSinceMs(): number {
     if (this.held.size > 0) return Number.POSITIVE_INFINITY;
     const { definition, state } = this.transaction;
-    // One that could go on at once is due a base interval later.
+    // A transaction that could continue at once is due a base interval later.
     return Math.max(state.updateTimeMs, (state.dueMs ?? 0) - definition.baseIntervalMs);
   }
 
@@ -145,14 +147,14 @@ export class Run implements Knowledge {
     return isFinal(this.transaction);
   }
 
-  /** Nothing is in progress: what it waits for is committed, or a time, or a command. */
+  /** Nothing is in progress: the run waits only for a time or a command. */
   get isAtRest(): boolean {
-    // What a lost result was about is on record only once the transaction is parked.
+    // A call whose result was lost is accounted for only once the transaction is parked.
     const isToBeParked = this.fault !== undefined && !this.isFinal;
     return this.isSettled && !this.waitsForLease && !isToBeParked;
   }
 
-  /** No call runs, and everything that calls have come to is committed. */
+  /** No call is in flight, and all results are committed. */
   get isSettled(): boolean {
     return this.inflight.size === 0 && this.held.size === 0 && this.outstanding === undefined;
   }

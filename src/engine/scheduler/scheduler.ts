@@ -1,15 +1,14 @@
-// The leader's loop. It decides which transactions are worked on now, which are looked at later,
+// The leader's loop. It decides which transactions are worked on now, which are evaluated later,
 // and what a new leader resumes (docs/architecture.md §Transactions).
 //
 // Does not own: what is right to do next (the patterns), calls and proposals of one transaction
-// (driver.ts), when to look (due-window.ts), what a takeover resumes (takeover.ts).
+// (driver.ts), wake-up times (due-window.ts), what a takeover resumes (takeover.ts).
 //
 // Invariants
-//   1. It works only between `becomeLeader` and `stopLeading`.
-//   2. Every unfinished transaction is in exactly one of four places: it is being driven, being
-//      read from the state, waiting in a queue to be driven, or at rest. One at rest comes back at
-//      its due time (due-window.ts), when a command changes it, or when a target that has held it
-//      back wakes it.
+//   1. The scheduler works only between `becomeLeader` and `stopLeading`.
+//   2. Every unfinished transaction is in exactly one of four states: being driven, being read from
+//      the state, queued to be driven, or idle. An idle one wakes at its due time (due-window.ts),
+//      when a command changes it, or when a target that has held it back wakes it.
 //   3. Everything in memory is limited. When a limit is reached, a transaction waits for its due
 //      time.
 
@@ -38,8 +37,9 @@ import type { Room } from './target-places.ts';
 
 const RAMP_STEP_MS = 10;
 const SETTLE_POLL_MS = 5;
-/** If a due transaction finds the queue full, it is looked at again after this time. */
+/** A transaction that lacks records is read again after this time. */
 const INCOMPLETE_RETRY_MS = 60_000;
+/** If a due transaction finds the queue full, it is evaluated again after this time. */
 const READY_RETRY_MS = 1000;
 
 /**
@@ -67,7 +67,7 @@ export class Scheduler {
   readonly #runs = new SlotMap<string, Run>();
   readonly #loading = new SlotMap<string, Loading>();
   readonly #ready: ReadyQueue;
-  /** Due. Only the gids are in memory. */
+  /** The transactions that are due. Only their gids are in memory. */
   readonly #toLoad = new GidQueue();
   readonly #resume = new GidQueue();
   // eslint-disable-next-line no-restricted-syntax -- Filled only after a change of leader.
@@ -78,7 +78,7 @@ export class Scheduler {
   #takeover: Takeover | undefined;
   #cancelRamp: (() => void) | undefined;
   #pumping = false;
-  /** By then, those have been read that the takeover has left to the due window. */
+  /** By this time, the transactions that the takeover left to the due window have been read. */
   #seenAllMs = 0;
 
   constructor(ports: SchedulerPorts, config: SchedulerConfig) {
@@ -128,8 +128,8 @@ export class Scheduler {
   }
 
   /**
-   * When the next transaction in the due window is looked at. Undefined before the takeover
-   * ends, and while a call waits for the lease.
+   * The earliest wake-up time in the due window. It is undefined before the takeover ends, and
+   * while a call waits for the lease.
    */
   get nextLookMs(): number | undefined {
     const isKnown = this.#takeover === undefined && this.#driver.leaseWaitingCount === 0;
@@ -150,9 +150,9 @@ export class Scheduler {
   }
 
   /**
-   * Called before another node is made leader. No further call is started, and this waits until the
+   * Drains the calls before a leadership transfer. No further call starts, and this waits until the
    * running ones have ended and their results are committed, so that the next leader repeats none
-   * of them. False: after `timeoutMs` some were still in progress.
+   * of them. Returns false if some were still in progress after `timeoutMs`.
    */
   settle(timeoutMs: number): Promise<boolean> {
     this.#driver.pauseCalls(true);
@@ -315,7 +315,7 @@ export class Scheduler {
     // Such a transaction is not evaluated now, so it would keep its slot at a target.
     if (after === undefined || isFinal(after) || after.state.status === 'prepared')
       this.throttle.looked(gid);
-    // Its program may have recovered, and it may now sleep for days.
+    // The workflow's worker may have recovered, and the workflow may now sleep for days.
     if (after !== undefined && isDurable(after)) this.backlog.forget(gid);
     const loading = this.#loading.get(gid);
     if (loading !== undefined) {
@@ -497,7 +497,7 @@ export class Scheduler {
   }
 
   /**
-   * Every leader would fail on it in turn. So it waits for an operator, and nothing waits for it.
+   * Every leader would fail on this transaction, so it waits for an operator and blocks nothing.
    */
   #setAside(error: IncompleteTransactionError, resumed: boolean): void {
     const { gid } = error;
@@ -536,7 +536,7 @@ export class Scheduler {
     return results;
   }
 
-  // ------------------------------------------------------------------- what the driver tells
+  // ------------------------------------------------------------------------ driver callbacks
 
   #busy(run: Run, lookMs: number | undefined): void {
     if (lookMs === undefined) {

@@ -1,5 +1,4 @@
-// The scheduler's reads, answered from the replicated state. Pages continue after the last key
-// read.
+// The scheduler's reads, served from the replicated state. Pages continue after the last key read.
 
 import {
   activeRange,
@@ -17,7 +16,7 @@ import type { DueEntry, Page, TransactionSource } from './ports.ts';
 export class StateTransactionSource implements TransactionSource {
   readonly #read: () => StateReader;
 
-  /** `read` gives a view that is current when it is asked for. */
+  /** `read` returns a view that is current at the time of the call. */
   constructor(read: () => StateReader) {
     this.#read = read;
   }

@@ -6,7 +6,7 @@ import { GidQueue } from '../../base/unique-queue.ts';
 
 /** More than one, so that a recovered target is soon fully used. */
 const WOKEN_PER_CALL = 2;
-/** Beyond its target's slots, a route may have one such part of those that are free. */
+/** When its target has no slot left, a route may still use 1/16 of the free slots. */
 const LIGHT_ROUTE_PARTS = 16;
 
 export interface Room {
@@ -14,7 +14,9 @@ export interface Room {
   readonly bytes: number;
 }
 
-/** Its target may have used up its slots for another route, which hangs. */
+/**
+ * Whether a route may exceed its target's slots, which another route that hangs may have used up.
+ */
 export function isLightRoute(callCount: number, bytesEach: number, free: Room): boolean {
   const count = LIGHT_ROUTE_PARTS * (callCount + 1);
   return count <= free.transactions && count * bytesEach <= free.bytes;
@@ -36,7 +38,7 @@ export class TargetPlaces {
     this.#waitingMax = waitingMax;
   }
 
-  /** `free`: the remaining shared capacity. One transaction is always allowed. */
+  /** `free` is the remaining shared capacity. One transaction is always allowed. */
   hasRoom(target: string, free: Room): boolean {
     const taken = this.#taken.get(target);
     return (
@@ -54,7 +56,7 @@ export class TargetPlaces {
     }
   }
 
-  /** `bytes` as when it was taken. */
+  /** `bytes` must be the value that was passed to `take`. */
   giveBack(target: string, bytes: number): void {
     const taken = this.#taken.get(target);
     if (taken === undefined) return;

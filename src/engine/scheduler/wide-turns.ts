@@ -9,14 +9,14 @@
 
 import type { Cancel, Clock } from '../../base/ports.ts';
 
-/** The part of the time that may be spent on all wide transactions together. */
+/** The share of the time that may be spent on all wide transactions together. */
 const TIME_SHARE_MAX = 0.2;
 /**
  * The assumed cost of a row, including the command that usually follows. It is not measured,
  * because preemption on a busy machine would pause all wide transactions for long.
  */
 const ROW_COST_MS = 0.002;
-/** A later timer does not give them more: what they make up for, they do at once. */
+/** The limit of catching up after a late timer, because that work is done without yielding. */
 const MAKE_UP_MS_MAX = 5;
 
 export class WideTurns<R extends { readonly rowCount: number }> {
@@ -31,7 +31,7 @@ export class WideTurns<R extends { readonly rowCount: number }> {
     this.#look = look;
   }
 
-  /** Keeps its place when it waits already. */
+  /** A run that is already queued keeps its position. */
   add(run: R): void {
     this.#waiting.add(run);
     this.#arm();

@@ -11,7 +11,7 @@ const UNLIMITED = Number.POSITIVE_INFINITY;
 export const LIMIT_MIN = 3;
 const OVERLOAD_SHARE = 0.1;
 const OVERLOAD_COUNT_MIN = 5;
-/** A window of calls ends with so many, or with as many as ran at once, or after a pause. */
+/** A window ends after this many calls, or as many as ran at once, or after a pause. */
 const WINDOW_CALLS_MIN = 50;
 const WINDOW_PAUSE_MS = 60_000;
 const HEADROOM = 0.98;
@@ -23,10 +23,12 @@ const HOLD_FACTOR = 25;
 /** It doubles while each probe finds the capacity again. */
 const HOLD_DOUBLINGS_MAX = 3;
 const HOLD_MS_MAX = 120_000;
-/** A limit that has held nothing back for so long is lifted. */
+/** A limit that has held nothing back for this long is lifted. */
 const UNUSED_MS = 60_000;
 
-/** As `errorKindOf` names them. A gateway's 504 is a timeout, and UNAVAILABLE is gRPC's 503. */
+/**
+ * The names are those of `errorKindOf`. A gateway's 504 is a timeout, UNAVAILABLE is gRPC's 503.
+ */
 const OVERLOADS: ReadonlySet<unknown> = new Set([
   'http_429',
   'http_503',
@@ -43,21 +45,21 @@ export function isOverload(errorKind: string | undefined): boolean {
   return OVERLOADS.has(errorKind);
 }
 
-/** How a call began. */
+/** The state of the limit when a call began. */
 export interface Permit {
   readonly epoch: number;
   readonly capacity: number;
-  /** With this call. */
+  /** The calls in flight, including this one. */
   readonly inflight: number;
 }
 
 export interface CallResult {
-  /** Undefined: the response was usable. */
+  /** The error kind is undefined if the response was usable. */
   readonly errorKind: string | undefined;
   readonly durationMs: number;
-  /** Calls in flight with this one, and calls that wait. */
+  /** The calls in flight, including this one, plus the calls that wait. */
   readonly demand: number;
-  /** It may be the transaction that fails, so an overload does not lower the capacity. */
+  /** The fault may be the transaction's own, so an overload does not lower the capacity. */
   readonly isSuspect: boolean;
 }
 
@@ -75,13 +77,13 @@ export class AdaptiveLimit {
   #proven = 0;
   /** How many decreases in a row have found the capacity. */
   #foundCount = 0;
-  /** Before the next probe, so many calls must succeed and this time must come. */
+  /** The next probe waits for this many successes, and until this time. */
   #successesDue = 0;
   #holdUntilMs = 0;
   #step = 0;
   #usedMs = 0;
 
-  /** Infinite: there is none. */
+  /** The limit is infinite while there is none. */
   get limit(): number {
     return Math.floor(this.#limit);
   }
@@ -95,7 +97,7 @@ export class AdaptiveLimit {
     this.#foundCount = 0;
   }
 
-  /** For evidence from other calls that the service is healthy. */
+  /** Raises the limit when other calls show that the service is healthy. */
   raise(by: number, limitMax: number): void {
     if (this.#limit >= limitMax) return;
     this.#limit += by;
@@ -108,7 +110,7 @@ export class AdaptiveLimit {
     return { epoch: this.#epoch, capacity: this.#capacity, inflight };
   }
 
-  /** `inflight`: the calls that still run. */
+  /** `inflight` counts the calls that still run. */
   ended(permit: Permit, result: CallResult, inflight: number, nowMs: number): void {
     const isOver = this.#endedCount >= Math.max(WINDOW_CALLS_MIN, this.#inflightMax);
     const isOld =

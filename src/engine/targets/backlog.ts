@@ -16,7 +16,7 @@ interface Share {
   bytes: number;
 }
 
-/** One transaction counts for so many targets at most. */
+/** One transaction counts against at most this many targets. */
 const TARGETS_OF_ONE_MAX = 4;
 /** Full targets that are counted exactly. Beyond that, the free-space floor is the limit. */
 const FULL_TARGETS_MAX = 4;
@@ -28,7 +28,9 @@ export class TargetBacklog {
     string,
     { readonly shares: readonly Share[]; readonly bytes: number }
   >();
-  /** Replaced, never changed, because an entry keeps the one that it was executed with. */
+  /**
+   * The set is replaced, never mutated, because an entry keeps the one that it was executed with.
+   */
   #full: ReadonlySet<string> | undefined;
   #judgedBy = '';
 
@@ -36,7 +38,7 @@ export class TargetBacklog {
     this.#config = config;
   }
 
-  /** Undefined: none. */
+  /** Returns undefined if no target is full. */
   fullTargets(): ReadonlySet<string> | undefined {
     if (this.#shares.size === 0) return undefined;
     // The settings are live.
@@ -46,7 +48,9 @@ export class TargetBacklog {
     return this.#full;
   }
 
-  /** `wanted`: the rows that are due, and could not be called. */
+  /**
+   * Counts a transaction that starts to wait. `wanted` has the due rows that could not be called.
+   */
   rests({ definition, state }: Transaction, wanted: readonly number[]): void {
     const { gid } = definition;
     this.forget(gid);

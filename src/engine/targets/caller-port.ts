@@ -20,7 +20,7 @@ export interface BranchCall {
   readonly timeoutMs: number;
   /** Replaces dtm's rule for responses over HTTP. */
   readonly outcomeRule?: OutcomeRule | undefined;
-  /** The tokens that wrote the transaction's calls, its creator first. Absent: not recorded. */
+  /** The tokens that wrote the transaction's calls, its creator first, if they were recorded. */
   readonly principals?: readonly string[] | undefined;
   /** The service does not speak dtm's protocol: this method is used, and no query is added. */
   readonly plainMethod?: HttpMethod | undefined;
@@ -34,9 +34,9 @@ export type CallOutcome =
       readonly kind: 'success' | 'failure' | 'ongoing' | 'unknown';
       readonly detail: string;
       readonly durationMs: number;
-      /** For an unknown outcome: `detail` without the words of the participant, for the log. */
+      /** For an unknown outcome, `detail` without the participant's text, for the log. */
       readonly reason?: string;
-      /** Of a failure over HTTP, or of a response with `retryAfter`. */
+      /** The HTTP status of a failure, or of a response with `retryAfter`. */
       readonly status?: number;
       /** The header Retry-After, unless it is a success. */
       readonly retryAfter?: string;
@@ -45,7 +45,7 @@ export type CallOutcome =
   | {
       readonly kind: 'notSent';
       readonly reason: 'lease' | 'queueFull' | 'circuitOpen' | 'stopped';
-      /** An earlier call would be refused again. Absent: not known. */
+      /** A call before this delay would be refused again. It is absent if unknown. */
       readonly retryAfterMs?: number;
     };
 
@@ -58,13 +58,16 @@ export interface ParticipantCaller {
   call(call: BranchCall, mayWrite: () => boolean, done: (outcome: CallOutcome) => void): void;
   /** What each busy or broken target is doing, for metrics and operators. */
   targets(): readonly TargetStatus[];
-  /** By `targetNameOf`. Undefined: not called recently. Absent if calls need no addresses. */
+  /**
+   * Takes a `targetNameOf`, and returns undefined if that target was not called recently. Callers
+   * that need no addresses omit it.
+   */
   addresses?(target: string): TargetAddresses | undefined;
   close(): Promise<void>;
 }
 
 export interface AddressStatus {
-  /** With its port. */
+  /** The address includes its port. */
   readonly address: string;
   readonly health: 'healthy' | 'failing' | 'unreachable';
   readonly weight: number;
@@ -97,9 +100,11 @@ export interface TargetStatus {
 export const EGRESS_REFUSAL = 'refused by the egress policy';
 
 export interface EgressPolicy {
-  /** Undefined: it is allowed. `address`: that of the connection, once there is one. */
+  /** Returns undefined if the URL is allowed. `address` is the connection's, once there is one. */
   refusal(url: URL, address?: string): string | undefined;
-  /** For a connection, whatever will be asked on it. `origin`: its scheme, name and port. */
+  /**
+   * Checks a connection, whatever requests it will carry. `origin` has its scheme, host and port.
+   */
   refusalToDial(origin: URL, address: string): string | undefined;
 }
 

@@ -5,7 +5,7 @@ const SLICE_COUNT = 6;
 /** Durations are counted in steps that grow by a fifth, from a millisecond to more than an hour. */
 const STEPS_PER_DOUBLING = 4;
 const STEP_COUNT = 90;
-/** A service chooses its status codes. */
+/** The number of error kinds is bounded, because a service chooses its status codes. */
 const KINDS_MAX = 8;
 
 interface Slice {
@@ -25,7 +25,7 @@ export interface HealthStats {
 }
 
 export class Health {
-  /** The newest first. */
+  /** The slices, the newest first. */
   #slices: readonly Slice[] = [];
   #lastAnswerMs = 0;
   #lastErrorMs = 0;

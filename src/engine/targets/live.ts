@@ -25,13 +25,13 @@ export interface LiveTarget extends HealthStats {
   readonly inflight: number;
   readonly waiting: number;
   readonly isReleasing: boolean;
-  /** The longest first. Absent from a leader before 0.16. */
+  /** The waits, the longest first. A leader before 0.16 does not report them. */
   readonly waits?: readonly CallWait[];
-  /** Only if one target was asked for. The busiest first. */
+  /** The routes, the busiest first. They are included only if one target was requested. */
   readonly routes?: readonly LiveRoute[];
 }
 
-/** Of one transaction. */
+/** The wait of one transaction at a target. */
 export interface TransactionWait {
   readonly target: string;
   readonly limit: WaitLimit;
@@ -76,7 +76,7 @@ export function liveRoutesOf(queue: TargetQueue, nowMs: number): readonly LiveRo
     });
 }
 
-/** Undefined: it does not wait there. */
+/** Returns undefined if the transaction does not wait at this route. */
 export function transactionWaitAt(
   route: Route,
   gid: string,
@@ -103,7 +103,7 @@ function adaptiveLimitOf(route: Route): number | null {
   return Number.isFinite(limit) ? limit : null;
 }
 
-/** Those that are held count under the limit of the oldest. */
+/** All held transactions count under the limit that holds the oldest. */
 function waitsOf(route: Route, nowMs: number): CallWait[] {
   const waitOf = (since: ReadonlyMap<string, number>, limit?: WaitLimit): CallWait[] => {
     const [oldest] = since;

@@ -1,5 +1,6 @@
-// The leader's task that moves the queues of workflows at limited targets (execution/permits). All its
-// knowledge is replicated, so the next leader goes on where it stopped. Without a queue it does nothing.
+// The leader's task that moves the queues of workflows at limited targets (execution/permits). All
+// its state is replicated, so the next leader goes on where it stopped. Without a queue it does
+// nothing.
 
 import type { Cancel, Clock } from '../../base/ports.ts';
 import { inviteWorkflows } from '../admin/index.ts';
@@ -19,14 +20,17 @@ const TARGETS_AT_ONCE_MAX = 16;
 /** Bounds the commands and the reads in a second. */
 const LOOK_GAP_MS = 2;
 const LOOK_GAP_MS_PER_TARGET = 0.5;
-/** Also after a failed proposal. Cluster time can run faster than the clock of this node. */
+/**
+ * The longest interval, also used after a failed proposal. Cluster time can run faster than the
+ * clock of this node.
+ */
 const LOOK_MS_MAX = 1_000;
 
 export class PermitTask {
   readonly #ports: PermitTaskPorts;
   #cancel: Cancel | undefined;
   #state: 'idle' | 'soon' | 'proposing' | 'stopped' = 'idle';
-  /** Those that have had a turn go to the end. */
+  /** The targets in round-robin order. */
   #targets: readonly string[] = [];
 
   constructor(ports: PermitTaskPorts) {
@@ -74,7 +78,7 @@ export class PermitTask {
 
   async #invite(targets: readonly string[]): Promise<void> {
     const { admin } = this.#ports;
-    // The first may use up what one command can read.
+    // Rotate, because the first target may use up the read budget of the command.
     this.#targets = [...this.#targets.filter((one) => one !== targets[0]), ...targets.slice(0, 1)];
     const { kind } = await admin.propose(inviteWorkflows, { targets }, { actor: CLUSTER_ACTOR });
     if (this.#state === 'stopped') return;

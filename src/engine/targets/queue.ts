@@ -13,11 +13,13 @@ import type { RouteQueue, WaitLimit } from './route-queue.ts';
 import { RouteTable } from './route-table.ts';
 
 const NEVER = Number.POSITIVE_INFINITY;
-/** Those that are invited are read in the same queue as the transactions of all other targets. */
+/** Bounded, because invited transactions share one read queue with those of all other targets. */
 const INVITED_MAX = 64;
 /** A target counts as having gone down or come back when it has stayed so for this long. */
 export const STEADY_MS = 1_000;
-/** Of the node's calls, a target gets this share, and up to the larger one for its lighter routes. */
+/**
+ * A target gets this share of the node's calls, and up to the larger share for its light routes.
+ */
 const TARGET_SHARE = 1 / 2;
 const TARGET_SHARE_MAX = 3 / 4;
 const LIGHT_ROUTE_SHARE = 1 / 4;
@@ -35,7 +37,7 @@ export interface QueueLimits {
 
 interface TargetQueueConfig {
   readonly limits: QueueLimits;
-  /** How far apart the calls are that find out whether a target is back. */
+  /** The interval between the probe calls to a target that is down. */
   readonly probeGapMs: () => number;
   readonly routeNamesMax: () => number;
 }
@@ -45,12 +47,12 @@ export class TargetQueue {
   readonly routes: RouteTable<TargetQueue>;
   /** The throttle's `rulesVersion` when the pause or the limits last changed. */
   rulesVersion = 0;
-  /** What the cluster has been told. */
+  /** Whether the replicated state has the target as down. */
   isRecordedDown: boolean;
-  /** Of the last call that got a usable response. */
+  /** The URL of the last call that got a usable response. */
   answeredUrl: string | undefined;
   readonly #config: TargetQueueConfig;
-  /** Those that hold transactions, in the order of their turns. */
+  /** The routes that hold back transactions, in round-robin order. */
   readonly #holding = new Set<Route>();
   #record: TargetRecord;
   #waitingCount = 0;
@@ -58,7 +60,7 @@ export class TargetQueue {
   #downMs: number;
   #upMs = 0;
   #probeAtMs = 0;
-  /** What `#waitMs` has last found to take the longest. */
+  /** The limit that caused the last result of `#waitMs`. */
   #limit: WaitLimit = 'node';
 
   constructor(record: TargetRecord, config: TargetQueueConfig) {
@@ -96,14 +98,17 @@ export class TargetQueue {
     this.routes.setRecord(record, nowMs);
   }
 
-  /** Infinite: it has none. */
+  /** Returns infinity if the route has no adaptive limit. */
   adaptiveLimitOf(route: Route): number {
     return this.#config.limits.adaptiveConcurrency
       ? Math.min(route.adaptive.limit, route.first.adaptive.limit)
       : NEVER;
   }
 
-  /** True: the call may start, and counts against the rates. It has waited since `sinceMs`. */
+  /**
+   * Returns true, and counts the call against the rates, if it may start. It has waited since
+   * `sinceMs`.
+   */
   admit(route: Route, gid: string, sinceMs: number, nowMs: number): boolean {
     const isEmpty = route.held.size === 0;
     route.liftUnusedLimits(nowMs);
@@ -118,7 +123,7 @@ export class TargetQueue {
     return true;
   }
 
-  /** One that waits already keeps its place. */
+  /** A transaction that is already queued keeps its position. */
   enqueue(route: Route, gid: string, sinceMs: number, nowMs: number): void {
     if (route.backlog.has(gid) || route.line.has(gid)) return;
     const isPaced = route.invited.get(gid) === true || this.#isBacklog(route, sinceMs, nowMs);
@@ -129,7 +134,7 @@ export class TargetQueue {
     this.#holding.add(route);
   }
 
-  /** A transaction has been looked at, so its invitation is used up. */
+  /** A transaction has been evaluated, so its invitation is used up. */
   looked(route: Route, gid: string, stillWaits: boolean): void {
     route.endInvitation(gid);
     if (stillWaits || !route.held.delete(gid)) return;
@@ -139,7 +144,7 @@ export class TargetQueue {
     if (route.held.size === 0) this.#holding.delete(route);
   }
 
-  /** Returns those whose turn has come. */
+  /** Returns the transactions whose turn has come. */
   invite(nowMs: number): readonly string[] {
     const gids: string[] = [];
     for (let route = this.#next(nowMs); route !== undefined; route = this.#next(nowMs)) {
@@ -151,17 +156,17 @@ export class TargetQueue {
     return gids;
   }
 
-  /** Infinite: nobody can be invited before something else happens. */
+  /** Returns infinity if no transaction can be invited until something else happens. */
   nextTurnInMs(nowMs: number): number {
     let turnInMs = NEVER;
     for (const route of this.#holding) turnInMs = Math.min(turnInMs, this.#nextOf(route, nowMs));
     return turnInMs;
   }
 
-  /** What holds back the route's backlog, or its line. */
+  /** Returns the limit that holds back the route's backlog, or its line. */
   limitOf(route: Route, isPaced: boolean, nowMs: number): WaitLimit {
     if (this.#waitMs(route, true, isPaced, nowMs) > 0) return this.#limit;
-    // Its turn is about to come.
+    // No limit applies now, so the transaction's turn is about to come.
     if (isPaced) return 'release';
     const limits = route.gates.findLast((gate) => gate.isLimited)?.rules.limits;
     if (limits !== undefined) return limits.concurrency === null ? 'rate' : 'concurrency';
@@ -190,7 +195,7 @@ export class TargetQueue {
     this.#upMs = nowMs;
   }
 
-  /** Its routes may soon compete for the calls that the node allows it. */
+  /** Whether the routes may soon compete for the calls that the node allows this target. */
   get #isCrowded(): boolean {
     const { callsPerTargetMax, callsMax } = this.#config.limits;
     return (
@@ -204,7 +209,7 @@ export class TargetQueue {
     return false;
   }
 
-  /** Whether others are before it, on its own route or on one with which it shares a limit. */
+  /** Whether others wait ahead of the transaction, on its route or on one that shares a limit. */
   #mustQueue(route: Route, gid: string, isPaced: boolean): boolean {
     if (route.line.size > 0 || route.backlog.has(gid)) return true;
     const shared = route.gates.filter(
@@ -247,7 +252,7 @@ export class TargetQueue {
     return this.#waitMs(route, true, queue === route.backlog, nowMs);
   }
 
-  /** How long it is until a call may start. A new one leaves room for those that are invited. */
+  /** Returns the time until a call may start. A new call leaves capacity for the invited ones. */
   #waitMs(route: Route, isNew: boolean, isPaced: boolean, nowMs: number): number {
     const countAt = (gate: Gate): number => (isNew ? gate.invitedCount + 1 : 1);
     for (const gate of route.gates)

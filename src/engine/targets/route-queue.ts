@@ -2,13 +2,13 @@
 // overload have a queue and a further adaptive limit of their own, so that calls which always time
 // out hold back each other, and not the new ones. All other calls count as first attempts.
 //
-// The *backlog* has gathered while the route was paused or down, and leaves at the rate of release.
+// The *backlog* has built up while the route was paused or down, and leaves at the rate of release.
 // The *line* waits only for the limits. A new call need not wait for the backlog, so a busy service
 // that has come back is not held to the rate of release.
 //
 // A transaction whose turn has come is *invited*. It must be read from the state first, and its
-// place is kept meanwhile. The limits are applied only when its call starts, so a slow read cannot
-// lead to a burst.
+// slot is reserved meanwhile. The limits are applied only when its call starts, so a slow read
+// cannot lead to a burst.
 
 import { GidQueue } from '../../base/unique-queue.ts';
 import { AdaptiveLimit, type CallResult, LIMIT_MIN, type Permit } from './adaptive-limit.ts';
@@ -26,8 +26,9 @@ export type WaitLimit =
   | 'node';
 
 /**
- * While first attempts succeed, it is the transactions that fail and not the route, so their retries
- * get more room. By less than one, because each of their failures lowers the route's limit by one.
+ * While first attempts succeed, the fault is with the transactions and not the route, so the limit
+ * of retries is raised. The step is below one, because each failed retry lowers the route's limit
+ * by one.
  */
 const RETRY_RAISE = 0.5;
 const RETRY_RAISE_MAX = 128;
@@ -42,22 +43,22 @@ export class RouteQueue<Target> {
   readonly route: string;
   /** The queue of first attempts, which may be this one. */
   readonly first: RouteQueue<Target>;
-  /** Only in that of first attempts, once there has been a retry. */
+  /** The queue of retries. Only the queue of first attempts has one, after the first retry. */
   retries: RouteQueue<Target> | undefined;
-  /** Of the whole route, or of its retries. */
+  /** The adaptive limit of the whole route or, in the queue of retries, of the retries. */
   readonly adaptive = new AdaptiveLimit();
-  /** The target's, then those of its prefixes from the shortest on. */
+  /** The target's gate, and then those of the path prefixes, the shortest first. */
   gates: readonly Gate[];
   inflight = 0;
   readonly backlog = new GidQueue();
   readonly line = new GidQueue();
-  /** True for those to which the rate of release applies. */
+  /** The invited transactions. True means that the release rate applies. */
   readonly invited = new Map<string, boolean>();
-  /** Since when those in the backlog, in the line or invited have waited, the oldest first. */
+  /** Since when each queued or invited transaction has waited, the oldest first. */
   readonly held = new Map<string, number>();
-  /** The same for those for which the scheduler has no room. */
+  /** Since when each transaction has waited for capacity in the scheduler. */
   readonly deferred = new Map<string, number>();
-  /** The same for calls that wait in their transport for a connection. */
+  /** Since when each call has waited in its transport for a connection. */
   readonly unsent = new Map<string, number>();
 
   constructor(target: Target, route: string, gates: readonly Gate[], first?: RouteQueue<Target>) {
@@ -96,7 +97,7 @@ export class RouteQueue<Target> {
     return this.gates.some((gate) => gate.isLimited);
   }
 
-  /** The most specific one that has a rate of release, or the target's. */
+  /** The most specific gate that has a release rate, or else the target's. */
   get releasingGate(): Gate | undefined {
     return (
       this.gates.findLast(({ rules }) => rules.limits.releasePerSecond !== null) ?? this.gates[0]

@@ -7,7 +7,7 @@ import { Gate } from './gate.ts';
 import { RouteQueue } from './route-queue.ts';
 
 const PATHS_REMEMBERED_MAX = 32;
-/** Names that are used up are given out anew this often, because routes come and go. */
+/** When all route names are used up, they are reassigned this often, because routes come and go. */
 const RENEW_MS = 600_000;
 
 export class RouteTable<Target> {
@@ -17,7 +17,7 @@ export class RouteTable<Target> {
   /** The queues of first attempts. */
   readonly #byName = new Map<string, RouteQueue<Target>>();
   readonly #nameOfPath = new Map<string, string>();
-  /** The shortest prefix first. */
+  /** The gates of the path prefixes, the shortest first. */
   #pathGates: ReadonlyMap<string, Gate> = new Map();
   #names: RouteNames;
   #renewAtMs: number | undefined;
@@ -100,7 +100,7 @@ export class RouteTable<Target> {
     if (this.#byName.size >= this.#namesMax()) return;
     this.#names = new RouteNames(this.#namesMax);
     this.#nameOfPath.clear();
-    // Those that are in use keep their names, and so their limits.
+    // Routes that are in use keep their names, and so their limits.
     for (const name of this.#byName.keys()) this.#names.routeOf(name);
   }
 }

@@ -44,9 +44,9 @@ export interface TargetStats {
 
 export class Targets {
   readonly #deps: TargetsDeps;
-  /** Undefined: they are read when they are needed next. */
+  /** A cache of the replicated records, or undefined if they must be read again. */
   #records: ReadonlyMap<string, TargetRecord> | undefined;
-  /** Undefined while the scheduler of this node does not work. */
+  /** The term is undefined while this node's scheduler is not running. */
   #term: number | undefined;
   #cancelRecording: Cancel | undefined;
 
@@ -73,7 +73,7 @@ export class Targets {
     );
   }
 
-  /** As they are stored, so a pause may be over. */
+  /** Returns the records as they are stored, so a pause in them may have expired. */
   records(): ReadonlyMap<string, TargetRecord> {
     const { isAvailable, state } = this.#deps.admin;
     this.#records ??= new Map(
@@ -82,33 +82,39 @@ export class Targets {
     return this.#records;
   }
 
-  /** From the memory of this node. Undefined: nothing is recorded of it. */
+  /** Reads this node's cache. Returns undefined if the target has no record. */
   conditionOf(target: string): TargetRecord | undefined {
     const record = this.records().get(target);
     return record === undefined ? undefined : targetAsOf(record, this.#deps.nowMs());
   }
 
-  /** A response also proves that the leader obeys all earlier commits. Undefined: no response. */
+  /**
+   * A response also proves that the leader obeys all earlier commits. Without one, returns
+   * undefined.
+   */
   async live(target?: string): Promise<ReadonlyMap<string, LiveTarget> | undefined> {
     const pairs = await this.#deps.questions.askLeader({ kind: 'targets', target });
     return pairs === undefined ? undefined : new Map(pairs as [string, LiveTarget][]);
   }
 
-  /** From the leader. Undefined: no response, version 0.7, or it has not called the target. */
+  /**
+   * Queries the leader. Returns undefined if it does not respond, runs version 0.7, or has not
+   * called the target.
+   */
   async addresses(target: string): Promise<TargetAddresses | undefined> {
     const rows = await this.#deps.questions.askLeader({ kind: 'targets', target });
     const [row] = (rows ?? []) as [string, LiveTarget, (TargetAddresses | null)?][];
     return row?.[2] ?? undefined;
   }
 
-  /** Where the leader holds a transaction's calls. None also if it does not respond. */
+  /** Returns where a transaction's calls wait on the leader, or nothing if it does not respond. */
   async waitsOf(gid: string, all: readonly string[]): Promise<readonly TransactionWait[]> {
     const targets = [...new Set(all)].slice(0, TARGETS_ASKED_MAX);
     const waits = await this.#deps.questions.askLeader({ kind: 'waits', gid, targets });
     return (waits ?? []) as readonly TransactionWait[];
   }
 
-  /** Of this node, so there are none on a follower. */
+  /** Returns the waits on this node, so there are none on a follower. */
   waits(): readonly (CallWait & { readonly target: string })[] {
     const { throttle, nowMs } = this.#deps;
     return [...throttle().queues].flatMap(([target, queue]) =>

@@ -5,10 +5,10 @@
 //       written that was admitted before. Such a call comes to the throttle again.
 //   TH2. A transaction that is held back costs neither a command nor a read. It is woken when its
 //       turn has come.
-//   TH3. A target may hold back one more transaction only while it has fewer than there are still
-//       places.
-//   TH4. A target with a record always has a queue. When there is no room for others, they have no
-//       statistics, and nothing is held back for them.
+//   TH3. A target may hold back one more transaction only while it holds fewer than there are free
+//       slots.
+//   TH4. A target with a record always has a queue. When there is no capacity for other targets,
+//       they have no statistics, and nothing is held back for them.
 
 import type { Cancel, Clock } from '../../base/ports.ts';
 import { errorKindOf, isUnreached } from '../descriptions/index.ts';
@@ -19,9 +19,9 @@ import { type QueueLimits, type Route, TargetQueue } from './queue.ts';
 import type { Permits } from './route-queue.ts';
 
 const QUEUES_MAX = 2_000;
-/** So many queues are looked at to find one that can be forgotten. */
+/** At most this many queues are examined to find one that can be evicted. */
 const SPARE_LOOKS = 8;
-/** The names in the routes of a target. It gets the fewer once all together have `shared`. */
+/** The limits of a target's route names. `min` applies once all targets together have `shared`. */
 const ROUTE_NAMES = { min: 8, max: 128, shared: 8_192, recountMs: 100 };
 const TURN_MS_MIN = 10;
 /** The rate of release can change, and cluster time can run faster than the clock of this node. */
@@ -39,7 +39,7 @@ interface ThrottlePorts {
   readonly clock: Clock;
   readonly nowMs: () => number;
   readonly records: () => ReadonlyMap<string, TargetRecord>;
-  /** The transaction is to be looked at. `looked` must follow. */
+  /** Has the transaction evaluated. A call of `evaluated` must follow. */
   readonly wake: (gid: string) => void;
   /** A target has gone down or come back. */
   readonly reachChanged: () => void;
@@ -84,7 +84,7 @@ export class TargetThrottle {
     }
     for (const [target, queue] of this.#queues) {
       if (!this.#records.has(target) && !before.has(target)) continue;
-      // One entry can end a pause and also give the place of its record to another target.
+      // One entry can end a pause and also evict its record for another target.
       const record = this.#records.get(target) ?? plainTarget(target);
       if (rulesOf(record) !== rulesOf(queue.record)) queue.rulesVersion = this.#rulesVersion;
       queue.setRecord(record, this.#ports.nowMs());
@@ -101,12 +101,12 @@ export class TargetThrottle {
     this.#heldBackCount = 0;
   }
 
-  /** The result is valid until the end of this turn, or while a call runs or waits there. */
+  /** The result is valid until the end of this tick, or while a call runs or waits there. */
   routeOf(target: string, path: string, isRetry: boolean, nowMs: number): Route {
     return this.#queueOf(target).routes.find(path, isRetry, nowMs);
   }
 
-  /** `noPlace`: the call must not start, and the transaction will not be woken. */
+  /** `noPlace` means that the call must not start, and the transaction will not be woken. */
   admit(
     route: Route,
     gid: string,
@@ -125,7 +125,7 @@ export class TargetThrottle {
     return 'heldBack';
   }
 
-  /** Only for the statistics: the scheduler has no room for its call, and wakes it by itself. */
+  /** Only for statistics: the scheduler has no capacity for the call, and wakes it by itself. */
   deferred(route: Route, gid: string, nowMs: number): void {
     if (this.#deferredAt.has(gid) || this.#deferredAt.size >= this.#config.heldBackMax) return;
     this.#deferredAt.set(gid, route);
@@ -151,14 +151,16 @@ export class TargetThrottle {
     else if (kept.length < routes.length) this.#routesOfGid.set(gid, kept);
   }
 
-  /** For each route of the target at which a call of the transaction waits inside this node. */
+  /**
+   * Returns a wait for each route of the target at which the transaction is queued on this node.
+   */
   waitsOf(gid: string, target: string): readonly TransactionWait[] {
     const nowMs = this.#ports.nowMs();
     const routes = this.#queues.get(target)?.routes.all ?? [];
     return routes.flatMap((route) => transactionWaitAt(route, gid, nowMs) ?? []);
   }
 
-  /** `rulesVersion`: as it was when the call was admitted (TH1). */
+  /** `rulesVersion` is the version at which the call was admitted (TH1). */
   mayWrite(target: string, rulesVersion: number): boolean {
     if (rulesVersion === this.#rulesVersion) return true;
     return (this.#queues.get(target)?.rulesVersion ?? 0) <= rulesVersion;

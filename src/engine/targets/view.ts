@@ -7,7 +7,7 @@ import { Health } from './health.ts';
 import type { LiveTarget } from './live.ts';
 import type { WaitLimit } from './route-queue.ts';
 
-/** Those that need attention come first. */
+/** The health states, those that need attention first. */
 export const HEALTHS = [
   'paused',
   'down',
@@ -24,7 +24,7 @@ export const HEALTHS = [
 const FAILING_SHARE = 0.5;
 const DEGRADED_SHARE = 0.01;
 
-/** The limits that no operator has asked for. A shorter wait for one is no news. */
+/** The limits that no operator has set. A wait below `THROTTLED_MS` is not reported. */
 const AUTOMATIC_LIMITS: readonly WaitLimit[] = ['adaptive', 'connections', 'node'];
 const THROTTLED_MS = 100;
 
@@ -59,7 +59,7 @@ export interface TargetView
   readonly live: LiveTarget | null;
 }
 
-/** `stats`: undefined if the leader could not be asked. `alerts`: the open ones. */
+/** `stats` is undefined if the leader did not respond. `alerts` has the open alerts. */
 export function viewOfTarget(
   record: TargetRecord,
   stats: ReadonlyMap<string, LiveTarget> | undefined,
@@ -134,9 +134,8 @@ function judgeCalls(live: LiveTarget): Verdict {
 }
 
 /**
- * Which of the known targets an operator can mean, who may have left out the scheme or the port.
- * `name` is what the text says if it is taken literally, and is undefined if that is no complete
- * name.
+ * Finds the known targets that match an operator's text, which may omit the scheme or the port.
+ * `name` is the text taken literally, or undefined if it is not a complete name.
  */
 export function findTarget(
   text: string,

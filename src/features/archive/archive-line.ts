@@ -1,8 +1,8 @@
 // A transaction as one line of the archive (docs/operations/archive.md). Files are kept for years,
 // so fields are only ever added.
 //
-// Credentials are left out where they can be told from data: in the values of headers, and before
-// the host of a URL.
+// Credentials are left out where they can be distinguished from data: in the values of headers, and
+// before the host of a URL.
 
 import { isUtf8 } from 'node:buffer';
 import { nameOfTransaction, type Transaction } from '../../engine/transaction/index.ts';
@@ -120,12 +120,12 @@ function payloadOf(bytes: Uint8Array) {
   return { encoding, data };
 }
 
-/** In a text that is one URL, a password can also have blanks and quotes. */
+/** In a text that is a single URL, a password can also have spaces and quotes. */
 function withoutUser(url: string): string {
   return withoutUsers(url.replace(/^([a-z][\w+.-]*:[/\\]+)(?![/\\])[^/?#]*@/i, `$1${HIDDEN}@`));
 }
 
-/** Reasons and answers can quote a URL, too. */
+/** Reasons and responses can quote a URL, too. */
 function withoutUsers(text: string): string {
   return text.includes('@') ? text.replace(/:\/\/[^/?#\s"]*@/g, `://${HIDDEN}@`) : text;
 }

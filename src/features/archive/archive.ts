@@ -13,7 +13,7 @@ import { stampOf } from './destination.ts';
 import { type Expired, readExpired, readExpiredHistory } from './expired.ts';
 import { archiveDueMs } from './status.ts';
 
-/** Of a file: its transactions, and its text. */
+/** The size of a file, in transactions and in characters. */
 interface Size {
   count: number;
   length: number;
@@ -21,16 +21,16 @@ interface Size {
 
 const FILE_MAX: Readonly<Size> = { count: 50_000, length: 128 * 1_024 * 1_024 };
 /**
- * So much text is compressed at a time, by another thread. A gzip file may consist of any number of
- * such members.
+ * This much text is compressed at a time, on another thread. A gzip file may consist of any number
+ * of such members.
  */
 const MEMBER_LENGTH = 512 * 1_024;
 const PURGE_LENGTH_MAX = 1_000;
 
-/** What has been found while a file was written. */
+/** What has been written to the current file. */
 interface Found extends Size {
   readonly max: Readonly<Size>;
-  /** Of the live state. */
+  /** The transactions that were archived from the live state. */
   readonly archived: Archived[];
   /** The expiry of the last record from the history. */
   historyUntilMs?: number;
@@ -38,8 +38,8 @@ interface Found extends Size {
 }
 
 /**
- * Resolves to the time until the next check. `isDoubted`: the destination is new to this leader, or
- * has failed.
+ * Resolves to the time until the next check. `needsProbe` is true if the destination is new to this
+ * leader, or has failed.
  */
 export async function archiveIfDue(
   context: ExportContext,
@@ -58,7 +58,7 @@ export async function archiveIfDue(
   const name = `${stamp.slice(0, 10)}/${stamp}-${context.deps.io.randomName()}.ndjson.gz`;
   const found: Found = { max, archived: [], count: 0, length: 0 };
   await context.succeeded(await context.write(name, content(context, found)), nowMs);
-  // First, because a live copy is deleted only after its record.
+  // The history goes first, because a live copy is deleted only after its record.
   const { historyUntilMs: untilMs } = found;
   if (untilMs !== undefined) await context.propose(expireArchived, { untilMs });
   const length = Math.min(config.retention.purgeBatchMax, PURGE_LENGTH_MAX);
@@ -66,7 +66,7 @@ export async function archiveIfDue(
     const archived = found.archived.slice(at, at + length);
     at += await context.propose(purgeArchived, { archived });
   }
-  // A damaged one stays due. Without the pause after a failure, tiny files would follow each other.
+  // A damaged transaction stays due. Without the backoff of a failure, tiny files would pile up.
   if (found.damage !== undefined && !isFull(found)) throw found.damage;
   return 0;
 }

@@ -18,24 +18,24 @@ const NAME =
   /^(\d{4}-\d\d-\d\dT\d\d)-(\d\d)-(\d\d\.\d{3}Z)(?:\.(\d{1,15}))?\.backup(?:\.gz)?(?:\.age)?$/;
 
 /**
- * Resolves to the time until the next check. `isDoubted`: the destination is new to this leader, or
- * has failed.
+ * Resolves to the time until the next check. `needsProbe` is true if the destination is new to this
+ * leader, or has failed.
  */
 export async function backUpIfDue(context: ExportContext, isDoubted: boolean): Promise<number> {
   const { replica, config } = context.deps;
   const nowMs = replica.raft.logTimeNowMs();
   const { last, begun, problem } = context.recorded;
-  // After a restore or a change of the destination, the last one is elsewhere, and may be lost.
+  // After a restore or a change of destination, the last backup is elsewhere, and may be lost.
   const isHere = last?.file.startsWith(context.destination.place) === true;
   const waitMs = isHere ? backupDueMs(config, last.timeMs) - nowMs : 0;
   if (waitMs > 0) {
     if (isDoubted) await (problem === null ? context.destination.probe() : deleteOld(context));
     return waitMs;
   }
-  // A leader may have died after its file was whole, and before it could say so.
+  // A leader may have died after it completed its file, and before it recorded that.
   const present = await context.destination.list();
   const whole = present.find(({ name }) => name === begun && NAME.test(name));
-  // It cannot be read back, and so must never count as a reason to delete an older one.
+  // Without its key the file cannot be verified, so it must never justify deleting an older one.
   const isSealed = whole !== undefined && isEncrypted(whole) && !context.fileKeys.has(whole.name);
   if (isSealed) await discard(context, whole);
   const file = whole && !isSealed ? whole : await backUp(context, stampOf(nowMs), present);
@@ -45,7 +45,9 @@ export async function backUpIfDue(context: ExportContext, isDoubted: boolean): P
   return 0;
 }
 
-/** A key that may not delete it deletes no older one either, and must still get new backups. */
+/**
+ * Credentials that may not delete the file delete no older one either, and must still get backups.
+ */
 async function discard({ destination }: ExportContext, { name }: StoredFile): Promise<void> {
   await destination.remove(name).catch((error: unknown) => {
     if (!(error instanceof DestinationError && error.status === 403)) throw error;
@@ -79,7 +81,9 @@ async function deleteOld(context: ExportContext): Promise<void> {
   if (oldest !== undefined) await deleteExpiredParts(context, files, oldest);
 }
 
-/** Before the oldest backup's watermark, no backup needs them (engine/backup/incremental.ts). */
+/**
+ * No backup needs parts that expired before the oldest watermark (engine/backup/incremental.ts).
+ */
 async function deleteExpiredParts(
   context: ExportContext,
   files: readonly StoredFile[],
@@ -122,7 +126,7 @@ async function backUp(
     const named = new Set(parts.map((part) => part.name));
     for (const known of [context.verifiedParts, context.fileKeys])
       for (const name of known.keys()) if (!named.has(name)) known.delete(name);
-    // One after another, so that damage at the destination does not spoil all later backups.
+    // One part is verified again each time, so that damage does not spoil all later backups.
     const [longestAgo = ''] = context.verifiedParts;
     context.verifiedParts.delete(longestAgo);
     for (const part of parts) {

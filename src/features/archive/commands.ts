@@ -67,7 +67,7 @@ export const recordExport = adminCommand({
   },
 });
 
-/** Answers with the number of gids that it has handled. It ends early at the read budget. */
+/** Returns the number of gids that it has handled. It ends early at the read budget. */
 export const purgeArchived = adminCommand({
   name: 'purgeArchived',
   needs: 'cluster:admin',

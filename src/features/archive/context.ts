@@ -1,4 +1,4 @@
-// What one run of the archive or of backups has at hand. A run lasts while this node leads and the
+// The context of one run of the archive or of backups. A run lasts while this node leads and the
 // settings stay the same.
 
 import type { Clock, Logger } from '../../base/ports.ts';
@@ -36,10 +36,10 @@ export interface ExportDeps {
 
 export class ExportContext {
   readonly deps: ExportDeps;
-  /** The parts of the last incremental backup. In the order in which they were read back. */
+  /** The parts of the last incremental backup, in the order in which they were verified. */
   readonly verifiedParts = new Set<string>();
   /**
-   * By name, the keys of the encrypted files that this run may still read back. No node has the
+   * The keys of the encrypted files that this run may still verify, by file name. No node has the
    * secret key of a recipient.
    */
   readonly fileKeys = new Map<string, BackupKey>();

@@ -14,14 +14,14 @@ export interface StoredFile {
 }
 
 export interface Destination {
-  /** As people name it, with a slash at the end. */
+  /** The path or URL that operators see, with a trailing slash. */
   readonly place: string;
   /**
    * Resolves to the size of the file when it is complete and durable. It is not visible before it
    * is complete, and never replaces another. The name may begin with a folder.
    */
   put(name: string, content: AsyncIterable<Uint8Array>): Promise<number>;
-  /** The whole files that are in no further folder. */
+  /** Lists the complete files, without those in subfolders. */
   list(): Promise<readonly StoredFile[]>;
   /** Fails unless files can be listed and written. */
   probe(): Promise<void>;
@@ -29,7 +29,7 @@ export interface Destination {
   read(name: string, offset: number, length: number): Promise<Uint8Array>;
   remove(name: string): Promise<void>;
   /**
-   * Removes what is left if a process has died during the `put` of this name. A whole file stays.
+   * Removes what is left if a process died during the `put` of this name. A complete file stays.
    */
   tidy(name: string): Promise<void>;
 }
@@ -37,7 +37,7 @@ export interface Destination {
 export class DestinationError extends Error {
   override readonly name = 'DestinationError';
   readonly code: 'UNAVAILABLE' | 'REFUSED';
-  /** What the store has answered. */
+  /** The HTTP status of the store's response. */
   readonly status: number | undefined;
 
   constructor(code: DestinationError['code'], message: string, status?: number) {

@@ -34,14 +34,14 @@ export interface Expired {
   readonly payload: (part: number) => Promise<Uint8Array>;
 }
 
-/** When the retention of the first transaction has ended, if that of any has. */
+/** Returns the earliest expiry time, or null if no transaction has expired. */
 export async function firstExpiryMs(reader: StateReader, nowMs: number): Promise<number | null> {
   const [first] = await reader.range({ ...expiryRange(nowMs), limit: 1 });
   return first === undefined ? null : timeOfExpiryKey(first[0]);
 }
 
 /**
- * In the order in which they have expired. One that lacks records, as after the restore of damaged
+ * Yields transactions in order of expiry. One that lacks records, as after a restore of damaged
  * data, goes to `onDamaged`.
  */
 export async function* readExpired(
@@ -102,7 +102,7 @@ async function wholeOf(
   try {
     if (definition !== undefined) return decodeTransaction(definition, state);
     const transaction = await readTransaction(reader, gid, 'withoutPayloads');
-    // They are read twice, because half a line cannot be taken out of a file again.
+    // Payloads are read twice, because half a line cannot be taken out of a file again.
     for (const stored of transaction?.definition.payloads ?? []) {
       if (!(stored instanceof Uint8Array)) await payloadOf(reader, gid, stored.part);
     }

@@ -91,7 +91,8 @@ export class Folder implements Destination {
   }
 
   /**
-   * It removes all parts, because the leaders in between may have had the folder on other machines.
+   * Removes all partial files, because intervening leaders may have had the folder on other
+   * machines.
    */
   async tidy(): Promise<void> {
     for (const name of await this.#io(() => files.list(this.place))) {

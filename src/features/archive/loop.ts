@@ -11,7 +11,7 @@ import { holdOf } from './status.ts';
 const STEPS = { archive: archiveIfDue, backup: backUpIfDue };
 const RETRY_MS_MIN = 500;
 const RETRY_MS_MAX = 300_000;
-/** Cluster time can leap, so no wait is planned far ahead. */
+/** Cluster time can jump, so no wait is scheduled far ahead. */
 const LOOK_MS_MAX = 10_000;
 const MESSAGE_LENGTH_MAX = 1_024;
 

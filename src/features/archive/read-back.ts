@@ -5,10 +5,10 @@ import { BackupError, type BackupFile, readBackup, takeCensus } from '../../engi
 import type { ExportContext } from './context.ts';
 import { DestinationError, type StoredFile } from './destination.ts';
 
-/** Less than a store may answer at once. */
+/** This is below the size limit of a store's response. */
 const PIECE_BYTES = 2 * 1_024 * 1_024;
 
-/** Of a backup or a part. A damaged file is removed. @throws unless it can be restored */
+/** Verifies a backup or a part, and removes a damaged file. @throws unless it can be restored */
 export async function readBack(context: ExportContext, file: StoredFile): Promise<void> {
   const { destination } = context;
   const { logger } = context.deps;
@@ -29,7 +29,7 @@ export async function readBack(context: ExportContext, file: StoredFile): Promis
   }
 }
 
-/** Zero for one that is not incremental or cannot be read: then no part is deleted. */
+/** Returns zero for a backup that is not incremental or cannot be read, so no part is deleted. */
 export async function watermarkOfBackup(context: ExportContext, file: StoredFile): Promise<number> {
   try {
     return (await open(context, file)).increment?.watermarkMs ?? 0;
@@ -39,7 +39,7 @@ export async function watermarkOfBackup(context: ExportContext, file: StoredFile
   }
 }
 
-/** A key that may only write is a protection that operators choose. */
+/** Operators may choose write-only credentials as a protection. */
 function mayNotRead(error: unknown): boolean {
   return error instanceof DestinationError && error.status === 403;
 }

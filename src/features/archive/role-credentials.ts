@@ -44,7 +44,7 @@ const SOURCES: Readonly<Record<Source, Lookup>> = {
     return fromHttp({ maxRetries: 0, timeout: TIMEOUT_MS, logger })();
   },
   async webIdentity(region, egress) {
-    // Its notice about future releases would be a line in the log that is no JSON.
+    // The library's notice about future releases would put a line in the log that is not JSON.
     process.env['AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED'] ??= 'true';
     const { fromTokenFile } = await import('@aws-sdk/credential-provider-web-identity');
     const clientConfig = {
@@ -73,7 +73,9 @@ export class RoleCredentials {
     this.#wallMs = wallMs;
   }
 
-  /** If a renewal fails, the old ones serve until they expire. @throws DestinationError */
+  /**
+   * If a renewal fails, the old credentials are used until they expire. @throws DestinationError
+   */
   async get(): Promise<Credentials> {
     const nowMs = this.#wallMs();
     const leftMs = (this.#kept?.expiration?.getTime() ?? nowMs) - nowMs;
@@ -94,7 +96,9 @@ export class RoleCredentials {
     }
   }
 
-  /** The store has refused them, perhaps because the role was replaced. */
+  /**
+   * Call this when the store has refused the credentials, perhaps because the role was replaced.
+   */
   forget(): void {
     this.#kept = undefined;
   }

@@ -27,7 +27,7 @@ const ENTITIES: Readonly<Record<string, string>> = {
   quot: '"',
   apos: "'",
 };
-/** By the first word of a region: China, and the European Sovereign Cloud. */
+/** The domains of China and the European Sovereign Cloud, by the first word of a region. */
 const DOMAINS: Readonly<Record<string, string>> = { cn: 'amazonaws.com.cn', eusc: 'amazonaws.eu' };
 
 export interface S3Request {
@@ -36,7 +36,7 @@ export interface S3Request {
   readonly query?: Record<string, string>;
   readonly headers?: Record<string, string>;
   readonly body?: Uint8Array;
-  /** The element that the answer must have. S3 can report a failure with the status 200. */
+  /** The element that the response must have. S3 can report a failure with the status 200. */
   readonly result?: string;
 }
 
@@ -95,7 +95,7 @@ export function s3Requests(config: Config['s3'], bucket: string, egress: Egress)
   return async (request, signal) => {
     const { method, key, query, body = new Uint8Array() } = request;
     const url = new URL(bucketUrl(config, bucket) + key);
-    // Not every store reads a plus as a blank.
+    // Not every store reads a plus as a space.
     url.search = new URLSearchParams(query).toString().replaceAll('+', '%20');
     const unsigned = { ...request.headers, ...(await checksumsOf(body)) };
     const signing = { region, service: 's3', method, url: url.href, headers: unsigned };
@@ -114,7 +114,7 @@ export function s3Requests(config: Config['s3'], bucket: string, egress: Egress)
 }
 
 /**
- * The store refuses a body that does not fit them. A bucket with Object Lock insists on
+ * The store refuses a body that does not match the checksums. A bucket with Object Lock requires
  * `content-md5`.
  */
 async function checksumsOf(body: Uint8Array): Promise<Record<string, string>> {
@@ -161,20 +161,20 @@ function failureOf(
   status: number,
   { xml, etag }: S3Answer,
 ): DestinationError | undefined {
-  // Transactions are deleted on the strength of this answer, so the 200 of some other server is not
+  // Transactions are deleted because of this response, so a 200 from some other server is not
   // enough.
   const isConfirmed =
     method === 'PUT'
       ? etag !== '' && xml.trim() === ''
       : result === undefined || xml.includes(`<${result}`);
   if (status < 300 && isConfirmed) return undefined;
-  // The rest of the answer can quote the credentials.
+  // The rest of the response can quote the credentials.
   const code = /<Code>(\w{1,64})</.exec(xml)?.[1] ?? 'not as S3 does';
   const mayPass = [408, 429, 500, 502, 503, 504].includes(status) || code === 'InternalError';
   return new DestinationError(
     mayPass ? 'UNAVAILABLE' : 'REFUSED',
     `the store has answered a ${method} with status ${status} (${code})`,
-    // Alibaba OSS says it with the status 400.
+    // Alibaba OSS reports NotImplemented with the status 400.
     code === 'NotImplemented' ? NOT_IMPLEMENTED : status,
   );
 }

@@ -15,7 +15,7 @@ import {
 /** S3 takes 10,000 parts, so a file can have 156 GiB. */
 const PART_BYTES = 16 * 1_024 * 1_024;
 const LIST_PAGES_MAX = 100;
-/** A name keeps its whole page in memory. */
+/** Bounds the total text of a listing, because each name keeps its whole page in memory. */
 const LIST_LENGTH_MAX = 64 * 1_024 * 1_024;
 const ABORT_TIMEOUT_MS = 2_000;
 /** The key exists, or is being written. */
@@ -62,7 +62,7 @@ export class Bucket implements Destination {
       }
       return bytes;
     } catch (error) {
-      // If this fails too, `tidy` does it before the next file.
+      // If this fails too, `cleanUp` aborts the upload before the next file.
       if (uploadId !== undefined)
         await this.#abort(key, uploadId, AbortSignal.timeout(ABORT_TIMEOUT_MS)).catch(
           () => undefined,
@@ -103,7 +103,7 @@ export class Bucket implements Destination {
         if (!(error instanceof DestinationError && TAKEN.includes(error.status))) throw error;
       },
     );
-    // The key of an archive need not have the permission for this.
+    // The archive's credentials need not have the permission to delete.
     await this.remove(PROBE_NAME).catch(() => undefined);
   }
 
@@ -119,7 +119,7 @@ export class Bucket implements Destination {
     await this.#ask({ method: 'DELETE', key: this.#prefix + name }, this.#signal);
   }
 
-  /** It asks for one key, because MinIO does not list the uploads below a prefix. */
+  /** Queries one key, because MinIO does not list the uploads below a prefix. */
   async tidy(name: string): Promise<void> {
     const key = this.#prefix + name;
     const query = { uploads: '', prefix: key };
@@ -127,7 +127,7 @@ export class Bucket implements Destination {
       const { xml } = await this.#ask({ method: 'GET', key: '', query }, this.#signal);
       for (const id of textsOf(xml, 'UploadId')) await this.#abort(key, id, this.#signal);
     } catch (error) {
-      // A key that lacks the permission for this shall still write files.
+      // Credentials that lack this permission must still be able to write files.
       if (!(error instanceof DestinationError && error.code === 'REFUSED')) throw error;
     }
   }

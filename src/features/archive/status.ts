@@ -23,7 +23,7 @@ export function holdOf({ store, quarantine }: LocalReplica): Status['hold'] {
   return quarantine.isActive ? 'quarantine' : null;
 }
 
-/** Null: no transaction can be deleted yet. */
+/** Returns null if no transaction can be deleted yet. */
 export async function archiveDueMs(
   replica: LocalReplica,
   { archive }: ExportConfig,

@@ -3,7 +3,7 @@
 
 import { type Egress, guardedRequest, withoutPolicy } from '../../server/egress/index.ts';
 
-/** As far as a request to STS uses the library's type. */
+/** The subset of the library's request type that STS uses. */
 interface StsRequest {
   readonly method: string;
   readonly protocol: string;

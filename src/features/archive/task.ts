@@ -11,8 +11,8 @@ import { work } from './loop.ts';
 import type { ExportConfig } from './status.ts';
 
 /**
- * A shutdown waits so long for an unfinished file to be removed. After that it is left to the next
- * leader.
+ * A shutdown waits this long for an unfinished file to be removed. After that it is left to the
+ * next leader.
  */
 const STOP_MS = 1_000;
 
@@ -24,7 +24,7 @@ export interface ExportTaskDeps extends Pick<ExportDeps, 'backup' | 'logger'> {
 }
 
 interface LastRun {
-  /** Undefined: there has been none. */
+  /** The promise is undefined before the first run. */
   ended: Promise<void> | undefined;
 }
 

@@ -50,7 +50,7 @@ export class Consul implements Registry {
       });
       const entries = answer.status === 200 ? jsonIn(answer.body) : undefined;
       if (!Array.isArray(entries)) throw this.#refusal(member, answer);
-      // Consul hides what a token may not read, and tells only those who have sent one.
+      // Consul hides what a token may not read, and reports that only to requests with a token.
       if (entries.length === 0 && answer.headers['x-consul-results-filtered-by-acls'] === 'true') {
         const words = 'hides the instances: the ACL token needs service:read and node:read';
         throw this.#transport.error(member, words);
@@ -70,7 +70,7 @@ export class Consul implements Registry {
     let isWritten = false;
     return {
       keep: async (isWanted) => {
-        // Depending on its version, an agent that has lost the check answers 404 or 500.
+        // Depending on its version, an agent that has lost the check responds 404 or 500.
         const isRenewed = isWritten && (await this.#put(`check/pass/service:${named}`, [404, 500]));
         if (isRenewed || !isWanted()) return false;
         try {
@@ -109,7 +109,7 @@ export class Consul implements Registry {
     return { ...this.#headers, 'x-consul-token': text.trim() };
   }
 
-  /** False: the status is one of `missing`. */
+  /** Returns false if the status is one of `missing`. */
   #put(path: string, missing: readonly number[], body?: string): Promise<boolean> {
     return this.#transport.ask(async (member) => {
       const request = { method: 'PUT', headers: await this.#credentials(), body } as const;

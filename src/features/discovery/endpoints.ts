@@ -18,7 +18,7 @@ export function endpointsIn(text: string): readonly OwnEndpoint[] {
   });
 }
 
-/** As go-zero finds it. */
+/** Finds this node's address in the same way as go-zero. */
 function ownAddress(): string {
   const first = Object.values(networkInterfaces())
     .flat()

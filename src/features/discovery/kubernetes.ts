@@ -23,17 +23,17 @@ import { Transport, type TransportParts } from './transport.ts';
 
 interface KubernetesParts extends TransportParts {
   readonly accountDirectory: string;
-  /** For a URL that names none. */
+  /** The namespaces to search if a URL names none. */
   readonly namespaces: readonly string[];
 }
 
 interface Page {
   readonly slices: readonly Fields[];
-  /** Empty: it is the last. */
+  /** The continuation token, which is empty on the last page. */
   readonly next: string;
 }
 
-/** Each has up to 100 pods. */
+/** Each slice has up to 100 pods. */
 const SLICES_PER_PAGE = 8;
 const PAGES_MAX = 32;
 

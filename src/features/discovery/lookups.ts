@@ -1,9 +1,10 @@
 // Finds the instances of a service in the registry that its URL names.
 //
-// Does not own: when to ask, the last good list, and judging the instances
+// Does not own: when to query, the last good list, and the health of the instances
 // (server/participants/discovery/directory.ts).
 // Invariant: a URL that names one member of this node's own registry is looked up there, and its
-// other hosts are not asked. So a client cannot put a host of its own beside it to get the password.
+// other hosts are not contacted. So a client cannot put a host of its own beside it to get the
+// password.
 
 import { messageOf } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
@@ -37,7 +38,10 @@ export interface LookupParts {
 }
 
 const REGISTRIES = { etcd: Etcd, consul: Consul, nacos: Nacos } as const;
-/** For the own registry, Kubernetes, and all others together, so that none crowds one out (P8). */
+/**
+ * The limit applies separately to this node's registry, to Kubernetes, and to all others together,
+ * so that none starves another (P8).
+ */
 const RUNNING_MAX = 128;
 const OTHERS_MAX = 64;
 const WARN_EVERY_MS = 10_000;
@@ -48,7 +52,7 @@ export class Lookups {
   readonly #settings: OwnRegistry | undefined;
   readonly #own: Etcd | Consul | Nacos | undefined;
   readonly #kubernetes: Registry;
-  /** By their kind and members. The one that was used last comes last. */
+  /** An LRU cache of other registries, keyed by their kind and members. */
   readonly #others = new Map<string, Registry>();
   readonly #running = { own: 0, k8s: 0, others: 0 };
   #warnedAtMs = Number.NEGATIVE_INFINITY;
@@ -71,7 +75,7 @@ export class Lookups {
     });
   }
 
-  /** Undefined: this node has no registry. */
+  /** Returns undefined if this node has no registry. */
   listing(): Listing | undefined {
     return this.#settings && this.#own?.listing(this.#settings);
   }
@@ -136,7 +140,7 @@ export class Lookups {
     return ['others', this.#other(kind, hosts)];
   }
 
-  /** It gets no credentials. */
+  /** Another registry gets no credentials. */
   #other(kind: RegistryKind, members: readonly string[]): Registry {
     const { egress, clock } = this.#parts;
     const key = `${kind} ${members.join()}`;

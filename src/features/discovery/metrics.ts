@@ -1,4 +1,4 @@
-// Whether this node is registered, and whether registries answer. The names date from when etcd
+// Whether this node is registered, and whether registries respond. The names date from when etcd
 // was the only one.
 
 import { Counter, Gauge, type Registry } from 'prom-client';

@@ -1,6 +1,6 @@
 // Nacos, through its HTTP Open API: version 1, or version 3 where a server no longer has that.
 //
-// Owns: signing in, which is only done when a server asks for it.
+// Owns: authentication, which is done only when a server requires it.
 
 import type { ServiceUrl } from '../../engine/transaction/index.ts';
 import type { OwnRegistry } from '../../server/config/index.ts';
@@ -40,7 +40,7 @@ const V3 = {
 const NOT_SERVED = [404, 410, 501];
 /** The codes of both versions for a heartbeat of an unknown instance. */
 const NO_INSTANCE: readonly unknown[] = [20_404, 21_003];
-/** Version 1 has no code in most answers. */
+/** Version 1 has no code in most responses. */
 const SUCCESS: readonly unknown[] = [undefined, 0, 10_200];
 const USUAL = { namespace: 'public', group: 'DEFAULT_GROUP', cluster: 'DEFAULT' };
 
@@ -135,7 +135,7 @@ export class Nacos implements Registry {
     return listOf(data);
   }
 
-  /** False: Nacos does not know the instance. */
+  /** Returns false if Nacos does not know the instance. */
   #change(operation: Operation, entry: Parameters): Promise<boolean> {
     return this.#transport.ask(async (member) => {
       const answer = await this.#send(member, operation, entry);
@@ -174,7 +174,7 @@ export class Nacos implements Registry {
     // Version 1 lists all clusters.
     if (!isV3 && operation === 'list') query.delete('clusterName');
     const send = (): Promise<Answer> => {
-      // Not in the query, which access logs would keep.
+      // The token is not put in the query, which access logs would keep.
       const headers = this.#token === '' ? {} : { authorization: `Bearer ${this.#token}` };
       return this.#transport.send(member, `/nacos${path}${String(query)}`, { method, headers });
     };

@@ -1,7 +1,8 @@
 // The interface of a service registry, and what its implementations share. Pure.
 //
-// Invariant: no error quotes an answer, and only what has the whole shape of a registration becomes
-// an instance. A client can name any host as its registry, and would read there through our errors.
+// Invariant: no error quotes a response, and only what has the whole shape of a registration
+// becomes an instance. A client can name any host as its registry, and would read there through our
+// errors.
 
 import { parseAddress } from '../../base/addresses.ts';
 import type { ServiceUrl } from '../../engine/transaction/index.ts';
@@ -10,24 +11,24 @@ import type { Instance } from '../../server/participants/discovery/directory.ts'
 /** All methods end in bounded time, and reject with a RegistryError. */
 export interface Registry {
   find(url: ServiceUrl): Promise<readonly Instance[]>;
-  /** Requests that run are broken off. */
+  /** Aborts the requests in flight. */
   close(): void;
 }
 
 /** This node's entry in its registry. */
 export interface Listing {
   /**
-   * Renews the entry, and writes it if it is missing and `isWanted`. True: it was written. Each
-   * write wakes all clients, so none is made without need.
+   * Renews the entry, and writes it if it is missing and `isWanted`. Returns true if it was
+   * written. Each write wakes all clients, so none is made without need.
    */
   keep(isWanted: () => boolean): Promise<boolean>;
-  /** False: there was nothing to remove. */
+  /** Returns false if there was nothing to remove. */
   withdraw(): Promise<boolean>;
 }
 
 export class RegistryError extends Error {
   override readonly name: string = 'RegistryError';
-  /** The other members would say the same. */
+  /** The other members would give the same error. */
   readonly isFinal: boolean;
 
   constructor(message: string, isFinal = false) {
@@ -42,10 +43,13 @@ export const USUAL_WEIGHT = 100;
 const WEIGHT_MIN = 0.01;
 const WEIGHT_MAX = 65_535;
 export const INSTANCES_MAX = 256;
-/** 256 instances in Consul have half as many. A megabyte of brackets would take a tenth of a second. */
+/**
+ * 256 instances in Consul have half as many values. Parsing a megabyte of brackets would take 0.1
+ * s.
+ */
 const VALUES_MAX = 40_000;
 
-/** Undefined: it is malformed, or too long to parse. */
+/** Returns undefined if the text is malformed, or too long to parse. */
 export function jsonIn(text: string, valuesMax = VALUES_MAX): unknown {
   if (text.split(/[[{,]/, valuesMax).length === valuesMax) return undefined;
   try {

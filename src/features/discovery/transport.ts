@@ -1,6 +1,6 @@
 // HTTP to the members of one registry, under the egress policy.
 //
-// Owns: going on to the next member. Every request may be made twice without harm.
+// Owns: failover to the next member. Every request is idempotent.
 // Invariant: credentials and the certificate go to the given members only. No redirect is followed.
 
 import { setMaxListeners } from 'node:events';
@@ -21,7 +21,7 @@ export interface TransportParts {
   readonly egress: Egress;
   readonly clock: Clock;
   readonly members: readonly string[];
-  /** It is asked for each connection, because the files may be replaced. Undefined: plaintext. */
+  /** Called for each connection, because the files may be replaced. Undefined means plaintext. */
   readonly tls?: (() => GuardedRequest['tls']) | undefined;
 }
 
@@ -42,7 +42,7 @@ export class Transport {
   readonly #product: string;
   readonly #parts: TransportParts;
   readonly #closed = new AbortController();
-  /** The member that has answered last. */
+  /** The index of the member that responded last. */
   #firstAt = 0;
 
   /** `product` names the registry in errors. */
@@ -90,7 +90,7 @@ export class Transport {
     return new RegistryError(`${this.#product} at ${member} ${words}`, isFinal);
   }
 
-  /** Requests that run are broken off. */
+  /** Aborts the requests in flight. */
   close(): void {
     this.#closed.abort();
   }

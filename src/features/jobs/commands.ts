@@ -46,14 +46,14 @@ export interface JobOrder extends JobWork {
   /** How many were counted before the start, and when the newest of them was created. */
   readonly total: number;
   readonly newestMs: number;
-  /** It changes no more than these. */
+  /** The job changes at most this many transactions. */
   readonly countMax: number | null;
-  /** In so many an abort may leave something that is not undone (J5). */
+  /** In at most this many transactions, an abort may leave work that is not undone (J5). */
   readonly notUndoneMax: number;
 }
 
 export interface Job extends JobOrder {
-  /** Of the entry that started it. An id can be used again when its job is forgotten. */
+  /** The index of the entry that started the job. An id can be reused once its job is forgotten. */
   readonly index: number;
   readonly by: string;
   readonly reason: string;
@@ -63,11 +63,11 @@ export interface Job extends JobOrder {
   readonly stopped: { readonly by: string; readonly reason: string } | null;
   readonly cursor: string;
   readonly done: number;
-  /** Those of `done` that count towards `notUndoneMax`. */
+  /** How many of `done` count towards `notUndoneMax`. */
   readonly notUndone: number;
   readonly skipped: number;
   readonly failed: number;
-  /** Its newest record in `JOB_FAILURES`, or 0. */
+  /** The job's newest record in `JOB_FAILURES`, or 0. */
   readonly lastFailure: number;
 }
 
@@ -82,9 +82,9 @@ interface JobFailure {
 
 interface JobStep extends Pick<Job, 'id' | 'index'> {
   readonly from: string;
-  /** Those that matched between the two cursors, in order. */
+  /** The transactions that matched between the two cursors, in order. */
   readonly gids: readonly string[];
-  /** Null: nothing follows. */
+  /** The next cursor, or null at the end. */
   readonly to: string | null;
 }
 
@@ -96,7 +96,7 @@ export function jobOf(state: ReadableState, id: string): Job | undefined {
   return RUNNING_JOBS.get(state, id) ?? ENDED_JOBS.get(state, id);
 }
 
-/** J3. */
+/** Returns the job's filter, narrowed to transactions that were created before the job (J3). */
 export function scopeOf({ filter, newestMs, startedMs }: Job): TransactionFilter {
   const createdToMs = Math.min(filter.createdToMs ?? newestMs, newestMs, Math.floor(startedMs) - 1);
   return { ...unfinishedOf(filter), createdToMs };
@@ -174,7 +174,7 @@ export const stopJob = adminCommand({
   },
 });
 
-/** Answers with the number of transactions that it has looked at. */
+/** Returns the number of transactions that it has examined. */
 export const advanceJob = adminCommand({
   name: 'advanceJob',
   needs: 'txn:operate',
@@ -240,7 +240,7 @@ function touch(
   }
   const left = action === 'abort' ? (plan.notUndone ?? []) : [];
   const notUndone = job.notUndone + (left.length > 0 ? 1 : 0);
-  // It must not take the place of one that was warned of and has ended meanwhile.
+  // The transaction must not use the allowance of one that was warned of and has ended meanwhile.
   const isUnwarned =
     left.length > 0 && standing === 'member' && job.notUndoneMax <= (members?.warnedCount ?? 0);
   if (notUndone > job.notUndoneMax || isUnwarned) {

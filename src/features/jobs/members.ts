@@ -9,15 +9,15 @@ import { hashPayload } from '../../engine/transaction/index.ts';
 export interface JobMembers {
   /**
    * Each fingerprint is followed by `!` if the preview warned that something is not undone, or else
-   * by a blank.
+   * by a space.
    */
   readonly sorted: string;
   readonly warnedCount: number;
 }
 
-/** They travel in one command, of about a megabyte. */
+/** The members are sent in one command, of about a megabyte. */
 export const JOB_MEMBERS_MAX = 100_000;
-/** By the id of their job, while it runs. */
+/** The members of each running job, by its id. */
 export const JOB_MEMBERS = new Catalog<JobMembers>('job-members', 4);
 
 /** With 40 bits, one non-member in ten million is mistaken for a member of the largest job. */

@@ -13,17 +13,17 @@ import { planJob } from './plan.ts';
 
 export interface JobPreview {
   count: number;
-  /** When the newest of them was created. */
+  /** The creation time of the newest match. */
   newestMs: number;
   changedCount: number;
   refusedCount: number;
-  /** By their message, which is the same for many. Some of the refused may be in none. */
+  /** The refusals, grouped by message. The groups are bounded, so they may not cover all. */
   readonly refusals: { readonly message: string; count: number; readonly sampleGids: string[] }[];
   /** Transactions in which something may have run that nothing will undo. */
   notUndoneCount: number;
-  /** Of the gids, and of which of them are warned of. */
+  /** A hash of the gids, and of which of them have a warning. */
   hash: string;
-  /** Undefined: they are more than a job can keep. */
+  /** The members are undefined if there are more than a job can keep. */
   members: JobMembers | undefined;
   readonly samples: (Pick<TransactionState, 'gid' | 'type' | 'status'> & {
     readonly summary: string;
@@ -37,8 +37,8 @@ const PAGES_MAX = 2_000;
 const encoder = new TextEncoder();
 
 /**
- * Undefined: there are too many to go through in one request, which takes about a million of the
- * usual size.
+ * Returns undefined if there are too many transactions for one request, which handles about a
+ * million of the usual size.
  */
 export async function previewJob(
   reader: () => StateReader,

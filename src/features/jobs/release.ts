@@ -1,4 +1,4 @@
-// What a request for a bulk release must satisfy, and what its operator is told.
+// Validates a request for a bulk release, and words the warning for its operator.
 
 import { type JobAction, lackOf } from '../../engine/commands/index.ts';
 import type { TransactionFilter } from '../../engine/descriptions/index.ts';
@@ -8,7 +8,7 @@ import { type Origin, originOf } from '../../engine/state/index.ts';
 import { LONG_WORKFLOWS_VERSION } from '../../engine/transaction/index.ts';
 import { ApiError, type Call } from '../../server/admin/call.ts';
 
-/** Undefined: the job has another action. @throws ApiError */
+/** Returns undefined if the job has another action. @throws ApiError */
 export async function checkRelease(
   { action, oldClusterStoppedMs, includeWaiting }: ReleaseTerms & { readonly action: JobAction },
   call: Call,

@@ -1,5 +1,5 @@
-// Starts, shows and stops jobs. The node that is asked counts the transactions, and the leader does
-// the work.
+// Starts, shows and stops jobs. The node that receives the request counts the transactions, and the
+// leader does the work.
 
 import { randomBytes } from 'node:crypto';
 import type { AnswerOf, CheckedInputOf } from '../../contract/index.ts';
@@ -36,7 +36,7 @@ const DONE_TO = {
   release: 'released',
 };
 
-/** Each may have a megabyte, and is kept under its hash and under its request. */
+/** Each preview may have a megabyte, and is cached under its hash and under its request. */
 const PREVIEWS_MAX = 32;
 
 export const jobHandlers = (previews = new Previews<JobPreview>(PREVIEWS_MAX)) =>

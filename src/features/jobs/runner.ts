@@ -79,7 +79,7 @@ export class JobRunner implements RunningTask {
     const timeSlice = new TimeSlice(clock, PACE);
     const search = { filter: scopeOf(job), cursor, limit, nowMs: nowMs(), timeSlice };
     const page = await searchTransactions(reader, search).catch((error: unknown) => {
-      // Any other error would also end each next leader.
+      // Any other error would also crash every later leader.
       if (error instanceof StoreError) throw error;
       this.#logger.error({ id, error }, 'the search of a job has failed, so the job is stopped');
       return undefined;

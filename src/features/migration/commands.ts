@@ -29,7 +29,7 @@ type RouterReport = InputOf<'POST /v1/migration/router'>;
 export const MIGRATION_ID_VERSION = 10;
 
 interface Migration {
-  /** dtm's store has it too (cli/migration/pairing.ts). */
+  /** dtm's store records the same id (cli/migration/pairing.ts). */
   readonly id?: string;
   /** The most that an import has moved a time of creation, if that is more than rounding. */
   readonly skewMs?: number | undefined;
@@ -42,7 +42,7 @@ interface Migration {
 const MIGRATION = new Catalog<Migration>('migration', 1);
 const NAME = 'dtm';
 const ROUTER_SILENCE_MS = 10_000;
-/** For so long an interrupted import can be resumed (MG2). */
+/** An interrupted import can be resumed for this long (MG2). */
 const RESUME_MS = 30 * 86_400_000;
 
 export function migrationOf(state: ReadableState): Migration {
@@ -95,7 +95,7 @@ export interface ImportInput extends Pick<ImportTerms, 'defaults' | 'hasLateResu
   readonly records: readonly ImportedRecord[];
 }
 
-/** Answers with a problem or null for each record that it has looked at, at least one. */
+/** Returns a problem or null for each record that it has examined, at least one. */
 export const importTransactions = adminCommand({
   name: 'importTransactions',
   needs: 'cluster:admin',
@@ -166,7 +166,7 @@ export const importTopic = adminCommand({
   },
 });
 
-/** From which phases each can be entered. */
+/** For each phase, the phases from which it can be entered. */
 const SOURCES: Readonly<Record<Phase, readonly Phase[]>> = {
   dtm: [],
   split: ['dtm', 'hold', 'back'],
@@ -234,7 +234,7 @@ export const reportRouter = adminCommand({
   },
 });
 
-/** MG4. Null forgets the migration. */
+/** Sets the id, or resets the migration if it is null (MG4). */
 export const setMigrationId = adminCommand({
   name: 'setMigrationId',
   needs: 'cluster:admin',

@@ -1,5 +1,5 @@
 // Validates a record from dtm's store by the rules for a client's request. A finished one calls
-// nobody, so only its gid and its words count.
+// nobody, so only its gid and its enum values are checked.
 
 import type { CheckedInputOf } from '../../contract/index.ts';
 import { type ImportedRecord, isBase64 } from '../../engine/patterns/index.ts';

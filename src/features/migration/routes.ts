@@ -26,7 +26,7 @@ type Found = AnswerOf<'POST /v1/migration/lookup'>['found'][number];
 type Imported = AnswerOf<'POST /v1/migration/transactions'>;
 
 const PATTERNS = createPatterns();
-/** Each is read whole. */
+/** Bounded, because each transaction is read in full. */
 const READS_AT_ONCE = 100;
 
 export const migrationHandlers = {
@@ -80,7 +80,7 @@ function foundOf(stored: Transaction | undefined): Found {
   return stored.definition.options.isImported ? 'imported' : 'own';
 }
 
-/** Keeps only what `judge` makes of each transaction, and of its position in `gids`. */
+/** Maps each transaction and its position in `gids`, and keeps only the results. */
 async function lookUp<T>(
   gids: readonly string[],
   { replica }: Call,

@@ -13,7 +13,7 @@ const SAMPLED = 1;
 /** The flags that version 00 knows: sampled, and random. */
 const KNOWN_FLAGS = 3;
 
-/** Undefined: there is none, or it is malformed. */
+/** Returns undefined if the header is missing or malformed. */
 export function readContext(traceparent: unknown, tracestate?: unknown): SpanContext | undefined {
   if (typeof traceparent !== 'string') return undefined;
   const [, version, traceId, spanId = '', flags = '', more] = TRACEPARENT.exec(traceparent) ?? [];
@@ -48,9 +48,9 @@ export function newSpanId(): string {
 }
 
 /**
- * What is stored with a new transaction. The decision is made by `lot`, which is in [0, 1), and not
- * by the trace id, because a client can choose that. If nothing is recorded, the client's context
- * is still passed on to the services.
+ * Returns the trace that is stored with a new transaction. Sampling uses `roll`, a random number in
+ * [0, 1), and not the trace id, because a client can choose that. If nothing is recorded, the
+ * client's context is still propagated to the services.
  */
 export function traceFor(
   client: SpanContext | undefined,

@@ -22,7 +22,7 @@ import type { Collector, Delivery } from './span-queue.ts';
 
 const ANSWER_BYTES_MAX = 64 * 1_024;
 const TEXT_LENGTH_MAX = 512;
-/** As the specification of OTLP lists them. */
+/** The OTLP specification lists these statuses as retryable. */
 const RETRYABLE: ReadonlySet<number> = new Set([429, 502, 503, 504]);
 const SCOPE = { name: 'assent' };
 const FORMS = {
@@ -35,7 +35,7 @@ const compress = promisify(gzip);
 type Serializer = typeof JsonTraceSerializer;
 type ReadableSpan = Parameters<Serializer['serializeRequest']>[0][number];
 
-/** `self`: what this node says of itself, unless the settings say otherwise. */
+/** `self` returns this node's resource attributes, which the settings can override. */
 export function otlpCollector(
   config: Config['tracing'],
   egress: Egress,
@@ -108,7 +108,7 @@ function deliveryOf({ status, headers, body }: GuardedResponse, serializer: Seri
     const rejectedCount = Number.isSafeInteger(count) ? Math.max(0, count) : 0;
     return { kind: 'taken', rejectedCount, remark: bounded(errorMessage) };
   } catch {
-    // Some collectors answer with a plain word.
+    // Some collectors respond with plain text.
     return { kind: 'taken', rejectedCount: 0 };
   }
 }

@@ -8,7 +8,7 @@ import type { Span } from './span.ts';
 const QUEUED_MAX = 8_192;
 /** A batch is encoded in one piece, and nothing else runs meanwhile. */
 const BATCH_MAX = 512;
-/** Short, because a node that is killed loses what has gathered. */
+/** Short, because a node that is killed loses the buffered spans. */
 const GATHER_MS = 200;
 const PAUSE_MS_MAX = 10_000;
 const FLUSH_MS_MAX = 1_000;
@@ -17,7 +17,7 @@ const JITTER = 0.5;
 const REMARK_EVERY_MS = 60_000;
 
 export type Delivery =
-  /** `remark`: why spans were rejected, or a warning. */
+  /** `remark` says why spans were rejected, or is a warning. */
   | { readonly kind: 'taken'; readonly rejectedCount: number; readonly remark?: string }
   | {
       readonly kind: 'refused' | 'unavailable';
@@ -28,7 +28,7 @@ export type Delivery =
 export interface Collector {
   /** Never rejects. */
   send(spans: readonly Span[]): Promise<Delivery>;
-  /** Ends what is in progress. */
+  /** Aborts the request in flight. */
   close(): Promise<void>;
 }
 
@@ -42,7 +42,7 @@ interface QueuePorts {
 export class SpanQueue {
   readonly #collector: Collector;
   readonly #ports: QueuePorts;
-  /** Those that are being sent are the first. */
+  /** The queue, which begins with the batch in flight. */
   readonly #spans: Span[] = [];
   #cancelTimer: Cancel | undefined;
   #sending: { readonly sinceMs: number; readonly done: Promise<void> } | undefined;

@@ -1,5 +1,5 @@
-// A span that has ended, and what those who make spans need. No span has a payload, a header, a
-// query or the words of a service.
+// A finished span, and the dependencies of the code that makes spans. No span contains a payload, a
+// header, a query or text from a service.
 
 import type { Clock, Random } from '../../base/ports.ts';
 import type { SpanContext, TransactionTrace } from '../../engine/transaction/index.ts';
@@ -13,7 +13,7 @@ export interface Span {
   readonly traceId: string;
   readonly spanId: string;
   readonly parentId: string | undefined;
-  /** By the wall clock. */
+  /** The start in wall-clock time. */
   readonly startMs: number;
   readonly durationMs: number;
   readonly attributes: Attributes;
@@ -26,7 +26,7 @@ export interface SpanPorts {
   readonly random: Random;
   readonly settings: LiveSettings;
   readonly emit: (span: Span) => void;
-  /** By the applied state of this node. Undefined: the transaction is unknown, or not recorded. */
+  /** Reads this node's applied state. Returns undefined for an unknown or unsampled transaction. */
   readonly recordedTrace: (gid: string) => TransactionTrace | undefined;
   readonly leadership: () =>
     | { readonly term: number; readonly leaderId: number | undefined; readonly isLeader: boolean }

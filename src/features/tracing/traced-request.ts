@@ -125,7 +125,7 @@ export class TracedRequest implements WrappedRequest {
     return this.#ports.clock.monotonicMs() - this.#monotonicStartMs;
   }
 
-  /** Undefined: the request is not recorded. */
+  /** Returns undefined if the request is not recorded. */
   #place(): Place | undefined {
     if (this.#executed === undefined) return undefined;
     const { gid, outcome, offered } = this.#executed;

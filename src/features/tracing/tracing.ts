@@ -1,7 +1,7 @@
 // The tracing of a node. It exists only if a collector is set, so that nothing of it runs
 // otherwise.
 //
-// Owns: putting its parts together, and what they may ask of the replica.
+// Owns: wiring its components, and their access to the replica.
 
 import { hostname } from 'node:os';
 import type { Counter } from 'prom-client';
@@ -64,8 +64,8 @@ export class Tracing {
   }
 
   /**
-   * Undefined until the upgrade is finalized, because an older node would lose the context when it
-   * rewrites a transaction.
+   * Returns undefined until the upgrade is finalized, because an older node would lose the context
+   * when it rewrites a transaction.
    */
   request(engine: Coordinator, header: (name: string) => unknown): TracedRequest | undefined {
     const state = this.#parts.replica()?.store.apply;
@@ -83,8 +83,8 @@ export class Tracing {
       const state = this.#parts.replica()?.store.apply;
       return state && recordedTraceOf(state, gid);
     } catch {
-      // The state is closed or damaged. Those who need it deal with that, and no answer shall fail
-      // for the sake of a span.
+      // The state is closed or damaged. Its other readers handle that, and no request may fail
+      // because of a span.
       return undefined;
     }
   }

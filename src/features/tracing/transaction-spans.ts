@@ -38,8 +38,7 @@ export class TransactionSpans implements TransactionObserver {
   }
 
   /**
-   * Only the node that has executed an entry is told its changes, so no two nodes report the same
-   * end.
+   * Only the node that has executed an entry sees its changes, so no two nodes report the same end.
    */
   applied({ changes, term }: AppliedEntry): void {
     for (const { before, after } of changes) {
@@ -72,7 +71,7 @@ export class TransactionSpans implements TransactionObserver {
     const begun = this.#attempts.get(call);
     if (begun === undefined) return;
     const { context, spanId, link, term } = begun;
-    // A refusal that leads to a rollback is an answer. One that must be tried again is an error.
+    // A failure that leads to a rollback is a normal result. One that must be retried is an error.
     const isError = end.kind === 'unknown' || (end.kind === 'failure' && retryInMs !== undefined);
     this.#ports.emit({
       // The op of a callback is a name that the client has chosen.

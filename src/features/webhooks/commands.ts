@@ -24,7 +24,7 @@ export const ABANDONED_OUTBOXES = new Catalog<true>('abandonedOutboxes', 100);
 /** One command works on no more events than this. */
 export const EVENTS_AT_ONCE_MAX = 1_000;
 
-/** A hook as the node has read it. The id tells it from a later one of the same name. */
+/** Identifies a hook. The id distinguishes it from a later one of the same name. */
 type Named = Pick<Webhook, 'id' | 'name'>;
 
 const GONE = refuse('NO_SUCH_THING', 'the webhook was removed concurrently');
@@ -34,7 +34,7 @@ function hookOf(state: ReadableState, { id, name }: Named): Webhook | undefined 
   return hook?.id === id ? hook : undefined;
 }
 
-/** With the statistics of its outbox, and without its secrets. */
+/** Returns a hook with the statistics of its outbox, and without its secrets. */
 export function shownWebhook(state: ReadableState, hook: Webhook) {
   const { name, statuses, types, gidPrefix, attemptsMax, inflightMax, eventsMax } = hook;
   const outbox = new Outbox(state, hook.id);
@@ -68,7 +68,7 @@ export function objectionToWebhook(state: ReadableState, name: string): string |
   if (names.includes(name)) return `there is a webhook ${name} already`;
   if (names.length >= WEBHOOKS.countMax)
     return `there can be at most ${WEBHOOKS.countMax} webhooks; remove one first`;
-  // So there is always room to remove a hook.
+  // This reserves the capacity to remove every hook.
   if (names.length + ABANDONED_OUTBOXES.names(state).length >= ABANDONED_OUTBOXES.countMax)
     return 'the events of removed webhooks are still being deleted; try again later';
   return undefined;
@@ -118,7 +118,7 @@ type Editable =
   | 'types'
   | 'gidPrefix'
   | `${'attempts' | 'inflight' | 'events'}Max`;
-/** What is left out stays as it is. */
+/** Omitted fields stay unchanged. */
 export type WebhookEdit = { readonly [Field in Editable]?: Webhook[Field] | undefined };
 
 /** The hook after an edit. A string says why it cannot be made. */
@@ -133,7 +133,7 @@ export function edited(state: ReadableState, hook: Webhook, edit: WebhookEdit): 
   return { ...hook, url, statuses, types, gidPrefix, attemptsMax, inflightMax, eventsMax };
 }
 
-/** The leader then starts its delivery anew, and without any backoff. */
+/** Makes the leader restart the hook's delivery, without any backoff. */
 function restarted({ state, timeMs }: AdminContext, hook: Webhook): Webhook {
   const outbox = new Outbox(state, hook.id);
   outbox.save({ ...outbox.report, notBeforeMs: undefined });
@@ -227,7 +227,7 @@ interface Progress extends Named {
   /** Where queues begin when these results are recorded. */
   readonly firsts: readonly (readonly [queue: number, first: number])[];
   readonly isFailing: boolean;
-  /** Of the hook as it was when these attempts were made. */
+  /** The hook's `restartedMs` at the time of these attempts. */
   readonly restartedMs?: number | undefined;
   readonly notBeforeMs?: number | undefined;
 }
@@ -252,7 +252,7 @@ function record(context: AdminContext, progress: Progress, saidGone: boolean): A
     outbox.delete(queue, number);
     lastFailure = { atMs: Math.floor(timeMs), reason };
     const letter = { event, failure: lastFailure };
-    // That is not the fault of the event, which keeps its attempt.
+    // A 410 is not the fault of the event, so it costs no attempt.
     if (isGone) outbox.append(queue, letter);
     else if (queue < hook.attemptsMax) outbox.append(queue + 1, letter);
     else if (outbox.bounds(DEAD_QUEUE).count < hook.eventsMax) outbox.append(DEAD_QUEUE, letter);
@@ -271,7 +271,7 @@ export const recordDeliveries = adminCommand({
   run: (context: AdminContext, progress: Progress) => record(context, progress, false),
 });
 
-/** As `recordDeliveries`, after the receiver has answered 410. It also pauses the hook. */
+/** Like `recordDeliveries`, after the receiver has responded 410. It also pauses the hook. */
 export const recordGoneReceiver = adminCommand({
   name: 'recordGoneReceiver',
   needs: 'cluster:admin',
@@ -281,9 +281,9 @@ export const recordGoneReceiver = adminCommand({
 
 interface DeadLetterChoice {
   readonly action: 'redeliver' | 'discard';
-  /** Without them, the oldest are chosen. */
+  /** Without numbers, the oldest dead letters are chosen. */
   readonly numbers?: readonly number[] | undefined;
-  /** None with a higher number is chosen. */
+  /** No dead letter with a higher number is chosen. */
   readonly through?: number | undefined;
 }
 
@@ -335,8 +335,7 @@ export const settleDeadLetters = adminCommand({
       outbox.delete(DEAD_QUEUE, number);
       if (choice.action === 'redeliver') outbox.append(NEW_QUEUE, { event });
     }
-    // Those that were chosen by their numbers leave a gap, which would grow until the first pages
-    // are empty.
+    // Dead letters chosen by number leave a gap, which would grow until the first pages are empty.
     const rest = outbox.page(DEAD_QUEUE, first, 1, EVENTS_AT_ONCE_MAX);
     outbox.beginAt(DEAD_QUEUE, rest.letters[0]?.number ?? rest.next);
     outbox.save();

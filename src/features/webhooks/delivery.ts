@@ -22,7 +22,7 @@ import {
 import { DEAD_QUEUE, NEW_QUEUE, Outbox, type StatusEvent, type Webhook } from './outbox.ts';
 import { QueueReader, type Taken } from './queue-reader.ts';
 
-/** The way to the URL of one hook. */
+/** The sender for the URL of one hook. */
 export interface WebhookReceiver {
   /**
    * One attempt. `done` runs once and never synchronously, with the reason if the event was not
@@ -49,7 +49,7 @@ export interface DeliveryPorts {
 const RECORD_MS = 50;
 /** A leader that cannot commit sends no more than this, because the next one sends it all again. */
 const UNRECORDED_MAX = 4 * EVENTS_AT_ONCE_MAX;
-/** After so many failures in a row, the fault is taken to be the receiver's. */
+/** After this many failures in a row, the fault is taken to be the receiver's. */
 const FAILURES_MAX = 10;
 const PROBE_MS_MIN = 250;
 const PROBE_MS_MAX = 10_000;
@@ -59,7 +59,7 @@ const WARN_EVERY_MS = 60_000;
 const GONE = 410;
 
 export class Delivery {
-  /** A change replaces it, unless it is a restart, which replaces the delivery. */
+  /** An edit replaces the hook. A restart replaces the whole delivery instead. */
   hook: Webhook;
   readonly #ports: DeliveryPorts;
   readonly #receiver: WebhookReceiver;
@@ -77,7 +77,7 @@ export class Delivery {
   #isWoken = false;
   #isStopped = false;
   #cancelSleep: Cancel | undefined;
-  /** It is set until the record has been made. */
+  /** The timer stays set until the results are recorded. */
   #cancelRecord: Cancel | undefined;
   #warned: { readonly atMs: number; readonly dead: number; readonly dropped: number };
 
@@ -96,7 +96,8 @@ export class Delivery {
   }
 
   /**
-   * There may be something to send. This is done later, so that clients get their answers first.
+   * There may be something to send. The work is deferred, so that clients get their responses
+   * first.
    */
   wake(): void {
     if (this.#isWoken || this.#isStopped) return;
@@ -254,7 +255,7 @@ export class Delivery {
     }, fail);
   }
 
-  /** Returns how soon a warning is due that it has put off. */
+  /** Returns the time until a postponed warning is due. */
   #warnOfLosses(outbox: Outbox): number {
     const { logger, clock } = this.#ports;
     const [dead, dropped, before] = [

@@ -64,9 +64,7 @@ export class WebhookDispatcher implements RunningTask {
     this.#deliveries = deliveries;
   }
 
-  /**
-   * It goes on with this outbox until it is called again, which happens when the outbox is gone.
-   */
+  /** Keeps deleting from this outbox until the next call, which comes when the outbox is gone. */
   #sweep(id: string | undefined): void {
     const { clock, admin, fail } = this.#ports;
     this.#cancelSweep?.();

@@ -9,8 +9,8 @@
 //        without the other.
 //   OB2. A queue never gives a number twice. So a report about an event can be repeated, or come
 //        late.
-//   OB3. An event for which there is no room is counted. Its transaction is never refused or held
-//        up.
+//   OB3. An event for which there is no capacity is dropped and counted. Its transaction is never
+//        refused or held up.
 
 import type { StatusListener } from '../../engine/commands/index.ts';
 import {
@@ -42,7 +42,7 @@ export interface Webhook {
   readonly gidPrefix: string | null;
   readonly attemptsMax: number;
   readonly inflightMax: number;
-  /** So many events can wait, and so many can be dead letters. */
+  /** The capacity for waiting events, and separately for dead letters. */
   readonly eventsMax: number;
   readonly secret: string;
   /**
@@ -50,11 +50,11 @@ export interface Webhook {
    * be far behind after a restore.
    */
   readonly previous: { readonly secret: string; readonly expiresAtMs: number } | null;
-  /** Events are collected, but not sent. `isGone`: because the receiver has answered 410. */
+  /** Events are collected, but not sent. `isGone` is true if the receiver has responded 410. */
   readonly paused?: { readonly sinceMs: number; readonly isGone: boolean } | undefined;
   /**
-   * When it was last resumed or given another URL or concurrency. It only rises. What a receiver
-   * said before then delays nothing any more.
+   * When the hook was last resumed or given another URL or concurrency. The value only rises. A
+   * receiver's responses from before that time no longer delay anything.
    */
   readonly restartedMs?: number | undefined;
 }
@@ -80,20 +80,20 @@ type Failure = {
 
 export interface Letter {
   readonly event: StatusEvent;
-  /** Of its last attempt. */
+  /** The failure of the event's last attempt. */
   readonly failure?: Failure;
 }
 
 export interface DeliveryReport {
   readonly deliveredCount: number;
   readonly lastFailure: Failure | null;
-  /** So many attempts in a row have failed that the receiver is only probed. */
+  /** True after so many failures in a row that the receiver is only probed. */
   readonly isFailing: boolean;
-  /** By Retry-After, nothing is sent before this time. */
+  /** Nothing is sent before this time, which comes from Retry-After. */
   readonly notBeforeMs?: number | undefined;
 }
 
-/** No event is below `first`. There can be gaps behind it, because deliveries end in any order. */
+/** No event is below `first`. There can be gaps above it, because deliveries end in any order. */
 type Queue = [first: number, last: number, count: number];
 type Head = [droppedCount: number, droppedAtMs: number | null, queues: Queue[]];
 
@@ -103,7 +103,7 @@ export const NEW_QUEUE = 1;
 
 const OUTBOX_VERSION = 1;
 const NO_REPORT: DeliveryReport = { deliveredCount: 0, lastFailure: null, isFailing: false };
-/** How far behind the beginning of a queue its oldest event is looked for. */
+/** The oldest event is searched for within this distance from the start of a queue. */
 const GAP_MAX = 64;
 
 function unpacked(bytes: Uint8Array | undefined): readonly unknown[] | undefined {
@@ -118,7 +118,7 @@ function packed(value: object): Uint8Array {
   return packVersioned(OUTBOX_VERSION, [JSON.stringify(value)]);
 }
 
-/** It must not be kept while others change the state. Changes are complete only after `save`. */
+/** An instance must not be kept while others change the state. Call `save` after changing it. */
 export class Outbox<State extends ReadableState = ReadableState> {
   readonly #state: State;
   readonly #id: string;
@@ -165,7 +165,7 @@ export class Outbox<State extends ReadableState = ReadableState> {
     return parsed(this.#state.get(outboxEventKey(this.#id, queue, number))) as Letter | undefined;
   }
 
-  /** Scans at most `looksMax` numbers. `next` is the first that was not scanned. */
+  /** Scans at most `scannedMax` numbers. `next` is the first that was not scanned. */
   page(queue: number, from: number, limit: number, looksMax: number) {
     const { first, last } = this.bounds(queue);
     const letters: (Letter & { readonly number: number })[] = [];
@@ -185,7 +185,7 @@ export class Outbox<State extends ReadableState = ReadableState> {
     this.#state.put(outboxEventKey(this.#id, queue, bounds[1]), packed(letter), true);
   }
 
-  /** False: it is gone already. */
+  /** Returns false if the event was already deleted. */
   delete(this: Outbox<MutableState>, queue: number, number: number): boolean {
     const key = outboxEventKey(this.#id, queue, number);
     if (this.#state.get(key) === undefined) return false;
@@ -212,7 +212,9 @@ export class Outbox<State extends ReadableState = ReadableState> {
     if (report !== undefined) this.#state.put(outboxKey(this.#id, 'report'), packed(report));
   }
 
-  /** Deletes at most `countMax` events, and saves this. True: nothing is left of the outbox. */
+  /**
+   * Deletes at most `countMax` events, and saves. Returns true when nothing is left of the outbox.
+   */
   sweep(this: Outbox<MutableState>, countMax: number): boolean {
     const queue = this.#head[2].findIndex(([, , count]) => count > 0);
     if (queue < 0) {

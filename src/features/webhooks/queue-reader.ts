@@ -10,7 +10,7 @@ import { NEW_QUEUE, type Outbox, type StatusEvent } from './outbox.ts';
  * attempts.
  */
 const PAUSES_SECONDS = [1, 5, 30, 120, 600, 1_800, 3_600, 4 * 3_600, 8 * 3_600];
-/** An earlier leader can have left a long gap. It is passed in several turns. */
+/** An earlier leader can have left a long gap, which is skipped in several steps. */
 const LOOKS_MAX = 256;
 
 export interface Taken {
@@ -23,9 +23,9 @@ export class QueueReader {
   readonly queue: number;
   readonly #pauseMs: number;
   readonly #restartedMs: number;
-  /** These were taken, and their results are not on their way into the state yet. */
+  /** The events that were taken, and whose results are not proposed yet. */
   readonly #open = new Set<number>();
-  /** These were taken out of order. */
+  /** The events that were taken out of order. */
   readonly #ahead = new Set<number>();
   #next = 0;
   #dueMs = 0;
@@ -77,7 +77,7 @@ export class QueueReader {
     return this.#opened(last, letter.event);
   }
 
-  /** Its result is recorded together with the next value of `first`, or before it. */
+  /** The event's result is recorded together with the next value of `first`, or before it. */
   close(number: number): void {
     this.#open.delete(number);
   }

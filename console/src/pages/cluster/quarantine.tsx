@@ -38,7 +38,7 @@ const RELEASE_BADGES = {
   rollBack: { tone: 'warn', icon: Undo2 },
 } as const;
 
-/** It is also rendered while there is none, so that the dialog outlives the release. */
+/** This is also rendered without a quarantine, so that the dialog outlives the release. */
 export function Quarantine({ isOn }: { readonly isOn: boolean }) {
   const words = useWords();
   const denial = useDenial('cluster:admin');

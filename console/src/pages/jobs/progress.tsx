@@ -36,7 +36,7 @@ interface Props {
   readonly previewCount?: number;
 }
 
-/** Accounts for those that were counted, but that the job never met. */
+/** Accounts for the transactions that were counted, but that the job never reached. */
 function Rest({ job, previewCount = 0 }: Props) {
   const words = useWords();
   const count = Math.max(job.total, previewCount) - job.done - job.skipped - job.failed;

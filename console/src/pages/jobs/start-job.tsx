@@ -135,7 +135,7 @@ function Preview({ answer }: { answer: AnswerOf<'POST /v1/jobs'> }) {
   );
 }
 
-/** It closes when the job has ended without a failure. */
+/** Follows a job, and closes the dialog when it has ended without a failure. */
 function Started(props: { id: string; previewCount: number | undefined; onClose: () => void }) {
   const { id, previewCount, onClose } = props;
   const words = useWords();

@@ -88,7 +88,7 @@ function Cause({ group, groups, show }: { group: Group; groups: readonly Group[]
   );
 }
 
-/** It keeps its space while empty, to avoid a layout shift on every failed call. */
+/** The card keeps its space while empty, to avoid a layout shift on every failed call. */
 export function Causes({ groups, show }: { groups: readonly Group[]; show: Show }) {
   const words = useWords();
   const { ordered, pointerProps } = useStableOrder(groups, (group) => keyOf(group, groups));

@@ -63,7 +63,10 @@ function useWebhookNotices(canQuery: boolean, nowMs: number): readonly ReactNode
   });
 }
 
-/** One notice for each. Queries that the role may not make are skipped, because denials are audited. */
+/**
+ * Returns a notice for each problem. Queries that the role may not make are skipped, because
+ * denials are audited.
+ */
 export function useProblems({ cluster, stale, nowMs }: Overview): readonly ReactNode[] {
   const canQuery = !stale && cluster.clusterVersion >= PLATFORM_VERSION;
   return [...useBackupNotices(canQuery), ...useWebhookNotices(canQuery, nowMs)];

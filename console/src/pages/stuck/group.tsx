@@ -35,14 +35,16 @@ interface Props {
   readonly onIntent: (intent: Intent) => void;
 }
 
-/** Exceptions are also grouped by their place, but no filter selects by it. */
+/** Exceptions are also grouped by where they were thrown, but no filter selects by that. */
 function withSameFilter({ target, route, errorKind }: Group, groups: readonly Group[]): Group[] {
   return groups.filter(
     (one) => one.target === target && one.route === route && one.errorKind === errorKind,
   );
 }
 
-/** Not everybody may see the place, and the overview lacks it. The position then stands for it. */
+/**
+ * Not every role may see `thrownAt`, and the overview lacks it. The position is then used instead.
+ */
 export function keyOf(group: Group, groups: readonly Group[]): string {
   const { target, route = '', errorKind, thrownAt } = group;
   const place = thrownAt ?? withSameFilter(group, groups).indexOf(group);
@@ -130,7 +132,7 @@ export function GroupCard(props: Props) {
   );
 }
 
-/** Its names, and the step and the response on which the oldest is stuck. */
+/** Shows the group's names, and the step and the response on which the oldest is stuck. */
 function Example({ group }: { group: Group }) {
   const { target, errorKind, names, step, answer, thrownAt } = group;
   const words = useWords();

@@ -193,7 +193,7 @@ function TargetTable({
   );
 }
 
-/** On a narrow screen it also stands in for the hidden columns. */
+/** On a narrow screen this cell also shows the content of the hidden columns. */
 function TargetCell({ row }: { readonly row: Row }) {
   const words = useWords();
   const format = useFormat();

@@ -2,7 +2,10 @@
 
 import { useRead } from '../../data/index.ts';
 
-/** Undefined while it is not known. A transaction with several kinds of error at one target counts for each. */
+/**
+ * Returns undefined while loading. A transaction with several kinds of error at one target counts
+ * for each.
+ */
 export function useStuckCounts(): ReadonlyMap<string, number> | undefined {
   const query = useRead('GET /v1/stuck', { limit: 1_000 });
   if (!query.isSuccess) return undefined;

@@ -31,7 +31,7 @@ function Effect({
   );
 }
 
-/** With an empty name, it asks for one. */
+/** If the name is empty, the dialog asks for one. */
 export function SubscribeDialog({ name: given, onClose }: Props) {
   const words = useWords();
   const [name, setName] = useState(given);

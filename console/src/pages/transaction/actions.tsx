@@ -30,7 +30,7 @@ export type Intent =
   | {
       readonly action: 'edit-branch' | 'resolve-branch';
       readonly row: Row;
-      /** The program of a typed workflow runs it, and gets its result. */
+      /** True for a step that the worker of a typed workflow runs, and whose result it gets. */
       readonly isStep?: boolean;
     };
 

@@ -113,7 +113,7 @@ function After({ row, detail }: { row: Row; detail: Detail }) {
 function repairsOf(row: Row, detail: Detail): readonly ('edit-branch' | 'resolve-branch')[] {
   if (isOfProgram(row, detail))
     return row.op === 'action' && row.status === 'prepared' ? ['resolve-branch'] : [];
-  // It stands below its step, whose button would have the same name.
+  // The compensation is shown below its step, whose button would have the same name.
   const isIdleUndo = isTypedWorkflow(detail) && row.compensates !== null && !row.wanted;
   return isIdleUndo ? ['edit-branch'] : ['edit-branch', 'resolve-branch'];
 }
@@ -199,7 +199,7 @@ function Attempts({ row }: { row: Row }) {
   );
 }
 
-/** Only the last exception of a row has one. */
+/** Only the last exception of a row has a stack trace. */
 function StackTrace({ row }: { row: Row }) {
   const words = useWords();
   const { stack, attempt } = row.attempts.findLast((one) => one.stack !== undefined) ?? {};

@@ -24,7 +24,7 @@ export function isPlainHttp({ protocol, type }: Detail, { url, idempotencyKey }:
   );
 }
 
-/** It needs a detail that was read with its payloads. */
+/** The detail must have been read with its payloads. */
 export function curlOf({ gid, type, data }: Detail, row: Row): string {
   const { url, branchId, op, payload } = row;
   const address = new URL(url);

@@ -158,7 +158,7 @@ function Figures({ detail }: { detail: Detail }) {
     ),
     [words.duration]: <Duration ms={(finishedMs ?? detail.nowMs) - createdMs} />,
     [words.timeout]: <Duration ms={detail.timeoutMs} />,
-    // Each step of a typed workflow has its own, which only the program knows.
+    // Each step of a typed workflow has its own settings, which only the worker knows.
     ...(!isTypedWorkflow(detail) && {
       [words.requestTimeout]: <Duration ms={detail.requestTimeoutMs} />,
       [words.retryInterval]: <Duration ms={detail.retryIntervalMs} />,

@@ -24,7 +24,7 @@ export interface Drawing {
 
 const WIDTH = 224;
 const GAP = 40;
-/** Of the name of a step and of each call, as in transaction.css. */
+/** The line height of a step's name and of each call, as in transaction.css. */
 const LINE = 32;
 
 export function Graph(drawing: Drawing) {
@@ -44,7 +44,8 @@ export function Graph(drawing: Drawing) {
   const arrow = (from: Place, to: Place) => {
     const [x, y] = [at(to).left - 2, at(to).top + 1.5 * LINE];
     const [startX, startY] = [at(from).left + WIDTH, at(from).top + 1.5 * LINE];
-    // One that passes other columns runs between the lanes, or it would seem to come from a step in between.
+    // An arrow that skips columns runs between the lanes, or it would seem to come from a step in
+    // between.
     const way =
       to.column - from.column > 1
         ? `h10V${at(from).top + laneHeight - 7}H${x - 14}V${y}`

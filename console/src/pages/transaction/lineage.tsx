@@ -1,4 +1,4 @@
-// What stands of a typed workflow, and the links to its parent and its other runs.
+// The committed steps of a typed workflow, and the links to its parent and its other runs.
 
 import { href } from '../../data/index.ts';
 import { GidLink, Link, UntrustedText } from '../../ui/index.ts';
@@ -25,7 +25,7 @@ export function Committed({ detail }: { detail: Detail }) {
   );
 }
 
-/** The workflow itself is then not stuck, but only waits. */
+/** A workflow with a stuck child is not stuck itself, but only waits. */
 export function StuckChildren({ detail }: { detail: Detail }) {
   const words = useWords();
   const gids = stuckChildren(detail);

@@ -1,4 +1,4 @@
-// The rows of a transaction as steps, and their places in the graph. Pure.
+// The rows of a transaction as steps, and their positions in the graph. Pure.
 
 import type { AnswerOf } from '../../../../src/contract/index.ts';
 import { isUnfinished } from '../transactions/filter.ts';
@@ -13,7 +13,7 @@ export function isTypedWorkflow({ rows }: Detail): boolean {
   return rows[0]?.op === 'resume';
 }
 
-/** Of a typed workflow: the program runs it, and the cluster calls nothing. */
+/** Whether the worker of a typed workflow runs the row, so that the cluster calls nothing. */
 export function isOfProgram(row: Row, detail: Detail): boolean {
   return isTypedWorkflow(detail) && (row.op === 'action' || isTimer(row));
 }
@@ -22,7 +22,7 @@ export function isTimer({ op }: Row): boolean {
   return op === 'sleep' || op === 'wait';
 }
 
-/** A child that has failed is marked too, if some of its own steps stand. */
+/** A child that has failed is marked too, if some of its own steps are committed. */
 export function isCommittedStep({ committed, op, status }: Row): boolean {
   return committed === true && op !== 'join' && status === 'succeed';
 }
@@ -74,7 +74,7 @@ export function stateOf(row: Row, detail: Detail) {
   if (row.exhausted && row.status !== 'succeed') return 'exhausted';
   if (row.status !== 'prepared') return row.status;
   if (row.wanted && detail.runOf !== undefined) return 'handedOn';
-  // A program records its step before it runs it.
+  // A worker records its step before it runs it.
   if (row.op === 'action' && row.attemptCount === 0 && isTypedWorkflow(detail))
     return row.awaited ? 'running' : 'unknown';
   if (row.awaited) return row.attemptCount > 0 ? 'retrying' : 'due';
@@ -116,7 +116,7 @@ export interface Place {
   readonly before: readonly Place[];
 }
 
-/** Each step stands to the right of all that come before it. */
+/** Each step is placed to the right of all that come before it. */
 export function placesOf(steps: readonly Step[]): Place[] {
   const places = new Map<Step, Place>();
   const lanes: number[] = [];

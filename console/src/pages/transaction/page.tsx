@@ -31,7 +31,7 @@ import { useWords } from './words.ts';
 import { WorkflowSteps } from './workflow-steps.tsx';
 import './transaction.css';
 
-/** Null: there is no such transaction. */
+/** Returns null if there is no such transaction. */
 async function readAllRows(gid: string, signal: AbortSignal): Promise<Detail | null> {
   try {
     return await withAllRows((fromRow) =>

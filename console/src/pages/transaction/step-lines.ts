@@ -10,7 +10,7 @@ type Child = NonNullable<Detail['awaitedChildren']>[number];
 export interface Bar {
   readonly state: State;
   readonly fromMs: number;
-  /** Undefined: it lasts until now. */
+  /** The end is undefined if the bar lasts until now. */
   readonly toMs: number | undefined;
 }
 
@@ -20,7 +20,7 @@ export interface StepLine {
   /** The compensation of the step, or the join of a child. */
   readonly undo: Row | undefined;
   readonly state: State;
-  /** That of the step, and then that of its compensation, as far as they have begun. */
+  /** The bar of the step, and then that of its compensation, as far as they have begun. */
   readonly bars: readonly Bar[];
 }
 
@@ -121,7 +121,7 @@ function ownState(row: Row, detail: Detail, child?: Child): State {
   return row.awaited ? childState(child) : 'abandoned';
 }
 
-/** Of the children beyond those that a node reads, it is known only that they have not ended. */
+/** For children beyond the number that a node reads, it is known only that they have not ended. */
 function childState(child: Child | undefined): State {
   if (child?.status === 'failed') return 'failed';
   if (child?.stuckGid) return 'retrying';
@@ -129,7 +129,7 @@ function childState(child: Child | undefined): State {
   return child?.activity === 'waiting' ? 'listening' : 'running';
 }
 
-/** Undefined: nothing is to be undone. */
+/** Returns undefined if nothing is to be undone. */
 function undoState(undo: Row, { status, runOf }: Detail, child?: Child): State | undefined {
   if (!undo.wanted) return undefined;
   if (undo.status !== 'prepared') return 'compensated';
@@ -159,7 +159,10 @@ function undoBar(undo: Row, detail: Detail, child?: Child): Bar | undefined {
   return { state, fromMs, toMs: undo.finishedMs ?? detail.finishedMs ?? undefined };
 }
 
-/** What no rollback compensates. Of `children`, only the steps before their own commit points. */
+/**
+ * Returns what no rollback compensates. For `children`, that is only the steps before their own
+ * commit points.
+ */
 export function standingOf({ rows, run = 1 }: Detail) {
   const cancelled = new Set(
     rows.filter(({ op, wanted }) => op === 'join' && wanted).map(({ branchId }) => branchId),
@@ -200,7 +203,7 @@ export interface Axis {
   readonly spanMs: number;
 }
 
-/** Undefined: none of these lines has begun. */
+/** Returns undefined if none of these lines has begun. */
 export function axisOf(lines: readonly StepLine[], nowMs: number): Axis | undefined {
   const bars = lines.flatMap((line) => line.bars);
   if (bars.length === 0) return undefined;
@@ -208,7 +211,7 @@ export function axisOf(lines: readonly StepLine[], nowMs: number): Axis | undefi
   return { fromMs, spanMs: Math.max(1, ...bars.map(({ toMs = nowMs }) => toMs - fromMs)) };
 }
 
-/** In percent of the axis. A bar outside of it is cut. */
+/** Returns the position in percent of the axis. A bar outside of it is clipped. */
 export function placeOf({ fromMs, toMs }: Bar, axis: Axis, nowMs: number) {
   const share = (ms: number) =>
     Math.min(100, Math.max(0, (100 * (ms - axis.fromMs)) / axis.spanMs));

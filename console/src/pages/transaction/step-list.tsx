@@ -10,10 +10,10 @@ import { type Axis, axisOf, placeOf, type StepLine, standingOf } from './step-li
 import { useStepWords } from './step-words.ts';
 import { useWords } from './words.ts';
 
-/** In pixels. */
+/** The line height in pixels. */
 const LINE = 32;
 export const LINES_IN_VIEW = 16;
-/** Drawn above and below the view, so that a fast scroll shows no gap. */
+/** This many lines are drawn above and below the view, so that a fast scroll shows no gap. */
 const SPARE = 12;
 const DAY_MS = 86_400_000;
 

@@ -55,7 +55,7 @@ export function isUnfinished(status: string): boolean {
   return UNFINISHED.some((one) => one === status);
 }
 
-/** A job takes only unfinished transactions. Undefined: the filter has none of them. */
+/** A job takes only unfinished transactions. Returns undefined if the filter matches none. */
 export function jobFilterOf(filter: Filter): Filter | undefined {
   const statuses = filter.statuses?.filter(isUnfinished);
   return statuses?.length === 0 ? undefined : { ...filter, statuses };
@@ -97,7 +97,7 @@ export function optionsOf(filter: Filter) {
   };
 }
 
-/** Whether it spares any unfinished transaction. */
+/** Whether the filter excludes any unfinished transaction. */
 export function isNarrowing({ statuses = STATUSES, ...others }: Filter): boolean {
   return fieldsOf(others).length > 0 || !UNFINISHED.every((status) => statuses.includes(status));
 }

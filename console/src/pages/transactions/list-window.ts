@@ -1,7 +1,8 @@
 // The window of the infinite list that the browser holds.
 //
 // Invariants
-//   1. It has about ROWS_MAX rows at most. Of a page that was dropped at the top, only the cursor is kept.
+//   1. The window has about ROWS_MAX rows at most. A page that is dropped at the top keeps only its
+//      cursor.
 //   2. A row that it holds never changes its place among the others, and nothing that was created after the first page joins it.
 
 import type { AnswerOf } from '../../../../src/contract/index.ts';
@@ -75,7 +76,10 @@ export async function withEarlier(listWindow: ListWindow, read: Read): Promise<L
   return { ...listWindow, pages, earlier, next, emptyCount: 0 };
 }
 
-/** How many of the first page as it is now were missing when the list began. Those that moved up from below are not new. */
+/**
+ * Counts the rows of the current first page that were missing when the list began. Those that moved
+ * up from below are not new.
+ */
 export function newCount(firstPage: ListWindow, head: readonly Summary[]): number {
   const { filter, beganMs, next } = firstPage;
   const last = rowsOf(firstPage).at(-1);

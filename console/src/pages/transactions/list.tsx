@@ -11,7 +11,7 @@ import { useFresh, useListWindow, useTotal } from './reading.ts';
 import type { Selection } from './selection.tsx';
 import { useWords } from './words.ts';
 
-/** Of the head and of each row, as in transactions.css. */
+/** The height of the header and of each row, as in transactions.css. */
 const ROW_PX = 40;
 const ROWS_AHEAD = 70;
 /** An empty search prompts before it continues, or a forgotten tab would make a node scan everything. */

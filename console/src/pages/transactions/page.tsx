@@ -73,7 +73,7 @@ export default function Transactions() {
   );
 }
 
-/** Another list drops it, so that no hidden row stays selected. */
+/** The selection is cleared when the list changes, so that no hidden row stays selected. */
 function useSelection(query: string): Selection {
   const [held, setHeld] = useState({ query, gids: new Set<string>() });
   if (held.query !== query) setHeld({ query, gids: new Set() });

@@ -22,14 +22,13 @@ export const LIVE = {
     !isRefusal(state.error) && 5_000,
 };
 const DEBOUNCE_MS = 120;
-/** From here on no transaction has rows, so only its summary comes. */
+/** No transaction has this many rows, so only its summary is returned. */
 const NO_ROWS = 2 ** 30;
 
 function reader(signal: AbortSignal): Read {
   return (filter, cursor) => call('GET /v1/transactions', { ...inputOf(filter), cursor }, signal);
 }
 
-/** Debounces the text. */
 export function useDebounced(text: string): string {
   const [settled, setSettled] = useState(text);
   useEffect(() => {
@@ -48,7 +47,7 @@ export function useFirstPage(filter: Filter, round: number) {
   });
 }
 
-/** Like the rows, it is of the time at which the list began. One page needs no count. */
+/** Like the rows, the total is as of the time at which the list began. One page needs no count. */
 export function useTotal({ filter, beganMs, next }: ListWindow) {
   return useQuery({
     ...ONCE,
@@ -76,7 +75,7 @@ export function useListWindow(firstPage: ListWindow) {
   return { listWindow, extend, isReading: end !== undefined, error };
 }
 
-/** By gid. Null: it was deleted. */
+/** The latest summaries by gid. Null means that the transaction was deleted. */
 type Fresh = ReadonlyMap<string, Summary | null>;
 
 async function readOne(gid: string, signal: AbortSignal): Promise<Summary | null> {

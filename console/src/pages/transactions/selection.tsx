@@ -9,7 +9,7 @@ import { useWords as useJobWords } from '../jobs/words.ts';
 import { useWords as useRepairWords } from '../transaction/words.ts';
 import { useWords } from './words.ts';
 
-/** Each takes a request. A job has no such limit. */
+/** Each selected transaction takes one request. A job has no such limit. */
 export const SELECTED_MAX = 100;
 
 export interface Selection {
@@ -19,7 +19,7 @@ export interface Selection {
 
 type Action = JobRequest['action'];
 
-/** Without an answer and an error, it was not sent. */
+/** If there is neither a response nor an error, the request was not sent. */
 interface Outcome {
   readonly gid: string;
   readonly answer?: AnswerOf<'POST /v1/transactions/{gid}/retry'>;
@@ -30,7 +30,7 @@ interface Order {
   readonly gids: readonly string[];
   readonly dryRun?: boolean;
   readonly reason?: string;
-  /** Only what it would change is sent. */
+  /** Only the repairs whose preview shows a change are sent. */
   readonly previewed?: readonly Outcome[];
 }
 
@@ -58,7 +58,7 @@ async function repairAll(action: Action, order: Order, signal?: AbortSignal): Pr
   return outcomes;
 }
 
-/** Those with the same outcome are listed together. */
+/** Transactions with the same outcome are listed together. */
 function Outcomes({ outcomes, title }: { outcomes: readonly Outcome[]; title: string }) {
   const [words, jobWords] = [useWords(), useJobWords()];
   const textOf = ({ answer, error }: Outcome): string => {

@@ -1,6 +1,6 @@
 // A client for one etcd cluster, through its JSON gateway and under the egress policy.
 //
-// Owns: signing in.
+// Owns: authentication.
 
 import type { OwnRegistry } from '../../../server/config/index.ts';
 import { type Fields, INSTANCES_MAX, RegistryError, textOf } from '../registry.ts';
@@ -48,7 +48,7 @@ export class EtcdClient {
     return lease;
   }
 
-  /** False: the lease has ended. */
+  /** Returns false if the lease has expired. */
   async renew(lease: string): Promise<boolean> {
     return Number(textOf((await this.#ask('lease/keepalive', { ID: lease }))['TTL'])) > 0;
   }
@@ -61,7 +61,7 @@ export class EtcdClient {
     }
   }
 
-  /** Requests that run are broken off. */
+  /** Aborts the requests in flight. */
   close(): void {
     this.#transport.close();
   }
@@ -71,8 +71,7 @@ export class EtcdClient {
       try {
         return await this.#askSignedIn(member, path, request);
       } catch (error) {
-        // An etcd that has lost its data does not refuse an old token, but leaves the request
-        // unanswered.
+        // An etcd that has lost its data does not refuse an old token, but never responds.
         if (!hasCode(error, 'ETCD_FORBIDDEN', 'ETCD_LEASE_GONE')) this.#tokens.delete(member);
         throw error;
       }
@@ -96,7 +95,7 @@ export class EtcdClient {
     return token;
   }
 
-  /** Empty: no token is needed. */
+  /** Returns an empty string if no token is needed. */
   async #signIn(member: string): Promise<string> {
     const { account } = this.#parts;
     if (account === undefined) return '';

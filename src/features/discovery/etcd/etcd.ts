@@ -1,7 +1,7 @@
 // etcd as a registry.
 //
-// Invariant: this node's entry always has a lease, so that of a dead node goes by itself, and a
-// write that comes after the withdrawal fails.
+// Invariant: this node's entry always has a lease, so that of a dead node expires, and a write that
+// comes after the withdrawal fails.
 
 import type { ServiceUrl } from '../../../engine/transaction/index.ts';
 import type { OwnRegistry } from '../../../server/config/index.ts';
@@ -10,7 +10,7 @@ import type { Listing, Registry } from '../registry.ts';
 import { type ClientParts, EtcdClient } from './client.ts';
 import { entryOf, instancesOf, prefixOf } from './layouts.ts';
 
-/** As go-zero has it. */
+/** go-zero uses the same lease time. */
 const LEASE_S = 10;
 
 export class Etcd implements Registry {

@@ -12,7 +12,7 @@ import { distinct, fieldsOf, grpcAddressIn, instanceAt, USUAL_WEIGHT } from '../
 import { type Entry, fieldsIn } from './responses.ts';
 
 interface Layout {
-  /** The keys of all instances begin with it. */
+  /** The common prefix of the keys of all instances. */
   prefix(service: string): string;
   /** `id` is the rest of the key. */
   write(service: string, endpoint: string, lease: string): { id: string; value: string };

@@ -1,6 +1,6 @@
 // Parses the responses of etcd's JSON gateway. Pure.
 //
-// Invariant: no error quotes an answer. A client can name any host as its etcd, and would read
+// Invariant: no error quotes a response. A client can name any host as its etcd, and would read
 // there through our errors.
 
 import { type Fields, fieldsOf, jsonIn, RegistryError, textOf } from '../registry.ts';
@@ -8,7 +8,7 @@ import { type Fields, fieldsOf, jsonIn, RegistryError, textOf } from '../registr
 export interface Entry {
   readonly key: string;
   readonly value: string;
-  /** It has 64 bits, so it stays a text. Empty: the entry has no lease. */
+  /** The lease id has 64 bits, so it stays a string. It is empty if the entry has no lease. */
   readonly lease: string;
 }
 
@@ -26,8 +26,7 @@ type Refusal = keyof typeof WORDS;
 const FINAL: readonly Refusal[] = ['ETCD_FORBIDDEN', 'ETCD_LEASE_GONE', 'ETCD_WRONG_PASSWORD'];
 
 /**
- * The codes of gRPC that come with them are too coarse, so etcd's own client goes by these texts as
- * well.
+ * The gRPC codes of these errors are too coarse, so etcd's own client matches these texts as well.
  */
 const TEXTS: readonly (readonly [RegExp, Refusal])[] = [
   [/authentication failed/, 'ETCD_WRONG_PASSWORD'],
@@ -41,8 +40,8 @@ const TEXTS: readonly (readonly [RegExp, Refusal])[] = [
 ];
 
 /**
- * The longest list has half as many. To parse a megabyte of brackets would take a tenth of a
- * second.
+ * The longest valid list has half as many values. Parsing a megabyte of brackets would take a tenth
+ * of a second.
  */
 const VALUES_MAX = 4_096;
 
@@ -67,7 +66,7 @@ export function fieldsIn(json: string): Fields {
 /** @throws EtcdError */
 export function readAnswer(member: string, status: number, body: string): Fields {
   const whole = fieldsIn(body);
-  // The answer of a streaming method is wrapped.
+  // The response of a streaming method is wrapped.
   const answer = fieldsOf(whole['result'] ?? whole);
   // Without this check of the header, any web server would seem to report that a service has no
   // instances.
