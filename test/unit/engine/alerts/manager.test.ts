@@ -298,7 +298,7 @@ describe('alerts of the leader', () => {
     expect(await node.alerts?.list()).toMatchObject([{ gids: ['g'], delivery: 'noWebHook' }]);
   });
 
-  it('12.36: a dead webhook delays no call and no decision', async () => {
+  it('12.36, AM1: a dead webhook delays no call and no decision', async () => {
     const timesOf = async (answer: AlertOutcome | 'never') => {
       const watched = new Watched({ alertsConfig: { inflightMax: 1 } });
       watched.answer = answer;

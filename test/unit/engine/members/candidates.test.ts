@@ -51,7 +51,7 @@ it.each<[readonly Partial<Voter>[], string]>([
     [{ appliedIndex: 99 }, { id: 3, unfitness: 'is stopping' }],
     'node 2 is behind, and node 3 is stopping',
   ],
-])('passes over %j, and counts anew afterwards', (voters, reason) => {
+])('PZ3: passes over %j, and counts anew afterwards', (voters, reason) => {
   expect(choiceAfter([{}], [{}], voters)).toEqual({ reason });
   expect(choiceAfter([{}], [{}], voters, [{}], [{}])).toEqual(UNSTEADY);
 });

@@ -125,7 +125,7 @@ describe('an upgrade', () => {
     expect(members.map(({ version, disk }) => ({ version, disk }))).toEqual([{}, {}, facts]);
   });
 
-  it('is finalized only when every member is new, and records the addresses', async () => {
+  it('LS3: is finalized only when every member is new, and records the addresses', async () => {
     await begin(3, 1);
     for (const id of [1, 3]) {
       world.older.add(id);
@@ -138,7 +138,7 @@ describe('an upgrade', () => {
     expect(world.configuration(1).members[2]).toMatchObject({ address: 'host3:1' });
   });
 
-  it('is finalized without a dead node only on request, and only if a majority is known to be new', async () => {
+  it('LS3: is finalized without a dead node only on request, and only if a majority is known to be new', async () => {
     await begin(3, 1);
     world.cluster.crash(3);
     expect(await world.ask(1, FINALIZE)).toMatchObject(saying('node 3 does not answer'));
@@ -168,7 +168,7 @@ describe('a change of the voters', () => {
     expect(await world.end(outcome)).toMatchObject({ kind: 'done', voters: [1, 2, 3, 4] });
   });
 
-  it('that removes the leader lets it hand over first, but only if the change is allowed', async () => {
+  it('LS4: that removes the leader lets it hand over first, but only if the change is allowed', async () => {
     await begin(3);
     const tolerance = { before: 1, after: 0 };
     expect(await world.ask(2, remove(1))).toMatchObject({ code: 'CHANGE_UNSAFE', tolerance });
@@ -177,7 +177,7 @@ describe('a change of the voters', () => {
     expect(world.handOverCount).toBe(1);
   });
 
-  it('waits while a voter that stays is recovering, but may remove that one', async () => {
+  it('LS2: waits while a voter that stays is recovering, but may remove that one', async () => {
     await begin(5);
     world.recovering.add(3);
     expect(await world.ask(2, remove(5), 500)).toMatchObject(saying('node 3 is recovering'));
@@ -219,7 +219,7 @@ describe('a leader', () => {
     }
   });
 
-  it('that is cut off calls no wish fulfilled', async () => {
+  it('LS1: that is cut off calls no wish fulfilled', async () => {
     await begin(3);
     world.cluster.network.isolate(1, [2, 3]);
     expect(await world.ask(1, { kind: 'lead', id: 1 }, 500)).toMatchObject({ kind: 'unfinished' });

@@ -136,7 +136,7 @@ const settled = async (promise: Promise<OperationOutcome>): Promise<OperationOut
   ]);
 
 describe('operations', () => {
-  it('answers from its own apply, not from the append', async () => {
+  it('OO1: answers from its own apply, not from the append', async () => {
     const h = new Harness();
     const outcome = h.log.execute(ABORT, 7000);
     h.offered[0]?.answer(accepted(1));
@@ -148,7 +148,7 @@ describe('operations', () => {
     });
   });
 
-  it('offers the same operation id to the next leader when the term changes', async () => {
+  it('OO3: offers the same operation id to the next leader when the term changes', async () => {
     const h = new Harness();
     const outcome = h.log.execute(ABORT, 7000);
     h.offered[0]?.answer(accepted(1));

@@ -85,7 +85,7 @@ describe('an explanation', () => {
     expect(said(replica)).toContain(cure);
   });
 
-  it('follows a saga from its first call to the end of its rollback', () => {
+  it('XP1: follows a saga from its first call to the end of its rollback', () => {
     const replica = begun('submit');
     expect(said(replica)).toBe(
       'The saga waits for action 01 at http://s0:80, which has 3 s to respond; nothing needs to be done.',

@@ -131,12 +131,12 @@ describe('a search', () => {
     });
   });
 
-  it('meets each transaction once while their statuses change', async () => {
+  it('SE1: meets each transaction once while their statuses change', async () => {
     const stored = new Stored().add('a', 'b', 'c');
     expect(await stored.search({}, (gid) => stored.end(gid))).toBe('c b a');
   });
 
-  it('ends a page after a bounded amount of work, and goes on from there', async () => {
+  it('SE2: ends a page after a bounded amount of work, and goes on from there', async () => {
     const stored = many();
     stored.advance('g9', 'submitted', [result(1, 'ongoing')]);
     const first = await stored.page({ stuck: true });
@@ -177,7 +177,7 @@ describe('a survey', () => {
     expect(await survey.count()).toMatchObject({ groups });
   });
 
-  it('sees a stuck one among more sleeping ones than it can count', async () => {
+  it('SU3: sees a stuck one among more sleeping ones than it can count', async () => {
     const stored = new Stored();
     const survey = stored.survey(2);
     const delayed = { type: 'msg', customData: '{"delay":3600}' } as const;
@@ -191,7 +191,7 @@ describe('a survey', () => {
     expect(await survey.count()).toMatchObject({ stuckCount: 1, isComplete: false });
   });
 
-  it('says that it is incomplete while there are too many, and becomes exact again', async () => {
+  it('SU1, SU2: says that it is incomplete while there are too many, and becomes exact again', async () => {
     const stored = new Stored().add('a', 'b', 'c', 'd');
     const survey = stored.survey(3);
     expect(await survey.count()).toMatchObject({ byStatus: { submitted: 3 }, isComplete: false });
@@ -233,7 +233,7 @@ describe('a sample of the stuck count', () => {
     expect(await both()).toEqual([3, 3, 3]);
   });
 
-  it('reads only a few of those that wait, and says when it leaves out some that are due', async () => {
+  it('SQ1, SQ2: reads only a few of those that wait, and says when it leaves out some that are due', async () => {
     const stored = many();
     stored.advance('g1009', 'submitted', [result(1, 'unknown', DOWN)]);
     expect(await stored.sample(bounds)).toEqual({ count: 1, isComplete: true });

@@ -44,7 +44,7 @@ function recording() {
   return { node, pass, stop, column };
 }
 
-it('has nothing from before the start, and zero only where it has counted', async () => {
+it('HI1: has nothing from before the start, and zero only where it has counted', async () => {
   const { node, pass, column } = recording();
   await pass(20);
   Object.assign(node, { perSecond: 0, stuck: 7 });
@@ -53,7 +53,7 @@ it('has nothing from before the start, and zero only where it has counted', asyn
   expect(column('stuck', 60_000)).toEqual([null, null, null, 0, 7, 7]);
 });
 
-it('leaves a gap while the node is cut off, and after it is stopped', async () => {
+it('HI1: leaves a gap while the node is cut off, and after it is stopped', async () => {
   const { node, pass, stop, column } = recording();
   await pass(20);
   Object.assign(node, { isCurrent: false, perSecond: 0 });
@@ -66,7 +66,7 @@ it('leaves a gap while the node is cut off, and after it is stopped', async () =
   expect(column('stuck', 80_000)).toEqual([0, null, null, null, null, 0, null, null]);
 });
 
-it('keeps a short peak in the chart of a day, and forgets it after the day', async () => {
+it('HI2: keeps a short peak in the chart of a day, and forgets it after the day', async () => {
   const { node, pass, column } = recording();
   await pass(3_600);
   node.stuck = 5_000;

@@ -1,7 +1,8 @@
 // Sleeping workflows are counted, and not read: open-workflows.ts OW1 and survey.ts SU4.
 
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { countUnfinished, findTrouble, Monitor } from '../../../../src/engine/queries/index.ts';
+import { Survey } from '../../../../src/engine/queries/survey.ts';
 import type { StateReader } from '../../../../src/engine/state/index.ts';
 import type { WorkflowEvent } from '../../../../src/engine/transaction/index.ts';
 import {
@@ -140,7 +141,7 @@ it('counts anew after a snapshot', async () => {
   expect(await node.workflowGroup()).toMatchObject({ count: 0, oldestAgeMs: 0 });
 });
 
-it('the overview counts sleepers unread, finds the stuck among them, and reads one when it is nearly due', async () => {
+it('SU4: the overview counts sleepers unread, finds the stuck among them, and reads one when it is nearly due', async () => {
   const node = new Watched(2_500);
   node.start('soon', sleep(2 * DAY_MS));
   node.start('broken', [{ type: 'error', detail: 'threw' }]);
@@ -167,4 +168,13 @@ it('the overview counts sleepers unread, finds the stuck among them, and reads o
     isComplete: true,
   });
   expect(node.reads.values).toBeLessThanOrEqual(2 * 5);
+});
+
+it('MO1: the monitor reads and keeps no transaction until a count is requested', () => {
+  const changed = vi.spyOn(Survey.prototype, 'changed');
+  const watched = new Watched(3);
+  watched.stop('s0');
+  expect(watched.reads).toEqual({ keys: 0, values: 0 });
+  expect(changed).not.toHaveBeenCalled();
+  changed.mockRestore();
 });

@@ -130,7 +130,7 @@ function harness(dueEntriesMax: number) {
 }
 
 describe('the due window', () => {
-  it('looks at everything that rests, never early, whatever the bound drops', async () => {
+  it('DU1: looks at everything that rests, never early, whatever the bound drops', async () => {
     const resting = fc.record({
       pauseMs: fc.integer({ min: 0, max: 20_000 }),
       delayMs: fc.integer({ min: 0, max: 300_000 }),
@@ -168,7 +168,7 @@ describe('the due window', () => {
     );
   });
 
-  it('pays for the bound now and then, not at every wake, however many are driven', async () => {
+  it('DU2, DU3: pays for the bound now and then, not at every wake, however many are driven', async () => {
     const { clock, window, rest } = harness(1000);
     window.open(clock.nowMs + 60_000);
     // As many as have timeouts and are driven at a time.
@@ -186,7 +186,7 @@ describe('the due window', () => {
     window.close();
   });
 
-  it('reads the index again although more is dropped all the time', async () => {
+  it('DU2: reads the index again although more is dropped all the time', async () => {
     const { clock, looked, window, rest } = harness(100);
     window.open(clock.nowMs + 60_000);
     for (let second = 0; second < 60; second += 1) {
@@ -197,6 +197,19 @@ describe('the due window', () => {
       await clock.advance(1_000);
     }
     expect(looked.map(({ gid }) => gid)).toContain('healthy');
+    window.close();
+  });
+
+  it('DU4: an overdue transaction that a target holds back takes no capacity, and is not woken', async () => {
+    const { clock, index, looked, window, rest } = harness(4);
+    window.open(clock.nowMs - 1000);
+    for (let i = 0; i < 10; i += 1) {
+      index.set(`held${i}`, clock.nowMs - 500);
+      window.holdBack(`held${i}`);
+    }
+    rest('other', clock.nowMs + 10_000, clock.nowMs + 10_000);
+    await clock.advance(11_000);
+    expect(looked.map(({ gid }) => gid)).toEqual(['other']);
     window.close();
   });
 

@@ -22,7 +22,7 @@ describe('a change of leader', () => {
     expect(node.scheduler.explain('g')).toEqual({ kind: 'notLeading' });
   });
 
-  it('writes no queued call once it stopped leading', async () => {
+  it('CL1: writes no queued call once it stopped leading', async () => {
     const node = leading();
     node.caller.answer = () => ({ kind: 'success', queueMs: 100 });
     await node.submit(saga('g', 1));

@@ -5,6 +5,14 @@ import { NODE_DEFAULTS, saga } from '../../../helpers/scheduler-node.ts';
 import { leading } from './leading-node.ts';
 
 describe('limits', () => {
+  it('CL3: a service that hangs gets half of the slots', async () => {
+    const node = leading({ config: { runningMax: 40 } });
+    node.caller.answer = () => ({ kind: 'hang' });
+    for (let i = 0; i < 100; i += 1) await node.submit(saga(`h${i}`, 1));
+    await node.clock.advance(100);
+    expect(node.caller.inflightCount).toBe(20);
+  });
+
   it('one hung service delays no other', async () => {
     const node = leading({ config: { runningMax: 400 } });
     let hungInflight = 0;

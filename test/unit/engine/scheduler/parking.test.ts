@@ -120,31 +120,34 @@ function parkedOf(node: SchedulerNode, gid: string) {
 }
 
 describe.each(TYPES)('a %s that cannot be driven', (type) => {
-  it.each(['next', 'callOf'] as const)('is parked when %s throws; others go on', async (step) => {
-    const fault = { isBroken: true };
-    const node = new SchedulerNode({ patterns: faulty(step, fault) });
-    node.lead();
-    run(node, REQUESTS[type]('healthy'));
-    run(node, REQUESTS[type]('broken'));
-    await node.clock.advance(15_000);
-    expect(parkedOf(node, 'broken')).toMatchObject({
-      reason: `a deliberate fault in ${step}`,
-      count: 1,
-    });
-    expect(node.failures).toEqual([{ gid: 'broken', message: `a deliberate fault in ${step}` }]);
-    expect(parkedOf(node, 'healthy')).toBeUndefined();
-    expect(node.caller.written.every(({ call }) => call.gid === 'healthy')).toBe(true);
-    expect(node.caller.written.length).toBeGreaterThan(0);
-    // Tried again after a minute, then after two; then the fault is healed.
-    await node.clock.advance(60_000);
-    expect(parkedOf(node, 'broken')?.count).toBe(2);
-    fault.isBroken = false;
-    await node.clock.advance(100_000);
-    expect(node.caller.written.some(({ call }) => call.gid === 'broken')).toBe(false);
-    await node.clock.advance(20_000);
-    expect(node.caller.written.some(({ call }) => call.gid === 'broken')).toBe(true);
-    expect(parkedOf(node, 'broken')).toBeUndefined();
-  });
+  it.each(['next', 'callOf'] as const)(
+    'DR4: is parked when %s throws; others go on',
+    async (step) => {
+      const fault = { isBroken: true };
+      const node = new SchedulerNode({ patterns: faulty(step, fault) });
+      node.lead();
+      run(node, REQUESTS[type]('healthy'));
+      run(node, REQUESTS[type]('broken'));
+      await node.clock.advance(15_000);
+      expect(parkedOf(node, 'broken')).toMatchObject({
+        reason: `a deliberate fault in ${step}`,
+        count: 1,
+      });
+      expect(node.failures).toEqual([{ gid: 'broken', message: `a deliberate fault in ${step}` }]);
+      expect(parkedOf(node, 'healthy')).toBeUndefined();
+      expect(node.caller.written.every(({ call }) => call.gid === 'healthy')).toBe(true);
+      expect(node.caller.written.length).toBeGreaterThan(0);
+      // Tried again after a minute, then after two; then the fault is healed.
+      await node.clock.advance(60_000);
+      expect(parkedOf(node, 'broken')?.count).toBe(2);
+      fault.isBroken = false;
+      await node.clock.advance(100_000);
+      expect(node.caller.written.some(({ call }) => call.gid === 'broken')).toBe(false);
+      await node.clock.advance(20_000);
+      expect(node.caller.written.some(({ call }) => call.gid === 'broken')).toBe(true);
+      expect(parkedOf(node, 'broken')).toBeUndefined();
+    },
+  );
 });
 
 describe('parking', () => {

@@ -37,7 +37,7 @@ describe('a saga', () => {
     expect(node.caller.written).toHaveLength(1);
   });
 
-  it('that fails is compensated after its decision is applied, in reverse order (P2)', async () => {
+  it('DR1: that fails is compensated after its decision is applied, in reverse order (P2)', async () => {
     const node = leading({ commitMs: 5 });
     node.caller.answer = ({ op, branchId }) =>
       op === 'action' && branchId === '02'
@@ -137,7 +137,7 @@ describe('results', () => {
     expect(node.advances.map(({ results }) => results.map(({ row }) => row))).toEqual([[1], [3]]);
   });
 
-  it('of refused proposals stay held and are proposed again', async () => {
+  it('DR3: of refused proposals stay held and are proposed again', async () => {
     const node = leading();
     node.refusing = true;
     await node.submit(saga('g', 1));
@@ -147,6 +147,16 @@ describe('results', () => {
     await node.clock.advance(1500);
     expect(node.advances).toHaveLength(1);
     expect((await node.statuses('g'))[0]).toBe('succeed');
+  });
+
+  it('DR2: that arrive while a command is in progress wait for the next command', async () => {
+    const node = leading({ commitMs: 1000 });
+    node.caller.answer = ({ branchId }) => ({ kind: 'unknown', afterMs: 100 * Number(branchId) });
+    await node.submit(saga('g', 3, { customData: '{"concurrent":true}' }));
+    await node.clock.advance(3000);
+    const [first, second] = node.committed.filter(({ command }) => command.kind === 'advance');
+    expect(node.caller.written).toHaveLength(3);
+    expect(second!.atMs - first!.atMs).toBeGreaterThanOrEqual(1000);
   });
 
   it('12.25: that arrive after a forced stop are recorded', async () => {
@@ -311,7 +321,7 @@ describe('calls that are not sent', () => {
     expect(node.scheduler.stats().leaseWaitingCount).toBe(0);
   });
 
-  it('because the lease ended in the queue are not attempts', async () => {
+  it('CL1: because the lease ended in the queue are not attempts', async () => {
     const node = leading();
     node.caller.answer = () => ({ kind: 'success', queueMs: 50 });
     await node.submit(saga('g', 1));
@@ -324,7 +334,7 @@ describe('calls that are not sent', () => {
     expect((await node.transaction('g'))?.state.branches[1]?.attemptCount).toBe(1);
   });
 
-  it('still queued when the saga aborts are never written', async () => {
+  it('CL1: still queued when the saga aborts are never written', async () => {
     const node = leading();
     node.caller.answer = ({ branchId, op }) =>
       op === 'action' && branchId === '02'

@@ -129,7 +129,7 @@ describe('wide transactions', () => {
     expect(count.looks).toBeLessThan(100);
   });
 
-  it('have a bounded number of calls under way', async () => {
+  it('CL2: have a bounded number of calls under way', async () => {
     const { node } = countingNode({ config: { callsPerTransactionMax: 100 } });
     node.caller.answer = () => ({ kind: 'hang' });
     await node.submit(concurrentSaga('g', 1000));
@@ -138,7 +138,7 @@ describe('wide transactions', () => {
     expect(node.caller.inflightCount).toBeLessThanOrEqual(100);
   });
 
-  it('reach all other services while one never answers', async () => {
+  it('CL2: reach all other services while one never answers', async () => {
     const { node } = countingNode({ config: { callsPerTransactionMax: 100 } });
     node.caller.answer = ({ url }) => ({
       kind: url.startsWith('http://hung/') ? 'hang' : 'success',

@@ -25,7 +25,7 @@ describe('a paused target', () => {
     });
   });
 
-  it('TH2: costs no read and no command, and delays nobody, with more transactions than the scheduler has room for', async () => {
+  it('TH2, CL4: costs no read and no command, and delays nobody, with more transactions than the scheduler has room for', async () => {
     const node = new Leader({ dueEntriesMax: 10, runningMax: 10 });
     node.changeTarget(S1, PAUSE);
     node.sagas('g', 200, { options: { timeoutToFailS: 3_600 } });

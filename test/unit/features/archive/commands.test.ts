@@ -27,7 +27,7 @@ function expire(replica: Replica) {
   return { archived: [['g', hashPayload(replica.state.get(stateKey('g'))!)]] };
 }
 
-it('retention deletes nothing while the cluster has an archive', () => {
+it('AR1: retention deletes nothing while the cluster has an archive', () => {
   const replica = new Replica({ features: [ARCHIVE_MACHINE] });
   expire(replica);
   give(replica, 'changeSettings', ARCHIVE_ON);
@@ -38,7 +38,7 @@ it('retention deletes nothing while the cluster has an archive', () => {
   expect(replica.find('g')).toBeUndefined();
 });
 
-it('a gid that was used again is not deleted for the file of its first use', () => {
+it('AR2: a gid that was used again is not deleted for the file of its first use', () => {
   const replica = new Replica({ features: [ARCHIVE_MACHINE] });
   give(replica, 'changeSettings', ARCHIVE_ON);
   const first = expire(replica);

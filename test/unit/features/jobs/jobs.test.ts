@@ -64,7 +64,7 @@ function runnerOf(node: OperatedNode, read: string[] = []): JobRunner {
   });
 }
 
-it('a job keeps its rate, goes on under the next leader, and reads no finished transaction', async () => {
+it('J1: a job keeps its rate, goes on under the next leader, and reads no finished transaction', async () => {
   const { node, job } = await started(10, {
     action: 'abort',
     total: 10,
@@ -83,7 +83,7 @@ it('a job keeps its rate, goes on under the next leader, and reads no finished t
   expect([...new Set(read.map((key) => key.slice(1)))]).toEqual(['g4', 'g5', 'g6', 'g8', 'g9']);
 });
 
-it('a step counts neither a second time nor after a stop', async () => {
+it('J2: a step counts neither a second time nor after a stop', async () => {
   const { step, gids } = await started(2);
   expect([step(gids, 'next'), step(gids, 'next')]).toEqual([2, 0]);
   const other = await started(2);
@@ -91,7 +91,7 @@ it('a step counts neither a second time nor after a stop', async () => {
   expect(other.step(gids)).toBe(0);
 });
 
-it('a step leaves alone what no longer matches, what came later, and what is more than was agreed to', async () => {
+it('J3: a step leaves alone what no longer matches, what came later, and what is more than was agreed to', async () => {
   const { node, gids, step, job } = await started(3, {
     action: 'force-stop',
     filter: { statuses: ['submitted'] },
@@ -110,7 +110,7 @@ it('a step leaves alone what no longer matches, what came later, and what is mor
   expect(job()).toMatchObject({ done: 1, skipped: 2, failed: 1 });
 });
 
-it('a step ends early among wide transactions, and the next one goes on behind it', async () => {
+it('J4: a step ends early among wide transactions, and the next one goes on behind it', async () => {
   const { node, gids, step, job } = await started(4, {}, 700);
   expect(step(gids)).toBe(3);
   runnerOf(node);

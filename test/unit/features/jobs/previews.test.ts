@@ -44,7 +44,7 @@ describe('a job with the members of its preview', () => {
     };
   }
 
-  it('leaves one alone that has taken the place of another', async () => {
+  it('J6: leaves one alone that has taken the place of another', async () => {
     const replica = new Replica({ features: [JOBS_ENGINE] });
     for (const gid of ['older', 'seen', 'healed']) replica.submit(sagaInput(gid, 1));
     for (const gid of ['seen', 'healed']) replica.advance(gid, 'submitted', [result(1, 'unknown')]);
@@ -64,7 +64,7 @@ describe('a job with the members of its preview', () => {
     );
   });
 
-  it('does not apply the warning for one saga to another', async () => {
+  it('J5: does not apply the warning for one saga to another', async () => {
     const replica = new Replica({ features: [JOBS_ENGINE] });
     for (const gid of ['warned', 'other']) replica.submit(sagaInput(gid, 3, { steps: STEPS }));
     replica.advance('warned', 'submitted', [result(1, 'success')]);

@@ -113,7 +113,7 @@ describe('an outbox', () => {
     [{ statuses: ['failed'], types: ['saga'] }, 'a0 submitted failed true'],
     [{ gidPrefix: 'b' }, 'b0 null submitted false'],
     [{ types: ['tcc'] }, ''],
-  ])('gets each change once that matches %j', async (filter, expected) => {
+  ])('OB1: gets each change once that matches %j', async (filter, expected) => {
     const leader = new Leader(filter);
     for (const prefix of ['a', 'b', 'a']) leader.sagas(prefix, 1);
     leader.operate({ kind: 'resetNextCronTime', gids: ['a0'], mustExist: true });
@@ -124,6 +124,17 @@ describe('an outbox', () => {
         .map((one) => `${one.gid} ${String(one.previousStatus)} ${one.status} ${one.forced}`)
         .join(),
     ).toBe(expected);
+  });
+
+  it('OB2: never reuses a number, so a repeated report deletes no later event', async () => {
+    const leader = new Leader();
+    leader.sagas('a', 1);
+    expect(await leader.after(100)).toMatchObject({ waiting: 0, delivered: 1 });
+    leader.respond = () => 'hangs';
+    leader.sagas('b', 1);
+    const results = [[1, 1]] as const;
+    leader.propose(recordDeliveries, { ...NAMED, results, firsts: [], isFailing: false });
+    expect(await leader.after(100)).toMatchObject({ waiting: 1, delivered: 1 });
   });
 
   it('is known to a node that leads again after another has added its hook', () => {
@@ -138,7 +149,7 @@ describe('an outbox', () => {
     expect(shownWebhook(leader.state, other).waiting).toBe(1);
   });
 
-  it('counts what it has no room for, and refuses no transaction', async () => {
+  it('OB3: counts what it has no room for, and refuses no transaction', async () => {
     const leader = new Leader({ eventsMax: 2, attemptsMax: 1 });
     leader.respond = () => 'fails';
     leader.sagas('a', 3);
@@ -204,7 +215,7 @@ describe('the delivery', () => {
     ).toEqual([0, 1, 6]);
   });
 
-  it('only probes a dead receiver, and sends everything when it is back', async () => {
+  it('WD2: only probes a dead receiver, and sends everything when it is back', async () => {
     const leader = new Leader();
     leader.respond = () => 'fails';
     leader.sagas('a', 100);
@@ -216,6 +227,17 @@ describe('the delivery', () => {
       waiting: 0,
       delivered: 100,
     });
+  });
+
+  it('WD1: leaves an event without a committed result to the next leader', async () => {
+    const leader = new Leader();
+    leader.sagas('a', 1);
+    expect(await leader.after(10)).toMatchObject({ waiting: 1, delivered: 0 });
+    expect(leader.sent).toHaveLength(1);
+    leader.tasks.stopLeading();
+    leader.tasks.lead(2);
+    expect(await leader.after(100)).toMatchObject({ waiting: 0, delivered: 1 });
+    expect(leader.sent).toHaveLength(2);
   });
 
   it('gets to a new event behind many poisoned ones', async () => {
@@ -261,7 +283,7 @@ describe('the delivery', () => {
 });
 
 describe('a change of a webhook', () => {
-  it('keeps the events during a pause, also under a new leader', async () => {
+  it('WD3: keeps the events during a pause, also under a new leader', async () => {
     const leader = new Leader();
     leader.propose(pauseWebhook, NAMED);
     leader.sagas('a', 3);
@@ -318,7 +340,7 @@ describe('a receiver', () => {
     expect(WEBHOOKS.get(leader.state, NAMED.name)?.paused).toBeUndefined();
   });
 
-  it('gets nothing before its Retry-After, not even from the next leader', async () => {
+  it('WD3: gets nothing before its Retry-After, not even from the next leader', async () => {
     const leader = new Leader();
     leader.respond = () => ({ status: 429, retryAfterMs: 90_000 });
     leader.sagas('a', 1);
