@@ -95,11 +95,14 @@ function branchFrom(value: (name: string) => string): Branch {
   });
 }
 
+const SPECIAL_OPS = ['cancel', 'compensate', 'rollback', 'msg'];
+
 export function branchFromQuery(source: QuerySource): Branch {
   const values = parameters(source);
   const branch = branchFrom((name) => values(name)[0] ?? '');
-  // A message has one op for each branch, so its name does not matter.
-  const keys = branch.transactionType === 'msg' ? ['gid', 'branch_id'] : ['gid', 'branch_id', 'op'];
+  // A message has one op for each branch, so its name matters only if a barrier acts on it.
+  const isAnyOp = branch.transactionType === 'msg' && !SPECIAL_OPS.includes(branch.op);
+  const keys = isAnyOp ? ['gid', 'branch_id'] : ['gid', 'branch_id', 'op'];
   branch.ambiguous = keys.find((name) => {
     const all = values(name);
     return all.length > 1 && all[0] !== all[all.length - 1];

@@ -4,7 +4,7 @@
 // Invariant: `within` returns a value only after every call started in it has settled, and no
 // failure went unobserved.
 
-import { messageOf, UsageError } from './errors.ts';
+import { failureIn, messageOf, UsageError } from './errors.ts';
 
 /** Records whether it is awaited: `await`, `return` and `Promise.all` all call `then`. */
 export class WatchedPromise<T> extends Promise<T> {
@@ -80,7 +80,7 @@ export class Calls {
     this.#fatal ??= error;
   }
 
-  /** `check` runs if the function returns, and may throw in its place. */
+  /** `check` runs if the function returns or refuses, and may throw in its place. */
   checkAtEnd(check: () => void): void {
     this.#checks.push(check);
   }
@@ -94,7 +94,9 @@ export class Calls {
     } catch (error) {
       // After the first failure of a Promise.all, the other calls must settle before a rollback.
       await this.#end();
-      throw this.#fatal ?? error;
+      if (this.#fatal !== undefined) throw this.#fatal;
+      if (failureIn(error) !== undefined) for (const check of this.#checks) check();
+      throw error;
     }
     const [open] = this.#open.keys();
     await this.#end();

@@ -70,28 +70,26 @@ export function runInSequence<T>(branch: Branch, call: BarrierCall<T>): T {
 
 /** Acts on the reason of a row that a call has found in place of its own. */
 export function checkFoundRow(branch: Branch, own: BarrierRow, reason: unknown): void {
-  if (reason === REFUSED) throw storedRefusal(own);
-  if (reason === ACTION_REFUSED) requireNextCall(branch, own);
-}
-
-function storedRefusal({ op, barrierId, branchId, gid }: BarrierRow): FailureError {
+  const { op, barrierId, branchId, gid } = own;
+  if (reason === ACTION_REFUSED) {
+    // Otherwise what the action's next call did is never undone.
+    const problem = `the action went on to another barrier call after its call ${barrierId} was refused. The ${op} must make one barrier call for each, in the same order`;
+    requireNextCall(branch, own, problem);
+  }
+  if (reason !== REFUSED) return;
   const error = new FailureError(
-    `barrier call ${barrierId} of the ${op} of branch ${branchId} of ${gid} was refused in an earlier request`,
+    `barrier call ${barrierId} of the ${op} of branch ${branchId} of ${gid} was refused in an earlier request, which went on to another call`,
   );
   storedRefusals.add(error);
-  return error;
+  // Otherwise a handler that only catches its own subclass would refuse a request that has paid.
+  requireNextCall(branch, own, `${error.message}. Its repeat must too: catch FailureError itself`);
+  throw error;
 }
 
-/**
- * For a compensation whose action was refused and followed by another call. If the handler ends
- * here, what that other call did is never undone.
- */
-function requireNextCall(branch: Branch, { barrierId }: BarrierRow): void {
+/** Fails the request if the handler succeeds or refuses without a call after this one. */
+function requireNextCall(branch: Branch, { barrierId }: BarrierRow, problem: string): void {
   branch.calls.checkAtEnd(() => {
-    if (branch.barrierCount > Number(barrierId)) return;
-    throw new UsageError(
-      `the action went on to another barrier call after its call ${barrierId} was refused. The ${branch.op} must make one barrier call for each, in the same order`,
-    );
+    if (branch.barrierCount <= Number(barrierId)) throw new UsageError(problem);
   });
 }
 

@@ -70,6 +70,40 @@ it('BS1: a fallback after an unknown outcome is rejected, also with another func
   expect(paid()).toEqual(['card']);
 });
 
+it('a repeat does not refuse what its fallback has paid, if the handler catches a subclass', async () => {
+  class NoFunds extends FailureError {}
+  const { errors, pay, paid, deliver } = bank();
+  errors.push(new NoFunds());
+  const handler = (branch: Branch) => {
+    try {
+      pay(branch, 'card');
+    } catch (error) {
+      if (!(error instanceof NoFunds)) throw error;
+      pay(branch, 'wallet');
+    }
+  };
+  await deliver(handler);
+  await expect(deliver(handler)).rejects.toMatchObject({ code: 'USAGE' });
+  expect(paid()).toEqual(['wallet']);
+});
+
+it('a repeat refuses if its fallback is refused too', async () => {
+  const { errors, pay, deliver } = bank();
+  errors.push(...['card', 'wallet', 'wallet again'].map((text) => new FailureError(text)));
+  const handler = (branch: Branch) => {
+    try {
+      pay(branch, 'card');
+    } catch {
+      pay(branch, 'wallet');
+    }
+  };
+  await expect(deliver(handler)).rejects.toMatchObject({ code: 'FAILURE', message: 'wallet' });
+  await expect(deliver(handler)).rejects.toMatchObject({
+    code: 'FAILURE',
+    message: 'wallet again',
+  });
+});
+
 it.each([
   ['a deadlock fails the request, whose repeat pays all', DEADLOCK, true, ['a', 'b']],
   ['a refusal skips its item', new FailureError('no'), false, ['b']],
@@ -96,6 +130,7 @@ it.each([
   ['branch_id=zurich&branch_id=01&gid=g&op=action&trans_type=saga', 'branch_id'],
   [{ gid: ['group-5', 'g'], branch_id: '01', op: 'action', trans_type: 'msg' }, 'gid'],
   ['op=debit&branch_id=01&gid=g&op=action&trans_type=saga', 'op'],
+  ['op=cancel&branch_id=01&gid=g&op=action&trans_type=msg', 'op'],
 ])('a barrier rejects a branch that the URL of its step has overridden: %j', (query, name) => {
   const { pay, paid } = bank();
   expect(() => pay(branchFromQuery(query), 'a')).toThrow(`the query has ${name} twice`);
