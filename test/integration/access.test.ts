@@ -184,7 +184,7 @@ describe('a client without credentials', () => {
     );
   });
 
-  it('is answered before it has sent its body', async () => {
+  it('AZ1: is answered before it has sent its body', async () => {
     const socket = connect(one.config.listen.httpPort, '127.0.0.1');
     socket.write('POST /api/dtmsvr/submit HTTP/1.1\r\nHost: a\r\nContent-Length: 1000000\r\n\r\n');
     expect(String(await once(socket, 'data'))).toMatch(/^HTTP\/1.1 401.*connection: close/s);

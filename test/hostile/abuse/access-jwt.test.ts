@@ -21,7 +21,7 @@ beforeEach(async () => {
 });
 afterEach(() => provider.close());
 
-it('forged JWTs all get the same 401, and make the node fetch nothing', async () => {
+it('IP1: forged JWTs all get the same 401, and make the node fetch nothing', async () => {
   const { app } = testApi({ flags: { ...STRICT, ...provider.flags } }).api;
   const answerTo = async (jwt: Promise<string> | string) => {
     const { statusCode, body } = await app.inject({
@@ -76,7 +76,7 @@ it('while the provider is down its keys last an hour, and the admin token works 
   expect(await ask(ROUTE, ada)).toBe('ada');
 });
 
-it('a new key is fetched at most every 30 seconds (I2), and the one that it replaces ends', async () => {
+it('a new key is fetched at most every 30 seconds (IP2), and the one that it replaces ends', async () => {
   const { ask, pass } = authorizerWith(provider.flags);
   const old = bearer(await provider.sign());
   expect(await ask(ROUTE, old)).toBe('ada');

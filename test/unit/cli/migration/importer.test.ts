@@ -54,6 +54,8 @@ function world(phase: Phase = 'dtm', router: Router | null = null) {
     statusOf: async (gid) => dtm.get(gid),
     topics: async () => topics,
     fence: async () => {
+      // MR1: every import in this file must have marked the store by now.
+      expect(mark).toBeDefined();
       change('open', 'moving');
       hooks.fenced();
     },

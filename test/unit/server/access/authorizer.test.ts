@@ -1,5 +1,6 @@
 // What the authorizer decides from the headers and the address of a request, and how it bounds what clients can cause.
 
+import { Socket } from 'node:net';
 import { describe, expect, it } from 'vitest';
 import { Recent } from '../../../../src/base/token-buckets.ts';
 import type { Actor, AuditEvent } from '../../../../src/engine/commands/index.ts';
@@ -21,6 +22,14 @@ describe('the open profile', () => {
     expect(
       authorizer.engineFor({ rule: ruleOf('POST', '/api/dtmsvr/submit'), actor: STRANGER }, engine),
     ).toBe(engine);
+  });
+
+  it.each<[string, Texts]>([
+    ['anonymous', {}],
+    ['bootstrap', { authorization: `Bearer ${ADMIN_TOKEN}` }],
+  ])('AZ2: admits %s without a promise', (name, headers) => {
+    const rule = ruleOf('POST', '/api/dtmsvr/submit');
+    expect(authorizer.decide(rule, { socket: new Socket(), headers })).toMatchObject({ name });
   });
 
   it.each(['Bearer a.b.c', `Basic ${btoa('proxy:word')}`, 'Negotiate x', ''])(

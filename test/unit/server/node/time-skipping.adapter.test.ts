@@ -26,7 +26,7 @@ async function start(flags: Record<string, string> = {}) {
 }
 
 describe('a skip', () => {
-  it('takes a loop through each of its sleeps, and responds after the effects', async () => {
+  it('TS2, TS3: takes a loop through each of its sleeps, and responds after the effects', async () => {
     const { client, skip, ask } = await start();
     const chargedAt: number[] = [];
     const subscription = defineWorkflow({
@@ -52,7 +52,7 @@ describe('a skip', () => {
     expect(await handle.status()).toMatchObject({ status: 'succeed' });
   });
 
-  it('does not pass a running step, and names its workflow', async () => {
+  it('TS1: does not pass a running step, and names its workflow', async () => {
     const { client, skip, ask } = await start();
     let attempts = 0;
     let release = (): void => undefined;
@@ -83,7 +83,7 @@ describe('a skip', () => {
     expect([attempts, (await handle.status()).status]).toEqual([1, 'succeed']);
   });
 
-  it('does not pass a call in flight, and makes the retries of a saga', async () => {
+  it('TS1: does not pass a call in flight, and makes the retries of a saga', async () => {
     const { client, skip, ask } = await start();
     const calls: { end(): void }[] = [];
     const url = await serve((_request, response) => {
