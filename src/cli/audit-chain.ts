@@ -23,7 +23,7 @@ export class Chain {
   readonly bounds: Bounds;
   readonly #anchors: readonly Anchor[];
   #seq: number;
-  /** Undefined before the first record of a log whose beginning was trimmed. */
+  /** The last verified hash. Undefined before the first record of a trimmed log. */
   #hash: string | undefined;
   #problem: string | undefined;
 
@@ -80,7 +80,7 @@ export class Chain {
   }
 }
 
-/** RFC 8785. */
+/** Serializes a value as canonical JSON (RFC 8785). */
 function canonicalJson(value: unknown): string {
   if (typeof value !== 'object' || value === null) return JSON.stringify(value);
   if (Array.isArray(value)) return `[${value.map(canonicalJson).join()}]`;

@@ -86,7 +86,9 @@ async function addCluster({ files, missing }: Contents, cluster: Cluster): Promi
   }
 }
 
-/** An admin gets what each service has responded, which may be anything, and places in the application's code. */
+/**
+ * Drops what an admin would get: services' responses, which may be anything, and code locations.
+ */
 function withoutResponses(stuck: AnswerOf<'GET /v1/stuck'>): AnswerOf<'GET /v1/stuck'> {
   return {
     ...stuck,
@@ -112,7 +114,7 @@ function tarEntry(name: string, content: Buffer, time: Date): Buffer[] {
     octal(content.length, 11),
     octal(Math.floor(time.getTime() / 1_000), 11),
   ];
-  // The checksum counts its own field as blanks. The 0 behind it means a plain file.
+  // The checksum counts its own field as blanks. The 0 after it means a plain file.
   header.write(
     `${name.padEnd(100, '\0')}${mode}${owner}${group}${size}${changed}${' '.repeat(8)}0`,
   );

@@ -99,7 +99,7 @@ export class Cluster {
     return all;
   }
 
-  /** False: it was interrupted, which the next request reports. */
+  /** Resolves to false if it was interrupted, which the next request reports. */
   pause(ms: number): Promise<boolean> {
     return delay(ms, true, { signal: this.#link.signal }).catch(() => false);
   }
@@ -140,7 +140,7 @@ export class Cluster {
   }
 }
 
-/** As commands print it. */
+/** Converts the nodes' responses to the form that commands print. */
 export function reportsOf<T>(all: readonly FromNode<T>[]) {
   return {
     nodes: all.map(({ endpoint, answer, failure }) => ({
@@ -192,7 +192,7 @@ async function failureIn(
   );
 }
 
-/** Undefined: it is certain that this attempt has changed nothing. */
+/** Returns undefined if this attempt has certainly changed nothing. */
 function unknownOutcomeOf(failure: Failure): Failure | undefined {
   if (failure.exit === 'outcomeUnknown') return failure;
   const isOpen = failure instanceof NoAnswer ? failure.mayHaveArrived : failure.code === 'INTERNAL';

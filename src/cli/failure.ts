@@ -32,7 +32,7 @@ export class Failure extends Error {
     this.hint = hint;
   }
 
-  /** Whether it is transient: it may pass when a node is back or a leader is elected. */
+  /** Whether the failure may end when a node is back or a leader is elected. */
   get isPassing(): boolean {
     return this.exit === 'unreachable' || this.exit === 'unavailable';
   }

@@ -58,7 +58,7 @@ const UNITS_MS: Readonly<Record<string, number>> = {
   d: 86_400_000,
 };
 
-/** In milliseconds. */
+/** Parses a duration into milliseconds. */
 export function duration(help: string): Parameter<number> {
   return parsed('duration', help, 'a duration such as 500ms, 90s, 5m, 2h or 7d', millisecondsOf);
 }
@@ -71,7 +71,7 @@ export function period(help: string): Parameter<number> {
   });
 }
 
-/** In UTC, so that a line means the same on every machine. */
+/** Parses a time in UTC, so that a command line means the same on every machine. */
 export function moment(help: string): Parameter<number> {
   return parsed('timestamp', help, 'a UTC timestamp such as 2026-12-17T09:30:00Z', (word) => {
     const ms = Date.parse(word);
@@ -138,7 +138,7 @@ export const endpoint = parsed(
   'Nodes to try, in order.',
   'an address such as https://10.0.0.1:36789, without a path',
   (word) => {
-    // The usual complaint would show the password.
+    // The usual validation error would show the password.
     if (word.includes('@')) throw new RangeError('must not have a user or a password');
     const whole = word.includes('://') ? word : `http://${word}`;
     if (!/^https?:/.test(whole) || !URL.canParse(whole)) return undefined;

@@ -15,7 +15,7 @@ import { type Lines, textOf, View } from './view.ts';
 import { credentialsOf } from './wire.ts';
 
 export interface Definition<Input = object, Result = unknown> {
-  /** Such as `txn show`. */
+  /** The words of the command, such as `txn show`. */
   readonly name: string;
   readonly summary: string;
   readonly details?: string;
@@ -29,7 +29,7 @@ export interface Definition<Input = object, Result = unknown> {
   plan?(input: Input, session: Session): string | Promise<string>;
   /** Whether the plan must be confirmed. */
   readonly asks?: boolean;
-  /** It writes the folder of --cluster-dir, which need not exist yet. */
+  /** Whether the command writes the folder of --cluster-dir, which need not exist yet. */
   readonly ownsFolder?: boolean;
   /** A streaming command yields several results. */
   run(input: Input, session: Session): Promise<Result> | AsyncIterable<Result>;
@@ -131,7 +131,7 @@ export class Session {
   async previewed<T>(send: (dryRun: boolean) => Promise<T>, show: Show<T>): Promise<T> {
     const preview = await send(true);
     if (this.#input.dryRun === true) return preview;
-    // The result says the same again.
+    // With --yes the preview is not shown, because the result repeats it.
     if (this.#input.yes !== true) await this.confirm(preview, show);
     return send(false);
   }

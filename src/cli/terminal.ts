@@ -16,12 +16,12 @@ export interface Terminal {
   readonly stdout: Output;
   readonly stderr: Output;
   readonly environment: Readonly<Record<string, string | undefined>>;
-  /** Ctrl-C. */
+  /** Aborted by Ctrl-C. */
   readonly signal: AbortSignal;
   readonly nowMs: () => number;
 }
 
-/** For output that goes to no terminal. */
+/** The width of output that does not go to a terminal. */
 const COLUMNS = 100;
 
 export function columnsOf({ columns = 0 }: Output): number {

@@ -33,13 +33,16 @@ export function parsedOrUndefined(json: string): unknown {
   }
 }
 
-/** As one word of bash, zsh and fish. A backslash stands outside the quotes, because fish gives it a meaning within. */
+/**
+ * Quotes a word for bash, zsh and fish. A backslash stands outside the quotes, because fish gives
+ * it a meaning within.
+ */
 export function shellWord(text: string): string {
   if (/^\w[\w.:/@+,=-]*$/.test(text)) return text;
   return `'${text.replace(/['\\]/g, "'\\$&'")}'`;
 }
 
-/** As the last argument of a command, which must not be taken for an option. */
+/** Quotes the last argument of a command, so that it is not taken for an option. */
 export function operand(text: string): string {
   return `${text.startsWith('-') ? '-- ' : ''}${shellWord(text)}`;
 }
@@ -60,7 +63,7 @@ export function sentenceOf(clause: string): string {
   return `${clause.charAt(0).toUpperCase()}${clause.slice(1)}.`;
 }
 
-/** Without Intl, which takes long to load. */
+/** Avoids Intl, which takes long to load. */
 export function numberText(value: number): string {
   return String(value).replace(/^-?\d+/, (whole) => whole.replace(/\B(?=(\d{3})+$)/g, ','));
 }
@@ -78,7 +81,7 @@ export function durationText(ms: number): string {
   return hours < 24 ? `${hours}h ${minutes % 60}m` : `${Math.floor(hours / 24)}d ${hours % 24}h`;
 }
 
-/** In UTC, like the nodes' logs. Clients can supply times outside the range of Date. */
+/** Formats in UTC, like the nodes' logs. Clients can supply times outside the range of Date. */
 export function timeText(ms: number): string {
   const date = new Date(ms);
   return Number.isNaN(date.getTime()) ? `${ms} ms` : date.toISOString().replace(/\.\d+/, '');
@@ -95,7 +98,7 @@ export function stateText(state: string): string {
   return STATE_LABELS.get(state) ?? state;
 }
 
-/** For a command about a target. Empty for the whole target. */
+/** The --path option of a suggested target command. Empty for the whole target. */
 export function pathOption(path: string | undefined): string {
   return path === undefined ? '' : ` --path ${shellWord(path)}`;
 }

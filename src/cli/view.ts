@@ -31,7 +31,7 @@ export function textOf(lines: Lines): string {
   return typeof lines === 'string' ? `${lines}\n` : lines.map(textOf).join('');
 }
 
-/** May be too large, which only makes a column wider. */
+/** The display width. It may be overestimated, which only makes a column wider. */
 function widthOf(text: string): number {
   return text.replace(/\p{Cc}\[\d+m/gu, '').replace(/[\u1100-\u11ff\u2030-\uffff©®]/g, '  ').length;
 }
@@ -108,7 +108,7 @@ export class View {
     return lines.length > 0 && ['', lines];
   }
 
-  /** One line for each value that there is. */
+  /** Prints one labelled line for each value that is present. */
   facts(values: Readonly<Record<string, Cell | false>>): string[] {
     const known = Object.entries(values).flatMap(([name, value]) =>
       value === 0 || value ? [{ name, text: cellText(value) }] : [],

@@ -72,13 +72,13 @@ export const ACCESS_ENDPOINTS = {
     needs: 'credentials',
     summary: 'Get the identity and permissions of the caller. Works without a quorum.',
     input: NOTHING,
-    answer: identity,
+    response: identity,
   },
   'GET /v1/tokens': {
     needs: 'security:admin',
     summary: 'List tokens, including expired ones.',
     input: NOTHING,
-    answer: z.object({ tokens: z.array(token) }),
+    response: z.object({ tokens: z.array(token) }),
   },
   'POST /v1/tokens': {
     needs: 'security:admin',
@@ -93,7 +93,7 @@ export const ACCESS_ENDPOINTS = {
       expiresInMs: expiresInMs.describe('If omitted, the token does not expire.'),
       ...changing,
     }),
-    answer: issued,
+    response: issued,
   },
   'POST /v1/tokens/{name}/rotate': {
     needs: 'security:admin',
@@ -109,19 +109,19 @@ export const ACCESS_ENDPOINTS = {
       expiresInMs: expiresInMs.describe('Defaults to the lifetime of the current secret.'),
       ...changing,
     }),
-    answer: issued,
+    response: issued,
   },
   'POST /v1/tokens/{name}/revoke': {
     needs: 'security:admin',
     summary: 'Revoke a token and its logins immediately.',
     input: z.strictObject({ name, ...changing }),
-    answer: z.object({ token, index: raftIndex.nullable() }),
+    response: z.object({ token, index: raftIndex.nullable() }),
   },
   'GET /v1/login': {
     needs: 'nothing',
     summary: 'List the login methods available to this client. Needs no credentials.',
     input: NOTHING,
-    answer: z.object({
+    response: z.object({
       profile: z.enum(['open', 'strict']),
       ways: z
         .array(z.enum(['local', 'token', 'oidc']))
@@ -133,31 +133,31 @@ export const ACCESS_ENDPOINTS = {
     summary:
       'Exchange the credentials in the Authorization header for a cookie that is valid on every node.',
     input: NOTHING,
-    answer: identity,
+    response: identity,
   },
   'POST /v1/login/oidc': {
     needs: 'nothing',
     summary: 'Start an OIDC login. The page then redirects the browser to `url`.',
     input: NOTHING,
-    answer: z.object({ url: z.string() }),
+    response: z.object({ url: z.string() }),
   },
   'POST /v1/login/oidc/finish': {
     needs: 'nothing',
     summary: 'Exchange the authorization code sent to security.oidcRedirectUrl for a cookie.',
     input: z.strictObject({ code: text(4_096).min(1), state: text(256).min(1) }),
-    answer: identity,
+    response: identity,
   },
   'POST /v1/logout': {
     needs: 'credentials',
     summary: 'End the login of this cookie on every node.',
     input: NOTHING,
-    answer: z.object({ index: raftIndex.nullable() }),
+    response: z.object({ index: raftIndex.nullable() }),
   },
   'GET /v1/logins': {
     needs: 'security:admin',
     summary: 'List browser logins.',
     input: NOTHING,
-    answer: z.object({ logins: z.array(login) }),
+    response: z.object({ logins: z.array(login) }),
   },
   'POST /v1/logins/{id}/revoke': {
     needs: 'security:admin',
@@ -166,6 +166,6 @@ export const ACCESS_ENDPOINTS = {
       id: z.string().regex(/^[0-9a-f]{16}$/, 'must be 16 hex digits'),
       ...changing,
     }),
-    answer: z.object({ login, index: raftIndex.nullable() }),
+    response: z.object({ login, index: raftIndex.nullable() }),
   },
 } as const satisfies Endpoints;

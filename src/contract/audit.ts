@@ -36,7 +36,7 @@ export const AUDIT_ENDPOINTS = {
       subject: text(1_024).optional().describe('Filter by subject, such as a gid or a target.'),
       limit,
     }),
-    answer: z.object({
+    response: z.object({
       records: z.array(record),
       next: z
         .int()

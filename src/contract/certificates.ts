@@ -32,7 +32,7 @@ export const CERTIFICATES_ENDPOINTS = {
     needs: 'status:read',
     summary: "Get this node's certificates and CAs. Works without a leader.",
     input: NOTHING,
-    answer: z.object({
+    response: z.object({
       uses,
       warnings: z
         .array(z.string())
@@ -44,7 +44,7 @@ export const CERTIFICATES_ENDPOINTS = {
     needs: 'nothing',
     summary: "Get the public keys that verify this node's calls, as a JWKS. Needs no credentials.",
     input: NOTHING,
-    answer: z.object({
+    response: z.object({
       keys: z
         .array(
           z.object({
@@ -63,6 +63,6 @@ export const CERTIFICATES_ENDPOINTS = {
     needs: 'cluster:operate',
     summary: "Reload this node's certificates, keys and CAs. Works without a leader.",
     input: z.strictObject({ reason: reason.optional() }),
-    answer: z.object({ uses }),
+    response: z.object({ uses }),
   },
 } as const satisfies Endpoints;

@@ -34,7 +34,7 @@ function change<Fields extends z.ZodRawShape>(
 ) {
   const timeoutMs = z.int().min(1).max(86_400_000).default(defaultMs);
   const input = z.strictObject({ ...fields, timeoutMs, reason: reason.optional() });
-  return { needs: 'cluster:admin', summary, input, answer: changed, takesQuery: true } as const;
+  return { needs: 'cluster:admin', summary, input, response: changed, takesQuery: true } as const;
 }
 
 export const memberState = z.enum(['well', 'behind', 'recovering', 'unreachable', 'older']);
@@ -46,7 +46,7 @@ export const CLUSTER_ENDPOINTS = {
     summary: "Get this node's status, even while it is starting or overloaded.",
     isProbe: true,
     input: NOTHING,
-    answer: z.object({
+    response: z.object({
       nodeId: z.int().describe('0 until the node has an id.'),
       version: z.string(),
       phase: z.enum(['opening', 'waiting', 'auditingLog', 'openingState', 'joining', 'running']),
@@ -91,7 +91,7 @@ export const CLUSTER_ENDPOINTS = {
     isOpen: true,
     summary: 'List members and their health. Works without a quorum.',
     input: NOTHING,
-    answer: z.object({
+    response: z.object({
       clusterId: z.string(),
       clusterVersion: z.int(),
       leaderId: id.optional(),

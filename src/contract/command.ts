@@ -73,15 +73,15 @@ export const OUTPUTS = {
     lines: z.array(z.record(z.string(), z.unknown())),
     nodes: z.array(z.object({ nodeId: z.int(), problem: z.string().nullable() })),
   }),
-  nodes: ofEachNode(ENDPOINTS['GET /v1/node'].answer),
-  certificates: ofEachNode(ENDPOINTS['GET /v1/certificates'].answer),
-  transaction: ENDPOINTS['GET /v1/transactions/{gid}'].answer.extend(
-    ENDPOINTS['GET /v1/transactions/{gid}/repairs'].answer.shape,
+  nodes: ofEachNode(ENDPOINTS['GET /v1/node'].response),
+  certificates: ofEachNode(ENDPOINTS['GET /v1/certificates'].response),
+  transaction: ENDPOINTS['GET /v1/transactions/{gid}'].response.extend(
+    ENDPOINTS['GET /v1/transactions/{gid}/repairs'].response.shape,
   ),
   top: z.object({
-    overview: ENDPOINTS['GET /v1/overview'].answer,
-    targets: ENDPOINTS['GET /v1/targets'].answer.shape.targets,
-    jobs: ENDPOINTS['GET /v1/jobs'].answer.shape.jobs,
+    overview: ENDPOINTS['GET /v1/overview'].response,
+    targets: ENDPOINTS['GET /v1/targets'].response.shape.targets,
+    jobs: ENDPOINTS['GET /v1/jobs'].response.shape.jobs,
     problem: z.string().nullable(),
   }),
   check: z.object({

@@ -55,7 +55,7 @@ export const DEBUGGING_ENDPOINTS = {
     needs: 'txn:read',
     summary: "Get each member's log level and overrides. Works without a quorum.",
     input: z.strictObject({ nodeIds }),
-    answer: levels,
+    response: levels,
   },
   'POST /v1/log/levels': {
     needs: 'settings:write',
@@ -70,16 +70,16 @@ export const DEBUGGING_ENDPOINTS = {
       nodeIds,
       reason: reason.optional(),
     }),
-    answer: levels,
+    response: levels,
   },
   'POST /v1/log/levels/reset': {
     needs: 'settings:write',
     summary: 'Remove all overrides of logging.level. Works without a quorum.',
     input: z.strictObject({ nodeIds, reason: reason.optional() }),
-    answer: levels,
+    response: levels,
   },
   'GET /v1/log/lines': {
-    // Like the audit log, the lines say who has asked from where.
+    // Like the audit log, the lines show who has made a request, and from where.
     needs: 'audit:read',
     summary: "Get each member's recent log lines. Works without a quorum.",
     input: z.strictObject({
@@ -89,7 +89,7 @@ export const DEBUGGING_ENDPOINTS = {
       limit,
       nodeIds,
     }),
-    answer: ofEachMember(z.object({ lines })),
+    response: ofEachMember(z.object({ lines })),
   },
   'POST /v1/debug/reports': {
     needs: 'cluster:operate',
@@ -104,7 +104,7 @@ export const DEBUGGING_ENDPOINTS = {
       nodeIds,
       reason: reason.optional(),
     }),
-    answer: ofEachMember(
+    response: ofEachMember(
       z.object({
         version: z.string(),
         status: facts,

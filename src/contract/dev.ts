@@ -13,7 +13,7 @@ export const DEV_ENDPOINTS = {
     isOpen: true,
     summary: 'Read the time of a node that runs with --dev --time-skipping.',
     input: NOTHING,
-    answer: time,
+    response: time,
   },
   'POST /v1/dev/time': {
     needs: 'txn:operate',
@@ -33,6 +33,6 @@ export const DEV_ENDPOINTS = {
         .default(60_000)
         .describe('The real time that the whole skip may take.'),
     }),
-    answer: time,
+    response: time,
   },
 } as const satisfies Endpoints;

@@ -19,7 +19,7 @@ export const EGRESS_ENDPOINTS = {
     input: z.strictObject({
       url: text(4_096).min(1).describe('An HTTP URL, or host:port/package.Service/Method.'),
     }),
-    answer: z.object({
+    response: z.object({
       allowed: z.boolean(),
       reason: z.string().nullable().describe('Why it is denied.'),
       addresses: z.array(z.string()).describe('The addresses that the host currently resolves to.'),

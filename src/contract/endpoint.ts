@@ -23,14 +23,17 @@ export type Permission =
   | 'security:admin';
 
 export interface Endpoint {
-  /** `credentials`: any that are valid. `nothing`: everybody may ask, within the address lists and the rate limits. */
+  /**
+   * The required permission. `credentials` accepts any valid ones. `nothing` admits every client,
+   * within the address lists and the rate limits.
+   */
   readonly needs: Permission | 'credentials' | 'nothing';
-  /** It needs no credentials unless security.profile is strict. */
+  /** Whether the endpoint needs no credentials unless security.profile is strict. */
   readonly isOpen?: boolean;
   readonly summary: string;
   readonly input: z.ZodObject;
-  readonly answer: z.ZodType;
-  /** The content type of a streamed response. For events, `answer` describes one event. */
+  readonly response: z.ZodType;
+  /** The content type of a streamed response. For events, `response` describes one event. */
   readonly stream?: 'application/octet-stream' | 'text/event-stream';
   /** Served from memory, even while the node is starting, stopping or overloaded. */
   readonly isProbe?: boolean;

@@ -58,12 +58,12 @@ export type EndpointName = keyof typeof ENDPOINTS;
 export type StreamName = {
   [N in EndpointName]: (typeof ENDPOINTS)[N] extends { stream: string } ? N : never;
 }[EndpointName];
-/** As sent by a client. */
+/** An endpoint's input as a client sends it. */
 export type InputOf<N extends EndpointName> = z.input<(typeof ENDPOINTS)[N]['input']>;
-/** Validated, with defaults applied. */
+/** An endpoint's input after validation, with defaults applied. */
 export type CheckedInputOf<N extends EndpointName> = z.output<(typeof ENDPOINTS)[N]['input']>;
 export type AnswerOf<N extends EndpointName> = Unchangeable<
-  z.output<(typeof ENDPOINTS)[N]['answer']>
+  z.output<(typeof ENDPOINTS)[N]['response']>
 >;
 
 export type Unchangeable<T> = T extends object

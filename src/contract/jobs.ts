@@ -83,7 +83,7 @@ export const JOB_ENDPOINTS = {
       reason: reason.optional(),
       dryRun,
     }),
-    answer: z.object({
+    response: z.object({
       count: z.int().describe('Number of matches.'),
       notUndoneCount: z
         .int()
@@ -112,13 +112,13 @@ export const JOB_ENDPOINTS = {
     needs: 'txn:read',
     summary: 'List running jobs and the last 100 finished ones, newest first.',
     input: NOTHING,
-    answer: z.object({ jobs: z.array(job) }),
+    response: z.object({ jobs: z.array(job) }),
   },
   'GET /v1/jobs/{id}': {
     needs: 'txn:read',
     summary: 'Get a job and its progress.',
     input: z.strictObject({ id }),
-    answer: job,
+    response: job,
   },
   'GET /v1/jobs/{id}/failures': {
     needs: 'txn:read',
@@ -129,7 +129,7 @@ export const JOB_ENDPOINTS = {
       from: z.int().min(1).optional().describe('The `next` of the previous page.'),
       limit,
     }),
-    answer: z.object({
+    response: z.object({
       failures: z.array(z.object({ gid: z.string(), message: z.string() })),
       next: z.int().nullable(),
     }),
@@ -138,6 +138,6 @@ export const JOB_ENDPOINTS = {
     needs: 'txn:operate',
     summary: 'Stop a job. Completed changes are not undone.',
     input: z.strictObject({ id, reason: reason.optional(), dryRun }),
-    answer: z.object({ job, index: raftIndex.nullable() }),
+    response: z.object({ job, index: raftIndex.nullable() }),
   },
 } as const satisfies Endpoints;

@@ -25,7 +25,7 @@ export const MEMBERSHIP_ENDPOINTS = {
     isOpen: true,
     summary: 'Get the declared members, and what the leader still has to do.',
     input: NOTHING,
-    answer: membership,
+    response: membership,
   },
   'POST /v1/membership': {
     needs: 'cluster:admin',
@@ -38,12 +38,12 @@ export const MEMBERSHIP_ENDPOINTS = {
       generation: generation.optional().describe('Change the list only if it has this generation.'),
       reason: reason.optional(),
     }),
-    answer: membership,
+    response: membership,
   },
   'DELETE /v1/membership': {
     needs: 'cluster:admin',
     summary: 'Stop managing the members. They stay as they are.',
     input: z.strictObject({ reason: reason.optional() }),
-    answer: membership,
+    response: membership,
   },
 } as const satisfies Endpoints;

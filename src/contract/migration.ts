@@ -65,7 +65,7 @@ export const MIGRATION_ENDPOINTS = {
     needs: 'status:read',
     summary: 'Get the phase of the migration from dtm, and the state of its router.',
     input: NOTHING,
-    answer: migration,
+    response: migration,
   },
   'POST /v1/migration/phase': {
     needs: 'cluster:admin',
@@ -75,7 +75,7 @@ export const MIGRATION_ENDPOINTS = {
       isSealed: z.boolean().default(false).describe('The store will not offer its records again.'),
       reason: reason.optional(),
     }),
-    answer: migration,
+    response: migration,
   },
   'POST /v1/migration/id': {
     needs: 'cluster:admin',
@@ -84,19 +84,19 @@ export const MIGRATION_ENDPOINTS = {
       id: migrationId.nullable().describe('Null: forget it, and go back to the phase dtm.'),
       reason: reason.optional(),
     }),
-    answer: migration,
+    response: migration,
   },
   'POST /v1/migration/router': {
     needs: 'cluster:admin',
     summary: 'Report the state of the router. A second router is refused.',
     input: routerReport,
-    answer: migration,
+    response: migration,
   },
   'POST /v1/migration/lookup': {
     needs: 'cluster:admin',
     summary: 'Find out which of these gids exist, and which of them were imported.',
     input: z.strictObject({ gids: z.array(z.string()).max(500) }),
-    answer: z.object({ found: z.array(z.enum(['absent', 'imported', 'own'])) }),
+    response: z.object({ found: z.array(z.enum(['absent', 'imported', 'own'])) }),
   },
   'POST /v1/migration/transactions': {
     needs: 'cluster:admin',
@@ -115,7 +115,7 @@ export const MIGRATION_ENDPOINTS = {
         .describe("dtm's, for the options that a transaction does not set."),
       dryRun,
     }),
-    answer: z.object({
+    response: z.object({
       problems: z
         .array(z.object({ gid: z.string(), problem: z.string() }))
         .describe('Those that were not imported, now or before.'),
@@ -131,6 +131,6 @@ export const MIGRATION_ENDPOINTS = {
       keepOthers: z.boolean().describe('Keep further subscribers that the topic has here.'),
       dryRun,
     }),
-    answer: z.object({}),
+    response: z.object({}),
   },
 } as const satisfies Endpoints;

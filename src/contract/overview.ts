@@ -57,13 +57,13 @@ export const OVERVIEW_ENDPOINTS = {
     needs: 'txn:read',
     summary: 'Group stuck transactions by target, route and error kind.',
     input: z.strictObject({ limit }),
-    answer: stuck.extend({ complete, nowMs: z.number(), index: z.int() }),
+    response: stuck.extend({ complete, nowMs: z.number(), index: z.int() }),
   },
   'GET /v1/overview': {
     needs: 'txn:read',
     summary: "Get the cluster's health and activity. Works without a quorum.",
     input: NOTHING,
-    answer: z.object({
+    response: z.object({
       nodeId: z.int(),
       nowMs: z.number(),
       index: z.int(),
@@ -106,7 +106,7 @@ export const OVERVIEW_ENDPOINTS = {
     input: z.strictObject({
       spanMs: z.int().min(60_000).max(86_400_000).default(3_600_000).describe('How far back.'),
     }),
-    answer: z.object({
+    response: z.object({
       nodeId: z.int(),
       nowMs: z.number(),
       sinceMs: z.number().describe('When this node started. It knows nothing earlier.'),
@@ -129,7 +129,7 @@ export const OVERVIEW_ENDPOINTS = {
     needs: 'status:read',
     summary: 'Get the OpenAPI 3.1 description.',
     input: NOTHING,
-    answer: z.record(z.string(), z.unknown()),
+    response: z.record(z.string(), z.unknown()),
   },
   'GET /v1/events': {
     needs: 'txn:read',
@@ -145,7 +145,7 @@ export const OVERVIEW_ENDPOINTS = {
           'Start after this index, instead of now. The Last-Event-ID header takes precedence.',
         ),
     }),
-    answer: z.discriminatedUnion('kind', [
+    response: z.discriminatedUnion('kind', [
       z.object({
         kind: z.literal('change'),
         index,

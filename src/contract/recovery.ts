@@ -37,14 +37,14 @@ export const RECOVERY_ENDPOINTS = {
         .default(false)
         .describe('Leave the compression and the encryption to the client.'),
     }),
-    answer: z.unknown(),
+    response: z.unknown(),
   },
   'GET /v1/backup/status': {
     needs: 'status:read',
     summary:
       'Get the status of scheduled backups and the archive. Each is null if it has no destination.',
     input: z.strictObject({}),
-    answer: z.object({
+    response: z.object({
       nowMs: z.number(),
       hold: z
         .enum(['upgrade', 'quarantine'])
@@ -72,7 +72,7 @@ export const RECOVERY_ENDPOINTS = {
         .default(''),
       limit: limit.unwrap().default(1_000),
     }),
-    answer: z.object({
+    response: z.object({
       quarantined: z.boolean(),
       origin: z.object({ clusterId: z.string(), index: z.int(), time: z.string() }).optional(),
       copied: z.boolean().optional().describe('Its cause is a quorum of copied data directories.'),
@@ -108,14 +108,14 @@ export const RECOVERY_ENDPOINTS = {
     summary: 'Submit a restored prepared transaction, and release it.',
     takesQuery: true,
     input: z.strictObject({ gid, ...why }),
-    answer: z.object({ gid: z.string(), status: z.literal('submitted') }),
+    response: z.object({ gid: z.string(), status: z.literal('submitted') }),
   },
   'POST /v1/quarantine/abort': {
     needs: 'cluster:admin',
     summary: 'Abort a restored prepared TCC or XA transaction, and release it.',
     takesQuery: true,
     input: z.strictObject({ gid, ...why }),
-    answer: z.object({ gid: z.string(), status: z.literal('aborting') }),
+    response: z.object({ gid: z.string(), status: z.literal('aborting') }),
   },
   'POST /v1/quarantine/release': {
     needs: 'cluster:admin',
@@ -128,6 +128,6 @@ export const RECOVERY_ENDPOINTS = {
         .optional()
         .describe('The copied data directories are the latest, so no transaction stays on hold.'),
     }),
-    answer: z.object({ quarantined: z.literal(false) }),
+    response: z.object({ quarantined: z.literal(false) }),
   },
 } as const satisfies Endpoints;

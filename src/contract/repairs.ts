@@ -51,7 +51,7 @@ export const REPAIR_ENDPOINTS = {
     needs: 'txn:read',
     summary: "List a transaction's available and past repairs.",
     input: z.strictObject({ gid }),
-    answer: z.object({
+    response: z.object({
       gid: z.string(),
       actions: z.array(
         z.object({
@@ -83,13 +83,13 @@ export const REPAIR_ENDPOINTS = {
     needs: 'txn:operate',
     summary: 'Retry a transaction now, even if it is parked.',
     input: z.strictObject({ gid, reason: reason.optional(), planHash, dryRun }),
-    answer: repaired,
+    response: repaired,
   },
   'POST /v1/transactions/{gid}/abort': {
     needs: 'txn:operate',
     summary: 'Roll back a running saga or typed workflow, or an undecided transaction.',
     input: z.strictObject({ gid, reason: reason.optional(), planHash, dryRun }),
-    answer: repaired,
+    response: repaired,
   },
   'POST /v1/transactions/{gid}/signal': {
     needs: 'txn:operate',
@@ -100,7 +100,7 @@ export const REPAIR_ENDPOINTS = {
       data: text(16_384).default('null').describe('JSON text.'),
       reason: reason.optional(),
     }),
-    answer: z.object({
+    response: z.object({
       gid: z.string(),
       name: z.string(),
       changed: z.boolean().describe('False for a repeat.'),
@@ -112,7 +112,7 @@ export const REPAIR_ENDPOINTS = {
     needs: 'cluster:admin',
     summary: 'Remove a transaction with missing records. Its gid becomes reusable.',
     input: z.strictObject({ gid, reason: givenReason, dryRun }),
-    answer: z.object({
+    response: z.object({
       gid: z.string(),
       keyCount: z.int().describe('Its index keys and parts.'),
       index: raftIndex.nullable(),
@@ -122,7 +122,7 @@ export const REPAIR_ENDPOINTS = {
     needs: 'txn:operate',
     summary: 'Mark a transaction as failed, without compensating anything.',
     input: z.strictObject({ gid, reason: reason.optional(), planHash, dryRun }),
-    answer: repaired,
+    response: repaired,
   },
   'POST /v1/transactions/{gid}/edit-branch': {
     // A new URL is sent the payload, and a dry run tells whether a guess of it is right.
@@ -141,7 +141,7 @@ export const REPAIR_ENDPOINTS = {
       planHash,
       dryRun,
     }),
-    answer: repaired,
+    response: repaired,
   },
   'POST /v1/transactions/{gid}/edit-headers': {
     // A dry run tells whether a guess of a value is right.
@@ -171,7 +171,7 @@ export const REPAIR_ENDPOINTS = {
       planHash,
       dryRun,
     }),
-    answer: repaired,
+    response: repaired,
   },
   'POST /v1/transactions/{gid}/resolve-branch': {
     needs: 'txn:operate',
@@ -196,7 +196,7 @@ export const REPAIR_ENDPOINTS = {
       planHash,
       dryRun,
     }),
-    answer: repaired,
+    response: repaired,
   },
   'POST /v1/transactions/{gid}/add-branch': {
     needs: 'cluster:admin',
@@ -212,18 +212,18 @@ export const REPAIR_ENDPOINTS = {
       planHash,
       dryRun,
     }),
-    answer: repaired,
+    response: repaired,
   },
   'POST /v1/transactions/{gid}/reverse': {
     needs: 'cluster:admin',
     summary: 'Reverse a possibly uncommitted decision that a recovery has kept.',
     input: z.strictObject({ gid, reason: givenReason, planHash, dryRun }),
-    answer: repaired,
+    response: repaired,
   },
   'POST /v1/transactions/{gid}/release': {
     needs: 'cluster:admin',
     summary: 'Release a restored transaction.',
     input: z.strictObject({ gid, reason: reason.optional(), planHash, dryRun }),
-    answer: repaired,
+    response: repaired,
   },
 } as const satisfies Endpoints;

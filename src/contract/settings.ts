@@ -31,7 +31,7 @@ export const SETTINGS_ENDPOINTS = {
     needs: 'status:read',
     summary: "Get this node's effective settings. Works without a quorum.",
     input: NOTHING,
-    answer: z.object({
+    response: z.object({
       nodeId: z.int(),
       version: z.int(),
       settings: z.array(
@@ -55,13 +55,13 @@ export const SETTINGS_ENDPOINTS = {
         .describe('By setting name. Null removes the cluster-wide override.'),
       ...changing,
     }),
-    answer: changed,
+    response: changed,
   },
   'GET /v1/settings/history': {
     needs: 'status:read',
     summary: 'List the last 100 versions of the settings, newest first.',
     input: NOTHING,
-    answer: z.object({
+    response: z.object({
       versions: z.array(
         z.object({
           version: z.int(),
@@ -77,6 +77,6 @@ export const SETTINGS_ENDPOINTS = {
     needs: 'settings:write',
     summary: 'Restore the values of an earlier version, as a new version. Version 0 sets nothing.',
     input: z.strictObject({ version: z.int().min(0), ...changing }),
-    answer: changed,
+    response: changed,
   },
 } as const satisfies Endpoints;

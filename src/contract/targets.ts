@@ -148,13 +148,13 @@ export const TARGET_ENDPOINTS = {
     needs: 'txn:read',
     summary: 'List targets, unhealthy ones first.',
     input: z.strictObject({ limit }),
-    answer: z.object({ targets: z.array(target), total: z.int() }),
+    response: z.object({ targets: z.array(target), total: z.int() }),
   },
   'GET /v1/targets/{target}': {
     needs: 'txn:read',
     summary: 'Get a target, with its open alerts and history.',
     input: z.strictObject({ target: named }),
-    answer: target.extend({
+    response: target.extend({
       addresses: z
         .array(address)
         .optional()
@@ -195,24 +195,24 @@ export const TARGET_ENDPOINTS = {
         .describe('Resume automatically after this time.'),
       force,
     }),
-    answer: changed,
+    response: changed,
   },
   'POST /v1/targets/{target}/resume': {
     needs: 'txn:operate',
     summary: 'Resume calls to a target. Its backlog drains at a limited rate.',
     input: z.strictObject(changing),
-    answer: changed,
+    response: changed,
   },
   'POST /v1/targets/{target}/limits': {
     needs: 'txn:operate',
     summary: 'Set the limits of a target. Null removes a limit, and omitted limits are unchanged.',
     input: z.strictObject({ ...changing, ...limits.partial().shape, force }),
-    answer: changed,
+    response: changed,
   },
   'GET /v1/alerts': {
     needs: 'txn:read',
     summary: 'List open alerts, then resolved ones, each newest first.',
     input: z.strictObject({ state: alert.shape.state.optional(), limit }),
-    answer: z.object({ alerts: z.array(alert) }),
+    response: z.object({ alerts: z.array(alert) }),
   },
 } as const satisfies Endpoints;

@@ -163,7 +163,7 @@ export const TRANSACTION_ENDPOINTS = {
     summary:
       'List transactions, newest first. If gidPrefix can match finished ones, they are sorted by gid.',
     input: z.strictObject({ ...filterFields, cursor, limit }),
-    answer: z.object({
+    response: z.object({
       transactions: z.array(summary),
       next: nextCursor,
       scanned: z.int().describe('Transactions scanned for this page.'),
@@ -175,7 +175,7 @@ export const TRANSACTION_ENDPOINTS = {
     needs: 'txn:read',
     summary: 'Count the transactions that match a filter.',
     input: z.strictObject(filterFields),
-    answer: z.object({
+    response: z.object({
       count: z.int(),
       complete: z.boolean().describe('False if there were too many to scan, so more may match.'),
     }),
@@ -192,7 +192,7 @@ export const TRANSACTION_ENDPOINTS = {
       fromRow: z.int().min(0).default(0).describe('The nextRow of an earlier response.'),
       reason: reason.optional(),
     }),
-    answer: summary.extend({
+    response: summary.extend({
       explanation,
       concurrent: z.boolean(),
       timeoutMs: z.number().nullable().describe('Measured from creation.'),
@@ -244,7 +244,7 @@ export const TRANSACTION_ENDPOINTS = {
     needs: 'txn:read',
     summary: 'Explain what a transaction is waiting for, and what would unblock it.',
     input: z.strictObject({ gid }),
-    answer: explanation.extend({
+    response: explanation.extend({
       gid: z.string(),
       ...naming,
       type: transactionType,

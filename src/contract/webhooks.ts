@@ -77,7 +77,7 @@ const settling = {
     through: z.int().min(0).optional().describe('Highest number to select.'),
     ...changing,
   }),
-  answer: z.object({
+  response: z.object({
     count: z.int(),
     left: z.int().describe('Dead letters remaining.'),
     through: z.int(),
@@ -91,7 +91,7 @@ export const WEBHOOK_ENDPOINTS = {
     needs: 'txn:read',
     summary: 'List webhooks and their backlogs.',
     input: NOTHING,
-    answer: z.object({ webhooks: z.array(webhook) }),
+    response: z.object({ webhooks: z.array(webhook) }),
   },
   'POST /v1/webhooks': {
     needs: 'security:admin',
@@ -107,7 +107,7 @@ export const WEBHOOK_ENDPOINTS = {
       eventsMax: eventsMax.default(1_000_000),
       ...changing,
     }),
-    answer: issued,
+    response: issued,
   },
   'POST /v1/webhooks/{name}': {
     needs: 'security:admin',
@@ -124,19 +124,19 @@ export const WEBHOOK_ENDPOINTS = {
       eventsMax: eventsMax.optional(),
       ...changing,
     }),
-    answer: z.object({ webhook, index }),
+    response: z.object({ webhook, index }),
   },
   'POST /v1/webhooks/{name}/pause': {
     needs: 'txn:operate',
     summary: 'Stop sending. Events are still collected.',
     input: z.strictObject({ name, ...changing }),
-    answer: z.object({ webhook, index }),
+    response: z.object({ webhook, index }),
   },
   'POST /v1/webhooks/{name}/resume': {
     needs: 'txn:operate',
     summary: 'End a pause and any backoff, and send the pending events.',
     input: z.strictObject({ name, ...changing }),
-    answer: z.object({ webhook, index }),
+    response: z.object({ webhook, index }),
   },
   'POST /v1/webhooks/{name}/rotate': {
     needs: 'security:admin',
@@ -151,19 +151,19 @@ export const WEBHOOK_ENDPOINTS = {
         .describe('How long events are also signed with the current secret.'),
       ...changing,
     }),
-    answer: issued,
+    response: issued,
   },
   'POST /v1/webhooks/{name}/test': {
     needs: 'txn:operate',
     summary: 'Send a webhook.test event from this node.',
     input: z.strictObject({ name, reason: reason.optional() }),
-    answer: z.object({ delivered: z.boolean(), problem: z.string().nullable() }),
+    response: z.object({ delivered: z.boolean(), problem: z.string().nullable() }),
   },
   'DELETE /v1/webhooks/{name}': {
     needs: 'security:admin',
     summary: 'Remove a webhook, with its pending events and dead letters.',
     input: z.strictObject({ name, ...changing }),
-    answer: z.object({ webhook, index }),
+    response: z.object({ webhook, index }),
   },
   'GET /v1/webhooks/{name}/dead-letters': {
     needs: 'txn:read',
@@ -173,7 +173,7 @@ export const WEBHOOK_ENDPOINTS = {
       from: z.int().min(1).default(1).describe('Start at this number.'),
       limit,
     }),
-    answer: z.object({
+    response: z.object({
       deadLetters: z.array(deadLetter),
       next: z
         .int()

@@ -22,7 +22,7 @@ function threadPoolProblems(): readonly string[] {
   ];
 }
 
-/** All that keeps a node from running with these settings, at once. */
+/** Reports all problems that keep a node from running with these settings together. */
 function readRunConfig(line: Parameters<typeof readConfig>[0]): LoadedConfig {
   const problems = [...threadPoolProblems()];
   try {
@@ -35,7 +35,7 @@ function readRunConfig(line: Parameters<typeof readConfig>[0]): LoadedConfig {
   throw new ConfigError(problems);
 }
 
-/** The settings are printed also where the environment is wrong: that has no line of its own. */
+/** The settings are printed even if the environment is invalid, which is reported afterwards. */
 function print(loaded: LoadedConfig): void {
   process.stdout.write(printConfig(loaded));
   const problems = threadPoolProblems();
@@ -65,7 +65,7 @@ function logOf({ logging, node }: LoadedConfig['config']): NodeLog {
   return new NodeLog({ level: logging.level, nodeId: () => node.id });
 }
 
-// A node takes over a second of CPU time to load. Who asks for less waits for less.
+// Loading a node takes over a second of CPU time, so each command imports only what it needs.
 
 async function run(loaded: LoadedConfig): Promise<void> {
   const { config } = loaded;
@@ -127,7 +127,7 @@ async function main(words: readonly string[]): Promise<void> {
 
 main(process.argv.slice(2)).catch((error: unknown) => {
   const code = error instanceof ConfigError ? EXIT.config : exitCodeOf(error);
-  // What an operator can fix is told by its message; a stack is for what only we can.
+  // An error that an operator can fix gets only its message. A defect gets a stack trace.
   const expected = code !== EXIT.brokenInvariant && error instanceof Error;
   const text = expected ? error.message : String((error as Error).stack ?? error);
   const lines = `assent-node: ${text}\n`;

@@ -64,7 +64,7 @@ export function assertFits(json: string, names: readonly OutputName[]): void {
   const value: unknown = JSON.parse(json);
   const own: Readonly<Record<string, z.ZodType>> = OUTPUTS;
   const results = names.map((name) =>
-    (own[name] ?? ENDPOINTS[name as EndpointName].answer).safeParse(value),
+    (own[name] ?? ENDPOINTS[name as EndpointName].response).safeParse(value),
   );
   const best = results.find(({ success }) => success) ?? results[0]!;
   assert.deepEqual(value, best.data ?? best.error?.issues);

@@ -41,7 +41,7 @@ export function v1At(base: string): V1 {
     if (response.status !== 200)
       throw Object.assign(new Error(name), answer, { status: response.status });
     // The schema leaves out what it does not know, so this also finds fields that the contract lacks.
-    assert.deepEqual(answer, ENDPOINTS[name].answer.parse(answer));
+    assert.deepEqual(answer, ENDPOINTS[name].response.parse(answer));
     return answer as never;
   };
 }

@@ -144,7 +144,7 @@ it('no request fails while all certificates and their authority are replaced, an
 
     const shown = JSON.parse(await client.ask('/v1/certificates')) as unknown;
     const prints = (pem: string) => [{ fingerprint: new X509Certificate(pem).fingerprint256 }];
-    expect(ENDPOINTS['GET /v1/certificates'].answer.parse(shown).uses).toMatchObject([
+    expect(ENDPOINTS['GET /v1/certificates'].response.parse(shown).uses).toMatchObject([
       { use: 'api', certificates: prints(fresh.api.cert), authorities: prints(fresh.api.ca) },
       { use: 'peer', certificates: prints(fresh.peer.cert), authorities: prints(fresh.api.ca) },
     ]);

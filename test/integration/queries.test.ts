@@ -64,7 +64,7 @@ async function listen(node: RealNode, query = '', headers: Record<string, string
     .on('line', (line) => {
       if (line.startsWith('id: ')) lastId = line.slice(4);
       if (line.startsWith('data: '))
-        events.push(ENDPOINTS['GET /v1/events'].answer.parse(JSON.parse(line.slice(6))));
+        events.push(ENDPOINTS['GET /v1/events'].response.parse(JSON.parse(line.slice(6))));
     })
     .on('error', () => undefined);
   const told = () => JSON.stringify(events);
@@ -120,7 +120,7 @@ describe('every node', () => {
     });
   });
 
-  it('continues the events of another node that has stopped', async () => {
+  it('EV1: continues the events of another node that has stopped', async () => {
     const [leader, follower, third] = await start(1, 2, 3);
     const first = await listen(leader);
     await run(leader, 'early', 200);
@@ -140,7 +140,7 @@ describe('every node', () => {
 });
 
 describe('a node', () => {
-  it('shows a viewer nothing that clients or services wrote, and audits who reads payloads', async () => {
+  it('TV1: shows a viewer nothing that clients or services wrote, and audits who reads payloads', async () => {
     const [node] = await start(1);
     const eve = await viewer(node);
     await run(node, 'stuck', 503);

@@ -1,4 +1,4 @@
-// How clients ask: any node, with patience, and again on another when they are not answered.
+// How clients send requests: to any node, with a timeout, and again to another without a response.
 //
 // Owns: requests, their repetition (P6), waits, and the count of clients that are still at work.
 // What they ask for is in the clients of each pattern.
@@ -46,12 +46,12 @@ export interface ClientOptions {
   readonly requestTimeoutMs: number;
   /** At each point where it hurts, while there are faults. */
   readonly deathProbability: number;
-  /** A request goes to two nodes at once: an impatient client, or a proxy that repeats. */
+  /** A request goes to two nodes at once: a client that hedges, or a proxy that repeats. */
   readonly doubleProbability: number;
 }
 
 export interface Asked {
-  /** Undefined: no answer within the client's patience. */
+  /** Undefined: no response within the client's timeout. */
   readonly outcome: OperationOutcome | undefined;
   readonly nodeId: number;
 }
@@ -202,7 +202,7 @@ export class Client {
     return undefined;
   }
 
-  /** Undefined: no answer within the client's patience. */
+  /** Undefined: no response within the client's timeout. */
   within<T>(answer: Promise<T>): Promise<T | undefined> {
     return new Promise((resolve, reject) => {
       const cancel = this.world.time.after(this.#options.clientTimeoutMs, () => resolve(undefined));

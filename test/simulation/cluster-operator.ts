@@ -233,7 +233,7 @@ export class ClusterOperator implements Operator {
     );
   }
 
-  // ------------------------------------------------------------------------------------ wishes
+  // ---------------------------------------------------------------------------------- requests
 
   async #wishAgainAndAgain(): Promise<void> {
     while (await this.#goesOnAfter(this.#options.wishMeanMs)) {
@@ -241,13 +241,13 @@ export class ClusterOperator implements Operator {
       for (;;) {
         const outcome = await this.#ask(wish);
         if (outcome.kind !== 'unfinished' || this.#wiped.has(outcome.id ?? 0)) break;
-        // Without faults, every wish must be fulfilled or refused.
+        // Without faults, every request must be fulfilled or refused.
         if (!this.#isQuiet && this.#random.chance(0.3)) break;
       }
     }
   }
 
-  /** Insists, with another machine if a different wish has taken the first one away. */
+  /** Insists, with another machine if a different request has taken the first one away. */
   async #replace(id: number, address?: string): Promise<void> {
     let wish = this.#wishes.replace(id, address);
     while (isMember(this.#watch.newest, id)) {

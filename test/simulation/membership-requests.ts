@@ -1,6 +1,6 @@
 // What the operator of a simulated cluster asks for next.
 //
-// Invariant: at least `votersMin` voters stay, whichever wishes come true and however late.
+// Invariant: at least `votersMin` voters stay, whichever requests succeed and however late.
 
 import type { MembershipRequest } from '../../src/engine/members/index.ts';
 import { type Configuration, isMember, type Member, membersOf } from '../../src/raft/index.ts';
@@ -25,7 +25,7 @@ const KINDS = [
 export class MembershipRequests {
   readonly #random: Prng;
   readonly #votersMin: number;
-  /** A wish that takes their vote may still be on its way. */
+  /** A request that takes their vote may still be on its way. */
   readonly #leaving = new Set<number>();
   /** By the birth id of a new node: whom it is to replace. */
   readonly #predecessors = new Map<string, number>();

@@ -104,7 +104,7 @@ const change = command({
   },
   prints: ['POST /v1/log/levels'],
   plan({ levels = [], gid, for: forMs }) {
-    // It reads as "debug for this gid", but would slow a busy cluster and evict that gid's lines.
+    // This reads as "debug for this gid", but would slow a busy cluster and evict that gid's lines.
     if (gid !== undefined && levels.some(({ module }) => module === 'all')) {
       throw usageFailure(
         'a level without a module applies to all transactions, so it cannot be combined with --gid',

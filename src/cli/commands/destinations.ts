@@ -18,7 +18,7 @@ const OFF = {
   backup: 'No backups are scheduled, because backup.destination is not set.',
 };
 
-/** Undefined: it has no destination. */
+/** Returns undefined if no destination is set. */
 export function conditionOf(status: Status, use: Use) {
   const { nowMs, hold, [use]: own } = status;
   if (own === null) return undefined;

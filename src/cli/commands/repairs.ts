@@ -214,7 +214,7 @@ const PAYLOAD_OPTIONS = {
   payloadFile: optional(text('file', 'Read the new payload from this file.')),
 };
 
-/** In base64. */
+/** Returns the payload in base64. */
 function payloadOf({ payload, payloadFile }: Values<typeof PAYLOAD_OPTIONS>): string | undefined {
   if (payload !== undefined && payloadFile !== undefined)
     throw usageFailure('give --payload or --payload-file, but not both');

@@ -167,7 +167,7 @@ function remedies(stuck: Stuck, url: string | null | undefined) {
   };
 }
 
-/** Each distinct one once, because a fan-out throws the same many times. */
+/** Shows each distinct stack trace once, because a fan-out throws the same one many times. */
 function showTraces(
   attempts: readonly { step: string; attempt: number; stack?: string | undefined }[],
   view: View,

@@ -36,7 +36,7 @@ function standsInPart({ op, committed, status, branchId }: Row, { rows }: Detail
   return status !== 'succeed' || rows.some(isCancel);
 }
 
-/** What no rollback compensates. */
+/** Describes the committed steps, which no rollback compensates. */
 function standingText(detail: Detail): string {
   const marked = detail.rows.filter(({ op, committed }) => committed && op !== 'join');
   const partCount = marked.filter((row) => standsInPart(row, detail)).length;
@@ -79,7 +79,7 @@ export function rowNote(row: Row, nowMs: number, view: View): string {
     .join(', ');
 }
 
-/** Commands that show the workflows around it. */
+/** Suggests commands that show related workflows. */
 export function relatives({ awaitedChildren, earlierRuns, runOf }: Detail) {
   const show = (gid: string | undefined) => gid && `txn show ${operand(gid)}`;
   return {

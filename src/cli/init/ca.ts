@@ -7,7 +7,7 @@ import { createPrivateKey, KeyObject, randomBytes, webcrypto, X509Certificate } 
 import { isIP } from 'node:net';
 import * as x509 from '@peculiar/x509';
 
-/** As PEM. */
+/** A certificate and its private key, in PEM format. */
 export interface Issued {
   readonly certificate: string;
   readonly key: string;
@@ -87,7 +87,9 @@ export class Authority {
     this.#key = key;
   }
 
-  /** `certificates`: during a rotation there are two, and the one of the key signs. @throws Error */
+  /**
+   * During a rotation there are two `certificates`; the one that matches `key` signs. @throws Error
+   */
   static async from(certificates: string, key: string): Promise<Authority> {
     const privateKey = privateKeyOf(key);
     if (privateKey.asymmetricKeyDetails?.namedCurve !== 'prime256v1')
@@ -103,7 +105,7 @@ export class Authority {
     return new Authority(new x509.X509Certificate(own.toString()), signingKey);
   }
 
-  /** The certificate ends with the CA at the latest. @throws Error if the CA has expired */
+  /** The certificate expires no later than the CA. @throws Error if the CA has expired */
   async issue(
     purpose: Purpose,
     subject: string,

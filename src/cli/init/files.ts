@@ -17,7 +17,7 @@ import {
 import { dirname, join, resolve } from 'node:path';
 import { Failure, fileFailure } from '../failure.ts';
 
-/** Texts by their relative paths. */
+/** File contents by relative path. */
 export type Files = Readonly<Record<string, string>>;
 
 export async function exists(path: string): Promise<boolean> {
@@ -33,7 +33,7 @@ async function syncFolder(path: string): Promise<void> {
   await folder.sync().finally(() => folder.close());
 }
 
-/** Durably, into a new folder. */
+/** Writes the files durably into a new folder. */
 async function writeTree(root: string, files: Files): Promise<void> {
   const folders = new Set([root]);
   for (const [name, text] of Object.entries(files)) {

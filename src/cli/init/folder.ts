@@ -28,7 +28,7 @@ import { firstKeys, keysText } from './signing-keys.ts';
 export type HostFolder = OutputOf<'hostFolders'>['hosts'][number];
 
 const AUTHORITY_LIFE_MS = 3_650 * 86_400_000;
-// The same distance from src/cli/init and from dist/cli/init.
+// This relative path holds from both src/cli/init and dist/cli/init.
 const SYSTEMD = fileURLToPath(new URL('../../../deploy/systemd', import.meta.url));
 /** While a host's folder has this file, install.sh lets an empty machine bootstrap. */
 const MAY_BOOTSTRAP = 'bootstrap';
@@ -126,7 +126,7 @@ export async function initialize(
 
 /** @throws Failure */
 async function hostsIn(folder: string): Promise<readonly [string, ...string[]]> {
-  // Its error explains a folder that is not a cluster's.
+  // Called for its error, which explains that the folder is not a cluster's.
   endpointsIn(folder);
   const path = join(folder, 'hosts');
   const entries = await about(path, () => readdir(path, { withFileTypes: true }));
@@ -158,7 +158,7 @@ export async function prepareAddition(
   const known = await hostsIn(folder);
   const authority = await authorityIn(folder);
   const names = await namesOfHost(folder, known[0]);
-  // The folders of older releases have none.
+  // The folders of older releases have no signing keys.
   const keys = (await exists(join(folder, FILES.signingKeys))) ? [FILES.signingKeys] : [];
   const shared = Object.fromEntries(
     [FILES.authority, FILES.token, ...keys].map((name) => [name, textIn(join(folder, name))]),
@@ -189,7 +189,7 @@ export async function prepareAddition(
   return { peerAddresses: planned.map(({ peerAddress }) => peerAddress), write };
 }
 
-/** `hosts`: all, if it is empty. `names` are added to those that a certificate has. @throws Failure */
+/** Empty `hosts` means all. `names` are added to a certificate's current names. @throws Failure */
 export async function renew(
   folder: string,
   { hosts, names }: Omit<NewCluster, 'httpPort'>,
@@ -248,7 +248,9 @@ async function createFiles(folder: string, files: Files): Promise<void> {
     await writeFileAtomically(join(folder, name), text);
 }
 
-/** One certificate, beside the folder's CA. A folder without a CA gets one. @throws Failure */
+/**
+ * Issues one certificate, beside the folder's CA. A folder without a CA gets one. @throws Failure
+ */
 export async function issue(
   folder: string,
   wanted: { readonly purpose: Purpose; readonly name: string; readonly hosts: readonly string[] },

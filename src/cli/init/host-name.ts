@@ -3,7 +3,9 @@
 const LABEL = '[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?';
 const NAME = new RegExp(`^(?=.{1,253}$)${LABEL}(?:\\.${LABEL})*$`);
 
-/** Its one spelling. Undefined: it is no DNS name, and no IP address that a machine can have. */
+/**
+ * Normalizes a host. Undefined if it is neither a DNS name nor an address that a machine can have.
+ */
 export function hostOf(word: string): string | undefined {
   const host = word.toLowerCase().replace(/^\[(.*)\]$|\.$/, '$1');
   const isIpv6 = /^[0-9a-f.]*:[0-9a-f:.]*$/.test(host);

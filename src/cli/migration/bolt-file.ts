@@ -26,7 +26,7 @@ interface Meta {
 export type Pair = readonly [key: Buffer, value: Buffer];
 
 export interface BoltView {
-  /** In the order of the keys, from `from` on. A bucket that does not exist is empty. */
+  /** Iterates in key order, starting at `from`. A bucket that does not exist is empty. */
   range(bucket: string, from: Buffer): Iterable<Pair>;
   get(bucket: string, key: string): string | undefined;
 }
@@ -47,7 +47,7 @@ export class BoltFile {
     }
   }
 
-  /** Rises with every commit. */
+  /** The id of the newest commit. */
   get txid(): bigint {
     return this.#newestMeta().txid;
   }
@@ -56,7 +56,9 @@ export class BoltFile {
     closeSync(this.#fd);
   }
 
-  /** `look` must have no effects, because it may be repeated. @throws if the file is corrupt */
+  /**
+   * `read` must have no side effects, because it may be repeated. @throws if the file is corrupt
+   */
   view<T>(look: (view: BoltView) => T): T {
     const range = (bucket: string, from: Buffer): Iterable<Pair> => this.#range(bucket, from);
     const get = (bucket: string, text: string): string | undefined => {
@@ -92,7 +94,7 @@ export class BoltFile {
       return metaOf(bytes);
     };
     const first = at(0);
-    // The first may be half written, and only it tells where the second is.
+    // The first meta page may be torn, and only it says where the second is.
     const sizes = first === undefined ? [4_096, 16_384, 65_536] : [first.pageBytes];
     const second = sizes.map(at).find(Boolean);
     const newest = (first?.txid ?? -1n) > (second?.txid ?? -1n) ? first : second;

@@ -98,7 +98,7 @@ export class BoltStore implements DtmStore {
     }
   }
 
-  /** As the other stores would have it. */
+  /** Returns the fenced status that the other stores would hold at this stage. */
   #staged(status: string): string {
     return FENCES.find(({ open }) => open === status)?.[this.#stage] ?? status;
   }
@@ -176,7 +176,7 @@ export class BoltStore implements DtmStore {
     if (this.#stage === 'moved') return Promise.resolve();
     if (this.#file.txid !== this.#fencedTxid)
       throw stillRunning(`dtm has written to ${this.#name}`);
-    // That of an earlier cutover is kept.
+    // The file of an earlier cutover is kept.
     const moved = this.#path + SUFFIXES.moved;
     if (existsSync(moved)) renameSync(moved, `${moved}-${Date.now()}`);
     this.#rename('moved');
@@ -209,7 +209,10 @@ function firstOf(pairs: Iterable<Pair>): readonly Pair[] {
   return first;
 }
 
-/** By position. A scan by prefix would stop at the rows of another gid, such as order10 in order1. */
+/**
+ * Reads by position. A prefix scan would stop at the rows of another gid, such as order10 in
+ * order1.
+ */
 function rowsOf(view: BoltView, gid: string): readonly string[] {
   const rows: string[] = [];
   for (;;) {

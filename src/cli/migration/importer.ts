@@ -20,7 +20,7 @@ type Counts = { -readonly [K in keyof ImportReport['unfinished']]: number };
 
 export interface ImportOptions {
   readonly skipInvalid: boolean;
-  /** Takes the store from another cluster, with what that one has imported. */
+  /** Takes the store over from another cluster, including what that cluster has imported. */
   readonly adopts?: boolean;
   /** Finished transactions that ended earlier are left out. */
   readonly finishedSinceMs: number;
@@ -55,7 +55,9 @@ export class Importer {
   #counts = { unfinished: noCounts(), finished: noCounts() };
   #importedCount = 0;
   #topicCount = 0;
-  /** Otherwise a moved transaction is never imported: it may have ended here, and expired. */
+  /**
+   * Unless this is set, a moved transaction is never imported: it may have ended here, and expired.
+   */
   #importsMoved = false;
 
   constructor(cluster: Cluster, store: DtmStore, config: DtmConfig, options: ImportOptions) {
@@ -93,7 +95,8 @@ export class Importer {
     }
     await this.#store.fence();
     await setPhase(this.#cluster, { phase: 'import', reason }, 0);
-    // Once they are fenced, nothing shows any more that they were imported from elsewhere.
+    // After the fence, nothing shows that these gids were imported from elsewhere, so they stay
+    // listed.
     for (const [gid, problem] of this.#problems)
       if (problem !== IMPORTED_BUT_OPEN) this.#problems.delete(gid);
     await this.#pass('unfinished', 'imported', progress);
@@ -135,7 +138,7 @@ export class Importer {
     try {
       for await (const heads of this.#store.heads(which)) {
         const page = this.#page(heads, verb);
-        // It is awaited later, and must not count as unhandled until then.
+        // The page is awaited later, and must not count as an unhandled rejection until then.
         page.catch(() => undefined);
         if (running.push(page) >= PAGES_AT_ONCE) await running.shift();
         const { unfinished, finished } = this.#counts;

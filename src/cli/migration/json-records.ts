@@ -33,7 +33,7 @@ export function headOf(gid: string, json: string): Head {
 export function recordOf(gid: string, json: string, rows: readonly string[]): DtmRecord {
   const fields = fieldsOf(json);
   const updateMs = endOf(fields);
-  // A finished workflow has none.
+  // A finished workflow has no creation time.
   const createMs = timeOf(fields['create_time']) ?? updateMs;
   const head = {
     gid,
@@ -62,7 +62,7 @@ function rowOf(fields: Fields, createMs: number): DtmRow {
     branchId: textOf(fields['branch_id']),
     op: textOf(fields['op']),
     url: textOf(fields['url']),
-    // Its key before dtm 1.15.0.
+    // The key was `BinData` before dtm 1.15.0.
     data: textOf(fields['bin_data'] ?? fields['BinData']),
     status: textOf(fields['status']),
     createMs: timeOf(fields['create_time']) ?? createMs,

@@ -13,7 +13,7 @@ import { type Migration, reachedPhase } from './phases.ts';
 import { type DtmStore, type Stage, type StoreMark, stageOf } from './store.ts';
 
 export type Pairing =
-  /** They belong together, or may. */
+  /** The store and the cluster are paired, or may be paired. */
   | 'fits'
   /** The store has no mark, and the cluster has migrated another one. */
   | 'otherStore'
@@ -78,7 +78,7 @@ export async function pairingOf(
   return pairingByEvidence(migration, await evidenceOf(cluster, store, migration));
 }
 
-/** @throws Failure unless the store and the cluster belong together, or may */
+/** @throws Failure unless the store and the cluster are paired, or may be paired */
 export async function requireFit(
   cluster: Cluster,
   store: DtmStore,

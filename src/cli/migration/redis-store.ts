@@ -18,7 +18,7 @@ import {
   stageOf,
 } from './store.ts';
 
-/** Changes nothing if dtm has changed the transaction since it was read. It no longer expires. */
+/** Fences a transaction and removes its expiry, unless dtm has changed it since it was read. */
 const FENCE = `
 if redis.call('GET', KEYS[1]) ~= ARGV[1] then return 0 end
 redis.call('SET', KEYS[1], ARGV[2])

@@ -83,7 +83,7 @@ export class Router {
       // Fails now if the store cannot be read.
       await this.#store.statusOf('-');
       const phase = await firstPhaseOf(this.#cluster, this.#store, this.#atStart);
-      // In this phase it would never ask its store.
+      // In this phase the router never reads its store, so it checks the fence first.
       if (phase === 'assent') await requireFenced(this.#store);
       if (phase !== 'dtm') await pair(this.#cluster, this.#store);
       this.#routing.enter(phase);
@@ -201,7 +201,7 @@ export class Router {
     return migration;
   }
 
-  /** In the background. */
+  /** Counts dtm's unfinished transactions in the background. */
   #count(): void {
     if (performance.now() - this.#countedMs < COUNT_MS) return;
     this.#countedMs = Number.POSITIVE_INFINITY;

@@ -64,13 +64,13 @@ export class Routing {
     this.holdTopics(false);
   }
 
-  /** While they are copied. */
+  /** Topic requests are held while the topics are copied. */
   holdTopics(isHeld: boolean): void {
     this.#areTopicsHeld = isHeld;
     for (const wake of [...this.#waiting]) wake();
   }
 
-  /** @throws if the request could not be placed, or got no response. */
+  /** @throws if the request could not be routed, or got no response. */
   async route<T>(subject: Subject, send: (side: Side) => Promise<T>): Promise<T> {
     try {
       let heldSinceMs: number | undefined;
@@ -89,7 +89,7 @@ export class Routing {
     }
   }
 
-  /** Undefined: it must wait for the next phase. */
+  /** Returns undefined if the request must wait for the next phase. */
   async #decide(subject: Subject, phase: Phase): Promise<Side | undefined> {
     if (typeof subject === 'string') return sideOfNewGids(phase);
     const { gid } = subject;

@@ -26,7 +26,7 @@ export async function requireSameStore(store: DtmStore, dtm: Upstream): Promise<
   }
 }
 
-/** Before the router stops asking its store. @throws if the import has read another one */
+/** Runs before the router stops reading its store. @throws if the import has read another store */
 export async function requireFenced(store: DtmStore): Promise<void> {
   for await (const heads of store.heads('unfinished')) {
     const open = heads.find(({ status }) => stageOf(status) === 'open');

@@ -183,7 +183,7 @@ export class SqlStore implements DtmStore {
       );
       return rows.map(({ k, v }) => topicOf(textOf(k), textOf(v)));
     } catch (error) {
-      // It came with dtm 1.17.
+      // The table `kv` came with dtm 1.17.
       if (NO_TABLE.includes((error as NodeJS.ErrnoException).code)) return [];
       throw error;
     }

@@ -13,12 +13,12 @@ export type Fields = Readonly<Record<string, unknown>>;
 
 export interface Head {
   readonly gid: string;
-  /** As it is stored, perhaps fenced. */
+  /** The stored status, which may be a fenced one. */
   readonly status: string;
   readonly updateMs: number;
 }
 
-/** `record.status` is as it is stored. */
+/** A transaction as it is stored, so `record.status` may be a fenced one. */
 export interface Stored {
   readonly record: DtmRecord;
   /** Why it cannot be imported. */
@@ -31,7 +31,7 @@ export interface StoreMark {
   readonly clusterId: string;
   /** The cluster has recorded the id. */
   readonly isConfirmed: boolean;
-  /** It was taken from another cluster. */
+  /** The store was taken over from another cluster. */
   readonly isAdopted: boolean;
 }
 
@@ -39,17 +39,17 @@ export type MarkWrite = 'ifAbsent' | 'replace';
 
 export interface DtmStore {
   mark(): Promise<StoreMark | undefined>;
-  /** Atomic and durable. */
+  /** Writes the mark atomically and durably. */
   putMark(mark: StoreMark, how: MarkWrite): Promise<void>;
-  /** In pages of at most `PAGE`. `unfinished`: neither finished nor moved. */
+  /** Yields pages of at most `PAGE`. `unfinished` means neither finished nor moved. */
   heads(which: 'unfinished' | 'all'): AsyncIterable<readonly Head[]>;
-  /** At most `PAGE`. Those that do not exist are left out. */
+  /** Reads at most `PAGE` gids, and omits those that do not exist. */
   read(gids: readonly string[]): Promise<readonly Stored[]>;
   statusOf(gid: string): Promise<string | undefined>;
   topics(): Promise<readonly DtmTopic[]>;
   /** Makes every unfinished transaction `moving`. @throws Failure if dtm is seen to run */
   fence(): Promise<void>;
-  /** Makes those `moved`. */
+  /** Makes every `moving` transaction `moved`. */
   seal(): Promise<void>;
   close(): Promise<void>;
 }

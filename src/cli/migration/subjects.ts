@@ -20,7 +20,7 @@ function fieldOf(object: unknown, name: string): unknown {
   return entries.findLast(([key, value]) => key.toLowerCase() === name && value !== null)?.[1];
 }
 
-/** Undefined: it is no request of dtm's protocol. */
+/** Returns undefined if the request is not part of dtm's protocol. */
 export function httpSubject(method: string, target: string, body: Buffer): Subject | undefined {
   const [path = '', query = ''] = target.split(/\?(.*)/s);
   const match = HTTP_PATH.exec(path);
@@ -38,7 +38,7 @@ export function httpSubject(method: string, target: string, body: Buffer): Subje
   }
   if (path.endsWith('json-rpc')) return subjectOfGid(fieldOf(fieldOf(request, 'params'), 'gid'));
   const gid = fieldOf(request, 'gid');
-  // dtm deletes these only here, and not over JSON-RPC or gRPC.
+  // dtm strips these characters only here, and not over JSON-RPC or gRPC.
   return subjectOfGid(typeof gid === 'string' && gid.replace(/[\n\r;]/g, ''));
 }
 

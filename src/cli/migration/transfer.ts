@@ -31,8 +31,8 @@ export class Transfer {
   }
 
   /**
-   * Imports up to a page of gids, or only checks them. Returns those that it could not.
-   * One that the cluster has imported before is compared with its record.
+   * Imports up to a page of gids, or only checks them, and returns those that failed. A transaction
+   * that the cluster has imported before is compared with its record.
    */
   async send(gids: readonly string[], dryRun: boolean): Promise<readonly Problem[]> {
     const problems: Problem[] = [];
@@ -67,7 +67,7 @@ export class Transfer {
         await this.#cluster.call('POST /v1/migration/transactions', input, { effect: 'repeatable' })
       ).problems;
     } catch (error) {
-      // It is larger than api.bodyBytesMax.
+      // A single record that is refused is larger than api.bodyBytesMax.
       if (!(error instanceof Failure) || error.exit !== 'usage' || records.length > 1) throw error;
       return [{ gid: first.gid, problem: error.message }];
     }

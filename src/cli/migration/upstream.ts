@@ -38,7 +38,7 @@ export function endToEnd(headers: http.IncomingHttpHeaders): http.OutgoingHttpHe
   return Object.fromEntries(Object.entries(headers).filter(([name]) => !OF_CONNECTION.test(name)));
 }
 
-/** @throws if it is too large or broken off */
+/** @throws if the body is too large or truncated */
 export async function bodyOf(
   stream: AsyncIterable<Buffer>,
   took: (bytes: number) => void = () => undefined,
@@ -147,7 +147,7 @@ export class Upstream {
     const open = this.#sessions.get(origin);
     if (open !== undefined && !open.closed && !open.destroyed) return open;
     const session = http2.connect(origin, this.#ca === undefined ? {} : { ca: this.#ca });
-    // Its streams get the error.
+    // The session's streams get the error.
     session.on('error', () => undefined);
     const timer = setTimeout(
       () => session.destroy(new Error(`${origin} did not respond in time`)),

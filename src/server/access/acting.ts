@@ -12,7 +12,10 @@ import {
 import type { Coordinator } from '../../engine/operations/index.ts';
 import type { LocalReplica } from '../../engine/replica/index.ts';
 
-/** So a service that asks for its gids can be confined without a change of its code. */
+/**
+ * Adds the actor's prefix, so a service that gets its gids here can be confined without a code
+ * change.
+ */
 export function newGidFor({ gidPrefix = '' }: Actor): string {
   return gidPrefix + newGid();
 }

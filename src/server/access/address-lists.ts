@@ -7,7 +7,7 @@ import type { Config } from '../config/index.ts';
 import type { Arrival } from '../listener/access-control.ts';
 import { mayHideHeaders, peerOf } from './arrival.ts';
 
-/** A client that its proxy has not named in a trustworthy way. No list admits it. */
+/** The address of a client that its proxy has not named in a trustworthy way. No list admits it. */
 const UNKNOWN = 'unknown';
 const PROXIES_MAX = 16;
 

@@ -34,7 +34,7 @@ export function mayHideHeaders({ rawHeaders = [] }: Arrival): boolean {
   return rawHeaders.length >= 2 * HEADERS_MAX;
 }
 
-/** A proxy could go by the one, and this node by the other. */
+/** With two Host headers, a proxy could use one and this node the other. */
 export function hasTwoHosts({ rawHeaders = [] }: Arrival): boolean {
   let count = 0;
   for (let at = 0; at < rawHeaders.length; at += 2) {
@@ -57,7 +57,7 @@ export function isKnownHost(arrival: Arrival, names: readonly string[]): boolean
   return host === '' || host === 'localhost' || isIP(host) !== 0 || names.includes(host);
 }
 
-/** Whether the client uses TLS. One that lies about it only spoils its own cookie. */
+/** Whether the client uses TLS. A client that lies about it only breaks its own cookie. */
 export function isSecure({ socket, headers }: Arrival): boolean {
   return socket instanceof TLSSocket || headers['x-forwarded-proto'] === 'https';
 }
@@ -86,7 +86,7 @@ export function isOfForeignPage({ headers }: Arrival, mustProve: boolean): boole
   return page !== undefined && !(URL.canParse(page) && new URL(page).host === host);
 }
 
-/** Why a request is not from a local program. Undefined is no proof that it is (locals.ts). */
+/** Why a request is not from a local process. Undefined does not prove that it is (locals.ts). */
 export function strangenessOf(arrival: Arrival): string | undefined {
   const { headers } = arrival;
   if (!isLoopback(peerOf(arrival))) return `it came from ${peerOf(arrival)}`;

@@ -10,12 +10,12 @@ import type { Actor, AuditEvent } from '../../engine/commands/index.ts';
 export interface Sighting {
   readonly action: 'access.deny' | 'audit.omit' | 'login.begin' | 'login.end' | 'payload.read';
   readonly subject: string;
-  /** Of a denial. */
+  /** The error code of a denial. */
   readonly code?: string;
 }
 
 interface AuditThrottlePorts {
-  /** Resolves to whether it is in the audit log. */
+  /** Resolves to whether the event is in the audit log. */
   readonly record: (actor: Actor, auditEvent: AuditEvent) => Promise<boolean>;
   readonly nowMs: () => number;
   readonly logger: Logger;

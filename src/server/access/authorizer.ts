@@ -1,13 +1,11 @@
-// The one decision that every request passes, in every protocol: who asks, and whether it is
-// served.
+// Authenticates and authorizes every request, in every protocol.
 //
 // Invariants
-//   AZ1. It needs only the connection and the headers. So a request that is refused takes no place,
-//       and its body is not kept.
-//   AZ2. For an anonymous client and for known credentials it is made at once, from memory. Only on
-//       /v1 may the owner of a loopback connection have to be looked up first.
-//   AZ3. No live setting can take /v1 away from an admin on the machine of a node, who can therefore
-//       take it back.
+//   AZ1. The decision needs only the connection and the headers. So a refused request takes no
+//       in-flight slot, and its body is not kept.
+//   AZ2. For an anonymous client and for known credentials it is made synchronously, from memory.
+//       Only on /v1 may the owner of a loopback connection have to be looked up first.
+//   AZ3. No live setting can lock a local admin out of /v1, so that admin can always undo it.
 
 import { networkOf } from '../../base/ip.ts';
 import { itemsOf } from '../../base/parse.ts';
@@ -73,7 +71,7 @@ export class Authorizer {
     });
   }
 
-  /** From now on the tokens and logins of the cluster are known. */
+  /** From now on, the cluster's tokens and logins are accepted. */
   opened(replica: LocalReplica): void {
     this.#replica = replica;
     this.identities.credentials.follow(replica);
@@ -101,7 +99,7 @@ export class Authorizer {
       });
   }
 
-  /** Whether the roles of the actor are enough for the route. Undefined: they are. */
+  /** Returns undefined if the actor's roles suffice for the route. */
   refusalByRole({ name, needs, isOpen }: RouteRule, actor: Actor): Refusal | undefined {
     if (needs === undefined) return forbidden(`${name} has no rule of access`);
     if (needs === 'probe' || needs === 'nothing' || needs === 'credentials') return undefined;
@@ -132,7 +130,7 @@ export class Authorizer {
     }
   }
 
-  /** For a stream of /v1: whether its request would still be accepted. */
+  /** Whether the request that opened a stream of /v1 would still be accepted. */
   stillStands(actor: Actor, arrival: Arrival): boolean {
     if (!this.identities.credentials.stands(actor)) return false;
     // A stream that a new list shuts out is ended, unless its owner turns out to be trusted.
@@ -140,7 +138,9 @@ export class Authorizer {
     return this.#reachesV1(lists, arrival) || this.#locals.lookUp(arrival) !== undefined;
   }
 
-  /** Says why these settings would refuse the very request that asks for them, or undefined. */
+  /**
+   * Explains why these settings would lock out the client that requests them, or returns undefined.
+   */
   async lockOutBy(config: Config, arrival: Arrival): Promise<string | undefined> {
     const lists = new AddressLists(config);
     if (!this.#reachesV1(lists, arrival)) await this.#locals.lookUp(arrival);
@@ -165,7 +165,7 @@ export class Authorizer {
     if (!(rule.isV1 ? this.#reachesV1(lists, arrival) : lists.admits(address))) {
       return forbidden(`the address ${address} is not served`);
     }
-    // dtm takes a whole URL in the place of a path.
+    // dtm accepts an absolute URL instead of a path.
     const isWholeUrl = (rule.isV1 || this.#isStrict) && arrival.url?.startsWith('/') === false;
     if (isWholeUrl || hasTwoHosts(arrival)) {
       return {
@@ -224,7 +224,7 @@ export class Authorizer {
     )
       return undefined;
     const nowMs = this.#ports.clock.monotonicMs();
-    // An actor that is over its own rate uses up nothing of its neighbours at the same address.
+    // An actor that is over its own rate limit does not consume the limit of its address.
     const ownMs = isAnonymous ? 0 : rates.actors.take(`${method} ${name}`, nowMs);
     const retryAfterMs = ownMs > 0 ? ownMs : rates.addresses.take(networkOf(address), nowMs);
     if (retryAfterMs === 0) return undefined;

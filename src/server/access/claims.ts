@@ -4,11 +4,14 @@ import type { Config } from '../config/index.ts';
 
 type Claims = Readonly<Record<string, unknown>>;
 
-/** Lists in one text: OAuth's, and Entra's. Elsewhere, the name of a group may have spaces. */
+/**
+ * Claims that are space-separated lists: OAuth's and Entra's. Elsewhere, a group name may have
+ * spaces.
+ */
 const SPACED = ['scope', 'scp'];
 
 function claimAt(claims: Claims, path: string): unknown {
-  // The name of a claim may be a URL, whose dots are no steps.
+  // The name of a claim may be a URL, whose dots are not path separators.
   return claims[path] ?? path.split('.').reduce(fieldOf, claims) ?? undefined;
 }
 
@@ -16,7 +19,7 @@ function fieldOf(value: unknown, key: string): unknown {
   return typeof value === 'object' && value !== null ? Reflect.get(value, key) : undefined;
 }
 
-/** Undefined: the provider does not say. Cognito says it in a text. */
+/** Undefined if the provider omits the claim. Cognito sends it as a string. */
 function isVerified({ email_verified: said }: Claims): boolean | undefined {
   return said === undefined ? undefined : said === true || said === 'true';
 }
@@ -35,7 +38,7 @@ export function nameOf(claims: Claims, path: string): string {
   return typeof name === 'string' && name !== '' ? name : String(claims['sub']);
 }
 
-/** Whether the claims say what a login needs. */
+/** Which of the claims that a login needs are present. */
 export function suppliesOf(
   claims: Claims,
   { jwtRolesClaim, jwtNameClaim }: Config['security'],

@@ -10,7 +10,7 @@ import { type Grant, grantsOf } from '../config/access-lists.ts';
 import type { Config } from '../config/index.ts';
 import { hashOf } from './secrets.ts';
 
-/** An actor, wherever it asks from. */
+/** An actor without its address. */
 export type Identity = Omit<Actor, 'address'> & Pick<Login, 'grounds'>;
 
 export function rolesOf(grants: readonly Grant[], names: readonly unknown[]): readonly Role[] {
@@ -23,7 +23,7 @@ export class Credentials {
   readonly #grants: readonly Grant[];
   readonly #jwtGrants: readonly Grant[];
   readonly #certified = new WeakMap<Socket, Identity | undefined>();
-  /** These three are by the hash of the secret. */
+  /** These three maps are keyed by the hash of the secret. */
   readonly #ofSettings = new Map<string, Identity>();
   readonly #tokens = new Map<string, Identity>();
   readonly #logins = new Map<string, Identity>();
@@ -68,7 +68,7 @@ export class Credentials {
     });
   }
 
-  /** By the settings of this node. Without a role, the login counts as ended. */
+  /** Applies this node's current settings. A login without a role counts as ended. */
   rolesOfLogin({ method, roles, grounds }: Login): readonly Role[] {
     if (method !== 'jwt') return roles;
     // A login that 0.8 has made has only its roles.

@@ -18,11 +18,11 @@ export type Found = Identity | Refusal;
 export const ANONYMOUS: Identity = { method: 'anonymous', name: 'anonymous', roles: [] };
 const LOCAL: Identity = { method: 'local', name: 'local', roles: ['admin'] };
 
-/** Requests that wait while their credentials are checked, in all and of one address. */
+/** Limits on requests that wait for a credential check, in total and per address. */
 const WAITING_MAX = 4_096;
 const WAITING_PER_ADDRESS_MAX = 512;
 const RETRY_MS = 1_000;
-/** Of all addresses together, so that strangers cannot fill the disk. */
+/** The limit is shared by all addresses, so that unauthenticated clients cannot fill the disk. */
 const LOGGED_PER_MINUTE_MAX = 600;
 
 export class Identities {
@@ -68,9 +68,9 @@ export class Identities {
   }
 
   /**
-   * For a route that needs no credentials. Those that are meant for somebody else, such as a proxy,
-   * are ignored. But one of our tokens must be valid, so that its owner learns of a mistake before
-   * the routes are closed.
+   * Authenticates on a route that needs no credentials. Credentials for somebody else, such as a
+   * proxy, are ignored. But one of our tokens must be valid, so that its owner learns of a mistake
+   * before the routes are closed.
    */
   optional(arrival: Arrival, address: string): Found | Promise<Found> {
     const { authorization } = arrival.headers;
@@ -157,7 +157,9 @@ export class Identities {
     return this.#known(hash) ?? this.attempt(address, check);
   }
 
-  /** A node shows its own certificate to services, in calls that any client can order. */
+  /**
+   * A node presents its own certificate in calls that any client can cause, so there it is ignored.
+   */
   #certified({ socket, headers }: Arrival): Identity | undefined {
     const identity = this.credentials.certificate(socket);
     return identity === undefined || isCallOfNode(headers) ? undefined : identity;

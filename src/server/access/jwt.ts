@@ -22,13 +22,13 @@ import { type Identity, rolesOf } from './credentials.ts';
 import { documentOf, PROVIDER_DOWN, Provider, type ProviderPorts } from './provider.ts';
 import { derived, hashOf } from './secrets.ts';
 
-/** It is the same for every cause, so that it gives a forger no oracle. */
+/** The refusal is the same for every cause, so that it gives a forger no oracle. */
 export const NOT_VALID: Refusal = {
   code: 'UNAUTHENTICATED',
   message: 'the credentials are wrong, have expired or were revoked',
 };
 
-/** `Identities.attempt` logs the reason, and tells the client only `NOT_VALID`. */
+/** `Identities.attempt` logs the reason, and sends the client only `NOT_VALID`. */
 export interface Invalid extends Refusal {
   readonly reason: string;
 }
@@ -37,7 +37,7 @@ export function invalid(reason: string): Invalid {
   return { ...NOT_VALID, reason };
 }
 
-/** None of them takes a shared secret, for which a public key could be passed off. */
+/** Only asymmetric algorithms, so that a public key cannot be passed off as a shared secret. */
 const ALGORITHMS = 'RS256 RS384 RS512 PS256 PS384 PS512 ES256 ES384 ES512 EdDSA Ed25519'.split(' ');
 /** Enough for a thousand groups that are named by GUIDs. */
 const BEARER_LENGTH_MAX = 64 * 1_024;
@@ -59,7 +59,7 @@ export class Jwts {
     this.#grants = grantsOf(config.security.jwtRoles);
   }
 
-  /** `jwtHash`: of a JWT that `verify` may have accepted a short while ago. */
+  /** Looks up a JWT that `verify` has recently accepted. */
   known(jwtHash: string): Identity | undefined {
     const found = this.#checked.get(jwtHash);
     return found !== undefined && this.#ports.clock.wallMs() < found.untilMs

@@ -10,7 +10,7 @@ import type { OwnerCheck } from './socket-owners.ts';
 export class Locals {
   readonly #isEverybody: boolean;
   readonly #check: OwnerCheck;
-  /** Null: its owner is trusted. */
+  /** Why each connection's owner is not trusted, or null if it is. */
   readonly #objections = new WeakMap<Socket, Promise<void> | string | null>();
 
   constructor({ security }: Config, check: OwnerCheck) {
@@ -18,7 +18,7 @@ export class Locals {
     this.#check = check;
   }
 
-  /** Undefined: `objectionTo` has its final answer already. */
+  /** Returns undefined if the result of `denialOf` is already final. */
   lookUp(arrival: Arrival): Promise<void> | undefined {
     const { socket } = arrival;
     if (this.#isEverybody || strangenessOf(arrival) !== undefined) return undefined;

@@ -21,7 +21,7 @@ export interface ProviderPorts {
 
 const PAUSE_MS = 30_000;
 const FRESH_MS = 5 * 60_000;
-/** For so long after it was fetched, a document is used although the provider is down. */
+/** While the provider is down, a cached document is used up to this age. */
 const STALE_MS_MAX = 3_600_000;
 
 export const PROVIDER_DOWN: Refusal = {
@@ -120,7 +120,7 @@ export class Provider {
       ?.set;
   }
 
-  /** `none`: the provider does not offer it. */
+  /** Returns `none` if the provider does not offer UserInfo. */
   async userInfo(accessToken: unknown): Promise<Document | 'none' | 'failed'> {
     const url = await this.urlOf('userinfo_endpoint');
     if (url === undefined || typeof accessToken !== 'string') return 'none';

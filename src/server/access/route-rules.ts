@@ -25,7 +25,7 @@ const BY_KEY: ReadonlyMap<string, RouteRule> = new Map(
   }),
 );
 
-/** `way`: a method of HTTP, `gRPC` or `JSON-RPC`. */
+/** `method` is an HTTP method, `gRPC` or `JSON-RPC`. */
 export function ruleOf(way: string, path: string): RouteRule {
   const name = `${way} ${path}`;
   return (

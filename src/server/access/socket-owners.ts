@@ -14,7 +14,7 @@ export type OwnerCheck = (socket: Socket) => Promise<string | undefined>;
 
 /** The kernel can skip a row while other connections come and go. */
 const READS_MAX = 3;
-/** Of all processes together, for one lookup. */
+/** The most file descriptors that one lookup inspects, over all processes. */
 const DESCRIPTORS_MAX = 50_000;
 const NOT_FOUND = 'this node could not find out which user has opened the connection';
 const IS_PROXY = 'it came from a program that serves other machines or users, as a proxy does';
@@ -85,7 +85,10 @@ export class SocketOwners {
     }
   }
 
-  /** Settles and removes those whose process is found. An uninspectable one goes by its user. */
+  /**
+   * Settles and removes the clients whose process is found. If a process cannot be inspected, only
+   * its user counts.
+   */
   async #refuseProxies(
     clients: Map<number, Waiting['done']>,
     ofStrangers: ReadonlySet<number>,
@@ -111,7 +114,7 @@ export class SocketOwners {
     }
   }
 
-  /** By process, the smallest first: a script has few. */
+  /** Lists descriptor paths by process, the shortest list first, because a script has few. */
   async #descriptors(): Promise<readonly (readonly string[])[]> {
     const all: string[][] = [];
     for (const pid of await readdir(this.#proc)) {

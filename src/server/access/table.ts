@@ -6,7 +6,7 @@ import { DEV_ENDPOINTS, ENDPOINTS, type Endpoint, type Permission } from '../../
 export interface Rule {
   /** `probe` bypasses address lists and rate limits: a refused probe restarts a healthy node. */
   readonly needs: Endpoint['needs'] | 'probe';
-  /** It needs no credentials unless security.profile is strict. */
+  /** Whether the route needs no credentials unless security.profile is strict. */
   readonly isOpen: boolean;
 }
 
@@ -20,7 +20,7 @@ function rulesOf(endpoints: Readonly<Record<string, Endpoint>>): Readonly<Record
   );
 }
 
-/** Of the routes that only a node with --time-skipping has. */
+/** The rules of the routes that only a node with --time-skipping has. */
 export const DEV_RULES = rulesOf(DEV_ENDPOINTS);
 
 /** The console's paths. Its files hold no data, and a browser needs them to log in. */

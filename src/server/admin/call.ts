@@ -28,20 +28,20 @@ import type { SigningKeys } from '../participants/index.ts';
 import type { Probe } from '../peer/index.ts';
 import type { Certificates } from '../tls/index.ts';
 
-/** Finds out who is at the address of a peer port. */
+/** Probes the peer ports of other nodes. */
 export interface Cluster {
   readonly probe: (address: HostPort, soughtId?: NodeId) => Promise<Probe>;
-  /** Whether a node without data has answered at the address of this member. */
+  /** Whether a node without data has responded at the address of this member. */
   readonly isEmpty: (id: NodeId) => boolean;
 }
 
-/** The parts of the node that handlers use. */
+/** The dependencies of the handlers. */
 export interface V1Parts {
   readonly authorizer: Authorizer;
   readonly egress: Egress;
   readonly certificates: Certificates;
   readonly signingKeys?: SigningKeys | undefined;
-  /** Undefined until it is open. */
+  /** Returns undefined until the replica is open. */
   readonly replica: () => LocalReplica | undefined;
   readonly cluster: () => Cluster | undefined;
   readonly recovery: () => Recovery | undefined;
@@ -59,7 +59,7 @@ export type Handlers = {
   ) => N extends StreamName ? Stream | Promise<Stream> : AnswerOf<N> | Promise<AnswerOf<N>>;
 };
 
-/** A handler throws this to answer with an error. */
+/** A handler throws this to respond with an error. */
 export class ApiError extends Error {
   override readonly name = 'ApiError';
   readonly code: ErrorCode;
@@ -75,7 +75,7 @@ export class ApiError extends Error {
   }
 }
 
-/** For a part that a node has only when it has started. @throws ApiError */
+/** Unwraps a component that exists only once the node has started. @throws ApiError */
 export function opened<T>(part: T | undefined): T {
   if (part === undefined) throw new ApiError('STARTING', 'the node is starting');
   return part;
@@ -113,7 +113,9 @@ export class Call {
     await this.propose(recordNote, { action: 'payload.read', subject: gid }, reason);
   }
 
-  /** False as soon as its credentials have ended, or its address is refused. It costs little. */
+  /**
+   * False once the actor's credentials have ended, or its address is refused. The check is cheap.
+   */
   stillStands(): boolean {
     return this.parts.authorizer.stillStands(this.actor, this.request.arrival);
   }
@@ -123,7 +125,10 @@ export class Call {
     return opened(this.parts.replica());
   }
 
-  /** For dtm's operations. The leader authorizes them, and audits operators'. @throws ApiError */
+  /**
+   * The coordinator for dtm's operations. The leader authorizes them, and audits those of
+   * operators. @throws ApiError
+   */
   coordinator(reason = ''): Coordinator {
     const { replica, actor } = this;
     return actingAs(replica.coordinator, replica, { actor, reason });

@@ -1,4 +1,4 @@
-// The children that hold a durable workflow up, and whether anything below them is stuck.
+// The children that a durable workflow waits for, and whether any descendant is stuck.
 
 import type { AnswerOf } from '../../contract/index.ts';
 import { obstacleOf } from '../../engine/descriptions/index.ts';
@@ -10,10 +10,10 @@ type Detail = AnswerOf<'GET /v1/transactions/{gid}'>;
 type Read = (gid: string) => Promise<Transaction | undefined>;
 
 const CHILDREN_MAX = 50;
-/** Of all children together. The items of a fan-out are one level below its slices. */
+/** The limit is shared by all children. The items of a fan-out are one level below its slices. */
 const DESCENDANTS_MAX = 50;
 
-/** Those that run, and those that it has told to end. */
+/** The gids of running children, and of those that the workflow has notified to end. */
 function awaitedChildren({ definition, state }: Transaction, rows: Iterable<number>): string[] {
   const gids: string[] = [];
   for (const row of rows) {

@@ -20,7 +20,7 @@ import { shownValue } from '../dtm/index.ts';
 import { ApiError, type Call, type Handlers, opened, type V1Parts } from './call.ts';
 import { noted } from './noted.ts';
 
-/** For each endpoint, because each request asks other nodes again and again. */
+/** The limit applies per endpoint, because each request polls other nodes. */
 const REQUESTS_MAX = 16;
 const NO_LEADER = 'no majority of the voters follows a leader';
 
@@ -74,7 +74,7 @@ export function clusterHandlers() {
   } satisfies Partial<Handlers>;
 }
 
-/** What a node says of itself; `cluster/status.sh` reads it. */
+/** The node's own status. `cluster/status.sh` reads it. */
 function nodeView({ status, version }: V1Parts): AnswerOf<'GET /v1/node'> {
   const raft = status.raft();
   return {
@@ -250,7 +250,7 @@ async function admission(
     throw new ApiError('CHANGE_REFUSED', message);
   }
   const added = membersOf(configuration).findLast((member) => member.address === address);
-  // The address of a voter that is down must not be answered as if a node had been added there.
+  // The address of a voter that is down must not get a response as if a node had been added there.
   const isDead = found.kind === 'unreachable' && configuration.voters.includes(added?.nodeId ?? 0);
   if (added !== undefined && added.nodeId !== place.replaces && !isDead) {
     return { kind: 'add', address, birthId: added.birthId, id: added.nodeId, ...place };

@@ -28,7 +28,7 @@ export function answerDebugging(replica: LocalReplica, parts: ReportParts): void
       try {
         return { answer: await answer(data as CheckedInputOf<N>, actor) };
       } catch (error) {
-        // Looking at a node must never end its process.
+        // A debugging request must never crash the node.
         logger.error({ error, type: name }, 'a request for debugging has failed');
         return { problem: 'it has failed, and its log says why' };
       }
@@ -38,7 +38,7 @@ export function answerDebugging(replica: LocalReplica, parts: ReportParts): void
   on('GET /v1/log/levels', () => levels.describe());
   on('POST /v1/log/levels', (input, actor) => {
     const to = input.modules.map(({ module, level }) => `${module}=${level}`).join() || 'debug';
-    // Without a majority, this line is the only record. So no level holds it back.
+    // Without a quorum, this line is the only record, so it is written at any log level.
     logger.write(
       'node',
       'info',

@@ -2,12 +2,12 @@
 // still has, on any node.
 //
 // Invariants
-//   EV1. Whoever has the event with the id N has been told of all changes up to the index N, or has
-//        been told to resync.
-//   EV2. Only entries are told that this node has applied. So whoever asks because of an event
-//        finds the change.
-//   EV3. Nothing is queued for a client. It has a place in the log, from which it goes on when it
-//        has taken its last event.
+//   EV1. A client that has the event with the id N has received all changes up to the index N, or
+//        a resync event.
+//   EV2. Only entries that this node has applied are sent. So a read that follows an event finds
+//        the change.
+//   EV3. Nothing is queued for a client. It has a position in the log, from which it continues when
+//        it has consumed its last event.
 //   EV4. While nobody listens, there is no timer, and nothing is read.
 
 import { setTimeout as delay } from 'node:timers/promises';
@@ -23,13 +23,13 @@ const CLIENTS_MAX = 200;
 const CLIENTS_PER_ACTOR_MAX = 50;
 const ROUND_MS = 250;
 const HEARTBEAT_MS = 10_000;
-/** Of one event. */
+/** Limits on the log entries behind one event. */
 const ENTRIES_MAX = 500;
 const ENTRY_BYTES_MAX = 512 * 1024;
 /** A client that lags further is faster if it rereads the state. */
 const LAG_ENTRIES_MAX = 100_000;
 
-/** The text is empty if nothing of interest has happened up to the index. */
+/** A server-sent event. Its text is empty if nothing of interest has happened up to the index. */
 interface Told {
   readonly index: number;
   readonly text: string;
@@ -113,7 +113,7 @@ function tell(event: AnswerOf<'GET /v1/events'>): Told {
 class Rounds {
   #next: Promise<Round> | undefined;
 
-  /** All who wait get the same one. The signal cuts the wait short. */
+  /** Concurrent callers share one round. The signal cuts the wait short. */
   next(replica: LocalReplica, signal: AbortSignal): Promise<Round> {
     const begin = (): Round => {
       this.#next = undefined;
@@ -134,16 +134,16 @@ class Round {
 
   constructor(replica: LocalReplica) {
     this.#replica = replica;
-    // Behind the durable index, the files may still have entries that were taken back.
+    // Beyond the durable index, the files may still have entries that were truncated.
     this.#endIndex = Math.min(replica.store.appliedIndex, replica.raft.durableIndex);
   }
 
-  /** Undefined: this round has nothing more. */
+  /** Returns undefined if this round has no more events. */
   async after(index: number): Promise<Told | undefined> {
     if (index >= this.#endIndex) return (await this.#isForeign(index)) ? this.#resync() : undefined;
     let reading = this.#reading.get(index);
     if (reading === undefined) {
-      // One read at a time, however many clients catch up from different places.
+      // One read at a time, however many clients catch up from different indexes.
       reading = this.#lastRead
         .then(() => this.#read(index))
         .finally(() => this.#reading.delete(index));

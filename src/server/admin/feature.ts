@@ -35,12 +35,12 @@ export interface Feature extends EngineFeature {
   readonly wrapRequest?: RequestWrapper;
   /** Service discovery for the URLs of branches. */
   readonly directory?: Directory;
-  /** Before the replica opens. */
+  /** Called before the replica opens. */
   start?(): Promise<void>;
-  /** When the replica is open. */
+  /** Called when the replica is open. */
   opened?(): Promise<void>;
-  /** When a graceful shutdown begins. The node still serves requests. */
+  /** Called when a graceful shutdown begins. The node still serves requests. */
   drain?(): Promise<void>;
-  /** When the replica has stopped. */
+  /** Called when the replica has stopped. */
   close?(): Promise<void>;
 }

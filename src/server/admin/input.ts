@@ -113,7 +113,7 @@ const TYPES: Readonly<Record<string, string>> = {
   record: 'an object',
 };
 
-/** A refinement words its own message, which begins with "must". */
+/** A refinement has its own message, which begins with "must". */
 function demand(issue: z.core.$ZodIssue): string {
   if (issue.message.startsWith('must')) return issue.message;
   if (issue.code === 'invalid_type')

@@ -1,4 +1,4 @@
-// Logs browsers in and out, and tells a client who it is (docs/security.md).
+// Logs browsers in and out, and returns a client's identity (docs/security.md).
 
 import { networkOf } from '../../base/ip.ts';
 import { Buckets } from '../../base/token-buckets.ts';
@@ -17,7 +17,10 @@ import { ApiError, type Call, type Handlers } from './call.ts';
 
 /** How long a person may take at the identity provider. */
 const OIDC_MS = 10 * 60_000;
-/** Per actor, as each is a replicated write. For OIDC also per address: it calls the provider. */
+/**
+ * The limit is per actor, because a login is a replicated write. For OIDC it is also per address,
+ * because a login calls the provider.
+ */
 const LOGINS_PER_MINUTE = 60;
 
 export function loginHandlers() {
@@ -76,7 +79,7 @@ export function loginHandlers() {
 
     'POST /v1/logout': async (_input, call) => {
       const { actor, parts, request } = call;
-      // The browser forgets its cookie even if no majority can be told.
+      // The browser drops its cookie even if the logout cannot be committed.
       call.headers['set-cookie'] = cookieOf(request.arrival, 'login', '', 0);
       if (actor.loginHash === undefined) return { index: null };
       const { index } = await call.propose(logOut, null);

@@ -1,7 +1,8 @@
 // What one node puts into a debug bundle.
 //
-// Invariant: it is the same whoever asks, and has no secret and no payload. So facts of the process
-// are named one by one: its environment, its command line and Node's own report would have secrets.
+// Invariant: it is the same for every requester, and has no secret and no payload. So the process
+// is described field by field: its environment, its command line and Node's own report would have
+// secrets.
 
 import { statfs } from 'node:fs/promises';
 import os from 'node:os';

@@ -31,7 +31,7 @@ const SECURITY_SCHEMES = {
   },
 };
 
-/** Only dtm's routes answer with the one that is left out. */
+/** INVALID_REQUEST is omitted, because only dtm's routes respond with it. */
 const ERRORS = Object.entries(ERROR_CODES).filter(([code]) => code !== 'INVALID_REQUEST');
 
 const OPENNESS = 'It needs no credentials unless security.profile is strict.';
@@ -94,9 +94,10 @@ export function openApiDocument(): Json {
   };
 }
 
-function operation(name: string, { summary, input, answer, stream }: Endpoint): Json {
+function operation(name: string, { summary, input, response, stream }: Endpoint): Json {
   const rule = RULES[name] ?? DEV_RULES[name];
-  const body = stream === 'application/octet-stream' ? {} : { schema: schemaOf(answer, 'output') };
+  const body =
+    stream === 'application/octet-stream' ? {} : { schema: schemaOf(response, 'output') };
   return {
     operationId: name
       .toLowerCase()
@@ -144,7 +145,7 @@ function referenceTo(id: string): string {
   return `#/components/schemas/${id}`;
 }
 
-/** All as outputs, because a node ignores the fields of these requests that it does not know. */
+/** All are described as outputs, because a node ignores unknown fields in these requests. */
 function workflowSchemas(): Json {
   const { schemas } = z.toJSONSchema(WORKFLOW_SCHEMAS, {
     uri: referenceTo,
@@ -197,7 +198,7 @@ function tidy(schema: z.core.JSONSchema.BaseSchema, io: 'input' | 'output'): voi
   if (io === 'output' && schema.additionalProperties === false) delete schema.additionalProperties;
 }
 
-/** For the statuses that begin with this digit. */
+/** Describes the errors whose status begins with this digit. */
 function errorResponse(digit: number): Json {
   const codes = ERRORS.filter(([, { http }]) => Math.floor(http / 100) === digit).map(
     ([code, { http, retryable, meaning }]) => ({

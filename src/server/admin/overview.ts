@@ -15,7 +15,7 @@ const OVERVIEW_GROUPS = 10;
 const MEAN_SECONDS = 5;
 
 export function overviewHandlers() {
-  // It asks all members, so those who come at once share one.
+  // An overview queries all members, so concurrent requests share one.
   let making: Promise<Overview> | undefined;
   return {
     'GET /v1/stuck': async ({ limit }, call) => {
@@ -147,7 +147,7 @@ function stuckView(
       return {
         target: target || null,
         ...group,
-        // It needs payload:read, so only `exampleView` shows it.
+        // This field needs payload:read, so only `exampleView` shows it.
         thrownAt: undefined,
         hold,
         ...(pausedPath !== undefined && { pausedPath }),

@@ -6,7 +6,7 @@ import type { Actor } from '../../engine/commands/index.ts';
 
 const KEPT_MS = 15 * 60_000;
 
-/** The same for the dry run and the real request of one operator. */
+/** The key is the same for an operator's dry run and the real request. */
 export function previewKey({ method, name }: Actor, request: object): string {
   return createHash('sha256')
     .update(JSON.stringify([method, name, request]))
@@ -15,7 +15,7 @@ export function previewKey({ method, name }: Actor, request: object): string {
 
 export class Previews<T> {
   readonly #countMax: number;
-  /** The oldest first. */
+  /** The previews, oldest first. */
   readonly #kept = new Map<string, { readonly preview: T; readonly untilMs: number }>();
 
   constructor(countMax: number) {

@@ -19,8 +19,8 @@ export const recoveryHandlers = {
     if (begun.kind === 'refused') throw new ApiError(begun.code, begun.message);
     const backup = begun.value;
     try {
-      // The state is taken before this record is written, because a full disk might have no room
-      // for a newer one.
+      // The snapshot is taken before this record is written, because a full disk might have no
+      // space for a newer one.
       await note(call, { ...SAVING, outcome: 'begun', after: { index: backup.index } }, reason);
     } catch (error) {
       await backup.close();

@@ -1,5 +1,5 @@
-// Repairs of one transaction. A dry run plans on the newest state of this node what the leader
-// plans again when it is meant.
+// Repairs of one transaction. A dry run plans the repair on this node's newest state, and the
+// leader plans it again for the real request.
 
 import type { AnswerOf, CheckedInputOf } from '../../contract/index.ts';
 import {
@@ -190,7 +190,7 @@ async function find(gid: string, call: Call): Promise<Transaction> {
   return stored;
 }
 
-/** For a dry run. */
+/** The context in which a dry run is planned. */
 export function occasionOf({ replica, actor }: Call): Occasion {
   return {
     state: { get: (key) => replica.admin.state.get(key) },

@@ -1,4 +1,4 @@
-// Shows the settings, and checks a change before the cluster is told of it.
+// Shows the settings, and validates a change before it is proposed.
 
 import { addressText } from '../../base/addresses.ts';
 import { itemsOf } from '../../base/parse.ts';
@@ -132,7 +132,10 @@ async function change(
   return { version: answer, changes, index };
 }
 
-/** An older leader would ignore them, and for example write plaintext or delete what is not archived. */
+/**
+ * The cluster version that a setting needs. An older leader would ignore it, and for example write
+ * plaintext or delete what is not archived.
+ */
 const SINCE = [
   [/^backup\.(compression|recipients)$/, MANAGEMENT_VERSION],
   [/^(archive|backup)\./, PLATFORM_VERSION],

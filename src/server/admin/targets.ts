@@ -23,7 +23,7 @@ const NAMES_SHOWN_MAX = 5;
 interface Survey {
   readonly names: readonly string[];
   readonly stats: ReadonlyMap<string, LiveTarget> | undefined;
-  /** The open ones. */
+  /** The open alerts. */
   readonly alerts: readonly Alert[];
 }
 
@@ -188,7 +188,7 @@ async function change(
   return { target: viewOfTarget(answer.record, confirmed, alerts), changed: answer.changed, index };
 }
 
-/** Without the example, whose URL and error not every reader may see. */
+/** Omits the alert's example, whose URL and error not every reader may see. */
 function shownAlert(alert: Alert): AnswerOf<'GET /v1/alerts'>['alerts'][number] {
   const { id, target, errorKind, summary, count, countMax, oldestMs, gids } = alert;
   const { openedMs, updatedMs, endedMs, delivery } = alert;

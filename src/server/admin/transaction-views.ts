@@ -1,8 +1,8 @@
 // A transaction as /v1 shows it.
 //
 // Invariants
-//   TV1. What clients and participants wrote appears only in a detail, and only as far as `Shown`
-//       allows. That is payloads, headers, custom data, answers, stack traces, reasons, and
+//   TV1. What clients and participants wrote appears only in a detail, and only as `Visibility`
+//       allows. That is payloads, headers, custom data, responses, stack traces, reasons, and
 //       the query and the user of a URL.
 
 import { isUtf8 } from 'node:buffer';
@@ -50,7 +50,7 @@ type Row = Detail['rows'][number];
 type Progress = Transaction['state']['branches'][number];
 
 interface Shown {
-  /** Answers, reasons and whole URLs. */
+  /** Whether responses, reasons and whole URLs are shown. */
   readonly texts: boolean;
   readonly payloads: boolean;
   readonly fromRow: number;
@@ -221,7 +221,7 @@ function rowsView(
     if (branch === undefined || progress === undefined) return { rows, nextRow: null };
     if (length >= ROWS_LENGTH_MAX) return { rows, nextRow: row };
     const { after, compensates = null } = orderOf(row);
-    // The program keeps the payload of its call. The row has only a fingerprint.
+    // The worker keeps the payload of its call. The row has only a fingerprint.
     const payload = isRunByProgram(transaction, row)
       ? undefined
       : definition.payloads[branch.payload ?? -1];

@@ -26,7 +26,7 @@ export function activityOf(transaction: Transaction, nowMs: number): Activity {
   return suspendedActivity(transaction, nowMs);
 }
 
-/** One that is due to be woken counts as running. */
+/** A suspended workflow that is due to be woken counts as running. */
 function suspendedActivity(transaction: Transaction, nowMs: number): Activity {
   const { definition, state } = transaction;
   let hasChild = false;

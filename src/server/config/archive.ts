@@ -9,7 +9,7 @@ import type { Config } from './schema.ts';
 import type { Findings } from './sources.ts';
 import { ms, parseSetting, YEAR_MS } from './values.ts';
 
-/** Gives the first of its times that is later than `timeMs`. */
+/** Returns the first scheduled time after `timeMs`. */
 export type Schedule = (timeMs: number) => number;
 
 const INTERVAL = ms(0, 1_000, YEAR_MS, '');
@@ -97,7 +97,7 @@ export function archiveProblems({ archive, backup, s3 }: Config): readonly strin
   return [...new Set(problems)];
 }
 
-/** For the settings with which a node is started. */
+/** Checks the settings with which a node is started. */
 export function ownArchiveProblems({ archive, backup }: Config): readonly string[] {
   const advice = 'set it for the cluster with "assent config set"';
   return [

@@ -55,7 +55,7 @@ function clusterProblems(config: Config): readonly string[] {
   return problems;
 }
 
-/** Such a node gets its id from a cluster. Any other needs `--format`. */
+/** Whether an empty node waits for a cluster to give it an id. Otherwise it needs `--format`. */
 export function waitsWhenEmpty({ join, expect, manage }: Config['cluster']): boolean {
   return join || manage || expect > 0;
 }

@@ -7,7 +7,7 @@ import { DEPRECATED_KEYS } from './deprecated-keys.ts';
 import { ConfigError } from './index.ts';
 import { SETTINGS } from './schema.ts';
 
-/** By path. An empty credential counts as unset. @throws ConfigError */
+/** Returns values by setting path. An empty credential counts as unset. @throws ConfigError */
 export function readCredentials(directory: string | undefined): ReadonlyMap<string, string> {
   const credentials = new Map<string, string>();
   if (!directory) return credentials;

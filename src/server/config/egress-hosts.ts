@@ -6,7 +6,7 @@ import ipaddr from 'ipaddr.js';
 export type Address = ipaddr.IPv4 | ipaddr.IPv6;
 export type Range = readonly [base: Address, bits: number];
 
-/** Undefined: it is a name. An IPv4 address that is mapped into IPv6 is that IPv4 address. */
+/** Returns undefined for a DNS name. An IPv4-mapped IPv6 address becomes the IPv4 address. */
 export function addressOf(host: string): Address | undefined {
   const bare = host.replace(/^\[|(%.*|\])$/g, '');
   if (isIP(bare) === 0) return undefined;
@@ -16,7 +16,7 @@ export function addressOf(host: string): Address | undefined {
   );
 }
 
-/** The one spelling of a host: `0x7f.1` is `127.0.0.1`, and `Shop.Example.` is `shop.example`. */
+/** Normalizes a host: `0x7f.1` is `127.0.0.1`, and `Shop.Example.` is `shop.example`. */
 export function plainHost(host: string): string {
   const url = `http://${host}`;
   const read = URL.canParse(url) ? new URL(url).hostname : host.toLowerCase();
@@ -67,7 +67,7 @@ const DANGERS = Object.entries({
   '2001::/32': 'a Teredo tunnel',
 }).map(([range, what]) => ({ range: ipaddr.parseCIDR(range), what }));
 
-/** What the address is, if no service belongs there. */
+/** Describes the address if no service belongs there, such as a cloud's metadata service. */
 export function dangerOf(address: Address): string | undefined {
   return DANGERS.find(({ range }) => isIn(address, range))?.what;
 }

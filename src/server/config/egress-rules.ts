@@ -5,7 +5,7 @@ import { itemsOf } from '../../base/parse.ts';
 import { type Address, addressOf, isIn, plainHost, type Range } from './egress-hosts.ts';
 
 export interface Rule {
-  /** As it was written. */
+  /** The rule as it was written. */
   readonly text: string;
   /** A range, or one of `*`, `*.shop.example` and `shop.example`. */
   readonly host: Range | string;
@@ -18,7 +18,7 @@ const RULES_MAX = 256;
 const PORT_MAX = 65_535;
 const WITH_PORTS = /^(?:\[([^\]]+)\]|([^:]+))(?::(\d{1,5})(?:-(\d{1,5}))?)?$/;
 const NAME = /^(?:\*\.)?(?:[\w-]+\.)*[\w-]*[a-z_-][\w-]*\.?$/i;
-/** What comes before an IPv4 address that is mapped into IPv6. */
+/** The prefix length of an IPv4-mapped IPv6 address. */
 const MAPPED_BITS = 96;
 
 function rangeOf(text: string): Range | undefined {
@@ -47,7 +47,7 @@ function ruleOf(text: string): Rule | undefined {
   return host !== undefined && arePorts ? { text, host, portMin, portMax } : undefined;
 }
 
-/** Of a list against which `egressProblems` has nothing. */
+/** Parses a list that has passed `egressProblems`. */
 export function rulesOf(list: string): readonly Rule[] {
   return itemsOf(list).flatMap((text) => ruleOf(text) ?? []);
 }

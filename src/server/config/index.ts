@@ -39,10 +39,10 @@ export class ConfigError extends Error {
 export interface ConfigSources {
   readonly file: { readonly name: string; readonly text: string } | undefined;
   readonly environment: Readonly<Record<string, string | undefined>>;
-  /** By path (credentials.ts). They count like the environment. */
+  /** systemd's credentials by setting path (credentials.ts). They rank like the environment. */
   readonly credentials?: ReadonlyMap<string, string>;
   readonly flags: ReadonlyMap<string, string>;
-  /** By path. They replace the usual defaults. */
+  /** Values by setting path that replace the usual defaults. */
   readonly defaults?: ReadonlyMap<string, SettingValue> | undefined;
 }
 
@@ -59,7 +59,7 @@ const ADDRESS_LISTS = ['allowedAddresses', 'deniedAddresses', 'trustedProxies'].
   (key) => `security.${key}`,
 );
 
-/** Of two assignments to one setting, the one that counts. `later` has no lower rank. */
+/** Picks the effective one of two assignments to a setting. `later` has no lower rank. */
 function winner(earlier: Assignment, later: Assignment, findings: Findings): Assignment {
   const isSame = String(earlier.value) === String(later.value);
   if (!isSame && earlier.rank === later.rank && earlier.name !== later.name) {
@@ -156,7 +156,8 @@ export function loadConfig(sources: ConfigSources): LoadedConfig {
   const isOwn = [...chosen.keys()].some((path) => /^(node\.|cluster\.|compat\.formatW)/.test(path));
   if (findings.dtmStore === 'boltdb' && !isOwn) values.set('compat.formatWhenEmpty', true);
   const config = assemble(values);
-  // A rule that quotes a setting which could not be read would complain of its default.
+  // A cross-check that involves an invalid setting would report its default value, so it is
+  // dropped.
   const isKnown = (problem: string): boolean =>
     !unread.some((path) => problem.includes(path)) && !hasUnreadSources;
   findings.problems.push(...configProblems(config).filter(isKnown), ...ownArchiveProblems(config));

@@ -23,7 +23,7 @@ export class LiveSettings {
     listener(this.#current);
   }
 
-  /** Returns a cheap function that gives what `make` makes of the current settings. */
+  /** Returns a cheap getter for the result of `make` on the current settings. */
   derive<T>(make: (config: Config) => T): () => T {
     let made = make(this.#current);
     this.#listeners.push((config) => {
@@ -39,13 +39,16 @@ export class LiveSettings {
     return made;
   }
 
-  /** The cluster has these values now, by path. */
+  /** Applies the cluster's current overrides, given by setting path. */
   adopt(values: Readonly<Record<string, unknown>>): void {
     this.#current = this.with(values);
     for (const listener of this.#listeners) listener(this.#current);
   }
 
-  /** What `adopt` would make. A value that only a newer version understands is left out. */
+  /**
+   * The settings that `adopt` would produce. A value that only a newer version understands is
+   * omitted.
+   */
   with(values: Readonly<Record<string, unknown>>): Config {
     const sections: Record<string, object> = { ...this.started };
     for (const [path, value] of Object.entries(values)) {

@@ -33,7 +33,7 @@ export function readGoEnvironment(
     if (name === undefined || assignments.some((one) => one.path === path)) continue;
     const value = environment[name]?.trim() ?? '';
     const origin = `environment ${name}`;
-    // It may be meant for other programs, so it does not stop the start.
+    // The variable may be meant for other programs, so it does not stop the start.
     if (path.startsWith('egress.http') && parseProxy(value) === undefined)
       warnings.push(`${origin} has no effect: it ${FORM}`);
     else assignments.push({ path, name, value, origin, rank: 'environment' });

@@ -8,12 +8,12 @@ import { parseMembers, type RegistryKind } from '../../engine/transaction/index.
 export interface RegistryTarget {
   readonly kind: RegistryKind;
   readonly members: readonly string[];
-  /** Empty: this node does not register. */
+  /** The name under which this node registers. Empty if it does not. */
   readonly service: string;
   readonly account?: { readonly name: string; readonly password: string } | undefined;
   /** Consul's ACL token. */
   readonly token?: string | undefined;
-  /** Holds it, if `token` is not set. */
+  /** The file with the ACL token, if `token` is not set. */
   readonly tokenFile?: string | undefined;
   /** Paths, which may be empty. Undefined: plaintext. */
   readonly tls?: Readonly<Record<'caPath' | 'certPath' | 'certKeyPath', string>> | undefined;
@@ -46,11 +46,11 @@ const SYNONYMS: ReadonlyMap<string, string> = new Map([
   ['keyfile', 'certkeypath'],
   ['groupname', 'group'],
 ]);
-/** They tune a client that is not used here. */
+/** These options tune a client library that is not used here. */
 const TUNING =
   /^(?:connectTimeout|autoSyncInterval|enable(?:BasicAuth|Secure|Block|FailOnNonTempDialError)|wait|timeout(?:Ms)?|healthy|notLoadCacheAtStart|updateCacheWhenEmpty|logLevel|appName)$/i;
 
-/** A string says what is wrong with it. */
+/** Returns a validation error as a string. */
 export function readTarget(target: string, consul: ConsulSettings): RegistryTarget | string {
   const [, scheme, user, password = '', authority = '', service = '', query = ''] =
     TARGET.exec(target) ?? [];
@@ -137,7 +137,7 @@ function textField(object: unknown, name: string): string | undefined {
 /** The weight that the driver for Spring Cloud registers by default. */
 const SPRING_WEIGHT = 10;
 
-/** A string says what is wrong with it. */
+/** Returns a validation error as a string. */
 export function readSpringTarget(target: string): RegistryTarget | string {
   const whole = jsonOrUndefined(target);
   const members = parseMembers('nacos', textField(whole, 'Addr')?.replaceAll(' ', '') ?? '');
@@ -170,7 +170,7 @@ interface ConsulSettings {
   readonly consulTokenFile: string;
 }
 
-/** `given`: in the target's query. */
+/** `given` is the token from the target's query. */
 function tokenOf(
   kind: RegistryTarget['kind'],
   given: string | undefined,

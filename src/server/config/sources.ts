@@ -30,7 +30,7 @@ type Place = Pick<Assignment, 'rank' | 'name' | 'origin'>;
 
 const DTM_BY_KEY = new Map(DTM_KEYS.map((entry) => [entry.key, entry]));
 
-/** False: the name is unknown. */
+/** Returns false if the name is unknown. */
 export function record(findings: Findings, at: Place, value: unknown): boolean {
   const dtmKey = DTM_BY_KEY.get(at.name);
   const deprecated = DEPRECATED_KEYS.get(at.name);

@@ -42,7 +42,7 @@ export function tlsProblems({ tls, peerTls, participants }: Config): readonly st
   return problems;
 }
 
-/** For a peer port that other machines can reach. */
+/** Checks a peer port that other machines can reach. */
 export function exposedPeerProblems({ listen, peerTls, security }: Config): readonly string[] {
   if (peerTls.certificatesFile !== '' && peerTls.stage === 'require') return [];
   const remedy = peerTls.certificatesFile === '' ? 'certificatesFile' : 'stage to require';
@@ -52,7 +52,7 @@ export function exposedPeerProblems({ listen, peerTls, security }: Config): read
   return [`${problem}, or set security.insecurePeers if the network between the nodes is trusted`];
 }
 
-/** For APIs that other machines can reach. */
+/** Checks APIs that other machines can reach. */
 export function exposedApiProblems(config: Config): readonly string[] {
   const isEncrypted = usesTls(config, 'http') && usesTls(config, 'grpc');
   if (isEncrypted || config.security.profile !== 'strict') return [];

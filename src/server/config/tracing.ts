@@ -79,7 +79,7 @@ export function readOtelEnvironment(environment: Environment, findings: Findings
   }
 }
 
-/** As the specification demands, one that cannot be used counts as unset, with a warning. */
+/** As the specification demands, an unusable variable counts as unset, with a warning. */
 class Variables {
   readonly #environment: Environment;
   readonly #findings: Findings;
@@ -193,7 +193,7 @@ function samplingOf(variables: Variables): Givens {
     );
     return {};
   }
-  // Such as .5 and 1e-7.
+  // Normalizes notations such as .5 and 1e-7.
   const asDecimal: Convert = (text) =>
     Number.isNaN(Number(text)) ? text : Number(text).toFixed(15);
   return {

@@ -67,11 +67,14 @@ export type ValueOf<S> = S extends { kind: 'integer' | 'fraction' }
 
 export type SettingValue = number | boolean | string | readonly PeerAddress[];
 
-/** It can be changed cluster-wide at runtime. Its users must follow `LiveSettings`. */
+/**
+ * Marks a setting that can be changed cluster-wide at runtime. Its users must follow
+ * `LiveSettings`.
+ */
 export function live<S extends Setting>(setting: S): S {
   return { ...setting, isLive: true };
 }
-/** Its value is never shown. */
+/** Marks a setting whose value is never shown. */
 export function secret(setting: TextSetting): TextSetting {
   return { ...setting, isSecret: true };
 }

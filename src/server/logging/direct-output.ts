@@ -1,5 +1,5 @@
-// An output of the log that is written at once, so that a crash loses no line. What it does not
-// take waits in a bounded backlog.
+// A log output that is written synchronously, so that a crash loses no line. What the output does
+// not accept waits in a bounded backlog.
 //
 // Invariants: no write throws or waits, except for `EXIT_WAIT_MS_MAX` at the exit. Each line is
 // written or counted as dropped, and none continues the rest of another.
@@ -47,7 +47,7 @@ export class DirectOutput implements LogOutput {
     return this.#droppedCount;
   }
 
-  /** False: something is left. */
+  /** Returns false if a backlog remains. */
   #flush(): boolean {
     for (;;) {
       const bytes = this.#rest ?? this.#backlog[0];

@@ -13,7 +13,7 @@ interface Exceptions {
 }
 
 export class LogLevels {
-  /** As logging.level says. */
+  /** The value of logging.level. */
   usual: LogLevel;
   readonly #nowMs: () => number;
   readonly #modules = new Map<string, { readonly level: LogLevel; readonly untilMs: number }>();

@@ -144,7 +144,7 @@ function gidOf({ gid }: Fields): string | undefined {
   return typeof gid === 'string' ? gid : undefined;
 }
 
-/** As a logger, it is that of the module `node`. */
+/** Used directly as a `Logger`, it logs as the module `node`. */
 export class NodeLog implements Logger {
   readonly levels: LogLevels;
   readonly recent = new RecentLines();

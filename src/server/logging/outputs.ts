@@ -42,7 +42,7 @@ export function logDestination(outputs: string, dataDir?: string): LogOutput {
   };
 }
 
-/** For any text that a running node prints. */
+/** Use this for any text that a running node prints. */
 export function standardOutput(descriptor: 1 | 2, dataDir?: string): LogOutput {
   const known = standardOutputs.get(descriptor);
   if (known instanceof ThreadOutput) return known;
@@ -106,7 +106,7 @@ function withoutBlocking(descriptor: 1 | 2): number {
   const stats = fstatSync(descriptor);
   if (!stats.isFIFO() && !stats.isSocket() && !isatty(descriptor)) return descriptor;
   try {
-    // The flag of the inherited one is shared with other processes, which may clear it.
+    // The inherited descriptor shares its flags with other processes, which may clear O_NONBLOCK.
     return openSync(`/proc/self/fd/${descriptor}`, O_WRONLY | O_NONBLOCK | O_NOCTTY);
   } catch {
     // A socket, or it belongs to another user. Node has no public call for this, and undoes it at the exit.

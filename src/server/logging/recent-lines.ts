@@ -4,7 +4,7 @@
 import type { LogLevel, LogModule } from '../../contract/index.ts';
 import { SEVERITY } from './log-levels.ts';
 
-/** Of each ring. */
+/** Limits of each ring buffer. */
 const LINES_MAX = 2_000;
 const CHARACTERS_MAX = 1_000_000;
 
@@ -28,7 +28,7 @@ interface Filter {
 }
 
 export class RecentLines {
-  /** Since the start, also of those that are no longer kept. */
+  /** Lines logged since the start, including those that were evicted. */
   readonly counts = { debug: 0, info: 0, warn: 0, error: 0 };
   readonly #debug: Ring = { entries: [], characters: 0 };
   readonly #others: Ring = { entries: [], characters: 0 };
@@ -45,7 +45,7 @@ export class RecentLines {
     }
   }
 
-  /** The oldest first. */
+  /** Returns the latest matching lines, oldest first. */
   last({ level = 'debug', module, gid, limit = 2 * LINES_MAX }: Filter = {}): string[] {
     return [...this.#debug.entries, ...this.#others.entries]
       .filter(

@@ -1,9 +1,9 @@
-// Says in the log which transactions are stuck, why, and when the next try is: one line for each,
-// and another one when the reason changes, or after a long time, which doubles.
+// Logs which transactions are stuck, why, and when the next attempt is: one line for each, and
+// another when the reason changes, or after an interval that doubles.
 //
-// Invariants: so many lines a minute over all, and so many transactions are remembered; what goes
-// beyond is summed up in a line of its own. Nothing that a client or a participant wrote is logged
-// but gid, branch id and address.
+// Invariants: the lines per minute and the tracked transactions are bounded, and the excess is
+// summarized in a line of its own. Nothing that a client or a participant wrote is logged but gid,
+// branch id and address.
 
 import { backoffMs } from '../../base/backoff.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
@@ -35,7 +35,7 @@ class Repeats {
 }
 
 interface Stuck {
-  /** Of the last line. */
+  /** The branch that the last line named. */
   branch: string;
   readonly reasons: Set<string>;
   readonly repeats: Repeats;
@@ -45,7 +45,7 @@ interface Stuck {
 export class StuckTransactions implements TransactionObserver {
   readonly #clock: Clock;
   readonly #logger: Logger;
-  /** Those that were told of, by gid; the least recently failing first. */
+  /** The transactions that were logged as stuck, by gid, the least recently failing first. */
   readonly #stuck = new Map<string, Stuck>();
   readonly #unnamed = new Repeats();
   #minuteStartMs = Number.NEGATIVE_INFINITY;
@@ -66,7 +66,7 @@ export class StuckTransactions implements TransactionObserver {
     for (const { after } of changes) if (after !== undefined) this.changed(after);
   }
 
-  /** `transaction` as a command left it. */
+  /** Takes a transaction as a command has left it. */
   changed({ state: { gid, status } }: Transaction): void {
     if (status !== 'succeed' && status !== 'failed') return;
     if (this.#stuck.delete(gid) && this.#mayWrite(this.#clock.monotonicMs())) {
@@ -120,7 +120,7 @@ export class StuckTransactions implements TransactionObserver {
     this.#logger.info({ gid, branchId, op: opOf(ended.call) }, 'a transaction is no longer stuck');
   }
 
-  /** One that ended unobserved, such as inside a snapshot, is evicted after a day. */
+  /** A transaction that ended unobserved, such as inside a snapshot, is evicted after a day. */
   #hasRoom(nowMs: number): boolean {
     if (this.#stuck.size < TRANSACTIONS_MAX) return true;
     const [oldest] = this.#stuck;
@@ -147,7 +147,7 @@ export class StuckTransactions implements TransactionObserver {
   }
 }
 
-/** Undefined: the call says nothing of a transaction that is stuck. */
+/** Returns undefined if the call does not indicate a stuck transaction. */
 function reasonOf({ call, end, retryInMs }: EndedCall): string | undefined {
   if (end.kind === 'unknown') return end.reason ?? 'the call could not be sent';
   // Only the action of a saga and a check-back may fail; all else is called until it succeeds.

@@ -1,5 +1,5 @@
-// A log file that a thread writes, because its file system may hang while that of the data is sound.
-// Invariants: as in direct-output.ts.
+// A log file that a thread writes, because its file system may hang while that of the data is
+// healthy. Invariants: as in direct-output.ts.
 
 import { Worker } from 'node:worker_threads';
 import { BACKLOG_BYTES_MAX, EXIT_WAIT_MS_MAX, type LogOutput } from './direct-output.ts';
@@ -9,10 +9,10 @@ const BACKLOG_BYTES = 0;
 const DROPPED = 1;
 const IS_WRITING = 2;
 
-/** At the exit, for a thread that makes progress or still starts. */
+/** How long the exit waits for a thread that makes progress or is still starting. */
 const DRAIN_MS_MAX = 5_000;
 
-/** It is text so that it needs no bundle of its own. */
+/** The thread's code is a string, so that it needs no bundle of its own. */
 const PROGRAM = `
 const { parentPort, workerData: { descriptor, counters } } = require('node:worker_threads');
 const { writeSync } = require('node:fs');

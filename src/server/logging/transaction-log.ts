@@ -1,7 +1,7 @@
-// Tells in debug lines what happens to transactions: requests, calls, decisions and ends.
+// Logs at debug level what happens to transactions: requests, calls, decisions and ends.
 //
 // Invariants: every line has the gid. Nothing is built for a line that is not written. Of what a
-// client or a service wrote, only gid, branch id and the address without its query are told.
+// client or a service wrote, only gid, branch id and the address without its query are logged.
 
 import type { Clock, Logger } from '../../base/ports.ts';
 import type { AppliedEntry, OperationRequest } from '../../engine/commands/index.ts';
@@ -37,7 +37,7 @@ export class TransactionLog implements TransactionObserver {
     });
   }
 
-  /** The same coordinator, whose requests and answers are told. */
+  /** Wraps the coordinator so that its requests and responses are logged. */
   ofRequests(inner: Coordinator): Coordinator {
     return {
       execute: (request, timeoutMs) => {

@@ -15,7 +15,10 @@ export interface Check {
 const LAG_ENTRIES_MAX = 10_000;
 
 export class Health {
-  /** It is a learner of a managed cluster: it serves clients, but sends them elsewhere. */
+  /**
+   * Set on a learner of a managed cluster. It still serves clients, but reports that it is not
+   * ready.
+   */
   isStandby = false;
   readonly #source: NodeStatusSource;
   readonly #leaderGraceMs: number;
@@ -69,7 +72,7 @@ export class Health {
   }
 }
 
-/** In the manner of etcd and Kubernetes. */
+/** Formats the checks as etcd and Kubernetes do. */
 export function checksText(checks: readonly Check[]): string {
   return checks
     .map(({ name, ok }) => `[${ok ? '+' : '-'}]${name} ${ok ? 'ok' : 'failed'}\n`)

@@ -50,7 +50,10 @@ interface Series<L extends string> {
 
 export class Timing<L extends string = never> extends Histogram<L> {
   readonly #name: string;
-  /** Says what a histogram is, without values: the inherited `get` asks `getForPromString`. */
+  /**
+   * An empty histogram that supplies the metadata, because the inherited `get` calls
+   * `getForPromString`.
+   */
   readonly #blank: Histogram<L>;
   readonly #labelNames: readonly L[];
   readonly #bounds: readonly number[];
@@ -94,7 +97,7 @@ export class Timing<L extends string = never> extends Histogram<L> {
     return { ...(await this.#blank.get()), values };
   }
 
-  /** What the registry asks first; absent from prom-client's types. */
+  /** The registry prefers this method, which prom-client's types lack. */
   getForPromString(): ReturnType<Timing<L>['get']> {
     return this.get();
   }
@@ -186,7 +189,7 @@ export function doubling(first: number, last: number): number[] {
   return bounds;
 }
 
-/** Those of prom-client, which dtm's own library shares: dashboards of dtm know them. */
+/** The default buckets of prom-client and of dtm's library, on which dtm's dashboards rely. */
 export const DTM_SECONDS = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10];
 /** 0.5 ms … 10 s. */
 export const API_SECONDS = doubling(0.0005, 8);

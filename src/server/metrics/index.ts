@@ -23,7 +23,7 @@ import { TargetMetrics } from './target-metrics.ts';
 import { TlsMetrics } from './tls-metrics.ts';
 import { TransactionMetrics } from './transaction-metrics.ts';
 
-/** One answered request. `api` comes from the table of routes. */
+/** One completed request. `api` comes from the table of routes. */
 export interface ApiObservation {
   readonly api: string;
   readonly status: number;
@@ -45,7 +45,7 @@ export interface CallObservation {
 export interface BranchObservation {
   readonly type: string;
   readonly branchId: string;
-  /** Of a closed set. */
+  /** A value from a closed set. */
   readonly op: string;
   readonly protocol: 'http' | 'grpc' | 'json-rpc';
   readonly outcome: 'success' | 'failure' | 'ongoing' | 'unknown';
@@ -232,7 +232,7 @@ export class Metrics {
     this.#dtmResponse.record(durationMs, 'grpc', api);
   }
 
-  /** Also for what never became a request: malformed bytes, a timeout. */
+  /** Also counts what never became a request, such as malformed bytes or a timeout. */
   requestRejected(code: string): void {
     this.#rejected.add([code]);
   }
@@ -246,7 +246,7 @@ export class Metrics {
   applied(durationMs: number): void {
     this.#apply.record(durationMs);
   }
-  /** Commands that were gathered into one entry. */
+  /** Counts the commands that were batched into one entry. */
   gathered(commands: number): void {
     this.#entries.add([]);
     this.#commands.add([], commands);

@@ -12,7 +12,7 @@ const UNREAD_MS_MAX = 600_000;
 
 export interface Aged<T> {
   readonly value: T;
-  /** Since its run began. */
+  /** The time since the run began. */
   readonly ageMs: number;
 }
 

@@ -17,7 +17,7 @@ import type {
 interface Metric<S> {
   readonly name: string;
   readonly help: string;
-  /** Undefined: it is not known. */
+  /** Returns undefined if the value is unknown. */
   readonly read: (status: S) => number | undefined;
 }
 
@@ -400,7 +400,7 @@ function targetMetrics(registry: Registry, source: NodeStatusSource): void {
   );
 }
 
-/** Those with the longest waits. Clients choose the targets. */
+/** Only the longest waits are exported, because clients choose the targets. */
 const WAITS_MAX = 50;
 
 function waitMetrics(registry: Registry, source: NodeStatusSource): void {

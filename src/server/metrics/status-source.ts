@@ -1,5 +1,6 @@
 // The node's status as plain, synchronously read values, for health, metrics and operators.
-// Invariant: every accessor answers from memory, at once; `undefined` = that part is not open yet.
+// Invariant: every accessor returns at once, from memory. Undefined means that the component is not
+// open yet.
 
 import type { AlertStats } from '../../engine/alerts/index.ts';
 import type { CallWait, TargetStats, TargetStatus } from '../../engine/targets/index.ts';
@@ -28,7 +29,7 @@ export interface LogStatus {
   readonly bytes: number;
   /** Undefined: it could not be measured. */
   readonly freeBytes?: number | undefined;
-  /** False: no space, new work is refused. */
+  /** False while new transactions are refused for lack of disk space. */
   readonly admissionOpen: boolean;
   /** How long the write that is in progress has taken so far. */
   readonly writePendingMs: number;
@@ -37,7 +38,7 @@ export interface LogStatus {
 
 export interface StoreStatus {
   readonly appliedIndex: number;
-  /** What a durable flush mark covers. */
+  /** The last index that is durably flushed. */
   readonly flushedIndex: number;
   readonly overlayBytes: number;
   readonly history: {
@@ -89,7 +90,7 @@ export interface OperationsStatus {
 }
 
 export interface NodeStatusSource {
-  /** 0 while the node waits for one. */
+  /** The node's id, or 0 while it waits for one. */
   readonly nodeId: number;
   startup(): StartupStatus;
   raft(): RaftStatus | undefined;

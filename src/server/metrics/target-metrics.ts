@@ -1,7 +1,7 @@
 // Call outcomes and latency for each target.
 //
 // Invariant: clients choose the targets, so only a limited number of them have series of their own.
-// One that is no longer called gives up its place.
+// A target that is no longer called is evicted.
 
 import type { Registry } from 'prom-client';
 import { errorKindOf, isUnreached } from '../../engine/descriptions/index.ts';

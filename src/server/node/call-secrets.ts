@@ -12,7 +12,7 @@ export interface CallSecrets {
   readonly signingKeys?: SigningKeys | undefined;
 }
 
-/** They are reloaded with `certificates`. @throws ConfigError */
+/** The files are reloaded together with `certificates`. @throws ConfigError */
 export function openCallSecrets(
   { participants, security }: Config,
   {

@@ -11,11 +11,11 @@ const DAMAGE_AGREEMENT = '--accept-damage';
 
 export interface DataCommand {
   readonly action: (typeof DATA_ACTIONS)[number];
-  /** Of a backup or a data directory. */
+  /** The path of a backup or a data directory. */
   readonly path: string;
   /** `migrate` only: the directories of more nodes of the same cluster. */
   readonly morePaths?: readonly string[];
-  /** It has the secret keys for an encrypted backup. */
+  /** The file with the secret keys of an encrypted backup. */
   readonly identityFile?: string;
   readonly isAgreed: boolean;
   readonly acceptsDamage: boolean;

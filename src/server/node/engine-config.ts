@@ -10,10 +10,10 @@ import type { Config, LiveSettings } from '../config/index.ts';
 import { DEFAULT_PARTICIPANTS_CONFIG, type ParticipantsConfig } from '../participants/index.ts';
 import type { Certificates } from '../tls/index.ts';
 
-/** dtm answers a waited-for submit within RequestTimeout + 4 s (docs/protocol.md §5.4). */
+/** dtm responds to a waited-for submit within RequestTimeout + 4 s (docs/protocol.md §5.4). */
 const WAIT_GRACE_MS = 4_000;
 const RETRY_MS = 20;
-/** The rest of the time that a request has is for the commit and for the way back. */
+/** The rest of a request's timeout is left for the commit and the response. */
 const ADMISSION_WAIT_SHARE = 0.8;
 /** Overhead around the largest body or entry: headers, lengths, options. */
 const ENTRY_OVERHEAD_BYTES = 1024 * 1024;

@@ -22,7 +22,7 @@ export type ExitCode = (typeof EXIT)[keyof typeof EXIT];
 
 const USED_UP: ReadonlySet<unknown> = new Set(['ENOSPC', 'EDQUOT', 'EMFILE', 'ENFILE', 'ENOMEM']);
 
-/** Parts of the engine name the end they want by a code on their error. */
+/** The engine's components choose an exit code by the `code` of their error. */
 const BY_CODE: ReadonlyMap<unknown, ExitCode> = new Map<unknown, ExitCode>([
   ['DATA_REFUSED', EXIT.dataRefused],
   ['BACKUP_DAMAGED', EXIT.dataRefused],
@@ -47,7 +47,7 @@ const BY_CODE: ReadonlyMap<unknown, ExitCode> = new Map<unknown, ExitCode>([
   ['STATE_NO_SPACE', EXIT.temporary],
   ['KV_NO_RESOURCES', EXIT.temporary],
   ['REBUILD', EXIT.temporary],
-  // It held no state.
+  // An I/O thread holds no state, so a restart is safe.
   ['THREAD_ENDED', EXIT.temporary],
   // The next start takes what is missing from the other nodes.
   ['LOG_DAMAGED', EXIT.temporary],

@@ -1,9 +1,8 @@
-// The composition root. A node: its replica, its features and its APIs, from start to a graceful
-// stop.
+// The composition root of a node: its replica, its features and its APIs, from start to shutdown.
 //
-// Owns: the order in which parts come and go. The APIs listen first, so that probes see a long
-// opening; requests are refused until the replica is open. At the stop: not ready, leadership
-// handed over, requests in flight ended, then everything closed.
+// Owns: the order in which components start and stop. The APIs listen first, so that probes see a
+// slow start; requests are refused until the replica is open. A shutdown reports not ready,
+// transfers leadership, drains requests in flight, and then closes everything.
 
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Fatal } from '../../base/ports.ts';
@@ -278,8 +277,7 @@ export class Node {
     this.#replica.engine?.preference.withdraw();
     logger.info({}, 'stopping');
     for (const feature of this.#features) await feature.drain?.();
-    // A removed node gets the log only for a short while, and could not answer what it would accept
-    // later.
+    // A removed node gets the log only briefly, and could not respond to what it accepted later.
     const hasDelay = drainDelayMs > 0 && !this.#isRemoved;
     const isBalanced = hasDelay || this.#health.isStandby;
     if (hasDelay) await delay(drainDelayMs);
@@ -293,8 +291,7 @@ export class Node {
       ...(isBalanced ? [this.#grpc.dismiss(handOverTimeoutMs, drainTimeoutMs)] : []),
     ]);
     logger.debug({}, 'this node accepts no more requests, and drains those in flight');
-    // New requests are refused from here on. Otherwise a node under load would never come to an end
-    // of them.
+    // New requests are refused from here on. Otherwise a node under load would never drain.
     this.#coordinator = undefined;
     const apis = [this.#api, this.#grpc];
     const left = await Promise.all(apis.map((api) => api.drain(drainTimeoutMs)));

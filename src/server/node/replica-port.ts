@@ -18,32 +18,34 @@ import type { CallSecrets } from './call-secrets.ts';
 import type { TimeSkipper } from './time-skipping/skipper.ts';
 
 export interface ReplicaPorts extends CallSecrets {
-  /** The engine runs by its clock. Signatures, tokens and certificates keep the real one. */
+  /**
+   * The engine runs on the skipper's clock. Signatures, tokens and certificates keep the real one.
+   */
   readonly skipper?: TimeSkipper | undefined;
   readonly certificates: Certificates;
   readonly config: Config;
-  /** The replica tells them what the cluster has changed. */
+  /** The replica updates these with the cluster's overrides. */
   readonly settings: LiveSettings;
   readonly logger: NodeLog;
   /** Durations are observed here as they happen. */
   readonly metrics: Metrics;
   readonly egress: Egress;
-  /** The replica tells it of the dispatch lease. */
+  /** The replica notifies the gate of the dispatch lease. */
   readonly gate: WriteGate;
   readonly ioThreads: IoThreads | undefined;
   readonly features: readonly Feature[];
   readonly version: string;
   readonly fatal: Fatal;
-  /** This node is no member any more, and should stop. */
+  /** Called when this node is no longer a member, and should stop. */
   readonly removed: () => void;
-  /** An earlier node of this process has said so. */
+  /** Whether an earlier node of this process was removed. */
   readonly wasRemoved?: boolean | undefined;
 }
 
 export interface Replica {
-  /** Answers at once, also before `open`. */
+  /** The status is readable at once, also before `open`. */
   readonly status: NodeStatusSource;
-  /** Undefined until it is open. */
+  /** Undefined until the replica is open. */
   readonly cluster: Cluster | undefined;
   /** Absent until the replica is open. */
   readonly recovery?: Recovery;

@@ -185,7 +185,7 @@ class ProcessReplica implements Replica {
 
   async handOverLeadership(timeoutMs: number): Promise<void> {
     if (this.#replica === undefined) return;
-    // Half of the time for the calls that run, the other half for the transfer.
+    // Half of the timeout is for the calls in flight, and half for the transfer.
     await within(timeoutMs, this.#replica.handOverLeadership(timeoutMs / 2));
   }
 
@@ -240,7 +240,7 @@ class ProcessReplica implements Replica {
   #followMembers({ identity, raft }: LocalReplica, network: PeerNetwork): void {
     const { config, logger } = this.#ports;
     let told = raft.members.view();
-    // A node that has lost its log knows only how the cluster began.
+    // A node that has lost its log knows only the bootstrap configuration.
     if (identity.isIdAssigned !== true && !raft.leadership().recovering) {
       checkPeersSetting(config, identity, told, logger);
     }
@@ -282,8 +282,8 @@ class ProcessReplica implements Replica {
   }
 
   /**
-   * Any process at a member's address can claim this. So it is trusted only if no leader is heard
-   * for a while, and it is not persisted.
+   * Handles a peer's claim that this node was removed. Any process at a member's address can make
+   * it, so it is trusted only after a while without leader contact, and is not persisted.
    */
   #calledRemoved(): void {
     const doubtMs = 2 * this.#ports.config.raft.electionTimeoutMs;
@@ -294,10 +294,10 @@ class ProcessReplica implements Replica {
     });
   }
 
-  /** The log of this node says so. */
+  /** Handles a removal that this node's own log has committed. */
   async #removed(): Promise<void> {
     const { config, logger, removed } = this.#ports;
-    // Without the note, the others tell this node again at its next start.
+    // Without the marker, the peers notify this node again at its next start.
     await markRemoved(config.node.dataDir).catch((error: unknown) => {
       logger.warn({ error }, 'the removal could not be noted in the data directory');
     });

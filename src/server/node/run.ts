@@ -17,9 +17,9 @@ import { localReplicas } from './replica.ts';
 import { reportToServiceManager, systemdNotify } from './service-manager.ts';
 
 /**
- * How far the heap may grow above what lives in it before it is collected. V8 bases its own choice
- * on the memory of the machine, and lets a node with 50 MiB of live objects take several times
- * that. With half of this, a busy leader needs about 60 MiB less and 5 % more CPU.
+ * How far the heap may grow above its live size before it is collected. V8 bases its own choice on
+ * the memory of the machine, and lets a node with 50 MiB of live objects take several times that.
+ * With half of this, a busy leader needs about 60 MiB less and 5 % more CPU.
  */
 const HEAP_GROWING_PERCENT = 240;
 

@@ -35,7 +35,10 @@ export function systemdNotify(isStarted: boolean, status: string): Promise<unkno
   return promisify(execFile)('systemd-notify', words, { timeout: NOTIFY_MS_MAX });
 }
 
-/** `isStarted`: 'later' if it stays so. Peers that run respond sooner, and may refuse the node's data. */
+/**
+ * `isStarted` is 'later' if the node counts as started once this state has lasted. Running peers
+ * respond sooner, and may refuse the node's data.
+ */
 function stateOf({ startup, checks, knowsLeader }: NodeView): {
   isStarted: boolean | 'later';
   status: string;

@@ -11,7 +11,7 @@ const BACKUP_NAME = /\.backup(\.gz)?(\.age)?$/;
 const DEPTH_MAX = 2;
 const FOLDERS_MAX = 32;
 
-/** Of a file as `age-keygen` writes it. No message quotes it. @throws ConfigError */
+/** Reads a file as `age-keygen` writes it. No message quotes its content. @throws ConfigError */
 export async function readSecretKeys(path: string): Promise<readonly string[]> {
   if (/AGE-SECRET-KEY-/i.test(path))
     throw new ConfigError(['--identity takes the name of a file, and not the key itself']);
@@ -38,7 +38,7 @@ export async function readSecretKeys(path: string): Promise<readonly string[]> {
   return keys;
 }
 
-/** The last one by its name. Undefined: there is none, or the folder is a data directory. */
+/** Finds the last backup by name. Undefined if there is none, or the folder is a data directory. */
 export async function backupIn(folder: string, depth = 0): Promise<string | undefined> {
   const entries = await readdir(folder, { withFileTypes: true }).catch(() => []);
   const names = entries.map(({ name }) => name).sort();

@@ -37,7 +37,7 @@ import { censusLines, createdLine, lossLines, positionLines, QUARANTINE_LINE } f
 
 export interface DataOutput {
   readonly say: (line: string) => void;
-  /** Told every few seconds while the work lasts. */
+  /** Called every few seconds while the work lasts. */
   readonly progress: (line: string) => void;
 }
 
@@ -226,7 +226,10 @@ class DataWork {
   }
 }
 
-/** These would end a node as a defect. Here they are findings about the data or the disk. */
+/**
+ * In a running node these errors would be defects. Here they are findings about the data or the
+ * disk.
+ */
 function explained(error: unknown, { action, path, morePaths = [] }: DataCommand): unknown {
   if (!(error instanceof Error && 'code' in error) || error instanceof ConfigError) return error;
   if (exitCodeOf(error) !== EXIT.brokenInvariant) return error;

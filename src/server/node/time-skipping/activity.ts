@@ -35,7 +35,10 @@ export class Activity implements TransactionObserver {
     this.#calls.delete(call);
   }
 
-  /** One thing that has not settled, in words. Undefined: all wait for a later time, or a request. */
+  /**
+   * Describes one thing that is still in progress. Undefined if all wait for a later time or a
+   * request.
+   */
   unsettled({ raft, scheduler, coordinator }: LocalReplica): string | undefined {
     const nowMs = raft.logTimeNowMs();
     for (const [gid, untilMs] of this.#leases)

@@ -10,7 +10,7 @@ import type { TimeSkipper } from './skipper.ts';
 const READ = 'GET /v1/dev/time';
 const SKIP = 'POST /v1/dev/time';
 
-type Time = z.output<(typeof DEV_ENDPOINTS)[typeof READ]['answer']>;
+type Time = z.output<(typeof DEV_ENDPOINTS)[typeof READ]['response']>;
 type SkipInput = z.output<(typeof DEV_ENDPOINTS)[typeof SKIP]['input']>;
 
 function timeOf({ replica }: Call): Time {

@@ -16,7 +16,9 @@ import { YEAR_MS } from '../../config/values.ts';
 import { Activity } from './activity.ts';
 import { LeapingClock } from './clock.ts';
 
-/** Of all skips together. The scheduler keeps the due times of this span in memory (TS2). */
+/**
+ * The limit on all skips together. The scheduler keeps the due times of this span in memory (TS2).
+ */
 export const SKIPPED_MS_MAX = 100 * YEAR_MS;
 const FIRST_LEAP_MS_MAX = 1_000;
 const LEAP_GROWTH = 10;
@@ -24,9 +26,9 @@ const POLL_MS = 1;
 
 export interface Skip {
   readonly skipMs: number;
-  /** Real time. */
+  /** The timeout in real time. */
   readonly timeoutMs: number;
-  /** Nobody waits for it any more. */
+  /** Whether nobody waits for the skip any more. */
   readonly isGone: () => boolean;
 }
 

@@ -1,4 +1,4 @@
-// Wishes on real Raft nodes in memory, with time in the hands of the test.
+// Membership requests on real Raft nodes in memory, with time in the hands of the test.
 
 import { afterEach, describe, expect, it } from 'vitest';
 import {
@@ -219,7 +219,7 @@ describe('a leader', () => {
     }
   });
 
-  it('that is cut off calls no wish fulfilled', async () => {
+  it('that is cut off reports no request as fulfilled', async () => {
     await begin(3);
     world.cluster.network.isolate(1, [2, 3]);
     expect(await world.ask(1, { kind: 'lead', id: 1 }, 500)).toMatchObject({ kind: 'unfinished' });

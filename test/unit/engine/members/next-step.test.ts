@@ -21,7 +21,7 @@ const CLUSTER: Configuration = {
   version: 2,
 };
 
-describe('the next step towards a wish', () => {
+describe('the next step towards a request', () => {
   const seventh = [{ nodeId: 7, birthId: 'b9' }];
 
   it.each<[string, MembershipRequest, object]>([

@@ -50,13 +50,13 @@ describe('a request', () => {
         `${head.replace('POST', 'GET')}\r\n`,
     ]);
     const large = Buffer.alloc(300_000, 'x');
-    const patient = await service((socket) => {
-      if ((patient.received[0]?.length ?? 0) > 600_000) socket.write(OK);
+    const sink = await service((socket) => {
+      if ((sink.received[0]?.length ?? 0) > 600_000) socket.write(OK);
     });
-    await called(pool(patient.origin), new Call({ body: [large, large] }));
-    expect(
-      patient.received[0]?.endsWith(`Content-Length: 600000\r\n\r\n${'x'.repeat(600_000)}`),
-    ).toBe(true);
+    await called(pool(sink.origin), new Call({ body: [large, large] }));
+    expect(sink.received[0]?.endsWith(`Content-Length: 600000\r\n\r\n${'x'.repeat(600_000)}`)).toBe(
+      true,
+    );
   });
 
   it.each([
