@@ -43,7 +43,7 @@ async function writeFile(folder: HistoryFolder, number: number): Promise<Manifes
     }
   });
   await file.release();
-  return { entry: file.entry, facts: undefined };
+  return { entry: file.entry, stats: undefined };
 }
 
 /** In CPU time, which other programs on the machine do not lengthen as much. */

@@ -33,11 +33,13 @@ export function useStore<T>(store: Store<T>): T {
 export function preference<T extends string>(
   name: string,
   choices: readonly T[],
-  usual: T,
+  defaultValue: T,
 ): Store<T> {
   const key = `assent.${name}`;
-  const store = createStore(usual);
-  ifAllowed(() => store.set(choices.find((one) => one === localStorage.getItem(key)) ?? usual));
+  const store = createStore(defaultValue);
+  ifAllowed(() =>
+    store.set(choices.find((one) => one === localStorage.getItem(key)) ?? defaultValue),
+  );
   store.subscribe(() => ifAllowed(() => localStorage.setItem(key, store.get())));
   return store;
 }

@@ -4,21 +4,26 @@
 /** The log and the store need the rest of the pool's 16 threads. */
 const HUNG_MAX = 4;
 /** At exit, a call that has run this long counts as hung. */
-const EXIT_PATIENCE_MS = 1_000;
+const EXIT_HUNG_AFTER_MS = 1_000;
 
-const running = new Set<{ readonly place: string; readonly sinceMs: number; isHung: boolean }>();
+const running = new Set<{ readonly resource: string; readonly sinceMs: number; isHung: boolean }>();
 
 /** Rejects on timeout, and at once while an earlier call on the same resource still hangs. */
-export function watched<T>(place: string, timeoutMs: number, call: () => Promise<T>): Promise<T> {
+export function withHangTimeout<T>(
+  resource: string,
+  timeoutMs: number,
+  call: () => Promise<T>,
+): Promise<T> {
   const hung = [...running].filter(({ isHung }) => isHung);
-  const blocking = hung.length >= HUNG_MAX ? hung[0] : hung.find((one) => one.place === place);
-  if (blocking !== undefined) return Promise.reject(hangs(blocking.place));
-  const own = { place, sinceMs: performance.now(), isHung: false };
+  const blocking =
+    hung.length >= HUNG_MAX ? hung[0] : hung.find((one) => one.resource === resource);
+  if (blocking !== undefined) return Promise.reject(hangError(blocking.resource));
+  const own = { resource, sinceMs: performance.now(), isHung: false };
   running.add(own);
   return new Promise((resolve, reject) => {
     const timer = setTimeout(() => {
       own.isHung = true;
-      reject(hangs(place));
+      reject(hangError(resource));
     }, timeoutMs);
     call()
       .finally(() => {
@@ -32,13 +37,13 @@ export function watched<T>(place: string, timeoutMs: number, call: () => Promise
 /** With a call that hangs, only SIGKILL ends the process. Supervisors restart it then. */
 export function exitProcess(code: number): never {
   const nowMs = performance.now();
-  if ([...running].some(({ sinceMs, isHung }) => isHung || nowMs - sinceMs >= EXIT_PATIENCE_MS)) {
+  if ([...running].some(({ sinceMs, isHung }) => isHung || nowMs - sinceMs >= EXIT_HUNG_AFTER_MS)) {
     // Registered last, so that the other listeners flush the log first.
     process.on('exit', () => process.kill(process.pid, 'SIGKILL'));
   }
   process.exit(code);
 }
 
-function hangs(place: string): Error {
-  return new Error(`the file system of ${place} does not answer`);
+function hangError(resource: string): Error {
+  return new Error(`the file system of ${resource} does not answer`);
 }

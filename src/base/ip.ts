@@ -20,7 +20,7 @@ export function networkOf(address: string): string {
  * Detects a TCP self-connect, which keeps others from listening on the port. Check right after
  * connecting, and reset it: a normal close would hold the port for a minute.
  */
-export function isToItself({
+export function isSelfConnect({
   localPort,
   remotePort,
   localAddress,

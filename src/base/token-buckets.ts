@@ -1,7 +1,7 @@
 // Token-bucket rate limits for many clients, in bounded memory.
 
 /** An approximate LRU cache, which keeps at least `countMin` values and at most twice as many. */
-export class Recent<T> {
+export class RecentCache<T> {
   readonly #countMin: number;
   #young = new Map<string, T>();
   #old = new Map<string, T>();
@@ -33,10 +33,10 @@ const CLIENTS_MIN = 10_000;
  * A token bucket per key: `count` tokens, refilled evenly over `periodMs`. A `count` of 0 means no
  * limit.
  */
-export class Buckets {
+export class TokenBuckets {
   readonly #count: number;
   readonly #refillMs: number;
-  readonly #used = new Recent<{ readonly count: number; readonly atMs: number }>(CLIENTS_MIN);
+  readonly #used = new RecentCache<{ readonly count: number; readonly atMs: number }>(CLIENTS_MIN);
 
   constructor(count: number, periodMs: number) {
     this.#count = count;

@@ -3,24 +3,24 @@
 import type { Cluster } from './cluster.ts';
 import { Failure } from './failure.ts';
 
-export interface OfMember {
+export interface MemberResponse {
   readonly nodeId: number;
   readonly problem: string | null;
 }
 
 /** A member that the first node cannot reach is queried directly, if it is an endpoint. @throws Failure */
-export async function fromAllMembers<T extends OfMember>(
+export async function fromAllMembers<T extends MemberResponse>(
   cluster: Cluster,
   nodeIds: number[] | undefined,
-  ask: (at: Cluster, nodeIds: number[] | undefined) => Promise<{ readonly nodes: readonly T[] }>,
+  query: (at: Cluster, nodeIds: number[] | undefined) => Promise<{ readonly nodes: readonly T[] }>,
 ): Promise<{ readonly nodes: readonly T[] }> {
-  const { nodes } = await ask(cluster, nodeIds);
+  const { nodes } = await query(cluster, nodeIds);
   const missing = new Set(nodes.flatMap(({ nodeId, problem }) => (problem === null ? [] : nodeId)));
   if (missing.size === 0 || cluster.endpoints.length === 1) return { nodes };
   const direct = await cluster
     .each(async (node) => {
       const { nodeId } = await node.call('GET /v1/node', {});
-      return missing.delete(nodeId) ? (await ask(node, [nodeId])).nodes : [];
+      return missing.delete(nodeId) ? (await query(node, [nodeId])).nodes : [];
     })
     .catch((error: unknown) => {
       if (error instanceof Failure && error.exit !== 'interrupted') return [];

@@ -21,7 +21,7 @@ function copyOf(source: string, chain: Chain): Copy {
   return { source, state: verdict.problem === null ? 'whole' : 'broken', ...verdict };
 }
 
-function headline({ first, last }: Bounds): string {
+function headerLine({ first, last }: Bounds): string {
   return jsonLine({ format: 'assent-audit-1', first, last });
 }
 
@@ -56,7 +56,7 @@ export async function exportLog(cluster: Cluster, path: string, progress: Progre
   const { bounds, pages } = await readLog(cluster, progress);
   const chain = new Chain(bounds, []);
   async function* lines() {
-    yield `${headline(bounds)}\n`;
+    yield `${headerLine(bounds)}\n`;
     for await (const records of pages) {
       for (const record of records) chain.add(record);
       yield records.map((record) => `${jsonLine(record)}\n`).join('');
@@ -72,14 +72,14 @@ export async function exportLog(cluster: Cluster, path: string, progress: Progre
  */
 export async function checkNodes(
   cluster: Cluster,
-  noted: readonly Anchor[],
+  knownHeads: readonly Anchor[],
   progress: Progress,
 ): Promise<Copy[]> {
   const heads = await cluster.each(async (node, knownFrom) => {
     const { records } = await node.call('GET /v1/audit', { limit: 1 });
     return records.map(({ seq, hash }) => ({ seq, hash, knownFrom }));
   });
-  const anchors = [...noted, ...heads.flatMap(({ answer }) => answer ?? [])];
+  const anchors = [...knownHeads, ...heads.flatMap(({ answer }) => answer ?? [])];
   const copies = await cluster.each(async (node, endpoint) => {
     const failure = heads.find((head) => head.endpoint === endpoint)?.failure;
     if (failure !== undefined) throw failure;
@@ -97,7 +97,7 @@ export async function checkNodes(
 
 export async function checkFile(
   path: string,
-  noted: readonly Anchor[],
+  knownHeads: readonly Anchor[],
   signal: AbortSignal,
 ): Promise<Copy> {
   let chain: Chain | undefined;
@@ -112,9 +112,9 @@ export async function checkFile(
       continue;
     }
     const bounds = (value ?? {}) as Bounds;
-    if (line !== headline(bounds) || ![bounds.first, bounds.last].every(Number.isSafeInteger))
+    if (line !== headerLine(bounds) || ![bounds.first, bounds.last].every(Number.isSafeInteger))
       break;
-    chain = new Chain(bounds, noted);
+    chain = new Chain(bounds, knownHeads);
   }
   if (chain !== undefined) return copyOf(path, chain);
   return {

@@ -21,7 +21,7 @@ function damaged(what: string): Failure {
 }
 
 /** Yields how many bytes it needs next, and is given them. */
-function* reading(): Generator<number, undefined, Buffer> {
+function* frameReader(): Generator<number, undefined, Buffer> {
   let hash = yield START.length;
   if (!hash.equals(START)) throw damaged('has an unsupported format');
   for (;;) {
@@ -40,20 +40,20 @@ function* reading(): Generator<number, undefined, Buffer> {
 
 /** Passes the chunks through. @throws Failure unless they form a complete backup */
 export async function* checkedBackup(pieces: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
-  const reader = reading();
+  const reader = frameReader();
   let needed = reader.next().value;
-  let held: Buffer[] = [];
-  let heldBytes = 0;
+  let buffered: Buffer[] = [];
+  let bufferedBytes = 0;
   for await (const piece of pieces) {
-    held.push(piece);
-    heldBytes += piece.length;
-    while (needed !== undefined && heldBytes >= needed) {
-      const bytes = Buffer.concat(held);
-      held = [bytes.subarray(needed)];
-      heldBytes -= needed;
+    buffered.push(piece);
+    bufferedBytes += piece.length;
+    while (needed !== undefined && bufferedBytes >= needed) {
+      const bytes = Buffer.concat(buffered);
+      buffered = [bytes.subarray(needed)];
+      bufferedBytes -= needed;
       needed = reader.next(bytes.subarray(0, needed)).value;
     }
-    if (needed === undefined && heldBytes > 0) throw damaged('has trailing data');
+    if (needed === undefined && bufferedBytes > 0) throw damaged('has trailing data');
     yield piece;
   }
   if (needed !== undefined) throw damaged('is truncated');

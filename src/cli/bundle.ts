@@ -4,11 +4,11 @@
 
 import { createHash } from 'node:crypto';
 import { gzipSync } from 'node:zlib';
-import type { AnswerOf } from '../contract/index.ts';
+import type { ResponseOf } from '../contract/index.ts';
 import type { Cluster } from './cluster.ts';
 import { Failure } from './failure.ts';
 
-type Reports = AnswerOf<'POST /v1/debug/reports'>;
+type Reports = ResponseOf<'POST /v1/debug/reports'>;
 
 interface Contents {
   readonly files: Map<string, string>;
@@ -65,7 +65,7 @@ function addNodes({ files, missing }: Contents, { nodes }: Reports): void {
 }
 
 async function addCluster({ files, missing }: Contents, cluster: Cluster): Promise<void> {
-  const asked = {
+  const requests = {
     members: cluster.call('GET /v1/members', {}),
     overview: cluster.call('GET /v1/overview', {}),
     stuck: cluster.call('GET /v1/stuck', ALL).then(withoutResponses),
@@ -75,8 +75,8 @@ async function addCluster({ files, missing }: Contents, cluster: Cluster): Promi
     webhooks: cluster.call('GET /v1/webhooks', {}).then(withoutPaths),
     'archive-and-backups': cluster.call('GET /v1/backup/status', {}),
   };
-  await Promise.allSettled(Object.values(asked));
-  for (const [name, answer] of Object.entries(asked)) {
+  await Promise.allSettled(Object.values(requests));
+  for (const [name, answer] of Object.entries(requests)) {
     try {
       files.set(`cluster/${name}.json`, json(await answer));
     } catch (error) {
@@ -89,7 +89,7 @@ async function addCluster({ files, missing }: Contents, cluster: Cluster): Promi
 /**
  * Drops what an admin would get: services' responses, which may be anything, and code locations.
  */
-function withoutResponses(stuck: AnswerOf<'GET /v1/stuck'>): AnswerOf<'GET /v1/stuck'> {
+function withoutResponses(stuck: ResponseOf<'GET /v1/stuck'>): ResponseOf<'GET /v1/stuck'> {
   return {
     ...stuck,
     groups: stuck.groups.map((group) => ({ ...group, answer: null, thrownAt: undefined })),
@@ -97,7 +97,7 @@ function withoutResponses(stuck: AnswerOf<'GET /v1/stuck'>): AnswerOf<'GET /v1/s
 }
 
 /** Some receivers have a secret in the path, and bundles get shared. */
-function withoutPaths({ webhooks }: AnswerOf<'GET /v1/webhooks'>) {
+function withoutPaths({ webhooks }: ResponseOf<'GET /v1/webhooks'>) {
   return { webhooks: webhooks.map((hook) => ({ ...hook, url: hook.url.split('/', 3).join('/') })) };
 }
 

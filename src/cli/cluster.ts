@@ -6,10 +6,10 @@
 import { setMaxListeners } from 'node:events';
 import type { IncomingMessage } from 'node:http';
 import { setTimeout as delay } from 'node:timers/promises';
-import type { AnswerOf, EndpointName, InputOf } from '../contract/index.ts';
+import type { EndpointName, InputOf, ResponseOf } from '../contract/index.ts';
 import { Failure, interruption, refusalOf } from './failure.ts';
 import { parsedOrUndefined } from './text.ts';
-import { bodyOf, type Credentials, NoAnswer, piecesOf, send, type WireRequest } from './wire.ts';
+import { bodyOf, type Credentials, NoResponse, piecesOf, send, type WireRequest } from './wire.ts';
 
 interface Link {
   readonly credentials: Credentials;
@@ -27,7 +27,7 @@ export interface CallOptions {
 }
 
 /** One node's response, or why there is none. */
-export type FromNode<T> = { readonly endpoint: string } & (
+export type NodeResult<T> = { readonly endpoint: string } & (
   | { readonly answer: T; readonly failure?: undefined }
   | { readonly answer?: undefined; readonly failure: Failure }
 );
@@ -58,16 +58,16 @@ export class Cluster {
     name: N,
     input: InputOf<N>,
     { effect, workMs = 0, keepsAlive = false }: CallOptions = {},
-  ): Promise<AnswerOf<N>> {
+  ): Promise<ResponseOf<N>> {
     const request = { ...requestOf(name, input, this.#link.timeoutMs + workMs), keepsAlive };
     const onlyReads = request.method === 'GET' || ('dryRun' in input && input.dryRun === true);
-    return this.#ask(
+    return this.#request(
       request,
       onlyReads ? 'none' : (effect ?? 'once'),
       async (endpoint, response) => {
         const answer = parsedOrUndefined(await bodyOf(endpoint, response));
-        if (typeof answer === 'object' && answer !== null) return answer as AnswerOf<N>;
-        throw new NoAnswer(endpoint, 'its response is not from Assent', true);
+        if (typeof answer === 'object' && answer !== null) return answer as ResponseOf<N>;
+        throw new NoResponse(endpoint, 'its response is not from Assent', true);
       },
     );
   }
@@ -75,7 +75,7 @@ export class Cluster {
   /** For a response that is too large for memory, or endless. @throws Failure */
   open(path: string, input: object, workMs: number) {
     const request = requestOf(`GET ${path}`, input, this.#link.timeoutMs + workMs);
-    return this.#ask(request, 'none', async (endpoint, response) => ({
+    return this.#request(request, 'none', async (endpoint, response) => ({
       endpoint,
       headers: response.headers,
       pieces: piecesOf(endpoint, response),
@@ -83,11 +83,11 @@ export class Cluster {
   }
 
   /** Queries every endpoint separately. @throws Failure if none responds */
-  async each<T>(ask: (node: Cluster, endpoint: string) => Promise<T>): Promise<FromNode<T>[]> {
+  async each<T>(query: (node: Cluster, endpoint: string) => Promise<T>): Promise<NodeResult<T>[]> {
     const all = await Promise.all(
-      this.endpoints.map(async (endpoint): Promise<FromNode<T>> => {
+      this.endpoints.map(async (endpoint): Promise<NodeResult<T>> => {
         try {
-          return { endpoint, answer: await ask(new Cluster([endpoint], this.#link), endpoint) };
+          return { endpoint, answer: await query(new Cluster([endpoint], this.#link), endpoint) };
         } catch (error) {
           if (!(error instanceof Failure) || error.exit === 'interrupted') throw error;
           return { endpoint, failure: error };
@@ -104,7 +104,7 @@ export class Cluster {
     return delay(ms, true, { signal: this.#link.signal }).catch(() => false);
   }
 
-  async #ask<T>(
+  async #request<T>(
     request: WireRequest,
     effect: CallOptions['effect'],
     read: (endpoint: string, response: IncomingMessage) => Promise<T>,
@@ -126,7 +126,7 @@ export class Cluster {
           if (effect !== 'none') unknownOutcome = unknownOutcomeOf(error) ?? unknownOutcome;
           if (signal.aborted)
             throw interruption(unknownOutcome && 'The change was sent, and may still take effect.');
-          const isTransient = error.isPassing || error.code === 'OUTCOME_UNKNOWN';
+          const isTransient = error.isTransient || error.code === 'OUTCOME_UNKNOWN';
           if (!isTransient || (unknownOutcome !== undefined && effect === 'once'))
             throw unknownOutcome ?? error;
           failures.push(error);
@@ -141,7 +141,7 @@ export class Cluster {
 }
 
 /** Converts the nodes' responses to the form that commands print. */
-export function reportsOf<T>(all: readonly FromNode<T>[]) {
+export function reportsOf<T>(all: readonly NodeResult<T>[]) {
   return {
     nodes: all.map(({ endpoint, answer, failure }) => ({
       endpoint,
@@ -156,7 +156,7 @@ export function problemAt(endpoint: string, { message }: Failure): string {
   return LEAD.test(message) ? message.replace(LEAD, '') : `${endpoint}: ${message}`;
 }
 
-function requestOf(name: string, input: object, silenceMs: number): WireRequest {
+function requestOf(name: string, input: object, idleTimeoutMs: number): WireRequest {
   const [method = '', pattern = ''] = name.split(' ');
   const fields = new Map<string, unknown>(
     Object.entries(input).filter(([, value]) => value !== undefined),
@@ -167,9 +167,9 @@ function requestOf(name: string, input: object, silenceMs: number): WireRequest 
     return value;
   });
   if (method === 'POST')
-    return { method, path, silenceMs, body: JSON.stringify(Object.fromEntries(fields)) };
+    return { method, path, idleTimeoutMs, body: JSON.stringify(Object.fromEntries(fields)) };
   const query = [...fields].map(([key, value]) => `${key}=${encodeURIComponent(String(value))}`);
-  return { method, silenceMs, path: query.length === 0 ? path : `${path}?${query.join('&')}` };
+  return { method, idleTimeoutMs, path: query.length === 0 ? path : `${path}?${query.join('&')}` };
 }
 
 async function failureIn(
@@ -185,7 +185,7 @@ async function failureIn(
   if (typeof code === 'string' && typeof message === 'string')
     return refusalOf(statusCode, code, message, token !== undefined);
   // A proxy also returns 503 if the node died during the request.
-  return new NoAnswer(
+  return new NoResponse(
     endpoint,
     `its ${statusCode} response is not from Assent`,
     statusCode < 300 || statusCode >= 500,
@@ -195,7 +195,8 @@ async function failureIn(
 /** Returns undefined if this attempt has certainly changed nothing. */
 function unknownOutcomeOf(failure: Failure): Failure | undefined {
   if (failure.exit === 'outcomeUnknown') return failure;
-  const isOpen = failure instanceof NoAnswer ? failure.mayHaveArrived : failure.code === 'INTERNAL';
+  const isOpen =
+    failure instanceof NoResponse ? failure.mayHaveArrived : failure.code === 'INTERNAL';
   if (!isOpen) return undefined;
   return refusalOf(
     504,

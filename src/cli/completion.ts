@@ -6,37 +6,37 @@ import { GLOBAL_OPTIONS } from './parameters.ts';
 import type { Definition } from './session.ts';
 
 /** The words that may come next, by the command so far, or by the command and an option that takes a value. */
-function wordsByPlace(commands: readonly Definition[]): [place: string, words: string][] {
-  const places = new Map<string, readonly string[]>();
-  const add = (place: string, words: readonly string[]) =>
-    places.set(place, [...(places.get(place) ?? []), ...words]);
+function wordsByContext(commands: readonly Definition[]): [place: string, words: string][] {
+  const contexts = new Map<string, readonly string[]>();
+  const add = (context: string, words: readonly string[]) =>
+    contexts.set(context, [...(contexts.get(context) ?? []), ...words]);
   for (const { name, args = {}, options = {} } of commands) {
-    let place = 'assent';
+    let context = 'assent';
     for (const word of name.split(' ')) {
-      add(place, [word]);
-      place += ` ${word}`;
+      add(context, [word]);
+      context += ` ${word}`;
     }
-    add(place, [
+    add(context, [
       ...Object.values(args).flatMap(({ choices = [] }) => choices),
       ...Object.keys(options).map(optionName),
     ]);
     for (const [key, { choices }] of Object.entries(options)) {
-      if (choices !== undefined) add(`${place} ${optionName(key)}`, choices);
+      if (choices !== undefined) add(`${context} ${optionName(key)}`, choices);
     }
   }
-  return [...places].map(([place, words]) => [place, [...new Set(words)].join(' ')]);
+  return [...contexts].map(([context, words]) => [context, [...new Set(words)].join(' ')]);
 }
 
 export function completionScript(
   shell: 'bash' | 'zsh' | 'fish',
   commands: readonly Definition[],
 ): string {
-  const places = wordsByPlace(commands);
+  const contexts = wordsByContext(commands);
   const globals = [...Object.keys(GLOBAL_OPTIONS).map(optionName), '--help'].join(' ');
-  if (shell === 'fish') return forFish(places, globals);
+  if (shell === 'fish') return forFish(contexts, globals);
   const shared = `_assent_words() {
   case "$1" in
-${places.map(([place, words]) => `    '${place}') echo '${words}' ;;`).join('\n')}
+${contexts.map(([context, words]) => `    '${context}') echo '${words}' ;;`).join('\n')}
     *) return 1 ;;
   esac
 }
@@ -64,10 +64,10 @@ _assent() {
 compdef _assent assent`;
 }
 
-function forFish(places: readonly (readonly [string, string])[], globals: string): string {
+function forFish(contexts: readonly (readonly [string, string])[], globals: string): string {
   return `function __assent_words
   switch $argv[1]
-${places.map(([place, words]) => `    case '${place}'; string split -n ' ' -- '${words}'; return 0`).join('\n')}
+${contexts.map(([context, words]) => `    case '${context}'; string split -n ' ' -- '${words}'; return 0`).join('\n')}
   end
   return 1
 end

@@ -7,7 +7,7 @@ import type { Definition } from './session.ts';
 /** Only infers the types of the input and the result. */
 export function command<N extends OutputName, A extends Parameters, O extends Parameters>(
   definition: Omit<
-    Definition<NoInfer<Given<A> & Given<O>>, NoInfer<OutputOf<N>>>,
+    Definition<NoInfer<ParsedValues<A> & ParsedValues<O>>, NoInfer<OutputOf<N>>>,
     'prints' | 'args' | 'options'
   > & {
     readonly prints: readonly N[];
@@ -18,7 +18,7 @@ export function command<N extends OutputName, A extends Parameters, O extends Pa
   return definition;
 }
 
-type Given<P extends Parameters> = string extends keyof P ? object : Values<P>;
+type ParsedValues<P extends Parameters> = string extends keyof P ? object : Values<P>;
 
 export function optionName(key: string): string {
   return `--${key.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;

@@ -33,7 +33,7 @@ export class Failure extends Error {
   }
 
   /** Whether the failure may end when a node is back or a leader is elected. */
-  get isPassing(): boolean {
+  get isTransient(): boolean {
     return this.exit === 'unreachable' || this.exit === 'unavailable';
   }
 }
@@ -93,7 +93,7 @@ export function refusalOf(
   hasToken = false,
 ): Failure {
   // The CLI has flags instead of these fields.
-  const said = message
+  const text = message
     .replace(/^\w+(?= (must|of a job must) )/, (field) => OPTIONS_BY_FIELD.get(field) ?? field)
     .replace('repeat this with force', 'repeat this with --force')
     .replace('the branchId and op', 'the branch and op')
@@ -101,14 +101,14 @@ export function refusalOf(
     .replace(/acceptNoTolerance(=true)?/, '--accept-no-tolerance')
     .replace(/acceptUnreachable(=true)?/, '--accept-unreachable');
   if (code === 'NOT_FOUND')
-    return new Failure('failed', code, said, 'The node may be running an older version.');
+    return new Failure('failed', code, text, 'The node may be running an older version.');
   if (code === 'QUARANTINED')
-    return new Failure('notPossible', code, said, 'See "assent quarantine status".');
-  if (code === 'CHANGE_UNSAFE') return new Failure('notConfirmed', code, said);
+    return new Failure('notPossible', code, text, 'See "assent quarantine status".');
+  if (code === 'CHANGE_UNSAFE') return new Failure('notConfirmed', code, text);
   if (code === 'CHANGE_UNFINISHED')
-    return new Failure('outcomeUnknown', code, said, 'Run the same command again to continue.');
+    return new Failure('outcomeUnknown', code, text, 'Run the same command again to continue.');
   if (status === 401 && hasToken && !message.startsWith('this client is rejected'))
-    return new Failure('forbidden', code, said, WRONG_TOKEN);
+    return new Failure('forbidden', code, text, WRONG_TOKEN);
   const [exit, hint] = BY_STATUS[status] ?? ['failed'];
-  return new Failure(exit, code, said, hint);
+  return new Failure(exit, code, text, hint);
 }

@@ -61,7 +61,7 @@ function programOf({ stdout, stderr }: Terminal, version: string): Command {
     })
     .addHelpText('after', '\nTo troubleshoot, start with "assent check" and "assent stuck".');
   addOptions(program, GLOBAL_OPTIONS);
-  return failingByThrow(program);
+  return throwOnExit(program);
 }
 
 function add(
@@ -72,7 +72,7 @@ function add(
   for (const word of name.split(' ')) {
     parser =
       parser.commands.find((one) => one.name() === word) ??
-      failingByThrow(parser.command(word).description(GROUPS[word] ?? ''));
+      throwOnExit(parser.command(word).description(GROUPS[word] ?? ''));
   }
   parser.summary(summary).description(`${summary} ${details}`.trim());
   for (const [key, one] of Object.entries(args))
@@ -104,7 +104,7 @@ function addOptions(parser: Command, options: Parameters): void {
   }
 }
 
-function failingByThrow(parser: Command): Command {
+function throwOnExit(parser: Command): Command {
   return parser.exitOverride((error) => {
     if (error.exitCode === 0 || error.code === 'commander.help') throw error;
     // The value of an unknown option may be a secret, as in --token=….

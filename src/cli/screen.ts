@@ -7,7 +7,7 @@ export const ENTER_SCREEN = '\x1b[?1049h\x1b[?25l\x1b[?7l';
 export const LEAVE_SCREEN = '\x1b[?7h\x1b[?25h\x1b[?1049l';
 
 /** Overwrites the previous frame, because clearing it first would flicker. */
-export function asPicture(text: string, { rows = 0 }: Output): string {
+export function asFrame(text: string, { rows = 0 }: Output): string {
   const lines = text.split('\n', rows > 0 ? rows : undefined);
   return `\x1b[H${lines.map((line) => `\x1b[K${line}`).join('\n')}\x1b[J`;
 }

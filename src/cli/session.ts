@@ -8,7 +8,7 @@ import { withFolder } from './cluster-folder.ts';
 import { type Exit, Failure, fileFailure, interruption } from './failure.ts';
 import type { Globals, Parameters } from './parameters.ts';
 import type { Progress } from './progress.ts';
-import { asPicture, ENTER_SCREEN, LEAVE_SCREEN, watchKeys } from './screen.ts';
+import { asFrame, ENTER_SCREEN, LEAVE_SCREEN, watchKeys } from './screen.ts';
 import type { Output, Terminal } from './terminal.ts';
 import { jsonLine, sanitize } from './text.ts';
 import { type Lines, textOf, View } from './view.ts';
@@ -28,7 +28,7 @@ export interface Definition<Input = object, Result = unknown> {
   /** Describes the change, for an endpoint that has no dry run. */
   plan?(input: Input, session: Session): string | Promise<string>;
   /** Whether the plan must be confirmed. */
-  readonly asks?: boolean;
+  readonly needsConfirmation?: boolean;
   /** Whether the command writes the folder of --cluster-dir, which need not exist yet. */
   readonly ownsFolder?: boolean;
   /** A streaming command yields several results. */
@@ -88,7 +88,7 @@ export class Session {
       await this.#print({ plan }, (shown, view) => view.wrapped(shown.plan));
       return 'ok';
     }
-    if (plan !== undefined && definition.asks === true)
+    if (plan !== undefined && definition.needsConfirmation === true)
       await this.confirm(plan, (shown, view) => view.wrapped(shown));
     const results = definition.run(input, this);
     let exit: Exit = 'ok';
@@ -123,7 +123,7 @@ export class Session {
       );
     }
     stderr.write('Continue? [y/N] ');
-    if (!/^y(es)?$/i.test(await this.#answer()))
+    if (!/^y(es)?$/i.test(await this.#readLine()))
       throw new Failure('notConfirmed', 'NOT_CONFIRMED', 'nothing was changed');
   }
 
@@ -157,7 +157,7 @@ export class Session {
     return work(progress).finally(() => progress.end());
   }
 
-  async #answer(): Promise<string> {
+  async #readLine(): Promise<string> {
     const { stdin, signal } = this.terminal;
     const { createInterface } = await import('node:readline');
     const lines = createInterface({ input: stdin(), terminal: false, signal });
@@ -177,7 +177,7 @@ export class Session {
       ? `${jsonLine(result)}\n`
       : this.#text(stdout, result, show) + footer;
     const error = await new Promise<NodeJS.ErrnoException | null | undefined>((resolve) =>
-      stdout.write(this.#hasScreen ? asPicture(text, stdout) : text, resolve),
+      stdout.write(this.#hasScreen ? asFrame(text, stdout) : text, resolve),
     );
     if (error && error.code !== 'EPIPE') throw fileFailure('the standard output', error);
     return !error;

@@ -44,7 +44,7 @@ function widthsOf(rows: readonly (readonly string[])[]): number[] {
 }
 
 /** Long words are never split, because people copy gids and URLs. */
-function broken(text: string, width: number): string[] {
+function wrapLines(text: string, width: number): string[] {
   const lines: string[] = [];
   let used = 0;
   for (const word of text.split(' ')) {
@@ -85,7 +85,7 @@ export class View {
       .slice(0, -1)
       .reduce((rest, width) => rest - width - GAP.length, this.#columns);
     const rows = whole.flatMap((row) =>
-      broken(row.at(-1) ?? '', Math.max(left, LAST_COLUMN_MIN)).map((line, at) => [
+      wrapLines(row.at(-1) ?? '', Math.max(left, LAST_COLUMN_MIN)).map((line, at) => [
         ...row.slice(0, -1).map((cell) => (at === 0 ? cell : '')),
         line,
       ]),
@@ -122,7 +122,7 @@ export class View {
   /** Wraps between words, with a hanging indent of the width of `label`. */
   wrapped(text: string, label = ''): string[] {
     const indent = widthOf(label);
-    return broken(text, this.#columns - indent).map(
+    return wrapLines(text, this.#columns - indent).map(
       (line, at) => `${at === 0 ? label : ' '.repeat(indent)}${line}`,
     );
   }

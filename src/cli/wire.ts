@@ -18,12 +18,12 @@ export interface WireRequest {
   readonly path: string;
   readonly body?: string;
   /** The idle timeout. */
-  readonly silenceMs: number;
+  readonly idleTimeoutMs: number;
   readonly keepsAlive?: boolean;
 }
 
 const CONNECT_MS_MAX = 5_000;
-const ANSWER_BYTES_MAX = 128 * 1_024 * 1_024;
+const RESPONSE_BYTES_MAX = 128 * 1_024 * 1_024;
 
 const CAUSES: readonly (readonly [RegExp, string])[] = [
   [/ECONNREFUSED/, 'connection refused'],
@@ -37,12 +37,12 @@ const CAUSES: readonly (readonly [RegExp, string])[] = [
   [/ECONNRESET|EPIPE/, 'it closed the connection'],
 ];
 
-export class NoAnswer extends Failure {
+export class NoResponse extends Failure {
   readonly mayHaveArrived: boolean;
 
   constructor(endpoint: string, error: unknown, mayHaveArrived: boolean) {
-    const said = `${(error as NodeJS.ErrnoException).code ?? ''} ${messageOf(error)}`;
-    const cause = CAUSES.find(([pattern]) => pattern.test(said))?.[1] ?? messageOf(error);
+    const text = `${(error as NodeJS.ErrnoException).code ?? ''} ${messageOf(error)}`;
+    const cause = CAUSES.find(([pattern]) => pattern.test(text))?.[1] ?? messageOf(error);
     super('unreachable', 'UNREACHABLE', `${endpoint}: ${cause}`);
     this.mayHaveArrived = mayHaveArrived;
   }
@@ -80,14 +80,14 @@ export function credentialsOf(
   return { token, tls };
 }
 
-/** Resolves when the response headers arrive. @throws NoAnswer */
+/** Resolves when the response headers arrive. @throws NoResponse */
 export function send(
   endpoint: string,
-  wanted: WireRequest,
+  wireRequest: WireRequest,
   credentials: Credentials,
   signal: AbortSignal,
 ): Promise<IncomingMessage> {
-  const { method, path, body, silenceMs, keepsAlive = false } = wanted;
+  const { method, path, body, idleTimeoutMs, keepsAlive = false } = wireRequest;
   const { token, tls } = credentials;
   const isTls = endpoint.startsWith('https:');
   // An import of node:http would load all that fetch needs, which takes longer than most commands.
@@ -102,7 +102,7 @@ export function send(
   return new Promise((resolve, reject) => {
     let isConnected = false;
     let response: IncomingMessage | undefined;
-    const timeout = Math.min(silenceMs, CONNECT_MS_MAX);
+    const timeout = Math.min(idleTimeoutMs, CONNECT_MS_MAX);
     const sent = request(endpoint, {
       method,
       path,
@@ -115,7 +115,7 @@ export function send(
     sent.once('socket', (socket) => {
       const connected = (): void => {
         isConnected = true;
-        socket.setTimeout(silenceMs);
+        socket.setTimeout(idleTimeoutMs);
       };
       if (sent.reusedSocket) connected();
       else socket.once(isTls ? 'secureConnect' : 'connect', connected);
@@ -124,8 +124,8 @@ export function send(
     sent.on('error', (error: NodeJS.ErrnoException) => {
       // The node may have closed the idle connection at this moment.
       if (sent.reusedSocket && response === undefined && error.code === 'ECONNRESET')
-        resolve(send(endpoint, { ...wanted, keepsAlive: false }, credentials, signal));
-      else reject(new NoAnswer(endpoint, error, isConnected));
+        resolve(send(endpoint, { ...wireRequest, keepsAlive: false }, credentials, signal));
+      else reject(new NoResponse(endpoint, error, isConnected));
     });
     sent.once('response', (head) => {
       response = head;
@@ -135,7 +135,7 @@ export function send(
   });
 }
 
-/** @throws NoAnswer if the response is truncated */
+/** @throws NoResponse if the response is truncated */
 export async function* piecesOf(
   endpoint: string,
   response: IncomingMessage,
@@ -143,18 +143,19 @@ export async function* piecesOf(
   try {
     yield* response;
   } catch (error) {
-    throw new NoAnswer(endpoint, error, true);
+    throw new NoResponse(endpoint, error, true);
   }
 }
 
-/** @throws NoAnswer */
+/** @throws NoResponse */
 export async function bodyOf(endpoint: string, response: IncomingMessage): Promise<string> {
   const pieces: Buffer[] = [];
   let bytes = 0;
   for await (const piece of piecesOf(endpoint, response)) {
     pieces.push(piece);
     bytes += piece.length;
-    if (bytes > ANSWER_BYTES_MAX) throw new NoAnswer(endpoint, 'its response is too large', true);
+    if (bytes > RESPONSE_BYTES_MAX)
+      throw new NoResponse(endpoint, 'its response is too large', true);
   }
   return Buffer.concat(pieces).toString();
 }

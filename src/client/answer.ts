@@ -28,24 +28,24 @@ function withoutReservedWords(text: string): string {
 
 /** The HTTP response for a branch that threw `error`, or that succeeded if there is none. */
 export function httpAnswerOf(error?: unknown): BranchHttpAnswer {
-  const answer = (status: number, body: object): BranchHttpAnswer => ({
+  const response = (status: number, body: object): BranchHttpAnswer => ({
     status,
     headers: JSON_HEADERS,
     body: JSON.stringify(body),
   });
-  if (error === undefined) return answer(200, { dtm_result: 'SUCCESS' });
+  if (error === undefined) return response(200, { dtm_result: 'SUCCESS' });
   const failure = failureIn(error);
   if (failure !== undefined) {
-    return answer(409, { dtm_result: 'FAILURE', message: withoutOngoing(failure.message) });
+    return response(409, { dtm_result: 'FAILURE', message: withoutOngoing(failure.message) });
   }
   if (error instanceof OngoingError) {
-    return answer(425, { dtm_result: 'ONGOING', message: error.message });
+    return response(425, { dtm_result: 'ONGOING', message: error.message });
   }
   if (error instanceof SignatureError) {
     const body = JSON.stringify({ code: error.code, message: withoutReservedWords(error.message) });
     return { status: 401, headers: CHALLENGE_HEADERS, body };
   }
-  return answer(500, { message: withoutReservedWords(messageOf(error)) });
+  return response(500, { message: withoutReservedWords(messageOf(error)) });
 }
 
 /** Escapes FAILURE and ONGOING, which would turn a success into another result. */

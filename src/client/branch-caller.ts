@@ -6,12 +6,12 @@
 import { grpcBranchError, httpBranchError, httpStepError } from './branch-outcome.ts';
 import { isHttpUrl, splitGrpcUrl } from './branch-url.ts';
 import { AttemptError } from './coordinator/failover.ts';
-import type { GrpcAnswer, GrpcCall, GrpcChannels } from './coordinator/grpc-channels.ts';
-import type { HttpAnswer } from './coordinator/http-answer.ts';
+import type { GrpcCall, GrpcChannels, GrpcResponse } from './coordinator/grpc-channels.ts';
+import type { HttpResponse } from './coordinator/http-answer.ts';
 import { type HttpRequest, sendHttp } from './coordinator/http-request.ts';
 import type { Targets } from './credentials/targets.ts';
 import { BranchError, CancelledError, messageOf } from './errors.ts';
-import type { Ports } from './ports.ts';
+import type { ClientDeps } from './ports.ts';
 import { isSameRoute } from './signature/token.ts';
 import type { WorkerSigner } from './signature/worker-signer.ts';
 
@@ -83,19 +83,19 @@ interface CallSecrets {
 export class BranchCaller {
   readonly #channels: GrpcChannels;
   readonly timeoutMs: number;
-  readonly #ports: Ports;
+  readonly #deps: ClientDeps;
   readonly #sign: WorkerSigner | undefined;
   readonly #targets: Targets | undefined;
 
   constructor(
     channels: GrpcChannels,
     timeoutMs: number,
-    ports: Ports,
+    deps: ClientDeps,
     { sign, targets }: CallSecrets = {},
   ) {
     this.#sign = sign;
     this.#targets = targets;
-    this.#ports = ports;
+    this.#deps = deps;
     this.#channels = channels;
     this.timeoutMs = timeoutMs;
   }
@@ -107,7 +107,7 @@ export class BranchCaller {
     const controller = new AbortController();
     const stop = () => controller.abort(call.signal?.reason);
     const late = new Error(`no response within ${this.timeoutMs} ms`);
-    const cancel = this.#ports.clock.after(this.timeoutMs, () => controller.abort(late));
+    const cancel = this.#deps.clock.after(this.timeoutMs, () => controller.abort(late));
     call.signal?.addEventListener('abort', stop, { once: true });
     if (call.signal?.aborted === true) stop();
     try {
@@ -126,11 +126,11 @@ export class BranchCaller {
   }
 
   /** The response of an HTTP service, whatever its status. The caller sets the timeout. */
-  readonly send = (request: HttpRequest): Promise<HttpAnswer> =>
+  readonly send = (request: HttpRequest): Promise<HttpResponse> =>
     this.#targets?.sendHttp(request, this.#sendSigned) ?? this.#sendSigned(request);
 
-  readonly #sendSigned = (request: HttpRequest): Promise<HttpAnswer> =>
-    sendHttp(this.#signed(request), this.#ports.transport);
+  readonly #sendSigned = (request: HttpRequest): Promise<HttpResponse> =>
+    sendHttp(this.#signed(request), this.#deps.transport);
 
   /** Another origin could redirect the call to any service, so nothing after it is signed. */
   #signed(request: HttpRequest): HttpRequest {
@@ -166,7 +166,7 @@ export class BranchCaller {
 
   async #callHttp(call: BranchCall): Promise<BranchReply> {
     const { method = 'POST', payload: body, headers, signal } = call;
-    const answer = await this.send({
+    const response = await this.send({
       method,
       url: branchUrl(call),
       body,
@@ -175,17 +175,17 @@ export class BranchCaller {
       branch: call,
     });
     const errorOf = call.reading === 'status' ? httpStepError : httpBranchError;
-    const error = errorOf(answer, call.url);
+    const error = errorOf(response, call.url);
     if (error !== undefined) throw error;
-    return new BranchReply(answer.bytes);
+    return new BranchReply(response.bytes);
   }
 
   async #callGrpc(call: BranchCall): Promise<BranchReply> {
-    if (!this.#ports.hasGrpc) throw new BranchError(`${call.url}: ${NO_GRPC}`);
+    if (!this.#deps.hasGrpc) throw new BranchError(`${call.url}: ${NO_GRPC}`);
     const metadata = Object.fromEntries(
       parameters(call).map(([key, value]) => [`dtm-${key}`, value]),
     );
-    const send = (one: GrpcCall, channels = this.#channels): Promise<GrpcAnswer> => {
+    const send = (one: GrpcCall, channels = this.#channels): Promise<GrpcResponse> => {
       const signature = this.#grpcSignature(call, channels.isSecure);
       return channels.call({ ...one, metadata: { ...one.metadata, ...signature } });
     };
@@ -195,9 +195,10 @@ export class BranchCaller {
       metadata: { ...metadata, ...call.headers },
       signal: call.signal,
     };
-    const answer = await (this.#targets?.sendGrpc(request, send) ?? send(request));
-    const error = grpcBranchError(answer);
-    if (error !== undefined || answer.kind !== 'ok') throw error ?? new BranchError('no response');
-    return new BranchReply(answer.message);
+    const response = await (this.#targets?.sendGrpc(request, send) ?? send(request));
+    const error = grpcBranchError(response);
+    if (error !== undefined || response.kind !== 'ok')
+      throw error ?? new BranchError('no response');
+    return new BranchReply(response.message);
   }
 }

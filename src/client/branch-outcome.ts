@@ -2,15 +2,15 @@
 //
 // Source: docs/protocol.md §4.4, and §10.5 for workflow steps.
 
-import type { GrpcAnswer } from './coordinator/grpc-channels.ts';
+import type { GrpcResponse } from './coordinator/grpc-channels.ts';
 import { GrpcStatus } from './coordinator/grpc-status.ts';
-import type { HttpAnswer } from './coordinator/http-answer.ts';
+import type { HttpResponse } from './coordinator/http-answer.ts';
 import {
-  AnsweredFailure,
   BranchError,
   type DtmError,
   FailureError,
   OngoingError,
+  ServiceFailure,
 } from './errors.ts';
 import { recordedGrpcFailure } from './workflow/progress.ts';
 
@@ -19,13 +19,13 @@ const PHP_FAILURE = 409;
 const PHP_ONGOING = 425;
 
 /** Undefined on success. Older services put the result only in the body, so it takes precedence. */
-export function httpBranchError(answer: HttpAnswer, url: string): DtmError | undefined {
-  const { status, text } = answer;
+export function httpBranchError(response: HttpResponse, url: string): DtmError | undefined {
+  const { status, text } = response;
   const body = text.trim();
   const words = status < 300 || status === 409 || status === 425 ? body : wordInError(status, body);
   if (status === 425 || words.includes('ONGOING')) return new OngoingError(body);
   if (status === 409 || words.includes('FAILURE')) return new FailureError(body);
-  return noResult(answer, url);
+  return noResult(response, url);
 }
 
 const DTM_RESULT = /^\{.*?"dtm_result"\s*:\s*"(SUCCESS|FAILURE|ONGOING)"/s;
@@ -46,29 +46,29 @@ export function wordInError(status: number, text: string): string {
   return (LAST_WORD_OF_MESSAGE.exec(beginning) ?? LAST_WORD.exec(text))?.[1] ?? '';
 }
 
-export function httpStepError(answer: HttpAnswer, url: string): DtmError | undefined {
-  const { status, text, bytes } = answer;
+export function httpStepError(response: HttpResponse, url: string): DtmError | undefined {
+  const { status, text, bytes } = response;
   if (status === 425) return new OngoingError(text);
-  if (status === 409) return new AnsweredFailure(text, bytes);
-  return noResult(answer, url);
+  if (status === 409) return new ServiceFailure(text, bytes);
+  return noResult(response, url);
 }
 
-function noResult({ status, text }: HttpAnswer, url: string): BranchError | undefined {
+function noResult({ status, text }: HttpResponse, url: string): BranchError | undefined {
   if (status === 200) return undefined;
   const body = text.trim() === '' ? '' : `: ${text.trim()}`;
   return new BranchError(`${url} answered ${status}; only 200 means done${body}`);
 }
 
-export function grpcBranchError(answer: GrpcAnswer): DtmError | undefined {
-  if (answer.kind === 'ok') return undefined;
-  const { code, details } = answer;
+export function grpcBranchError(response: GrpcResponse): DtmError | undefined {
+  if (response.kind === 'ok') return undefined;
+  const { code, details } = response;
   switch (code) {
     case GrpcStatus.aborted:
     case PHP_FAILURE:
       // How services built on dtm before 1.10 report ongoing.
       return details === 'ONGOING'
         ? new OngoingError()
-        : new AnsweredFailure(details, recordedGrpcFailure(details));
+        : new ServiceFailure(details, recordedGrpcFailure(details));
     case GrpcStatus.failedPrecondition:
     case PHP_ONGOING:
       return new OngoingError(details);

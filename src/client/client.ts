@@ -27,7 +27,7 @@ import { Worker, type WorkerOptions } from './durable/worker.ts';
 import { UsageError, warn } from './errors.ts';
 import { checkClientOptions, type FieldsOf } from './given.ts';
 import { Msg, type MsgOptions } from './msg.ts';
-import { type Ports, SYSTEM_PORTS } from './ports.ts';
+import { type ClientDeps, SYSTEM_DEPS } from './ports.ts';
 import { Saga, type SagaOptions } from './saga.ts';
 import { workerSignerOf } from './signature/worker-signer.ts';
 import { runTcc, Tcc } from './tcc.ts';
@@ -94,30 +94,30 @@ const FOREIGN_MAX = 16;
 
 export class DtmClient {
   readonly #options: ClientOptions;
-  readonly #ports: Ports;
+  readonly #deps: ClientDeps;
   readonly #channels: GrpcChannels;
   readonly #targets: Targets | undefined;
   readonly #context: Context;
   readonly #foreign = new Map<string, Context>();
 
-  /** `ports` is for `assent/testing`. */
-  constructor(options: ClientOptions, ports: Ports = SYSTEM_PORTS) {
+  /** `deps` is for `assent/testing`. */
+  constructor(options: ClientOptions, deps: ClientDeps = SYSTEM_DEPS) {
     checkClientOptions(options, CLIENT_OPTIONS);
     this.#options = options;
-    this.#ports = ports;
+    this.#deps = deps;
     this.#channels = new GrpcChannels(options.credentials);
     const { signingKeys, targets } = options;
-    const sign = signingKeys === undefined ? undefined : workerSignerOf(signingKeys, ports.clock);
-    this.#targets = targets === undefined ? undefined : new Targets(targets, ports);
+    const sign = signingKeys === undefined ? undefined : workerSignerOf(signingKeys, deps.clock);
+    this.#targets = targets === undefined ? undefined : new Targets(targets, deps);
     const caller = new BranchCaller(
       this.#channels,
       options.branchTimeoutMs ?? BRANCH_TIMEOUT_MS,
-      ports,
+      deps,
       { sign, targets: this.#targets },
     );
     const coordinator = this.#ownCoordinator();
     const onHiddenError = options.onHiddenError ?? warn;
-    const { clock, newRunId } = ports;
+    const { clock, newRunId } = deps;
     this.#context = { coordinator, caller, clock, newRunId, onHiddenError };
   }
 
@@ -241,9 +241,9 @@ export class DtmClient {
     const { protocol, tls, headers = {} } = this.#options;
     const options = { ...FAILOVER_DEFAULTS, ...this.#options };
     const secureContext = tls && secureContextOf(tls);
-    if (protocol !== 'grpc') return new HttpCoordinator({ ...options, secureContext }, this.#ports);
+    if (protocol !== 'grpc') return new HttpCoordinator({ ...options, secureContext }, this.#deps);
     const channels = secureContext ? new GrpcChannels(secureContext) : this.#channels;
-    return new GrpcCoordinator({ ...options, channels, metadata: headers }, this.#ports);
+    return new GrpcCoordinator({ ...options, channels, metadata: headers }, this.#deps);
   }
 
   /** The sender of an incoming call chooses this address, so it gets no credentials. */
@@ -253,9 +253,9 @@ export class DtmClient {
       ...this.#options,
     };
     const options = { attemptTimeoutMs, totalTimeoutMs, pauseMs, pauseMsMax, endpoints: [address] };
-    if (address.includes('://')) return new HttpCoordinator(options, this.#ports);
-    if (!this.#ports.hasGrpc) throw new UsageError(`${address}: ${NO_GRPC}`);
-    return new GrpcCoordinator({ ...options, channels: this.#channels }, this.#ports);
+    if (address.includes('://')) return new HttpCoordinator(options, this.#deps);
+    if (!this.#deps.hasGrpc) throw new UsageError(`${address}: ${NO_GRPC}`);
+    return new GrpcCoordinator({ ...options, channels: this.#channels }, this.#deps);
   }
 
   /**

@@ -61,7 +61,7 @@ export interface Started {
 }
 
 /** The context in which the branches of a TCC or XA transaction are called. */
-export interface Surroundings {
+export interface BranchContext {
   /** The branch under which these are nested, if any. */
   readonly parent?: string;
   readonly calls: Calls;

@@ -11,7 +11,7 @@ import type { TransactionRecord } from './transaction-record.ts';
 export type Outcome = 'none' | 'unknown';
 
 /** Combines the outcomes of two attempts. `unknown` is sticky. */
-export function joined(earlier: Outcome, latest: Outcome): Outcome {
+export function combineOutcomes(earlier: Outcome, latest: Outcome): Outcome {
   return earlier === 'unknown' ? 'unknown' : latest;
 }
 
@@ -47,7 +47,7 @@ export abstract class DtmError extends Error {
 }
 
 /** Lets `instanceof` this class, but none of its subclasses, also accept what `isAlike` accepts. */
-export function recognise(type: object, isAlike: (value: unknown) => boolean): void {
+export function recognize(type: object, isAlike: (value: unknown) => boolean): void {
   Object.defineProperty(type, Symbol.hasInstance, {
     value(this: object, value: unknown): boolean {
       const isOwn = Function.prototype[Symbol.hasInstance].call(this, value);
@@ -90,7 +90,7 @@ export class FailureError extends DtmError {
  * A service's failure, with the bytes that a workflow records for it. They match those of dtm's
  * other clients.
  */
-export class AnsweredFailure extends FailureError {
+export class ServiceFailure extends FailureError {
   readonly recorded: Uint8Array;
 
   constructor(reason: string, recorded: Uint8Array) {
@@ -339,11 +339,11 @@ function isDtmErrorClass(type: unknown): boolean {
   return isDtmErrorClass(Object.getPrototypeOf(type));
 }
 
-recognise(DtmError, (value) => codeOfAnyCopy(value) !== undefined);
+recognize(DtmError, (value) => codeOfAnyCopy(value) !== undefined);
 for (const [code, type] of Object.entries(CLASSES))
-  recognise(type, (value) => codeOfAnyCopy(value) === code);
-recognise(
-  AnsweredFailure,
+  recognize(type, (value) => codeOfAnyCopy(value) === code);
+recognize(
+  ServiceFailure,
   (value) => value instanceof FailureError && isUint8Array(Reflect.get(value, 'recorded')),
 );
 

@@ -62,7 +62,7 @@ function nameOf(value: unknown): string {
 }
 
 /** Parent links, so that a value's path is built only for an error. */
-class Places {
+class PathTracker {
   readonly #found = new Map<object, { readonly holder: object; readonly key: string }>();
 
   add(value: unknown, holder: object, key: string): void {
@@ -99,17 +99,17 @@ export function jsonText(
   what = 'payload',
   inLists: 'error' | 'null' = 'error',
 ): string {
-  const places = new Places();
+  const paths = new PathTracker();
   try {
     return JSON.stringify(payload, function check(this: Holder, key: string, value: unknown) {
-      if (this[key] === undefined && places.isRecord(this)) return undefined;
+      if (this[key] === undefined && paths.isRecord(this)) return undefined;
       if (this[key] === undefined && inLists === 'null' && Array.isArray(this)) return null;
       const why = whyNot(this[key], value);
       if (why !== undefined) {
-        const message = `${places.path(what, this, key)} is ${why}`;
+        const message = `${paths.path(what, this, key)} is ${why}`;
         throw new UsageError(`${message}. A ${what} is sent as JSON, which cannot represent this`);
       }
-      places.add(value, this, key);
+      paths.add(value, this, key);
       return value;
     });
   } catch (error) {

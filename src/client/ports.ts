@@ -4,7 +4,7 @@ import { randomUUID } from 'node:crypto';
 import { type Clock, SYSTEM_CLOCK } from './clock.ts';
 import { sendOverNetwork, type Transport } from './coordinator/http-request.ts';
 
-export interface Ports {
+export interface ClientDeps {
   readonly clock: Clock;
   readonly transport: Transport;
   /** Uniform in [0, 1), for jitter. */
@@ -15,7 +15,7 @@ export interface Ports {
   readonly hasGrpc: boolean;
 }
 
-export const SYSTEM_PORTS: Ports = {
+export const SYSTEM_DEPS: ClientDeps = {
   clock: SYSTEM_CLOCK,
   transport: sendOverNetwork,
   random: Math.random,

@@ -57,7 +57,7 @@ export async function validate<S extends Schema>(
 }
 
 /** Validates synchronously. It also returns undefined if the schema is asynchronous. */
-export function problemAtOnce(schema: Schema, value: unknown): string | undefined {
+export function validateSync(schema: Schema, value: unknown): string | undefined {
   const validated = schema['~standard'].validate(value);
   if (!isPromise(validated)) return validated.issues && problemOf(validated.issues);
   validated.catch(() => undefined);

@@ -5,12 +5,12 @@
 import type { BranchReply } from './branch-caller.ts';
 import type { Calls } from './calls.ts';
 import {
+  type BranchContext,
   branchProtocolOf,
   type Context,
   runAndSubmit,
   type Started,
   type StartOptions,
-  type Surroundings,
   started,
 } from './context.ts';
 import type { CallOptions } from './coordinator/coordinator.ts';
@@ -32,7 +32,7 @@ export class Xa {
   readonly #calls: Calls;
   readonly #signal: AbortSignal | undefined;
 
-  constructor(context: Context, transaction: Started, { parent, calls, signal }: Surroundings) {
+  constructor(context: Context, transaction: Started, { parent, calls, signal }: BranchContext) {
     this.#context = context;
     this.#transaction = transaction;
     this.#ids = new BranchIds(parent);

@@ -1,7 +1,7 @@
 // The endpoints for tokens and logins (docs/security.md).
 
 import { z } from 'zod';
-import { dryRun, type Endpoints, NOTHING, raftIndex, reason, text } from './endpoint.ts';
+import { dryRun, type Endpoints, NO_INPUT, raftIndex, reason, text } from './endpoint.ts';
 
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
@@ -71,13 +71,13 @@ export const ACCESS_ENDPOINTS = {
   'GET /v1/whoami': {
     needs: 'credentials',
     summary: 'Get the identity and permissions of the caller. Works without a quorum.',
-    input: NOTHING,
+    input: NO_INPUT,
     response: identity,
   },
   'GET /v1/tokens': {
     needs: 'security:admin',
     summary: 'List tokens, including expired ones.',
-    input: NOTHING,
+    input: NO_INPUT,
     response: z.object({ tokens: z.array(token) }),
   },
   'POST /v1/tokens': {
@@ -120,7 +120,7 @@ export const ACCESS_ENDPOINTS = {
   'GET /v1/login': {
     needs: 'nothing',
     summary: 'List the login methods available to this client. Needs no credentials.',
-    input: NOTHING,
+    input: NO_INPUT,
     response: z.object({
       profile: z.enum(['open', 'strict']),
       ways: z
@@ -132,13 +132,13 @@ export const ACCESS_ENDPOINTS = {
     needs: 'credentials',
     summary:
       'Exchange the credentials in the Authorization header for a cookie that is valid on every node.',
-    input: NOTHING,
+    input: NO_INPUT,
     response: identity,
   },
   'POST /v1/login/oidc': {
     needs: 'nothing',
     summary: 'Start an OIDC login. The page then redirects the browser to `url`.',
-    input: NOTHING,
+    input: NO_INPUT,
     response: z.object({ url: z.string() }),
   },
   'POST /v1/login/oidc/finish': {
@@ -150,13 +150,13 @@ export const ACCESS_ENDPOINTS = {
   'POST /v1/logout': {
     needs: 'credentials',
     summary: 'End the login of this cookie on every node.',
-    input: NOTHING,
+    input: NO_INPUT,
     response: z.object({ index: raftIndex.nullable() }),
   },
   'GET /v1/logins': {
     needs: 'security:admin',
     summary: 'List browser logins.',
-    input: NOTHING,
+    input: NO_INPUT,
     response: z.object({ logins: z.array(login) }),
   },
   'POST /v1/logins/{id}/revoke': {

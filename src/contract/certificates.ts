@@ -1,7 +1,7 @@
 // The endpoints for one node's certificates (docs/operations/certificates.md).
 
 import { z } from 'zod';
-import { type Endpoints, NOTHING, reason } from './endpoint.ts';
+import { type Endpoints, NO_INPUT, reason } from './endpoint.ts';
 
 const certificate = z.object({
   subject: z.string(),
@@ -31,7 +31,7 @@ export const CERTIFICATES_ENDPOINTS = {
   'GET /v1/certificates': {
     needs: 'status:read',
     summary: "Get this node's certificates and CAs. Works without a leader.",
-    input: NOTHING,
+    input: NO_INPUT,
     response: z.object({
       uses,
       warnings: z
@@ -43,7 +43,7 @@ export const CERTIFICATES_ENDPOINTS = {
   'GET /v1/signing-keys': {
     needs: 'nothing',
     summary: "Get the public keys that verify this node's calls, as a JWKS. Needs no credentials.",
-    input: NOTHING,
+    input: NO_INPUT,
     response: z.object({
       keys: z
         .array(

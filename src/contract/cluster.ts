@@ -3,7 +3,7 @@
 // Unlike the rest of /v1, their responses omit missing values instead of using null.
 
 import { z } from 'zod';
-import { type Endpoints, NOTHING, reason, text } from './endpoint.ts';
+import { type Endpoints, NO_INPUT, reason, text } from './endpoint.ts';
 
 const id = z.int().min(1).describe('Node id.');
 const ids = z.array(z.int());
@@ -45,7 +45,7 @@ export const CLUSTER_ENDPOINTS = {
     isOpen: true,
     summary: "Get this node's status, even while it is starting or overloaded.",
     isProbe: true,
-    input: NOTHING,
+    input: NO_INPUT,
     response: z.object({
       nodeId: z.int().describe('0 until the node has an id.'),
       version: z.string(),
@@ -90,7 +90,7 @@ export const CLUSTER_ENDPOINTS = {
     needs: 'status:read',
     isOpen: true,
     summary: 'List members and their health. Works without a quorum.',
-    input: NOTHING,
+    input: NO_INPUT,
     response: z.object({
       clusterId: z.string(),
       clusterVersion: z.int(),

@@ -1,9 +1,9 @@
 // The CLI's --json output, where it is not an endpoint's response (docs/cli.md).
 
 import { z } from 'zod';
-import { type AnswerOf, ENDPOINTS, type EndpointName, type Unchangeable } from './index.ts';
+import { type DeepReadonly, ENDPOINTS, type EndpointName, type ResponseOf } from './index.ts';
 
-function ofEachNode<Answer extends z.ZodType>(answer: Answer) {
+function perNode<Schema extends z.ZodType>(answer: Schema) {
   return z.object({
     nodes: z.array(
       z.object({ endpoint: z.string(), answer: answer.nullable(), problem: z.string().nullable() }),
@@ -73,8 +73,8 @@ export const OUTPUTS = {
     lines: z.array(z.record(z.string(), z.unknown())),
     nodes: z.array(z.object({ nodeId: z.int(), problem: z.string().nullable() })),
   }),
-  nodes: ofEachNode(ENDPOINTS['GET /v1/node'].response),
-  certificates: ofEachNode(ENDPOINTS['GET /v1/certificates'].response),
+  nodes: perNode(ENDPOINTS['GET /v1/node'].response),
+  certificates: perNode(ENDPOINTS['GET /v1/certificates'].response),
   transaction: ENDPOINTS['GET /v1/transactions/{gid}'].response.extend(
     ENDPOINTS['GET /v1/transactions/{gid}/repairs'].response.shape,
   ),
@@ -130,5 +130,5 @@ export const OUTPUTS = {
 
 export type OutputName = EndpointName | keyof typeof OUTPUTS;
 export type OutputOf<N extends OutputName> = N extends keyof typeof OUTPUTS
-  ? Unchangeable<z.output<(typeof OUTPUTS)[N]>>
-  : AnswerOf<Extract<N, EndpointName>>;
+  ? DeepReadonly<z.output<(typeof OUTPUTS)[N]>>
+  : ResponseOf<Extract<N, EndpointName>>;

@@ -31,7 +31,7 @@ const nodeIds = z
   .optional()
   .describe('Limit to these members. Defaults to all.');
 
-function ofEachMember<Answer extends z.ZodType>(answer: Answer) {
+function perMember<Schema extends z.ZodType>(answer: Schema) {
   const problem = z.string().nullable().describe('Why the member did not respond.');
   return z.object({
     nodes: z.array(z.object({ nodeId: z.int(), answer: answer.nullable(), problem })),
@@ -39,7 +39,7 @@ function ofEachMember<Answer extends z.ZodType>(answer: Answer) {
 }
 
 const leftMs = z.int().describe('Time until the override expires.');
-const levels = ofEachMember(
+const levels = perMember(
   z.object({
     level: level.describe('The setting logging.level, which applies where there is no override.'),
     modules: z.array(z.object({ module: z.string(), level, leftMs })),
@@ -48,7 +48,9 @@ const levels = ofEachMember(
 );
 
 const lines = z.array(z.string()).describe('Raw JSON lines, oldest first.');
-const facts = z.record(z.string(), z.unknown()).describe('Its fields can change with any release.');
+const diagnostics = z
+  .record(z.string(), z.unknown())
+  .describe('Its fields can change with any release.');
 
 export const DEBUGGING_ENDPOINTS = {
   'GET /v1/log/levels': {
@@ -89,7 +91,7 @@ export const DEBUGGING_ENDPOINTS = {
       limit,
       nodeIds,
     }),
-    response: ofEachMember(z.object({ lines })),
+    response: perMember(z.object({ lines })),
   },
   'POST /v1/debug/reports': {
     needs: 'cluster:operate',
@@ -104,14 +106,14 @@ export const DEBUGGING_ENDPOINTS = {
       nodeIds,
       reason: reason.optional(),
     }),
-    response: ofEachMember(
+    response: perMember(
       z.object({
         version: z.string(),
-        status: facts,
-        health: facts,
-        settings: facts,
-        process: facts,
-        disk: facts.nullable(),
+        status: diagnostics,
+        health: diagnostics,
+        settings: diagnostics,
+        process: diagnostics,
+        disk: diagnostics.nullable(),
         metrics: z.string().nullable(),
         lines,
         profile: z.string().nullable().describe('The content of a .cpuprofile file.'),

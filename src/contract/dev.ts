@@ -1,7 +1,7 @@
 // The endpoints of `assent-node --dev --time-skipping`. No other node has them.
 
 import { z } from 'zod';
-import { type Endpoints, NOTHING } from './endpoint.ts';
+import { type Endpoints, NO_INPUT } from './endpoint.ts';
 
 const DAY_MS = 86_400_000;
 
@@ -12,7 +12,7 @@ export const DEV_ENDPOINTS = {
     needs: 'status:read',
     isOpen: true,
     summary: 'Read the time of a node that runs with --dev --time-skipping.',
-    input: NOTHING,
+    input: NO_INPUT,
     response: time,
   },
   'POST /v1/dev/time': {

@@ -45,7 +45,7 @@ export interface Endpoint {
 
 export type Endpoints = Readonly<Record<`${'GET' | 'POST' | 'DELETE'} /v1/${string}`, Endpoint>>;
 
-export const NOTHING = z.strictObject({});
+export const NO_INPUT = z.strictObject({});
 
 /** Well-formed Unicode, so that all nodes store the same UTF-8. */
 export function text(lengthMax: number): z.ZodString {

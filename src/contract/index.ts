@@ -62,10 +62,10 @@ export type StreamName = {
 export type InputOf<N extends EndpointName> = z.input<(typeof ENDPOINTS)[N]['input']>;
 /** An endpoint's input after validation, with defaults applied. */
 export type CheckedInputOf<N extends EndpointName> = z.output<(typeof ENDPOINTS)[N]['input']>;
-export type AnswerOf<N extends EndpointName> = Unchangeable<
+export type ResponseOf<N extends EndpointName> = DeepReadonly<
   z.output<(typeof ENDPOINTS)[N]['response']>
 >;
 
-export type Unchangeable<T> = T extends object
-  ? { readonly [K in keyof T]: Unchangeable<T[K]> }
+export type DeepReadonly<T> = T extends object
+  ? { readonly [K in keyof T]: DeepReadonly<T[K]> }
   : T;

@@ -1,7 +1,7 @@
 // The endpoints for jobs, which repair many transactions (docs/operations/repair.md).
 
 import { z } from 'zod';
-import { dryRun, type Endpoints, limit, NOTHING, raftIndex, reason } from './endpoint.ts';
+import { dryRun, type Endpoints, limit, NO_INPUT, raftIndex, reason } from './endpoint.ts';
 import { filterFields, transactionStatus, transactionType } from './filter.ts';
 
 const id = z
@@ -111,7 +111,7 @@ export const JOB_ENDPOINTS = {
   'GET /v1/jobs': {
     needs: 'txn:read',
     summary: 'List running jobs and the last 100 finished ones, newest first.',
-    input: NOTHING,
+    input: NO_INPUT,
     response: z.object({ jobs: z.array(job) }),
   },
   'GET /v1/jobs/{id}': {

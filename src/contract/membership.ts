@@ -1,7 +1,7 @@
 // The endpoints for the declared members (docs/operations/members.md).
 
 import { z } from 'zod';
-import { type Endpoints, NOTHING, reason, text } from './endpoint.ts';
+import { type Endpoints, NO_INPUT, reason, text } from './endpoint.ts';
 
 const generation = z.int().min(0);
 
@@ -24,7 +24,7 @@ export const MEMBERSHIP_ENDPOINTS = {
     needs: 'status:read',
     isOpen: true,
     summary: 'Get the declared members, and what the leader still has to do.',
-    input: NOTHING,
+    input: NO_INPUT,
     response: membership,
   },
   'POST /v1/membership': {

@@ -1,7 +1,7 @@
 // The endpoints behind `assent import dtm` and `assent cutover` (docs/migrating.md).
 
 import { z } from 'zod';
-import { dryRun, type Endpoints, NOTHING, reason, text } from './endpoint.ts';
+import { dryRun, type Endpoints, NO_INPUT, reason, text } from './endpoint.ts';
 
 const time = z.int().min(0).describe('Unix time in milliseconds.');
 const count = z.int().min(0);
@@ -64,7 +64,7 @@ export const MIGRATION_ENDPOINTS = {
   'GET /v1/migration': {
     needs: 'status:read',
     summary: 'Get the phase of the migration from dtm, and the state of its router.',
-    input: NOTHING,
+    input: NO_INPUT,
     response: migration,
   },
   'POST /v1/migration/phase': {

@@ -2,7 +2,7 @@
 
 import { z } from 'zod';
 import { memberState } from './cluster.ts';
-import { type Endpoints, limit, NOTHING } from './endpoint.ts';
+import { type Endpoints, limit, NO_INPUT } from './endpoint.ts';
 import { transactionStatus } from './filter.ts';
 import { hold } from './transactions.ts';
 
@@ -62,7 +62,7 @@ export const OVERVIEW_ENDPOINTS = {
   'GET /v1/overview': {
     needs: 'txn:read',
     summary: "Get the cluster's health and activity. Works without a quorum.",
-    input: NOTHING,
+    input: NO_INPUT,
     response: z.object({
       nodeId: z.int(),
       nowMs: z.number(),
@@ -128,7 +128,7 @@ export const OVERVIEW_ENDPOINTS = {
   'GET /v1/openapi.json': {
     needs: 'status:read',
     summary: 'Get the OpenAPI 3.1 description.',
-    input: NOTHING,
+    input: NO_INPUT,
     response: z.record(z.string(), z.unknown()),
   },
   'GET /v1/events': {

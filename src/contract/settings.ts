@@ -1,7 +1,7 @@
 // The endpoints for settings (docs/configuration.md).
 
 import { z } from 'zod';
-import { dryRun, type Endpoints, NOTHING, raftIndex, reason, text } from './endpoint.ts';
+import { dryRun, type Endpoints, NO_INPUT, raftIndex, reason, text } from './endpoint.ts';
 
 const value = z.union([text(4_096), z.number(), z.boolean()]);
 const shown = z.union([z.string(), z.number(), z.boolean()]);
@@ -30,7 +30,7 @@ export const SETTINGS_ENDPOINTS = {
   'GET /v1/settings': {
     needs: 'status:read',
     summary: "Get this node's effective settings. Works without a quorum.",
-    input: NOTHING,
+    input: NO_INPUT,
     response: z.object({
       nodeId: z.int(),
       version: z.int(),
@@ -60,7 +60,7 @@ export const SETTINGS_ENDPOINTS = {
   'GET /v1/settings/history': {
     needs: 'status:read',
     summary: 'List the last 100 versions of the settings, newest first.',
-    input: NOTHING,
+    input: NO_INPUT,
     response: z.object({
       versions: z.array(
         z.object({

@@ -1,7 +1,7 @@
 // The endpoints for webhooks and their dead letters (docs/operations/webhooks.md).
 
 import { z } from 'zod';
-import { dryRun, type Endpoints, limit, NOTHING, raftIndex, reason } from './endpoint.ts';
+import { dryRun, type Endpoints, limit, NO_INPUT, raftIndex, reason } from './endpoint.ts';
 import { gid, transactionStatus, transactionType } from './filter.ts';
 
 const DAY_MS = 86_400_000;
@@ -65,7 +65,7 @@ const deadLetter = z.object({
   failure,
 });
 
-const settling = {
+const deadLetterAction = {
   input: z.strictObject({
     name,
     numbers: z
@@ -90,7 +90,7 @@ export const WEBHOOK_ENDPOINTS = {
   'GET /v1/webhooks': {
     needs: 'txn:read',
     summary: 'List webhooks and their backlogs.',
-    input: NOTHING,
+    input: NO_INPUT,
     response: z.object({ webhooks: z.array(webhook) }),
   },
   'POST /v1/webhooks': {
@@ -186,11 +186,11 @@ export const WEBHOOK_ENDPOINTS = {
   'POST /v1/webhooks/{name}/redeliver': {
     needs: 'txn:operate',
     summary: 'Requeue dead letters, with their attempts reset.',
-    ...settling,
+    ...deadLetterAction,
   },
   'POST /v1/webhooks/{name}/discard': {
     needs: 'txn:operate',
     summary: 'Delete dead letters.',
-    ...settling,
+    ...deadLetterAction,
   },
 } as const satisfies Endpoints;

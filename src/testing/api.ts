@@ -8,12 +8,12 @@ import type { Coordinator } from '../engine/operations/index.ts';
 import { LiveSettings } from '../server/config/index.ts';
 import { dtmRoutes } from '../server/dtm/http/routes.ts';
 import { Parameters } from '../server/http/request-body.ts';
-import { type Answer, errorAnswer, invalidAnswer } from '../server/http/response.ts';
+import { type ApiResponse, errorResponse, invalidResponse } from '../server/http/response.ts';
 import type { Route } from '../server/http/route.ts';
 import { InvalidRequestError } from '../server/listener/errors.ts';
 import { bodyText } from '../server/listener/text.ts';
 import { UNLIMITED } from '../server/listener/ticket.ts';
-import { type Received, type Sent, textReceived } from './messages.ts';
+import { type ReceivedResponse, type SentRequest, textReceived } from './messages.ts';
 import type { Settings } from './settings.ts';
 
 const TEST: Actor = { method: 'local', name: 'test', roles: ['admin'], address: '' };
@@ -30,21 +30,21 @@ export class MemoryApi {
     const parts = {
       settings: new LiveSettings(config),
       egress,
-      authorizer: { auditThrottle: { saw: ignore } },
+      authorizer: { auditThrottle: { audit: ignore } },
       version: 'test',
     };
     this.#routes = dtmRoutes(config, parts, clock).routes;
     this.#bodyBytesMax = config.api.bodyBytesMax;
   }
 
-  async serve(request: Sent, coordinator: Coordinator): Promise<Received> {
+  async serve(request: SentRequest, coordinator: Coordinator): Promise<ReceivedResponse> {
     const { pathname } = request.url;
     const general = pathname.slice(0, pathname.lastIndexOf('/') + 1) + SEGMENT;
     const route = this.#routes.find(
       ({ method, path }) => method === request.method && (path === pathname || path === general),
     );
     if (route === undefined) return textReceived(404, `a test cluster does not serve ${pathname}`);
-    const { status, body, code } = await this.#answer(route, request, coordinator);
+    const { status, body, code } = await this.#respond(route, request, coordinator);
     return {
       status,
       headers: code === undefined ? {} : { 'assent-code': code },
@@ -52,10 +52,17 @@ export class MemoryApi {
     };
   }
 
-  async #answer(route: Route, request: Sent, coordinator: Coordinator): Promise<Answer> {
+  async #respond(
+    route: Route,
+    request: SentRequest,
+    coordinator: Coordinator,
+  ): Promise<ApiResponse> {
     const { url, headers, body } = request;
     if (body !== undefined && body.length > this.#bodyBytesMax) {
-      return errorAnswer('BODY_TOO_LARGE', `the body must be at most ${this.#bodyBytesMax} bytes`);
+      return errorResponse(
+        'BODY_TOO_LARGE',
+        `the body must be at most ${this.#bodyBytesMax} bytes`,
+      );
     }
     const segment = route.path.endsWith(SEGMENT) ? url.pathname.split('/').at(-1) : undefined;
     try {
@@ -72,8 +79,8 @@ export class MemoryApi {
         hold: ignore,
       });
     } catch (error) {
-      if (error instanceof InvalidRequestError) return invalidAnswer(error.message);
-      return errorAnswer('INTERNAL', `internal error: ${String(error)}`);
+      if (error instanceof InvalidRequestError) return invalidResponse(error.message);
+      return errorResponse('INTERNAL', `internal error: ${String(error)}`);
     }
   }
 }

@@ -13,14 +13,14 @@ import {
   JsonRpcCaller,
   ProtocolCaller,
 } from '../server/participants/index.ts';
-import type { Purpose, Received, Sent } from './messages.ts';
+import type { Purpose, ReceivedResponse, SentRequest } from './messages.ts';
 import { NO_LOOKUP } from './settings.ts';
 
-export interface CallerParts {
+export interface CallerDeps {
   readonly clock: Clock;
   readonly random: Random;
   readonly clusterId: string;
-  readonly send: (request: Sent) => Promise<Received>;
+  readonly send: (request: SentRequest) => Promise<ReceivedResponse>;
   /** Whether the node has crashed. */
   readonly isOver: () => boolean;
 }
@@ -28,8 +28,8 @@ export interface CallerParts {
 const allow = (): undefined => undefined;
 const close = (): Promise<void> => Promise.resolve();
 
-export function memoryCaller(config: Config, parts: CallerParts): ParticipantCaller {
-  const { clock, random, clusterId } = parts;
+export function memoryCaller(config: Config, deps: CallerDeps): ParticipantCaller {
+  const { clock, random, clusterId } = deps;
   const http = new HttpCaller(
     {
       clock,
@@ -37,7 +37,7 @@ export function memoryCaller(config: Config, parts: CallerParts): ParticipantCal
       lookup: NO_LOOKUP,
       egress: { refusal: allow, refusalToDial: allow },
       connectionsTo: (origin) => ({
-        dispatch: (call) => clock.defer(() => exchange(origin, call, parts)),
+        dispatch: (call) => clock.defer(() => exchange(origin, call, deps)),
         close,
       }),
     },
@@ -61,7 +61,7 @@ function purposeOfCall({ gid, type, branchId, op }: BranchCall): Purpose {
   return { gid, transactionType: type, branchId, op };
 }
 
-function exchange(origin: string, call: DispatchedCall, { send, isOver }: CallerParts): void {
+function exchange(origin: string, call: DispatchedCall, { send, isOver }: CallerDeps): void {
   const state = { isEnded: false };
   const isOpen = (): boolean => !state.isEnded && !isOver();
   const controller = {
@@ -71,7 +71,7 @@ function exchange(origin: string, call: DispatchedCall, { send, isOver }: Caller
       call.onResponseError(controller, error);
     },
   };
-  const answered = ({ status, headers, body }: Received): void => {
+  const responded = ({ status, headers, body }: ReceivedResponse): void => {
     if (isOpen()) call.onResponseStart(controller, status, headers);
     if (isOpen() && body.length > 0) call.onResponseData(controller, body);
     if (!isOpen()) return;
@@ -88,5 +88,5 @@ function exchange(origin: string, call: DispatchedCall, { send, isOver }: Caller
     url: new URL(origin + path),
     headers: headers.flatMap((name, at) => (at % 2 === 0 ? [[name, headers[at + 1] ?? '']] : [])),
     body: body === null ? undefined : Buffer.concat([body].flat()),
-  }).then(answered, (error: unknown) => controller.abort(asError(error)));
+  }).then(responded, (error: unknown) => controller.abort(asError(error)));
 }

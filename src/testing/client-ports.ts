@@ -2,9 +2,9 @@
 
 import { randomUUID } from 'node:crypto';
 import type { Clock, CodeStep } from '../client/clock.ts';
-import { type HttpAnswer, rawPartsOf } from '../client/coordinator/http-answer.ts';
+import { type HttpResponse, rawPartsOf } from '../client/coordinator/http-answer.ts';
 import { type HttpRequest, headersWith } from '../client/coordinator/http-request.ts';
-import type { Ports } from '../client/ports.ts';
+import type { ClientDeps } from '../client/ports.ts';
 import { isError } from '../client/realms.ts';
 import type { Sender } from './messages.ts';
 import type { Network } from './network.ts';
@@ -14,7 +14,7 @@ import { never } from './work.ts';
 
 type StepInterceptor = <T>(step: CodeStep, sender: Sender, work: () => Promise<T>) => Promise<T>;
 
-export interface PortsParts {
+export interface ProcessDeps {
   readonly time: VirtualTime;
   readonly network: Network;
   /** Set by an exploration, which intercepts every step that is code. */
@@ -22,21 +22,21 @@ export interface PortsParts {
 }
 
 /** One process of the application. After its crash it sends, starts and receives nothing. */
-export class ProgramPorts implements Ports {
+export class VirtualProcess implements ClientDeps {
   readonly hasGrpc = false;
   readonly random = NO_JITTER.next;
   readonly newRunId = randomUUID;
   readonly clock: Clock;
-  readonly #parts: PortsParts;
+  readonly #deps: ProcessDeps;
   /** The functions that cancel the open waits and timers. */
   readonly #open = new Set<() => void>();
   #hasCrashed = false;
 
-  constructor(parts: PortsParts) {
-    this.#parts = parts;
+  constructor(deps: ProcessDeps) {
+    this.#deps = deps;
     this.clock = {
-      nowMs: () => parts.time.nowMs,
-      wallMs: () => parts.time.wallMs,
+      nowMs: () => deps.time.nowMs,
+      wallMs: () => deps.time.wallMs,
       after: (delayMs, fire, kind) => this.#after(delayMs, fire, kind),
       working: (work, step) => this.#working(work, step),
     };
@@ -47,7 +47,7 @@ export class ProgramPorts implements Ports {
     for (const end of this.#open) end();
   }
 
-  readonly transport = (request: HttpRequest): Promise<HttpAnswer> => {
+  readonly transport = (request: HttpRequest): Promise<HttpResponse> => {
     const { method, url, body, signal, rawBytesMax } = request;
     const sender = this.#sender();
     const { isGone } = sender;
@@ -63,7 +63,7 @@ export class ProgramPorts implements Ports {
         headers: [...headersWith(request.headers)],
         body: body === undefined ? undefined : Buffer.from(body),
       } as const;
-      const endWait = this.#parts.time.beginWait();
+      const endWait = this.#deps.time.beginWait();
       const end = (): void => {
         this.#open.delete(end);
         signal?.removeEventListener('abort', aborted);
@@ -76,7 +76,7 @@ export class ProgramPorts implements Ports {
       const aborted = (): void => failed(signal?.reason);
       this.#open.add(end);
       signal?.addEventListener('abort', aborted);
-      this.#parts.network.send(sent).then(({ status, headers, body: bytes }) => {
+      this.#deps.network.send(sent).then(({ status, headers, body: bytes }) => {
         end();
         if (isGone()) return;
         const raw =
@@ -87,12 +87,12 @@ export class ProgramPorts implements Ports {
   };
 
   #sender(): Sender {
-    const activity = this.#parts.time.work.current;
-    return { ports: this, activity, isGone: () => this.#hasCrashed || activity?.isDead === true };
+    const activity = this.#deps.time.work.current;
+    return { deps: this, activity, isGone: () => this.#hasCrashed || activity?.isDead === true };
   }
 
   #after(...[delayMs, fire, kind]: Parameters<Clock['after']>): () => void {
-    const { time } = this.#parts;
+    const { time } = this.#deps;
     const { isGone } = this.#sender();
     if (isGone()) return () => undefined;
     const endWait = kind === undefined || kind === 'poll' ? time.beginWait() : undefined;
@@ -111,7 +111,7 @@ export class ProgramPorts implements Ports {
   }
 
   #working<T>(work: () => Promise<T>, step: CodeStep | undefined): Promise<T> {
-    const { time, interceptStep } = this.#parts;
+    const { time, interceptStep } = this.#deps;
     const sender = this.#sender();
     const { isGone } = sender;
     if (isGone()) return never();

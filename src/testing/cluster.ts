@@ -3,7 +3,7 @@
 import { type Duration, durationMs } from '../client/duration.ts';
 import { BranchError, DtmClient, FailureError, type TransactionRecord } from '../client/index.ts';
 import { MemoryApi } from './api.ts';
-import { type PortsParts, ProgramPorts } from './client-ports.ts';
+import { type ProcessDeps, VirtualProcess } from './client-ports.ts';
 import { CLUSTER_URL } from './messages.ts';
 import { Network } from './network.ts';
 import { MemoryNode } from './node.ts';
@@ -25,24 +25,24 @@ import type {
 } from './types.ts';
 
 export const WITHIN = '90d';
-const PATIENCE = '20s';
+const STALL_TIMEOUT = '20s';
 
 export const CLUSTER_OPTIONS = ['services', 'settings', 'library', 'patience'];
 
-export class MemoryCluster implements TestCluster, PortsParts {
+export class MemoryCluster implements TestCluster, ProcessDeps {
   readonly time: VirtualTime;
   readonly network: Network;
   readonly node: MemoryNode;
   readonly records: Records;
-  interceptStep: PortsParts['interceptStep'];
+  interceptStep: ProcessDeps['interceptStep'];
   client: DtmClient;
   readonly library: ClientLibrary;
   #isClosed = false;
 
   constructor(options: ClusterOptions) {
     const settings = settingsOf(options.settings);
-    const patienceMs = durationMs(options.patience ?? PATIENCE, 'patience');
-    const time = new VirtualTime({ nextDueMs: () => this.node.nextDueMs, patienceMs });
+    const stallTimeoutMs = durationMs(options.patience ?? STALL_TIMEOUT, 'patience');
+    const time = new VirtualTime({ nextDueMs: () => this.node.nextDueMs, stallTimeoutMs });
     const api = new MemoryApi(settings, { wallMs: () => time.wallMs });
     this.time = time;
     this.network = new Network(time, (sent) => {
@@ -73,8 +73,8 @@ export class MemoryCluster implements TestCluster, PortsParts {
     });
   }
 
-  newClient(options: TestClientOptions = {}, ports = new ProgramPorts(this)): DtmClient {
-    return new this.library.DtmClient({ ...options, endpoints: [CLUSTER_URL] }, ports as never);
+  newClient(options: TestClientOptions = {}, deps = new VirtualProcess(this)): DtmClient {
+    return new this.library.DtmClient({ ...options, endpoints: [CLUSTER_URL] }, deps as never);
   }
 
   serve(url: string, service: Service): () => void {

@@ -1,4 +1,4 @@
-import { recognise } from '../client/errors.ts';
+import { recognize } from '../client/errors.ts';
 import { isError } from '../client/realms.ts';
 import type { Failure, Finding } from './types.ts';
 
@@ -19,7 +19,7 @@ export class ExplorationError extends Error implements Finding {
   }
 }
 
-recognise(
+recognize(
   ExplorationError,
   (value) => isError(value) && value.name === 'ExplorationError' && 'story' in value,
 );

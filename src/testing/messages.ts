@@ -7,7 +7,7 @@ export const CLUSTER_URL = 'http://assent.test';
 /** The code of the application that has sent a request, or has begun a step. */
 export interface Sender {
   /** The dependencies of the sender's client, which identify its process. */
-  readonly ports: object;
+  readonly deps: object;
   readonly activity: Activity | undefined;
   /** Whether the sender has crashed since. */
   readonly isGone: () => boolean;
@@ -21,19 +21,19 @@ export interface Purpose {
   readonly op: string;
 }
 
-export interface Sent {
+export interface SentRequest {
   readonly from: 'cluster' | 'program';
   readonly sender?: Sender;
   readonly branch?: Purpose | undefined;
   /** The fault that an exploration injects at a provider. */
-  readonly mishap?: 'slow' | 'decline' | undefined;
+  readonly fault?: 'slow' | 'decline' | undefined;
   readonly method: string;
   readonly url: URL;
   readonly headers: readonly [string, string][];
   readonly body: Buffer | undefined;
 }
 
-export interface Received {
+export interface ReceivedResponse {
   readonly status: number;
   /** The headers, by lowercase name. */
   readonly headers: Readonly<Record<string, string>>;
@@ -42,16 +42,16 @@ export interface Received {
   readonly thrown?: Error;
 }
 
-export function textReceived(status: number, text: string): Received {
+export function textReceived(status: number, text: string): ReceivedResponse {
   return { status, headers: {}, body: Buffer.from(text) };
 }
 
-export function jsonReceived(status: number, value: unknown): Received {
+export function jsonReceived(status: number, value: unknown): ReceivedResponse {
   const headers = { 'content-type': 'application/json' };
   return { status, headers, body: Buffer.from(JSON.stringify(value)) };
 }
 
-export function purposeOf({ url, branch }: Sent): Purpose {
+export function purposeOf({ url, branch }: SentRequest): Purpose {
   const query = (name: string): string | undefined => url.searchParams.get(name) ?? undefined;
   return {
     gid: branch?.gid ?? query('gid') ?? '',

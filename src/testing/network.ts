@@ -8,8 +8,8 @@ import {
   connectionRefused,
   connectionReset,
   purposeOf,
-  type Received,
-  type Sent,
+  type ReceivedResponse,
+  type SentRequest,
   textReceived,
 } from './messages.ts';
 import { type Handler, handlerOf, prefixOf } from './services.ts';
@@ -25,7 +25,7 @@ export interface ServedProvider {
   readonly keyLifetimeMs: number;
   readonly declineStatus: number;
   readonly delayMsMax: number;
-  handle(sent: Sent): Promise<Received>;
+  handle(sent: SentRequest): Promise<ReceivedResponse>;
 }
 
 interface Served {
@@ -37,7 +37,7 @@ export class Network {
   /** The last `CALLS_MAX` calls. */
   readonly calls: RecordedCall[] = [];
   /** Set by an exploration, which intercepts every request, and decides whether to deliver it. */
-  intercept: ((sent: Sent) => Promise<Received>) | undefined;
+  intercept: ((sent: SentRequest) => Promise<ReceivedResponse>) | undefined;
   readonly #time: VirtualTime;
   readonly #cluster: Handler;
   readonly #services = new Map<string, Served>();
@@ -64,11 +64,11 @@ export class Network {
     return this.#servedAt(origin + pathname)?.provider;
   }
 
-  send(sent: Sent): Promise<Received> {
+  send(sent: SentRequest): Promise<ReceivedResponse> {
     return this.intercept?.(sent) ?? this.deliver(sent);
   }
 
-  async deliver(sent: Sent): Promise<Received> {
+  async deliver(sent: SentRequest): Promise<ReceivedResponse> {
     const { url } = sent;
     if (url.origin === CLUSTER_URL && sent.from === 'program') return this.#cluster(sent);
     const call = this.#record(sent);
@@ -85,7 +85,7 @@ export class Network {
     }
   }
 
-  #handle(sent: Sent, call: RecordedCall): Promise<Received> {
+  #handle(sent: SentRequest, call: RecordedCall): Promise<ReceivedResponse> {
     const handler = this.#servedAt(call.url)?.handler;
     return new Promise((resolve, reject) => {
       if (handler === undefined) throw connectionRefused(`the test has no service at ${call.url}`);
@@ -110,7 +110,7 @@ export class Network {
     return undefined;
   }
 
-  #record(sent: Sent): RecordedCall {
+  #record(sent: SentRequest): RecordedCall {
     const { from, method, url, headers, body } = sent;
     const { gid, branchId, op } = purposeOf(sent);
     const call = {

@@ -26,7 +26,7 @@ export const NO_JITTER = { next: (): number => 0.5 };
 const AT_ONCE = (): Promise<void> => Promise.resolve();
 
 /** The node's state from one start to its crash. */
-class Life {
+class Incarnation {
   readonly files: MemoryFiles;
   readonly stores: Map<string, MemoryKv>;
   /** The functions that reset the open requests. */
@@ -34,7 +34,7 @@ class Life {
   replica: LocalReplica | undefined;
   isOver = false;
 
-  constructor(earlier?: Life) {
+  constructor(earlier?: Incarnation) {
     this.files = new MemoryFiles(AT_ONCE, earlier?.files);
     this.stores = new Map([...(earlier?.stores ?? [])].map(([path, kv]) => [path, kv.snapshot()]));
   }
@@ -50,7 +50,7 @@ export class MemoryNode {
   readonly #settings: Settings;
   readonly #records: Records;
   #appliedIndex = 0;
-  #life = new Life();
+  #incarnation = new Incarnation();
   #opened: Promise<LocalReplica>;
 
   constructor(time: VirtualTime, network: Network, settings: Settings, records: Records) {
@@ -60,12 +60,14 @@ export class MemoryNode {
     this.#settings = settings;
     const { directory } = settings.replica;
     const log = { segmentBytes: SEGMENT_BYTES };
-    const life = this.#life;
-    this.#opened = this.#start(life, () => formatDirectory(life.files, directory, IDENTITY, log));
+    const incarnation = this.#incarnation;
+    this.#opened = this.#start(incarnation, () =>
+      formatDirectory(incarnation.files, directory, IDENTITY, log),
+    );
   }
 
   get isReady(): boolean {
-    return this.#life.replica?.scheduler.nextLookMs !== undefined;
+    return this.#incarnation.replica?.scheduler.nextWakeMs !== undefined;
   }
 
   /**
@@ -73,8 +75,8 @@ export class MemoryNode {
    * unknown.
    */
   get nextDueMs(): number {
-    const { replica } = this.#life;
-    const lookMs = replica?.scheduler.nextLookMs;
+    const { replica } = this.#incarnation;
+    const lookMs = replica?.scheduler.nextWakeMs;
     if (replica === undefined || lookMs === undefined) return this.#time.nowMs;
     return this.#time.nowMs + lookMs - replica.raft.logTimeNowMs();
   }
@@ -84,7 +86,7 @@ export class MemoryNode {
    * response, so it is an activity, which waits only while it is in the engine.
    */
   serve<T>(handle: (coordinator: Coordinator) => Promise<T>): Promise<T> {
-    const life = this.#life;
+    const incarnation = this.#incarnation;
     const { work } = this.#time;
     const route = async (): Promise<T> => {
       const { coordinator } = await work.waitFor(this.#opened);
@@ -92,63 +94,66 @@ export class MemoryNode {
     };
     return new Promise((resolve, reject) => {
       const reset = (): void => reject(connectionReset());
-      life.connections.add(reset);
+      incarnation.connections.add(reset);
       void work
-        .run('a request to the cluster', route, { isDetached: true, isGone: () => life.isOver })
+        .run('a request to the cluster', route, {
+          isDetached: true,
+          isGone: () => incarnation.isOver,
+        })
         .then(resolve, reject)
-        .finally(() => life.connections.delete(reset));
+        .finally(() => incarnation.connections.delete(reset));
     });
   }
 
   /** What was only in memory is lost, and the next leader takes over from the log. */
   crash(): void {
-    const crashed = this.#life;
+    const crashed = this.#incarnation;
     this.stop();
-    this.#life = new Life(crashed);
-    this.#opened = this.#start(this.#life, AT_ONCE);
+    this.#incarnation = new Incarnation(crashed);
+    this.#opened = this.#start(this.#incarnation, AT_ONCE);
     this.#time.noteEvent();
     for (const reset of crashed.connections) reset();
   }
 
   stop(): void {
-    this.#life.isOver = true;
+    this.#incarnation.isOver = true;
   }
 
-  #start(life: Life, prepare: () => Promise<unknown>): Promise<LocalReplica> {
-    const opening = this.#time.work.outside(() => prepare().then(() => this.#open(life)));
-    opening.catch((error: unknown) => this.#failed(life, error));
+  #start(incarnation: Incarnation, prepare: () => Promise<unknown>): Promise<LocalReplica> {
+    const opening = this.#time.work.outside(() => prepare().then(() => this.#open(incarnation)));
+    opening.catch((error: unknown) => this.#failed(incarnation, error));
     return opening;
   }
 
-  async #open(life: Life): Promise<LocalReplica> {
+  async #open(incarnation: Incarnation): Promise<LocalReplica> {
     const { config, replica } = this.#settings;
     const open = (path: string): Promise<MemoryKv> => {
-      const kv = life.stores.get(path) ?? new MemoryKv();
-      life.stores.set(path, kv);
+      const kv = incarnation.stores.get(path) ?? new MemoryKv();
+      incarnation.stores.set(path, kv);
       return Promise.resolve(kv);
     };
-    life.replica = await LocalReplica.open(
+    incarnation.replica = await LocalReplica.open(
       {
-        files: life.files,
+        files: incarnation.files,
         kvOpener: { open },
-        clock: this.#clockOf(life, false),
+        clock: this.#clockOf(incarnation, false),
         random: NO_JITTER,
-        fatal: (error) => this.#failed(life, error),
+        fatal: (error) => this.#failed(incarnation, error),
         logger: SILENT,
         connect: () => NO_PEERS,
         caller: memoryCaller(config, {
-          clock: this.#clockOf(life, true),
+          clock: this.#clockOf(incarnation, true),
           random: NO_JITTER,
           clusterId: IDENTITY.clusterId,
           send: (request) => this.#network.send(request),
-          isOver: () => life.isOver,
+          isOver: () => incarnation.isOver,
         }),
         observers: [{ applied: (entry) => this.#applied(entry) }],
       },
       replica,
     );
-    life.replica.start();
-    return life.replica;
+    incarnation.replica.start();
+    return incarnation.replica;
   }
 
   #applied({ index, changes }: AppliedEntry): void {
@@ -167,17 +172,17 @@ export class MemoryNode {
     }
   }
 
-  #failed(life: Life, cause: unknown): void {
-    if (life.isOver) return;
+  #failed(incarnation: Incarnation, cause: unknown): void {
+    if (incarnation.isOver) return;
     this.stop();
     this.#time.stop(new Error(`the test cluster has failed: ${String(cause)}`, { cause }));
-    for (const reset of life.connections) reset();
+    for (const reset of incarnation.connections) reset();
   }
 
-  #clockOf(life: Life, isExact: boolean): Clock {
+  #clockOf(incarnation: Incarnation, isExact: boolean): Clock {
     const time = this.#time;
     const whileAlive = (run: () => void) => (): void => {
-      if (!life.isOver) run();
+      if (!incarnation.isOver) run();
     };
     return {
       monotonicMs: () => time.nowMs,

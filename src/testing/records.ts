@@ -7,13 +7,13 @@ import type { VirtualTime } from './time.ts';
 /** Records are copied in batches, long before the shortest retention is over. */
 const COPY_DELAY_MS = 60_000;
 
-export interface Begun {
+export interface TrackedTransaction {
   readonly gid: string;
   hasEnded: boolean;
   copy?: Promise<TransactionRecord | undefined>;
 }
 
-export interface RecordsParts {
+export interface RecordsDeps {
   readonly time: VirtualTime;
   readonly retentionMs: number;
   readonly query: (gid: string) => Promise<TransactionRecord | undefined>;
@@ -24,16 +24,16 @@ export class Records {
    * The transactions in the order of their creation. A gid that is reused after its retention is
    * here twice.
    */
-  readonly all: Begun[] = [];
-  readonly #newest = new Map<string, Begun>();
-  readonly #uncopied: Begun[] = [];
-  readonly #parts: RecordsParts;
+  readonly all: TrackedTransaction[] = [];
+  readonly #newest = new Map<string, TrackedTransaction>();
+  readonly #uncopied: TrackedTransaction[] = [];
+  readonly #deps: RecordsDeps;
 
-  constructor(parts: RecordsParts) {
-    this.#parts = parts;
+  constructor(deps: RecordsDeps) {
+    this.#deps = deps;
   }
 
-  newest(gid: string): Begun | undefined {
+  newest(gid: string): TrackedTransaction | undefined {
     return this.#newest.get(gid);
   }
 
@@ -47,16 +47,16 @@ export class Records {
     if (begun.hasEnded || !change.hasEnded) return;
     begun.hasEnded = true;
     if (this.#uncopied.push(begun) === 1)
-      this.#parts.time.stopAfter(COPY_DELAY_MS, () => void this.copyEnded());
+      this.#deps.time.stopAfter(COPY_DELAY_MS, () => void this.copyEnded());
   }
 
-  recordOf({ gid, copy }: Begun): Promise<TransactionRecord | undefined> {
-    return copy ?? this.#parts.query(gid);
+  recordOf({ gid, copy }: TrackedTransaction): Promise<TransactionRecord | undefined> {
+    return copy ?? this.#deps.query(gid);
   }
 
   /** Never rejects. */
   async copyEnded(): Promise<void> {
-    const { time, retentionMs, query } = this.#parts;
+    const { time, retentionMs, query } = this.#deps;
     const batch = this.#uncopied.splice(0);
     if (batch.length === 0) return;
     // Otherwise a long skip would leap over the housekeeping that deletes them.

@@ -4,10 +4,10 @@
 import { createServer, type IncomingMessage, type RequestOptions, request } from 'node:http';
 import { type Duplex, duplexPair } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
-import { CLUSTER_URL, type Received, type Sent } from './messages.ts';
+import { CLUSTER_URL, type ReceivedResponse, type SentRequest } from './messages.ts';
 import type { FetchHandler, HttpServer, Service } from './types.ts';
 
-export type Handler = (sent: Sent) => Promise<Received>;
+export type Handler = (sent: SentRequest) => Promise<ReceivedResponse>;
 
 const LOOPBACK = /^(?:localhost|127(?:\.\d{1,3}){3}|\[::1\])$/;
 
@@ -20,13 +20,13 @@ export function prefixOf(at: string): string {
   return url.origin + url.pathname.replace(/\/+$/, '');
 }
 
-export async function receivedOf(response: Response): Promise<Received> {
+export async function receivedOf(response: Response): Promise<ReceivedResponse> {
   const { status, headers } = response;
   const body = Buffer.from(await response.arrayBuffer());
   return { status, headers: Object.fromEntries(headers), body };
 }
 
-export function responseOf({ status, headers, body }: Received): Response {
+export function responseOf({ status, headers, body }: ReceivedResponse): Response {
   return new Response(body.length === 0 ? null : body, { status, headers });
 }
 
@@ -91,7 +91,7 @@ function overLoopback(given: string | URL, name: string): Handler {
   return (sent) => exchange(sent, { host, port: to.port, agent: false });
 }
 
-async function exchange(sent: Sent, options: RequestOptions): Promise<Received> {
+async function exchange(sent: SentRequest, options: RequestOptions): Promise<ReceivedResponse> {
   const { method, url, body } = sent;
   const headers = { host: url.host, ...Object.fromEntries(sent.headers) };
   const response = await new Promise<IncomingMessage>((resolve, reject) => {
@@ -102,7 +102,7 @@ async function exchange(sent: Sent, options: RequestOptions): Promise<Received> 
   const texts = Object.entries(response.headers).map(([name, value]) => [name, String(value)]);
   return {
     status: response.statusCode ?? 0,
-    headers: Object.fromEntries(texts) as Received['headers'],
+    headers: Object.fromEntries(texts) as ReceivedResponse['headers'],
     body: await buffer(response),
   };
 }

@@ -60,18 +60,18 @@ interface Timer {
   readonly fire: () => void;
 }
 
-export interface TimeParts {
+export interface TimeDeps {
   /** When the cluster next has work on a transaction. */
   readonly nextDueMs: () => number;
   /** How long, in real time, virtual time may stand still while somebody waits for it. */
-  readonly patienceMs: number;
+  readonly stallTimeoutMs: number;
 }
 
 export class VirtualTime {
-  readonly work = new Work(() => this.#stir());
+  readonly work = new Work(() => this.#wake());
   /** Is called when everything is idle. Returns true if it has started something. */
-  onRest: (() => boolean) | undefined;
-  readonly #parts: TimeParts;
+  onIdle: (() => boolean) | undefined;
+  readonly #deps: TimeDeps;
   readonly #startMs = Date.now();
   #nowMs = -START_MS;
   #eventfulAtMs = -START_MS;
@@ -81,13 +81,13 @@ export class VirtualTime {
   /** Requests and timers that the application awaits. */
   #awaitedCount = 0;
   #deferredCount = 0;
-  #isStirred = false;
+  #hasActivity = false;
   #isTurnPlanned = false;
   #realTimer: NodeJS.Timeout | undefined;
   #failure: Error | undefined;
 
-  constructor(parts: TimeParts) {
-    this.#parts = parts;
+  constructor(deps: TimeDeps) {
+    this.#deps = deps;
   }
 
   get nowMs(): number {
@@ -114,7 +114,7 @@ export class VirtualTime {
   #add(delayMs: number, { isExact, isStop, fire }: Omit<Timer, 'atMs'>): Cancel {
     const timer = { atMs: this.#nowMs + Math.max(0, Math.ceil(delayMs)), isExact, isStop, fire };
     this.#timers.add(timer);
-    this.#stir();
+    this.#wake();
     return () => void this.#timers.delete(timer);
   }
 
@@ -122,7 +122,7 @@ export class VirtualTime {
     this.#deferredCount += 1;
     setImmediate(() => {
       this.#deferredCount -= 1;
-      this.#stir();
+      this.#wake();
       run();
     });
   }
@@ -131,7 +131,7 @@ export class VirtualTime {
   pause(durationMs: number): void {
     this.#nowMs += durationMs;
     this.noteEvent();
-    this.#stir();
+    this.#wake();
   }
 
   /** The application waits for something that may need time, until the function is called. */
@@ -176,8 +176,8 @@ export class VirtualTime {
     for (const driver of this.#drivers) driver.end(this.#failure);
   }
 
-  #stir(): void {
-    this.#isStirred = true;
+  #wake(): void {
+    this.#hasActivity = true;
     if (this.#isTurnPlanned || this.#failure !== undefined) return;
     this.#isTurnPlanned = true;
     clearTimeout(this.#realTimer);
@@ -186,13 +186,13 @@ export class VirtualTime {
 
   /** Acts only after a whole turn of the event loop in which nothing happened. */
   #turn(): void {
-    if (this.#isStirred || this.#deferredCount > 0) {
-      this.#isStirred = false;
+    if (this.#hasActivity || this.#deferredCount > 0) {
+      this.#hasActivity = false;
       setImmediate(() => this.#turn());
       return;
     }
     this.#isTurnPlanned = false;
-    if (this.#failure === undefined && this.#act()) this.#stir();
+    if (this.#failure === undefined && this.#act()) this.#wake();
   }
 
   /** Returns false if only the application or real time can change anything. */
@@ -207,10 +207,10 @@ export class VirtualTime {
     const { working } = this.work;
     if (working !== undefined) {
       const hint = 'If it waits for the test or for time, use cluster.waitFor or cluster.sleep';
-      const still = `${working.name} has worked for ${durationText(this.#parts.patienceMs)} of real time`;
+      const still = `${working.name} has worked for ${durationText(this.#deps.stallTimeoutMs)} of real time`;
       return this.#giveUpLater('working', `${still}, and time stands still meanwhile. ${hint}`);
     }
-    if (this.onRest?.() === true) return true;
+    if (this.onIdle?.() === true) return true;
     const nextMs = first?.atMs ?? Number.POSITIVE_INFINITY;
     return this.#drivers.size > 0 ? this.#skip(nextMs) : this.#flow(nextMs);
   }
@@ -230,7 +230,7 @@ export class VirtualTime {
 
   #leap(drivers: readonly Driver[], nextMs: number): boolean {
     const exactMs = this.#firstTimer(({ isExact }) => isExact)?.atMs ?? Number.POSITIVE_INFINITY;
-    const dueMs = Math.min(exactMs, this.#parts.nextDueMs());
+    const dueMs = Math.min(exactMs, this.#deps.nextDueMs());
     const idleMs = this.#nowMs - this.#eventfulAtMs;
     if (dueMs === Number.POSITIVE_INFINITY && drivers.every(({ needs }) => needs !== 'time')) {
       const isKnown = drivers.every(({ needs }) => needs === 'cluster');
@@ -258,7 +258,7 @@ export class VirtualTime {
     if (this.#awaitedCount === 0 || nextMs === Number.POSITIVE_INFINITY) return false;
     this.#realTimer = setTimeout(() => {
       this.#nowMs = nextMs;
-      this.#stir();
+      this.#wake();
     }, nextMs - this.#nowMs);
     return false;
   }
@@ -267,7 +267,7 @@ export class VirtualTime {
     if (this.#drivers.size === 0) return false;
     this.#realTimer = setTimeout(() => {
       for (const driver of this.#drivers) driver.end(new StandstillError(reason, message));
-    }, this.#parts.patienceMs);
+    }, this.#deps.stallTimeoutMs);
     return false;
   }
 

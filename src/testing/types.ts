@@ -26,7 +26,7 @@ export type Service =
 
 /** What `import * as library from 'assent-client'` gives. */
 export interface ClientLibrary<Client = DtmClient> {
-  readonly DtmClient: new (options: ClientOptions, ports: never) => Client;
+  readonly DtmClient: new (options: ClientOptions, deps: never) => Client;
   readonly FailureError: new (reason: string) => Error;
   readonly BranchError: new (message: string) => Error;
 }

@@ -94,7 +94,7 @@ async function runHere(options: RunOptions, whyNoNamespaces?: string): Promise<n
       launcher: whyNoNamespaces === undefined ? ['setpriv', '--pdeathsig', 'KILL'] : [],
     },
   );
-  for (const signal of SIGNALS) process.on(signal, () => chaos.patience.end(`ended by ${signal}`));
+  for (const signal of SIGNALS) process.on(signal, () => chaos.waiter.end(`ended by ${signal}`));
   const hasPassed = await chaos.run();
   tellSkipped();
   return hasPassed ? 0 : 1;

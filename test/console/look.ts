@@ -14,7 +14,7 @@ import { startSubscriptions } from './lib/subscription.ts';
 
 const DRAWN_AFTER_MS = 2_000;
 
-const [folder = '.', ...wishes] = process.argv.slice(2);
+const [folder = '.', ...pageSpecs] = process.argv.slice(2);
 const stage = await startStage();
 const program = await startProgram(stage);
 const payouts = await startPayouts(stage);
@@ -31,8 +31,8 @@ try {
   });
   await (await program.start('flow-2')).signal('approval', { approved: true });
   const { payments } = await seedShop(stage, '', 40);
-  for (const [at, wish] of wishes.entries()) {
-    const [address = '/', ...words] = wish.split(',');
+  for (const [at, pageSpec] of pageSpecs.entries()) {
+    const [address = '/', ...words] = pageSpec.split(',');
     const as = (['viewer', 'stranger'] as const).find((one) => words.includes(one));
     const { page, problems } = await stage.visit(
       address.replace('TARGET', encodeURIComponent(payments.url)),
@@ -53,7 +53,7 @@ try {
     await page.waitForTimeout(DRAWN_AFTER_MS);
     const path = join(folder, `${at + 1}.png`);
     await page.screenshot({ path, fullPage: true });
-    console.log(path, wish, ...problems);
+    console.log(path, pageSpec, ...problems);
     await page.context().close();
   }
   await payout.cancel();

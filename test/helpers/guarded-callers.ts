@@ -22,7 +22,7 @@ import { REAL_CLOCK } from './real-clock.ts';
 
 type Flags = Readonly<Record<string, string>>;
 
-const PATIENCE_MS = 30_000;
+const TIMEOUT_MS = 30_000;
 /** The system gives no service of a test such a port. */
 const OWN_PORTS = { 'listen.httpPort': '701', 'listen.grpcPort': '702', 'listen.peerPort': '703' };
 
@@ -83,8 +83,8 @@ export async function guardedCallers(flags: Flags = {}, dockerHost = false) {
     ...DEFAULT_PARTICIPANTS_CONFIG,
     dockerHost,
     addressRefreshMs: policy.settings.current.participants.addressRefreshMs,
-    connectTimeoutMs: PATIENCE_MS,
-    sendDelayMsMax: PATIENCE_MS,
+    connectTimeoutMs: TIMEOUT_MS,
+    sendDelayMsMax: TIMEOUT_MS,
   };
   const tlsThreadFile =
     egress.authorities === undefined
@@ -101,7 +101,7 @@ export async function guardedCallers(flags: Flags = {}, dockerHost = false) {
   ): Promise<string | undefined> => {
     const ids = { gid: 'g', type: 'saga', branchId: '01', op: 'action' } as const;
     // With this protocol, the form of the URL chooses the transport.
-    const how = { url, protocol: 'json-rpc', headers, timeoutMs: PATIENCE_MS } as const;
+    const how = { url, protocol: 'json-rpc', headers, timeoutMs: TIMEOUT_MS } as const;
     const outcome = await new Promise<CallOutcome>((resolve) => {
       caller.call({ ...ids, ...how, payload: Buffer.from('{}') }, mayWrite, resolve);
     });

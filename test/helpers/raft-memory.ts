@@ -192,7 +192,7 @@ export class MemoryLog implements LogStorage {
     return !this.admission;
   }
 
-  isPreparingRoom(): boolean {
+  isPreallocating(): boolean {
     return false;
   }
 }

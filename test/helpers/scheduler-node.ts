@@ -28,7 +28,7 @@ import {
   StateTransactionSource,
   type TransactionSource,
 } from '../../src/engine/scheduler/index.ts';
-import type { SchedulerPorts } from '../../src/engine/scheduler/ports.ts';
+import type { SchedulerDeps } from '../../src/engine/scheduler/ports.ts';
 import {
   decodeTransaction,
   definitionKey,
@@ -226,8 +226,8 @@ export class SchedulerNode {
       range: (range) => this.state.range(range),
     };
     const { clock, admin } = this;
-    const questions = { answerAsLeader: () => undefined, askLeader: async () => undefined };
-    const shared = { clock, nowMs: () => clock.nowMs, admin, questions };
+    const rpc = { handleAsLeader: () => undefined, callLeader: async () => undefined };
+    const shared = { clock, nowMs: () => clock.nowMs, admin, rpc };
     this.targets = new Targets({ caller: {}, ...shared, throttle: () => this.scheduler.throttle });
     const { alerts: sender, alertsConfig } = options;
     const manager = {
@@ -238,7 +238,7 @@ export class SchedulerNode {
     };
     this.alerts =
       (sender ?? alertsConfig) && new AlertManager(manager, { ...ALERTS_CONFIG, ...alertsConfig });
-    const ports: SchedulerPorts = {
+    const ports: SchedulerDeps = {
       clock: this.clock,
       random: seededRandom(7),
       source: options.source ?? new StateTransactionSource(() => reader),

@@ -32,10 +32,11 @@ export async function secureCallers(over: Partial<ParticipantsConfig> = {}, prel
     lookup,
     tlsThreadFile: await trustingThread(prelude),
     ioThreads: THREADS_OF_CALLERS,
-    answeredTwice: (target: string, gid: string | undefined) => void caught.push({ target, gid }),
+    onDuplicateResponse: (target: string, gid: string | undefined) =>
+      void caught.push({ target, gid }),
   };
-  const patient = { connectTimeoutMs: 30_000, sendDelayMsMax: 30_000 };
-  const config = { ...DEFAULT_PARTICIPANTS_CONFIG, ...patient, ...over };
+  const longTimeouts = { connectTimeoutMs: 30_000, sendDelayMsMax: 30_000 };
+  const config = { ...DEFAULT_PARTICIPANTS_CONFIG, ...longTimeouts, ...over };
   const http = new HttpCaller(ports, config);
   const grpc = new GrpcCaller(ports, config);
   onTestFinished(() => http.close());

@@ -2,10 +2,10 @@
 
 import assert from 'node:assert/strict';
 import {
-  type AnswerOf,
   ENDPOINTS,
   type EndpointName,
   type InputOf,
+  type ResponseOf,
 } from '../../src/contract/index.ts';
 
 /** Rejects with an error that has the fields of the answer and its `status`, if this is not 200. */
@@ -13,7 +13,7 @@ export type V1 = <N extends EndpointName>(
   name: N,
   input?: InputOf<N>,
   headers?: Readonly<Record<string, string>>,
-) => Promise<AnswerOf<N>>;
+) => Promise<ResponseOf<N>>;
 
 /** `base`: such as `http://127.0.0.1:36789`. */
 export function v1At(base: string): V1 {

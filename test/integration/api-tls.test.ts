@@ -124,8 +124,8 @@ describe.each(['httpPort', 'grpcPort'] as const)(
     });
 
     it('makes room for a new client, and does not hold up a stop', async () => {
-      const patient = { 'api.headersTimeoutMs': '1h', 'api.receiveTimeoutMs': '1h' };
-      const { node, [name]: port } = await started({ ...patient, 'api.connectionsMax': '1' });
+      const longTimeouts = { 'api.headersTimeoutMs': '1h', 'api.receiveTimeoutMs': '1h' };
+      const { node, [name]: port } = await started({ ...longTimeouts, 'api.connectionsMax': '1' });
       const stalled = connectPlain(port, host);
       await once(stalled, 'connect');
       const madeRoom = trickleUntilClosed(stalled);

@@ -14,7 +14,7 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { RECORDS_KEPT } from '../../src/cli/audit-chain.ts';
 import { checkFile } from '../../src/cli/audit-copies.ts';
 import { ENTER_SCREEN, LEAVE_SCREEN } from '../../src/cli/screen.ts';
-import type { AnswerOf } from '../../src/contract/index.ts';
+import type { ResponseOf } from '../../src/contract/index.ts';
 import { AUDIT_LOG } from '../../src/engine/admin/index.ts';
 import { assent, launch } from '../helpers/command.ts';
 import { ROOT } from '../helpers/pattern-pages.ts';
@@ -22,7 +22,7 @@ import { ADMIN_TOKEN } from '../unit/server/access/authorizers.ts';
 import { type RealCluster, type RealNode, startCluster } from '../unit/server/real-nodes.ts';
 import { Participant } from './lib/participant.ts';
 
-type AuditRecord = AnswerOf<'GET /v1/audit'>['records'][number];
+type AuditRecord = ResponseOf<'GET /v1/audit'>['records'][number];
 
 const folder = mkdtempSync(join(tmpdir(), 'assent-command-'));
 const urlOf = ({ config }: RealNode) => `http://127.0.0.1:${config.listen.httpPort}`;
@@ -122,7 +122,7 @@ describe('audit verify', () => {
     ],
   ])('finds %s in the copy of one node', async (_what, change, problem) => {
     const liar = await proxy((answer, response) => {
-      const page = JSON.parse(answer.toString()) as AnswerOf<'GET /v1/audit'>;
+      const page = JSON.parse(answer.toString()) as ResponseOf<'GET /v1/audit'>;
       const records = page.records.flatMap((one) => change(one, page.last));
       response.end(
         JSON.stringify({ ...page, records, first: records[0]?.seq, last: records.at(-1)?.seq }),
@@ -139,7 +139,7 @@ describe('audit verify', () => {
 
   it('reads page after page, and does not call it success if a node cannot be read', async () => {
     const sparing = await proxy((answer, response) => {
-      const page = JSON.parse(answer.toString()) as AnswerOf<'GET /v1/audit'>;
+      const page = JSON.parse(answer.toString()) as ResponseOf<'GET /v1/audit'>;
       response.end(
         JSON.stringify({
           ...page,

@@ -19,7 +19,7 @@ import { startCluster } from '../unit/server/real-nodes.ts';
 
 const TRANSPORTS = ['http', 'https', 'json-rpc', 'grpc'] as const;
 type Transport = (typeof TRANSPORTS)[number];
-const PATIENT = { timeout: 20_000, interval: 2 };
+const LONG_WAIT = { timeout: 20_000, interval: 2 };
 const OFTEN = { 'participants.addressRefreshMs': '20' };
 
 async function listening(server: Server, address: string, at: number) {
@@ -235,7 +235,7 @@ it.each(['A', 'SRV'])(
     ]);
     dns.isBroken = false;
     dns.hosts.clear();
-    await expect.poll(() => call(), PATIENT).toBe('dns');
+    await expect.poll(() => call(), LONG_WAIT).toBe('dns');
   },
 );
 

@@ -48,13 +48,13 @@ const server = createServer((request, response) => void respond(request, respons
 
 const order = defineWorkflow({
   name: 'order',
-  input: z.object({ amount: z.number(), patience: z.number().default(600_000) }),
+  input: z.object({ amount: z.number(), timeoutMs: z.number().default(600_000) }),
   signals: { approval: z.object({ approved: z.boolean() }) },
-  async run(flow, { amount, patience }) {
+  async run(flow, { amount, timeoutMs }) {
     const payload = { amount };
     const compensate = { url: `${origin}/release` };
     await flow.call('reserve', { url: `${origin}/reserve`, payload, compensate });
-    const approval = await flow.waitFor('approval', { timeout: patience });
+    const approval = await flow.waitFor('approval', { timeout: timeoutMs });
     if (!approval?.approved) throw new FailureError('not approved');
     const result = z.object({ id: z.string() });
     const retry = { initialInterval: 200, backoffCoefficient: 1 };
@@ -75,7 +75,7 @@ function deploy(path = '/assent') {
   return { client, worker };
 }
 
-async function waiting(input: { patience?: number } = {}) {
+async function waiting(input: { timeoutMs?: number } = {}) {
   const { client, worker } = deploy();
   const handle = await worker.start(order, { amount: 30, ...input }, { gid: newGid() });
   await until('it waits', 20_000, async () =>
@@ -131,7 +131,7 @@ it('does not say that nothing was done after a force stop', async () => {
 });
 
 it('times out of a wait under a new leader, and refuses the late signal', async () => {
-  const { handle, gid } = await waiting({ patience: 3_000 });
+  const { handle, gid } = await waiting({ timeoutMs: 3_000 });
   on.cluster.signal((await on.cluster.leader()).id, 'SIGKILL');
   await expect(handle.result()).rejects.toMatchObject({ kind: 'failed', reason: 'not approved' });
   await expect(handle.signal('approval', { approved: true })).rejects.toThrow('has ended');

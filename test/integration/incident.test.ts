@@ -10,7 +10,7 @@ import type { AddressInfo } from 'node:net';
 import { dirname, join } from 'node:path';
 import { Pool } from 'undici';
 import { expect, it, onTestFinished } from 'vitest';
-import type { AnswerOf } from '../../src/contract/index.ts';
+import type { ResponseOf } from '../../src/contract/index.ts';
 import { LocalCluster } from '../helpers/local-cluster.ts';
 import { ROOT } from '../helpers/pattern-pages.ts';
 import { v1At } from '../helpers/v1.ts';
@@ -21,7 +21,7 @@ const GIDS = Array.from({ length: COUNT }, (_, at) => `transfer-${at + 1}`);
 const CLIENTS = 64;
 const PAGE = join(ROOT, 'docs/operations/incident.md');
 const BLOCK = /^```console\n\$ (.*?[^\\])\n(.*?)^```$/gms;
-const PATIENTLY = { timeout: HANGS_AFTER_MS / 2, interval: 250 };
+const LONG_WAIT = { timeout: HANGS_AFTER_MS / 2, interval: 250 };
 const JOB = { id: 'after-outage' };
 
 /** It has a barrier, as every service must: a new leader repeats the calls whose results the old one has not recorded. */
@@ -156,7 +156,7 @@ it(
     // Each node counts for itself, and the command may ask any of them.
     for (const node of cluster.nodes) {
       await expect
-        .poll(() => v1At(node.url)('GET /v1/stuck'), PATIENTLY)
+        .poll(() => v1At(node.url)('GET /v1/stuck'), LONG_WAIT)
         .toMatchObject({ groups: [{ errorKind: 'http_503', count: COUNT }] });
     }
 
@@ -169,7 +169,7 @@ it(
 
     async function killLeader() {
       await expect
-        .poll(async () => (await v1At(url)('GET /v1/jobs/{id}', JOB)).done, PATIENTLY)
+        .poll(async () => (await v1At(url)('GET /v1/jobs/{id}', JOB)).done, LONG_WAIT)
         .toBeGreaterThan(COUNT / 10);
       const { id } = await cluster.leader();
       cluster.signal(id, 'SIGKILL');
@@ -178,9 +178,9 @@ it(
     const [killedAtMs] = await Promise.all([killLeader(), terminal.type('txn retry')]);
     const heir = await cluster.leader();
     const v1 = v1At(heir.url);
-    await expect.poll(() => bank.barrier.size, PATIENTLY).toBeGreaterThanOrEqual(COUNT);
+    await expect.poll(() => bank.barrier.size, LONG_WAIT).toBeGreaterThanOrEqual(COUNT);
     await expect
-      .poll(() => v1('GET /v1/overview'), PATIENTLY)
+      .poll(() => v1('GET /v1/overview'), LONG_WAIT)
       .toMatchObject({ unfinished: { count: 0 } });
     await terminal.type('stuck');
     await terminal.type('audit list');
@@ -188,7 +188,7 @@ it(
     const job = await v1('GET /v1/jobs/{id}', JOB);
     expect(job).toMatchObject({ status: 'done', total: COUNT, done: COUNT, skipped: 0, failed: 0 });
     expect(job.endedMs).toBeGreaterThan(killedAtMs);
-    const touched = await forAll<AnswerOf<'GET /v1/transactions/{gid}/repairs'>>(
+    const touched = await forAll<ResponseOf<'GET /v1/transactions/{gid}/repairs'>>(
       heir.url,
       (gid) => ({ path: `/v1/transactions/${gid}/repairs` }),
     );

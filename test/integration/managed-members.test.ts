@@ -3,7 +3,7 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import type { AnswerOf } from '../../src/contract/index.ts';
+import type { ResponseOf } from '../../src/contract/index.ts';
 import { assent } from '../helpers/command.ts';
 import { LocalCluster, type LocalNode } from '../helpers/local-cluster.ts';
 import { v1At } from '../helpers/v1.ts';
@@ -16,7 +16,7 @@ const SETTINGS = {
   'log.segmentBytes': '8MiB',
   'log.ballastBytes': '0',
 };
-const PATIENCE = { timeout: 90_000, interval: 50 };
+const LONG_WAIT = { timeout: 90_000, interval: 50 };
 
 async function managedCluster(settings: Record<string, string> = {}) {
   const cluster = await LocalCluster.create({ nodes: 3 });
@@ -28,9 +28,9 @@ async function managedCluster(settings: Record<string, string> = {}) {
     assent(line, { ASSENT_ENDPOINTS: first.map(({ url }) => url).join() });
   const json = async (line: string) =>
     JSON.parse((await run(`${line} --json`)).stdout || '{}') as Partial<
-      AnswerOf<'GET /v1/members'> & AnswerOf<'GET /v1/membership'>
+      ResponseOf<'GET /v1/members'> & ResponseOf<'GET /v1/membership'>
     >;
-  await expect.poll(() => json('member status'), PATIENCE).toMatchObject({ managed: true });
+  await expect.poll(() => json('member status'), LONG_WAIT).toMatchObject({ managed: true });
   return {
     cluster,
     first,
@@ -64,7 +64,7 @@ it('grows, shrinks, takes removed nodes back and replaces a lost disk', async ()
   // One is down during its removal, and learns of it from the others.
   await cluster.stop(fifth.id);
   await apply(first, '--until declared');
-  await expect.poll(() => readiness(fourth), PATIENCE).toBe(503);
+  await expect.poll(() => readiness(fourth), LONG_WAIT).toBe(503);
   const draining = await fetch(`${fourth.url}/api/dtmsvr/query?gid=${gid}`);
   expect([draining.status, draining.headers.get('connection')]).toEqual([200, 'close']);
   expect(await apply(first, '--until removed')).toMatchObject({ code: 0 });
@@ -72,7 +72,7 @@ it('grows, shrinks, takes removed nodes back and replaces a lost disk', async ()
   await cluster.start(fifth.id);
   for (const node of [fourth, fifth]) {
     await expect
-      .poll(() => v1At(node.url)('GET /v1/node'), PATIENCE)
+      .poll(() => v1At(node.url)('GET /v1/node'), LONG_WAIT)
       .toMatchObject({
         phase: 'waiting',
         reason: expect.stringContaining('was removed') as unknown,
@@ -84,16 +84,16 @@ it('grows, shrinks, takes removed nodes back and replaces a lost disk', async ()
   expect(await apply([...first, fourth, fifth])).toMatchObject({ code: 0 });
   expect(await voters()).toEqual([1, 2, 3, 6, 7].map((id) => `voter ${id}`));
   for (const node of [fourth, fifth]) {
-    await expect.poll(() => readiness(node), PATIENCE).toBe(200);
+    await expect.poll(() => readiness(node), LONG_WAIT).toBe(200);
     await expect.poll(() => filesOf(node).filter((name) => /^removed/.test(name))).toEqual([]);
   }
 
   await cluster.start((await cluster.wipe(1)).id);
   await expect
-    .poll(async () => (await run('member list')).stdout, PATIENCE)
+    .poll(async () => (await run('member list')).stdout, LONG_WAIT)
     .toMatch(/voter +empty/);
-  await expect.poll(voters, PATIENCE).toEqual([2, 3, 6, 7, 8].map((id) => `voter ${id}`));
-  await expect.poll(() => readiness(first[0]), PATIENCE).toBe(200);
+  await expect.poll(voters, LONG_WAIT).toEqual([2, 3, 6, 7, 8].map((id) => `voter ${id}`));
+  await expect.poll(() => readiness(first[0]), LONG_WAIT).toBe(200);
   expect(await (await fetch(`${first[0].url}/api/dtmsvr/query?gid=${gid}`)).text()).toContain(
     '"status":"prepared"',
   );
@@ -102,7 +102,7 @@ it('grows, shrinks, takes removed nodes back and replaces a lost disk', async ()
   // A second loss within the hour is left to an operator.
   await cluster.start((await cluster.wipe(1)).id);
   await expect
-    .poll(async () => (await json('member status')).pending?.[0]?.reason, PATIENCE)
+    .poll(async () => (await json('member status')).pending?.[0]?.reason, LONG_WAIT)
     .toContain('soon after the last replacement');
   expect(await run('member replace 8 --yes')).toMatchObject({ code: 0 });
 }, 400_000);
@@ -116,7 +116,7 @@ it('adds no stranger, and refuses what the leader would undo', async () => {
   await apply([first[0], first[1], stranger, naive], '--until declared');
   const reasons = async () => (await json('member status')).pending?.map((one) => one.reason);
   await expect
-    .poll(reasons, PATIENCE)
+    .poll(reasons, LONG_WAIT)
     .toEqual([
       expect.stringContaining('no secret in common'),
       expect.stringContaining('no secret in common'),

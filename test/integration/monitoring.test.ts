@@ -9,7 +9,7 @@ import { freePort } from '../helpers/free-ports.ts';
 import { type RealCluster, type RealNode, startCluster } from '../unit/server/real-nodes.ts';
 
 /** A scan that the machine has held up is followed by a long rest. */
-const PATIENT = { interval: 200, timeout: 150_000 };
+const LONG_WAIT = { interval: 200, timeout: 150_000 };
 
 let cluster: RealCluster;
 afterEach(() => cluster.close());
@@ -101,26 +101,26 @@ it(
         payloads: [payload],
       });
     const shows = (nodes: readonly RealNode[], name: string, value: number) =>
-      Promise.all(nodes.map((node) => expect.poll(() => node.metric(name), PATIENT).toBe(value)));
+      Promise.all(nodes.map((node) => expect.poll(() => node.metric(name), LONG_WAIT).toBe(value)));
     const sagas = 'assent_transactions_unfinished{model="saga",status="submitted"}';
     const first = await cluster.leader();
     await submit(first, 'a');
     await shows(cluster.nodes, sagas, 1);
     await shows(cluster.nodes, 'assent_transactions_stuck{status="submitted",cause="failing"}', 1);
     const tolerance = async () => (await cluster.leader()).metric('assent_raft_failure_tolerance');
-    await expect.poll(tolerance, PATIENT).toBe(1);
+    await expect.poll(tolerance, LONG_WAIT).toBe(1);
     await first.node.stop();
     const second = await cluster.leader();
     await submit(second, 'b');
-    await expect.poll(tolerance, PATIENT).toBe(0);
+    await expect.poll(tolerance, LONG_WAIT).toBe(0);
     const last = (await second.metric('assent_raft_last_index'))!;
     // These fill a file of the log, so that the entries which the stopped node lacks are deleted.
     for (const gid of 'cdef') await submit(second, gid, 'x'.repeat(3_000_000));
     for (const node of cluster.nodes.filter((one) => one !== first))
       await expect
-        .poll(() => node.metric('assent_raft_first_index'), PATIENT)
+        .poll(() => node.metric('assent_raft_first_index'), LONG_WAIT)
         .toBeGreaterThan(last);
     await shows([second, await cluster.startAnother({}, first)], sagas, 6);
   },
-  2 * PATIENT.timeout,
+  2 * LONG_WAIT.timeout,
 );

@@ -39,7 +39,11 @@ it('a node says nothing to an impostor, and one without TLS learns what it lacks
 });
 
 it('handshakes that never end make room for newer ones, and have a deadline', async () => {
-  const crowded = await open(1, own.peer, { ...limits, strangersMax: 1, handshakeMsMax: 600_000 });
+  const crowded = await open(1, own.peer, {
+    ...limits,
+    unauthenticatedMax: 1,
+    handshakeMsMax: 600_000,
+  });
   const sockets = [1, 2].map(() => connectPlain(crowded.port, host));
   await Promise.race(sockets.map(trickleUntilClosed));
   for (const socket of sockets) socket.destroy();

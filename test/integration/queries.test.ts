@@ -5,7 +5,7 @@ import { createServer, get, type IncomingMessage } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { createInterface } from 'node:readline';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { type AnswerOf, ENDPOINTS } from '../../src/contract/index.ts';
+import { ENDPOINTS, type ResponseOf } from '../../src/contract/index.ts';
 import { type RealCluster, type RealNode, startCluster, until } from '../unit/server/real-nodes.ts';
 
 /** It answers with the status that the path begins with. */
@@ -58,7 +58,7 @@ const urlOf = (node: RealNode, path: string) =>
 async function listen(node: RealNode, query = '', headers: Record<string, string> = {}) {
   const request = get(urlOf(node, `/v1/events${query}`), { headers, agent: false });
   const [response] = (await once(request, 'response')) as [IncomingMessage];
-  const events: AnswerOf<'GET /v1/events'>[] = [];
+  const events: ResponseOf<'GET /v1/events'>[] = [];
   let lastId = '';
   createInterface(response)
     .on('line', (line) => {

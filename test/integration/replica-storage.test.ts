@@ -11,7 +11,7 @@ import {
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { setAsideView } from '../../src/engine/backup/set-aside.ts';
-import type { DataPorts } from '../../src/engine/backup/types.ts';
+import type { DataDeps } from '../../src/engine/backup/types.ts';
 import { inspectLog, NodeFiles } from '../../src/engine/log/index.ts';
 import { REBUILD_MARK, setMark } from '../../src/engine/replica/marks.ts';
 import type { Entry } from '../../src/raft/index.ts';
@@ -147,10 +147,10 @@ describe('a state that lost its end', () => {
     await (await openIt()).close();
     const inspect = async () => {
       const aside = await setAsideView(
-        { files: new NodeFiles() } as unknown as DataPorts,
+        { files: new NodeFiles() } as unknown as DataDeps,
         directory,
       );
-      const log = await inspectLog(aside!.ports.files, directory, aside!.generation);
+      const log = await inspectLog(aside!.deps.files, directory, aside!.generation);
       await log.close();
       return log;
     };

@@ -21,7 +21,7 @@ import { listen } from '../helpers/frameworks.ts';
 import { LocalCluster } from '../helpers/local-cluster.ts';
 import { folderWith, service } from '../unit/server/participants/credentials/fixture.ts';
 
-const PATIENT = { timeout: 30_000 };
+const LONG_WAIT = { timeout: 30_000 };
 const newSecret = (): string => randomBytes(24).toString('hex');
 
 /** It echoes the key that it gets, as some providers do. */
@@ -141,7 +141,7 @@ async function startShop() {
       },
     ),
   );
-  const shown = (gid: string) => expect.poll(() => node.run(`txn show ${gid} --json`), PATIENT);
+  const shown = (gid: string) => expect.poll(() => node.run(`txn show ${gid} --json`), LONG_WAIT);
   return { provider, node, client, clientOf, url, order, worker, booked, signatures, shown };
 }
 
@@ -157,7 +157,7 @@ it("the shop's own calls pass, and nobody else moves its money", async () => {
     .saga({ gid: 'sale' })
     .add({ action: `${url}/debit`, compensate: `${url}/refund`, payload })
     .add({ action: `${url}/decline`, compensate: '' })
-    .run({ waitMs: PATIENT.timeout });
+    .run({ waitMs: LONG_WAIT.timeout });
   expect(sale).toMatchObject({ status: 'rolled-back' });
 
   const refund = `${url}/refund?branch_id=01&gid=sale&op=compensate&trans_type=saga`;
@@ -223,7 +223,7 @@ it('a workflow is refunded after all secrets have rotated, and none has leaked',
     (JSON.parse(readFileSync(keysFile, 'utf8')) as { keys: { kid: string; d: string }[] }).keys;
   const secrets = [account.key, ...signingKeys().map(({ d }) => d)];
   const started = await worker.start(order, { cents: 7 }, { gid: 'order-1' });
-  await expect.poll(async () => (await started.status()).waitingFor, PATIENT).toMatch('shipped');
+  await expect.poll(async () => (await started.status()).waitingFor, LONG_WAIT).toMatch('shipped');
 
   account.key = newSecret();
   node.files.write({ key: account.key });
@@ -235,7 +235,7 @@ it('a workflow is refunded after all secrets have rotated, and none has leaked',
   const handle = client.workflow(order, 'order-1');
   await handle.signal('shipped', false);
   await expect(handle.result()).rejects.toMatchObject({ kind: 'failed' });
-  await expect.poll(() => booked, PATIENT).toEqual(['order-1 action -7', 'order-1 compensate 7']);
+  await expect.poll(() => booked, LONG_WAIT).toEqual(['order-1 action -7', 'order-1 compensate 7']);
   expect(account.accepted).toEqual(['/v1/charges amount=7', '/v1/refunds charge=ch_1']);
   expect(new Set(provider.sent('idempotency-key')).size).toBe(2);
   for (const path of ['/callback', '/refund'])

@@ -8,7 +8,7 @@ import { Client, SUCCESS_TEXT, saga } from './lib/client.ts';
 import { GrpcParticipant } from './lib/grpc-participant.ts';
 import { gate, Participant } from './lib/participant.ts';
 
-const PATIENTLY = { timeout: 30_000 };
+const LONG_WAIT = { timeout: 30_000 };
 let http: Participant;
 let grpc: GrpcParticipant;
 let cluster: LocalCluster;
@@ -28,7 +28,7 @@ async function submit(gid: string, action: string, protocol = 'http'): Promise<v
 }
 
 const shown = (target: string) =>
-  expect.poll(() => v1('GET /v1/targets/{target}', { target }), PATIENTLY);
+  expect.poll(() => v1('GET /v1/targets/{target}', { target }), LONG_WAIT);
 
 beforeAll(async () => {
   [http, grpc] = await Promise.all([Participant.start(), GrpcParticipant.start()]);
@@ -99,7 +99,7 @@ it('a pause and limits hold on all protocols, and survive the death of the leade
   answering.open();
   for (const gid of ['by-http', 'by-json-rpc', 'by-grpc']) {
     await expect
-      .poll(() => v1('GET /v1/transactions/{gid}', { gid }), PATIENTLY)
+      .poll(() => v1('GET /v1/transactions/{gid}', { gid }), LONG_WAIT)
       .toMatchObject({ status: 'succeed' });
   }
   await shown(url).toMatchObject({

@@ -7,7 +7,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import type { OutputOf } from '../../src/contract/command.ts';
-import type { AnswerOf } from '../../src/contract/index.ts';
+import type { ResponseOf } from '../../src/contract/index.ts';
 import { freePorts } from '../helpers/free-ports.ts';
 import { LocalCluster } from '../helpers/local-cluster.ts';
 import { ROOT } from '../helpers/pattern-pages.ts';
@@ -18,7 +18,7 @@ import { startLedger } from './ledger.ts';
 import { leaveUnfinished } from './unfinished.ts';
 
 const FINISHED = Number(process.env['MIGRATION_FINISHED'] ?? 4_000);
-const PATIENCE = { timeout: 60_000, interval: 50 };
+const LONG_WAIT = { timeout: 60_000, interval: 50 };
 const PAGE = [
   ...readFileSync(join(ROOT, 'docs/migrating.md'), 'utf8').matchAll(/```sh\n(.*?)\n```/gs),
 ].flatMap(([, block]) => block!.split('\n'));
@@ -59,7 +59,7 @@ async function setUp(store: Store) {
     for (const name of ['stdout', 'stderr'] as const)
       child[name].on('data', (piece) => (seen[name] += String(piece)));
     const ended = new Promise<number | null>((resolve) => child.once('close', resolve));
-    const result = async <Printed = AnswerOf<'GET /v1/migration'>>() => {
+    const result = async <Printed = ResponseOf<'GET /v1/migration'>>() => {
       expect(await ended, seen.stdout + seen.stderr).toBe(0);
       return JSON.parse(seen.stdout.trim().split('\n').at(-1)!) as Printed;
     };
@@ -117,7 +117,7 @@ describe.each(STORES)('dtm on %s', (store) => {
         await subscribe(dtm.url, 'orders', `${ledger.url('ok')}?${name}`);
       // dtm caches its topics.
       const probe = clients.message('probe', ['topic://orders']);
-      await expect.poll(() => overHttp(dtm.url)('submit', probe), PATIENCE).toBe(200);
+      await expect.poll(() => overHttp(dtm.url)('submit', probe), LONG_WAIT).toBe(200);
       await fillHistory(world);
       const goOn = await leaveUnfinished(clients, ledger, overHttp(dtm.url));
       const bytes = Buffer.from([0, 255, 128, 10]);
@@ -132,13 +132,13 @@ describe.each(STORES)('dtm on %s', (store) => {
       expect(checked).toMatchObject({ problems: [], topics: 1, imported: 0 });
       const serving = launch('assent cutover serve');
       await expect
-        .poll(() => serving.seen.stdout + serving.seen.stderr, PATIENCE)
+        .poll(() => serving.seen.stdout + serving.seen.stderr, LONG_WAIT)
         .toContain('"phase":"dtm"');
       clients.start([http, grpc]);
       onTestFinished(() => clients.stop());
       const sent = (count: number) =>
         expect
-          .poll(() => clients.requestCount, PATIENCE)
+          .poll(() => clients.requestCount, LONG_WAIT)
           .toBeGreaterThan(clients.requestCount + count);
       await sent(200);
       await launch('assent cutover split').result();
@@ -161,7 +161,7 @@ describe.each(STORES)('dtm on %s', (store) => {
             await v1At(cluster.nodes[0]!.url)('POST /v1/migration/lookup', { gids: sample })
           ).found.filter((one) => one === 'imported').length;
         const leader = await cluster.leader();
-        await expect.poll(importedCount, { ...PATIENCE, interval: 10 }).toBeGreaterThan(6);
+        await expect.poll(importedCount, { ...LONG_WAIT, interval: 10 }).toBeGreaterThan(6);
         if (victim === 'the leader') cluster.signal(leader.id, 'SIGKILL');
         else {
           importing.child.kill('SIGKILL');
@@ -207,7 +207,7 @@ describe.each(STORES)('dtm on %s', (store) => {
           status: (await query(router, gid)).transaction?.['status'],
           effects: ledger.effectsOf(gid),
         });
-        await expect.poll(look, PATIENCE).toEqual({ gid, ...outcome });
+        await expect.poll(look, LONG_WAIT).toEqual({ gid, ...outcome });
       }
       expect(ledger.callsOf('binary').at(-1)?.body).toEqual(bytes);
       expect(ledger.callsOf('order1').at(-1)?.headers).toMatchObject({ 'x-tenant': 'a' });

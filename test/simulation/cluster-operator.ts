@@ -10,9 +10,9 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import type {
-  Finding,
   MembershipOutcome,
   MembershipRequest,
+  ProbeResult,
 } from '../../src/engine/members/index.ts';
 import type { LocalReplica } from '../../src/engine/replica/index.ts';
 import {
@@ -57,7 +57,7 @@ export interface Operator {
   missing(): string | undefined;
   opened(host: ReplicaHost, replica: LocalReplica): void;
   /** What a leader finds at a declared address. */
-  probe?(host: ReplicaHost, address: string): Promise<Finding>;
+  probe?(host: ReplicaHost, address: string): Promise<ProbeResult>;
 }
 
 export class ClusterOperator implements Operator {
@@ -66,7 +66,7 @@ export class ClusterOperator implements Operator {
   readonly #random: Prng;
   readonly #options: OperatorOptions;
   readonly #watch: MembersWatch;
-  readonly #wishes: MembershipRequests;
+  readonly #requests: MembershipRequests;
   readonly #wiped = new Set<number>();
   /** What is under way, in words. */
   readonly #tasks: string[] = [];
@@ -79,14 +79,14 @@ export class ClusterOperator implements Operator {
     this.#random = random;
     this.#options = options;
     this.#watch = new MembersWatch(first);
-    this.#wishes = new MembershipRequests(random.split('wishes'), options.votersMin);
+    this.#requests = new MembershipRequests(random.split('wishes'), options.votersMin);
     this.#chooseFragile();
   }
 
   start(): void {
     const { operators, wipeMeanMs } = this.#options;
     this.#launch('the upgrade', () => this.#upgrade());
-    for (let i = 0; i < operators; i++) this.#launch('a wish', () => this.#wishAgainAndAgain());
+    for (let i = 0; i < operators; i++) this.#launch('a wish', () => this.#requestRepeatedly());
     if (wipeMeanMs !== undefined)
       this.#launch('a wiped node', () => this.#wipeAgainAndAgain(wipeMeanMs));
   }
@@ -235,11 +235,11 @@ export class ClusterOperator implements Operator {
 
   // ---------------------------------------------------------------------------------- requests
 
-  async #wishAgainAndAgain(): Promise<void> {
-    while (await this.#goesOnAfter(this.#options.wishMeanMs)) {
-      const wish = this.#wishes.draw(this.#watch.newest, this.#world.faults.leader()?.nodeId);
+  async #requestRepeatedly(): Promise<void> {
+    while (await this.#goesOnAfter(this.#options.requestMeanMs)) {
+      const request = this.#requests.draw(this.#watch.newest, this.#world.faults.leader()?.nodeId);
       for (;;) {
-        const outcome = await this.#ask(wish);
+        const outcome = await this.#ask(request);
         if (outcome.kind !== 'unfinished' || this.#wiped.has(outcome.id ?? 0)) break;
         // Without faults, every request must be fulfilled or refused.
         if (!this.#isQuiet && this.#random.chance(0.3)) break;
@@ -249,32 +249,32 @@ export class ClusterOperator implements Operator {
 
   /** Insists, with another machine if a different request has taken the first one away. */
   async #replace(id: number, address?: string): Promise<void> {
-    let wish = this.#wishes.replace(id, address);
+    let request = this.#requests.replace(id, address);
     while (isMember(this.#watch.newest, id)) {
-      const outcome = await this.#ask(wish);
+      const outcome = await this.#ask(request);
       if (outcome.kind === 'refused' && outcome.code !== 'CHANGE_UNSAFE')
-        wish = this.#wishes.replace(id);
+        request = this.#requests.replace(id);
     }
   }
 
   /** One request to any node. */
-  async #ask(wish: MembershipRequest): Promise<MembershipOutcome> {
+  async #ask(request: MembershipRequest): Promise<MembershipOutcome> {
     await this.#pause(this.#random.exponential(50));
     const host = this.#random.pick(this.#world.hosts);
     const { nodeId, replica } = host;
     const unanswered = { kind: 'unfinished', message: 'no answer' } as const;
     if (replica === undefined || host.process.paused || host.clusterVersionMax < 2)
       return unanswered;
-    this.#world.note(nodeId, 'wish', JSON.stringify(wish));
-    const checkDone = this.#watch.asked(wish);
+    this.#world.note(nodeId, 'wish', JSON.stringify(request));
+    const checkDone = this.#watch.asked(request);
     const outcome = await Promise.race([
-      replica.members.change(wish, this.#random.pick([300, 3_000, 10_000])),
+      replica.members.change(request, this.#random.pick([300, 3_000, 10_000])),
       host.death().then(() => unanswered),
     ]);
-    this.#lastAnswer = `${JSON.stringify(wish)} ${JSON.stringify(outcome)}`;
+    this.#lastAnswer = `${JSON.stringify(request)} ${JSON.stringify(outcome)}`;
     this.#world.note(nodeId, 'outcome', this.#lastAnswer);
     if (outcome.kind === 'done') checkDone(outcome.id);
-    const name = 'replaces' in wish ? 'replace' : wish.kind;
+    const name = 'replaces' in request ? 'replace' : request.kind;
     this.#count(`${outcome.kind === 'done' ? name : 'wishes'}.${outcome.kind}`);
     return outcome;
   }

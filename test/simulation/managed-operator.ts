@@ -8,7 +8,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { declareMembers } from '../../src/engine/admin/index.ts';
 import { CLUSTER_ACTOR } from '../../src/engine/commands/index.ts';
-import type { Finding } from '../../src/engine/members/index.ts';
+import type { ProbeResult } from '../../src/engine/members/index.ts';
 import type { LocalReplica } from '../../src/engine/replica/index.ts';
 import {
   CLUSTER_VERSION_MAX,
@@ -99,10 +99,10 @@ export class ManagedOperator implements Operator {
     return isReached ? undefined : `${this.#lastList.join()} is not ${JSON.stringify(newest)}`;
   }
 
-  probe(host: ReplicaHost, address: string): Promise<Finding> {
+  probe(host: ReplicaHost, address: string): Promise<ProbeResult> {
     const machine = this.#machines.get(address);
     const isLost = !this.#isQuiet && this.#random.chance(0.05);
-    const found: Finding =
+    const found: ProbeResult =
       machine !== undefined && 'birthId' in machine && !isLost
         ? { kind: 'empty', ...machine, clusterVersionMax: CLUSTER_VERSION_MAX }
         : { kind: 'other', reason: 'no empty node answers' };

@@ -55,16 +55,20 @@ export class MembersWatch {
   }
 
   /** Returns the check of the answer "done": it must have been true at some moment since the question. */
-  asked(wish: MembershipRequest): (id: number | undefined) => void {
-    if (wish.kind === 'remove') this.#mayLeave.add(wish.id);
-    if (wish.kind === 'add' && wish.replaces !== undefined) this.#mayLeave.add(wish.replaces);
+  asked(request: MembershipRequest): (id: number | undefined) => void {
+    if (request.kind === 'remove') this.#mayLeave.add(request.id);
+    if (request.kind === 'add' && request.replaces !== undefined)
+      this.#mayLeave.add(request.replaces);
     const from = this.#history.length - 1;
     return (id) => {
       const wasTrue = this.#history.slice(from).some((configuration) => {
         const subject = membersOf(configuration).find(({ nodeId }) => nodeId === id);
-        return configuration.outgoing.length === 0 && fulfils(configuration, wish, subject);
+        return configuration.outgoing.length === 0 && fulfils(configuration, request, subject);
       });
-      demand(wasTrue, `${JSON.stringify(wish)} is called done in ${JSON.stringify(this.newest)}`);
+      demand(
+        wasTrue,
+        `${JSON.stringify(request)} is called done in ${JSON.stringify(this.newest)}`,
+      );
     };
   }
 
@@ -81,26 +85,26 @@ export class MembersWatch {
 
 function fulfils(
   configuration: Configuration,
-  wish: MembershipRequest,
+  request: MembershipRequest,
   subject: Member | undefined,
 ): boolean {
   const { voters, learners } = configuration;
-  switch (wish.kind) {
+  switch (request.kind) {
     case 'add':
-      if (subject?.birthId !== wish.birthId) return false;
-      if (wish.replaces !== undefined && isMember(configuration, wish.replaces)) return false;
+      if (subject?.birthId !== request.birthId) return false;
+      if (request.replaces !== undefined && isMember(configuration, request.replaces)) return false;
       // Another operator may have promoted a learner meanwhile.
-      return wish.asLearner || voters.includes(subject.nodeId);
+      return request.asLearner || voters.includes(subject.nodeId);
     case 'promote':
-      return voters.includes(wish.id);
+      return voters.includes(request.id);
     case 'demote':
-      return learners.includes(wish.id);
+      return learners.includes(request.id);
     case 'remove':
-      return !isMember(configuration, wish.id);
+      return !isMember(configuration, request.id);
     case 'move':
-      return subject?.address === wish.address;
+      return subject?.address === request.address;
     case 'finalize':
-      return configuration.version === wish.clusterVersion;
+      return configuration.version === request.clusterVersion;
     // Who leads is not in a configuration.
     case 'lead':
     case 'resign':

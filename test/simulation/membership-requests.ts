@@ -71,9 +71,9 @@ export class MembershipRequests {
 
   /** By a voter. */
   replace(id: number, address?: string): MembershipRequest {
-    const wish = this.#add(false);
-    this.#predecessors.set(wish.birthId, id);
-    return { ...wish, address: address ?? wish.address, replaces: id };
+    const request = this.#add(false);
+    this.#predecessors.set(request.birthId, id);
+    return { ...request, address: address ?? request.address, replaces: id };
   }
 
   #add(asLearner: boolean): Extract<MembershipRequest, { kind: 'add' }> {

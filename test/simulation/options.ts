@@ -30,7 +30,7 @@ export interface OperatorOptions {
   readonly firstVersion: number;
   /** So many ask for changes, without knowing of each other. */
   readonly operators: number;
-  readonly wishMeanMs: number;
+  readonly requestMeanMs: number;
   readonly votersMin: number;
   readonly wipeMeanMs: number | undefined;
   /** Probability that a fault strikes a node which has just learnt something about the members. */
@@ -47,7 +47,7 @@ export function drawClusterOptions(random: Prng, nodes: number | undefined): Rep
     operator: {
       firstVersion: random.pick([1, CLUSTER_VERSION_MAX, CLUSTER_VERSION_MAX]),
       operators: random.pick([1, 2]),
-      wishMeanMs: random.pick([300, 1_000, 3_000]),
+      requestMeanMs: random.pick([300, 1_000, 3_000]),
       votersMin: options.nodes < 3 ? 1 : random.pick([1, 3, 3]),
       wipeMeanMs: random.chance(0.6) ? random.pick([3_000, 10_000]) : undefined,
       strikeProbability: random.pick([0, 0.02, 0.1]),

@@ -25,7 +25,7 @@ import { VirtualTime } from './virtual-time.ts';
 /** What elections, restarts and installs may take after the last fault. */
 const LIVENESS_MS = 60_000;
 /** A window of one entry costs a round trip, a write and a read for each, and now and then more. */
-const ENTRY_PATIENCE = 3;
+const ENTRY_TIMEOUT_FACTOR = 3;
 
 type Fate = 'pending' | 'committed' | 'lost' | 'unknown';
 
@@ -332,7 +332,7 @@ class RaftSimulation {
     const entries = last - Math.min(...alive.map((host) => host.machine.appliedIndex));
     const { applyMeanMs, disk, network } = this.#options;
     const entryMs = 2 * network.latencyMeanMs + 2 * disk.writeMeanMs + applyMeanMs;
-    return entries * entryMs * ENTRY_PATIENCE;
+    return entries * entryMs * ENTRY_TIMEOUT_FACTOR;
   }
 
   /** The members that run. */

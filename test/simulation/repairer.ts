@@ -99,8 +99,8 @@ export class Repairer {
     );
     if (
       given.kind === 'done' &&
-      given.answer.changed &&
-      given.answer.compensated.count !== compensated.count
+      given.result.changed &&
+      given.result.compensated.count !== compensated.count
     )
       throw new InvariantViolated(
         'JOB',

@@ -7,14 +7,14 @@
 import type { Logger } from '../../src/base/ports.ts';
 import type { AppliedEntry, CommandEntry } from '../../src/engine/commands/index.ts';
 import { type Files, formatDirectory, type Identity } from '../../src/engine/log/index.ts';
-import type { Finding } from '../../src/engine/members/index.ts';
+import type { ProbeResult } from '../../src/engine/members/index.ts';
 import type { Coordinator } from '../../src/engine/operations/index.ts';
 import {
   COPY_MARK,
   type EngineFeature,
   LocalReplica,
   type ReplicaConfig,
-  type ReplicaPorts,
+  type ReplicaDeps,
   setMark,
 } from '../../src/engine/replica/index.ts';
 import { DEFAULT_SCHEDULER_CONFIG } from '../../src/engine/scheduler/index.ts';
@@ -46,10 +46,10 @@ export interface ReplicaWorld {
   applied(host: ReplicaHost, entry: AppliedEntry): void;
   executed(entry: CommandEntry, applied: AppliedEntry): void;
   opened(host: ReplicaHost): void;
-  probe?(host: ReplicaHost, address: string): Promise<Finding> | undefined;
+  probe?(host: ReplicaHost, address: string): Promise<ProbeResult> | undefined;
   /** Called at each start of the process. */
   featuresOf?(host: ReplicaHost): readonly EngineFeature[];
-  alertSenderOf?(host: ReplicaHost): ReplicaPorts['alerts'];
+  alertSenderOf?(host: ReplicaHost): ReplicaDeps['alerts'];
   /** Some disk was damaged in a way that only the comparison of states may find. */
   mayDiffer?(): boolean;
   fail(error: Error): void;
@@ -255,7 +255,7 @@ export class ReplicaHost {
 
   // ------------------------------------------------------------------------------------- ports
 
-  #ports(): ReplicaPorts {
+  #ports(): ReplicaDeps {
     const { process } = this;
     const { life } = process;
     const random = this.#random.split(`life${life}`);
@@ -284,7 +284,7 @@ export class ReplicaHost {
           this.clusterVersionMax,
         );
         this.transport.onOutdated = () => {
-          if (isCurrent()) this.replica?.startCheck.calledOutdated();
+          if (isCurrent()) this.replica?.startCheck.onLaterBootSeen();
         };
         return { transport: this.transport, forward: this.transport };
       },

@@ -14,13 +14,13 @@ const RESTORED_GIDS = 50;
 const RESTORED_ID = 4;
 
 export const upgrade: SoakEvent = async (scene) => {
-  const { cluster, patience, note } = scene;
+  const { cluster, waiter, note } = scene;
   const leader = await cluster.leader();
   const versions = () =>
     Promise.all(cluster.nodes.map(async (node) => (await node.v1('GET /v1/node')).version));
-  const before = await patience.until('all nodes tell their version', versions);
+  const before = await waiter.until('all nodes tell their version', versions);
   for (const node of [...cluster.except(leader), leader]) {
-    await node.stop(patience);
+    await node.stop(waiter);
     node.start();
     await cluster.healthy();
     // So each release leads the other.
@@ -30,10 +30,10 @@ export const upgrade: SoakEvent = async (scene) => {
       await served(scene, `while the upgraded ${node.name} leads`);
     }
   }
-  const after = await patience.until('all nodes tell their version', versions);
+  const after = await waiter.until('all nodes tell their version', versions);
   if (after.some((version) => before.includes(version)))
     throw new Error(`the nodes have the versions ${after.join(', ')}`);
-  await patience.until('the upgrade is finalized', async () => {
+  await waiter.until('the upgrade is finalized', async () => {
     const { clusterVersion, clusterVersionMax } = await leader.v1('GET /v1/node');
     if (clusterVersion === clusterVersionMax) return true;
     await leader.v1('POST /v1/upgrade/finalize', {});
@@ -51,9 +51,9 @@ export function installToken({ load, site }: Pick<Scene, 'load' | 'site'>, secre
 function tokenRotation(): SoakEvent {
   let retired: string | undefined;
   return async (scene) => {
-    const { cluster, load, patience } = scene;
+    const { cluster, load, waiter } = scene;
     const input = { name: CALLER, graceMs: TOKEN_GRACE_MS };
-    const { secret } = await patience.until('the token is rotated', () =>
+    const { secret } = await waiter.until('the token is rotated', () =>
       cluster.survivor.v1('POST /v1/tokens/{name}/rotate', input),
     );
     const invalid = retired;
@@ -61,7 +61,7 @@ function tokenRotation(): SoakEvent {
     installToken(scene, secret!);
     await served(scene, 'with the new token');
     for (const node of invalid === undefined ? [] : cluster.nodes) {
-      await patience.until(`${node.name} rejects the token before last`, () =>
+      await waiter.until(`${node.name} rejects the token before last`, () =>
         node.v1('GET /v1/whoami', {}, invalid).then(
           () => false,
           (error: unknown) => (error as { readonly status?: number }).status === 401,
@@ -72,24 +72,24 @@ function tokenRotation(): SoakEvent {
 }
 
 /** The nodes notice the files by themselves. */
-const rotateSigningKeys: SoakEvent = async ({ site, bank, patience }) => {
+const rotateSigningKeys: SoakEvent = async ({ site, bank, waiter }) => {
   const before = bank.signingKeyId;
   await site.assent('signing-key', 'rotate');
   await site.exportSigningKeys();
-  await patience.until(
+  await waiter.until(
     'calls are signed with the next key',
     async () => bank.signingKeyId !== before,
   );
 };
 
-const renewCertificates: SoakEvent = async ({ site, cluster, patience }) => {
+const renewCertificates: SoakEvent = async ({ site, cluster, waiter }) => {
   const fingerprintOf = ({ host }: SoakNode, use: string): string =>
     new X509Certificate(site.read('hosts', host, `${use}.pem`)).fingerprint256;
   const before = fingerprintOf(cluster.survivor, 'api');
   await site.assent('cert', 'renew');
   if (fingerprintOf(cluster.survivor, 'api') === before) throw new Error('nothing was renewed');
   for (const node of cluster.nodes) {
-    await patience.until(`${node.name} uses its new certificates`, async () => {
+    await waiter.until(`${node.name} uses its new certificates`, async () => {
       const { uses } = await node.v1('POST /v1/certificates/reload', {});
       return ['api', 'peer'].every((name) =>
         uses.some(
@@ -103,13 +103,13 @@ const renewCertificates: SoakEvent = async ({ site, cluster, patience }) => {
 
 /** The restored node is in quarantine, and so calls nobody. */
 const saveAndRestore: SoakEvent = async (scene) => {
-  const { site, cluster, ledger, load, patience, random, note } = scene;
+  const { site, cluster, ledger, load, waiter, random, note } = scene;
   const gids = ledger.lastSucceeded(RESTORED_GIDS);
   const file = join(site.directory, 'saved.backup');
   if (gids.length === 0) throw new Error('no transfer has succeeded lately');
   const { name, url } = random.pick(cluster.nodes);
   // A node refuses while it has no leader, or sends another backup.
-  await patience.until(`${name} sends a backup`, async () => {
+  await waiter.until(`${name} sends a backup`, async () => {
     await site
       .assent('backup', 'save', file, '--endpoints', url)
       .catch((error: unknown) => note(String(error)));
@@ -134,7 +134,7 @@ const saveAndRestore: SoakEvent = async (scene) => {
   const client = load.newClient([node.host]);
   node.start();
   try {
-    await patience.until('the restored node responds', () => node.v1('GET /v1/quarantine'));
+    await waiter.until('the restored node responds', () => node.v1('GET /v1/quarantine'));
     for (const gid of gids) {
       const status = await client.queryStatus(gid);
       if (status !== 'succeed')
@@ -147,15 +147,15 @@ const saveAndRestore: SoakEvent = async (scene) => {
   for (const path of [file, node.directory]) rmSync(path, { recursive: true });
 };
 
-const verifyScheduledBackup: SoakEvent = async ({ site, cluster, patience }) => {
+const verifyScheduledBackup: SoakEvent = async ({ site, cluster, waiter }) => {
   const nowMs = Date.now();
-  const newest = await patience.until('a scheduled backup is under two minutes old', async () => {
+  const newest = await waiter.until('a scheduled backup is under two minutes old', async () => {
     const { backup } = await cluster.survivor.v1('GET /v1/backup/status');
     if (backup?.problem) throw new Error(backup.problem.message);
     return (backup?.last?.timeMs ?? 0) > nowMs - 120_000 && backup?.last?.file;
   });
   await site.assentNode(['data', 'verify', newest]);
-  await patience.until(`at most ${BACKUPS_KEPT} backups are left`, async () => {
+  await waiter.until(`at most ${BACKUPS_KEPT} backups are left`, async () => {
     const entries = readdirSync(cluster.backupDirectory, { recursive: true, withFileTypes: true });
     const names = entries.filter((entry) => entry.isFile()).map(({ name }) => name);
     if (names.length > BACKUPS_KEPT) throw new Error(names.join(', '));

@@ -10,15 +10,15 @@ const FILLER_BYTES = 100_000;
 type Heal = () => void;
 type Harm = (scene: Scene, victim: SoakNode) => Promise<Heal>;
 
-const linger = ({ patience, random }: Scene) => patience.pause(random.between(1000, 5000));
+const linger = ({ waiter, random }: Scene) => waiter.pause(random.between(1000, 5000));
 
 const kill: Harm = async (_scene, victim) => {
   await victim.kill();
   return () => victim.start();
 };
 
-const stop: Harm = async ({ patience }, victim) => {
-  await victim.stop(patience);
+const stop: Harm = async ({ waiter }, victim) => {
+  await victim.stop(waiter);
   return () => victim.start();
 };
 
@@ -53,20 +53,20 @@ const killMajority: SoakEvent = async (scene) => {
 };
 
 /** The node stays down until the survivor, which leads, has dropped the entries that it lacks. */
-const forceSnapshot: SoakEvent = async ({ cluster, load, patience, random }) => {
+const forceSnapshot: SoakEvent = async ({ cluster, load, waiter, random }) => {
   const { survivor } = cluster;
   const victim = random.pick(cluster.except(survivor));
   const view = () => survivor.v1('GET /v1/node');
   await cluster.makeLeader(survivor);
   await victim.kill();
-  const { lastIndex = 0 } = await patience.until('the leader responds', view);
+  const { lastIndex = 0 } = await waiter.until('the leader responds', view);
   const client = load.newClient([survivor.host]);
   // The log is compacted by whole segments, which the transfers alone would take minutes to fill.
   const filler = { action: '', compensate: '', payload: 'x'.repeat(FILLER_BYTES) };
   for (let bytes = 0; bytes <= SEGMENT_BYTES; bytes += FILLER_BYTES)
     await insist(() => client.saga().add(filler).submit());
   client.close();
-  await patience.until(
+  await waiter.until(
     `the log is compacted beyond ${lastIndex}`,
     async () => ((await view()).firstIndex ?? 0) > lastIndex + 1,
   );
@@ -89,11 +89,11 @@ function harmBank(condition: 'slow' | 'failing'): SoakEvent {
 /** A slow bank makes sure that steps are running. */
 const killWorker: SoakEvent = async (scene) => {
   scene.bank.condition = 'slow';
-  await scene.patience.pause(1500);
+  await scene.waiter.pause(1500);
   await scene.worker.kill();
   scene.bank.condition = 'healthy';
   await linger(scene);
-  await scene.worker.start(scene.patience);
+  await scene.worker.start(scene.waiter);
 };
 
 export const FAULTS: Readonly<Record<string, SoakEvent>> = {

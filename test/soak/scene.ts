@@ -1,6 +1,6 @@
 // What the faults and chores of a run work with.
 
-import type { Patience } from '../chaos/rig/timeouts.ts';
+import type { Waiter } from '../chaos/rig/timeouts.ts';
 import type { Prng } from '../simulation/prng.ts';
 import type { Cluster } from './cluster/cluster.ts';
 import type { Site } from './cluster/site.ts';
@@ -16,7 +16,7 @@ export interface Scene {
   readonly worker: WorkerProcess;
   readonly load: Load;
   readonly ledger: Ledger;
-  readonly patience: Patience;
+  readonly waiter: Waiter;
   readonly random: Prng;
   /** Writes a line into events.log. */
   readonly note: (text: string) => void;
@@ -25,7 +25,7 @@ export interface Scene {
 /** It begins with a healthy cluster, and undoes whatever harm it does. */
 export type SoakEvent = (scene: Scene) => Promise<void>;
 
-export async function served({ load, patience }: Scene, when: string): Promise<void> {
+export async function served({ load, waiter }: Scene, when: string): Promise<void> {
   const nowMs = performance.now();
-  await patience.until(`a new saga is acknowledged ${when}`, async () => load.newestSentMs > nowMs);
+  await waiter.until(`a new saga is acknowledged ${when}`, async () => load.newestSentMs > nowMs);
 }

@@ -4,7 +4,7 @@
 import { appendFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Agent, setGlobalDispatcher } from 'undici';
-import { Patience } from '../chaos/rig/timeouts.ts';
+import { Waiter } from '../chaos/rig/timeouts.ts';
 import { treeCpuMicros } from '../helpers/processes.ts';
 import { Prng } from '../simulation/prng.ts';
 import { chores, installToken, upgrade } from './chores.ts';
@@ -57,15 +57,15 @@ export class SoakRun {
   constructor(options: SoakOptions, site: Site) {
     this.#options = options;
     const random = new Prng(String(options.seed));
-    const patience = new Patience();
+    const waiter = new Waiter();
     const onProblem = (problem: string): void => this.fail(problem);
     const ledger = new Ledger(onProblem);
     this.#scene = {
       site,
-      patience,
+      waiter,
       random,
       ledger,
-      cluster: new Cluster(site, patience, options.leak),
+      cluster: new Cluster(site, waiter, options.leak),
       bank: new Bank(ledger, random.split('bank'), onProblem),
       worker: new WorkerProcess(site),
       load: new Load({
@@ -108,23 +108,23 @@ export class SoakRun {
     if (this.#isOver || this.#problems.length >= PROBLEMS_MAX) return;
     this.#problems.push(`${problem} (at ${this.#clock}, during ${this.#doing})`);
     this.#note(`PROBLEM: ${problem}`);
-    this.#scene.patience.end(problem);
+    this.#scene.waiter.end(problem);
   }
 
   async #start(): Promise<void> {
-    const { site, cluster, bank, worker, load, patience } = this.#scene;
+    const { site, cluster, bank, worker, load, waiter } = this.#scene;
     await site.init();
     const connect = { ca: site.read('authority.pem') };
     setGlobalDispatcher(
       new Agent({ connect, headersTimeout: RESPONSE_MS_MAX, bodyTimeout: RESPONSE_MS_MAX }),
     );
     await cluster.start(retentionMsOf(this.#options));
-    const { secret } = await patience.until('the token is created', () =>
+    const { secret } = await waiter.until('the token is created', () =>
       cluster.survivor.v1('POST /v1/tokens', { name: CALLER, role: 'service' }),
     );
     installToken(this.#scene, secret!);
     await bank.start(site);
-    await worker.start(patience);
+    await worker.start(waiter);
     load.run().catch((error: unknown) => this.fail(String(error)));
     await this.#calm();
   }
@@ -149,7 +149,7 @@ export class SoakRun {
 
   async #round(round: number, name: string, event: SoakEvent): Promise<void> {
     const scene = { ...this.#scene, random: this.#scene.random.split(`round ${round}`) };
-    const { site, cluster, ledger, patience, random } = scene;
+    const { site, cluster, ledger, waiter, random } = scene;
     this.#doing = name;
     this.#note(name);
     await event(scene);
@@ -163,7 +163,7 @@ export class SoakRun {
     this.#eventCounts.set(name, (this.#eventCounts.get(name) ?? 0) + 1);
     const latencies = await this.#calm();
     const nodes = await Promise.all(
-      cluster.nodes.map((node) => node.measure(patience, node === cluster.survivor)),
+      cluster.nodes.map((node) => node.measure(waiter, node === cluster.survivor)),
     );
     this.#lastSample = { atMs: Math.round(this.#elapsedMs), nodes, ...latencies };
     saveSample(site.directory, this.#lastSample);
@@ -175,14 +175,14 @@ export class SoakRun {
 
   /** Its first third lets the backlog of the event drain. */
   async #calm(): Promise<Pick<Sample, 'latencyMs' | 'referenceMs'>> {
-    const { load, worker, patience } = this.#scene;
+    const { load, worker, waiter } = this.#scene;
     const calmMs = clamp(300 * this.#options.minutes, 4500, 18_000);
-    await patience.pause(calmMs / 3);
+    await waiter.pause(calmMs / 3);
     const [latenciesMs, referencesMs]: [number[], number[]] = [[], []];
     load.latenciesMs = latenciesMs;
     for (const endMs = performance.now() + (2 * calmMs) / 3; performance.now() < endMs; ) {
-      referencesMs.push(await patience.until('the worker responds', () => worker.timeReference()));
-      await patience.pause(REFERENCE_INTERVAL_MS);
+      referencesMs.push(await waiter.until('the worker responds', () => worker.timeReference()));
+      await waiter.pause(REFERENCE_INTERVAL_MS);
     }
     load.latenciesMs = undefined;
     const median = (values: readonly number[]) =>
@@ -191,10 +191,10 @@ export class SoakRun {
   }
 
   async #checkDeleted(gids: readonly string[]): Promise<void> {
-    const { site, load, patience } = this.#scene;
+    const { site, load, waiter } = this.#scene;
     const client = load.newClient(site.hosts);
     for (const gid of gids.slice(-10)) {
-      await patience.until(
+      await waiter.until(
         `retention has deleted ${gid}`,
         async () => (await client.query(gid)) === undefined,
       );
@@ -204,11 +204,11 @@ export class SoakRun {
   }
 
   async #finish(): Promise<void> {
-    const { load, ledger, patience } = this.#scene;
+    const { load, ledger, waiter } = this.#scene;
     this.#doing = 'the last audit';
     load.stop();
     // #watch ends this if a transfer is overdue.
-    while (load.openCount > 0) await patience.pause(200);
+    while (load.openCount > 0) await waiter.pause(200);
     ledger.audit();
     if (this.#deletionsChecked === 0) this.fail('retention has not deleted anything');
   }

@@ -1,6 +1,6 @@
 // One request to /v1, without retries.
 
-import type { AnswerOf, EndpointName, InputOf } from '../../../src/contract/index.ts';
+import type { EndpointName, InputOf, ResponseOf } from '../../../src/contract/index.ts';
 import { createStore } from '../store.ts';
 import { href, pathPrefix, type Query } from './address.ts';
 import { now, setClock } from './clock.ts';
@@ -32,7 +32,7 @@ export class ApiError extends Error {
 /** While the node is unreachable, the time of its last response. */
 export const lostSinceMs = createStore<number | null>(null);
 /** Who is logged in. Null means nobody, and undefined that it is not known yet. */
-export const identity = createStore<AnswerOf<'GET /v1/whoami'> | null | undefined>(undefined);
+export const identity = createStore<ResponseOf<'GET /v1/whoami'> | null | undefined>(undefined);
 
 /** A token that could not be exchanged for a cookie. It goes with each request, until the page is left. */
 export const heldToken = createStore<string | undefined>(undefined);
@@ -43,7 +43,7 @@ identity.subscribe(() => {
   lostSinceMs.set(null);
 });
 
-let answeredMs = now();
+let respondedMs = now();
 let isProbing = false;
 
 /** One request can fail for reasons of its own, so only the probe says whether the node is lost. */
@@ -102,7 +102,7 @@ export async function call<N extends EndpointName>(
   input: InputOf<N>,
   signal?: AbortSignal,
   token = heldToken.get(),
-): Promise<AnswerOf<N>> {
+): Promise<ResponseOf<N>> {
   const fields = input as Query;
   const request = requestFor(name, fields, token);
   const isChange = request.method !== 'GET' && fields['dryRun'] !== true;
@@ -113,14 +113,14 @@ export async function call<N extends EndpointName>(
     signal ? AbortSignal.any([signal, timeout]) : timeout,
   ).catch(() => {
     signal?.throwIfAborted();
-    if (name === PROBE) lostSinceMs.set(answeredMs);
+    if (name === PROBE) lostSinceMs.set(respondedMs);
     else probe();
     throw new ApiError('NO_ANSWER', 0, '', isChange);
   });
   if (body.nowMs !== undefined) setClock(body.nowMs);
-  answeredMs = now();
+  respondedMs = now();
   if (name === PROBE) lostSinceMs.set(null);
-  if (response.ok) return body as AnswerOf<N>;
+  if (response.ok) return body as ResponseOf<N>;
   // A late 401 for the previous login, or a mistyped token, does not end the current login.
   if (response.status === 401 && requester === identity.get() && !name.includes('/login'))
     identity.set(null);

@@ -35,7 +35,7 @@ class EventStream {
   }
 
   /** The node is responding again, so skip the backoff. */
-  hurry(): void {
+  skipBackoff(): void {
     if (this.#source === undefined) this.#dueMs = 0;
   }
 
@@ -85,7 +85,7 @@ export function followEvents(): () => void {
   }
   const stream = new EventStream();
   const timer = setInterval(() => stream.tick(), TICK_MS);
-  const unsubscribe = lostSinceMs.subscribe(() => stream.hurry());
+  const unsubscribe = lostSinceMs.subscribe(() => stream.skipBackoff());
   stream.tick();
   return () => {
     clearInterval(timer);

@@ -1,10 +1,10 @@
 // The current user and their permissions. The node enforces them; this only explains them.
 
 import { createContext, useContext } from 'react';
-import type { AnswerOf } from '../../../src/contract/index.ts';
+import type { ResponseOf } from '../../../src/contract/index.ts';
 import { defineWords } from '../words/index.ts';
 
-export type Identity = AnswerOf<'GET /v1/whoami'>;
+export type Identity = ResponseOf<'GET /v1/whoami'>;
 export type Permission =
   | 'status:read'
   | 'txn:read'

@@ -1,4 +1,4 @@
-export type { AnswerOf, EndpointName, InputOf } from '../../../src/contract/index.ts';
+export type { EndpointName, InputOf, ResponseOf } from '../../../src/contract/index.ts';
 export { href, navigate, pagePath, pathPrefix, useParams } from './address.ts';
 export { ApiError, call } from './call.ts';
 export { useNow } from './clock.ts';

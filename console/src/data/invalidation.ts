@@ -1,11 +1,11 @@
 // Which queries an event invalidates, and when they are refetched.
 
 import type { QueryKey } from '@tanstack/react-query';
-import type { AnswerOf } from '../../../src/contract/index.ts';
+import type { ResponseOf } from '../../../src/contract/index.ts';
 import { isRefusal, queryClient } from './reads.ts';
 import { RefetchThrottle } from './refetch-throttle.ts';
 
-export type ClusterEvent = AnswerOf<'GET /v1/events'>;
+export type ClusterEvent = ResponseOf<'GET /v1/events'>;
 
 const APART_FROM_TRANSACTIONS =
   /^GET \/v1\/(node|members|settings|tokens|audit|topics|alerts|jobs|certificates|egress|backup|history)/;

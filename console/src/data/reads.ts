@@ -6,7 +6,7 @@ import {
   type UseQueryResult,
   useQuery,
 } from '@tanstack/react-query';
-import type { AnswerOf, EndpointName, InputOf } from '../../../src/contract/index.ts';
+import type { EndpointName, InputOf, ResponseOf } from '../../../src/contract/index.ts';
 import { ApiError, call, identity, lostSinceMs } from './call.ts';
 
 const RETRIES = 4;
@@ -46,7 +46,7 @@ export function useRead<N extends Extract<EndpointName, `GET ${string}`>>(
   name: N,
   input: InputOf<N>,
   { enabled = true, live = true, everyMs = POLL_MS, keepPrevious = false }: ReadOptions = {},
-): UseQueryResult<AnswerOf<N>> {
+): UseQueryResult<ResponseOf<N>> {
   const read: UseQueryResult = useQuery({
     queryKey: [name, input],
     queryFn: ({ signal }): Promise<unknown> => call(name, input, signal),
@@ -56,7 +56,7 @@ export function useRead<N extends Extract<EndpointName, `GET ${string}`>>(
     refetchInterval: ({ state }) => live && !isRefusal(state.error) && everyMs,
     placeholderData: keepPrevious ? keepPreviousData : undefined,
   });
-  return read as UseQueryResult<AnswerOf<N>>;
+  return read as UseQueryResult<ResponseOf<N>>;
 }
 
 /** A retry would get the same response, and denials would fill the audit log. */

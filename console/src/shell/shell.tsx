@@ -3,7 +3,7 @@
 import { Activity, Menu, RefreshCw, TriangleAlert, Unplug } from 'lucide-react';
 import { useEffect, useState } from 'react';
 import { followEvents } from '../data/events.ts';
-import { type AnswerOf, useConnection, useDenial, useRead } from '../data/index.ts';
+import { type ResponseOf, useConnection, useDenial, useRead } from '../data/index.ts';
 import logo from '../logo.svg';
 import { Badge, Button, ButtonLink, Link, Modal, Notice, Toast } from '../ui/index.ts';
 import { useFormat } from '../words/index.ts';
@@ -25,7 +25,7 @@ function Banners({
   node,
   isStale,
 }: {
-  node: AnswerOf<'GET /v1/node'> | undefined;
+  node: ResponseOf<'GET /v1/node'> | undefined;
   isStale: boolean;
 }) {
   const [words, format] = [useWords(), useFormat()];

@@ -5,11 +5,11 @@
 import { useMutation, useQuery } from '@tanstack/react-query';
 import { type ReactNode, useEffect, useId, useRef, useState } from 'react';
 import {
-  type AnswerOf,
   ApiError,
   call,
   type EndpointName,
   type InputOf,
+  type ResponseOf,
   refresh,
   useConnection,
 } from '../data/index.ts';
@@ -26,37 +26,37 @@ import { useWords } from './words.ts';
 const TYPING_PAUSE_MS = 250;
 const REASON_LENGTH_MAX = 500;
 
-interface ChangeProps<Input, Answer> {
+interface ChangeProps<Input, Result> {
   readonly title: ReactNode;
   /** A change of endpoint needs a new preview. */
   readonly endpoint?: string;
-  readonly send: (input: Input, signal?: AbortSignal) => Promise<Answer>;
+  readonly send: (input: Input, signal?: AbortSignal) => Promise<Result>;
   /** The input is undefined while the fields are incomplete. */
   readonly input: Omit<Input, 'reason' | 'dryRun'> | undefined;
   readonly confirmLabel: string;
   readonly command: (reason: string) => string;
   /** Renders the dry run's response. Without it, no dry run is made. */
-  readonly preview?: (answer: Answer) => ReactNode;
+  readonly preview?: (response: Result) => ReactNode;
   /** Fields that bind the request to its preview. */
-  readonly pin?: (answer: Answer) => Partial<Input>;
+  readonly pin?: (response: Result) => Partial<Input>;
   /** Why this preview rules out the change, if it does. */
-  readonly blocked?: (answer: Answer) => string | undefined;
+  readonly blocked?: (response: Result) => string | undefined;
   readonly reason?: 'optional' | 'required' | 'none';
   readonly destructive?: boolean;
   /** The text that must be typed before the change is sent. */
   readonly confirmText?: string;
   /** What must be read before the dialog closes. Without it, a success closes the dialog. */
-  readonly result?: (answer: Answer, previewed: Answer | undefined) => ReactNode;
+  readonly result?: (response: Result, previewed: Result | undefined) => ReactNode;
   /** For the toast, if a success closes the dialog. */
-  readonly summary?: (answer: Answer) => ReactNode;
-  readonly isPartial?: (answer: Answer) => boolean;
-  readonly onDone?: (answer: Answer) => void;
+  readonly summary?: (response: Result) => ReactNode;
+  readonly isPartial?: (response: Result) => boolean;
+  readonly onDone?: (response: Result) => void;
   readonly onClose: () => void;
   readonly children?: ReactNode;
 }
 
-function useDryRun<Input, Answer>(
-  { send, endpoint, input, preview, reason }: ChangeProps<Input, Answer>,
+function useDryRun<Input, Result>(
+  { send, endpoint, input, preview, reason }: ChangeProps<Input, Result>,
   round: number,
 ) {
   const text = JSON.stringify(input ?? null);
@@ -69,7 +69,7 @@ function useDryRun<Input, Answer>(
   const dry = { ...input, dryRun: true, reason: reason === 'required' ? 'preview' : undefined };
   return useQuery({
     queryKey: [useId(), endpoint, text, round],
-    queryFn: async ({ signal }) => ({ answer: await send(dry as Input, signal) }),
+    queryFn: async ({ signal }) => ({ response: await send(dry as Input, signal) }),
     enabled: preview !== undefined && input !== undefined && settled === text,
   });
 }
@@ -85,9 +85,9 @@ function typable(text: string | undefined): string | undefined {
     : 'yes';
 }
 
-function useAction<Input, Answer>(
-  props: ChangeProps<Input, Answer>,
-  onDone: (answer: Answer, previewed: Answer | undefined) => void,
+function useAction<Input, Result>(
+  props: ChangeProps<Input, Result>,
+  onDone: (response: Result, previewed: Result | undefined) => void,
 ) {
   const [words, connection] = [useWords(), useConnection()];
   const [reason, setReason] = useState('');
@@ -97,7 +97,7 @@ function useAction<Input, Answer>(
   const expected = typable(props.confirmText);
   const change = useMutation({
     mutationFn: (input: object) => props.send(input as Input),
-    onSuccess: (answer) => onDone(answer, dryRun.data?.answer),
+    onSuccess: (response) => onDone(response, dryRun.data?.response),
     onError: () => {
       // The confirmed preview may be stale.
       setTyped('');
@@ -112,13 +112,13 @@ function useAction<Input, Answer>(
     connection.state === 'lost' && words.noAnswer,
     props.input === undefined && words.needsFields,
     props.preview && !dryRun.isSuccess && words.needsPreview,
-    dryRun.data && props.blocked?.(dryRun.data.answer),
+    dryRun.data && props.blocked?.(dryRun.data.response),
     props.reason === 'required' && reason.trim() === '' && words.needsReason,
     expected !== undefined && typed.trim() !== expected && words.needsConfirmation,
   ].find((one) => typeof one === 'string');
   const request = {
     ...props.input,
-    ...(dryRun.data && props.pin?.(dryRun.data.answer)),
+    ...(dryRun.data && props.pin?.(dryRun.data.response)),
     reason: reason.trim() || undefined,
   };
   const checkAgain = (): void => {
@@ -140,8 +140,8 @@ function useAction<Input, Answer>(
   };
 }
 
-function Confirmation<Input, Answer>(
-  props: ChangeProps<Input, Answer> & { action: ReturnType<typeof useAction<Input, Answer>> },
+function Confirmation<Input, Result>(
+  props: ChangeProps<Input, Result> & { action: ReturnType<typeof useAction<Input, Result>> },
 ) {
   const { input, reason = 'optional', action } = props;
   const { change, disabledReason } = action;
@@ -205,15 +205,15 @@ function Confirmation<Input, Answer>(
   );
 }
 
-function ActionForm<Input, Answer>(
-  props: ChangeProps<Input, Answer> & {
-    onAnswer: (answer: Answer, previewed: Answer | undefined) => void;
+function ActionForm<Input, Result>(
+  props: ChangeProps<Input, Result> & {
+    onResponse: (response: Result, previewed: Result | undefined) => void;
     isSending: { current: boolean };
   },
 ) {
   const { input, preview, children, isSending } = props;
   const words = useWords();
-  const action = useAction(props, props.onAnswer);
+  const action = useAction(props, props.onResponse);
   const { change, disabledReason } = action;
   const submit = (): void => {
     if (disabledReason !== undefined || isSending.current) return;
@@ -245,7 +245,7 @@ function ActionForm<Input, Answer>(
             <p className="muted">{words.needsFields}</p>
           ) : (
             <QueryState query={action.dryRun}>
-              {({ answer }) => <div className="preview-body">{preview(answer)}</div>}
+              {({ response }) => <div className="preview-body">{preview(response)}</div>}
             </QueryState>
           )}
         </section>
@@ -255,9 +255,9 @@ function ActionForm<Input, Answer>(
   );
 }
 
-export function ChangeDialog<Input, Answer>(props: ChangeProps<Input, Answer>) {
+export function ChangeDialog<Input, Result>(props: ChangeProps<Input, Result>) {
   const words = useWords();
-  const [done, setDone] = useState<{ answer: Answer; previewed: Answer | undefined }>();
+  const [done, setDone] = useState<{ response: Result; previewed: Result | undefined }>();
   useEffect(() => toast.set(undefined), []);
   // A state update would be too late to stop a double click.
   const isSending = useRef(false);
@@ -265,27 +265,27 @@ export function ChangeDialog<Input, Answer>(props: ChangeProps<Input, Answer>) {
     // The result of the change would be lost.
     if (done !== undefined || !isSending.current) props.onClose();
   };
-  const finish = (answer: Answer, previewed: Answer | undefined): void => {
-    props.onDone?.(answer);
-    if (props.result?.(answer, previewed) === undefined) {
-      toast.set({ details: props.summary?.(answer) });
+  const finish = (response: Result, previewed: Result | undefined): void => {
+    props.onDone?.(response);
+    if (props.result?.(response, previewed) === undefined) {
+      toast.set({ details: props.summary?.(response) });
       props.onClose();
-    } else setDone({ answer, previewed });
+    } else setDone({ response, previewed });
   };
   return (
     <Modal title={props.title} onClose={close} hasOwnButtons>
       {done === undefined ? (
-        <ActionForm {...props} onAnswer={finish} isSending={isSending} />
+        <ActionForm {...props} onResponse={finish} isSending={isSending} />
       ) : (
         <>
           <div role="alert">
-            {props.isPartial?.(done.answer) ? (
+            {props.isPartial?.(done.response) ? (
               <Notice tone="warn" title={words.partlyDone} />
             ) : (
               <Notice tone="good" title={words.done} />
             )}
           </div>
-          {props.result?.(done.answer, done.previewed)}
+          {props.result?.(done.response, done.previewed)}
           <div className="modal-buttons">
             <Button variant="primary" autoFocus onPress={close}>
               {words.close}
@@ -299,10 +299,12 @@ export function ChangeDialog<Input, Answer>(props: ChangeProps<Input, Answer>) {
 
 /** A change that is one request. */
 export function ActionDialog<N extends EndpointName>(
-  props: Omit<ChangeProps<InputOf<N>, AnswerOf<N>>, 'send' | 'endpoint'> & { readonly endpoint: N },
+  props: Omit<ChangeProps<InputOf<N>, ResponseOf<N>>, 'send' | 'endpoint'> & {
+    readonly endpoint: N;
+  },
 ) {
   return (
-    <ChangeDialog<InputOf<N>, AnswerOf<N>>
+    <ChangeDialog<InputOf<N>, ResponseOf<N>>
       {...props}
       send={(input, signal) => call(props.endpoint, input, signal)}
     />

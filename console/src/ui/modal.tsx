@@ -17,14 +17,14 @@ function restoreFocus(): void {
   requestAnimationFrame(() =>
     requestAnimationFrame(() => {
       const opener = document.activeElement;
-      const observer = new MutationObserver(look);
-      function look(): void {
+      const observer = new MutationObserver(checkFocus);
+      function checkFocus(): void {
         if (document.activeElement === document.body)
           document.querySelector('h1')?.focus({ preventScroll: true });
         if (document.activeElement !== opener) observer.disconnect();
       }
       observer.observe(document.body, { childList: true, subtree: true });
-      look();
+      checkFocus();
     }),
   );
 }

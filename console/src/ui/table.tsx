@@ -50,7 +50,7 @@ export function Table<Row>({ label, rows, rowKey, columns, empty }: TableProps<R
     ) : (
       (empty ?? <Empty title={words.empty} />)
     );
-  const look = ({ align, hideBelow }: Column<Row>) => ({
+  const cellProps = ({ align, hideBelow }: Column<Row>) => ({
     'data-align': align,
     className: hideBelow && `hide-${hideBelow}`,
   });
@@ -60,7 +60,7 @@ export function Table<Row>({ label, rows, rowKey, columns, empty }: TableProps<R
         <thead>
           <tr>
             {columns.map((column) => (
-              <th key={column.header} scope="col" {...look(column)}>
+              <th key={column.header} scope="col" {...cellProps(column)}>
                 {column.header}
               </th>
             ))}
@@ -70,7 +70,7 @@ export function Table<Row>({ label, rows, rowKey, columns, empty }: TableProps<R
           {ordered.map((row) => (
             <tr key={rowKey(row)}>
               {columns.map((column) => (
-                <td key={column.header} {...look(column)}>
+                <td key={column.header} {...cellProps(column)}>
                   {column.cell(row)}
                 </td>
               ))}

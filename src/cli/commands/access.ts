@@ -1,21 +1,21 @@
 // assent token, assent login and assent whoami.
 
-import type { AnswerOf } from '../../contract/index.ts';
+import type { ResponseOf } from '../../contract/index.ts';
 import { command } from '../definition.ts';
 import { CHANGE_OPTIONS, choice, duration, optional, orElse, text } from '../parameters.ts';
 import type { Session } from '../session.ts';
 import { timeText } from '../text.ts';
 
-type Issued = AnswerOf<'POST /v1/tokens'>;
+type IssuedSecret = ResponseOf<'POST /v1/tokens'>;
 
 const args = { name: text('name', 'Token name, as shown in the audit log.') };
 
-function tokenText({ name, role, expiresAtMs }: Issued['token']): string {
+function tokenText({ name, role, expiresAtMs }: IssuedSecret['token']): string {
   return `The token ${name} has the role ${role}, and ${expiresAtMs === null ? 'does not expire' : `expires at ${timeText(expiresAtMs)}`}.`;
 }
 
 /** Only the secret goes to stdout, so that it can be captured in a file or a variable. */
-function announced(issued: Issued, session: Session): Issued {
+function withSecretNotes(issued: IssuedSecret, session: Session): IssuedSecret {
   const { token, secret } = issued;
   if (secret === null) return issued;
   session.note(tokenText(token));
@@ -25,17 +25,17 @@ function announced(issued: Issued, session: Session): Issued {
   return issued;
 }
 
-function showIssued({ token, secret }: Issued): string {
+function showIssued({ token, secret }: IssuedSecret): string {
   return secret ?? tokenText(token);
 }
 
-function showRevoked({ token, index }: AnswerOf<'POST /v1/tokens/{name}/revoke'>): string[] {
+function showRevoked({ token, index }: ResponseOf<'POST /v1/tokens/{name}/revoke'>): string[] {
   return index === null
     ? [tokenText(token), 'Clients that use it will be rejected immediately.']
     : [`The token ${token.name} is revoked.`];
 }
 
-function showEnded({ login, index }: AnswerOf<'POST /v1/logins/{id}/revoke'>): string[] {
+function showEnded({ login, index }: ResponseOf<'POST /v1/logins/{id}/revoke'>): string[] {
   return [
     `The login of ${login.name} from ${login.address} ${index === null ? 'will end immediately' : 'is revoked'}.`,
   ];
@@ -75,7 +75,7 @@ export const ACCESS_COMMANDS = [
     },
     prints: ['POST /v1/tokens'],
     run: async ({ name, role, gidPrefix, expiresIn: expiresInMs, reason, dryRun }, session) =>
-      announced(
+      withSecretNotes(
         await session.cluster.call('POST /v1/tokens', {
           name,
           role,
@@ -102,7 +102,7 @@ export const ACCESS_COMMANDS = [
     },
     prints: ['POST /v1/tokens/{name}/rotate'],
     run: async ({ name, grace: graceMs, expiresIn: expiresInMs, reason, dryRun }, session) =>
-      announced(
+      withSecretNotes(
         await session.cluster.call('POST /v1/tokens/{name}/rotate', {
           name,
           graceMs,

@@ -11,7 +11,11 @@ function show({ nodes }: OutputOf<'certificates'>, view: View): Lines {
   return nodes.map(({ endpoint, answer, problem }, at) => {
     const uses = answer?.uses ?? [];
     const rows = uses.flatMap(({ use, certificates, authorities }) => [
-      ...certificates.map((one, place) => ({ ...one, use, kind: place === 0 ? 'own' : 'chain' })),
+      ...certificates.map((one, position) => ({
+        ...one,
+        use,
+        kind: position === 0 ? 'own' : 'chain',
+      })),
       ...authorities.map((one) => ({ ...one, use, kind: 'authority' })),
     ]);
     return [

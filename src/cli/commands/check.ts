@@ -1,8 +1,8 @@
 // assent check: the cluster's health check, and the egress check for a URL.
 
 import type { OutputOf } from '../../contract/command.ts';
-import type { AnswerOf } from '../../contract/index.ts';
-import { type Cluster, type FromNode, problemAt } from '../cluster.ts';
+import type { ResponseOf } from '../../contract/index.ts';
+import { type Cluster, type NodeResult, problemAt } from '../cluster.ts';
 import { command } from '../definition.ts';
 import { duration, orElse, text } from '../parameters.ts';
 import { counted, durationText, sentenceOf, timeText } from '../text.ts';
@@ -10,8 +10,8 @@ import { conditionOf } from './destinations.ts';
 import { leaderText, toleranceText } from './members.ts';
 
 type Finding = OutputOf<'check'>['checks'][number];
-type Overview = AnswerOf<'GET /v1/overview'>;
-type Certified = FromNode<AnswerOf<'GET /v1/certificates'>>;
+type Overview = ResponseOf<'GET /v1/overview'>;
+type NodeCertificates = NodeResult<ResponseOf<'GET /v1/certificates'>>;
 
 const DAY_MS = 86_400_000;
 const EXPIRY_WARNING_MS = 21 * DAY_MS;
@@ -45,7 +45,7 @@ function finding(
     : { name, state: 'ok', message: okMessage };
 }
 
-function ofEndpoints(nodes: readonly Certified[]): Finding {
+function checkEndpoints(nodes: readonly NodeCertificates[]): Finding {
   const problems = nodes.flatMap(({ endpoint, failure }) =>
     failure ? [`${problemAt(endpoint, failure)}.`] : [],
   );
@@ -56,7 +56,7 @@ function ofEndpoints(nodes: readonly Certified[]): Finding {
   );
 }
 
-function ofCluster({ cluster: { health, problems, leaderId, tolerance } }: Overview): Finding {
+function checkCluster({ cluster: { health, problems, leaderId, tolerance } }: Overview): Finding {
   const message = [
     ...problems.map(sentenceOf),
     ...(leaderId === null ? [] : [leaderText(leaderId), toleranceText(tolerance)]),
@@ -64,7 +64,10 @@ function ofCluster({ cluster: { health, problems, leaderId, tolerance } }: Overv
   return { name: 'cluster', state: health === 'well' ? 'ok' : 'problem', message };
 }
 
-function ofTransactions({ stuck, unfinished, complete }: Overview, patienceMs: number): Finding {
+function checkTransactions(
+  { stuck, unfinished, complete }: Overview,
+  toleratedAgeMs: number,
+): Finding {
   const { count, oldestAgeMs } = stuck;
   if (oldestAgeMs === null) {
     const warnings = complete ? [] : ['There are too many to scan completely.'];
@@ -78,23 +81,26 @@ function ofTransactions({ stuck, unfinished, complete }: Overview, patienceMs: n
   const message = `${counted(count, 'is', 'are')} stuck. The oldest started ${durationText(oldestAgeMs)} ago.`;
   return {
     name: 'transactions',
-    state: oldestAgeMs >= patienceMs ? 'problem' : 'warning',
+    state: oldestAgeMs >= toleratedAgeMs ? 'problem' : 'warning',
     message,
   };
 }
 
 /** An unhealthy target is only a warning. Its stuck transactions make it a problem. */
-function ofTargets({ targets }: AnswerOf<'GET /v1/targets'>): Finding {
-  const troubled = targets.filter(({ health }) => ['paused', 'down', 'failing'].includes(health));
+function checkTargets({ targets }: ResponseOf<'GET /v1/targets'>): Finding {
+  const unhealthy = targets.filter(({ health }) => ['paused', 'down', 'failing'].includes(health));
   return finding(
     'targets',
     'None is paused, down or failing.',
     [],
-    troubled.map(({ target, health }) => `${target} is ${health}.`),
+    unhealthy.map(({ target, health }) => `${target} is ${health}.`),
   );
 }
 
-function ofWebhooks({ webhooks }: AnswerOf<'GET /v1/webhooks'>, nowMs: number): readonly Finding[] {
+function checkWebhooks(
+  { webhooks }: ResponseOf<'GET /v1/webhooks'>,
+  nowMs: number,
+): readonly Finding[] {
   if (webhooks.length === 0) return [];
   const problems: string[] = [];
   const warnings: string[] = [];
@@ -112,23 +118,23 @@ function ofWebhooks({ webhooks }: AnswerOf<'GET /v1/webhooks'>, nowMs: number): 
   return [finding('webhooks', 'None is failing or has dropped an event.', problems, warnings)];
 }
 
-async function ofPlatform(cluster: Cluster, nowMs: number): Promise<readonly Finding[]> {
+async function checkPlatform(cluster: Cluster, nowMs: number): Promise<readonly Finding[]> {
   const { clusterVersion } = await cluster.call('GET /v1/node', {});
   if ((clusterVersion ?? 0) < PLATFORM_VERSION) return [];
   return [
-    ...ofDestinations(await cluster.call('GET /v1/backup/status', {})),
-    ...ofWebhooks(await cluster.call('GET /v1/webhooks', {}), nowMs),
+    ...checkDestinations(await cluster.call('GET /v1/backup/status', {})),
+    ...checkWebhooks(await cluster.call('GET /v1/webhooks', {}), nowMs),
   ];
 }
 
-function ofDestinations(status: AnswerOf<'GET /v1/backup/status'>): readonly Finding[] {
+function checkDestinations(status: ResponseOf<'GET /v1/backup/status'>): readonly Finding[] {
   return (['archive', 'backup'] as const).flatMap((name) => {
     const condition = conditionOf(status, name);
     return condition === undefined ? [] : { name, ...condition };
   });
 }
 
-function ofCertificates(nodes: readonly Certified[], nowMs: number): Finding {
+function checkCertificates(nodes: readonly NodeCertificates[], nowMs: number): Finding {
   const uses = nodes.flatMap(
     ({ endpoint, answer }) => answer?.uses.map((use) => ({ endpoint, ...use })) ?? [],
   );
@@ -156,7 +162,7 @@ function ofCertificates(nodes: readonly Certified[], nowMs: number): Finding {
   );
 }
 
-function ofPeerPorts(nodes: readonly Certified[]): readonly Finding[] {
+function checkPeerPorts(nodes: readonly NodeCertificates[]): readonly Finding[] {
   const warnings = new Set(nodes.flatMap(({ answer }) => answer?.warnings ?? []));
   if (warnings.size === 0) return [];
   return [
@@ -182,17 +188,17 @@ const check = command({
     const overview = await cluster.call('GET /v1/overview', {});
     const nodes = await cluster.each((node) => node.call('GET /v1/certificates', {}));
     const checks = [
-      ofEndpoints(nodes),
-      ofCluster(overview),
+      checkEndpoints(nodes),
+      checkCluster(overview),
       ...(overview.stale
         ? []
         : [
-            ofTransactions(overview, patience),
-            ofTargets(await cluster.call('GET /v1/targets', { limit: 5 })),
-            ...(await ofPlatform(cluster, terminal.nowMs())),
+            checkTransactions(overview, patience),
+            checkTargets(await cluster.call('GET /v1/targets', { limit: 5 })),
+            ...(await checkPlatform(cluster, terminal.nowMs())),
           ]),
-      ofCertificates(nodes, terminal.nowMs()),
-      ...ofPeerPorts(nodes),
+      checkCertificates(nodes, terminal.nowMs()),
+      ...checkPeerPorts(nodes),
     ];
     return { healthy: checks.every(({ state }) => state !== 'problem'), checks };
   },

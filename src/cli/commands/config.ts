@@ -1,6 +1,6 @@
 // assent config: effective settings, and changes to live settings.
 
-import type { AnswerOf } from '../../contract/index.ts';
+import type { ResponseOf } from '../../contract/index.ts';
 import { command } from '../definition.ts';
 import { Failure } from '../failure.ts';
 import {
@@ -17,7 +17,7 @@ import type { Session } from '../session.ts';
 import { timeText } from '../text.ts';
 import type { Lines, View } from '../view.ts';
 
-type Changed = AnswerOf<'POST /v1/settings'>;
+type ChangeResponse = ResponseOf<'POST /v1/settings'>;
 
 const NAME = text('name', 'Setting name, as in docs/configuration.md.');
 
@@ -34,11 +34,11 @@ const list = command({
   options: { all: flag('Include settings that need a restart.') },
   prints: ['GET /v1/settings'],
   async run({ prefix, all }, { cluster }) {
-    const answer = await cluster.call('GET /v1/settings', {});
-    const settings = answer.settings.filter(({ name, live }) =>
+    const response = await cluster.call('GET /v1/settings', {});
+    const settings = response.settings.filter(({ name, live }) =>
       prefix === undefined ? all || live : name.startsWith(prefix),
     );
-    return { ...answer, settings };
+    return { ...response, settings };
   },
   show: ({ nodeId, version, settings }, view) => [
     settings.length === 0 && 'No matching settings.',
@@ -61,9 +61,9 @@ const get = command({
   args: { name: NAME },
   prints: ['GET /v1/settings'],
   async run({ name }, { cluster }) {
-    const answer = await cluster.call('GET /v1/settings', {});
-    const settings = answer.settings.filter((one) => one.name === name);
-    if (settings.length > 0) return { ...answer, settings };
+    const response = await cluster.call('GET /v1/settings', {});
+    const settings = response.settings.filter((one) => one.name === name);
+    if (settings.length > 0) return { ...response, settings };
     throw new Failure(
       'notFound',
       'NO_SUCH_THING',
@@ -74,7 +74,7 @@ const get = command({
   show: ({ settings }) => settings.map(({ value }) => String(value)),
 });
 
-function showChanged({ changes, index, version }: Changed, view: View): Lines {
+function showChanged({ changes, index, version }: ChangeResponse, view: View): Lines {
   if (changes.length === 0) return 'No change: the settings already have these values.';
   if (index !== null)
     return [
@@ -91,8 +91,12 @@ function showChanged({ changes, index, version }: Changed, view: View): Lines {
 async function change(
   { dryRun, reason }: Values<typeof CHANGE_OPTIONS>,
   session: Session,
-  send: (how: { reason: string | undefined; dryRun?: true; basedOn?: number }) => Promise<Changed>,
-): Promise<Changed> {
+  send: (how: {
+    reason: string | undefined;
+    dryRun?: true;
+    basedOn?: number;
+  }) => Promise<ChangeResponse>,
+): Promise<ChangeResponse> {
   const preview = await send({ reason, dryRun: true });
   if (dryRun || preview.changes.length === 0) return preview;
   await session.confirm(preview, showChanged);

@@ -1,8 +1,8 @@
 // assent log and assent debug: log levels, recent log lines, and debug bundles.
 
 import type { OutputOf } from '../../contract/command.ts';
-import type { AnswerOf, LogModule } from '../../contract/index.ts';
-import { fromAllMembers, type OfMember } from '../all-members.ts';
+import type { LogModule, ResponseOf } from '../../contract/index.ts';
+import { fromAllMembers, type MemberResponse } from '../all-members.ts';
 import { command } from '../definition.ts';
 import { type Exit, usageFailure } from '../failure.ts';
 import {
@@ -40,9 +40,9 @@ const MODULES = Object.values({
 
 const NODE = optional(list(integer('Limit to the members with these ids.')));
 /** A node waits for the audit log, and for unresponsive members. */
-const MANNER = { effect: 'repeatable', workMs: 15_000 } as const;
+const CALL_OPTIONS = { effect: 'repeatable', workMs: 15_000 } as const;
 
-const EXCEPTION = parsed(
+const OVERRIDE = parsed(
   'level',
   `MODULE=LEVEL, or LEVEL for all modules. The modules are ${MODULES.join(', ')}.`,
   `LEVEL or MODULE=LEVEL, with one of the levels ${LEVELS.join(', ')} and one of the modules ${MODULES.join(', ')}`,
@@ -54,17 +54,17 @@ const EXCEPTION = parsed(
   },
 );
 
-function exit({ nodes }: { readonly nodes: readonly OfMember[] }): Exit {
+function exit({ nodes }: { readonly nodes: readonly MemberResponse[] }): Exit {
   return nodes.some(({ problem }) => problem !== null) ? 'partly' : 'ok';
 }
 
-function showMissing(nodes: readonly OfMember[]): Lines {
+function showMissing(nodes: readonly MemberResponse[]): Lines {
   return nodes.map(
     ({ nodeId, problem }) => problem !== null && `Node ${nodeId} is missing: ${problem}.`,
   );
 }
 
-function showLevels({ nodes }: AnswerOf<'GET /v1/log/levels'>, view: View): Lines {
+function showLevels({ nodes }: ResponseOf<'GET /v1/log/levels'>, view: View): Lines {
   const rows = nodes.flatMap(({ nodeId, answer }) =>
     answer === null
       ? []
@@ -95,7 +95,7 @@ const change = command({
   summary: 'Override the log level temporarily, for modules or for one gid.',
   details: 'Works without a quorum. When the override expires, logging.level applies again.',
   example: 'raft=debug --for 10m',
-  args: { levels: optional(many(EXCEPTION)) },
+  args: { levels: optional(many(OVERRIDE)) },
   options: {
     gid: optional(text('gid', 'Log everything about this transaction. It need not exist yet.')),
     for: orElse('10m', period('Duration of the override.')),
@@ -122,7 +122,7 @@ const change = command({
   },
   run: ({ levels: modules, gid, for: forMs, node, reason }, { cluster }) =>
     fromAllMembers(cluster, node, (at, nodeIds) =>
-      at.call('POST /v1/log/levels', { modules, gid, forMs, nodeIds, reason }, MANNER),
+      at.call('POST /v1/log/levels', { modules, gid, forMs, nodeIds, reason }, CALL_OPTIONS),
     ),
   show: (result, view) => [
     showLevels(result, view),
@@ -137,7 +137,7 @@ const show = command({
   prints: ['GET /v1/log/levels'],
   run: (_input, { cluster }) =>
     fromAllMembers(cluster, undefined, (at, nodeIds) =>
-      at.call('GET /v1/log/levels', { nodeIds }, MANNER),
+      at.call('GET /v1/log/levels', { nodeIds }, CALL_OPTIONS),
     ),
   show: showLevels,
   exit,
@@ -151,7 +151,7 @@ const reset = command({
   plan: () => 'The nodes will return to logging.level.',
   run: ({ node, reason }, { cluster }) =>
     fromAllMembers(cluster, node, (at, nodeIds) =>
-      at.call('POST /v1/log/levels/reset', { nodeIds, reason }, MANNER),
+      at.call('POST /v1/log/levels/reset', { nodeIds, reason }, CALL_OPTIONS),
     ),
   show: showLevels,
   exit,
@@ -196,7 +196,7 @@ const tail = command({
   prints: ['logLines'],
   async run({ gid, module, level, limit, node }, { cluster }) {
     const { nodes } = await fromAllMembers(cluster, node, (at, nodeIds) =>
-      at.call('GET /v1/log/lines', { gid, module, level, limit, nodeIds }, MANNER),
+      at.call('GET /v1/log/lines', { gid, module, level, limit, nodeIds }, CALL_OPTIONS),
     );
     const lines = nodes
       .flatMap(({ answer }) => answer?.lines ?? [])
@@ -237,7 +237,7 @@ const bundle = command({
         at.call(
           'POST /v1/debug/reports',
           { profileMs, nodeIds, reason },
-          { ...MANNER, effect: 'none' },
+          { ...CALL_OPTIONS, effect: 'none' },
         ),
       );
       const { archive, ...contents } = await bundleOf(cluster, reports);

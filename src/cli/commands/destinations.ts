@@ -1,10 +1,10 @@
 // assent backup status and assent archive status.
 
-import type { AnswerOf } from '../../contract/index.ts';
+import type { ResponseOf } from '../../contract/index.ts';
 import { command } from '../definition.ts';
 import { counted, durationText, timeText } from '../text.ts';
 
-type Status = AnswerOf<'GET /v1/backup/status'>;
+type Status = ResponseOf<'GET /v1/backup/status'>;
 type Use = 'archive' | 'backup';
 
 /** The same grace period as in the alert rules. */

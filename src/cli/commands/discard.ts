@@ -1,6 +1,6 @@
 // assent txn discard: removes a transaction with missing records.
 
-import type { AnswerOf } from '../../contract/index.ts';
+import type { ResponseOf } from '../../contract/index.ts';
 import { command } from '../definition.ts';
 import { CHANGE_OPTIONS, text } from '../parameters.ts';
 import type { Lines } from '../view.ts';
@@ -21,7 +21,7 @@ export const DISCARD_COMMAND = command({
   show,
 });
 
-function show({ gid, keyCount, index }: AnswerOf<typeof ENDPOINT>): Lines {
+function show({ gid, keyCount, index }: ResponseOf<typeof ENDPOINT>): Lines {
   const what = `the records of ${gid} and ${keyCount} other keys`;
   return [index === null ? `This removes ${what}. Its gid becomes reusable.` : `Removed ${what}.`];
 }

@@ -1,6 +1,6 @@
 // assent events: follows the event stream, and resumes it on another node after a failure.
 
-import type { AnswerOf } from '../../contract/index.ts';
+import type { ResponseOf } from '../../contract/index.ts';
 import { command } from '../definition.ts';
 import { Failure } from '../failure.ts';
 import { integer, optional } from '../parameters.ts';
@@ -8,10 +8,10 @@ import type { Session } from '../session.ts';
 import { timeText } from '../text.ts';
 import { leaderText } from './members.ts';
 
-type ClusterEvent = AnswerOf<'GET /v1/events'>;
+type ClusterEvent = ResponseOf<'GET /v1/events'>;
 
 /** A node sends heartbeats far more often. */
-const SILENCE_MS = 30_000;
+const IDLE_TIMEOUT_MS = 30_000;
 const RECONNECT_MS = 500;
 
 /** A node puts the data of an event on one line. */
@@ -33,17 +33,18 @@ async function* follow(from: number | undefined, session: Session): AsyncGenerat
   let state: 'new' | 'following' | 'lost' = 'new';
   for (;;) {
     try {
-      const { pieces } = await session.cluster.open('/v1/events', { after }, SILENCE_MS);
+      const { pieces } = await session.cluster.open('/v1/events', { after }, IDLE_TIMEOUT_MS);
       state = 'following';
       for await (const event of eventsIn(pieces)) {
         after = event.index;
         if (event.kind !== 'heartbeat') yield event;
       }
     } catch (error) {
-      if (state === 'new' || !(error instanceof Failure && error.isPassing)) throw error;
+      if (state === 'new' || !(error instanceof Failure && error.isTransient)) throw error;
     }
-    const goesOn = await session.cluster.pause(RECONNECT_MS);
-    if (goesOn && state === 'following') session.note('The stream was interrupted. Reconnecting.');
+    const isRunning = await session.cluster.pause(RECONNECT_MS);
+    if (isRunning && state === 'following')
+      session.note('The stream was interrupted. Reconnecting.');
     state = 'lost';
   }
 }

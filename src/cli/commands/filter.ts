@@ -42,11 +42,11 @@ export const FILTER_OPTIONS = {
   createdTo: optional(moment('Latest creation time.')),
 };
 
-type Given = Values<typeof FILTER_OPTIONS>;
+type FilterOptions = Values<typeof FILTER_OPTIONS>;
 
-export function hasFilter(given: Given): boolean {
-  return (Object.keys(FILTER_OPTIONS) as (keyof Given)[]).some(
-    (key) => (given[key] ?? false) !== false,
+export function hasFilter(options: FilterOptions): boolean {
+  return (Object.keys(FILTER_OPTIONS) as (keyof FilterOptions)[]).some(
+    (key) => (options[key] ?? false) !== false,
   );
 }
 
@@ -55,11 +55,11 @@ function narrower(pick: typeof Math.min, one?: number, other?: number): number |
 }
 
 export async function filterOf(
-  given: Given,
+  options: FilterOptions,
   { cluster }: Session,
 ): Promise<Omit<InputOf<'GET /v1/transactions'>, 'cursor' | 'limit'>> {
-  const { status, type, gidPrefix, target, error, stuck, attempts, olderThan, newerThan } = given;
-  if (stuck && given.notStuck) throw usageFailure('give --stuck or --not-stuck, but not both');
+  const { status, type, gidPrefix, target, error, stuck, attempts, olderThan, newerThan } = options;
+  if (stuck && options.notStuck) throw usageFailure('give --stuck or --not-stuck, but not both');
   // Ages use cluster time, so that local clock skew cannot select the wrong transactions.
   const { nowMs } =
     (olderThan ?? newerThan) === undefined
@@ -71,14 +71,14 @@ export async function filterOf(
     statuses: status,
     type,
     gidPrefix,
-    name: given.name,
-    labels: given.label,
+    name: options.name,
+    labels: options.label,
     target,
-    path: given.path,
+    path: options.path,
     errorKind: error,
-    stuck: given.notStuck ? false : stuck || undefined,
+    stuck: options.notStuck ? false : stuck || undefined,
     attemptsMin: attempts,
-    createdFromMs: narrower(Math.max, ago(newerThan), given.createdFrom),
-    createdToMs: narrower(Math.min, ago(olderThan), given.createdTo),
+    createdFromMs: narrower(Math.max, ago(newerThan), options.createdFrom),
+    createdToMs: narrower(Math.min, ago(olderThan), options.createdTo),
   };
 }

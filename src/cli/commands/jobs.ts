@@ -1,6 +1,6 @@
 // assent job: bulk repairs. They run in the cluster, so they continue if the CLI exits.
 
-import type { AnswerOf } from '../../contract/index.ts';
+import type { ResponseOf } from '../../contract/index.ts';
 import { command } from '../definition.ts';
 import { type Exit, Failure } from '../failure.ts';
 import { CHANGE_OPTIONS, text } from '../parameters.ts';
@@ -8,7 +8,7 @@ import type { Session } from '../session.ts';
 import { durationText, numberText, timeText } from '../text.ts';
 import type { Lines, View } from '../view.ts';
 
-type Job = AnswerOf<'GET /v1/jobs/{id}'>;
+type Job = ResponseOf<'GET /v1/jobs/{id}'>;
 
 const args = { id: text('id', 'Job id.') };
 const example = 'after-outage';
@@ -26,22 +26,25 @@ export function watch(begun: Job, session: Session): Promise<Job> {
   const { id } = begun;
   return session.withProgress(async (progress) => {
     let job = begun;
-    let trouble = '';
-    let heardAtMs = terminal.nowMs();
+    let outageNote = '';
+    let lastResponseMs = terminal.nowMs();
     while (job.status === 'running') {
       progress.update(
-        countsText(job) + trouble,
+        countsText(job) + outageNote,
         (job.done + job.skipped + job.failed) / Math.max(1, job.total),
       );
       await cluster.pause(POLL_MS);
       try {
         job = await cluster.call('GET /v1/jobs/{id}', { id });
-        heardAtMs = terminal.nowMs();
-        trouble = '';
+        lastResponseMs = terminal.nowMs();
+        outageNote = '';
       } catch (error) {
         if (!(error instanceof Failure)) throw error;
-        trouble = '; waiting for the cluster';
-        if (error.isPassing && terminal.nowMs() - heardAtMs < OUTAGE_TIMEOUTS * globals.timeout)
+        outageNote = '; waiting for the cluster';
+        if (
+          error.isTransient &&
+          terminal.nowMs() - lastResponseMs < OUTAGE_TIMEOUTS * globals.timeout
+        )
           continue;
         const hint = `The job continues (${countsText(job)}). Use "assent job watch ${id}" or "assent job stop ${id}".`;
         throw new Failure(error.exit, error.code, error.message, hint);

@@ -1,6 +1,6 @@
 // assent member: cluster membership.
 
-import type { AnswerOf } from '../../contract/index.ts';
+import type { ResponseOf } from '../../contract/index.ts';
 import type { CallOptions } from '../cluster.ts';
 import { command } from '../definition.ts';
 import { Failure } from '../failure.ts';
@@ -18,8 +18,8 @@ import type { Session } from '../session.ts';
 import { counted, numberText, stateText } from '../text.ts';
 import type { Lines, View } from '../view.ts';
 
-type Members = AnswerOf<'GET /v1/members'>;
-type Changed = AnswerOf<'POST /v1/members'>;
+type Members = ResponseOf<'GET /v1/members'>;
+type ChangeResponse = ResponseOf<'POST /v1/members'>;
 
 const ID = integer('Node id.');
 const ADDRESS = text('address', 'The host:port at which other nodes reach its peer port.');
@@ -64,26 +64,26 @@ export async function planOf(sentence: string, { cluster }: Session, id?: number
   ].join(' ');
 }
 
-function newsOf({ members }: Members): string {
+function progressText({ members }: Members): string {
   const newest = Math.max(...members.map(({ appliedIndex = 0 }) => appliedIndex));
-  const news = members
+  const states = members
     .filter(({ role, state }) => role === 'learner' || state !== 'well')
     .map(
       ({ id, role, state, appliedIndex }) =>
         `${role} ${id} is ${stateText(state)}${appliedIndex ? `, at entry ${numberText(appliedIndex)} of ${numberText(newest)}` : ''}`,
     );
-  return news.join('; ') || 'waiting for the cluster';
+  return states.join('; ') || 'waiting for the cluster';
 }
 
 /** Waits for a membership change, which is idempotent, and shows the members' progress. */
-export function changing(
+export function awaitChange(
   { wait, reason }: Values<ReturnType<typeof changeOptions>>,
   session: Session,
   send: (
     fields: { timeoutMs: number; reason: string | undefined },
     callOptions: CallOptions,
-  ) => Promise<Changed>,
-): Promise<Changed> {
+  ) => Promise<ChangeResponse>,
+): Promise<ChangeResponse> {
   return session.withProgress(async (progress) => {
     const ended = new AbortController();
     const signal = AbortSignal.any([ended.signal, session.terminal.signal]);
@@ -91,7 +91,7 @@ export function changing(
     const watch = async (): Promise<void> => {
       while (await watched.pause(PROGRESS_EVERY_MS)) {
         try {
-          progress.update(newsOf(await watched.call('GET /v1/members', {})));
+          progress.update(progressText(await watched.call('GET /v1/members', {})));
         } catch (error) {
           if (!(error instanceof Failure)) throw error;
         }
@@ -103,7 +103,7 @@ export function changing(
   });
 }
 
-function showChanged({ id, voters, learners, tolerance }: Changed, view: View): Lines {
+function showChanged({ id, voters, learners, tolerance }: ChangeResponse, view: View): Lines {
   const other = learners.some((one) => one === id) ? 'a learner' : 'removed';
   return [
     id !== undefined && `Node ${id} is ${voters.includes(id) ? 'a voter' : other}.`,
@@ -115,7 +115,7 @@ function showChanged({ id, voters, learners, tolerance }: Changed, view: View): 
   ];
 }
 
-const ASKING = { asks: true, show: showChanged };
+const CONFIRMED_CHANGE = { needsConfirmation: true, show: showChanged };
 
 export const MEMBER_COMMANDS = [
   command({
@@ -150,10 +150,10 @@ export const MEMBER_COMMANDS = [
         session,
       ),
     run: ({ address, learner, ...how }, session) =>
-      changing(how, session, (fields, callOptions) =>
+      awaitChange(how, session, (fields, callOptions) =>
         session.cluster.call('POST /v1/members', { address, learner, ...fields }, callOptions),
       ),
-    ...ASKING,
+    ...CONFIRMED_CHANGE,
   }),
   command({
     name: 'member remove',
@@ -165,14 +165,14 @@ export const MEMBER_COMMANDS = [
     plan: ({ id }, session) =>
       planOf('It will be removed, and can never rejoin with its data.', session, id),
     run: ({ id, ...how }, session) =>
-      changing(how, session, (fields, callOptions) =>
+      awaitChange(how, session, (fields, callOptions) =>
         session.cluster.call(
           'DELETE /v1/members/{id}',
           { id, acceptNoTolerance: how.acceptNoTolerance, ...fields },
           callOptions,
         ),
       ),
-    ...ASKING,
+    ...CONFIRMED_CHANGE,
   }),
   command({
     name: 'member replace',
@@ -189,14 +189,14 @@ export const MEMBER_COMMANDS = [
         id,
       ),
     run: ({ id, address, ...how }, session) =>
-      changing(how, session, (fields, callOptions) =>
+      awaitChange(how, session, (fields, callOptions) =>
         session.cluster.call(
           'POST /v1/members/{id}/replace',
           { id, address, ...fields },
           callOptions,
         ),
       ),
-    ...ASKING,
+    ...CONFIRMED_CHANGE,
   }),
   command({
     name: 'member promote',
@@ -207,10 +207,10 @@ export const MEMBER_COMMANDS = [
     prints: ['POST /v1/members/{id}/promote'],
     plan: ({ id }, session) => planOf('It will become a voter.', session, id),
     run: ({ id, ...how }, session) =>
-      changing(how, session, (fields, callOptions) =>
+      awaitChange(how, session, (fields, callOptions) =>
         session.cluster.call('POST /v1/members/{id}/promote', { id, ...fields }, callOptions),
       ),
-    ...ASKING,
+    ...CONFIRMED_CHANGE,
   }),
   command({
     name: 'member demote',
@@ -221,14 +221,14 @@ export const MEMBER_COMMANDS = [
     prints: ['POST /v1/members/{id}/demote'],
     plan: ({ id }, session) => planOf('It will become a learner.', session, id),
     run: ({ id, ...how }, session) =>
-      changing(how, session, (fields, callOptions) =>
+      awaitChange(how, session, (fields, callOptions) =>
         session.cluster.call(
           'POST /v1/members/{id}/demote',
           { id, acceptNoTolerance: how.acceptNoTolerance, ...fields },
           callOptions,
         ),
       ),
-    ...ASKING,
+    ...CONFIRMED_CHANGE,
   }),
   command({
     name: 'member move',
@@ -243,14 +243,14 @@ export const MEMBER_COMMANDS = [
     plan: ({ id, address }, session) =>
       planOf(`The other nodes will connect to it at ${address}.`, session, id),
     run: ({ id, address, acceptUnreachable, ...how }, session) =>
-      changing(how, session, (fields, callOptions) =>
+      awaitChange(how, session, (fields, callOptions) =>
         session.cluster.call(
           'POST /v1/members/{id}/address',
           { id, address, acceptUnreachable, ...fields },
           callOptions,
         ),
       ),
-    asks: true,
+    needsConfirmation: true,
     show: (_changed, _view, { id }) => `Node ${id} has its new address.`,
   }),
 ];

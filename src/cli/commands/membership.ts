@@ -1,6 +1,6 @@
 // assent member apply, status, unmanage and wait: membership that the leader manages.
 
-import type { AnswerOf } from '../../contract/index.ts';
+import type { ResponseOf } from '../../contract/index.ts';
 import { command } from '../definition.ts';
 import { Failure, usageFailure } from '../failure.ts';
 import {
@@ -18,7 +18,7 @@ import { sentenceOf, stateText } from '../text.ts';
 import type { Lines, View } from '../view.ts';
 import { leaderText, toleranceText } from './members.ts';
 
-type Membership = AnswerOf<'GET /v1/membership'>;
+type Membership = ResponseOf<'GET /v1/membership'>;
 
 const POLL_MS = 500;
 const UNMANAGED: Membership = {
@@ -56,7 +56,7 @@ function waitFor<T>(
         missing = missingOf(value).join('; ');
         if (missing === '') return value;
       } catch (error) {
-        if (!(error instanceof Failure) || !error.isPassing) throw error;
+        if (!(error instanceof Failure) || !error.isTransient) throw error;
         // The endpoints are probably wrong.
         if (isFirst && error.exit === 'unreachable') throw error;
         missing = error.message;
@@ -151,7 +151,7 @@ const apply = command({
     ifManaged && !(await membershipOf(session)).managed
       ? 'Nothing will change.'
       : previewOf(address, session),
-  asks: true,
+  needsConfirmation: true,
   async run({ address: addresses, ifManaged, until, wait, reason }, session) {
     const before = ifManaged ? await membershipOf(session) : undefined;
     if (before?.managed === false) return before;
@@ -192,7 +192,7 @@ const unmanage = command({
   options: CHANGE_OPTIONS,
   prints: ['DELETE /v1/membership'],
   plan: () => 'The leader will no longer add, replace or remove nodes by itself.',
-  asks: true,
+  needsConfirmation: true,
   run: ({ reason }, { cluster }) =>
     cluster.call('DELETE /v1/membership', { reason }, { effect: 'repeatable' }),
   show: showMembership,
@@ -215,12 +215,12 @@ const wait = command({
       waitMs,
       () => session.cluster.call('GET /v1/members', {}),
       ({ members, tolerance, leaderId }) => {
-        const ailing = members
+        const unhealthy = members
           .filter(({ state }) => state !== 'well' && state !== 'older')
           .map(({ id, state, empty }) => `node ${id} is ${empty ? 'empty' : stateText(state)}`);
-        if (leaderId === undefined) return ['there is no leader', ...ailing];
-        if (tolerance >= needed) return healthy ? ailing : [];
-        return [`the failure tolerance is ${tolerance}, not ${needed}`, ...ailing];
+        if (leaderId === undefined) return ['there is no leader', ...unhealthy];
+        if (tolerance >= needed) return healthy ? unhealthy : [];
+        return [`the failure tolerance is ${tolerance}, not ${needed}`, ...unhealthy];
       },
       (missing) => new Failure('unhealthy', 'UNHEALTHY', `the time is up; ${missing}`),
     ),

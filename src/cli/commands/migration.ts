@@ -1,7 +1,7 @@
 // assent import dtm and assent cutover: the migration from dtm (docs/migrating.md).
 
 import type { OutputOf } from '../../contract/command.ts';
-import type { AnswerOf } from '../../contract/index.ts';
+import type { ResponseOf } from '../../contract/index.ts';
 import { command } from '../definition.ts';
 import { Failure, usageFailure } from '../failure.ts';
 import { setPhase } from '../migration/phases.ts';
@@ -24,7 +24,7 @@ import { counted, durationText, numberText, sentenceOf } from '../text.ts';
 import type { Lines, View } from '../view.ts';
 import { contentOf, credentialsOf } from '../wire.ts';
 
-type Migration = AnswerOf<'GET /v1/migration'>;
+type Migration = ResponseOf<'GET /v1/migration'>;
 type Report = OutputOf<'import'>;
 
 const STORE_OPTIONS = {
@@ -257,7 +257,7 @@ export const MIGRATION_COMMANDS = [
     details: 'Imported transactions stay, and the earlier store stays fenced.',
     options: CHANGE_OPTIONS,
     prints: ['GET /v1/migration'],
-    asks: true,
+    needsConfirmation: true,
     plan: () =>
       'The cluster will refuse the store that it has migrated so far, and a router will send all requests to dtm.',
     run: ({ reason }, { cluster }) =>

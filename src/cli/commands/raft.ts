@@ -3,7 +3,7 @@
 import { reportsOf } from '../cluster.ts';
 import { command } from '../definition.ts';
 import { flag, integer, optional } from '../parameters.ts';
-import { changeOptions, changing, leaderText, planOf } from './members.ts';
+import { awaitChange, changeOptions, leaderText, planOf } from './members.ts';
 
 export const RAFT_COMMANDS = [
   command({
@@ -40,7 +40,7 @@ export const RAFT_COMMANDS = [
     plan: ({ to }, session) =>
       planOf(`${to === undefined ? 'Another voter' : 'It'} will become the leader.`, session, to),
     run: ({ to, ...how }, session) =>
-      changing(how, session, (fields, callOptions) =>
+      awaitChange(how, session, (fields, callOptions) =>
         session.cluster.call(
           'POST /v1/raft/transfer-leader',
           { to, ...fields },
@@ -82,11 +82,11 @@ export const RAFT_COMMANDS = [
       ...changeOptions('30s'),
     },
     prints: ['POST /v1/upgrade/finalize'],
-    asks: true,
+    needsConfirmation: true,
     plan: (_input, session) =>
       planOf('The cluster version will be raised. Nodes cannot be downgraded afterwards.', session),
     run: ({ acceptUnreachable, ...how }, session) =>
-      changing(how, session, (fields, callOptions) =>
+      awaitChange(how, session, (fields, callOptions) =>
         session.cluster.call(
           'POST /v1/upgrade/finalize',
           { acceptUnreachable, ...fields },

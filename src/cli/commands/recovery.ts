@@ -1,6 +1,6 @@
 // assent backup save and assent quarantine: disaster recovery.
 
-import type { AnswerOf } from '../../contract/index.ts';
+import type { ResponseOf } from '../../contract/index.ts';
 import type { Cluster } from '../cluster.ts';
 import { command } from '../definition.ts';
 import { Failure } from '../failure.ts';
@@ -8,10 +8,10 @@ import { CHANGE_OPTIONS, flag, list, optional, REASON, text } from '../parameter
 import { counted, numberText } from '../text.ts';
 import { GID } from './filter.ts';
 
-type Quarantine = AnswerOf<'GET /v1/quarantine'>;
+type Quarantine = ResponseOf<'GET /v1/quarantine'>;
 
 /** A node flushes its state to disk before it sends the first byte. */
-const BACKUP_SILENCE_MS = 45_000;
+const BACKUP_IDLE_TIMEOUT_MS = 45_000;
 /** A node marks every uncertain transaction before it responds. */
 const HOLDING_MS = 600_000;
 const NOT_QUARANTINED = 'The cluster is not in quarantine.';
@@ -70,11 +70,11 @@ const save = command({
 
 async function openPlainBackup(cluster: Cluster, reason: string | undefined) {
   try {
-    return await cluster.open('/v1/backup', { reason, plain: true }, BACKUP_SILENCE_MS);
+    return await cluster.open('/v1/backup', { reason, plain: true }, BACKUP_IDLE_TIMEOUT_MS);
   } catch (error) {
     // A node before 0.12 does not know the field, and sends nothing but plain backups.
     if (!(error instanceof Failure && error.message.includes('plain'))) throw error;
-    return cluster.open('/v1/backup', { reason }, BACKUP_SILENCE_MS);
+    return cluster.open('/v1/backup', { reason }, BACKUP_IDLE_TIMEOUT_MS);
   }
 }
 
@@ -155,7 +155,7 @@ const status = command({
   },
 });
 
-function settling(verb: 'submit' | 'abort', summary: string, consequence: string) {
+function decisionCommand(verb: 'submit' | 'abort', summary: string, consequence: string) {
   const endpoint = `POST /v1/quarantine/${verb}` as const;
   return command({
     name: `quarantine ${verb}`,
@@ -164,7 +164,7 @@ function settling(verb: 'submit' | 'abort', summary: string, consequence: string
     args: { gid: GID },
     options: CHANGE_OPTIONS,
     prints: [endpoint],
-    asks: true,
+    needsConfirmation: true,
     plan: ({ gid }) => `${gid} will be ${consequence} after the release. This cannot be undone.`,
     run: ({ gid, reason }, { cluster }) =>
       cluster.call(endpoint, { gid, reason }, { effect: 'repeatable' }),
@@ -181,7 +181,7 @@ const release = command({
     ...CHANGE_OPTIONS,
   },
   prints: ['POST /v1/quarantine/release'],
-  asks: true,
+  needsConfirmation: true,
   async plan({ moved }, { cluster }) {
     const quarantine = await quarantineOf(cluster);
     if (!quarantine.quarantined) return NOT_QUARANTINED;
@@ -202,8 +202,8 @@ export const RECOVERY_COMMANDS = [
   save,
   keygen,
   status,
-  settling('submit', 'Submit a restored prepared transaction, and release it.', 'executed'),
-  settling(
+  decisionCommand('submit', 'Submit a restored prepared transaction, and release it.', 'executed'),
+  decisionCommand(
     'abort',
     'Abort a restored prepared TCC or XA transaction, and release it.',
     'rolled back',

@@ -1,6 +1,6 @@
 // The assent txn commands that repair one step, one transaction, or many through a job.
 
-import type { AnswerOf, InputOf } from '../../contract/index.ts';
+import type { InputOf, ResponseOf } from '../../contract/index.ts';
 import { command } from '../definition.ts';
 import { type Exit, Failure, usageFailure } from '../failure.ts';
 import {
@@ -24,8 +24,8 @@ import { FILTER_OPTIONS, filterOf, GID, hasFilter } from './filter.ts';
 import { exitOfJob, showOutcome, watch } from './jobs.ts';
 
 type Action = 'retry' | 'abort' | 'force-stop';
-type Repaired = AnswerOf<'POST /v1/transactions/{gid}/retry'>;
-type Started = AnswerOf<'POST /v1/jobs'>;
+type RepairResponse = ResponseOf<'POST /v1/transactions/{gid}/retry'>;
+type JobResponse = ResponseOf<'POST /v1/jobs'>;
 
 /** A node counts all matches before it responds. For 100,000, a busy one takes over a minute. */
 const COUNTING_MS = 600_000;
@@ -42,7 +42,10 @@ const OPTIONS = {
 };
 
 /** The transaction may have changed since the preview, so the actual effect is printed again. */
-function showRepaired({ gid, summary, warnings, index, changed }: Repaired, view: View): Lines {
+function showRepaired(
+  { gid, summary, warnings, index, changed }: RepairResponse,
+  view: View,
+): Lines {
   return [
     index === null && changed && view.colors.bold('This would happen:'),
     view.wrapped(index !== null && changed ? `${view.colors.green('Done.')} ${summary}` : summary),
@@ -55,11 +58,11 @@ function showRepaired({ gid, summary, warnings, index, changed }: Repaired, view
  * The repair is bound to its preview. With --yes none is requested: it would replace an earlier
  * --dry-run, to which the node binds the request.
  */
-async function confirmed(
+async function withConfirmation(
   session: Session,
   { yes, dryRun }: Pick<Values<typeof CHANGE_OPTIONS>, 'yes' | 'dryRun'>,
-  send: (binding: { dryRun: boolean; planHash?: string | undefined }) => Promise<Repaired>,
-): Promise<Repaired> {
+  send: (binding: { dryRun: boolean; planHash?: string | undefined }) => Promise<RepairResponse>,
+): Promise<RepairResponse> {
   if (yes || dryRun) return send({ dryRun });
   const preview = await send({ dryRun: true });
   await session.confirm(preview, showRepaired);
@@ -69,7 +72,10 @@ async function confirmed(
   return { ...done, warnings: done.warnings.filter((one) => !preview.warnings.includes(one)) };
 }
 
-function showStarted({ summary, samples, refusals = [], count, job }: Started, view: View): Lines {
+function showStarted(
+  { summary, samples, refusals = [], count, job }: JobResponse,
+  view: View,
+): Lines {
   if (job !== null) return showOutcome(job, view);
   return [
     view.wrapped(summary),
@@ -112,7 +118,7 @@ async function changeMany(
   work: Pick<InputOf<'POST /v1/jobs'>, 'action' | 'oldClusterStoppedMs' | 'includeWaiting'>,
   input: Values<typeof OPTIONS>,
   session: Session,
-): Promise<Started> {
+): Promise<JobResponse> {
   const { action } = work;
   const { cluster } = session;
   const { all, rate: ratePerSecond, reason, jobId: id = crypto.randomUUID().slice(0, 8) } = input;
@@ -168,15 +174,15 @@ function checkSelection(
   );
 }
 
-function showEither(result: Started | Repaired, view: View): Lines {
+function showEither(result: JobResponse | RepairResponse, view: View): Lines {
   return 'job' in result ? showStarted(result, view) : showRepaired(result, view);
 }
 
-function exitOfEither(result: Started | Repaired): Exit {
+function exitOfEither(result: JobResponse | RepairResponse): Exit {
   return 'job' in result && result.job !== null ? exitOfJob(result.job) : 'ok';
 }
 
-function repairing(action: Action, summary: string, example: string) {
+function repairCommand(action: Action, summary: string, example: string) {
   const endpoint = `POST /v1/transactions/{gid}/${action}` as const;
   return command({
     name: `txn ${action}`,
@@ -194,7 +200,7 @@ function repairing(action: Action, summary: string, example: string) {
       if (gid === undefined) return changeMany({ action }, input, session);
       if (action === 'retry')
         return session.cluster.call(endpoint, { gid, reason, dryRun: input.dryRun });
-      return confirmed(session, input, (binding) =>
+      return withConfirmation(session, input, (binding) =>
         session.cluster.call(endpoint, { gid, reason, ...binding }),
       );
     },
@@ -252,7 +258,7 @@ const edit = command({
       reason,
       force: input.force || undefined,
     };
-    return confirmed(session, input, (binding) =>
+    return withConfirmation(session, input, (binding) =>
       session.cluster.call('POST /v1/transactions/{gid}/edit-branch', { ...edited, ...binding }),
     );
   },
@@ -302,7 +308,7 @@ const editHeaders = command({
     const headers = Object.fromEntries(changes);
     if (Object.keys(headers).length < changes.length) throw usageFailure('a header is named twice');
     const edited = { gid, branchId, op: input.op, headers, force: input.force, reason };
-    return confirmed(session, input, (binding) =>
+    return withConfirmation(session, input, (binding) =>
       session.cluster.call('POST /v1/transactions/{gid}/edit-headers', { ...edited, ...binding }),
     );
   },
@@ -334,7 +340,7 @@ const resolve = command({
   prints: ['POST /v1/transactions/{gid}/resolve-branch'],
   run(input, session) {
     const { gid, branch: branchId, op, response, outcome, reason } = input;
-    return confirmed(session, input, (binding) =>
+    return withConfirmation(session, input, (binding) =>
       session.cluster.call('POST /v1/transactions/{gid}/resolve-branch', {
         gid,
         branchId,
@@ -367,7 +373,7 @@ const addBranch = command({
   run(input, session) {
     const { gid, branch: branchId, confirm, cancel, url, reason } = input;
     const lost = { gid, branchId, confirm, cancel, url, payloadBase64: payloadOf(input), reason };
-    return confirmed(session, input, (binding) =>
+    return withConfirmation(session, input, (binding) =>
       session.cluster.call('POST /v1/transactions/{gid}/add-branch', { ...lost, ...binding }),
     );
   },
@@ -382,7 +388,7 @@ const reverse = command({
   options: { ...CHANGE_OPTIONS, reason: REASON },
   prints: ['POST /v1/transactions/{gid}/reverse'],
   run: ({ gid, reason, ...input }, session) =>
-    confirmed(session, input, (binding) =>
+    withConfirmation(session, input, (binding) =>
       session.cluster.call('POST /v1/transactions/{gid}/reverse', { gid, reason, ...binding }),
     ),
   show: showRepaired,
@@ -403,14 +409,14 @@ const release = command({
     ...OPTIONS,
   },
   prints: ['POST /v1/transactions/{gid}/release', 'POST /v1/jobs'],
-  run(input, session): Promise<Started | Repaired> {
+  run(input, session): Promise<JobResponse | RepairResponse> {
     const { gid, reason, oldClusterStopped: oldClusterStoppedMs, includeWaiting } = input;
     checkSelection('release', input);
     if (gid === undefined)
       return changeMany({ action: 'release', oldClusterStoppedMs, includeWaiting }, input, session);
     if (oldClusterStoppedMs !== undefined || includeWaiting)
       throw usageFailure('--old-cluster-stopped and --include-waiting need a filter, or --all');
-    return confirmed(session, input, (binding) =>
+    return withConfirmation(session, input, (binding) =>
       session.cluster.call('POST /v1/transactions/{gid}/release', { gid, reason, ...binding }),
     );
   },
@@ -419,17 +425,17 @@ const release = command({
 });
 
 export const REPAIR_COMMANDS = [
-  repairing(
+  repairCommand(
     'retry',
     'Retry a transaction now, even if it is parked.',
     '--target http://bank:8081 --job-id after-outage',
   ),
-  repairing(
+  repairCommand(
     'abort',
     'Roll back a transaction, compensating what may have run.',
     'order-8 --reason "the customer has cancelled"',
   ),
-  repairing(
+  repairCommand(
     'force-stop',
     'Mark a transaction as failed, without compensating anything.',
     'order-9 --reason "refunded by hand"',

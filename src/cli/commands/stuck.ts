@@ -1,6 +1,6 @@
 // assent stuck: stuck transactions, grouped by cause.
 
-import type { AnswerOf } from '../../contract/index.ts';
+import type { ResponseOf } from '../../contract/index.ts';
 import { command } from '../definition.ts';
 import { integer, orElse } from '../parameters.ts';
 import { counted, durationText, operand, pathOption, shellWord } from '../text.ts';
@@ -11,7 +11,7 @@ function namesOf({ names = [] }: { readonly names?: readonly string[] }): string
   return names.join(', ');
 }
 
-const ANSWER_CHARS_MAX = 60;
+const RESPONSE_CHARS_MAX = 60;
 
 /** `charge (file:///app/src/pay.js:3:9)` becomes `charge (pay.js:3:9)`. */
 function withoutFolders(frame: string): string {
@@ -19,7 +19,7 @@ function withoutFolders(frame: string): string {
 }
 
 export function stuckTable(
-  groups: AnswerOf<'GET /v1/stuck'>['groups'],
+  groups: ResponseOf<'GET /v1/stuck'>['groups'],
   nowMs: number,
   view: View,
 ): string[] {
@@ -38,7 +38,7 @@ export function stuckTable(
     ...columnIfUsed(groups, 'step', ({ step }) => step),
     ...columnIfUsed(groups, 'thrown at', ({ thrownAt }) => thrownAt && withoutFolders(thrownAt)),
     ...columnIfUsed(groups, 'last answer', ({ answer }) =>
-      answer?.replace(/\s+/g, ' ').slice(0, ANSWER_CHARS_MAX),
+      answer?.replace(/\s+/g, ' ').slice(0, RESPONSE_CHARS_MAX),
     ),
   });
 }

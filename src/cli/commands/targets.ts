@@ -1,6 +1,6 @@
 // assent target and assent alert: the services that the cluster calls.
 
-import type { AnswerOf } from '../../contract/index.ts';
+import type { ResponseOf } from '../../contract/index.ts';
 import { command } from '../definition.ts';
 import { usageFailure } from '../failure.ts';
 import {
@@ -24,7 +24,7 @@ import {
 } from '../text.ts';
 import { columnIfUsed, type Lines, type View } from '../view.ts';
 
-type Target = AnswerOf<'GET /v1/targets'>['targets'][number];
+type Target = ResponseOf<'GET /v1/targets'>['targets'][number];
 
 const args = {
   target: text('name', 'Target name from "assent target list", or any of its URLs.'),
@@ -86,7 +86,7 @@ export function targetTable(targets: readonly Target[], view: View): string[] {
   });
 }
 
-function alertTable(alerts: AnswerOf<'GET /v1/alerts'>['alerts'], view: View): string[] {
+function alertTable(alerts: ResponseOf<'GET /v1/alerts'>['alerts'], view: View): string[] {
   return view.table(alerts, {
     alert: ({ state }) => view.state(state),
     target: ({ target }) => target,
@@ -175,7 +175,7 @@ const show = command({
 
 /** Health is omitted, because it describes the minute before the change. */
 function showChanged(
-  { target, changed }: AnswerOf<'POST /v1/targets/{target}/pause'>,
+  { target, changed }: ResponseOf<'POST /v1/targets/{target}/pause'>,
   view: View,
 ): Lines {
   const bounds = limitsText(target);

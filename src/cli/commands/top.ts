@@ -13,13 +13,13 @@ import { leaderText, toleranceText } from './members.ts';
 import { stuckTable } from './stuck.ts';
 import { targetTable } from './targets.ts';
 
-type Picture = OutputOf<'top'>;
+type Frame = OutputOf<'top'>;
 
 const ROWS = 5;
 const SECONDS = 60;
 const BARS = '▁▂▃▄▅▆▇█';
 
-async function pictureOf(cluster: Cluster): Promise<Picture> {
+async function frameOf(cluster: Cluster): Promise<Frame> {
   const overview = await cluster.call('GET /v1/overview', {});
   if (overview.stale)
     return { overview, targets: [], jobs: [], problem: 'no quorum has confirmed them' };
@@ -34,7 +34,7 @@ async function pictureOf(cluster: Cluster): Promise<Picture> {
 }
 
 /** All three have the same scale, and only zero has the lowest bar. */
-function flows({ history, perSecond }: Picture['overview'], { colors }: View): Lines {
+function flows({ history, perSecond }: Frame['overview'], { colors }: View): Lines {
   const seconds = history.slice(-SECONDS);
   const most = Math.max(
     1,
@@ -60,22 +60,22 @@ export const TOP_COMMAND = command({
   },
   prints: ['top'],
   async *run({ interval, once }, session) {
-    let picture = await pictureOf(session.cluster);
+    let frame = await frameOf(session.cluster);
     if (once) {
-      yield picture;
+      yield frame;
       return;
     }
     const ended = session.takeScreen();
     const cluster = session.cluster.until(ended);
     for (;;) {
-      yield picture;
+      yield frame;
       await cluster.pause(interval);
       try {
-        picture = await pictureOf(cluster);
+        frame = await frameOf(cluster);
       } catch (error) {
         if (ended.reason === QUIT) return;
-        if (!(error instanceof Failure && error.isPassing)) throw error;
-        picture = { ...picture, problem: error.message };
+        if (!(error instanceof Failure && error.isTransient)) throw error;
+        frame = { ...frame, problem: error.message };
       }
     }
   },

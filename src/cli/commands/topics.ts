@@ -1,6 +1,6 @@
 // assent topic: topics and their subscribers.
 
-import type { AnswerOf } from '../../contract/index.ts';
+import type { ResponseOf } from '../../contract/index.ts';
 import { command } from '../definition.ts';
 import { CHANGE_OPTIONS, optional, text } from '../parameters.ts';
 import { counted, operand, timeText } from '../text.ts';
@@ -13,7 +13,7 @@ function showChanged({
   subscribersBefore,
   subscribersAfter,
   index,
-}: AnswerOf<'DELETE /v1/topics/{name}'>): string {
+}: ResponseOf<'DELETE /v1/topics/{name}'>): string {
   return `The topic ${name} ${index === null ? 'would have' : 'now has'} ${counted(subscribersAfter, 'subscriber')} instead of ${subscribersBefore}.`;
 }
 
@@ -21,7 +21,7 @@ function showDeleted({
   name,
   subscribersBefore,
   index,
-}: AnswerOf<'DELETE /v1/topics/{name}'>): string {
+}: ResponseOf<'DELETE /v1/topics/{name}'>): string {
   const topic = `The topic ${name} with ${counted(subscribersBefore, 'subscriber')}`;
   return index === null
     ? `${topic} would be deleted, and new messages to it rejected.`

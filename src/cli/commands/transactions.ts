@@ -1,6 +1,6 @@
 // assent txn list, show and explain.
 
-import type { AnswerOf } from '../../contract/index.ts';
+import type { ResponseOf } from '../../contract/index.ts';
 import { command } from '../definition.ts';
 import { usageFailure } from '../failure.ts';
 import { flag, integer, optional, orElse, REASON, text } from '../parameters.ts';
@@ -17,8 +17,8 @@ import { columnIfUsed, type Lines, type View } from '../view.ts';
 import { FILTER_OPTIONS, filterOf, GID } from './filter.ts';
 import { activityText, lineageFacts, relatives, rowNote, rowStatus } from './workflow-text.ts';
 
-type Summary = AnswerOf<'GET /v1/transactions'>['transactions'][number];
-type Detail = AnswerOf<'GET /v1/transactions/{gid}'>;
+type Summary = ResponseOf<'GET /v1/transactions'>['transactions'][number];
+type Detail = ResponseOf<'GET /v1/transactions/{gid}'>;
 
 const PAGE_MAX = 1_000;
 
@@ -37,7 +37,17 @@ function csvOf(transactions: readonly Summary[]): Lines {
   return [
     'gid,type,status,created,finished,attempts,target,error,name,labels',
     transactions.map(
-      ({ gid, type, status, createdMs, finishedMs, attemptCount, obstacle, name, labels }) =>
+      ({
+        gid,
+        type,
+        status,
+        createdMs,
+        finishedMs,
+        attemptCount,
+        obstacle: blocker,
+        name,
+        labels,
+      }) =>
         csvLine([
           gid,
           type,
@@ -45,8 +55,8 @@ function csvOf(transactions: readonly Summary[]): Lines {
           timeText(createdMs),
           finishedMs && timeText(finishedMs),
           attemptCount,
-          obstacle?.target,
-          obstacle?.errorKind,
+          blocker?.target,
+          blocker?.errorKind,
           name,
           pairsText(labels, '=', ','),
         ]),
@@ -94,7 +104,8 @@ const list = command({
   },
   show({ transactions, next, nowMs }, view, { csv }) {
     if (csv) return csvOf(transactions);
-    const sample = transactions.find(({ obstacle }) => obstacle !== null) ?? transactions[0];
+    const sample =
+      transactions.find(({ obstacle: blocker }) => blocker !== null) ?? transactions[0];
     if (sample === undefined) return 'No matching transactions.';
     return [
       view.table(transactions, {
@@ -105,9 +116,9 @@ const list = command({
           view.state(runOf === undefined ? (activity ?? status) : 'continued'),
         age: ({ createdMs }) => durationText(nowMs - createdMs),
         tries: ({ attemptCount }) => attemptCount,
-        'stuck on': ({ obstacle }) =>
-          obstacle &&
-          [view.colors.red(obstacle.errorKind), obstacle.target].filter(Boolean).join(' at '),
+        'stuck on': ({ obstacle: blocker }) =>
+          blocker &&
+          [view.colors.red(blocker.errorKind), blocker.target].filter(Boolean).join(' at '),
         ...columnIfUsed(transactions, 'labels', ({ labels }) => pairsText(labels, '=', ', ')),
       }),
       next !== null && ['', moreAfter(next)],
@@ -126,43 +137,42 @@ const WRONG_CALL =
 
 type Stuck = Pick<Summary, 'gid' | 'type' | 'obstacle'>;
 
-function corrections({ gid, type, obstacle }: Stuck, url: string | null | undefined) {
-  if (obstacle === null) return {};
-  const words = [gid, obstacle.branchId ?? '', obstacle.op ?? ''];
+function corrections({ gid, type, obstacle: blocker }: Stuck, url: string | null | undefined) {
+  if (blocker === null) return {};
+  const words = [gid, blocker.branchId ?? '', blocker.op ?? ''];
   const step =
     (words.some((word) => word.startsWith('-')) ? '-- ' : '') + words.map(shellWord).join(' ');
-  if (obstacle.errorKind === 'outcome_unknown')
+  if (blocker.errorKind === 'outcome_unknown')
     return { 'Record the outcome': `txn resolve --outcome OUTCOME --reason WHY ${step}` };
   const result = {
     'Record its result':
       type === 'workflow' &&
-      obstacle.op === 'action' &&
+      blocker.op === 'action' &&
       `txn resolve --response JSON --reason WHY ${step}`,
   };
-  if (!WRONG_CALL.test(obstacle.errorKind)) return result;
+  if (!WRONG_CALL.test(blocker.errorKind)) return result;
   return {
     ...result,
     'Check the policy':
-      obstacle.errorKind === 'egress_denied' && `check egress ${operand(url ?? 'URL')}`,
+      blocker.errorKind === 'egress_denied' && `check egress ${operand(url ?? 'URL')}`,
     'Fix the call':
-      (type !== 'workflow' || obstacle.op !== 'action') &&
-      `txn edit --url URL --reason WHY ${step}`,
+      (type !== 'workflow' || blocker.op !== 'action') && `txn edit --url URL --reason WHY ${step}`,
     'If done manually':
-      (type !== 'workflow' || obstacle.op === 'compensate') && `txn resolve --reason WHY ${step}`,
+      (type !== 'workflow' || blocker.op === 'compensate') && `txn resolve --reason WHY ${step}`,
   };
 }
 
 function remedies(stuck: Stuck, url: string | null | undefined) {
-  const { gid, obstacle } = stuck;
-  const target = obstacle?.target ? operand(obstacle.target) : undefined;
+  const { gid, obstacle: blocker } = stuck;
+  const target = blocker?.target ? operand(blocker.target) : undefined;
   return {
     'See the target': target && `target show ${target}`,
     'Resume the target':
-      obstacle?.hold === 'paused' &&
+      blocker?.hold === 'paused' &&
       target &&
-      `target resume ${target}${pathOption(obstacle.pausedPath)}`,
-    'See the quarantine': obstacle?.hold === 'quarantine' && 'quarantine status',
-    'Retry now': obstacle?.hold === null && `txn retry ${operand(gid)}`,
+      `target resume ${target}${pathOption(blocker.pausedPath)}`,
+    'See the quarantine': blocker?.hold === 'quarantine' && 'quarantine status',
+    'Retry now': blocker?.hold === null && `txn retry ${operand(gid)}`,
     ...corrections(stuck, url),
   };
 }

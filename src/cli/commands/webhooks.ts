@@ -1,6 +1,6 @@
 // assent webhook: webhooks and their dead letters.
 
-import type { AnswerOf } from '../../contract/index.ts';
+import type { ResponseOf } from '../../contract/index.ts';
 import { command } from '../definition.ts';
 import { usageFailure } from '../failure.ts';
 import {
@@ -18,8 +18,8 @@ import type { Session } from '../session.ts';
 import { counted, timeText } from '../text.ts';
 import { STATUSES, TYPES } from './filter.ts';
 
-type Issued = AnswerOf<'POST /v1/webhooks'>;
-type Webhook = Issued['webhook'];
+type IssuedSecret = ResponseOf<'POST /v1/webhooks'>;
+type Webhook = IssuedSecret['webhook'];
 
 const args = { name: text('name', 'Webhook name.') };
 const ATTEMPTS = integer('Attempts before an event becomes a dead letter.', 1, 20);
@@ -40,7 +40,7 @@ function stateOf({ paused, failing }: Webhook): string {
   return failing ? 'failing' : 'sending';
 }
 
-function troubleOf(hook: Webhook) {
+function problemLines(hook: Webhook) {
   const { name, failing, waiting, deadLetters, lastFailure, lastDroppedMs } = hook;
   return [
     hook.paused?.gone === true && `${name} is paused, because its receiver answered 410 Gone.`,
@@ -55,7 +55,7 @@ function troubleOf(hook: Webhook) {
 }
 
 /** Only the secret goes to stdout, so that it can be captured in a file or a variable. */
-function announced(issued: Issued, session: Session): Issued {
+function withSecretNotes(issued: IssuedSecret, session: Session): IssuedSecret {
   const { webhook, secret } = issued;
   if (secret === null) return issued;
   if (webhook.previousExpiresAtMs !== null)
@@ -66,20 +66,20 @@ function announced(issued: Issued, session: Session): Issued {
   return issued;
 }
 
-function showIssued({ webhook, secret }: Issued): string {
+function showIssued({ webhook, secret }: IssuedSecret): string {
   return (
     secret ??
     `The webhook ${webhook.name} would send its events (${filterText(webhook)}) to ${webhook.url}, signed with a new secret.`
   );
 }
 
-function showRemoved({ webhook, index }: AnswerOf<'DELETE /v1/webhooks/{name}'>): string {
+function showRemoved({ webhook, index }: ResponseOf<'DELETE /v1/webhooks/{name}'>): string {
   return `The webhook ${webhook.name} ${index === null ? 'would be' : 'is'} removed, with ${counted(webhook.waiting, 'pending event')} and ${counted(webhook.deadLetters, 'dead letter')}.`;
 }
 
-function settling(action: 'redeliver' | 'discard', summary: string, participle: string) {
+function deadLetterCommand(action: 'redeliver' | 'discard', summary: string, participle: string) {
   const endpoint = `POST /v1/webhooks/{name}/${action}` as const;
-  const show = ({ count, left, index }: AnswerOf<typeof endpoint>): string =>
+  const show = ({ count, left, index }: ResponseOf<typeof endpoint>): string =>
     `${counted(count, 'dead letter')} ${index === null ? 'would be ' : ''}${participle}, ${left} left.`;
   return command({
     name: `webhook ${action}`,
@@ -97,17 +97,17 @@ function settling(action: 'redeliver' | 'discard', summary: string, participle: 
       return session.previewed(async (dryRun) => {
         let count = 0;
         for (;;) {
-          const answer = await session.cluster.call(endpoint, {
+          const response = await session.cluster.call(endpoint, {
             name,
             numbers,
             through,
             reason,
             dryRun,
           });
-          through = answer.through;
-          count += answer.count;
-          if (!answer.more) return { ...answer, count };
-          if (dryRun) return { ...answer, count: count + answer.left, left: 0, more: false };
+          through = response.through;
+          count += response.count;
+          if (!response.more) return { ...response, count };
+          if (dryRun) return { ...response, count: count + response.left, left: 0, more: false };
         }
       }, show);
     },
@@ -164,7 +164,7 @@ const edit = command({
   ],
 });
 
-function switching(action: 'pause' | 'resume', summary: string) {
+function toggleCommand(action: 'pause' | 'resume', summary: string) {
   const endpoint = `POST /v1/webhooks/{name}/${action}` as const;
   return command({
     name: `webhook ${action}`,
@@ -199,7 +199,7 @@ export const WEBHOOK_COMMANDS = [
         events: filterText,
         url: ({ url }) => url,
       }),
-      view.section(webhooks.flatMap(troubleOf).filter((line) => line !== false)),
+      view.section(webhooks.flatMap(problemLines).filter((line) => line !== false)),
       view.next({
         'Resume sending': webhooks
           .filter(({ paused }) => paused)
@@ -238,13 +238,13 @@ export const WEBHOOK_COMMANDS = [
         reason,
         dryRun,
       });
-      return announced(issued, session);
+      return withSecretNotes(issued, session);
     },
     show: showIssued,
   }),
   edit,
-  switching('pause', 'Stop sending events. They are kept, up to the capacity of the webhook.'),
-  switching('resume', 'End a pause and any backoff, and send the pending events.'),
+  toggleCommand('pause', 'Stop sending events. They are kept, up to the capacity of the webhook.'),
+  toggleCommand('resume', 'End a pause and any backoff, and send the pending events.'),
   command({
     name: 'webhook test',
     summary: 'Send a signed test event, and report the result.',
@@ -271,7 +271,7 @@ export const WEBHOOK_COMMANDS = [
     prints: ['POST /v1/webhooks/{name}/rotate'],
     async run({ name, grace: graceMs, reason, dryRun }, session) {
       const input = { name, graceMs, reason, dryRun };
-      return announced(
+      return withSecretNotes(
         await session.cluster.call('POST /v1/webhooks/{name}/rotate', input),
         session,
       );
@@ -319,6 +319,10 @@ export const WEBHOOK_COMMANDS = [
       }),
     ],
   }),
-  settling('redeliver', 'Requeue dead letters, with their attempts reset.', 'queued again'),
-  settling('discard', 'Delete dead letters.', 'discarded'),
+  deadLetterCommand(
+    'redeliver',
+    'Requeue dead letters, with their attempts reset.',
+    'queued again',
+  ),
+  deadLetterCommand('discard', 'Delete dead letters.', 'discarded'),
 ];

@@ -1,10 +1,10 @@
 // What `assent txn show` says about a typed workflow, beyond what other transactions have.
 
-import type { AnswerOf } from '../../contract/index.ts';
+import type { ResponseOf } from '../../contract/index.ts';
 import { numberText, operand } from '../text.ts';
 import type { View } from '../view.ts';
 
-type Detail = AnswerOf<'GET /v1/transactions/{gid}'>;
+type Detail = ResponseOf<'GET /v1/transactions/{gid}'>;
 type Row = Detail['rows'][number];
 
 const AWAITED = { signal: 'a signal', child: 'a child', parent: 'its parent' };
@@ -25,22 +25,22 @@ export function lineageFacts(detail: Detail) {
   return {
     parent: parentGid,
     run: runOf === undefined ? run : `${run} of ${runOf}`,
-    committed: standingText(detail),
+    committed: committedText(detail),
   };
 }
 
 /** A child that was rolled back is marked as committed if it has a commit point of its own. */
-function standsInPart({ op, committed, status, branchId }: Row, { rows }: Detail): boolean {
+function isPartlyCommitted({ op, committed, status, branchId }: Row, { rows }: Detail): boolean {
   if (op !== 'child' || !committed) return false;
   const isCancel = (one: Row) => one.op === 'join' && one.wanted && one.branchId === branchId;
   return status !== 'succeed' || rows.some(isCancel);
 }
 
 /** Describes the committed steps, which no rollback compensates. */
-function standingText(detail: Detail): string {
+function committedText(detail: Detail): string {
   const marked = detail.rows.filter(({ op, committed }) => committed && op !== 'join');
-  const partCount = marked.filter((row) => standsInPart(row, detail)).length;
-  const last = marked.findLast((row) => !standsInPart(row, detail));
+  const partCount = marked.filter((row) => isPartlyCommitted(row, detail)).length;
+  const last = marked.findLast((row) => !isPartlyCommitted(row, detail));
   const [count, name] = [marked.length - partCount, last?.stepName ?? last?.branchId];
   return [
     (detail.run ?? 1) > 1 && 'the earlier runs',
@@ -57,7 +57,7 @@ export function rowStatus(row: Row, detail: Detail, view: View): string {
   const { op, status, awaited, committed, exhausted, attemptCount, childGid } = row;
   const { yellow } = view.colors;
   if (committed && op !== 'join')
-    return standsInPart(row, detail) ? yellow('partly committed') : 'committed';
+    return isPartlyCommitted(row, detail) ? yellow('partly committed') : 'committed';
   if (exhausted && status !== 'succeed') return yellow('exhausted');
   const child = awaitedChildren?.find(({ gid }) => gid === childGid);
   if (status === 'prepared' && child?.stuckGid) return yellow('stuck');

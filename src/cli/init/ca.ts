@@ -8,7 +8,7 @@ import { isIP } from 'node:net';
 import * as x509 from '@peculiar/x509';
 
 /** A certificate and its private key, in PEM format. */
-export interface Issued {
+export interface IssuedCertificate {
   readonly certificate: string;
   readonly key: string;
   readonly notAfterMs: number;
@@ -52,7 +52,7 @@ function newKeys(): Promise<webcrypto.CryptoKeyPair> {
   return webcrypto.subtle.generateKey(ALGORITHM, true, ['sign', 'verify']);
 }
 
-function issuedOf(certificate: x509.X509Certificate, key: webcrypto.CryptoKey): Issued {
+function issuedOf(certificate: x509.X509Certificate, key: webcrypto.CryptoKey): IssuedCertificate {
   return {
     certificate: `${certificate.toString('pem').trim()}\n`,
     key: KeyObject.from(key).export({ type: 'pkcs8', format: 'pem' }).toString(),
@@ -60,7 +60,7 @@ function issuedOf(certificate: x509.X509Certificate, key: webcrypto.CryptoKey): 
   };
 }
 
-export async function createAuthority({ nowMs, lifeMs }: Validity): Promise<Issued> {
+export async function createCa({ nowMs, lifeMs }: Validity): Promise<IssuedCertificate> {
   const keys = await newKeys();
   const certificate = await x509.X509CertificateGenerator.createSelfSigned({
     // Two CAs are trusted during a rotation, so they need distinct names.
@@ -78,7 +78,7 @@ export async function createAuthority({ nowMs, lifeMs }: Validity): Promise<Issu
   return issuedOf(certificate, keys.privateKey);
 }
 
-export class Authority {
+export class Ca {
   readonly #certificate: x509.X509Certificate;
   readonly #key: webcrypto.CryptoKey;
 
@@ -90,7 +90,7 @@ export class Authority {
   /**
    * During a rotation there are two `certificates`; the one that matches `key` signs. @throws Error
    */
-  static async from(certificates: string, key: string): Promise<Authority> {
+  static async from(certificates: string, key: string): Promise<Ca> {
     const privateKey = privateKeyOf(key);
     if (privateKey.asymmetricKeyDetails?.namedCurve !== 'prime256v1')
       throw new Error('it is not an ECDSA P-256 key');
@@ -102,7 +102,7 @@ export class Authority {
     if (own === undefined) throw new Error('it is not the key of the CA certificate beside it');
     const der = privateKey.export({ type: 'pkcs8', format: 'der' });
     const signingKey = await webcrypto.subtle.importKey('pkcs8', der, ALGORITHM, false, ['sign']);
-    return new Authority(new x509.X509Certificate(own.toString()), signingKey);
+    return new Ca(new x509.X509Certificate(own.toString()), signingKey);
   }
 
   /** The certificate expires no later than the CA. @throws Error if the CA has expired */
@@ -111,7 +111,7 @@ export class Authority {
     subject: string,
     names: readonly string[],
     { nowMs, lifeMs }: Validity,
-  ): Promise<Issued> {
+  ): Promise<IssuedCertificate> {
     const { notAfter, subjectName, publicKey } = this.#certificate;
     if (notAfter.getTime() <= nowMs) throw new Error(`the CA expired at ${notAfter.toISOString()}`);
     if (purpose !== 'peer' && names.some((name) => name.toLowerCase() === PEER_NAME))

@@ -24,7 +24,7 @@ export async function exists(path: string): Promise<boolean> {
   return (await lstat(path).catch(() => undefined)) !== undefined;
 }
 
-function unfinished(path: string): string {
+function temporaryPath(path: string): string {
   return `${resolve(path)}.part-${randomBytes(4).toString('hex')}`;
 }
 
@@ -48,7 +48,7 @@ async function writeTree(root: string, files: Files): Promise<void> {
 
 /** The folder appears with all its files, or not at all. */
 async function createAbsent(path: string, files: Files): Promise<void> {
-  const part = unfinished(path);
+  const part = temporaryPath(path);
   await mkdir(dirname(part), { recursive: true });
   try {
     await writeTree(part, files);
@@ -101,7 +101,7 @@ export async function replaceInPlace(path: string, text: string): Promise<void> 
   try {
     const real = await realpath(path);
     const { uid, gid, mode } = await stat(real);
-    part = unfinished(real);
+    part = temporaryPath(real);
     await writeFile(part, text, { flag: 'wx', mode: 0o600, flush: true });
     await chown(part, uid, gid);
     await chmod(part, mode);
@@ -118,7 +118,7 @@ export async function replaceInPlace(path: string, text: string): Promise<void> 
 export async function replaceFiles(folder: string, files: Files): Promise<void> {
   const parts = Object.entries(files).map(([name, text]) => {
     const path = join(folder, name);
-    return { path, text, part: unfinished(path) };
+    return { path, text, part: temporaryPath(path) };
   });
   try {
     for (const { part, text } of parts)

@@ -13,9 +13,9 @@ import { writeFileAtomically } from '../atomic-file.ts';
 import { endpointsIn, FILES, textIn } from '../cluster-folder.ts';
 import { Failure, fileFailure } from '../failure.ts';
 import {
-  Authority,
-  createAuthority,
-  type Issued,
+  Ca,
+  createCa,
+  type IssuedCertificate,
   namesIn,
   type Purpose,
   type Validity,
@@ -27,13 +27,13 @@ import { firstKeys, keysText } from './signing-keys.ts';
 
 export type HostFolder = OutputOf<'hostFolders'>['hosts'][number];
 
-const AUTHORITY_LIFE_MS = 3_650 * 86_400_000;
+const CA_LIFE_MS = 3_650 * 86_400_000;
 // This relative path holds from both src/cli/init and dist/cli/init.
 const SYSTEMD = fileURLToPath(new URL('../../../deploy/systemd', import.meta.url));
 /** While a host's folder has this file, install.sh lets an empty machine bootstrap. */
 const MAY_BOOTSTRAP = 'bootstrap';
 
-async function about<T>(path: string, work: () => T | Promise<T>): Promise<T> {
+async function withFileErrors<T>(path: string, work: () => T | Promise<T>): Promise<T> {
   try {
     return await work();
   } catch (error) {
@@ -41,28 +41,28 @@ async function about<T>(path: string, work: () => T | Promise<T>): Promise<T> {
   }
 }
 
-function authorityIn(folder: string): Promise<Authority> {
+function caIn(folder: string): Promise<Ca> {
   const key = join(folder, FILES.authorityKey);
   const file = join(folder, FILES.authority);
   const certificates = textIn(file);
   if (!certificates.includes('-----END CERTIFICATE-----'))
     throw fileFailure(file, 'it has no certificate in PEM format');
-  return about(key, () => Authority.from(certificates, textIn(key)));
+  return withFileErrors(key, () => Ca.from(certificates, textIn(key)));
 }
 
-function pairFiles(name: string, { certificate, key }: Issued): Files {
+function pairFiles(name: string, { certificate, key }: IssuedCertificate): Files {
   return { [`${name}-key.pem`]: key, [`${name}.pem`]: certificate };
 }
 
 /** `names`: further names by which clients reach the host. */
 async function certificatesOf(
-  authority: Authority,
+  ca: Ca,
   host: string,
   names: readonly string[],
   validity: Validity,
 ): Promise<{ files: Files; notAfterMs: number }> {
-  const api = await authority.issue('api', host, [...new Set([host, ...names])], validity);
-  const peer = await authority.issue('peer', host, [host], validity);
+  const api = await ca.issue('api', host, [...new Set([host, ...names])], validity);
+  const peer = await ca.issue('peer', host, [host], validity);
   const files = { ...pairFiles('api', api), ...pairFiles('peer', peer) };
   return { files, notAfterMs: api.notAfterMs };
 }
@@ -88,8 +88,8 @@ export async function initialize(
   { hosts, names, httpPort }: NewCluster,
   validity: Validity,
 ): Promise<HostFolder[]> {
-  const issued = await createAuthority({ ...validity, lifeMs: AUTHORITY_LIFE_MS });
-  const authority = await Authority.from(issued.certificate, issued.key);
+  const issued = await createCa({ ...validity, lifeMs: CA_LIFE_MS });
+  const ca = await Ca.from(issued.certificate, issued.key);
   const endpointOf = (host: string): string => `https://${addressOf(host, httpPort)}`;
   const shared = {
     [FILES.authority]: issued.certificate,
@@ -104,8 +104,8 @@ export async function initialize(
   };
   const made: HostFolder[] = [];
   for (const host of hosts) {
-    const { files, notAfterMs } = await about(folder, () =>
-      certificatesOf(authority, host, names, validity),
+    const { files, notAfterMs } = await withFileErrors(folder, () =>
+      certificatesOf(ca, host, names, validity),
     );
     const own = {
       ...shared,
@@ -129,7 +129,7 @@ async function hostsIn(folder: string): Promise<readonly [string, ...string[]]> 
   // Called for its error, which explains that the folder is not a cluster's.
   endpointsIn(folder);
   const path = join(folder, 'hosts');
-  const entries = await about(path, () => readdir(path, { withFileTypes: true }));
+  const entries = await withFileErrors(path, () => readdir(path, { withFileTypes: true }));
   const [first, ...others] = entries
     .filter((entry) => entry.isDirectory() && !/\.part-\w{8}$/.test(entry.name))
     .flatMap(({ name }) => (hostOf(name) === name ? [name] : []))
@@ -140,7 +140,7 @@ async function hostsIn(folder: string): Promise<readonly [string, ...string[]]> 
 
 function namesOfHost(folder: string, host: string): Promise<readonly string[]> {
   const file = join(folder, 'hosts', host, 'api.pem');
-  return about(file, () => namesIn(textIn(file)).filter((name) => hostOf(name) !== host));
+  return withFileErrors(file, () => namesIn(textIn(file)).filter((name) => hostOf(name) !== host));
 }
 
 export interface Addition {
@@ -156,7 +156,7 @@ export async function prepareAddition(
   validity: Validity,
 ): Promise<Addition> {
   const known = await hostsIn(folder);
-  const authority = await authorityIn(folder);
+  const ca = await caIn(folder);
   const names = await namesOfHost(folder, known[0]);
   // The folders of older releases have no signing keys.
   const keys = (await exists(join(folder, FILES.signingKeys))) ? [FILES.signingKeys] : [];
@@ -167,8 +167,8 @@ export async function prepareAddition(
     hosts.map(async (host) => {
       const isKnown = known.includes(host);
       const model = join(folder, 'hosts', isKnown ? host : known[0], 'node.yaml');
-      const settings = await about(model, () => laterSettings(host, textIn(model)));
-      const issued = await about(folder, () => certificatesOf(authority, host, names, validity));
+      const settings = await withFileErrors(model, () => laterSettings(host, textIn(model)));
+      const issued = await withFileErrors(folder, () => certificatesOf(ca, host, names, validity));
       return { host, isKnown, path: join(folder, 'hosts', host), ...settings, ...issued };
     }),
   );
@@ -201,12 +201,12 @@ export async function renew(
     const message = `${folder} has no host ${unknown}, only ${known.join(', ')}`;
     throw new Failure('notFound', 'NO_SUCH_THING', message);
   }
-  const authority = await authorityIn(folder);
+  const ca = await caIn(folder);
   const all: Record<string, string> = {};
   const renewed: HostFolder[] = [];
   for (const host of hosts.length === 0 ? known : hosts) {
     const allNames = [...(await namesOfHost(folder, host)), ...names];
-    const issued = await about(folder, () => certificatesOf(authority, host, allNames, validity));
+    const issued = await withFileErrors(folder, () => certificatesOf(ca, host, allNames, validity));
     const own = { ...issued.files, [FILES.authority]: textIn(join(folder, FILES.authority)) };
     for (const [name, text] of Object.entries(own)) all[join('hosts', host, name)] = text;
     renewed.push({ host, folder: join(folder, 'hosts', host), notAfterMs: issued.notAfterMs });
@@ -260,13 +260,13 @@ export async function issue(
   const authorityFile = join(folder, FILES.authority);
   const isNewAuthority = !(await exists(authorityFile));
   if (isNewAuthority) {
-    await about(folder, () => mkdir(folder, { recursive: true, mode: 0o700 }));
-    const created = await createAuthority({ ...validity, lifeMs: AUTHORITY_LIFE_MS });
+    await withFileErrors(folder, () => mkdir(folder, { recursive: true, mode: 0o700 }));
+    const created = await createCa({ ...validity, lifeMs: CA_LIFE_MS });
     await createFiles(folder, pairFiles('authority', created));
   }
-  const authority = await authorityIn(folder);
+  const ca = await caIn(folder);
   const names = purpose === 'client' ? [name] : hosts;
-  const issued = await about(folder, () => authority.issue(purpose, name, names, validity));
+  const issued = await withFileErrors(folder, () => ca.issue(purpose, name, names, validity));
   await createFiles(folder, pairFiles(name, issued));
   return {
     certificateFile: join(folder, `${name}.pem`),

@@ -59,7 +59,7 @@ export class BoltFile {
   /**
    * `read` must have no side effects, because it may be repeated. @throws if the file is corrupt
    */
-  view<T>(look: (view: BoltView) => T): T {
+  view<T>(read: (view: BoltView) => T): T {
     const range = (bucket: string, from: Buffer): Iterable<Pair> => this.#range(bucket, from);
     const get = (bucket: string, text: string): string | undefined => {
       const key = Buffer.from(text);
@@ -71,7 +71,7 @@ export class BoltFile {
       if (meta.txid !== this.#meta.txid) this.#pages.clear();
       this.#meta = meta;
       try {
-        const seen = look({ range, get });
+        const seen = read({ range, get });
         if (this.txid === meta.txid) return seen;
       } catch (error) {
         if (this.txid === meta.txid) throw error;

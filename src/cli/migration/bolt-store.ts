@@ -26,7 +26,7 @@ import {
   type MarkWrite,
   markOf,
   PAGE,
-  type Stored,
+  type StoredTransaction,
   type StoreMark,
   stageOf,
 } from './store.ts';
@@ -90,9 +90,9 @@ export class BoltStore implements DtmStore {
     closeSync(folder);
   }
 
-  #view<T>(look: (view: BoltView) => T): T {
+  #view<T>(read: (view: BoltView) => T): T {
     try {
-      return this.#file.view(look);
+      return this.#file.view(read);
     } catch (error) {
       throw fileFailure(this.#name, error);
     }
@@ -133,8 +133,8 @@ export class BoltStore implements DtmStore {
     return { ...head, status: this.#staged(head.status) };
   }
 
-  read(gids: readonly string[]): Promise<readonly Stored[]> {
-    const stored = gids.flatMap((gid): Stored | [] => {
+  read(gids: readonly string[]): Promise<readonly StoredTransaction[]> {
+    const stored = gids.flatMap((gid): StoredTransaction | [] => {
       const { json, rows } = this.#view((view) => ({
         json: view.get('global', gid),
         rows: rowsOf(view, gid),

@@ -3,14 +3,14 @@
 // It keeps no position. It imports what the cluster lacks, so any interrupted run can be repeated.
 
 import type { OutputOf } from '../../contract/command.ts';
-import type { AnswerOf } from '../../contract/index.ts';
+import type { ResponseOf } from '../../contract/index.ts';
 import type { Cluster } from '../cluster.ts';
 import { Failure } from '../failure.ts';
 import type { Progress } from '../progress.ts';
 import { numberText } from '../text.ts';
 import type { DtmConfig } from './dtm-config.ts';
 import { storeName } from './open-store.ts';
-import { pair, pairingOf, requireFit } from './pairing.ts';
+import { pair, pairingOf, requirePairable } from './pairing.ts';
 import { type Migration, reachedPhase, setPhase } from './phases.ts';
 import { type DtmStore, type Head, stageOf } from './store.ts';
 import { NOT_FENCED, type Problem, Transfer } from './transfer.ts';
@@ -38,7 +38,7 @@ const IMPORTED_BUT_OPEN =
   'Assent has imported this gid from another store, or from a copy of this one';
 
 type Verb = 'checked' | 'imported' | 'verified';
-type Found = AnswerOf<'POST /v1/migration/lookup'>['found'][number];
+type Found = ResponseOf<'POST /v1/migration/lookup'>['found'][number];
 
 function noCounts(): Counts {
   return { inStore: 0, inAssent: 0, invalid: 0, leftOut: 0 };
@@ -74,7 +74,7 @@ export class Importer {
     const { adopts = false } = this.#options;
     const isTaken =
       adopts && (await pairingOf(this.#cluster, this.#store, migration)) === 'otherCluster';
-    if (!isTaken) await requireFit(this.#cluster, this.#store, migration);
+    if (!isTaken) await requirePairable(this.#cluster, this.#store, migration);
     this.#importsMoved = isTaken || (adopts && (await this.#store.mark())?.isAdopted === true);
     this.#topicCount = await this.#transfer.sendTopics({ keepOthers: true, dryRun: true });
     await this.#pass(which, 'checked', progress);

@@ -99,14 +99,14 @@ export class Listeners {
   async #serveHttp(request: http.IncomingMessage, response: http.ServerResponse): Promise<void> {
     const { method = 'GET', url: path = '' } = request;
     const headers = forwarded(request.headers, request.socket.remoteAddress);
-    const answer = await this.#withBody(request, async (body) => {
+    const reply = await this.#withBody(request, async (body) => {
       const subject = httpSubject(method, path, body);
       if (subject === undefined) return httpError(404, "the router serves only dtm's API");
       return this.#forward({ method, path, headers, body }, subject, 'http');
     }).catch((error: unknown) => httpError(504, failureText(error)));
     response
-      .writeHead(answer.status, { ...answer.headers, 'content-length': answer.body.length })
-      .end(answer.body);
+      .writeHead(reply.status, { ...reply.headers, 'content-length': reply.body.length })
+      .end(reply.body);
   }
 
   async #serveGrpc(
@@ -125,20 +125,20 @@ export class Listeners {
         'grpc',
       );
     };
-    const answer = isGrpcPath(path)
+    const reply = isGrpcPath(path)
       ? await this.#withBody(stream.iterator({ destroyOnReturn: false }), pass).catch(
           (error: unknown) => grpcError(4, failureText(error)),
         )
       : grpcError(12, "the router serves only dtm's API");
     clearTimeout(timer);
     if (stream.closed || stream.destroyed) return;
-    const { trailers } = answer;
+    const { trailers } = reply;
     stream.respond(
-      { ...answer.headers, ':status': 200 },
+      { ...reply.headers, ':status': 200 },
       { endStream: trailers === undefined, waitForTrailers: trailers !== undefined },
     );
     if (trailers !== undefined)
-      stream.once('wantTrailers', () => stream.sendTrailers(trailers)).end(answer.body);
+      stream.once('wantTrailers', () => stream.sendTrailers(trailers)).end(reply.body);
   }
 }
 

@@ -79,7 +79,7 @@ export async function pairingOf(
 }
 
 /** @throws Failure unless the store and the cluster are paired, or may be paired */
-export async function requireFit(
+export async function requirePairable(
   cluster: Cluster,
   store: DtmStore,
   migration: Migration,

@@ -1,10 +1,10 @@
 // Sets the phase of a migration, and waits for the router to follow.
 
-import type { AnswerOf, InputOf } from '../../contract/index.ts';
+import type { InputOf, ResponseOf } from '../../contract/index.ts';
 import type { Cluster } from '../cluster.ts';
 import { Failure } from '../failure.ts';
 
-export type Migration = AnswerOf<'GET /v1/migration'>;
+export type Migration = ResponseOf<'GET /v1/migration'>;
 export type Phase = Migration['phase'];
 
 const POLL_MS = 25;

@@ -13,7 +13,7 @@ import {
   type MarkWrite,
   markOf,
   PAGE,
-  type Stored,
+  type StoredTransaction,
   type StoreMark,
   stageOf,
 } from './store.ts';
@@ -89,7 +89,7 @@ export class RedisStore implements DtmStore {
     }
   }
 
-  async read(gids: readonly string[]): Promise<readonly Stored[]> {
+  async read(gids: readonly string[]): Promise<readonly StoredTransaction[]> {
     const multi = this.#redis.multi();
     for (const gid of gids) {
       multi.get(this.#key('g', gid)).lrange(this.#key('b', gid), 0, -1).exists(this.#key('s', gid));
@@ -98,7 +98,7 @@ export class RedisStore implements DtmStore {
       if (error !== null) throw error;
       return reply;
     });
-    return gids.flatMap((gid, at): Stored | [] => {
+    return gids.flatMap((gid, at): StoredTransaction | [] => {
       const [json, rows, hasStatus] = replies.slice(3 * at) as [string | null, string[], number];
       if (json === null) return [];
       const record = recordOf(gid, json, rows);

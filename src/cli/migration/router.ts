@@ -9,7 +9,7 @@ import { Failure, messageOf } from '../failure.ts';
 import type { DtmConfig } from './dtm-config.ts';
 import { type Forward, Listeners } from './listeners.ts';
 import { openStore } from './open-store.ts';
-import { firstPhaseOf, pair, requireFit } from './pairing.ts';
+import { firstPhaseOf, pair, requirePairable } from './pairing.ts';
 import { type Migration, type Phase, reachedPhase } from './phases.ts';
 import { Routing, sideOfNewGids } from './routing.ts';
 import { requireFenced, requireSameStore } from './same-store.ts';
@@ -91,9 +91,9 @@ export class Router {
       await this.#listen();
       let shown = '';
       do {
-        const news = JSON.stringify([migration.router?.phase, migration.router?.problem]);
-        if (news !== shown) yield migration;
-        shown = news;
+        const state = JSON.stringify([migration.router?.phase, migration.router?.problem]);
+        if (state !== shown) yield migration;
+        shown = state;
         migration = await this.#follow(migration);
       } while (await this.#cluster.pause(POLL_MS));
     } finally {
@@ -161,7 +161,7 @@ export class Router {
   /** @throws unless the phase is that of this store's migration */
   async #checkStore(migration: Migration): Promise<void> {
     if (migration.phase === 'assent') await this.#reopenStore();
-    await requireFit(this.#cluster, this.#store, migration);
+    await requirePairable(this.#cluster, this.#store, migration);
     if (migration.phase === 'assent') await requireFenced(this.#store);
   }
 

@@ -14,7 +14,7 @@ export type Side = 'dtm' | 'assent';
 /** What a request is about. */
 export type Subject = { readonly gid: string } | 'topics' | 'nothing';
 
-export interface RoutingPorts {
+export interface RoutingDeps {
   readonly statusInDtm: (gid: string) => Promise<string | undefined>;
   readonly isInAssent: (gid: string) => Promise<boolean>;
   readonly importOne: (gid: string) => Promise<void>;
@@ -39,15 +39,15 @@ export function sideOfNewGids(phase: Phase): Side {
 
 export class Routing {
   readonly stats = { toDtm: 0, toAssent: 0, failed: 0, held: 0, longestHoldMs: 0 };
-  readonly #ports: RoutingPorts;
+  readonly #deps: RoutingDeps;
   readonly #pins = new Map<string, Pin>();
   readonly #waiting = new Set<() => void>();
   readonly #inFlight = { dtm: 0, topics: 0 };
   #phase: Phase;
   #areTopicsHeld = false;
 
-  constructor(ports: RoutingPorts, phase: Phase) {
-    this.#ports = ports;
+  constructor(deps: RoutingDeps, phase: Phase) {
+    this.#deps = deps;
     this.#phase = phase;
   }
 
@@ -80,7 +80,7 @@ export class Routing {
         if (phase !== this.#phase) continue;
         const isHeld = side === undefined || (subject === 'topics' && this.#areTopicsHeld);
         if (!isHeld) return await this.#send(subject, side, send);
-        heldSinceMs ??= this.#ports.nowMs();
+        heldSinceMs ??= this.#deps.nowMs();
         await this.#hold(heldSinceMs);
       }
     } catch (error) {
@@ -96,14 +96,14 @@ export class Routing {
     if (phase === 'dtm' || phase === 'assent') return phase;
     const pin = this.#pins.get(gid);
     const pinned =
-      pin && (pin.inFlight > 0 || this.#ports.nowMs() < pin.untilMs) ? pin.side : undefined;
+      pin && (pin.inFlight > 0 || this.#deps.nowMs() < pin.untilMs) ? pin.side : undefined;
     if (pinned === 'assent') return pinned;
-    if (phase === 'back') return pinned ?? ((await this.#ports.isInAssent(gid)) ? 'assent' : 'dtm');
-    const status = await this.#ports.statusInDtm(gid);
+    if (phase === 'back') return pinned ?? ((await this.#deps.isInAssent(gid)) ? 'assent' : 'dtm');
+    const status = await this.#deps.statusInDtm(gid);
     const stage = status === undefined ? undefined : stageOf(status);
     if (stage === 'moved') return this.#sideOfMoved(gid);
     if (stage === 'moving' || (stage !== undefined && phase === 'import')) {
-      await this.#ports.importOne(gid);
+      await this.#deps.importOne(gid);
       return 'assent';
     }
     if (phase === 'import' || (stage === undefined && pinned === undefined)) return 'assent';
@@ -111,13 +111,13 @@ export class Routing {
   }
 
   async #sideOfMoved(gid: string): Promise<Side> {
-    if (await this.#ports.isInAssent(gid)) return 'assent';
+    if (await this.#deps.isInAssent(gid)) return 'assent';
     throw new Error("dtm's store has it as moved, but Assent does not have it");
   }
 
   async #hold(sinceMs: number): Promise<void> {
     const { stats } = this;
-    const leftMs = sinceMs + HOLD_MS_MAX - this.#ports.nowMs();
+    const leftMs = sinceMs + HOLD_MS_MAX - this.#deps.nowMs();
     if (leftMs <= 0)
       throw new Error(`dtm's transactions were not imported within ${HOLD_MS_MAX / 1_000} s`);
     if (stats.held >= HELD_MAX) throw new Error('too many requests wait for the import');
@@ -132,7 +132,7 @@ export class Routing {
       this.#waiting.add(wake);
     });
     stats.held -= 1;
-    stats.longestHoldMs = Math.max(stats.longestHoldMs, Math.round(this.#ports.nowMs() - sinceMs));
+    stats.longestHoldMs = Math.max(stats.longestHoldMs, Math.round(this.#deps.nowMs() - sinceMs));
   }
 
   async #send<T>(subject: Subject, side: Side, send: (side: Side) => Promise<T>): Promise<T> {
@@ -150,7 +150,7 @@ export class Routing {
     try {
       return await send(side);
     } catch (error) {
-      pin.untilMs = this.#ports.nowMs() + PIN_MS;
+      pin.untilMs = this.#deps.nowMs() + PIN_MS;
       throw error;
     } finally {
       count(-1);
@@ -160,7 +160,7 @@ export class Routing {
   }
 
   #isSpent({ inFlight, untilMs }: Pin): boolean {
-    return inFlight === 0 && this.#ports.nowMs() >= untilMs;
+    return inFlight === 0 && this.#deps.nowMs() >= untilMs;
   }
 
   #pin(gid: string, pin: Pin): void {

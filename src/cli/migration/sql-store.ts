@@ -13,7 +13,7 @@ import {
   type MarkWrite,
   markOf,
   PAGE,
-  type Stored,
+  type StoredTransaction,
   type StoreMark,
   topicOf,
   withRows,
@@ -115,7 +115,7 @@ export class SqlStore implements DtmStore {
     }
   }
 
-  async read(gids: readonly string[]): Promise<readonly Stored[]> {
+  async read(gids: readonly string[]): Promise<readonly StoredTransaction[]> {
     // The status first: rows can still be added while it is prepared.
     const globals = await this.#db.query(
       `SELECT * FROM ${this.#globals} WHERE gid IN (${marks(gids)})`,

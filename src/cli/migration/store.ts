@@ -19,7 +19,7 @@ export interface Head {
 }
 
 /** A transaction as it is stored, so `record.status` may be a fenced one. */
-export interface Stored {
+export interface StoredTransaction {
   readonly record: DtmRecord;
   /** Why it cannot be imported. */
   readonly problem?: string | undefined;
@@ -44,7 +44,7 @@ export interface DtmStore {
   /** Yields pages of at most `PAGE`. `unfinished` means neither finished nor moved. */
   heads(which: 'unfinished' | 'all'): AsyncIterable<readonly Head[]>;
   /** Reads at most `PAGE` gids, and omits those that do not exist. */
-  read(gids: readonly string[]): Promise<readonly Stored[]>;
+  read(gids: readonly string[]): Promise<readonly StoredTransaction[]>;
   statusOf(gid: string): Promise<string | undefined>;
   topics(): Promise<readonly DtmTopic[]>;
   /** Makes every unfinished transaction `moving`. @throws Failure if dtm is seen to run */

@@ -7,7 +7,7 @@ import type { Subject } from './routing.ts';
 const HTTP_PATH =
   /^\/api\/(?:ping|json-rpc|dtmsvr\/(\w+)|dtmsvr\/(topic)\/(?!(?:\.|%2e){1,2}$)[^/\\]+)$/i;
 const GRPC_PATH = /^\/(?:dtmgimp\.Dtm\/(\w+)|grpc\.health\.v1\.Health\/Check)$/;
-const OF_TOPICS = /^(?:subscribe|unsubscribe|topic|deleteTopic)$/i;
+const TOPIC_METHODS = /^(?:subscribe|unsubscribe|topic|deleteTopic)$/i;
 const MESSAGE_BYTES_MAX = 64 * 1_024 * 1_024;
 
 function subjectOfGid(gid: unknown): Subject {
@@ -25,7 +25,7 @@ export function httpSubject(method: string, target: string, body: Buffer): Subje
   const [path = '', query = ''] = target.split(/\?(.*)/s);
   const match = HTTP_PATH.exec(path);
   if (match === null) return undefined;
-  if (OF_TOPICS.test(match[1] ?? match[2] ?? '')) return 'topics';
+  if (TOPIC_METHODS.test(match[1] ?? match[2] ?? '')) return 'topics';
   if (method !== 'POST') {
     // Node gives the bytes of a request line as Latin-1.
     return subjectOfGid(new URLSearchParams(Buffer.from(query, 'latin1').toString()).get('gid'));
@@ -49,7 +49,7 @@ export function isGrpcPath(path: string): boolean {
 export function grpcSubject(path: string, frame: Buffer): Subject {
   const method = GRPC_PATH.exec(path)?.[1];
   if (method === undefined) return 'nothing';
-  if (OF_TOPICS.test(method)) return 'topics';
+  if (TOPIC_METHODS.test(method)) return 'topics';
   try {
     const message = frame.subarray(5);
     const plain =

@@ -1,6 +1,6 @@
 // Gives dtm the topics that Assent has, through dtm's API, for the way back.
 
-import type { AnswerOf } from '../../contract/index.ts';
+import type { ResponseOf } from '../../contract/index.ts';
 import type { Cluster } from '../cluster.ts';
 import type { DtmStore, DtmTopic } from './store.ts';
 import type { Upstream } from './upstream.ts';
@@ -8,7 +8,7 @@ import type { Upstream } from './upstream.ts';
 async function topicsOf(cluster: Cluster): Promise<readonly DtmTopic[]> {
   const all: DtmTopic[] = [];
   for (let cursor: string | null = ''; cursor !== null; ) {
-    const { topics, next }: AnswerOf<'GET /v1/topics'> = await cluster.call('GET /v1/topics', {
+    const { topics, next }: ResponseOf<'GET /v1/topics'> = await cluster.call('GET /v1/topics', {
       cursor,
     });
     all.push(...topics.map(({ name, subscribers }) => ({ name, subscribers: [...subscribers] })));
@@ -23,13 +23,13 @@ export async function copyTopicsBack(
   store: DtmStore,
   dtm: Upstream,
 ): Promise<boolean> {
-  const ask = async (method: string, route: string): Promise<void> => {
+  const query = async (method: string, route: string): Promise<void> => {
     const request = { method, path: `/api/dtmsvr/${route}`, headers: {}, body: Buffer.alloc(0) };
     const { status, body } = await dtm.once(request, 'http');
     if (status !== 200)
       throw new Error(`dtm responded with ${status}: ${body.toString('utf8', 0, 200)}`);
   };
-  await ask('GET', 'newGid');
+  await query('GET', 'newGid');
   const [wanted, present] = [await topicsOf(cluster), await store.topics()];
   const urlsIn = (topics: readonly DtmTopic[], name: string): readonly string[] =>
     topics.find((topic) => topic.name === name)?.subscribers.map(({ url }) => url) ?? [];
@@ -40,9 +40,9 @@ export async function copyTopicsBack(
     hasChanged = true;
     // Not by deleting the topic: dtm's cache would then take the new one for an old version.
     for (const url of old)
-      await ask('GET', `unsubscribe?${new URLSearchParams({ topic, url }).toString()}`);
+      await query('GET', `unsubscribe?${new URLSearchParams({ topic, url }).toString()}`);
     for (const one of wanted.find(({ name }) => name === topic)?.subscribers ?? []) {
-      await ask('GET', `subscribe?${new URLSearchParams({ topic, ...one }).toString()}`);
+      await query('GET', `subscribe?${new URLSearchParams({ topic, ...one }).toString()}`);
     }
   }
   return hasChanged;

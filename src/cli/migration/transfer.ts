@@ -42,9 +42,9 @@ export class Transfer {
       const { gid, status, createMs } = record;
       const stage = stageOf(status);
       if (createMs > Date.now() + AHEAD_MS_MAX) throw fromTheFuture(record);
-      const obstacle = problem ?? (stage === 'open' && !dryRun ? NOT_FENCED : undefined);
-      if (obstacle !== undefined) {
-        problems.push({ gid, problem: obstacle });
+      const blocker = problem ?? (stage === 'open' && !dryRun ? NOT_FENCED : undefined);
+      if (blocker !== undefined) {
+        problems.push({ gid, problem: blocker });
         continue;
       }
       const size = JSON.stringify(record).length;

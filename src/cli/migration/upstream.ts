@@ -21,7 +21,7 @@ export interface Response extends Message {
 }
 
 export const BODY_BYTES_MAX = 64 * 1_024 * 1_024;
-const SILENCE_MS_MAX = 60_000;
+const IDLE_TIMEOUT_MS = 60_000;
 const CONNECT_MS_MAX = 2_000;
 /** Longer than an election takes. */
 const RETRY_MS_MAX = 10_000;
@@ -31,11 +31,13 @@ const IDLE_MS = 4_000;
 const GRPC_UNKNOWN_OUTCOME = '4';
 const GRPC_UNAVAILABLE = '14';
 
-const OF_CONNECTION =
+const HOP_BY_HOP_HEADERS =
   /^(?::.*|connection|keep-alive|proxy-.*|transfer-encoding|upgrade|expect|host|content-length|http2-settings)$/;
 
 export function endToEnd(headers: http.IncomingHttpHeaders): http.OutgoingHttpHeaders {
-  return Object.fromEntries(Object.entries(headers).filter(([name]) => !OF_CONNECTION.test(name)));
+  return Object.fromEntries(
+    Object.entries(headers).filter(([name]) => !HOP_BY_HOP_HEADERS.test(name)),
+  );
 }
 
 /** @throws if the body is too large or truncated */
@@ -55,7 +57,7 @@ export async function bodyOf(
 }
 
 /** Whether another node may do better, and whether this one may have acted. */
-function troubleOf({ status, headers, trailers }: Response): 'refused' | 'unknown' | undefined {
+function failureKindOf({ status, headers, trailers }: Response): 'refused' | 'unknown' | undefined {
   const code = (trailers ?? headers)['grpc-status'];
   if (status === 503 || code === GRPC_UNAVAILABLE) return 'refused';
   return status === 504 || status === 502 || code === GRPC_UNKNOWN_OUTCOME ? 'unknown' : undefined;
@@ -103,9 +105,9 @@ export class Upstream {
       let cause = 'the cluster has no leader, or is overloaded';
       try {
         response = await this.once(request, protocol);
-        const trouble = troubleOf(response);
-        if (trouble === undefined) return response;
-        mayHaveActed ||= trouble === 'unknown';
+        const failureKind = failureKindOf(response);
+        if (failureKind === undefined) return response;
+        mayHaveActed ||= failureKind === 'unknown';
       } catch (error) {
         mayHaveActed ||= (error as NodeJS.ErrnoException).code !== 'ECONNREFUSED';
         cause = (error as Error).message;
@@ -132,7 +134,7 @@ export class Upstream {
         timeout: CONNECT_MS_MAX,
       });
       // This replaces the other timeout once it is connected.
-      sent.setTimeout(SILENCE_MS_MAX);
+      sent.setTimeout(IDLE_TIMEOUT_MS);
       sent.on('timeout', () => sent.destroy(new Error(`${origin} did not respond in time`)));
       sent.on('error', reject);
       sent.on('response', (response) => {
@@ -170,7 +172,7 @@ export class Upstream {
     stream.once('trailers', (received: http2.IncomingHttpHeaders) => {
       tail = received;
     });
-    stream.setTimeout(SILENCE_MS_MAX, () =>
+    stream.setTimeout(IDLE_TIMEOUT_MS, () =>
       stream.destroy(new Error(`${origin} did not respond in time`)),
     );
     stream.end(body);

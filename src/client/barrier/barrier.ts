@@ -43,7 +43,7 @@ export interface ResultRows<Connection> {
 }
 
 /** An open transaction in which the rows of a call were inserted. */
-export interface Entered<Connection> extends BarrierRows {
+export interface OpenCall<Connection> extends BarrierRows {
   /** Why the handler is skipped, or undefined if it must run. */
   readonly why: SkipReason | undefined;
   readonly rows: ResultRows<Connection>;
@@ -56,7 +56,7 @@ export abstract class TransactionalBarrier<Connection> implements Barrier<Connec
   protected abstract transact<T>(
     branch: Branch,
     rows: BarrierRows,
-    work: (entered: Entered<Connection>) => Promise<T>,
+    work: (entered: OpenCall<Connection>) => Promise<T>,
   ): Promise<T>;
 
   /** Inserts the `refusalRows`. Returns false if the call has taken effect, or was compensated. */
@@ -95,7 +95,7 @@ export abstract class TransactionalBarrier<Connection> implements Barrier<Connec
     });
   }
 
-  #start<T>(branch: Branch, work: (entered: Entered<Connection>) => Promise<T>): Promise<T> {
+  #start<T>(branch: Branch, work: (entered: OpenCall<Connection>) => Promise<T>): Promise<T> {
     return branch.calls.start(
       BARRIER_CALL,
       async () =>

@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Branch } from '../branch.ts';
 import { CommitUnknownError, messageOf } from '../errors.ts';
 import { isError } from '../realms.ts';
-import { type Entered, type ResultRows, TransactionalBarrier } from './barrier.ts';
+import { type OpenCall, type ResultRows, TransactionalBarrier } from './barrier.ts';
 import type { StoredRow } from './results.ts';
 import {
   type BarrierRow,
@@ -61,7 +61,7 @@ const DURABLE = { writeConcern: { w: 'majority' } } as const;
 /** Transactions read from the primary, whatever the client's read preference. */
 const TRANSACTION = { ...DURABLE, readPreference: 'primary' } as const;
 /** Data that is not on a majority can be rolled back, and a secondary can be stale. */
-const SETTLED = { readConcern: { level: 'majority' }, readPreference: 'primary' } as const;
+const MAJORITY_READ = { readConcern: { level: 'majority' }, readPreference: 'primary' } as const;
 
 function keyOf({ gid, branchId, op, barrierId }: BarrierRow) {
   return { gid, branch_id: branchId, op, barrier_id: barrierId };
@@ -126,7 +126,7 @@ export class MongoBarrier<Session extends MongoSession> extends TransactionalBar
   protected transact<T>(
     branch: Branch,
     rows: BarrierRows,
-    work: (entered: Entered<Session>) => Promise<T>,
+    work: (entered: OpenCall<Session>) => Promise<T>,
   ): Promise<T> {
     return this.#inTransaction((session) => this.#run(session, branch, rows, work));
   }
@@ -181,7 +181,7 @@ export class MongoBarrier<Session extends MongoSession> extends TransactionalBar
       // The sender committed between the read and the insert. Its row is read below.
       if (!hasCode(error, DUPLICATE_KEY)) throw error;
     }
-    const found = await this.#collection.findOne(keyOf(row), SETTLED);
+    const found = await this.#collection.findOne(keyOf(row), MAJORITY_READ);
     checkBackResult((found as Readonly<Record<string, unknown>> | null)?.['reason']);
   }
 
@@ -189,7 +189,7 @@ export class MongoBarrier<Session extends MongoSession> extends TransactionalBar
     session: Session,
     branch: Branch,
     { origin, own }: BarrierRows,
-    work: (entered: Entered<Session>) => Promise<T>,
+    work: (entered: OpenCall<Session>) => Promise<T>,
   ): Promise<T> {
     try {
       const rows = this.#rowsIn(session);
@@ -223,7 +223,7 @@ export class MongoBarrier<Session extends MongoSession> extends TransactionalBar
   async #insert(row: BarrierRow, session: Session | undefined): Promise<boolean> {
     const found = await this.#collection.findOne(
       keyOf(row),
-      session === undefined ? SETTLED : { session },
+      session === undefined ? MAJORITY_READ : { session },
     );
     if (found !== null) return false;
     const { transactionType, reason } = row;

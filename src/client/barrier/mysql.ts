@@ -60,7 +60,7 @@ function numberOf(header: unknown, key: string): number | undefined {
 }
 
 /** MySQL ignores trailing spaces in comparisons, so such an id would collide with another. */
-function checkBlanks({ gid, branchId }: BarrierRow): void {
+function checkTrailingSpaces({ gid, branchId }: BarrierRow): void {
   if (!gid.endsWith(' ') && !branchId.endsWith(' ')) return;
   throw new UsageError('a barrier on MySQL rejects gids and branch ids that end in a space');
 }
@@ -87,7 +87,7 @@ export class MysqlSession<Connection extends MysqlConnection> implements SqlSess
   }
 
   async insert(row: BarrierRow): Promise<boolean> {
-    checkBlanks(row);
+    checkTrailingSpaces(row);
     const [header] = await this.connection.query(this.#statements(row).insert);
     return numberOf(header, 'affectedRows') === 1;
   }

@@ -37,7 +37,7 @@ const watched = new WeakSet<ErrorSource>();
  * one. Without a listener that crashes the process. The next query fails anyway, and the pool drops
  * the client.
  */
-export function surviveErrorsOf(source: ErrorSource): void {
+export function ignoreErrorEvents(source: ErrorSource): void {
   if (watched.has(source)) return;
   watched.add(source);
   source.on?.('error', () => undefined);
@@ -49,7 +49,7 @@ export async function openPostgresSession<Connection extends PgConnection>(
 ): Promise<PostgresSession<Connection>> {
   checkTable(table);
   const connection = await pool.connect();
-  surviveErrorsOf(connection);
+  ignoreErrorEvents(connection);
   return new PostgresSession(connection, table);
 }
 
@@ -135,6 +135,6 @@ export function postgresBarrier<Connection extends PgConnection = PgConnection>(
   pool: PgPool<NoInfer<Connection>>,
   { table = DEFAULT_TABLE }: { readonly table?: string } = {},
 ): Barrier<Connection> {
-  surviveErrorsOf(pool);
+  ignoreErrorEvents(pool);
   return new SqlBarrier(() => openPostgresSession<Connection>(pool, table));
 }

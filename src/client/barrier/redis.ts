@@ -195,14 +195,14 @@ export class RedisBarrier {
         return (await this.#settle(name, 'op')) === null ? 'EMPTY' : 'REPEATED';
     }
     const slot = this.#slotOf(key);
-    const isBeside = this.#slotOf(name) === slot;
-    const found = await this.#eval(CLAIM, [name], [isBeside ? '' : `${POINTER}${slot}`]);
+    const isSameSlot = this.#slotOf(name) === slot;
+    const found = await this.#eval(CLAIM, [name], [isSameSlot ? '' : `${POINTER}${slot}`]);
     const home = found === null ? slot : slotIn(found);
     if (home === undefined) return 'REPEATED';
     if (home === slot) {
       return await this.#eval(
         ADJUST,
-        [key, isBeside ? name : keyInSlot(slot, name)],
+        [key, isSameSlot ? name : keyInSlot(slot, name)],
         argumentsOf(adjustment),
       );
     }

@@ -55,6 +55,6 @@ export function explainedError(
   type: 'TEXT' | 'MEDIUMTEXT',
 ): unknown {
   if (!/column:? ['"]?result\b/i.test(messageOf(error))) return error;
-  const cure = `ALTER TABLE ${table} ADD COLUMN result ${type}`;
-  return new UsageError(`the barrier table has no column for results. Run: ${cure}`, error);
+  const fix = `ALTER TABLE ${table} ADD COLUMN result ${type}`;
+  return new UsageError(`the barrier table has no column for results. Run: ${fix}`, error);
 }

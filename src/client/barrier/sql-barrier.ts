@@ -3,7 +3,7 @@
 
 import type { Branch } from '../branch.ts';
 import { CommitUnknownError } from '../errors.ts';
-import { type Entered, type ResultRows, TransactionalBarrier } from './barrier.ts';
+import { type OpenCall, type ResultRows, TransactionalBarrier } from './barrier.ts';
 import {
   type BarrierRow,
   type BarrierRows,
@@ -47,7 +47,7 @@ export class SqlBarrier<Connection> extends TransactionalBarrier<Connection> {
   protected async transact<T>(
     branch: Branch,
     { origin, own }: BarrierRows,
-    work: (entered: Entered<Connection>) => Promise<T>,
+    work: (entered: OpenCall<Connection>) => Promise<T>,
   ): Promise<T> {
     return await inTransaction(await this.#connect(), async (session) => {
       const originInserted = origin !== undefined && (await session.insert(origin));

@@ -62,7 +62,7 @@ export class SqliteBarrier<Database extends SqliteDatabase> {
   call<T>(branch: Branch, business: (database: Database) => T): BarrierResult<T> {
     return this.#transact(branch, (why) =>
       why === undefined
-        ? { kind: 'done', value: notWaiting(business(this.#database)) }
+        ? { kind: 'done', value: checkSynchronous(business(this.#database)) }
         : { kind: 'skipped', why },
     );
   }
@@ -75,7 +75,7 @@ export class SqliteBarrier<Database extends SqliteDatabase> {
   remember<T>(branch: Branch, business: (database: Database) => T): T {
     return this.#transact(branch, (why, { own }) => {
       if (why !== undefined) return this.#storedResult(own) as T;
-      const text = resultText(notWaiting(business(this.#database)));
+      const text = resultText(checkSynchronous(business(this.#database)));
       this.#prepareForResult(this.#statements.storeResult()).run(text, ...keyValues(own));
       return resultIn(text) as T;
     });
@@ -91,7 +91,7 @@ export class SqliteBarrier<Database extends SqliteDatabase> {
       const action = undoneRow(branch, origin);
       if (why !== undefined) return { kind: 'skipped', why };
       const result = this.#storedResult(action) as Result;
-      return { kind: 'done', value: notWaiting(business(this.#database, result)) };
+      return { kind: 'done', value: checkSynchronous(business(this.#database, result)) };
     });
   }
 
@@ -189,7 +189,7 @@ function rollBack(database: SqliteDatabase): void {
   if (database.inTransaction) database.exec('ROLLBACK');
 }
 
-function notWaiting<T>(value: T): T {
+function checkSynchronous<T>(value: T): T {
   if (typeof value === 'object' && value !== null && 'then' in value) {
     throw new UsageError('the handler of a SQLite barrier must not return a promise');
   }

@@ -29,7 +29,7 @@ export const FAILOVER_DEFAULTS = {
 const LAST_ATTEMPT_MS_MIN = 200;
 
 /** Truncates each endpoint's response in the error message. */
-const ANSWER_CHARS_MAX = 300;
+const RESPONSE_CHARS_MAX = 300;
 
 const IDLE_CONTROLLERS_MAX = 256;
 
@@ -38,12 +38,12 @@ export class AttemptError extends Error {
   override readonly name = 'AttemptError';
   readonly outcome: Outcome;
   /** Whether the endpoint responded, for example that it has no leader. */
-  readonly isAnswer: boolean;
+  readonly isResponse: boolean;
 
-  constructor(message: string, outcome: Outcome, cause?: unknown, isAnswer = false) {
+  constructor(message: string, outcome: Outcome, cause?: unknown, isResponse = false) {
     super(message, cause === undefined ? undefined : { cause });
     this.outcome = outcome;
-    this.isAnswer = isAnswer;
+    this.isResponse = isResponse;
   }
 }
 
@@ -54,7 +54,7 @@ export interface Attempt {
   readonly earlierOutcome: Outcome;
 }
 
-export interface FailoverPorts {
+export interface FailoverDeps {
   readonly clock: Clock;
   readonly random: () => number;
 }
@@ -70,15 +70,15 @@ export interface RunOptions {
 
 export class Failover {
   readonly #options: FailoverOptions;
-  readonly #ports: FailoverPorts;
+  readonly #deps: FailoverDeps;
   /** Controllers are reused, because on Node 20 a new signal costs a fifth of a request. */
   readonly #idleControllers: AbortController[] = [];
   #current = 0;
 
-  constructor(options: FailoverOptions, ports: FailoverPorts) {
+  constructor(options: FailoverOptions, deps: FailoverDeps) {
     if (options.endpoints.length === 0) throw new UsageError('at least one endpoint is needed');
     this.#options = options;
-    this.#ports = ports;
+    this.#deps = deps;
   }
 
   /** The endpoint that responded last, or the next to try. */
@@ -97,16 +97,16 @@ export class Failover {
     }: RunOptions = {},
   ): Promise<T> {
     const { endpoints, totalTimeoutMs } = this.#options;
-    const { clock } = this.#ports;
+    const { clock } = this.#deps;
     const startedAtMs = clock.nowMs();
     const giveUpAtMs = startedAtMs + totalTimeoutMs;
-    const lastAnswers = new Map<string, LastAnswer>();
+    const lastFailures = new Map<string, LastFailure>();
     let outcome: Outcome = 'none';
     for (let tried = 1; ; tried += 1) {
       throwIfCancelled(signal, outcome);
       const remainingMs = Math.min(attemptTimeoutMs, Math.max(1, giveUpAtMs - clock.nowMs()));
       const endpoint = this.current;
-      const askedAtMs = clock.nowMs();
+      const requestedAtMs = clock.nowMs();
       try {
         return await this.#once(attempt, {
           endpoint,
@@ -118,10 +118,10 @@ export class Failover {
       } catch (error) {
         if (!(error instanceof AttemptError)) throw error;
         // A response is more informative than a later connection error.
-        if (error.isAnswer || lastAnswers.get(endpoint)?.isAnswer !== true) {
-          const { message, isAnswer } = error;
-          const tookMs = isAnswer ? clock.nowMs() - askedAtMs : 0;
-          lastAnswers.set(endpoint, { message, isAnswer, tookMs });
+        if (error.isResponse || lastFailures.get(endpoint)?.isResponse !== true) {
+          const { message, isResponse } = error;
+          const tookMs = isResponse ? clock.nowMs() - requestedAtMs : 0;
+          lastFailures.set(endpoint, { message, isResponse, tookMs });
         }
         if (error.outcome === 'unknown') outcome = 'unknown';
         throwIfCancelled(signal, outcome);
@@ -130,11 +130,11 @@ export class Failover {
         const pauseMs = tried % endpoints.length === 0 ? this.#pauseMs(tried) : 0;
         // A node without a leader waits for one before it responds, so a shorter attempt would be
         // cut off.
-        const neededMs = Math.max(LAST_ATTEMPT_MS_MIN, lastAnswers.get(this.current)?.tookMs ?? 0);
+        const neededMs = Math.max(LAST_ATTEMPT_MS_MIN, lastFailures.get(this.current)?.tookMs ?? 0);
         if (clock.nowMs() + pauseMs + neededMs >= giveUpAtMs) {
           const spentMs = Math.round(clock.nowMs() - startedAtMs);
           const after = `${tried} attempts in ${spentMs} ms (totalTimeoutMs is ${totalTimeoutMs})`;
-          const message = `no endpoint responded in ${after}: ${answersText(lastAnswers)}`;
+          const message = `no endpoint responded in ${after}: ${failuresText(lastFailures)}`;
           throw new UnavailableError(message, outcome, error);
         }
         await pause(clock, pauseMs, signal);
@@ -156,7 +156,7 @@ export class Failover {
     const timeoutMs = Math.min(this.#options.attemptTimeoutMs, remainingMs);
     const controller = this.#idleControllers.pop() ?? new AbortController();
     const stop = () => controller.abort(signal?.reason);
-    const cancel = this.#ports.clock.after(
+    const cancel = this.#deps.clock.after(
       timeoutMs,
       () => controller.abort(new Error(`no response within ${Math.round(timeoutMs)} ms`)),
       'timeout',
@@ -184,21 +184,21 @@ export class Failover {
     const { endpoints, pauseMs, pauseMsMax } = this.#options;
     const rounds = Math.min(Math.floor(tried / endpoints.length) - 1, 20);
     const fullMs = Math.min(pauseMsMax, pauseMs * 2 ** rounds);
-    return fullMs / 2 + (this.#ports.random() * fullMs) / 2;
+    return fullMs / 2 + (this.#deps.random() * fullMs) / 2;
   }
 }
 
-interface LastAnswer {
+interface LastFailure {
   readonly message: string;
-  readonly isAnswer: boolean;
+  readonly isResponse: boolean;
   readonly tookMs: number;
 }
 
 /** Each endpoint's last response or error. */
-function answersText(lastAnswers: ReadonlyMap<string, LastAnswer>): string {
-  return [...lastAnswers]
+function failuresText(lastFailures: ReadonlyMap<string, LastFailure>): string {
+  return [...lastFailures]
     .map(([endpoint, { message }]) => {
-      const text = message.slice(0, ANSWER_CHARS_MAX);
+      const text = message.slice(0, RESPONSE_CHARS_MAX);
       return text.includes(endpoint) ? text : `${endpoint} said ${text}`;
     })
     .join('; ');

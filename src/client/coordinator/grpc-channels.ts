@@ -21,7 +21,7 @@ export interface GrpcCall {
   readonly signal?: AbortSignal | undefined;
 }
 
-export type GrpcAnswer =
+export type GrpcResponse =
   | { readonly kind: 'ok'; readonly message: Uint8Array }
   | {
       readonly kind: 'status';
@@ -68,7 +68,7 @@ export class GrpcChannels {
     return this.#clients.size;
   }
 
-  async call(call: GrpcCall): Promise<GrpcAnswer> {
+  async call(call: GrpcCall): Promise<GrpcResponse> {
     const library = await this.#load();
     const client = this.#client(library, call.target);
     const metadata = new library.Metadata();
@@ -106,11 +106,11 @@ export class GrpcChannels {
       this.#clients.set(target, known);
       return known;
     }
-    const [longestUnused] = this.#clients;
-    if (longestUnused !== undefined && this.#clients.size >= CHANNELS_MAX) {
+    const [leastRecentlyUsed] = this.#clients;
+    if (leastRecentlyUsed !== undefined && this.#clients.size >= CHANNELS_MAX) {
       // Calls in flight still complete.
-      longestUnused[1].close();
-      this.#clients.delete(longestUnused[0]);
+      leastRecentlyUsed[1].close();
+      this.#clients.delete(leastRecentlyUsed[0]);
     }
     const [credentials, options] = this.#securityOf(library, target);
     const client = new library.Client(target, credentials, {
@@ -136,13 +136,13 @@ async function loadLibrary(): Promise<GrpcLibrary> {
   }
 }
 
-function statusOf({ code, details, metadata }: ServiceError): GrpcAnswer {
+function statusOf({ code, details, metadata }: ServiceError): GrpcResponse {
   const [assentCode] = metadata.get('assent-code');
   const known = typeof assentCode === 'string' ? assentCode : undefined;
   return { kind: 'status', code, details, assentCode: known };
 }
 
-function unary(client: Client, call: GrpcCall, metadata: Metadata): Promise<GrpcAnswer> {
+function unary(client: Client, call: GrpcCall, metadata: Metadata): Promise<GrpcResponse> {
   const { method, message, signal } = call;
   return new Promise((resolve) => {
     const done = (error: ServiceError | null, reply?: Uint8Array) => {

@@ -4,9 +4,9 @@
 
 import {
   CoordinatorError,
+  combineOutcomes,
   type DtmError,
   InvalidRequestError,
-  joined,
   OngoingError,
   type Outcome,
   RefusedError,
@@ -20,8 +20,8 @@ import type {
   Subscription,
   WorkflowRecord,
 } from './coordinator.ts';
-import { AttemptError, Failover, type FailoverOptions, type FailoverPorts } from './failover.ts';
-import type { GrpcAnswer, GrpcChannels } from './grpc-channels.ts';
+import { AttemptError, Failover, type FailoverDeps, type FailoverOptions } from './failover.ts';
+import type { GrpcChannels, GrpcResponse } from './grpc-channels.ts';
 import {
   parseGid,
   parseWorkflowReply,
@@ -36,7 +36,7 @@ import { type Change, gidUsedBefore, isOfEarlierCall, refusedOutcome } from './r
 const EMPTY = new Uint8Array();
 
 /** Statuses that trigger failover. */
-const ASK_ANOTHER: ReadonlySet<number> = new Set([
+const FAILOVER_STATUSES: ReadonlySet<number> = new Set([
   GrpcStatus.unavailable,
   GrpcStatus.deadlineExceeded,
   GrpcStatus.cancelled,
@@ -50,7 +50,7 @@ const NOT_DONE: ReadonlySet<number> = new Set([
 ]);
 
 /** Error codes with an unknown outcome (docs/errors.md). */
-const PERHAPS_DONE: ReadonlySet<string> = new Set(['OUTCOME_UNKNOWN', 'INTERNAL']);
+const OUTCOME_UNKNOWN: ReadonlySet<string> = new Set(['OUTCOME_UNKNOWN', 'INTERNAL']);
 /** grpc-js's messages for a call that was never sent. */
 const NOT_SENT =
   /No connection established|Name resolution failed|Channel closed before call started/;
@@ -61,14 +61,14 @@ const HTTP_PORT_HINT = 'Is this the HTTP port? gRPC has another one. ';
 /** The messages of grpc-js and grpc-go for an oversized request. */
 const TOO_LONG = /^(grpc: )?received message larger than max/i;
 
-type Refusal = Exclude<GrpcAnswer, { readonly kind: 'ok' }>;
+type Refusal = Exclude<GrpcResponse, { readonly kind: 'ok' }>;
 
 /**
  * UNAVAILABLE without an Assent code may follow a request that was sent. With `waits`, dtm forwards
  * a branch's status while the transaction continues (docs/protocol.md §3.3).
  */
 function outcomeOf({ code, details, assentCode }: Refusal, waits: boolean): Outcome {
-  if (assentCode !== undefined) return PERHAPS_DONE.has(assentCode) ? 'unknown' : 'none';
+  if (assentCode !== undefined) return OUTCOME_UNKNOWN.has(assentCode) ? 'unknown' : 'none';
   if (code === GrpcStatus.unavailable && NOT_SENT.test(details)) return 'none';
   return (NOT_DONE.has(code) && !waits) || TOO_LONG.test(details) ? 'none' : 'unknown';
 }
@@ -93,7 +93,7 @@ interface CallMeaning {
 }
 
 function refusedCall(details: string, earlier: Outcome): RefusedError {
-  return new RefusedError(details, joined(earlier, refusedOutcome(details, false)));
+  return new RefusedError(details, combineOutcomes(earlier, refusedOutcome(details, false)));
 }
 
 /** Checks an endpoint of the form `host:36790`. */
@@ -117,11 +117,11 @@ export class GrpcCoordinator implements Coordinator {
       readonly token?: Token | undefined;
       readonly metadata?: HeaderSource;
     },
-    ports: FailoverPorts,
+    deps: FailoverDeps,
   ) {
     this.#failover = new Failover(
       { ...options, endpoints: options.endpoints.map(grpcEndpoint) },
-      ports,
+      deps,
     );
     this.#channels = options.channels;
     this.#metadata = options.metadata ?? {};
@@ -185,7 +185,7 @@ export class GrpcCoordinator implements Coordinator {
     const refused = (details: string, earlier: Outcome) =>
       isOfEarlierCall(change, transactionType, details, earlier)
         ? gidUsedBefore(gid, details)
-        : new RefusedError(details, joined(earlier, refusedOutcome(details, waits)));
+        : new RefusedError(details, combineOutcomes(earlier, refusedOutcome(details, waits)));
     const method = METHODS[change];
     await this.#call(method, transactionMessage(request), options, { waits, refused });
   }
@@ -201,20 +201,20 @@ export class GrpcCoordinator implements Coordinator {
       async ({ endpoint, signal, earlierOutcome }) => {
         const method = `/dtmgimp.Dtm/${name}`;
         const call = { target: endpoint, method, message, metadata, signal };
-        const answer = await this.#channels.call(call);
-        if (answer.kind === 'ok') return answer.message;
-        const { code, details } = answer;
+        const result = await this.#channels.call(call);
+        if (result.kind === 'ok') return result.message;
+        const { code, details } = result;
         if (code === GrpcStatus.failedPrecondition) throw new OngoingError(details);
         if (code === GrpcStatus.aborted) throw refused(details, earlierOutcome);
-        const outcome = outcomeOf(answer, waits);
-        if (ASK_ANOTHER.has(code) || answer.assentCode === 'RATE_LIMITED') {
+        const outcome = outcomeOf(result, waits);
+        if (FAILOVER_STATUSES.has(code) || result.assentCode === 'RATE_LIMITED') {
           const hint = details.includes('Protocol error') ? HTTP_PORT_HINT : '';
-          const isAnswer = answer.assentCode !== undefined;
+          const isResponse = result.assentCode !== undefined;
           const message = `${endpoint} ${name}: ${hint}${details}`;
-          throw new AttemptError(message, outcome, undefined, isAnswer);
+          throw new AttemptError(message, outcome, undefined, isResponse);
         }
-        if (isInvalid(answer, waits)) throw new InvalidRequestError(details, earlierOutcome);
-        throw new CoordinatorError(details, code, joined(earlierOutcome, outcome));
+        if (isInvalid(result, waits)) throw new InvalidRequestError(details, earlierOutcome);
+        throw new CoordinatorError(details, code, combineOutcomes(earlierOutcome, outcome));
       },
       { signal: options.signal, attemptTimeoutMs: options.attemptTimeoutMs },
     );

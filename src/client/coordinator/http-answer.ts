@@ -4,8 +4,8 @@
 
 import {
   CoordinatorError,
+  combineOutcomes,
   InvalidRequestError,
-  joined,
   OngoingError,
   type Outcome,
   RefusedError,
@@ -13,7 +13,7 @@ import {
 import { isJsonObject } from '../transaction-record.ts';
 import { AttemptError } from './failover.ts';
 
-export interface HttpAnswer {
+export interface HttpResponse {
   readonly status: number;
   /** The header assent-code. dtm sends none. */
   readonly assentCode: string | undefined;
@@ -78,7 +78,7 @@ export function jsonOf(text: string): Readonly<Record<string, unknown>> | undefi
 
 function messageOf(
   json: Readonly<Record<string, unknown>> | undefined,
-  { status, text }: HttpAnswer,
+  { status, text }: HttpResponse,
   request: string,
 ): string {
   const message = json?.['message'];
@@ -111,14 +111,14 @@ function retryableOutcome(status: number, code: unknown): Outcome | undefined {
 }
 
 /** Returns the body of a success, and throws for any other response. */
-export function successText(answer: HttpAnswer, request: string, earlier: Outcome): string {
-  const { status, text } = answer;
+export function successText(response: HttpResponse, request: string, earlier: Outcome): string {
+  const { status, text } = response;
   // dtm's clients treat a 200 that contains FAILURE as an error (docs/protocol.md §1.2).
   if (status === 200 && !text.includes('FAILURE')) return text;
   const json = jsonOf(text);
-  const message = messageOf(json, answer, request);
+  const message = messageOf(json, response, request);
   // The body has every code except INVALID_REQUEST, whose body is dtm's.
-  const code = answer.assentCode ?? json?.['code'];
+  const code = response.assentCode ?? json?.['code'];
   if (status === 425) throw new OngoingError(message);
   if (status === 409 || status === 200) throw new RefusedError(message, earlier);
   const outcome = retryableOutcome(status, code);
@@ -128,5 +128,9 @@ export function successText(answer: HttpAnswer, request: string, earlier: Outcom
   if (INVALID_STATUSES.has(status) || code === 'INVALID_REQUEST') {
     throw new InvalidRequestError(message, earlier);
   }
-  throw new CoordinatorError(message, status, joined(earlier, status < 500 ? 'none' : 'unknown'));
+  throw new CoordinatorError(
+    message,
+    status,
+    combineOutcomes(earlier, status < 500 ? 'none' : 'unknown'),
+  );
 }

@@ -4,8 +4,14 @@
 
 import { Agent } from 'node:https';
 import type { SecureContext } from 'node:tls';
-import { CancelledError, CoordinatorError, joined, RefusedError, UsageError } from '../errors.ts';
-import type { Ports } from '../ports.ts';
+import {
+  CancelledError,
+  CoordinatorError,
+  combineOutcomes,
+  RefusedError,
+  UsageError,
+} from '../errors.ts';
+import type { ClientDeps } from '../ports.ts';
 import type { BranchRegistration, TransactionRequest } from '../transaction.ts';
 import {
   isJsonObject,
@@ -67,12 +73,12 @@ export class HttpCoordinator implements Coordinator {
       readonly token?: Token | undefined;
       readonly secureContext?: SecureContext | undefined;
     },
-    ports: Ports,
+    deps: ClientDeps,
   ) {
     const { secureContext } = options;
     const endpoints = options.endpoints.map(httpEndpoint);
-    this.#failover = new Failover({ ...options, endpoints }, ports);
-    this.#transport = ports.transport;
+    this.#failover = new Failover({ ...options, endpoints }, deps);
+    this.#transport = deps.transport;
     this.#headers = options.headers ?? {};
     this.#token = options.token;
     this.#agent = secureContext && new Agent({ secureContext, keepAlive: true, timeout: IDLE_MS });
@@ -167,7 +173,7 @@ export class HttpCoordinator implements Coordinator {
       await this.#done({ method: 'POST', route: change, body, ...options });
     } catch (error) {
       if (!(error instanceof RefusedError)) throw error;
-      const outcome = joined(error.outcome, refusedOutcome(error.message, waits));
+      const outcome = combineOutcomes(error.outcome, refusedOutcome(error.message, waits));
       const refusal = new RefusedError(error.message, outcome, { cause: error });
       const found = await this.#recordOf(request.gid, options).catch((failed: unknown) => {
         // The query had no effect, but the change may have.
@@ -223,7 +229,7 @@ export class HttpCoordinator implements Coordinator {
     return this.#failover.run(
       async ({ endpoint, signal, earlierOutcome }) => {
         const url = `${endpoint}/${route}`;
-        const answer = await sendHttp(
+        const response = await sendHttp(
           {
             method,
             url,
@@ -235,8 +241,8 @@ export class HttpCoordinator implements Coordinator {
           },
           this.#transport,
         );
-        if (hasStoredTexts && answer.status === 200) return answer.text;
-        return successText(answer, `${method} ${url}`, earlierOutcome);
+        if (hasStoredTexts && response.status === 200) return response.text;
+        return successText(response, `${method} ${url}`, earlierOutcome);
       },
       {
         signal: call.signal,

@@ -6,7 +6,7 @@ import { type Agent, type RequestOptions, request as requestHttps } from 'node:h
 import { messageOf, type Outcome } from '../errors.ts';
 import { isAggregateError, isError } from '../realms.ts';
 import { AttemptError } from './failover.ts';
-import { type HttpAnswer, rawPartsOf } from './http-answer.ts';
+import { type HttpResponse, rawPartsOf } from './http-answer.ts';
 
 export interface HttpRequest {
   readonly method: string;
@@ -40,10 +40,10 @@ export interface HttpRequest {
 const RESPONSE_BYTES_MAX = 256 * 1024 * 1024;
 
 /** The cluster accepts folded headers, bare LF and long heads from a service (docs/protocol.md §4.4). */
-const AS_THE_CLUSTER = { insecureHTTPParser: true, maxHeaderSize: 10 * 1024 * 1024 };
+const LENIENT_PARSING = { insecureHTTPParser: true, maxHeaderSize: 10 * 1024 * 1024 };
 
 /** Rejects unless a complete response arrives. */
-export type Transport = (request: HttpRequest) => Promise<HttpAnswer>;
+export type Transport = (request: HttpRequest) => Promise<HttpResponse>;
 
 /** Errors that prove the request was never sent. */
 const NOT_SENT = new Set([
@@ -122,7 +122,7 @@ function openRequest(
   const options: RequestOptions = { host, port, path: pathname + search, method };
   if (username + password !== '') options.auth = decodeURIComponent(`${username}:${password}`);
   if (agent !== undefined) options.agent = agent;
-  if (isService) Object.assign(options, AS_THE_CLUSTER);
+  if (isService) Object.assign(options, LENIENT_PARSING);
   if (protocol === 'https:') return requestHttps(options);
   // Otherwise Node works out a TLS server name, also for plain HTTP.
   options.servername = '';
@@ -138,7 +138,7 @@ function sendByNode({
   agent,
   headers,
   rawBytesMax,
-}: HttpRequest): Promise<HttpAnswer> {
+}: HttpRequest): Promise<HttpResponse> {
   return new Promise((resolve, reject) => {
     signal?.throwIfAborted();
     const request = openRequest(method, url, agent, rawBytesMax !== undefined);
@@ -198,7 +198,7 @@ function isCompressed(coding: string): boolean {
 /** Next.js puts a cache into fetch, also for POSTs. `cache: 'no-store'` would add headers to a call. */
 const NOT_CACHED = { next: { revalidate: 0 } };
 
-export async function sendOverNetwork(request: HttpRequest): Promise<HttpAnswer> {
+export async function sendOverNetwork(request: HttpRequest): Promise<HttpResponse> {
   const { agent, avoidsFetch, rawBytesMax } = request;
   if (agent !== undefined || avoidsFetch === true || rawBytesMax !== undefined)
     return await sendByNode(request);
@@ -226,7 +226,7 @@ export async function sendOverNetwork(request: HttpRequest): Promise<HttpAnswer>
 export async function sendHttp(
   request: HttpRequest,
   transport: Transport = sendOverNetwork,
-): Promise<HttpAnswer> {
+): Promise<HttpResponse> {
   const { method, url } = request;
   try {
     return await transport(request);
@@ -234,7 +234,7 @@ export async function sendHttp(
     const reason = isError(error) && error.cause !== undefined ? error.cause : error;
     const text = `${method} ${url}: ${reasonText(reason)}`;
     // The peer responded in another protocol, and may close the next connection silently.
-    const isAnswer = codesOf(error).some((code) => code.startsWith('HPE_'));
-    throw new AttemptError(text, outcomeOf(error), error, isAnswer);
+    const isResponse = codesOf(error).some((code) => code.startsWith('HPE_'));
+    throw new AttemptError(text, outcomeOf(error), error, isResponse);
   }
 }

@@ -7,7 +7,7 @@
 // Invariant: a rejection counts as a success only if the record shows the same transaction in the
 // requested state. The gid may belong to another one.
 
-import { GidTakenError, joined, type Outcome, RefusedError } from '../errors.ts';
+import { combineOutcomes, GidTakenError, type Outcome, RefusedError } from '../errors.ts';
 import {
   describeTransaction,
   type TransactionRecord,
@@ -20,7 +20,7 @@ export type Change = 'prepare' | 'submit' | 'abort';
 const HAS_STEPS: ReadonlySet<TransactionType> = new Set(['saga', 'msg']);
 
 /** The coordinator's record, and how it compares with the request. */
-export interface OnRecord {
+export interface RecordComparison {
   readonly record: TransactionRecord;
   readonly comparison: Comparison;
 }
@@ -29,16 +29,16 @@ export interface OnRecord {
  * Anchored, so that a participant's text cannot match. A force-stopped transaction is `failed`, but
  * was not compensated.
  */
-const PERHAPS_DONE =
+const OUTCOME_UNKNOWN =
   /^current status '(succeed|submitted)', cannot |^current status 'failed', cannot \w+\. force stopped by /;
 
 /** The outcome without a record. An earlier request with the same gid may have taken effect. */
 export function refusedOutcome(message: string, waits: boolean): Outcome {
-  return waits || PERHAPS_DONE.test(message) ? 'unknown' : 'none';
+  return waits || OUTCOME_UNKNOWN.test(message) ? 'unknown' : 'none';
 }
 
 /** The gid already exists, and is not rolled back. */
-const WAS_THERE = /^current status '(succeed|submitted)', cannot /;
+const ALREADY_EXISTS = /^current status '(succeed|submitted)', cannot /;
 
 /**
  * Whether another call used the gid, with any content. A prepare alone cannot get past `prepared`,
@@ -50,7 +50,7 @@ export function isOfEarlierCall(
   message: string,
   earlier: Outcome,
 ): boolean {
-  if (!WAS_THERE.test(message)) return false;
+  if (!ALREADY_EXISTS.test(message)) return false;
   return change === 'prepare' || (transactionType === 'saga' && earlier === 'none');
 }
 
@@ -90,7 +90,7 @@ export function meaningOfRefusal(
   change: Change,
   waits: boolean,
   { refusal, earlier }: { readonly refusal: RefusedError; readonly earlier: Outcome },
-  { record, comparison }: OnRecord,
+  { record, comparison }: RecordComparison,
 ): GidTakenError | RefusedError | undefined {
   if (comparison.kind === 'different') {
     return gidTaken(record.gid, record, comparison.field, { transaction: record, cause: refusal });
@@ -116,6 +116,6 @@ export function meaningOfRefusal(
       return refused(record.notUndone.length > 0 ? 'unknown' : 'none');
     case 'prepared':
       // An earlier attempt without a response may still arrive.
-      return refused(joined(refusal.outcome, 'none'));
+      return refused(combineOutcomes(refusal.outcome, 'none'));
   }
 }

@@ -17,7 +17,7 @@ export type Comparison =
 
 const LISTS = ['steps', 'payloads'] as const;
 
-function saysNothing(value: unknown): boolean {
+function isUnspecified(value: unknown): boolean {
   if (value === undefined || value === null || value === '' || value === 0) return true;
   if (value === false) return true;
   return typeof value === 'object' && Object.keys(value).length === 0;
@@ -41,16 +41,16 @@ function workOf(step: unknown): unknown {
 }
 
 /** Ignores key order, and whether an empty compensation is present. */
-function normal(value: unknown): unknown {
-  if (Array.isArray(value)) return value.map((item) => normal(workOf(item)));
+function normalized(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map((item) => normalized(workOf(item)));
   if (!isJsonObject(value)) return value;
   return Object.entries(value)
-    .filter(([, field]) => !saysNothing(field))
+    .filter(([, field]) => !isUnspecified(field))
     .sort(([left], [right]) => (left < right ? -1 : 1));
 }
 
 function areEqual(left: unknown, right: unknown): boolean {
-  return JSON.stringify(normal(left)) === JSON.stringify(normal(right));
+  return JSON.stringify(normalized(left)) === JSON.stringify(normalized(right));
 }
 
 /** Compares only the work. A retry may have other headers or options. */
@@ -58,7 +58,7 @@ export function compareTransaction(sent: JsonObject, shown: JsonObject): Compari
   if (sent['trans_type'] !== shown['trans_type']) return { kind: 'different', field: 'type' };
   let kind: 'same' | 'unclear' = 'same';
   for (const field of LISTS) {
-    if (saysNothing(sent[field])) continue;
+    if (isUnspecified(sent[field])) continue;
     if (shown[field] === undefined) kind = 'unclear';
     else if (!areEqual(sent[field], shown[field])) return { kind: 'different', field };
   }

@@ -4,7 +4,7 @@ import { Agent } from 'node:https';
 import { GrpcChannels } from '../coordinator/grpc-channels.ts';
 import { secureContextOf } from '../coordinator/identity.ts';
 import { messageOf, UsageError } from '../errors.ts';
-import { Secret, type SecretPorts } from './secret.ts';
+import { Secret, type SecretDeps } from './secret.ts';
 import type { ClientCertificate } from './shared/entry.ts';
 
 export interface Connections {
@@ -22,18 +22,18 @@ const POOLING = { keepAlive: true, timeout: 5_000 };
 
 export class Certificate {
   readonly #option: string;
-  readonly #ports: SecretPorts;
+  readonly #deps: SecretDeps;
   readonly #files: readonly Secret<string>[];
   #pems: readonly string[];
   #connections: Connections;
 
   /** @throws UsageError */
-  constructor(given: ClientCertificate, option: string, ports: SecretPorts) {
+  constructor(given: ClientCertificate, option: string, deps: SecretDeps) {
     this.#option = option;
-    this.#ports = ports;
+    this.#deps = deps;
     this.#files = (['certificatesFile', 'privateKeyFile', 'authoritiesFile'] as const)
       .filter((name) => given[name] !== undefined)
-      .map((name) => new Secret({ file: given[name] }, `${option}.${name}`, pemIn, ports));
+      .map((name) => new Secret({ file: given[name] }, `${option}.${name}`, pemIn, deps));
     this.#pems = this.#files.map((file) => file.get());
     this.#connections = this.#open();
   }
@@ -48,7 +48,7 @@ export class Certificate {
       this.#connections = this.#open();
       old.channels.close();
     } catch (error) {
-      this.#ports.onProblem(error, 'reading a client certificate, whose last value stays in use');
+      this.#deps.onProblem(error, 'reading a client certificate, whose last value stays in use');
     }
     return this.#connections;
   }

@@ -3,10 +3,10 @@
 import { AttemptError } from '../coordinator/failover.ts';
 import { sendHttp } from '../coordinator/http-request.ts';
 import { messageOf, warn } from '../errors.ts';
-import type { Ports } from '../ports.ts';
+import type { ClientDeps } from '../ports.ts';
 import { Certificate, type Connections } from './certificate.ts';
-import { Secret, type SecretPorts } from './secret.ts';
-import { AccessTokens, type TokenPorts } from './shared/access-tokens.ts';
+import { Secret, type SecretDeps } from './secret.ts';
+import { AccessTokens, type TokenDeps } from './shared/access-tokens.ts';
 import type { HeaderCredential, TargetCredentials } from './shared/entry.ts';
 import { spellingsOf } from './shared/redaction.ts';
 import { prefixed, secretProblem } from './shared/rules.ts';
@@ -41,9 +41,9 @@ export class Credential implements Scope {
   readonly #certificate: Certificate | undefined;
 
   /** @throws UsageError */
-  constructor(entry: TargetCredentials & { pathPrefix: string }, option: string, ports: Ports) {
+  constructor(entry: TargetCredentials & { pathPrefix: string }, option: string, deps: ClientDeps) {
     const { headers = {}, oauth2, clientCertificate } = entry;
-    const reading = { nowMs: () => ports.clock.nowMs(), onProblem: warn };
+    const reading = { nowMs: () => deps.clock.nowMs(), onProblem: warn };
     this.target = entry.target;
     this.pathPrefix = entry.pathPrefix;
     this.#headers = Object.entries(headers).map(([name, source]) => [
@@ -53,13 +53,13 @@ export class Credential implements Scope {
     this.#certificate =
       clientCertificate &&
       new Certificate(clientCertificate, `${option}.clientCertificate`, reading);
-    const tokenPorts = tokenPortsOf(ports, this.#certificate);
+    const tokenDeps = tokenDepsOf(deps, this.#certificate);
     this.#accessTokens =
       oauth2 &&
       new Secret(
         oauth2.clientSecret,
         `${option}.oauth2.clientSecret`,
-        (text) => new AccessTokens(oauth2, checked(text), undefined, tokenPorts),
+        (text) => new AccessTokens(oauth2, checked(text), undefined, tokenDeps),
         reading,
       );
   }
@@ -99,15 +99,15 @@ function secretHeader(prefix: string, secret: string): Header {
 function headerOf(
   source: HeaderCredential,
   option: string,
-  ports: SecretPorts,
+  deps: SecretDeps,
 ): Pick<Secret<Header>, 'get'> {
   const { prefix = '', value }: { prefix?: string; value?: string } = source;
   if (value !== undefined)
     return { get: () => ({ value: prefixed(prefix, value), spellings: [] }) };
-  return new Secret(source, option, (text) => secretHeader(prefix, checked(text)), ports);
+  return new Secret(source, option, (text) => secretHeader(prefix, checked(text)), deps);
 }
 
-function tokenPortsOf({ clock, transport }: Ports, certificate?: Certificate): TokenPorts {
+function tokenDepsOf({ clock, transport }: ClientDeps, certificate?: Certificate): TokenDeps {
   return {
     clock: { monotonicMs: () => clock.nowMs(), after: (delayMs, run) => clock.after(delayMs, run) },
     logger: { warn: ({ reason }) => warn(reason, 'getting an OAuth 2 access token') },

@@ -4,15 +4,15 @@ import { UsageError } from '../errors.ts';
 import {
   checkedEntry,
   type Dialect,
-  demand,
   ENTRIES_MAX,
+  ensure,
   GRPC_TARGET,
   InvalidEntryError,
   ORIGIN,
   type TargetCredentials,
 } from './shared/entry.ts';
 
-const OF_WORKERS: Dialect = {
+const WORKER_DIALECT: Dialect = {
   moreFields: [],
   targetOf(text) {
     if (ORIGIN.test(text)) return URL.canParse(text) ? new URL(text).origin : undefined;
@@ -27,11 +27,11 @@ export function checkedTargets(
   const isList: boolean = Array.isArray(given);
   const seen = new Set<string>();
   try {
-    demand(isList && given.length <= ENTRIES_MAX, 'targets', `must list at most ${ENTRIES_MAX}`);
+    ensure(isList && given.length <= ENTRIES_MAX, 'targets', `must list at most ${ENTRIES_MAX}`);
     return given.map((one, at) => {
-      const entry = checkedEntry(one, `targets[${at}]`, OF_WORKERS);
+      const entry = checkedEntry(one, `targets[${at}]`, WORKER_DIALECT);
       const scope = entry.target + entry.pathPrefix;
-      demand(!seen.has(scope), `targets[${at}]`, 'has the target and prefix of an earlier one');
+      ensure(!seen.has(scope), `targets[${at}]`, 'has the target and prefix of an earlier one');
       seen.add(scope);
       return entry;
     });

@@ -10,7 +10,7 @@ import { shownVariable } from './shared/rules.ts';
 
 export type { SecretSource };
 
-export interface SecretPorts {
+export interface SecretDeps {
   readonly nowMs: () => number;
   readonly onProblem: (error: unknown, doing: string) => void;
 }
@@ -27,14 +27,14 @@ export class Secret<T> {
   readonly #source: SecretSource;
   readonly #name: string;
   readonly #parse: (text: string) => T;
-  readonly #ports: SecretPorts;
+  readonly #deps: SecretDeps;
   #text: string;
   #value: T;
   #readAtMs: number;
   #problem: string | undefined;
 
   /** @throws UsageError */
-  constructor(source: unknown, option: string, parse: (text: string) => T, ports: SecretPorts) {
+  constructor(source: unknown, option: string, parse: (text: string) => T, deps: SecretDeps) {
     if (!isSecretSource(source)) {
       throw new UsageError(`${option} must be { file: PATH } or { env: NAME }`);
     }
@@ -42,8 +42,8 @@ export class Secret<T> {
     this.#source = typeof file === 'string' ? { file } : { env };
     this.#name = `${option} (${typeof file === 'string' ? file : shownVariable(env)})`;
     this.#parse = parse;
-    this.#ports = ports;
-    this.#readAtMs = ports.nowMs();
+    this.#deps = deps;
+    this.#readAtMs = deps.nowMs();
     try {
       this.#text = read(this.#source);
       this.#value = parse(this.#text);
@@ -54,7 +54,7 @@ export class Secret<T> {
 
   /** The same value for as long as the text stays the same. */
   get(): T {
-    const nowMs = this.#ports.nowMs();
+    const nowMs = this.#deps.nowMs();
     if (nowMs - this.#readAtMs < READ_INTERVAL_MS) return this.#value;
     this.#readAtMs = nowMs;
     try {
@@ -64,7 +64,7 @@ export class Secret<T> {
       this.#problem = undefined;
     } catch (error) {
       if (messageOf(error) !== this.#problem) {
-        this.#ports.onProblem(error, `reading ${this.#name}, whose last value stays in use`);
+        this.#deps.onProblem(error, `reading ${this.#name}, whose last value stays in use`);
       }
       this.#problem = messageOf(error);
     }

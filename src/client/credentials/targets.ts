@@ -4,10 +4,10 @@
 // Invariants: no response contains a secret that its call was sent with. Missing or rejected
 // credentials never refuse a step, because an earlier attempt may have succeeded.
 
-import type { GrpcAnswer, GrpcCall, GrpcChannels } from '../coordinator/grpc-channels.ts';
-import type { HttpAnswer } from '../coordinator/http-answer.ts';
+import type { GrpcCall, GrpcChannels, GrpcResponse } from '../coordinator/grpc-channels.ts';
+import type { HttpResponse } from '../coordinator/http-answer.ts';
 import type { HttpRequest } from '../coordinator/http-request.ts';
-import type { Ports } from '../ports.ts';
+import type { ClientDeps } from '../ports.ts';
 import { Credential, CredentialsError, type Grant } from './credential.ts';
 import { checkedTargets } from './options.ts';
 import type { TargetCredentials } from './shared/entry.ts';
@@ -24,17 +24,17 @@ export class Targets {
   readonly #credentials: readonly Credential[];
 
   /** @throws UsageError */
-  constructor(given: readonly TargetCredentials[], ports: Ports) {
+  constructor(given: readonly TargetCredentials[], deps: ClientDeps) {
     this.#credentials = checkedTargets(given)
-      .map((entry, at) => new Credential(entry, `targets[${at}]`, ports))
+      .map((entry, at) => new Credential(entry, `targets[${at}]`, deps))
       .sort((one, other) => other.pathPrefix.length - one.pathPrefix.length);
   }
 
   /** @throws CredentialsError */
   async sendHttp(
     request: HttpRequest,
-    send: (request: HttpRequest) => Promise<HttpAnswer>,
-  ): Promise<HttpAnswer> {
+    send: (request: HttpRequest) => Promise<HttpResponse>,
+  ): Promise<HttpResponse> {
     const [first, ...later] = [...(request.redirectedFrom ?? []), request.url].map((text) => {
       // The transport reports an invalid URL.
       if (!URL.canParse(text)) return undefined;
@@ -45,33 +45,33 @@ export class Targets {
     const credential = credentialIn(first);
     const grant = await credential?.grant();
     const isCovered = grant !== undefined && later.every((one) => credentialIn(one) === credential);
-    const answer = await send(
+    const response = await send(
       isCovered
         ? { ...request, headers: merged(request.headers, grant), agent: grant.connections?.agent }
         : request,
     );
-    if (answer.status === UNAUTHORIZED) {
+    if (response.status === UNAUTHORIZED) {
       if (isCovered) grant.rejected();
       const left = grant !== undefined && !isCovered;
       throw rejection('answered 401', left ? { withheld: 'a redirect left their prefix' } : first);
     }
     // A redirect may have carried a secret on, so its response is cleaned too.
-    return grant === undefined ? answer : withoutSecrets(answer, grant.spellings);
+    return grant === undefined ? response : withoutSecrets(response, grant.spellings);
   }
 
   /** `send` gets the channels of a client certificate. @throws CredentialsError */
   async sendGrpc(
     call: GrpcCall,
-    send: (call: GrpcCall, channels?: GrpcChannels) => Promise<GrpcAnswer>,
-  ): Promise<GrpcAnswer> {
+    send: (call: GrpcCall, channels?: GrpcChannels) => Promise<GrpcResponse>,
+  ): Promise<GrpcResponse> {
     const choice = this.#choose(call.target.toLowerCase(), call.method, call.metadata);
     if (choice === undefined) return send(call);
     const grant = await credentialIn(choice)?.grant();
     const metadata = grant === undefined ? call.metadata : merged(call.metadata, grant);
-    const answer = await send({ ...call, metadata }, grant?.connections?.channels);
-    if (answer.kind === 'ok') return withoutSecretsInMessage(answer, grant?.spellings ?? []);
-    if (answer.code !== UNAUTHENTICATED)
-      return { ...answer, details: redacted(answer.details, grant?.spellings ?? []) };
+    const response = await send({ ...call, metadata }, grant?.connections?.channels);
+    if (response.kind === 'ok') return withoutSecretsInMessage(response, grant?.spellings ?? []);
+    if (response.code !== UNAUTHENTICATED)
+      return { ...response, details: redacted(response.details, grant?.spellings ?? []) };
     grant?.rejected();
     throw rejection('answered UNAUTHENTICATED', choice);
   }
@@ -103,20 +103,21 @@ function rejection(what: string, choice: Choice<Credential>): CredentialsError {
 }
 
 /** Redacts the body. A raw body may be compressed, so its decoder gets the secrets instead. */
-function withoutSecrets(answer: HttpAnswer, spellings: readonly string[]): HttpAnswer {
-  if (answer.raw !== undefined) return { ...answer, raw: { ...answer.raw, secrets: spellings } };
+function withoutSecrets(response: HttpResponse, spellings: readonly string[]): HttpResponse {
+  if (response.raw !== undefined)
+    return { ...response, raw: { ...response.raw, secrets: spellings } };
   // Latin-1 keeps every other byte as it is.
-  const text = redacted(Buffer.from(answer.bytes).toString('latin1'), spellings);
+  const text = redacted(Buffer.from(response.bytes).toString('latin1'), spellings);
   const bytes = Buffer.from(text, 'latin1');
-  return { ...answer, bytes, text: bytes.toString() };
+  return { ...response, bytes, text: bytes.toString() };
 }
 
 /** Protobuf has lengths, so a secret is overwritten in place. */
 function withoutSecretsInMessage(
-  answer: GrpcAnswer & { kind: 'ok' },
+  response: GrpcResponse & { kind: 'ok' },
   spellings: readonly string[],
-): GrpcAnswer {
-  let text = Buffer.from(answer.message).toString('latin1');
+): GrpcResponse {
+  let text = Buffer.from(response.message).toString('latin1');
   for (const spelling of spellings) text = text.replaceAll(spelling, '*'.repeat(spelling.length));
   return { kind: 'ok', message: Buffer.from(text, 'latin1') };
 }

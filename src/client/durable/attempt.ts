@@ -13,7 +13,7 @@ import { retryAfterMsOf, type ServiceResponse, verdictOf } from './response.ts';
 import { recordOfBody, recordOfValue } from './results.ts';
 import { type TraceFields, traceOf } from './stack-trace.ts';
 import type { Code, HttpCall, Retries, Work } from './steps.ts';
-import { type AttemptEvent, type HandedKey, type ResultEvent, toJson } from './wire.ts';
+import { type AttemptEvent, type IssuedKey, type ResultEvent, toJson } from './wire.ts';
 
 export type AttemptEnd =
   | ResultEvent
@@ -33,7 +33,7 @@ export interface Task {
   readonly action: HttpCall | Code;
   readonly work: Work;
   readonly keepsBody: boolean;
-  readonly key: HandedKey | undefined;
+  readonly key: IssuedKey | undefined;
   /** The time since the request whose response had `key`. */
   readonly waitedMs: number;
   /** The step is listed in `changedSteps`. */
@@ -58,7 +58,7 @@ const JITTER = 0.1;
  * Statuses that refuse only a first attempt. The cluster leaves them out of a repeat's
  * `refused_by`.
  */
-const ANSWERS_TO_REPEATS = [400, 403, 422];
+const FIRST_ATTEMPT_ONLY_STATUSES = [400, 403, 422];
 const ONLY_FIRST_ATTEMPT =
   ', which refuses only a first attempt, and this may be a repeat (if the provider has declined it, record that with "assent txn resolve")';
 const KEY_EXPIRED = "was not sent, because its idempotency key has expired by this worker's clock";
@@ -180,7 +180,7 @@ function originOf(url: string): string {
  * The request is the recorded one. Only headers come from today's code, as credentials rotate,
  * unless they are meant for another origin.
  */
-function withKey(http: HttpCall, key: HandedKey | undefined): HttpCall {
+function withKey(http: HttpCall, key: IssuedKey | undefined): HttpCall {
   if (key?.request === undefined) return http;
   const { request, header = '', refused_by: refusedBy = [] } = key;
   const fixed = [header.toLowerCase(), 'content-type'];
@@ -192,8 +192,8 @@ function withKey(http: HttpCall, key: HandedKey | undefined): HttpCall {
     if (!fixed.includes(one[0].toLowerCase())) headers.set(one[0].toLowerCase(), one);
   const sent = Object.fromEntries(headers.values());
   const field = key.outcome?.field;
-  const firstOnly = ANSWERS_TO_REPEATS.filter((status) => http.refusedBy.includes(status));
-  const rule = { refusedBy, firstOnly, field, trustAnyPage: false, isOfProvider: true } as const;
+  const firstOnly = FIRST_ATTEMPT_ONLY_STATUSES.filter((status) => http.refusedBy.includes(status));
+  const rule = { refusedBy, firstOnly, field, trustAnyPage: false, isProvider: true } as const;
   return { ...request, headers: sent, ...rule };
 }
 
@@ -223,7 +223,7 @@ async function call(
       transactionType: 'workflow',
       branchId,
       op,
-      isPlain: http.isOfProvider === true,
+      isPlain: http.isProvider === true,
     } as const;
     return outcomeOf(await exchange(send, request), http, task.keepsBody);
   } catch (error) {
@@ -277,8 +277,8 @@ function backoffMs(
   { initialMs, coefficient, maxMs }: Retries,
   { gid, name, number }: Task,
 ): number {
-  const lot =
+  const jitter =
     createHash('sha256').update(`${gid} ${name} ${number}`).digest().readUInt16BE() / 0xffff;
   const fullMs = Math.min(maxMs, initialMs * coefficient ** (number - 1));
-  return Math.max(1, Math.round(fullMs * (1 - JITTER * lot)));
+  return Math.max(1, Math.round(fullMs * (1 - JITTER * jitter)));
 }

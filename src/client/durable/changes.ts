@@ -11,8 +11,8 @@ import type { Workflow } from './definition.ts';
 import { isNamedIn, KEYED, type Step } from './steps.ts';
 import type { Compensation, JournalRow, OpenStep } from './wire.ts';
 
-const WAY_OUT = 'Deploy the earlier code, or list the step in changedSteps';
-const WAY_OUT_OF_COMPENSATION =
+const REMEDY = 'Deploy the earlier code, or list the step in changedSteps';
+const COMPENSATION_REMEDY =
   'Its new compensation could undo something other than what was done, so changedSteps does not cover it. Deploy the step as it was with the compensation, or the changed step without it';
 
 function partsOf(fingerprint = ''): Readonly<Record<'kind' | 'hash' | 'named', string>> {
@@ -28,7 +28,7 @@ export function isWaived({ changedSteps }: Workflow, name: string): boolean {
  * Whether a recorded step's name is gone from the source. A name that was computed, or was in a
  * helper function, never counts.
  */
-export function hasLeftCode(workflow: Workflow, { name, data }: JournalRow): boolean {
+export function isRemovedFromCode(workflow: Workflow, { name, data }: JournalRow): boolean {
   return partsOf(data).named !== '' && !isNamedIn(workflow, name);
 }
 
@@ -50,7 +50,8 @@ export function unknownCompensationOf(
 ): string | undefined {
   // A step that was removed from the code has no compensation there either.
   const unknown = unreached.find(
-    (row) => !isWaived(workflow, row.name) && (broken !== undefined || !hasLeftCode(workflow, row)),
+    (row) =>
+      !isWaived(workflow, row.name) && (broken !== undefined || !isRemovedFromCode(workflow, row)),
   );
   if (unknown === undefined) return undefined;
   const cause = broken === undefined ? '' : ` (${messageOf(broken.error)})`;
@@ -81,19 +82,19 @@ export function changeOf(
   )
     return `step ${name} has begun ${begin.keyed ? 'without' : 'with'} an idempotency key, and a repeat with${begin.keyed ? '' : 'out'} one could do its work twice. Deploy the earlier code until the step has ended`;
   if (!isStrict && (isRollingBack || isWaived(workflow, name))) return undefined;
-  const wayOut = isStrict ? WAY_OUT_OF_COMPENSATION : WAY_OUT;
+  const remedy = isStrict ? COMPENSATION_REMEDY : REMEDY;
   const [before, now] = [partsOf(recorded.data), partsOf(begin.fingerprint)];
   if (before.kind !== now.kind)
-    return `step ${name} is on record as ${before.kind}, but is now ${now.kind}. ${wayOut}`;
+    return `step ${name} is on record as ${before.kind}, but is now ${now.kind}. ${remedy}`;
   return now.kind === 'call' && before.hash !== now.hash
-    ? `step ${name} is on record with another method, path, payload or result option. If a random value or the time is used outside a step, that is the cause. ${wayOut}`
+    ? `step ${name} is on record with another method, path, payload or result option. If a random value or the time is used outside a step, that is the cause. ${remedy}`
     : undefined;
 }
 
 function changeOfChild(workflow: Workflow, step: Step, recorded: JournalRow): string | undefined {
   return !hasOtherContent(step, recorded) || isWaived(workflow, step.name)
     ? undefined
-    : `step ${step.name} is on record with another workflow or input. If a random value or the time is used outside a step, that is the cause. ${WAY_OUT}`;
+    : `step ${step.name} is on record with another workflow or input. If a random value or the time is used outside a step, that is the cause. ${REMEDY}`;
 }
 
 export function hasOtherContent({ begin }: Step, { data }: JournalRow): boolean {
@@ -114,8 +115,8 @@ export function replacementBy(
   for (const row of unreached) {
     if ((row.op !== 'action' && row.op !== 'child') || isWaived(workflow, row.name)) continue;
     const before = partsOf(row.data);
-    if (hasLeftCode(workflow, row))
-      return `step ${row.name} is on record, but is missing from the code. ${WAY_OUT}`;
+    if (isRemovedFromCode(workflow, row))
+      return `step ${row.name} is on record, but is missing from the code. ${REMEDY}`;
     if ('fingerprint' in begin && before.hash === partsOf(begin.fingerprint).hash)
       return `the new step ${name} does the same as the recorded step ${row.name}, and would repeat it. Keep the name, or list the old one in changedSteps`;
   }
@@ -148,7 +149,7 @@ export function missingOf(
 ): string | undefined {
   const missing = unreached.find(({ name }) => !isWaived(workflow, name));
   return (
-    missing && `step ${missing.name} is on record, but the function ended without it. ${WAY_OUT}`
+    missing && `step ${missing.name} is on record, but the function ended without it. ${REMEDY}`
   );
 }
 

@@ -33,7 +33,7 @@ const SLICE_ITEMS = { min: CONCURRENCY_MAX, max: 500 };
 const SLICES_WANTED_MAX = 500;
 const SLICE_CHARS_MAX = 128 * 1024;
 /** An internal option, which only the workflow of a slice passes. */
-const AT_ONCE = Symbol('concurrency');
+const SLICE_CONCURRENCY = Symbol('concurrency');
 
 export interface Parent {
   readonly workflow: Workflow;
@@ -54,7 +54,7 @@ export function childStep(
   name: string,
   child: Workflow,
   input: string,
-  options: ChildOptions & { readonly [AT_ONCE]?: number },
+  options: ChildOptions & { readonly [SLICE_CONCURRENCY]?: number },
 ): Step {
   checkWorkflow(child);
   checkFields(checkObject(options, 'its options'), 'its options', OPTIONS);
@@ -66,7 +66,7 @@ export function childStep(
   const start = transactionBody(startRequest(child, input, { ...options, gid }));
   return {
     name,
-    begin: { type: 'child', name, fingerprint, start, concurrency: options[AT_ONCE] },
+    begin: { type: 'child', name, fingerprint, start, concurrency: options[SLICE_CONCURRENCY] },
     isOptional,
   };
 }
@@ -138,7 +138,7 @@ export function fanOutWorkflow(workflows: readonly Workflow[]): Workflow {
   ): Promise<unknown[]> {
     const child = workflows.find((one) => one.name === name);
     if (child === undefined) throw new UsageError(`this worker has no workflow named ${name}`);
-    const options: ChildOptions = { [AT_ONCE]: concurrency } as ChildOptions;
+    const options: ChildOptions = { [SLICE_CONCURRENCY]: concurrency } as ChildOptions;
     const results: unknown[] = [];
     const queue = items.entries();
     const work = async (): Promise<void> => {

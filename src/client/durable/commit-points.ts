@@ -18,7 +18,7 @@ import { isWaived } from './changes.ts';
 import type { CommitOptions, Workflow } from './definition.ts';
 import { isMarker } from './patches.ts';
 import { hasEffect } from './steps.ts';
-import { type Deferred, deferred, type Taken } from './taken.ts';
+import { type Deferred, deferred, type TakenStep } from './taken.ts';
 import type { JournalRow, WorkflowEvent } from './wire.ts';
 
 const JOIN_FIRST =
@@ -95,7 +95,7 @@ export class CommitPoints {
   }
 
   /** Why the run must not end here, if it would abandon a branch (CM5). */
-  abandonedBranch(taken: Iterable<Taken>): UsageError | undefined {
+  abandonedBranch(taken: Iterable<TakenStep>): UsageError | undefined {
     const waits = [...taken].filter(({ step, isDelivered }) => !isDelivered && !hasEffect(step));
     if (waits.length === 0) return undefined;
     const others = new Set(this.#succeeded);
@@ -154,7 +154,7 @@ interface Replay {
   readonly recorded: ReadonlyMap<string, JournalRow>;
   /** The recorded results that the function has not received, in the order of the journal. */
   readonly undelivered: readonly { readonly name: string }[];
-  readonly taken: ReadonlyMap<string, Taken>;
+  readonly taken: ReadonlyMap<string, TakenStep>;
 }
 
 /** CM3. Why a commit must not wait for the step `running`, or undefined. */
@@ -162,7 +162,7 @@ export function delayByCommit(
   workflow: Workflow,
   running: string,
   { recorded, undelivered, taken }: Replay,
-  takenAs: (name: string) => Taken | undefined,
+  takenAs: (name: string) => TakenStep | undefined,
 ): string | undefined {
   const isAhead = (row: JournalRow | undefined): boolean =>
     row !== undefined &&

@@ -3,7 +3,7 @@
 import { failureIn } from '../errors.ts';
 import type { PromiseScope } from '../promise-scope.ts';
 import { reasonOf } from './errors.ts';
-import type { Taken } from './taken.ts';
+import type { TakenStep } from './taken.ts';
 
 export type Ending =
   /** `nextInput`: it continues as new. `allBranches`: the others go on until they only wait. */
@@ -26,7 +26,10 @@ export function endingBy(error: unknown): Ending {
 }
 
 /** What steps and helper functions have thrown that nothing has awaited, the decisive one first. */
-export function unhandledIn(taken: Iterable<Taken>, promises: PromiseScope): readonly unknown[] {
+export function unhandledIn(
+  taken: Iterable<TakenStep>,
+  promises: PromiseScope,
+): readonly unknown[] {
   for (const { refusal, promise } of taken)
     if (refusal !== undefined && !promise.isAwaited) return [refusal];
   const errors = promises.unhandled();

@@ -6,7 +6,7 @@ import {
   FailureError,
   InvalidRequestError,
   type Outcome,
-  recognise,
+  recognize,
 } from '../errors.ts';
 
 /** What is recorded of a refusal. */
@@ -124,22 +124,22 @@ export class WorkflowFailedError extends FailureError {
   }
 }
 
-recognise(
+recognize(
   WorkflowNotFoundError,
   (value) =>
     value instanceof InvalidRequestError &&
     value.cause instanceof InvalidRequestError &&
     value.message.startsWith(NOT_FOUND),
 );
-recognise(
+recognize(
   StepRefusedError,
   (value) => value instanceof FailureError && 'step' in value && 'body' in value,
 );
-recognise(
+recognize(
   StepExhaustedError,
   (value) => value instanceof FailureError && 'step' in value && 'attempts' in value,
 );
-recognise(
+recognize(
   WorkflowFailedError,
   (value) => value instanceof FailureError && 'gid' in value && 'kind' in value,
 );

@@ -1,7 +1,7 @@
 // Sends the request of a step as the cluster would: it follows redirects, and decodes the body.
 
 import { type BranchCall, branchUrl } from '../branch-caller.ts';
-import type { HttpAnswer } from '../coordinator/http-answer.ts';
+import type { HttpResponse } from '../coordinator/http-answer.ts';
 import type { HttpRequest } from '../coordinator/http-request.ts';
 import { redacted } from '../credentials/shared/redaction.ts';
 import { decodedBody } from './content-coding.ts';
@@ -13,7 +13,7 @@ const REDIRECTS_MAX = 10;
 const BODY_BYTES_MAX = 16 * 1024 * 1024;
 
 export async function exchange(
-  send: (request: HttpRequest) => Promise<HttpAnswer>,
+  send: (request: HttpRequest) => Promise<HttpResponse>,
   call: BranchCall,
 ): Promise<ServiceResponse> {
   const { signal } = call;
@@ -48,13 +48,13 @@ export async function exchange(
   }
 }
 
-async function textOf({ bytes, raw }: HttpAnswer): Promise<string | undefined> {
+async function textOf({ bytes, raw }: HttpResponse): Promise<string | undefined> {
   if (raw?.isCut === true) return undefined;
   const decoded = await decodedBody(bytes, raw?.coding ?? '', BODY_BYTES_MAX);
   return decoded && redacted(decoded.toString(), raw?.secrets ?? []);
 }
 
-function redirectOf({ status, raw }: HttpAnswer, url: string): URL | undefined {
+function redirectOf({ status, raw }: HttpResponse, url: string): URL | undefined {
   const location = REDIRECTS.includes(status) ? (raw?.location ?? '') : '';
   const to = location !== '' && URL.canParse(location, url) ? new URL(location, url) : undefined;
   return to?.protocol === 'http:' || to?.protocol === 'https:' ? to : undefined;

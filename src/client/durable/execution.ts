@@ -36,7 +36,7 @@ import { ReplayClock } from './replay-clock.ts';
 import { recordedValue, resultJson, whyUnrecorded } from './results.ts';
 import { REJECTED, REJECTED_DATA, settlementOf } from './settlement.ts';
 import { hasEffect, PATCH, patchStep, type Step } from './steps.ts';
-import { deferred, type Taken } from './taken.ts';
+import { deferred, type TakenStep } from './taken.ts';
 import { checkedBy, validateTwice } from './validation.ts';
 import { fromJson, type JournalRow, type ResultEvent, type WorkflowEvent } from './wire.ts';
 
@@ -48,7 +48,7 @@ export class Execution {
   readonly #gid: string;
   readonly #host: ExecutionHost;
   /** The steps by lowercase name, because a barrier's table may be case-insensitive. */
-  readonly #taken = new Map<string, Taken>();
+  readonly #taken = new Map<string, TakenStep>();
   readonly #journal: Journal;
   readonly #clock: ReplayClock;
   readonly #deploys: DeployCheck;
@@ -240,7 +240,7 @@ export class Execution {
   }
 
   /** Resolves steps without a result with undefined, until the function takes this one. */
-  async #skipTo(name: string, maySkip: (taken: Taken) => boolean): Promise<void> {
+  async #skipTo(name: string, maySkip: (taken: TakenStep) => boolean): Promise<void> {
     while (this.#skippedCount < SKIPPED_MAX && this.#find(name) === undefined) {
       const inserted = [...this.#taken.values()].find((one) => !one.isDelivered && maySkip(one));
       if (inserted !== undefined) await this.#skip(inserted, undefined);
@@ -254,7 +254,7 @@ export class Execution {
     }
   }
 
-  async #skip(taken: Taken, value: unknown): Promise<void> {
+  async #skip(taken: TakenStep, value: unknown): Promise<void> {
     this.#skippedCount += 1;
     taken.isDelivered = true;
     taken.resolve(value);
@@ -272,7 +272,7 @@ export class Execution {
       gid: this.#gid,
       generation: this.#journal.generation,
       clock: this.#clock,
-      take: (name, make, isSequel) => this.#take(name, make, isSequel),
+      take: (name, make, isContinuation) => this.#take(name, make, isContinuation),
       guarded: (name, compute) => {
         this.#checkOutsideCode(name);
         try {
@@ -297,11 +297,11 @@ export class Execution {
   }
 
   /** A branch that lost a race, or was not awaited, takes no further step and commits nothing. */
-  #mayGoOn(next: string, isSequel = false): boolean {
+  #mayGoOn(next: string, isContinuation = false): boolean {
     const ending = this.#ending;
     if (ending === undefined || this.#journal.isRollingBack) return true;
     if (ending.kind !== 'returned') return false;
-    if (isSequel || ending.allBranches === true) return true;
+    if (isContinuation || ending.allBranches === true) return true;
     if (ending.nextInput !== undefined && this.#isReal) this.#stopAtCommit(cutOff(next));
     return false;
   }
@@ -387,13 +387,13 @@ export class Execution {
     throw error;
   }
 
-  #take(name: string, make: () => Step, isSequel?: boolean): Promise<unknown> {
+  #take(name: string, make: () => Step, isContinuation?: boolean): Promise<unknown> {
     const { promise, ...settle } = deferred<unknown>();
     this.#checkOutsideCode(name);
     // Only an exception ends a loop that counts up to a placeholder.
     if (this.#skippedCount > 0 && this.#taken.size > this.#journal.recorded.size + 2 * SKIPPED_MAX)
       this.#stop(new UsageError('the function takes too many new steps'));
-    if (!this.#mayGoOn(`step ${name}`, isSequel)) return promise;
+    if (!this.#mayGoOn(`step ${name}`, isContinuation)) return promise;
     try {
       checkName(name, 'its name');
       const step = make();
@@ -434,7 +434,7 @@ export class Execution {
     this.#added.push({ type: 'compensation', name, compensation });
   }
 
-  #find(name: string): Taken | undefined {
+  #find(name: string): TakenStep | undefined {
     const taken = this.#taken.get(name.toLowerCase());
     return taken?.step.name === name ? taken : undefined;
   }
@@ -499,7 +499,7 @@ export class Execution {
     }
   }
 
-  #noteDelivered(taken: Taken, own: ResultEvent | undefined): void {
+  #noteDelivered(taken: TakenStep, own: ResultEvent | undefined): void {
     taken.isDelivered = true;
     this.#commits.noteDelivered(taken.step.name);
     this.#clock.noteDelivered(taken.step.name, own);

@@ -26,17 +26,17 @@ import {
   type WaitOptions,
   waitStep,
 } from './steps.ts';
-import { checkInputAtOnce } from './validation.ts';
+import { checkInputSync } from './validation.ts';
 import { canonical, type JournalRow, toJson } from './wire.ts';
 
 /** What the flow needs of its execution. */
 export interface FlowHost extends Parent {
   readonly clock: ReplayClock;
   /**
-   * What `make` throws stops the execution, and the promise never settles. `isSequel`: it goes on
+   * What `make` throws stops the execution, and the promise never settles. `isContinuation`: it goes on
    * with what the function has begun, so it is taken also after that has returned.
    */
-  take(name: string, make: () => Step, isSequel?: boolean): Promise<unknown>;
+  take(name: string, make: () => Step, isContinuation?: boolean): Promise<unknown>;
   /** Like `take`, for a call that is not a step. It also throws the error. */
   guarded<Value>(name: string, compute: () => Value): Value;
   commit(options: CommitOptions | undefined): Promise<void>;
@@ -72,7 +72,7 @@ export function flowOf(host: FlowHost): Flow {
       take(name, () => {
         const json = canonical(toJson(input));
         const step = childStep(host, name, child, json, options);
-        if (host.recorded(name) === undefined) checkInputAtOnce(child, json);
+        if (host.recorded(name) === undefined) checkInputSync(child, json);
         return step;
       }),
     fanOut: (name, child, items, options = {}) =>
@@ -80,7 +80,7 @@ export function flowOf(host: FlowHost): Flow {
     continueAsNew(input, options = {}) {
       const next = host.guarded('continueAsNew', () => {
         const nextInput = canonical(toJson(input));
-        checkInputAtOnce(workflow, nextInput);
+        checkInputSync(workflow, nextInput);
         return { nextInput, allBranches: allBranchesOf(options, 'its options') };
       });
       const error = next.allBranches ? undefined : host.abandonedBranch();
@@ -127,7 +127,7 @@ async function fanOut(
     const items = itemsOf(child, given);
     // Validate all items before the first child starts.
     if (host.recorded(`${name}:0`) === undefined)
-      for (const [at, item] of items.entries()) checkInputAtOnce(child, item, `item ${at}`);
+      for (const [at, item] of items.entries()) checkInputSync(child, item, `item ${at}`);
     return slicesOf(child, items, options);
   });
   const results: unknown[][] = [];

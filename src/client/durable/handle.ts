@@ -47,7 +47,7 @@ export interface Host {
   liveRun(gid: string): Pick<Run, 'refresh' | 'signalled'> | undefined;
 }
 
-interface Parts {
+interface HandleDeps {
   readonly wire: WorkflowWire;
   readonly clock: Clock;
   readonly newId: () => string;
@@ -64,14 +64,14 @@ const PAUSE_MS_MAX = 5 * 60_000;
 
 export class WorkflowHandle<Result = unknown, Declared extends Signals = Signals> {
   readonly gid: string;
-  readonly #parts: Parts;
+  readonly #deps: HandleDeps;
   #run: LocalRun | undefined;
 
   /** @internal */
-  constructor(gid: string, parts: Parts) {
+  constructor(gid: string, deps: HandleDeps) {
     this.gid = checkGid(gid);
-    this.#parts = parts;
-    this.#run = parts.run;
+    this.#deps = deps;
+    this.#run = deps.run;
   }
 
   /**
@@ -84,7 +84,7 @@ export class WorkflowHandle<Result = unknown, Declared extends Signals = Signals
     data: InputOf<Declared[Name]>,
     options: SignalOptions & CallOptions = {},
   ): Promise<void> {
-    const { wire, workflow, host, newId } = this.#parts;
+    const { wire, workflow, host, newId } = this.#deps;
     const { name, schema, isRepeatable } = signalOf(workflow, signal, options.key);
     if (options.id !== undefined) checkText(options.id, 'id');
     if (options.id !== undefined && !isRepeatable)
@@ -114,9 +114,9 @@ export class WorkflowHandle<Result = unknown, Declared extends Signals = Signals
     checkText(reason, 'reason');
     const { status } = await this.#query(false, options);
     // The cluster rolls back by what is recorded, and may never call a worker.
-    if (status === 'prepared') await this.#parts.host?.replay(this.gid, options);
-    await this.#parts.wire.cancel(this.gid, reason, options);
-    this.#parts.host?.liveRun(this.gid)?.refresh();
+    if (status === 'prepared') await this.#deps.host?.replay(this.gid, options);
+    await this.#deps.wire.cancel(this.gid, reason, options);
+    this.#deps.host?.liveRun(this.gid)?.refresh();
   }
 
   async status(options: CallOptions = {}): Promise<WorkflowStatus> {
@@ -134,7 +134,7 @@ export class WorkflowHandle<Result = unknown, Declared extends Signals = Signals
 
   /** Waits for the end, however long it takes. Throws a WorkflowFailedError if it has failed. */
   async result(options: CallOptions = {}): Promise<Result> {
-    const { clock } = this.#parts;
+    const { clock } = this.#deps;
     const startedMs = clock.nowMs();
     let view = await unlessCancelled(this.#run, options.signal);
     for (let polls = 0; view?.status !== 'succeed'; polls += 1) {
@@ -153,7 +153,7 @@ export class WorkflowHandle<Result = unknown, Declared extends Signals = Signals
   }
 
   async #query(waits: boolean, options: CallOptions): Promise<WorkflowView> {
-    const { wire, workflow } = this.#parts;
+    const { wire, workflow } = this.#deps;
     const view = await wire.query(this.gid, waits, options);
     if (view.workflow === workflow.name) return view;
     throw new GidTakenError(

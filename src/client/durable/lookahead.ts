@@ -18,7 +18,7 @@ export interface Lookahead {
   readonly isGuessed: boolean;
 }
 
-export interface LookaheadParts {
+export interface LookaheadDeps {
   readonly workflow: Workflow;
   /** The recorded steps that the function has not taken so far, in the order of the journal. */
   readonly unreached: readonly JournalRow[];
@@ -36,10 +36,10 @@ export interface LookaheadParts {
  * placeholder, also at that step's own result, the new step is a check, provided that the old name
  * is still in the code.
  */
-export async function skippedStep(parts: LookaheadParts): Promise<JournalRow | undefined> {
-  const { workflow, unreached, likelyResults, replayWith } = parts;
+export async function skippedStep(deps: LookaheadDeps): Promise<JournalRow | undefined> {
+  const { workflow, unreached, likelyResults, replayWith } = deps;
   let suspects = unreached;
-  const passed = new Set(parts.newNames.length === 0 ? unreached : []);
+  const passed = new Set(deps.newNames.length === 0 ? unreached : []);
   for (const placeholder of placeholdersOf(workflow, likelyResults)) {
     const ahead = await replayWith(placeholder);
     const lastReached = unreached.findLastIndex(({ name }) => !ahead.unreached.has(name));
@@ -53,7 +53,7 @@ export async function skippedStep(parts: LookaheadParts): Promise<JournalRow | u
   }
   // Later steps are checked when the function gets closer to them.
   const isGone = (row: JournalRow): boolean =>
-    row === unreached[0] && !isStillInCode(parts, row.name);
+    row === unreached[0] && !isStillInCode(deps, row.name);
   return suspects.find((row) => passed.has(row) || isGone(row));
 }
 
@@ -74,7 +74,7 @@ export function nextToSkip<One extends Pending>(taken: readonly One[]): One | un
 }
 
 /** A prefix that a new step has too may be all that is left of the old name. */
-function isStillInCode({ workflow, newNames }: LookaheadParts, name: string): boolean {
+function isStillInCode({ workflow, newNames }: LookaheadDeps, name: string): boolean {
   const isOwnPrefix = (prefix: string): boolean =>
     name.startsWith(prefix) && !newNames.some((other) => other.startsWith(prefix));
   return isNamedIn(workflow, name) || namePrefixesIn(workflow).some(isOwnPrefix);

@@ -34,7 +34,7 @@ export interface ResponseRule {
    * The service has idempotency keys: 409 means that the key is in use, and FAILURE or ONGOING in
    * the body mean nothing.
    */
-  readonly isOfProvider?: true;
+  readonly isProvider?: true;
   /**
    * `field` and `firstOnly` apply only to a provider. `firstOnly` has the statuses that refuse only
    * a first attempt.
@@ -58,7 +58,7 @@ const SEARCHED_LENGTH_MAX = 4_096;
 const RETRY_AFTER_MS_MAX = 3_600_000;
 
 export function verdictOf(response: ServiceResponse, rule: ResponseRule): Verdict {
-  if (rule.isOfProvider === true) return verdictOfProvider(response, rule);
+  if (rule.isProvider === true) return verdictOfProvider(response, rule);
   const isRejected = isSignatureRejection(response.status, response.text?.trim() ?? '');
   return isRejected ? 'unknown' : verdictOfService(response, rule);
 }
@@ -70,7 +70,7 @@ function verdictOfService(response: ServiceResponse, rule: ResponseRule): Verdic
   // What cannot be read may hide a refusal.
   if (text === undefined && !isRefusal && status !== 425) return 'unknown';
   const body = text ?? '';
-  if (redirection !== undefined && !rule.trustAnyPage && !isOfService(redirection, body))
+  if (redirection !== undefined && !rule.trustAnyPage && !isFromService(redirection, body))
     return 'unknown';
   const isOk = status >= 200 && status < 300;
   const word = isOk || isRefusal ? statedIn(body) : wordInError(status, body);
@@ -115,7 +115,7 @@ function isHtmlPage(body: string): boolean {
 }
 
 /** Whether the response after a redirect is the service's, and not a login page. */
-function isOfService({ from, to, lostBody }: Redirection, body: string): boolean {
+function isFromService({ from, to, lostBody }: Redirection, body: string): boolean {
   if (STATED.test(body.slice(0, SEARCHED_LENGTH_MAX))) return true;
   if (lostBody || body.startsWith('<')) return false;
   const keptIds = ['gid', 'branch_id', 'op'].every(

@@ -26,7 +26,7 @@ import { traceOf } from './stack-trace.ts';
 import { hasEffect, type Step, type Work } from './steps.ts';
 import type { OpenStep, WorkflowEvent, WorkflowView, WorkflowWire } from './wire.ts';
 
-export interface RunParts {
+export interface RunDeps {
   readonly context: Context;
   readonly wire: WorkflowWire;
   readonly workflow: Workflow;
@@ -55,7 +55,7 @@ const DETAIL_CHARS_MAX = 100;
 const UNTIL_RETRIED_MS = 3_650 * 86_400_000;
 
 export class Run {
-  readonly #parts: RunParts;
+  readonly #deps: RunDeps;
   #execution: Execution;
   readonly #halted = new AbortController();
   /** The attempts that have started, until their end is added to a checkpoint. */
@@ -71,17 +71,17 @@ export class Run {
   #sentMs = Number.NEGATIVE_INFINITY;
   /** `#sentMs` on the wall clock, which also advances while the machine is suspended. */
   #sentWallMs = 0;
-  #answeredMs = 0;
+  #respondedMs = 0;
   #blockedSinceMs: number | undefined;
   #childStartedMs = Number.NEGATIVE_INFINITY;
   #sliceEndMs: number | undefined;
   #isClosing = false;
-  #hasNews = false;
+  #isNotified = false;
   #mustCheckpoint = false;
   #wake: (() => void) | undefined;
 
-  constructor(parts: RunParts) {
-    this.#parts = parts;
+  constructor(deps: RunDeps) {
+    this.#deps = deps;
     this.#execution = this.#newExecution();
   }
 
@@ -96,19 +96,19 @@ export class Run {
       const { events } = await this.#nextBatch();
       const { ending } = this.#execution;
       if (ending?.kind === 'broken') throw ending.error;
-      const first = { run: this.#parts.id, seq: 1, known: 0, events };
+      const first = { run: this.#deps.id, seq: 1, known: 0, events };
       this.#seq = 1;
       this.#noteSent();
-      this.#take(await this.#parts.wire.start(request, first, { signal }));
+      this.#take(await this.#deps.wire.start(request, first, { signal }));
     } catch (error) {
       this.#execution.close();
       throw error;
     }
   }
 
-  /** `view`: the response that granted the lease, to a request made at `askedMs`. */
-  async resume(view: WorkflowView, askedMs: number): Promise<void> {
-    this.#noteSent(askedMs);
+  /** `view`: the response that granted the lease, to a request made at `requestedMs`. */
+  async resume(view: WorkflowView, requestedMs: number): Promise<void> {
+    this.#noteSent(requestedMs);
     this.#take(view);
     await this.#replay();
   }
@@ -119,7 +119,7 @@ export class Run {
       while (this.#view?.run !== undefined && !this.#halted.signal.aborted) await this.#turn();
     } catch (error) {
       // The lease expires, and the callback resumes the workflow.
-      if (!this.#halted.signal.aborted) this.#parts.onError(error);
+      if (!this.#halted.signal.aborted) this.#deps.onError(error);
     } finally {
       this.#abortAttempts();
       this.#execution.close();
@@ -154,7 +154,7 @@ export class Run {
   }
 
   #newExecution(): Execution {
-    const { context, workflow, gid } = this.#parts;
+    const { context, workflow, gid } = this.#deps;
     return new Execution(workflow, gid, {
       leftBehind: (error) => context.onHiddenError(error, `work that workflow ${gid} left behind`),
       changed: () => this.#notify(),
@@ -189,7 +189,7 @@ export class Run {
       heartbeatMs,
       ...retryMs,
     );
-    await this.#sleep(this.#answeredMs + dueMs - this.#now());
+    await this.#sleep(this.#respondedMs + dueMs - this.#now());
   }
 
   /** `holdsTimers`: the function may still take a signal, which no later timer must overtake. */
@@ -210,7 +210,7 @@ export class Run {
     await this.#execution.advance(batch);
     this.#giveUpOptionalSteps(batch);
     if (batch.events.some(({ type }) => type === 'child')) this.#childStartedMs = this.#now();
-    this.#hasNews = this.#ended.length > 0;
+    this.#isNotified = this.#ended.length > 0;
     const isCutShort = batch.isFull || this.#execution.ending?.kind === 'broken';
     const isIdle = this.#running.size === 0 && !batch.isFull;
     const last = isIdle ? await this.#lastEvents(hasEnded || batch.events.length > 0) : [];
@@ -308,7 +308,7 @@ export class Run {
     const ageMs = this.#now() - this.#childStartedMs;
     const rows = this.#view?.run?.rows ?? 0;
     const polls = rows >= CHILD_POLL.rowsMin && ageMs < rows * CHILD_POLL.forMsPerRow;
-    return polls && this.#parts.sliceMs === undefined
+    return polls && this.#deps.sliceMs === undefined
       ? Math.max(CHILD_POLL.msMin, ageMs / 8)
       : undefined;
   }
@@ -337,7 +337,7 @@ export class Run {
     const error =
       ending?.kind === 'broken'
         ? ending.error
-        : new NondeterminismError(this.#parts.gid, difference);
+        : new NondeterminismError(this.#deps.gid, difference);
     return this.#eventsOf({ kind: 'broken', error });
   }
 
@@ -357,7 +357,7 @@ export class Run {
       return [{ type: 'fail', reason: ending.reason }, this.#suspension()];
     const { error } = ending;
     // Before the creation, the caller of `start` gets it.
-    if (this.#view !== undefined) this.#parts.onError(error);
+    if (this.#view !== undefined) this.#deps.onError(error);
     return [
       {
         type: 'error',
@@ -418,7 +418,7 @@ export class Run {
       work,
       keepsBody: schema !== undefined || isInput,
       key: open.idempotency,
-      isWaived: isWaived(this.#parts.workflow, name),
+      isWaived: isWaived(this.#deps.workflow, name),
     });
   }
 
@@ -447,7 +447,7 @@ export class Run {
   }
 
   #start(task: Omit<Task, 'gid' | 'branchId' | 'waitedMs'>): void {
-    const { context, gid, sliceMs } = this.#parts;
+    const { context, gid, sliceMs } = this.#deps;
     if (sliceMs !== undefined) this.#sliceEndMs ??= this.#now() + sliceMs;
     const abort = new AbortController();
     const isCode = task.op === 'action' && typeof task.action === 'function';
@@ -513,7 +513,7 @@ export class Run {
   }
 
   #send(events: readonly WorkflowEvent[], known: number): Promise<WorkflowView> {
-    const { wire, gid, id } = this.#parts;
+    const { wire, gid, id } = this.#deps;
     this.#seq += 1;
     this.#mustCheckpoint = false;
     this.#noteSent();
@@ -527,7 +527,7 @@ export class Run {
 
   #noteSent(atMs = this.#now()): void {
     this.#sentMs = atMs;
-    this.#sentWallMs = this.#parts.context.clock.wallMs() - (this.#now() - atMs);
+    this.#sentWallMs = this.#deps.context.clock.wallMs() - (this.#now() - atMs);
   }
 
   #take(view: WorkflowView): void {
@@ -536,7 +536,7 @@ export class Run {
     // A response about another generation ends this run (RU5).
     const isOutdated = this.#view !== undefined && generation !== this.#view.generation;
     this.#view = isOutdated ? rest : view;
-    this.#answeredMs = this.#now();
+    this.#respondedMs = this.#now();
     if (run === undefined || isOutdated) return;
     this.#open = new Map(run.open.map((open) => [open.name, open]));
     this.#execution.merge(view);
@@ -549,9 +549,9 @@ export class Run {
 
   /** Waits for a notification. If the time is up first, a checkpoint is due. */
   async #sleep(delayMs: number): Promise<void> {
-    if (this.#hasNews) return;
+    if (this.#isNotified) return;
     await new Promise<void>((resolve) => {
-      const cancel = this.#parts.context.clock.after(Math.max(1, delayMs), () => this.refresh());
+      const cancel = this.#deps.context.clock.after(Math.max(1, delayMs), () => this.refresh());
       this.#wake = () => {
         cancel();
         resolve();
@@ -561,7 +561,7 @@ export class Run {
   }
 
   #notify(): void {
-    this.#hasNews = true;
+    this.#isNotified = true;
     this.#wake?.();
   }
 
@@ -570,7 +570,7 @@ export class Run {
   }
 
   #now(): number {
-    return this.#parts.context.clock.nowMs();
+    return this.#deps.context.clock.nowMs();
   }
 }
 

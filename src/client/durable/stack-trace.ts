@@ -12,19 +12,19 @@ const FRAME_CHARS_MAX = 240;
 const CAUSES_MAX = 3;
 const FRAME = /^\s+at (\S.*)$/;
 const HAS_POSITION = /:\d+:\d+\)?$/;
-const OF_RUNTIME = /(?:^|[ (])node:/;
-const OF_DEPENDENCY = /[\\/]node_modules[\\/]/;
+const RUNTIME_FRAME = /(?:^|[ (])node:/;
+const DEPENDENCY_FRAME = /[\\/]node_modules[\\/]/;
 
 /** The client's folder in its source tree, or else its bundle. */
-const OWN_PLACE = /^(?:.*? \()?(.*?)(?:durable[\\/]stack-trace\.[jt]s)?:\d+:\d+\)?$/.exec(
+const CLIENT_LOCATION = /^(?:.*? \()?(.*?)(?:durable[\\/]stack-trace\.[jt]s)?:\d+:\d+\)?$/.exec(
   framesOf(new Error('here'))[0] ?? '',
 )?.[1];
 
 /** Empty if what was thrown has no frames. It never throws. */
 export function traceOf(error: unknown): TraceFields {
   const traces = causesOf(error).map(framesOf);
-  const placed = traces.flat().filter((one) => HAS_POSITION.test(one) && !OF_RUNTIME.test(one));
-  const thrownAt = placed.find(isOfApplication) ?? placed[0];
+  const placed = traces.flat().filter((one) => HAS_POSITION.test(one) && !RUNTIME_FRAME.test(one));
+  const thrownAt = placed.find(isApplicationFrame) ?? placed[0];
   const lines = traces.flatMap((frames, depth) =>
     frames.map((frame, at) => `${depth > 0 && at === 0 ? 'caused ' : ''}at ${shortened(frame)}`),
   );
@@ -35,8 +35,11 @@ export function traceOf(error: unknown): TraceFields {
   return { stack, thrown_at: shortened(thrownAt.replace(/^async /, '')) };
 }
 
-function isOfApplication(frame: string): boolean {
-  return !OF_DEPENDENCY.test(frame) && (OWN_PLACE === undefined || !frame.includes(OWN_PLACE));
+function isApplicationFrame(frame: string): boolean {
+  return (
+    !DEPENDENCY_FRAME.test(frame) &&
+    (CLIENT_LOCATION === undefined || !frame.includes(CLIENT_LOCATION))
+  );
 }
 
 /** Keeps the end of the frame, which has the file and the line. */

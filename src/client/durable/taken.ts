@@ -10,7 +10,7 @@ export interface Deferred<Value> {
   readonly reject: (error: unknown) => void;
 }
 
-export interface Taken extends Deferred<unknown> {
+export interface TakenStep extends Deferred<unknown> {
   readonly step: Step;
   isBegun: boolean;
   isDelivered: boolean;

@@ -2,7 +2,7 @@
 // give each run another value, such as another idempotency key. Two validations reveal that.
 
 import { messageOf, UsageError } from '../errors.ts';
-import { problemAtOnce, type Schema, validate } from '../schema.ts';
+import { type Schema, validate, validateSync } from '../schema.ts';
 import type { Workflow } from './definition.ts';
 import { fromJson } from './wire.ts';
 
@@ -32,12 +32,8 @@ export function checkedBy(...given: Parameters<typeof validate>): ReturnType<typ
  * Validates an input that the function has built. The workflow that gets it validates it again.
  * @throws UsageError
  */
-export function checkInputAtOnce(
-  { name, input }: Workflow,
-  json: string,
-  what = 'the input',
-): void {
-  const problem = input && problemAtOnce(input, fromJson(json));
+export function checkInputSync({ name, input }: Workflow, json: string, what = 'the input'): void {
+  const problem = input && validateSync(input, fromJson(json));
   if (problem !== undefined)
     throw new UsageError(`${what} of workflow ${name} is invalid: ${problem}`);
 }

@@ -127,7 +127,7 @@ export interface OpenStep {
   readonly attempts: number;
   readonly retry_in_ms: number;
   /** Present if the step has a key, and may be sent now. */
-  readonly idempotency?: HandedKey;
+  readonly idempotency?: IssuedKey;
   /** The compensation must wait until the outcome of its action is known. */
   readonly resolve?: true;
   /** The step waits for a limit of its target. */
@@ -136,7 +136,7 @@ export interface OpenStep {
   readonly exhausted?: true;
 }
 
-export interface HandedKey {
+export interface IssuedKey {
   readonly key: string;
   /** The key's remaining lifetime, counted from the request that this response belongs to. */
   readonly expires_in_ms: number;

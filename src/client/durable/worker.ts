@@ -246,15 +246,16 @@ export class Worker {
     send: Parameters<Host['resumeBy']>[1],
     { runsSteps } = { runsSteps: true },
   ): ReturnType<Host['resumeBy']> {
-    const hasRoom = this.#state === 'open' && this.#runs.size < (this.#options.runsMax ?? RUNS_MAX);
-    const id = hasRoom ? this.#context.newRunId() : undefined;
-    const askedMs = this.#context.clock.nowMs();
+    const hasCapacity =
+      this.#state === 'open' && this.#runs.size < (this.#options.runsMax ?? RUNS_MAX);
+    const id = hasCapacity ? this.#context.newRunId() : undefined;
+    const requestedMs = this.#context.clock.nowMs();
     const view = await send(id);
     const workflow = this.#workflows.get(view.workflow ?? '');
     if (id === undefined || view.run === undefined || workflow === undefined) return undefined;
     const run = this.#newRun(workflow, gid, id);
     if (!runsSteps) run.close();
-    return { ended: this.#drive(gid, run, run.resume(view, askedMs)) };
+    return { ended: this.#drive(gid, run, run.resume(view, requestedMs)) };
   }
 
   #newRun(workflow: Workflow, gid: string, id: string): Run {

@@ -41,7 +41,7 @@ export function branchHandler(first: unknown, second?: unknown): BranchHandler {
   return {
     async serve(query, payload, onError) {
       const invalid: string[] = [];
-      const answer = await serveBranch(query, async (branch) => {
+      const response = await serveBranch(query, async (branch) => {
         try {
           const validated = await validate(schema, payload);
           if ('value' in validated) return await execute(branch, validated.value);
@@ -52,7 +52,9 @@ export function branchHandler(first: unknown, second?: unknown): BranchHandler {
           throw error;
         }
       });
-      return invalid.length === 0 ? answer : badRequest(400, `invalid payload: ${invalid.join()}`);
+      return invalid.length === 0
+        ? response
+        : badRequest(400, `invalid payload: ${invalid.join()}`);
     },
   };
 }

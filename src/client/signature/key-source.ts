@@ -7,7 +7,7 @@ import { secureContextOf } from '../coordinator/identity.ts';
 import {
   isSecretSource,
   Secret,
-  type SecretPorts,
+  type SecretDeps,
   type SecretSource,
 } from '../credentials/secret.ts';
 import { messageOf, UsageError } from '../errors.ts';
@@ -42,13 +42,13 @@ const URLS_MAX = 16;
 const NO_KEYS = /^\{"keys":\[\]\}\s*$/;
 
 /** @throws UsageError */
-export function keyRingOf(source: KeySource, option: string, ports: SecretPorts): KeyRing {
+export function keyRingOf(source: KeySource, option: string, deps: SecretDeps): KeyRing {
   if (isSecretSource(source)) {
-    const secret = new Secret(source, option, parseVerifyingKeys, ports);
+    const secret = new Secret(source, option, parseVerifyingKeys, deps);
     return { keys: () => secret.get() };
   }
   const given = Object(source) as Partial<Jwks & KeysUrl>;
-  if (given.url !== undefined) return new FetchedKeys(source as KeysUrl, option, ports);
+  if (given.url !== undefined) return new FetchedKeys(source as KeysUrl, option, deps);
   if (given.keys === undefined) {
     throw new UsageError(`${option} must be { file }, { env }, { url } or a JWKS`);
   }
@@ -64,12 +64,12 @@ class FetchedKeys implements KeyRing {
   problem: string | undefined;
   readonly #urls: readonly string[];
   readonly #agent: Agent | undefined;
-  readonly #ports: SecretPorts;
+  readonly #deps: SecretDeps;
   #keys: readonly Key[] = [];
   #fetchedAtMs = -Infinity;
   #fetching: Promise<readonly Key[]> | undefined;
 
-  constructor(source: KeysUrl, option: string, ports: SecretPorts) {
+  constructor(source: KeysUrl, option: string, deps: SecretDeps) {
     checkFields(source, option, { url: true, ca: true });
     const { url, ca } = source;
     this.#urls = [url].flat();
@@ -79,12 +79,12 @@ class FetchedKeys implements KeyRing {
     }
     this.#agent =
       ca === undefined ? undefined : new Agent({ secureContext: secureContextOf({ ca }) });
-    this.#ports = ports;
+    this.#deps = deps;
   }
 
   /** Waits for a refresh, or a rarely called service would accept a key that was removed. */
   keys(isMissing: boolean): readonly Key[] | Promise<readonly Key[]> {
-    const ageMs = this.#ports.nowMs() - this.#fetchedAtMs;
+    const ageMs = this.#deps.nowMs() - this.#fetchedAtMs;
     if (ageMs < (isMissing ? FETCH_INTERVAL_MS_MIN : REFRESH_MS)) return this.#keys;
     this.#fetching ??= this.#refresh();
     return this.#fetching;
@@ -101,10 +101,10 @@ class FetchedKeys implements KeyRing {
         problem = `no keys from ${new URL(url).origin}: ${messageOf(error).replace(/^GET \S+: /, '')}`;
       }
     }
-    this.#fetchedAtMs = this.#ports.nowMs();
+    this.#fetchedAtMs = this.#deps.nowMs();
     this.#fetching = undefined;
     if (problem !== undefined && problem !== this.problem) {
-      this.#ports.onProblem(new Error(problem), 'fetching signing keys');
+      this.#deps.onProblem(new Error(problem), 'fetching signing keys');
     }
     this.problem = problem;
     return this.#keys;

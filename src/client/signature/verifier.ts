@@ -81,15 +81,15 @@ export class SignatureVerifier {
     if (!/^(?:\/[^/?#]+)*$/.test(strippedPrefix)) {
       throw refused('signature.strippedPrefix', "a path such as '/bank'", strippedPrefix);
     }
-    const ports = { nowMs: () => clock.nowMs(), onProblem: warn };
+    const deps = { nowMs: () => clock.nowMs(), onProblem: warn };
     const workers = Object.keys(checkObject(workerKeys, 'signature.workerKeys')).map((sub) => ({
-      ring: keyRingOf(workerKeys[sub] as KeySource, `signature.workerKeys.${sub}`, ports),
+      ring: keyRingOf(workerKeys[sub] as KeySource, `signature.workerKeys.${sub}`, deps),
       sub,
     }));
     this.#rings =
       keys === undefined && workers.length > 0
         ? workers
-        : [{ ring: keyRingOf(keys as KeySource, 'signature.keys', ports) }, ...workers];
+        : [{ ring: keyRingOf(keys as KeySource, 'signature.keys', deps) }, ...workers];
     this.#audience = origins.map(audienceOf);
     this.#callers = callers;
     this.#strippedPrefix = strippedPrefix;

@@ -11,8 +11,8 @@ export type WorkerSigner = (call: Omit<SignedCall, 'principals'>) => Record<stri
 
 /** @throws UsageError */
 export function workerSignerOf(source: SecretSource, clock: Clock): WorkerSigner {
-  const ports = { nowMs: () => clock.nowMs(), onProblem: warn };
-  const secret = new Secret(source, 'signingKeys', firstSigner, ports);
+  const deps = { nowMs: () => clock.nowMs(), onProblem: warn };
+  const secret = new Secret(source, 'signingKeys', firstSigner, deps);
   return (call) => {
     const { sign, principals } = secret.get();
     return { [SIGNATURE_HEADER]: sign({ principals, ...call }, clock.wallMs()) };

@@ -244,7 +244,7 @@ export class WorkflowEngine {
   ): Promise<Uint8Array | undefined> {
     const { coordinator, caller, clock } = this.#context;
     const runId = randomUUID();
-    const askedAtMs = clock.nowMs();
+    const requestedAtMs = clock.nowMs();
     const asking = { ...request, requestExtra: { run: runId } };
     const record = await coordinator.prepareWorkflow(asking, options).catch((error: unknown) => {
       // This request is rejected only if the gid has other content.
@@ -253,7 +253,7 @@ export class WorkflowEngine {
       throw new GidTakenError(message, { cause: error });
     });
     const granted = record.lease?.run === runId ? record.lease : undefined;
-    const lease = new Lease(this.#context, request, granted, askedAtMs);
+    const lease = new Lease(this.#context, request, granted, requestedAtMs);
     let isOwn = false;
     try {
       checkIsOwn(request, record);

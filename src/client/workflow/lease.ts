@@ -38,7 +38,7 @@ export class Lease {
     { coordinator, clock }: Pick<Context, 'coordinator' | 'clock'>,
     request: TransactionRequest,
     granted: WorkflowRecord['lease'],
-    askedAtMs: number,
+    requestedAtMs: number,
   ) {
     this.#coordinator = coordinator;
     this.#clock = clock;
@@ -47,7 +47,7 @@ export class Lease {
     const seconds = request.options.retryIntervalSeconds ?? 0;
     const intervalSeconds = seconds > 0 ? seconds : DEFAULT_RETRY_INTERVAL_SECONDS;
     this.#durationMs = granted?.durationMs ?? intervalSeconds * 1000;
-    this.#renewed = { atMs: askedAtMs, wallMs: this.#clock.wallMs() };
+    this.#renewed = { atMs: requestedAtMs, wallMs: this.#clock.wallMs() };
     this.#planHeartbeat();
   }
 

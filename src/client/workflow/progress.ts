@@ -4,7 +4,7 @@
 // are its reason: the HTTP body, the gRPC error as Go prints it, or a local step's message.
 
 import type { WorkflowProgress } from '../coordinator/coordinator.ts';
-import { AnsweredFailure, type FailureError } from '../errors.ts';
+import { type FailureError, ServiceFailure } from '../errors.ts';
 import { parseIdentity, type StepIdentity } from './step-identity.ts';
 
 export type StepOp = 'action' | 'commit' | 'rollback' | 'business';
@@ -14,7 +14,7 @@ export type StepResult =
   | { readonly kind: 'failed'; readonly error: FailureError };
 
 /** The suffix of the branch id in the row that marks a branch as in doubt. */
-export const DOUBTED = '-doubted';
+export const IN_DOUBT_SUFFIX = '-doubted';
 
 /** The prefix with which dtm's Go client records a gRPC failure. */
 const GRPC_FAILURE = 'rpc error: code = Aborted desc = ';
@@ -26,7 +26,7 @@ export function recordedGrpcFailure(details: string): Uint8Array {
 function replayedFailure(data: Uint8Array): FailureError {
   const text = Buffer.from(data).toString();
   const reason = text.startsWith(GRPC_FAILURE) ? text.slice(GRPC_FAILURE.length) : text;
-  return new AnsweredFailure(reason, data);
+  return new ServiceFailure(reason, data);
 }
 
 export class Progress {
@@ -43,9 +43,9 @@ export class Progress {
     const ids = new Set(progresses.map(({ branchId }) => branchId));
     // The mark comes before the refusal, so after a crash between them a retry may have succeeded.
     for (const { branchId, status } of progresses)
-      if (status === 'failed' && ids.has(branchId + DOUBTED)) this.doubted.add(branchId);
+      if (status === 'failed' && ids.has(branchId + IN_DOUBT_SUFFIX)) this.doubted.add(branchId);
     for (const { branchId, op, status, data } of progresses) {
-      if (branchId.endsWith(DOUBTED)) continue;
+      if (branchId.endsWith(IN_DOUBT_SUFFIX)) continue;
       if (op === 'business') this.started.set(branchId, parseIdentity(data));
       else if (op === 'action') this.started.set(branchId, this.started.get(branchId));
       // A branch that is in doubt is rolled back in either phase.

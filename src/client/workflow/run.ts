@@ -14,12 +14,12 @@ import { Calls } from '../calls.ts';
 import type { Clock } from '../clock.ts';
 import type { Coordinator } from '../coordinator/coordinator.ts';
 import {
-  AnsweredFailure,
   FailureError,
   failureIn,
   InvalidRequestError,
   messageOf,
   NondeterminismError,
+  ServiceFailure,
   UsageError,
 } from '../errors.ts';
 import { BranchIds } from '../gid.ts';
@@ -29,7 +29,13 @@ import { unscoped } from '../promise-scope.ts';
 import { isUint8Array } from '../realms.ts';
 import type { XaResource } from '../xa/resource.ts';
 import type { Lease } from './lease.ts';
-import { DOUBTED, type Progress, resultData, type StepOp, type StepResult } from './progress.ts';
+import {
+  IN_DOUBT_SUFFIX,
+  type Progress,
+  resultData,
+  type StepOp,
+  type StepResult,
+} from './progress.ts';
 import { Replay } from './replay.ts';
 import { callIdentity, codeIdentity, identityBytes, type StepIdentity } from './step-identity.ts';
 
@@ -72,7 +78,7 @@ export interface RunContext {
 }
 
 function failureBytes(error: FailureError): Uint8Array {
-  return error instanceof AnsweredFailure ? error.recorded : Buffer.from(error.message);
+  return error instanceof ServiceFailure ? error.recorded : Buffer.from(error.message);
 }
 
 export class WorkflowRun {
@@ -197,7 +203,7 @@ export class WorkflowRun {
     const { progress } = this.context;
     if (result.kind === 'failed' && progress.hasStarted(branchId)) {
       progress.doubted.add(branchId);
-      await this.#register(branchId + DOUBTED, 'business', {
+      await this.#register(branchId + IN_DOUBT_SUFFIX, 'business', {
         kind: 'succeed',
         data: new Uint8Array(),
       });

@@ -1,11 +1,11 @@
 // XA on PostgreSQL, with `pg`: prepared transactions. The server needs max_prepared_transactions > 0.
 
 import {
+  ignoreErrorEvents,
   openPostgresSession,
   type PgConnection,
   type PgPool,
   type PostgresSession,
-  surviveErrorsOf,
 } from '../barrier/postgres.ts';
 import { type BarrierRow, endedEarly, xaRow } from '../barrier/rules.ts';
 import { committedReason } from '../barrier/sql-barrier.ts';
@@ -40,7 +40,7 @@ export class PostgresXaResource<Connection extends PgConnection> implements XaRe
   readonly #table: string;
 
   constructor(pool: PgPool<Connection>, table: string) {
-    surviveErrorsOf(pool);
+    ignoreErrorEvents(pool);
     this.#pool = pool;
     this.#table = table;
   }
@@ -56,7 +56,7 @@ export class PostgresXaResource<Connection extends PgConnection> implements XaRe
     try {
       await session.begin();
       try {
-        if (!(await insertSoon(session, xaRow(branch, 'action')))) {
+        if (!(await insertWithLockTimeout(session, xaRow(branch, 'action')))) {
           throw new FailureError(`the branch ${xidOf(branch)} was executed or rolled back before`);
         }
         const value = await business(connection);
@@ -103,7 +103,7 @@ export class PostgresXaResource<Connection extends PgConnection> implements XaRe
 }
 
 /** The lock timeout applies only to this statement, not to the handler's. */
-async function insertSoon<Connection extends PgConnection>(
+async function insertWithLockTimeout<Connection extends PgConnection>(
   session: PostgresSession<Connection>,
   row: BarrierRow,
 ): Promise<boolean> {

@@ -66,6 +66,6 @@ export const recordAlerts = adminCommand({
         addTargetEvent(context, target, endedMs === null ? 'failing' : 'recovered', summary);
       }
     }
-    return { kind: 'done', answer: null };
+    return { kind: 'done', result: null };
   },
 });

@@ -65,7 +65,7 @@ export const recordNote = adminCommand({
   name: 'note',
   needs: null,
   run(_context: AdminContext, auditEvent: AuditEvent): AdminOutcome<null> {
-    return { kind: 'done', answer: null, auditEvent };
+    return { kind: 'done', result: null, auditEvent };
   },
 });
 

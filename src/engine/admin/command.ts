@@ -6,7 +6,7 @@ import type { Permission } from '../../contract/index.ts';
 import type { AdminOutcome } from '../commands/index.ts';
 import type { AdminContext } from '../execution/index.ts';
 
-export interface AdminCommand<Input = never, Answer = unknown> {
+export interface AdminCommand<Input = never, Result = unknown> {
   /** Nodes of different versions exchange the name, so it never changes. */
   readonly name: string;
   /** The required permission, which the leader checks again. Null: no permission is needed. */
@@ -14,7 +14,7 @@ export interface AdminCommand<Input = never, Answer = unknown> {
   /** The first cluster version in which it may be proposed. Default: `ADMIN_VERSION`. */
   readonly since?: number;
   /** Deterministic and synchronous. It must write nothing before it refuses. */
-  readonly run: (context: AdminContext, input: Input) => AdminOutcome<Answer>;
+  readonly run: (context: AdminContext, input: Input) => AdminOutcome<Result>;
 }
 
 export type AdminCommands = ReadonlyMap<string, AdminCommand>;
@@ -22,8 +22,8 @@ export type AdminCommands = ReadonlyMap<string, AdminCommand>;
 export type AdminInput<Command extends AdminCommand> = Parameters<Command['run']>[1];
 
 /** Infers the types of input and result from `run`. */
-export function adminCommand<Input, Answer>(
-  command: AdminCommand<Input, Answer>,
-): AdminCommand<Input, Answer> {
+export function adminCommand<Input, Result>(
+  command: AdminCommand<Input, Result>,
+): AdminCommand<Input, Result> {
   return command;
 }

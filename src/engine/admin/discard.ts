@@ -27,8 +27,8 @@ export const discardTransaction = adminCommand({
   name: 'discardTransaction',
   needs: 'cluster:admin',
   run({ state }: AdminContext, remains: Remains): AdminOutcome<number> {
-    const objection = objectionToDiscard(state, remains);
-    if (objection !== undefined) return objection;
+    const refusal = refusalOfDiscard(state, remains);
+    if (refusal !== undefined) return refusal;
     const { gid, keys } = remains;
     const name = gidBytes(gid);
     const prefixes = keys.filter(isIndexKey).map((key) => key.slice(0, -name.length));
@@ -38,11 +38,11 @@ export const discardTransaction = adminCommand({
     for (const key of [definitionKey(gid), stateKey(gid), ...parts]) state.delete(key);
     if (prefixes.length > 0) state.reindex(name, prefixes, []);
     const auditEvent = { action: 'txn.discard', subject: gid, before: { keyCount: keys.length } };
-    return { kind: 'done', answer: keys.length, auditEvent };
+    return { kind: 'done', result: keys.length, auditEvent };
   },
 });
 
-export function objectionToDiscard(
+export function refusalOfDiscard(
   state: Pick<AdminContext['state'], 'get'>,
   { gid, keys }: Remains,
 ): AdminOutcome<never> | undefined {

@@ -56,7 +56,7 @@ export const expireHistory = adminCommand({
     raiseWatermark(context, hasArchive(context.state) ? 0 : untilMs);
     if ((context.clusterVersion ?? 0) >= LONG_WORKFLOWS_VERSION)
       startSearchIndex(context.state, context.timeMs);
-    return { kind: 'done', answer: null };
+    return { kind: 'done', result: null };
   },
 });
 
@@ -81,7 +81,7 @@ export const restartHistoryMigration = adminCommand({
     const after = restartCursorOf(state);
     clearDeferredHistory(state);
     HISTORY_MIGRATION.put(state, 'migration', { after, version: LARGE_HISTORY_VERSION });
-    return { kind: 'done', answer: null };
+    return { kind: 'done', result: null };
   },
 });
 
@@ -99,7 +99,7 @@ export const migrateHistory = adminCommand({
   since: HISTORY_VERSION,
   run({ state, table }: AdminContext, { candidates, version }: Step): AdminOutcome<null> {
     // A command from before the restart would move the cursor past large transactions.
-    if (version !== migrationVersionOf(state)) return { kind: 'done', answer: null };
+    if (version !== migrationVersionOf(state)) return { kind: 'done', result: null };
     let after: string | null = null;
     for (const [key, gid] of candidates) {
       try {
@@ -112,6 +112,6 @@ export const migrateHistory = adminCommand({
       if (table.hasReadEnough) break;
     }
     HISTORY_MIGRATION.put(state, 'migration', { after, version });
-    return { kind: 'done', answer: null };
+    return { kind: 'done', result: null };
   },
 });

@@ -3,7 +3,7 @@
 export { ALERTS, type Alert, type AlertExample, recordAlerts } from './alerts.ts';
 export { AUDIT_LOG, type AuditRecord, audit, canonicalJson, recordNote } from './audit.ts';
 export { type AdminCommand, type AdminCommands, adminCommand } from './command.ts';
-export { discardTransaction, objectionToDiscard } from './discard.ts';
+export { discardTransaction, refusalOfDiscard } from './discard.ts';
 export {
   expireHistory,
   HISTORY_MIGRATION,
@@ -46,7 +46,7 @@ export {
   changeTarget,
   changeTargetPath,
   OTHER_TERM,
-  type Reach,
+  type ReachabilityChange,
   recordReaches,
   type TargetChange,
   TOO_MANY_PATHS,

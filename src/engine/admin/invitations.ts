@@ -15,13 +15,13 @@ import {
   throttleOf,
   WorkflowDraft,
 } from '../execution/index.ts';
-import { isProgramFailing, leaseHolder } from '../patterns/index.ts';
+import { isWorkerFailing, leaseHolder } from '../patterns/index.ts';
 import { IncompleteTransactionError } from '../state/index.ts';
 import { isFinal, LONG_WORKFLOWS_VERSION, type Transaction } from '../transaction/index.ts';
 import { adminCommand } from './command.ts';
 
 /** The workflows that one command examines, for each target. */
-const LOOKS_MAX = 64;
+const EXAMINED_MAX = 64;
 
 export const inviteWorkflows = adminCommand({
   name: 'inviteWorkflows',
@@ -34,14 +34,14 @@ export const inviteWorkflows = adminCommand({
     const { state, table } = context;
     for (const target of targets) {
       const ledger = new PermitLedger(state, target, context);
-      for (let looks = 0; looks < LOOKS_MAX && !table.hasReadEnough; looks += 1) {
+      for (let examined = 0; examined < EXAMINED_MAX && !table.hasReadEnough; examined += 1) {
         const queue = ledger.nextQueue();
         if (queue === undefined) break;
         inviteFirst(context, ledger, queue);
       }
       ledger.save(state);
     }
-    return { kind: 'done', answer: null };
+    return { kind: 'done', result: null };
   },
 });
 
@@ -50,7 +50,7 @@ function inviteFirst(context: AdminContext, ledger: PermitLedger, queue: Queue):
   const { state, table, timeMs } = context;
   const { id, prefixes, first } = queue;
   const gid = gidAt(state, queue, first) ?? '';
-  const share = Math.ceil(ledger.room(prefixes, 'inviter') / lengthOf(queue));
+  const share = Math.ceil(ledger.capacity(prefixes, 'inviter') / lengthOf(queue));
   shift(state, queue);
   const stored = loadIfWhole(context, gid);
   if (stored === undefined || isFinal(stored.state.status)) return;
@@ -62,10 +62,10 @@ function inviteFirst(context: AdminContext, ledger: PermitLedger, queue: Queue):
   const { sinceMs } = throttleOf(draft, row) ?? {};
   setThrottle(draft, row, { sinceMs, queue: id, invited }, timeMs);
   // A failing worker keeps its backoff, and a live run finds its turn at its next checkpoint.
-  const isSuspended = leaseHolder(stored) === undefined && !isProgramFailing(stored);
+  const isSuspended = leaseHolder(stored) === undefined && !isWorkerFailing(stored);
   if (isSuspended && stored.state.status === 'prepared') draft.planCallback(timeMs);
   table.save(stored, draft.transaction);
-  if (stored.state.parked === undefined && !isProgramFailing(stored))
+  if (stored.state.parked === undefined && !isWorkerFailing(stored))
     ledger.calledBack(gid, queue, invited);
 }
 

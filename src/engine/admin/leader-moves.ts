@@ -62,7 +62,7 @@ export const recordLeaderMove = adminCommand({
     MOVES.put(state, NAME, { ...moves, pause: { zone, ms, untilMs: timeMs + ms } });
     return {
       kind: 'done',
-      answer: null,
+      result: null,
       auditEvent: {
         action: 'raft.transfer-leader',
         subject: 'cluster',
@@ -81,6 +81,6 @@ export const holdLeader = adminCommand({
   run({ state, timeMs }: AdminContext, { leaderId }: Pick<Move, 'leaderId'>): AdminOutcome<null> {
     const hold = { leaderId, untilMs: timeMs + HOLD_MS };
     MOVES.put(state, NAME, { ...MOVES.get(state, NAME), hold });
-    return { kind: 'done', answer: null };
+    return { kind: 'done', result: null };
   },
 });

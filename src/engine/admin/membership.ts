@@ -56,7 +56,7 @@ export const declareMembers = adminCommand({
     const old = declarationOf(state, clusterId);
     const isSame = addresses.toSorted().join() === old.addresses.toSorted().join();
     // Turning it off is recorded even at first, so that `cluster.manage` does not turn it on.
-    if (isSame && old.generation > 0) return { kind: 'done', answer: null };
+    if (isSame && old.generation > 0) return { kind: 'done', result: null };
     if ((input.generation ?? old.generation) !== old.generation) return outdated(old);
     DECLARATION.put(state, NAME, {
       clusterId,
@@ -66,7 +66,7 @@ export const declareMembers = adminCommand({
     });
     const action = addresses.length > 0 ? 'member.apply' : 'member.unmanage';
     const auditEvent = { action, subject: 'cluster', before: old.addresses, after: addresses };
-    return { kind: 'done', answer: null, auditEvent };
+    return { kind: 'done', result: null, auditEvent };
   },
 });
 
@@ -95,7 +95,7 @@ export const recordMemberStep = adminCommand({
     const after = { generation, reason };
     return {
       kind: 'done',
-      answer: null,
+      result: null,
       auditEvent: { action, subject: address, after, outcome: 'begun' },
     };
   },

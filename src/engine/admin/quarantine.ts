@@ -10,7 +10,7 @@ export const releaseMoved = adminCommand<null, null>({
   needs: 'cluster:admin',
   since: COPIES_VERSION,
   run({ state }): AdminOutcome<null> {
-    if (originOf(state)?.isQuarantined !== true) return { kind: 'done', answer: null };
+    if (originOf(state)?.isQuarantined !== true) return { kind: 'done', result: null };
     if (!revokeCopyQuarantine(state)) {
       return refuse('NOT_POSSIBLE', 'this cluster was restored or recovered, not only moved');
     }
@@ -20,6 +20,6 @@ export const releaseMoved = adminCommand<null, null>({
       before: { quarantined: true },
       after: { quarantined: false, moved: true },
     };
-    return { kind: 'done', answer: null, auditEvent };
+    return { kind: 'done', result: null, auditEvent };
   },
 });

@@ -2,15 +2,15 @@
 // is in engine/repairs.
 
 import type { Permission } from '../../contract/index.ts';
-import type { Planned, RepairRequest } from '../commands/index.ts';
-import { type Actor, type AdminOutcome, lackOf, refuse } from '../commands/index.ts';
+import type { PlannedRepair, RepairRequest } from '../commands/index.ts';
+import { type Actor, type AdminOutcome, permissionDenial, refuse } from '../commands/index.ts';
 import {
   type AdminContext,
-  held,
   isHeld,
   isUncertain,
   load,
   mayBeUncommitted,
+  withHold,
 } from '../execution/index.ts';
 import { withReplayPlanned } from '../patterns/index.ts';
 import {
@@ -24,7 +24,7 @@ import { originOf } from '../state/index.ts';
 import { calledTargetOf, isFinal, type Transaction } from '../transaction/index.ts';
 import { adminCommand } from './command.ts';
 
-const FURTHER_NEEDS: Partial<Record<RepairRequest['action'], Permission>> = {
+const EXTRA_PERMISSIONS: Partial<Record<RepairRequest['action'], Permission>> = {
   'edit-branch': 'payload:read',
   'edit-headers': 'payload:read',
   'add-branch': 'cluster:admin',
@@ -45,22 +45,30 @@ export const repairTransaction = adminCommand({
   ): AdminOutcome<RepairReport> {
     const { state, timeMs, aheadMs, behindMs, actor, reason, clusterVersion } = context;
     const { gid, action } = request;
-    const lack = lackOf(actor, FURTHER_NEEDS[action] ?? 'txn:operate');
-    if (lack !== undefined) return refuse('FORBIDDEN', lack);
+    const roleDenial = permissionDenial(actor, EXTRA_PERMISSIONS[action] ?? 'txn:operate');
+    if (roleDenial !== undefined) return refuse('FORBIDDEN', roleDenial);
     const stored = load(context, gid);
     if (stored === undefined)
       return refuse('NO_SUCH_THING', `there is no transaction ${JSON.stringify(gid)}`);
-    const occasion = { state, timeMs, aheadMs, behindMs, by: actor.name, reason, clusterVersion };
-    const plan = planRepair(stored, request, occasion);
+    const repairContext = {
+      state,
+      timeMs,
+      aheadMs,
+      behindMs,
+      by: actor.name,
+      reason,
+      clusterVersion,
+    };
+    const plan = planRepair(stored, request, repairContext);
     if (plan.kind === 'refused') return plan;
     const denial = denialOfPlan(actor, plan);
     if (denial !== undefined) return refuse('FORBIDDEN', denial);
-    const answer = repairReport(stored, request, plan, occasion);
-    const mismatch = planMismatch(answer, request.planHash);
+    const result = repairReport(stored, request, plan, repairContext);
+    const mismatch = planMismatch(result, request.planHash);
     if (mismatch !== undefined) return mismatch;
-    if (!answer.changed) return { kind: 'done', answer };
+    if (!result.changed) return { kind: 'done', result };
     saveRepaired(context, stored, plan.after);
-    const { compensated, notUndone } = answer;
+    const { compensated, notUndone } = result;
     const auditEvent = {
       action: `txn.${action}`,
       subject: gid,
@@ -71,13 +79,13 @@ export const repairTransaction = adminCommand({
         ...(compensated.count + notUndone.count > 0 ? { compensated, notUndone } : {}),
       },
     };
-    return { kind: 'done', answer, auditEvent };
+    return { kind: 'done', result, auditEvent };
   },
 });
 
 /** Choosing the inputs of a call is an edit of it (principals.ts PR4). */
-export function denialOfPlan(actor: Actor, { shapesCalls }: Planned): string | undefined {
-  const denial = shapesCalls === true ? lackOf(actor, 'payload:read') : undefined;
+export function denialOfPlan(actor: Actor, { shapesCalls }: PlannedRepair): string | undefined {
+  const denial = shapesCalls === true ? permissionDenial(actor, 'payload:read') : undefined;
   return denial && `later calls take their inputs from the response, so ${denial}`;
 }
 
@@ -97,9 +105,9 @@ export const holdInherited = adminCommand({
       if (stored === undefined) continue;
       bytes += stateBytesOf(stored) + stored.definition.customData.length;
       if (isUncertain(origin, stored) && !isHeld(stored))
-        table.save(stored, held(stored, mayBeUncommitted(origin, stored), timeMs));
+        table.save(stored, withHold(stored, mayBeUncommitted(origin, stored), timeMs));
     }
-    return { kind: 'done', answer: count };
+    return { kind: 'done', result: count };
   },
 });
 

@@ -9,7 +9,7 @@ import type { AdminCommands } from './command.ts';
 import { encodeAdminResult } from './result-codec.ts';
 
 /** A session keeps the length of a result in two bytes. */
-const ANSWER_BYTES_MAX = 32 * 1_024;
+const RESULT_BYTES_MAX = 32 * 1_024;
 const encoder = new TextEncoder();
 
 export function runAdminCommand(
@@ -24,8 +24,8 @@ export function runAdminCommand(
   if (outcome.kind === 'refused') {
     return { kind: 'error', code: outcome.code, message: outcome.message.slice(0, 2_048) };
   }
-  const json = encodeAdminResult(context.index, outcome.answer);
-  if (encoder.encode(json).length > ANSWER_BYTES_MAX) {
+  const json = encodeAdminResult(context.index, outcome.result);
+  if (encoder.encode(json).length > RESULT_BYTES_MAX) {
     throw new Error(`the answer of the admin command ${name} is too long`);
   }
   if (outcome.auditEvent !== undefined) audit(context, outcome.auditEvent);

@@ -1,7 +1,7 @@
 // Cluster-wide settings and their history. The server validates all values together, so a change
 // applies only if the version that it read is still current (optimistic concurrency).
 
-import { type AdminOutcome, lackForSettings, refuse } from '../commands/index.ts';
+import { type AdminOutcome, refuse, settingsDenial } from '../commands/index.ts';
 import type { AdminContext } from '../execution/index.ts';
 import { Journal, type ReadableState } from '../state/index.ts';
 import { adminCommand } from './command.ts';
@@ -54,9 +54,9 @@ export const changeSettings = adminCommand({
       );
     }
     const changes = settingChanges(newest.values, values);
-    if (changes.length === 0) return { kind: 'done', answer: basedOn };
-    const lack = lackForSettings(actor, changes);
-    if (lack !== undefined) return refuse('FORBIDDEN', lack);
+    if (changes.length === 0) return { kind: 'done', result: basedOn };
+    const denial = settingsDenial(actor, changes);
+    if (denial !== undefined) return refuse('FORBIDDEN', denial);
     const fields = { timeMs, by: actor.name, reason, values, changes };
     const { version } = SETTINGS_HISTORY.append(state, (seq) => ({ version: seq, ...fields }));
     const auditEvent = {
@@ -65,7 +65,7 @@ export const changeSettings = adminCommand({
       before: Object.fromEntries(changes.map(({ name, before }) => [name, before])),
       after: Object.fromEntries(changes.map(({ name, after }) => [name, after])),
     };
-    return { kind: 'done', answer: version, auditEvent };
+    return { kind: 'done', result: version, auditEvent };
   },
 });
 

@@ -3,7 +3,7 @@
 import { type AdminOutcome, AUTHORING_VERSION, refuse } from '../commands/index.ts';
 import {
   type AdminContext,
-  carryOut,
+  applyOutcome,
   isUncertain,
   load,
   NOT_DURABLE,
@@ -37,18 +37,18 @@ export const signalWorkflow = adminCommand({
     const { state, timeMs, term } = context;
     const isRescue = isUncertain(originOf(state), stored);
     const recorded = recordSignal(stored, { name, data }, { timeMs, term, rowsMax, isRescue });
-    const result = carryOut(context, stored, recorded);
+    const result = applyOutcome(context, stored, recorded);
     if (result.kind !== 'success') return refuse('NOT_POSSIBLE', withoutFailure(result.message));
     const changed = recorded.after !== undefined;
     const awaited = openTimers(stored).some(
       (timer) => timer.op === 'wait' && (repeatableNameOf(timer.name) ?? timer.name) === name,
     );
-    const answer = { changed, awaited };
-    if (!changed) return { kind: 'done', answer };
+    const receipt = { changed, awaited };
+    if (!changed) return { kind: 'done', result: receipt };
     // The data is a payload, which stays out of the audit log.
     return {
       kind: 'done',
-      answer,
+      result: receipt,
       auditEvent: { action: 'txn.signal', subject: gid, after: { name } },
     };
   },

@@ -41,7 +41,7 @@ const EVENTS_MAX = 50;
 const PATHS_MAX = 16;
 const EVENT_OF_CHANGE = { pause: 'paused', resume: 'resumed', limits: 'limited' } as const;
 
-type Writing = Pick<AdminContext, 'state' | 'timeMs'>;
+type WriteContext = Pick<AdminContext, 'state' | 'timeMs'>;
 
 /** A target's events, the newest first. */
 export function targetHistory(
@@ -64,13 +64,13 @@ function withPath(path: string | undefined, detail: string): string {
   return path === undefined ? detail : `For ${path}. ${detail}`.trim();
 }
 
-type Changing = Pick<AdminContext, 'timeMs' | 'actor' | 'reason'>;
+type ChangeContext = Pick<AdminContext, 'timeMs' | 'actor' | 'reason'>;
 
 /** Returns `before` itself if nothing changes. Undefined: it has rules for too many paths. */
 export function changedTarget(
   before: TargetRecord,
   change: TargetChange,
-  context: Changing,
+  context: ChangeContext,
   path?: string,
 ): TargetRecord | undefined {
   if (path === undefined) return changedRules(before, change, context);
@@ -91,7 +91,7 @@ function pathRulesOf({ paths = [] }: TargetRecord, path: string): PathRules {
 function changedRules<Rules extends CallRules>(
   before: Rules,
   change: TargetChange,
-  { timeMs, actor, reason }: Changing,
+  { timeMs, actor, reason }: ChangeContext,
 ): Rules {
   const { pause, limits } = before;
   switch (change.kind) {
@@ -128,7 +128,7 @@ function runChange(
   const before = load(context, target);
   const record = changedTarget(before, change, context, path);
   if (record === undefined) return refuse('NOT_POSSIBLE', TOO_MANY_PATHS);
-  if (record === before) return { kind: 'done', answer: { record, changed: false } };
+  if (record === before) return { kind: 'done', result: { record, changed: false } };
   const rulesIn = (one: TargetRecord): CallRules =>
     path === undefined ? one : pathRulesOf(one, path);
   const { kind } = change;
@@ -150,7 +150,7 @@ function runChange(
     before: audited(before),
     after: audited(record),
   };
-  return { kind: 'done', answer: { record, changed: true }, auditEvent };
+  return { kind: 'done', result: { record, changed: true }, auditEvent };
 }
 
 export const changeTarget = adminCommand({
@@ -168,7 +168,7 @@ export const changeTargetPath = adminCommand({
 });
 
 /** A target has gone down, or has come back. */
-export interface Reach {
+export interface ReachabilityChange {
   readonly target: string;
   readonly isDown: boolean;
   readonly sinceMs: number;
@@ -182,7 +182,7 @@ export const recordReaches = adminCommand({
   needs: 'cluster:admin',
   run(
     context: AdminContext,
-    { term, reaches }: { readonly term: number; readonly reaches: readonly Reach[] },
+    { term, reaches }: { readonly term: number; readonly reaches: readonly ReachabilityChange[] },
   ): AdminOutcome<null> {
     if (term !== context.term) return OTHER_TERM;
     const by = CLUSTER_ACTOR.name;
@@ -197,12 +197,12 @@ export const recordReaches = adminCommand({
         save(context, record, { event: 'up', by, detail: 'Its circuit closed.' });
       }
     }
-    return { kind: 'done', answer: null };
+    return { kind: 'done', result: null };
   },
 });
 
 export function addTargetEvent(
-  context: Writing,
+  context: WriteContext,
   target: string,
   event: TargetEvent['event'],
   detail: string,
@@ -216,27 +216,31 @@ function limitsText(limits: TargetLimits): string {
   return set.length === 0 ? 'It has no limits.' : `Its limits are ${named}.`;
 }
 
-function load({ state, timeMs }: Writing, target: string): TargetRecord {
+function load({ state, timeMs }: WriteContext, target: string): TargetRecord {
   return targetAsOf(TARGETS.get(state, target) ?? plainTarget(target), timeMs);
 }
 
 /** False: the limit is reached, and nothing was written. */
-function save(context: Writing, record: TargetRecord, event: Omit<TargetEvent, 'timeMs'>): boolean {
+function save(
+  context: WriteContext,
+  record: TargetRecord,
+  event: Omit<TargetEvent, 'timeMs'>,
+): boolean {
   const { state, timeMs } = context;
   const { target } = record;
   const events = [{ timeMs, ...event }, ...targetHistory(state, target, timeMs)];
   if (!TARGETS.put(state, target, record)) {
-    const spare = spareTarget(context);
-    if (spare === undefined) return false;
-    TARGETS.delete(state, spare);
-    HISTORIES.delete(state, spare);
+    const evicted = targetToEvict(context);
+    if (evicted === undefined) return false;
+    TARGETS.delete(state, evicted);
+    HISTORIES.delete(state, evicted);
     TARGETS.put(state, target, record);
   }
   return HISTORIES.put(state, target, events.slice(0, EVENTS_MAX));
 }
 
 /** The record to evict (TR1). */
-function spareTarget(context: Writing): string | undefined {
+function targetToEvict(context: WriteContext): string | undefined {
   let unruled: string | undefined;
   for (const target of TARGETS.names(context.state)) {
     const record = load(context, target);

@@ -37,21 +37,21 @@ export function advancedAlert(
   const { message, delivery } = alert;
   // Waiting keeps the messages of an alert in order, and a resent message identical.
   if (delivery === 'pending') return undefined;
-  const told = (event: 'update' | 'end', changed: Alert): Alert => ({
+  const withMessage = (event: 'update' | 'end', changed: Alert): Alert => ({
     ...changed,
     message: { event, sequence: message.sequence + 1, timeMs: nowMs, count: changed.count },
     delivery: 'pending',
   });
-  const over = { ...alert, count: 0, gids: [], updatedMs: nowMs, summary: endSummary(alert) };
-  if (nowMs - group.causeMs >= quietMs) return told('end', { ...over, endedMs: nowMs });
+  const cleared = { ...alert, count: 0, gids: [], updatedMs: nowMs, summary: endSummary(alert) };
+  if (nowMs - group.causeMs >= quietMs) return withMessage('end', { ...cleared, endedMs: nowMs });
   const isStale = count !== alert.count && nowMs - alert.updatedMs >= REFRESH_MS;
-  if (count === 0) return isStale ? over : undefined;
-  const hasNews = count !== message.count || delivery === 'failed';
-  const isDue = hasNews && nowMs - message.timeMs >= updateIntervalMs;
+  if (count === 0) return isStale ? cleared : undefined;
+  const hasChanged = count !== message.count || delivery === 'failed';
+  const isDue = hasChanged && nowMs - message.timeMs >= updateIntervalMs;
   if (!isDue && !isStale) return undefined;
   const countMax = Math.max(alert.countMax, count);
   const current = { ...alert, ...statsOf(group, count, nowMs), countMax };
-  return isDue ? told('update', current) : current;
+  return isDue ? withMessage('update', current) : current;
 }
 
 function statsOf(group: Group, count: number, nowMs: number) {
@@ -63,15 +63,15 @@ function statsOf(group: Group, count: number, nowMs: number) {
   }
   const [who, oldest] =
     count === 1 ? ['1 transaction is', 'it'] : [`${count} transactions are`, 'the oldest'];
-  const summary = `${who} ${troubleOf(group)}; ${oldest} began ${spanText(nowMs - oldestMs)} ago.`;
+  const summary = `${who} ${problemTextOf(group)}; ${oldest} began ${spanText(nowMs - oldestMs)} ago.`;
   return { count, oldestMs, gids, summary, example: group.example, updatedMs: nowMs };
 }
 
 function endSummary(alert: Alert): string {
-  return `No transaction is ${troubleOf(alert)} any more; the highest count was ${alert.countMax}.`;
+  return `No transaction is ${problemTextOf(alert)} any more; the highest count was ${alert.countMax}.`;
 }
 
-function troubleOf({ target, errorKind }: Pick<Alert, 'target' | 'errorKind'>): string {
+function problemTextOf({ target, errorKind }: Pick<Alert, 'target' | 'errorKind'>): string {
   if (errorKind === MANY) return 'stuck on targets that are too many for an alert each';
   if (errorKind !== 'parked') return `stuck on ${target} with ${errorKind}`;
   return target === '' ? 'parked' : `parked at ${target}`;

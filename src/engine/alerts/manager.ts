@@ -14,7 +14,7 @@ import type { Cancel, Clock, Logger } from '../../base/ports.ts';
 import { ALERTS, type Alert, recordAlerts } from '../admin/index.ts';
 import { CLUSTER_ACTOR } from '../commands/index.ts';
 import { isUnreached } from '../descriptions/index.ts';
-import type { Admin, Questions } from '../operations/index.ts';
+import type { Admin, PeerRpc } from '../operations/index.ts';
 import type { TargetThrottle } from '../targets/index.ts';
 import type { Transaction } from '../transaction/index.ts';
 import { advancedAlert, openedAlert } from './lifecycle.ts';
@@ -22,24 +22,24 @@ import { Notifier } from './notifier.ts';
 import { type Group, Tally } from './tally.ts';
 import type { AlertOutcome, AlertSender, AlertStats, AlertsConfig } from './types.ts';
 
-const LOOK_MS = 250;
+const REVIEW_INTERVAL_MS = 250;
 const RECORDED_AT_ONCE_MAX = 16;
 /** Calls to a target that is down are held back, so they may never reach the error limit. */
 const DOWN_MS_MAX = 60_000;
 
-interface AlertManagerPorts {
+interface AlertManagerDeps {
   readonly clock: Clock;
   readonly nowMs: () => number;
   readonly logger: Pick<Logger, 'debug' | 'warn'>;
   /** The sender is undefined if no webhook is configured. */
   readonly sender: AlertSender | undefined;
   readonly admin: Pick<Admin, 'isAvailable' | 'state' | 'propose' | 'watch'>;
-  readonly questions: Pick<Questions, 'answerAsLeader' | 'askLeader'>;
+  readonly rpc: Pick<PeerRpc, 'handleAsLeader' | 'callLeader'>;
   readonly scheduler: () => { readonly throttle: TargetThrottle; readonly hasSeenAll: boolean };
 }
 
 export class AlertManager {
-  readonly #ports: AlertManagerPorts;
+  readonly #deps: AlertManagerDeps;
   readonly #config: AlertsConfig;
   readonly #tally: Tally;
   readonly #notifier: Notifier | undefined;
@@ -51,18 +51,18 @@ export class AlertManager {
   #term: number | undefined;
   #openedCount = 0;
   #isRecording = false;
-  #cancelLook: Cancel | undefined;
+  #cancelReview: Cancel | undefined;
 
-  constructor(ports: AlertManagerPorts, config: AlertsConfig) {
-    const { clock, sender } = ports;
-    this.#ports = ports;
+  constructor(deps: AlertManagerDeps, config: AlertsConfig) {
+    const { clock, sender } = deps;
+    this.#deps = deps;
     this.#config = config;
     this.#tally = new Tally(config);
     const ended = (alert: Alert, outcome: AlertOutcome): void => this.#sent(alert, outcome);
     this.#notifier =
       sender === undefined ? undefined : new Notifier({ clock, sender, ended }, config);
-    ports.questions.answerAsLeader('alerts', () => [...this.#alerts.values()]);
-    ports.admin.watch(ALERTS, () => {
+    deps.rpc.handleAsLeader('alerts', () => [...this.#alerts.values()]);
+    deps.admin.watch(ALERTS, () => {
       this.#recorded = undefined;
     });
   }
@@ -72,34 +72,33 @@ export class AlertManager {
    * and it does not respond.
    */
   async list(): Promise<readonly Alert[] | undefined> {
-    const { admin, questions } = this.#ports;
+    const { admin, rpc } = this.#deps;
     if (admin.isAvailable) return this.#readRecorded();
-    return (await questions.askLeader({ kind: 'alerts' })) as Alert[] | undefined;
+    return (await rpc.callLeader({ kind: 'alerts' })) as Alert[] | undefined;
   }
 
   becomeLeader(term: number): void {
     this.#term = term;
     for (const alert of this.#readRecorded()) {
       this.#alerts.set(alert.id, alert);
-      if (alert.endedMs === null)
-        this.#tally.groupOf(alert, alert.id).causeMs = this.#ports.nowMs();
+      if (alert.endedMs === null) this.#tally.groupOf(alert, alert.id).causeMs = this.#deps.nowMs();
       if (alert.delivery === 'pending' && this.#notifier === undefined) this.#put(alert);
     }
-    if (this.#alerts.size > 0) this.#lookSoon();
+    if (this.#alerts.size > 0) this.#scheduleReview();
   }
 
   stopLeading(): void {
     this.#term = undefined;
-    this.#cancelLook?.();
-    this.#cancelLook = undefined;
+    this.#cancelReview?.();
+    this.#cancelReview = undefined;
     this.#tally.clear();
     for (const id of this.#alerts.keys()) this.#forget(id);
   }
 
   /** Call on the leader with the newest state of each transaction that changed or was read. */
-  see(transaction: Transaction): void {
-    this.#tally.see(transaction);
-    if (!this.#tally.isEmpty) this.#lookSoon();
+  observe(transaction: Transaction): void {
+    this.#tally.observe(transaction);
+    if (!this.#tally.isEmpty) this.#scheduleReview();
   }
 
   stats(): AlertStats {
@@ -115,28 +114,28 @@ export class AlertManager {
   }
 
   #readRecorded(): readonly Alert[] {
-    this.#recorded ??= ALERTS.all(this.#ports.admin.state);
+    this.#recorded ??= ALERTS.all(this.#deps.admin.state);
     return this.#recorded;
   }
 
-  #lookSoon(): void {
-    this.#cancelLook ??= this.#ports.clock.after(LOOK_MS, () => {
-      this.#cancelLook = undefined;
-      const nowMs = Math.round(this.#ports.nowMs());
+  #scheduleReview(): void {
+    this.#cancelReview ??= this.#deps.clock.after(REVIEW_INTERVAL_MS, () => {
+      this.#cancelReview = undefined;
+      const nowMs = Math.round(this.#deps.nowMs());
       for (const group of this.#tally.groups()) this.#review(group, nowMs);
       this.#deliver();
       void this.#record();
-      if (!this.#tally.isEmpty || this.#unrecorded.size > 0) this.#lookSoon();
+      if (!this.#tally.isEmpty || this.#unrecorded.size > 0) this.#scheduleReview();
     });
   }
 
   #review(group: Group, nowMs: number): void {
-    const { throttle, hasSeenAll } = this.#ports.scheduler();
-    const isOfConnection = isUnreached(group.errorKind) || group.errorKind === 'connection_lost';
-    const queue = isOfConnection ? throttle.queues.get(group.target) : undefined;
+    const { throttle, hasSeenAll } = this.#deps.scheduler();
+    const isConnectionError = isUnreached(group.errorKind) || group.errorKind === 'connection_lost';
+    const queue = isConnectionError ? throttle.queues.get(group.target) : undefined;
     const isDown = queue?.isDown === true;
     const count = Math.max(group.members.size, isDown ? queue.waitingCount : 0);
-    const isDownForLong = isDown && count > 0 && nowMs - queue.reach.sinceMs >= DOWN_MS_MAX;
+    const isDownForLong = isDown && count > 0 && nowMs - queue.reachability.sinceMs >= DOWN_MS_MAX;
     const hasCause = group.persistent.size > 0 || isDownForLong;
     if (hasCause || !hasSeenAll) group.causeMs = nowMs;
     const before = this.#alerts.get(group.alertId ?? '');
@@ -151,7 +150,7 @@ export class AlertManager {
     const { id, summary, endedMs } = alert;
     group.alertId = endedMs === null ? id : undefined;
     if (before?.endedMs !== endedMs) {
-      this.#ports.logger.warn(
+      this.#deps.logger.warn(
         { alert: id, summary },
         endedMs === null ? 'an alert has opened' : 'an alert has ended',
       );
@@ -160,19 +159,19 @@ export class AlertManager {
   }
 
   #put(alert: Alert): void {
-    const isInVain = alert.delivery === 'pending' && this.#notifier === undefined;
-    const delivery = isInVain ? 'noWebHook' : alert.delivery;
+    const hasNoWebHook = alert.delivery === 'pending' && this.#notifier === undefined;
+    const delivery = hasNoWebHook ? 'noWebHook' : alert.delivery;
     this.#alerts.set(alert.id, { ...alert, revision: alert.revision + 1, delivery });
     this.#unrecorded.add(alert.id);
-    this.#ports.logger.debug(
+    this.#deps.logger.debug(
       { alert: alert.id, target: alert.target, count: alert.count, state: delivery },
       'an alert or its delivery has changed',
     );
     if (this.#alerts.size <= ALERTS.countMax) return;
     const ended = [...this.#alerts.values()].filter(({ endedMs }) => endedMs !== null);
-    const spare =
+    const evicted =
       ended.find((one) => one.delivery !== 'pending' && !this.#unrecorded.has(one.id)) ?? ended[0];
-    if (spare !== undefined) this.#forget(spare.id);
+    if (evicted !== undefined) this.#forget(evicted.id);
   }
 
   #forget(id: string): void {
@@ -182,27 +181,27 @@ export class AlertManager {
   }
 
   #deliver(): void {
-    const { isAvailable } = this.#ports.admin;
+    const { isAvailable } = this.#deps.admin;
     for (const alert of this.#alerts.values()) {
-      const mayLeave = !isAvailable || !this.#unrecorded.has(alert.id);
-      if (alert.delivery === 'pending' && mayLeave) this.#notifier?.deliver(alert);
+      const maySend = !isAvailable || !this.#unrecorded.has(alert.id);
+      if (alert.delivery === 'pending' && maySend) this.#notifier?.deliver(alert);
     }
   }
 
   #sent(alert: Alert, outcome: AlertOutcome): void {
     if (!outcome.delivered) {
-      this.#ports.logger.warn(
+      this.#deps.logger.warn(
         { alert: alert.id, reason: outcome.reason },
         'an alert could not be delivered',
       );
     }
     this.#put({ ...alert, delivery: outcome.delivered ? 'delivered' : 'failed' });
     void this.#record();
-    this.#lookSoon();
+    this.#scheduleReview();
   }
 
   async #record(): Promise<void> {
-    const { admin } = this.#ports;
+    const { admin } = this.#deps;
     const term = this.#term;
     if (
       term === undefined ||

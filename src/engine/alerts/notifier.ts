@@ -6,9 +6,9 @@ import type { Alert } from '../admin/index.ts';
 import type { AlertOutcome, AlertSender, AlertStats, AlertsConfig } from './types.ts';
 
 /** Upper limit of the exponential backoff. */
-const PAUSE_MS_MAX = 60_000;
+const BACKOFF_MS_MAX = 60_000;
 
-interface NotifierPorts {
+interface NotifierDeps {
   readonly clock: Clock;
   readonly sender: AlertSender;
   /** Called when a message was delivered, or its last attempt has failed. */
@@ -23,7 +23,7 @@ interface Delivery {
 }
 
 export class Notifier {
-  readonly #ports: NotifierPorts;
+  readonly #deps: NotifierDeps;
   readonly #config: AlertsConfig;
   /** The pending deliveries by alert id, in order of arrival. */
   readonly #deliveries = new Map<string, Delivery>();
@@ -31,8 +31,8 @@ export class Notifier {
   #sentCount = 0;
   #failedCount = 0;
 
-  constructor(ports: NotifierPorts, config: AlertsConfig) {
-    this.#ports = ports;
+  constructor(deps: NotifierDeps, config: AlertsConfig) {
+    this.#deps = deps;
     this.#config = config;
   }
 
@@ -65,7 +65,7 @@ export class Notifier {
       delivery.isReady = false;
       delivery.attemptCount += 1;
       this.#inflightCount += 1;
-      this.#ports.sender.send(delivery.alert, (outcome) => {
+      this.#deps.sender.send(delivery.alert, (outcome) => {
         this.#inflightCount -= 1;
         if (this.#deliveries.get(delivery.alert.id) === delivery)
           this.#attempted(delivery, outcome);
@@ -78,8 +78,8 @@ export class Notifier {
     const { alert, attemptCount } = delivery;
     const { attemptsMax, retryDelayMs } = this.#config;
     if (!outcome.delivered && attemptCount < attemptsMax) {
-      const doubledMs = backoffMs(attemptCount - 1, retryDelayMs, PAUSE_MS_MAX);
-      delivery.cancelPause = this.#ports.clock.after(Math.max(retryDelayMs, doubledMs), () => {
+      const doubledMs = backoffMs(attemptCount - 1, retryDelayMs, BACKOFF_MS_MAX);
+      delivery.cancelPause = this.#deps.clock.after(Math.max(retryDelayMs, doubledMs), () => {
         delivery.isReady = true;
         this.#sendNext();
       });
@@ -88,6 +88,6 @@ export class Notifier {
     if (outcome.delivered) this.#sentCount += 1;
     else this.#failedCount += 1;
     this.#deliveries.delete(alert.id);
-    this.#ports.ended(alert, outcome);
+    this.#deps.ended(alert, outcome);
   }
 }

@@ -23,7 +23,7 @@ const TRANSACTIONS_MAX = 200_000;
 const MEMBERS_MIN = 100;
 /** The rows and groups that are counted for one transaction are bounded. */
 const ROWS_MAX = 32;
-const GROUPS_OF_ONE_MAX = 4;
+const GROUPS_PER_TRANSACTION_MAX = 4;
 const URL_BYTES_MAX = 2_048;
 
 export interface Group {
@@ -84,7 +84,7 @@ export class Tally {
     return group;
   }
 
-  see(transaction: Transaction): void {
+  observe(transaction: Transaction): void {
     const { gid, status, parked, branches, createTimeMs } = transaction.state;
     if (this.#groupsOfGid.size > 0) this.#forget(gid);
     if (isFinal(status) || (parked === undefined && !branches.some(hasHadError))) return;
@@ -98,7 +98,7 @@ export class Tally {
       group.members.set(gid, createTimeMs);
       if (isPersistent) group.persistent.add(gid);
       if (isPersistent || group.persistent.size === 0) group.example = cause.example;
-      if (joined.add(group).size === GROUPS_OF_ONE_MAX) break;
+      if (joined.add(group).size === GROUPS_PER_TRANSACTION_MAX) break;
     }
     if (joined.size > 0) this.#groupsOfGid.set(gid, [...joined]);
   }

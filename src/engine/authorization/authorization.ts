@@ -11,14 +11,14 @@ import type {
   DtmOperation,
   OperationRequest,
 } from '../commands/index.ts';
-import { isOwnGid, lackOf } from '../commands/index.ts';
+import { isOwnGid, permissionDenial } from '../commands/index.ts';
 import { gidsOf, load, type OperationContext, runOperation } from '../execution/index.ts';
 import { originOf } from '../state/index.ts';
 import { type OperationResult, shownUrl } from '../transaction/index.ts';
-import { stands } from './credentials.ts';
+import { hasValidCredentials } from './credentials.ts';
 
 /** The permission for work outside the state, by the first word of its action. */
-const BEGINNING_NEEDS: ReadonlyMap<string, Permission> = new Map([
+const NOTE_PERMISSIONS: ReadonlyMap<string, Permission> = new Map([
   ['member', 'cluster:admin'],
   ['upgrade', 'cluster:admin'],
   ['raft', 'cluster:operate'],
@@ -28,7 +28,7 @@ const BEGINNING_NEEDS: ReadonlyMap<string, Permission> = new Map([
   ['webhook', 'txn:operate'],
 ]);
 
-const OPERATION_NEEDS: Readonly<Record<DtmOperation['kind'], Permission>> = {
+const OPERATION_PERMISSIONS: Readonly<Record<DtmOperation['kind'], Permission>> = {
   prepare: 'txn:write',
   submit: 'txn:write',
   abort: 'txn:write',
@@ -51,22 +51,23 @@ const UNAUTHENTICATED: OperationResult = {
 };
 
 /** Why the actor may not request this operation, or undefined. */
-export function objectionTo(request: OperationRequest, actor: Actor): string | undefined {
+export function denialOfOperation(request: OperationRequest, actor: Actor): string | undefined {
   if (request.kind === 'directive') return 'an admin command is not one of the operations of dtm';
-  const needed = request.asker?.isRescue === true ? 'cluster:admin' : OPERATION_NEEDS[request.kind];
+  const needed =
+    request.requester?.isRescue === true ? 'cluster:admin' : OPERATION_PERMISSIONS[request.kind];
   // Whether dtm's routes are open is a setting of each node.
   if (actor.method === 'anonymous' && needed !== 'cluster:admin') return undefined;
-  if (gidsOf(request).every((gid) => isOwnGid(actor, gid))) return lackOf(actor, needed);
+  if (gidsOf(request).every((gid) => isOwnGid(actor, gid))) return permissionDenial(actor, needed);
   return `${actor.name} may only use gids that begin with ${JSON.stringify(actor.gidPrefix)}`;
 }
 
-export function objectionToCommand(
+export function denialOfCommand(
   { name, input, actor }: AdminRequest,
   commands: AdminCommands,
 ): string | undefined {
-  if (name === 'note') return objectionToNote(input, actor);
+  if (name === 'note') return denialOfNote(input, actor);
   const needed = commands.get(name)?.needs ?? null;
-  return needed === null ? undefined : lackOf(actor, needed);
+  return needed === null ? undefined : permissionDenial(actor, needed);
 }
 
 export function runIfAllowed(
@@ -75,18 +76,18 @@ export function runIfAllowed(
   commands: AdminCommands,
 ): OperationResult {
   if (request.kind === 'directive') return runCommandIfAllowed(context, request, commands);
-  const { asker } = request;
-  if (asker === undefined) return runOperation(context, request);
-  const { actor, reason } = asker;
+  const { requester } = request;
+  if (requester === undefined) return runOperation(context, request);
+  const { actor, reason } = requester;
   if (!isValid(context, actor)) return UNAUTHENTICATED;
-  const objection = objectionTo(request, actor);
-  if (objection !== undefined) return { kind: 'error', code: 'FORBIDDEN', message: objection };
-  const audited = auditedOf(context, request);
+  const denial = denialOfOperation(request, actor);
+  if (denial !== undefined) return { kind: 'error', code: 'FORBIDDEN', message: denial };
+  const audited = auditProbeOf(context, request);
   if (audited === undefined) return runOperation(context, request);
-  const { action, subject, look } = audited;
-  const before = look();
+  const { action, subject, snapshot } = audited;
+  const before = snapshot();
   const result = runOperation(context, request);
-  const after = look();
+  const after = snapshot();
   if (JSON.stringify(before) !== JSON.stringify(after)) {
     audit({ ...context, actor, reason }, { action, subject, before, after });
   }
@@ -101,13 +102,13 @@ function runCommandIfAllowed(
   // What has happened is recorded even if the token was revoked meanwhile.
   const isNote = request.name === 'note' && !isBeginning(request.input);
   if (!isNote && !isValid(context, request.actor)) return UNAUTHENTICATED;
-  const objection = objectionToCommand(request, commands);
-  if (objection !== undefined) return { kind: 'error', code: 'FORBIDDEN', message: objection };
+  const denial = denialOfCommand(request, commands);
+  if (denial !== undefined) return { kind: 'error', code: 'FORBIDDEN', message: denial };
   return runAdminCommand(context, request, commands);
 }
 
 function isValid({ state, timeMs, aheadMs = 0 }: OperationContext, actor: Actor): boolean {
-  return stands(state, actor, timeMs - aheadMs);
+  return hasValidCredentials(state, actor, timeMs - aheadMs);
 }
 
 /** Work outside the state, such as a membership change, is authorized by this note. */
@@ -115,39 +116,39 @@ function isBeginning(auditEvent: string): boolean {
   return (JSON.parse(auditEvent) as { readonly outcome?: string }).outcome === 'begun';
 }
 
-function objectionToNote(auditEvent: string, actor: Actor): string | undefined {
+function denialOfNote(auditEvent: string, actor: Actor): string | undefined {
   if (!isBeginning(auditEvent)) return undefined;
   const [word = ''] = (JSON.parse(auditEvent) as AuditEvent).action.split('.');
-  const needed = BEGINNING_NEEDS.get(word);
-  return needed && lackOf(actor, needed);
+  const needed = NOTE_PERMISSIONS.get(word);
+  return needed && permissionDenial(actor, needed);
 }
 
-interface Audited {
+interface AuditProbe {
   readonly action: string;
   readonly subject: string;
   /** Reads what the operation can change. If this stays the same, there is no record. */
-  readonly look: () => unknown;
+  readonly snapshot: () => unknown;
 }
 
 /** Undefined: the operation is a service's routine request, which is not audited. */
-function auditedOf(context: OperationContext, request: DtmOperation): Audited | undefined {
+function auditProbeOf(context: OperationContext, request: DtmOperation): AuditProbe | undefined {
   switch (request.kind) {
     case 'forceStop':
-      return ofTransactions(context, 'txn.force-stop', [request.gid]);
+      return transactionsProbe(context, 'txn.force-stop', [request.gid]);
     case 'resetNextCronTime':
-      return ofTransactions(context, 'txn.retry', request.gids);
+      return transactionsProbe(context, 'txn.retry', request.gids);
     case 'submit':
     case 'abort':
-      if (request.asker?.isRescue !== true) return undefined;
-      return ofTransactions(context, `quarantine.${request.kind}`, gidsOf(request));
+      if (request.requester?.isRescue !== true) return undefined;
+      return transactionsProbe(context, `quarantine.${request.kind}`, gidsOf(request));
     case 'subscribe':
     case 'unsubscribe':
-      return ofTopic(context, `topic.${request.kind}`, request);
+      return topicProbe(context, `topic.${request.kind}`, request);
     case 'deleteTopic':
-      return ofTopic(context, 'topic.delete', request);
+      return topicProbe(context, 'topic.delete', request);
     case 'releaseQuarantine': {
-      const look = () => ({ quarantined: originOf(context.state)?.isQuarantined === true });
-      return { action: 'quarantine.release', subject: 'cluster', look };
+      const snapshot = () => ({ quarantined: originOf(context.state)?.isQuarantined === true });
+      return { action: 'quarantine.release', subject: 'cluster', snapshot };
     }
     case 'prepare':
     case 'prepareWorkflow':
@@ -158,31 +159,31 @@ function auditedOf(context: OperationContext, request: DtmOperation): Audited | 
   }
 }
 
-function ofTransactions(
+function transactionsProbe(
   context: OperationContext,
   action: string,
   gids: readonly string[],
-): Audited {
-  const look = (): unknown => {
+): AuditProbe {
+  const snapshot = (): unknown => {
     const seen = gids.map((gid) => {
       const state = load(context, gid)?.state;
       return state && { status: state.status, dueMs: state.dueMs ?? null };
     });
     return seen.length === 1 ? seen[0] : seen;
   };
-  return { action, subject: gids.join(', '), look };
+  return { action, subject: gids.join(', '), snapshot };
 }
 
 /** A record cannot hold all subscribers, only their count and those in the request. */
-function ofTopic(
+function topicProbe(
   { topics }: OperationContext,
   action: string,
   { topic, url }: { readonly topic: string; readonly url?: string },
-): Audited {
-  const look = (): unknown => {
+): AuditProbe {
+  const snapshot = (): unknown => {
     const all = topics.subscribersOf(topic);
     const concerned = all?.filter((one) => url === undefined || one === url);
     return all && { subscribers: all.length, urls: concerned?.map((one) => shownUrl(one)) };
   };
-  return { action, subject: topic, look };
+  return { action, subject: topic, snapshot };
 }

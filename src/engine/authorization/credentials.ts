@@ -27,11 +27,11 @@ export interface Token {
 export type Login = Actor & {
   readonly loginHash: string;
   readonly expiresAtMs: number;
-  readonly grounds?: Grounds | undefined;
+  readonly grounds?: LoginClaims | undefined;
 };
 
 /** The identity provider's claims. Each node derives the roles from its current settings. */
-export interface Grounds {
+export interface LoginClaims {
   readonly issuer: string;
   readonly claim: string;
   /** The claim values that gave a role at the login. */
@@ -48,7 +48,7 @@ export const BOOTSTRAP_NAME = 'bootstrap';
 const LOGINS_PER_ACTOR_MAX = 20;
 
 /** Whether the token and the login that authenticated the actor are still valid. */
-export function stands(state: ReadableState, actor: Actor, nowMs: number): boolean {
+export function hasValidCredentials(state: ReadableState, actor: Actor, nowMs: number): boolean {
   const { name, secretHash, loginHash } = actor;
   if (loginHash !== undefined && (LOGINS.get(state, loginHash)?.expiresAtMs ?? 0) <= nowMs)
     return false;
@@ -96,7 +96,7 @@ export const changeToken = adminCommand({
       before: before && shownToken(before),
       after: token && shownToken(token),
     };
-    return { kind: 'done', answer: null, auditEvent };
+    return { kind: 'done', result: null, auditEvent };
   },
 });
 
@@ -115,7 +115,7 @@ export const logIn = adminCommand({
     const ended = own.length >= LOGINS_PER_ACTOR_MAX ? own[0] : (expired ?? oldest);
     if (ended !== undefined) LOGINS.delete(state, ended.loginHash);
     LOGINS.put(state, loginHash, { ...actor, loginHash, expiresAtMs, grounds });
-    return { kind: 'done', answer: null };
+    return { kind: 'done', result: null };
   },
 });
 
@@ -128,7 +128,7 @@ export const revokeLogin = adminCommand({
     LOGINS.delete(state, loginHash);
     const { method, name, address } = login;
     const auditEvent = { action: 'login.revoke', subject: name, before: { method, address } };
-    return { kind: 'done', answer: null, auditEvent };
+    return { kind: 'done', result: null, auditEvent };
   },
 });
 
@@ -137,6 +137,6 @@ export const logOut = adminCommand<null, null>({
   needs: null,
   run({ state, actor }) {
     if (actor.loginHash !== undefined) LOGINS.delete(state, actor.loginHash);
-    return { kind: 'done', answer: null };
+    return { kind: 'done', result: null };
   },
 });

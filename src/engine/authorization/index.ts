@@ -1,6 +1,6 @@
 // The leader's check of who may run a command, and the tokens and logins that it checks against.
 
-export { objectionTo, runIfAllowed } from './authorization.ts';
+export { denialOfOperation, runIfAllowed } from './authorization.ts';
 export {
   BOOTSTRAP_NAME,
   changeToken,

@@ -33,7 +33,7 @@ import {
 import { requireUnlocked, type StateImage, type StatePair, writeImage } from '../store/index.ts';
 import { isWithin } from './census.ts';
 import type { Survivor } from './survivor.ts';
-import { BackupError, type DataPorts, type Source } from './types.ts';
+import { BackupError, type DataDeps, type Source } from './types.ts';
 
 /** For the operator only. One gid per line, as a JSON string: it may have any character. */
 export const UNCERTAIN_NAME = 'uncertain-gids';
@@ -47,13 +47,13 @@ export function isOwnName(name: string): boolean {
   return OWN_NAME.test(name);
 }
 
-async function ownNames({ files }: DataPorts, directory: string): Promise<readonly string[]> {
+async function ownNames({ files }: DataDeps, directory: string): Promise<readonly string[]> {
   return (await files.list(directory)).filter(isOwnName);
 }
 
 /** What an interrupted bootstrap has left does not count. @throws {DATA_REFUSED} */
-export async function requireEmpty(ports: DataPorts, directory: string): Promise<void> {
-  const names = await ownNames(ports, directory);
+export async function requireEmpty(deps: DataDeps, directory: string): Promise<void> {
+  const names = await ownNames(deps, directory);
   if (names.length === 0 || (names.includes(FORMATTING_NAME) && !names.includes(IDENTITY_NAME)))
     return;
   throw new BackupError(
@@ -73,7 +73,7 @@ type WriteState = (pairs: StateImage['pairs'], uncertainGids: readonly string[])
 
 /** @throws {DATA_REFUSED}; what reading `source` throws. */
 export async function bootstrapCluster(
-  ports: DataPorts,
+  deps: DataDeps,
   source: Source | Survivor,
   target: Target,
 ): Promise<void> {
@@ -85,27 +85,27 @@ export async function bootstrapCluster(
   }
   const gids = 'uncertainGids' in source ? source.uncertainGids : [];
   const origin = quarantinedOrigin(source.clusterId, source.meta, gids);
-  await createNode(ports, target, source.meta, (writeState) =>
+  await createNode(deps, target, source.meta, (writeState) =>
     writeState(() => firstPairs(source, origin), gids),
   );
 }
 
 /** `fill` must call `writeState` once. No node starts on the directory before it has resolved. */
 export async function createNode(
-  ports: DataPorts,
+  deps: DataDeps,
   { directory, identity, segmentBytes }: Target,
   { index, term, timeMs }: Position,
   fill: (writeState: WriteState) => Promise<void>,
 ): Promise<void> {
-  const { files, opener, store } = ports;
-  await requireEmpty(ports, directory);
+  const { files, opener, store } = deps;
+  await requireEmpty(deps, directory);
   const meta = { index, term, timeMs, configuration: initialConfiguration(identity) };
   const generation = FIRST_GENERATION;
   const begin = async () => {
     await fill(async (pairs, uncertainGids) => {
       const disk = { opener, directories: files, files };
       await writeImage({ directory, generation }, { meta, pairs }, disk, store);
-      await writeUncertain(ports, directory, uncertainGids);
+      await writeUncertain(deps, directory, uncertainGids);
     });
     return { meta, generation };
   };
@@ -113,7 +113,7 @@ export async function createNode(
 }
 
 async function writeUncertain(
-  { files }: DataPorts,
+  { files }: DataDeps,
   directory: string,
   gids: readonly string[],
 ): Promise<void> {
@@ -157,9 +157,9 @@ async function* firstPairs(source: Source, newOrigin: Origin): AsyncGenerator<St
  * first and the slots go last: in between, the directory can be neither opened nor formatted (BD5).
  * @throws {STATE_LOCKED}
  */
-export async function resetDirectory(ports: DataPorts, directory: string): Promise<number> {
-  const { files, opener } = ports;
-  const names = await ownNames(ports, directory);
+export async function resetDirectory(deps: DataDeps, directory: string): Promise<number> {
+  const { files, opener } = deps;
+  const names = await ownNames(deps, directory);
   for (const name of names) {
     if (STATE_NAME.test(name)) await requireUnlocked(opener, `${directory}/${name}`);
   }

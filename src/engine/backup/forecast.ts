@@ -2,7 +2,7 @@
 // as a new leader would. The old cluster may have done otherwise (docs/operations/restore.md).
 
 import { isParked } from '../execution/index.ts';
-import { createPatterns, type NextActions, NOTHING_KNOWN } from '../patterns/index.ts';
+import { createPatterns, type NextActions, NO_UNCOMMITTED_RESULTS } from '../patterns/index.ts';
 import type { Transaction, TransactionStatus, TransactionType } from '../transaction/index.ts';
 
 export interface Forecast {
@@ -20,7 +20,7 @@ export function forecastOf(transaction: Transaction, nowMs: number): Forecast {
   const { gid, type, status } = transaction.state;
   const next = isParked(transaction, nowMs)
     ? undefined
-    : PATTERNS[type]?.next(transaction, nowMs, NOTHING_KNOWN);
+    : PATTERNS[type]?.next(transaction, nowMs, NO_UNCOMMITTED_RESULTS);
   return { gid, type, status, ...meaningOf(transaction, next, nowMs) };
 }
 

@@ -18,15 +18,15 @@ import {
 import { generationPath, type OrderedKv, type StatePair } from '../store/index.ts';
 import type { Transaction } from '../transaction/index.ts';
 import { createNode, quarantinedOrigin, type Target } from './directory.ts';
-import { BackupError, type DataPorts } from './types.ts';
+import { BackupError, type DataDeps } from './types.ts';
 
-export type Imported = { readonly transaction: Transaction } | { readonly topic: Topic };
+export type ImportRecord = { readonly transaction: Transaction } | { readonly topic: Topic };
 
 export interface Import {
   /** The index is at least 1. No transaction may name a later term, or be created later. */
   readonly position: Omit<SnapshotMeta, 'configuration'>;
   /** Each gid and each topic once. */
-  readonly records: AsyncIterable<Imported>;
+  readonly records: AsyncIterable<ImportRecord>;
   /** Undefined if the records are complete, so the cluster starts without a quarantine. */
   readonly quarantine:
     | { readonly clusterId: string; readonly uncertainGids: readonly string[] }
@@ -44,14 +44,14 @@ const NO_VALUE = new Uint8Array(1).subarray(0, 0);
 
 /** @throws {DATA_REFUSED}; what reading the records throws. */
 export async function importCluster(
-  ports: DataPorts,
+  deps: DataDeps,
   { position, records, quarantine }: Import,
   target: Target,
 ): Promise<void> {
   const path = generationPath(target.directory, SCRATCH_GENERATION);
-  await createNode(ports, target, position, async (writeState) => {
-    await ports.files.removeDirectory(path);
-    const kv = await ports.opener.open(path);
+  await createNode(deps, target, position, async (writeState) => {
+    await deps.files.removeDirectory(path);
+    const kv = await deps.opener.open(path);
     try {
       const sorter = new Sorter(kv);
       const write = transactionWriter(sorter, position.timeMs);
@@ -69,7 +69,7 @@ export async function importCluster(
     } finally {
       await kv.close();
     }
-    await ports.files.removeDirectory(path);
+    await deps.files.removeDirectory(path);
   });
 }
 

@@ -8,9 +8,9 @@ export {
   type Target,
   UNCERTAIN_NAME,
 } from './directory.ts';
-export { type Imported, importCluster } from './import.ts';
+export { type ImportRecord, importCluster } from './import.ts';
 export { type BackupKey, isWrongRecipient, type Packing, packed, suffixOf } from './packing.ts';
 export { expiryOfPart } from './part-names.ts';
 export { type Backup, Recovery } from './recovery.ts';
 export { openStoredState, openSurvivor, type Survivor } from './survivor.ts';
-export { BackupError, type DataPorts, type Source } from './types.ts';
+export { BackupError, type DataDeps, type Source } from './types.ts';

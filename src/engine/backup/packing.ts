@@ -128,16 +128,16 @@ async function* decrypted(
       throw new BackupError('DATA_REFUSED', `${path} ${why}`);
     },
   });
-  let roomBytes = AGE_HEADER_BYTES_MAX;
+  let bytesLeft = AGE_HEADER_BYTES_MAX;
   async function* bounded(): AsyncGenerator<Uint8Array, void> {
     for await (const piece of pieces) {
-      roomBytes -= piece.length;
-      if (roomBytes < 0) throw new Error('the header does not end');
+      bytesLeft -= piece.length;
+      if (bytesLeft < 0) throw new Error('the header does not end');
       yield piece;
     }
   }
   const content = await decrypter.decrypt(webStreamOf(bounded()));
-  roomBytes = Number.POSITIVE_INFINITY;
+  bytesLeft = Number.POSITIVE_INFINITY;
   yield* content;
 }
 

@@ -11,7 +11,7 @@
 import { Buffer } from 'node:buffer';
 import type { TimeSlice } from '../../base/time-slice.ts';
 import { holdInherited, repairTransaction } from '../admin/index.ts';
-import { type Asker, INTEGRITY_VERSION, type OperationRequest } from '../commands/index.ts';
+import { INTEGRITY_VERSION, type OperationRequest, type Requester } from '../commands/index.ts';
 import { unfinishedOf } from '../descriptions/index.ts';
 import { isHeld, isUncertain, mayBeUncommitted, unparked } from '../execution/index.ts';
 import type { OperationOutcome, Read, RefusalCode } from '../operations/index.ts';
@@ -40,7 +40,7 @@ export interface Backup {
   close(): Promise<void>;
 }
 
-export interface Inherited extends Forecast {
+export interface InheritedTransaction extends Forecast {
   readonly uncertain: boolean;
   readonly uncommitted: boolean;
 }
@@ -51,7 +51,7 @@ export interface QuarantineReport {
   readonly origin: Origin | undefined;
   readonly nowMs: number;
   /** The earliest due first. After the quarantine, only those that are still held. */
-  readonly unfinished: readonly Inherited[];
+  readonly unfinished: readonly InheritedTransaction[];
   /** Empty after the last page. */
   readonly nextPosition: string;
 }
@@ -87,7 +87,7 @@ export class Recovery {
     return coordinator.readNewest(async () => {
       const origin = originOf(store.apply);
       const nowMs = raft.logTimeNowMs();
-      const unfinished: Inherited[] = [];
+      const unfinished: InheritedTransaction[] = [];
       if (origin === undefined) return { origin, nowMs, unfinished, nextPosition: '' };
       const { gte, lt } = activeRange();
       const first = origin.isQuarantined ? gte : dueRange(UNTIL_RETRIED_MS, UNTIL_RETRIED_MS).gte;
@@ -114,27 +114,27 @@ export class Recovery {
     gid: string,
     defaults: TransactionDefaults,
     timeoutMs: number,
-    asker: Asker,
+    requester: Requester,
   ): Promise<OperationOutcome> {
-    return this.#settle(gid, asker, async (stored) => {
+    return this.#settle(gid, requester, async (stored) => {
       const { type, status } = stored.state;
       if (status === 'submitted') return { kind: 'applied', result: success(stored) };
       if (status !== 'prepared' || type === 'workflow')
-        return unfit('only a prepared saga, tcc, xa or msg can be submitted', stored);
+        return invalidState('only a prepared saga, tcc, xa or msg can be submitted', stored);
       const transaction = { ...AS_PREPARED, gid, type };
-      return this.#repair(asker, { kind: 'submit', transaction, defaults }, timeoutMs);
+      return this.#repair(requester, { kind: 'submit', transaction, defaults }, timeoutMs);
     });
   }
 
   /** Records the old cluster's rollback. A timeout could lose the race with a retried submit. */
-  abort(gid: string, timeoutMs: number, asker: Asker): Promise<OperationOutcome> {
-    return this.#settle(gid, asker, async (stored) => {
+  abort(gid: string, timeoutMs: number, requester: Requester): Promise<OperationOutcome> {
+    return this.#settle(gid, requester, async (stored) => {
       const { type, status } = stored.state;
       if (status === 'aborting') return { kind: 'applied', result: success(stored) };
       if (status !== 'prepared' || (type !== 'tcc' && type !== 'xa'))
-        return unfit('only a prepared tcc or xa can be aborted', stored);
+        return invalidState('only a prepared tcc or xa can be aborted', stored);
       const rollbackReason = 'aborted by an operator during the quarantine';
-      return this.#repair(asker, { kind: 'abort', gid, type, rollbackReason }, timeoutMs);
+      return this.#repair(requester, { kind: 'abort', gid, type, rollbackReason }, timeoutMs);
     });
   }
 
@@ -142,13 +142,13 @@ export class Recovery {
    * Resolves to undefined if there is no quarantine. Nothing is proposed then, because the leader
    * may predate the command.
    */
-  async release(timeoutMs: number, asker: Asker): Promise<OperationOutcome | undefined> {
+  async release(timeoutMs: number, requester: Requester): Promise<OperationOutcome | undefined> {
     const { coordinator, quarantine } = this.#replica;
     const read = await coordinator.readNewest(async () => quarantine.isActive);
     if (read.kind !== 'value') return read;
     if (!read.value) return undefined;
-    const failed = this.#canHold ? await this.#holdUncertain(asker) : undefined;
-    return failed ?? this.#repair(asker, { kind: 'releaseQuarantine' }, timeoutMs);
+    const failed = this.#canHold ? await this.#holdUncertain(requester) : undefined;
+    return failed ?? this.#repair(requester, { kind: 'releaseQuarantine' }, timeoutMs);
   }
 
   /** Only a cluster that 0.8 has restored can be below that version. */
@@ -156,7 +156,7 @@ export class Recovery {
     return this.#replica.admin.isAtLeast(INTEGRITY_VERSION);
   }
 
-  #inherited(origin: Origin, transaction: Transaction, nowMs: number): Inherited {
+  #inherited(origin: Origin, transaction: Transaction, nowMs: number): InheritedTransaction {
     return {
       ...forecastOf(isHeld(transaction) ? unparked(transaction) : transaction, nowMs),
       uncertain: this.#canHold && isUncertain(origin, transaction),
@@ -168,7 +168,7 @@ export class Recovery {
    * Holds every uncertain transaction (RY3), and resolves to undefined on success. Holds persist,
    * so a retried release continues from there.
    */
-  async #holdUncertain(asker: Asker): Promise<OperationOutcome | undefined> {
+  async #holdUncertain(requester: Requester): Promise<OperationOutcome | undefined> {
     const { coordinator, admin, store, raft } = this.#replica;
     const search = {
       filter: unfinishedOf({}),
@@ -191,23 +191,30 @@ export class Recovery {
         .filter((one) => !isHeld(one) && isUncertain(origin, one))
         .map(({ state }) => state.gid);
       while (gids.length > 0) {
-        const given = await admin.propose(holdInherited, { gids }, asker);
-        if (given.kind === 'failed') return outcomeOf(given);
-        gids = gids.slice(given.answer);
+        const result = await admin.propose(holdInherited, { gids }, requester);
+        if (result.kind === 'failed') return outcomeOf(result);
+        gids = gids.slice(result.result);
       }
       ({ cursor } = read.value);
     }
     return undefined;
   }
 
-  #repair(asker: Asker, request: OperationRequest, timeoutMs: number): Promise<OperationOutcome> {
+  #repair(
+    requester: Requester,
+    request: OperationRequest,
+    timeoutMs: number,
+  ): Promise<OperationOutcome> {
     const { coordinator, admin } = this.#replica;
-    return coordinator.repair(admin.signed(request, { ...asker, isRescue: true }), timeoutMs);
+    return coordinator.repair(
+      admin.withRequester(request, { ...requester, isRescue: true }),
+      timeoutMs,
+    );
   }
 
   async #settle(
     gid: string,
-    asker: Asker,
+    requester: Requester,
     decide: (stored: Transaction) => Promise<OperationOutcome>,
   ): Promise<OperationOutcome> {
     const { coordinator, admin, store, quarantine } = this.#replica;
@@ -222,7 +229,7 @@ export class Recovery {
     if (decided.kind !== 'applied' || decided.result.kind !== 'success' || !this.#canHold)
       return decided;
     // The operator who decided it has compared it with the services.
-    const released = await admin.propose(repairTransaction, { gid, action: 'release' }, asker);
+    const released = await admin.propose(repairTransaction, { gid, action: 'release' }, requester);
     return released.kind === 'done'
       ? decided
       : { kind: 'unknown', message: `it is decided, but may not be released: ${released.message}` };
@@ -284,7 +291,7 @@ function outcomeOf({
       };
 }
 
-function unfit(rule: string, { state }: Transaction): OperationOutcome {
+function invalidState(rule: string, { state }: Transaction): OperationOutcome {
   const message = `${rule}, and this transaction has the type ${state.type} and the status ${state.status}`;
   return { kind: 'applied', result: error(message) };
 }

@@ -1,16 +1,16 @@
 // Shows the log and the state that a node has set aside (`*.damaged`) under their former names.
 
 import { DAMAGED_SUFFIX, type Files } from '../log/index.ts';
-import type { DataPorts } from './types.ts';
+import type { DataDeps } from './types.ts';
 
 const RENAMED = /^(segment-\d+[.]log|state-\d+)(?=$|[/.])/;
 
 /** Undefined if no state was set aside. Read-only: nothing must be written through it. */
 export async function setAsideView(
-  ports: DataPorts,
+  deps: DataDeps,
   directory: string,
-): Promise<{ readonly ports: DataPorts; readonly generation: number } | undefined> {
-  const { files, opener } = ports;
+): Promise<{ readonly deps: DataDeps; readonly generation: number } | undefined> {
+  const { files, opener } = deps;
   const names = await files.list(directory);
   const aside = names
     .filter((name) => RENAMED.test(name) && name.endsWith(DAMAGED_SUFFIX))
@@ -34,7 +34,7 @@ export async function setAsideView(
   };
   const copying = { open: refuse, openCopy: (path: string) => opener.openCopy(real(path)) };
   return {
-    ports: { ...ports, files: view, opener: copying },
+    deps: { ...deps, files: view, opener: copying },
     generation: Number(state.slice('state-'.length)),
   };
 }

@@ -18,7 +18,7 @@ import { gidOfChangedKey, watermarkOf } from '../state/index.ts';
 import { openImage, type StoredImage } from '../store/index.ts';
 import { ChangedPairs } from './changed-pairs.ts';
 import { setAsideView } from './set-aside.ts';
-import { BackupError, type DataPorts, type Source } from './types.ts';
+import { BackupError, type DataDeps, type Source } from './types.ts';
 
 export interface Survivor extends Source {
   /** The applied index of the stored state. Entries up to it were certainly committed. */
@@ -30,8 +30,8 @@ export interface Survivor extends Source {
 }
 
 /** The log's tail is held in memory: about a second's worth, unless the state is lost. */
-const REST_BYTES_MAX = 2 * 1024 ** 3;
-const REST_KEYS_MAX = 4_000_000;
+const TAIL_BYTES_MAX = 2 * 1024 ** 3;
+const TAIL_KEYS_MAX = 4_000_000;
 
 const SET_ASIDE_PROBLEM =
   'The node has set this state and its log aside, because it took the state for damaged.';
@@ -43,16 +43,16 @@ const SET_ASIDE_PROBLEM =
  * @throws {DATA_REFUSED} if there is no state; what `inspectLog` and `openImage` throw.
  */
 export async function openSurvivor(
-  ports: DataPorts,
+  deps: DataDeps,
   directory: string,
   readsHistory = true,
 ): Promise<Survivor> {
-  const aside = await setAsideView(ports, directory);
-  const open = async (from: DataPorts, generation?: number): Promise<Survivor> =>
+  const aside = await setAsideView(deps, directory);
+  const open = async (from: DataDeps, generation?: number): Promise<Survivor> =>
     survivorOf(from, directory, await inspectLog(from.files, directory, generation), readsHistory);
-  if (aside === undefined) return open(ports);
-  const current = await open(ports).catch(ifRefused);
-  const former = await open(aside.ports, aside.generation).catch(async (error: unknown) => {
+  if (aside === undefined) return open(deps);
+  const current = await open(deps).catch(ifRefused);
+  const former = await open(aside.deps, aside.generation).catch(async (error: unknown) => {
     if (error instanceof BackupError && current !== undefined) return undefined;
     await current?.close();
     throw error;
@@ -73,16 +73,16 @@ function ifRefused(error: unknown): undefined {
 
 /** Closes `log`. */
 async function survivorOf(
-  ports: DataPorts,
+  deps: DataDeps,
   directory: string,
   log: InspectedLog,
   readsHistory: boolean,
 ): Promise<Survivor> {
   let stored: StoredImage | undefined;
   try {
-    const { image, problems } = await openStoredState(ports, directory, log);
+    const { image, problems } = await openStoredState(deps, directory, log);
     stored = image;
-    const { meta, changes, uncertainGids } = await readRest(log, image.meta);
+    const { meta, changes, uncertainGids } = await replayLogTail(log, image.meta);
     const losses = readsHistory ? await salvageHistory(image, changes) : [];
     return {
       clusterId: log.identity.clusterId,
@@ -115,10 +115,10 @@ async function salvageHistory(image: StoredImage, changes: ChangedPairs): Promis
       changes.put(key, record);
       bytes += record.length;
     }
-    if (bytes > REST_BYTES_MAX || changes.size > REST_KEYS_MAX) {
+    if (bytes > TAIL_BYTES_MAX || changes.size > TAIL_KEYS_MAX) {
       throw new BackupError(
         'DATA_REFUSED',
-        `the damaged history files have more than ${REST_BYTES_MAX} bytes or ${REST_KEYS_MAX} records. Use another node, or a backup.`,
+        `the damaged history files have more than ${TAIL_BYTES_MAX} bytes or ${TAIL_KEYS_MAX} records. Use another node, or a backup.`,
       );
     }
   }
@@ -137,13 +137,13 @@ function describeLoss({ lostCountMax, expiresMs }: SalvagedFile): string {
 
 /** An empty state replaces a lost one if the log is complete. @throws {DATA_REFUSED} if not. */
 export async function openStoredState(
-  ports: DataPorts,
+  deps: DataDeps,
   directory: string,
   log: InspectedLog,
 ): Promise<{ readonly image: StoredImage; readonly problems: readonly string[] }> {
   const { identity, state } = log;
   const meta = { index: 0, term: 0, timeMs: 0, configuration: initialConfiguration(identity) };
-  const { image, problems } = await openStored(ports, directory, log, state?.base ?? meta);
+  const { image, problems } = await openStored(deps, directory, log, state?.base ?? meta);
   if (image !== undefined) return { image, problems };
   if (state?.base.index !== 0) {
     throw new BackupError(
@@ -157,7 +157,7 @@ export async function openStoredState(
 }
 
 async function openStored(
-  { files, opener, store }: DataPorts,
+  { files, opener, store }: DataDeps,
   directory: string,
   { generation, state }: InspectedLog,
   logBase: SnapshotMeta,
@@ -179,7 +179,7 @@ async function openStored(
   return { image, problems };
 }
 
-async function readRest(log: InspectedLog, start: SnapshotMeta) {
+async function replayLogTail(log: InspectedLog, start: SnapshotMeta) {
   const changes = new ChangedPairs();
   const gids = new Set<string>();
   const changed = (key: string): void => {
@@ -196,10 +196,10 @@ async function readRest(log: InspectedLog, start: SnapshotMeta) {
       applyEffects(content, changes, changed);
       bytes += content.length;
     }
-    if (bytes > REST_BYTES_MAX || changes.size > REST_KEYS_MAX) {
+    if (bytes > TAIL_BYTES_MAX || changes.size > TAIL_KEYS_MAX) {
       throw new BackupError(
         'DATA_REFUSED',
-        `the log has more than ${REST_BYTES_MAX} bytes or ${REST_KEYS_MAX} keys that the stored state lacks. Use another node, or a backup.`,
+        `the log has more than ${TAIL_BYTES_MAX} bytes or ${TAIL_KEYS_MAX} keys that the stored state lacks. Use another node, or a backup.`,
       );
     }
   }

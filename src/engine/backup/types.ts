@@ -14,7 +14,7 @@ export interface Source extends StateImage {
 export type ReadableFile = Pick<FileHandle, 'path' | 'readAt' | 'close'> &
   Partial<Pick<FileHandle, 'size'>>;
 
-export interface DataPorts {
+export interface DataDeps {
   readonly files: Files;
   readonly opener: CopyingKvOpener;
   readonly store: StoreConfig;

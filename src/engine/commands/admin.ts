@@ -40,7 +40,7 @@ export interface Actor {
 }
 
 /** Who requests one of dtm's operations, and why. */
-export interface Asker {
+export interface Requester {
   readonly actor: Actor;
   readonly reason: string;
   /** An operator decides on behalf of a service, during a quarantine. */
@@ -68,9 +68,9 @@ export type AdminRefusal =
   | 'FORBIDDEN'
   | 'UNAUTHENTICATED';
 
-export type AdminOutcome<Answer> =
+export type AdminOutcome<Result> =
   /** Without `auditEvent`, nothing is logged. The result is at most 32 KiB of JSON. */
-  | { readonly kind: 'done'; readonly answer: Answer; readonly auditEvent?: AuditEvent }
+  | { readonly kind: 'done'; readonly result: Result; readonly auditEvent?: AuditEvent }
   /** Nothing has been written. */
   | { readonly kind: 'refused'; readonly code: AdminRefusal; readonly message: string };
 

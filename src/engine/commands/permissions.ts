@@ -7,7 +7,7 @@ import type { Actor, Role } from './admin.ts';
 const READERS = ['viewer', 'operator', 'admin'] as const;
 const OPERATORS = ['operator', 'admin'] as const;
 
-const HOLDERS = {
+const ROLES_BY_PERMISSION = {
   'status:read': READERS,
   'txn:read': READERS,
   'txn:query': ['service', ...READERS],
@@ -23,17 +23,19 @@ const HOLDERS = {
   'security:admin': ['admin'],
 } as const satisfies Readonly<Record<Permission, readonly Role[]>>;
 
-export const PERMISSIONS = Object.keys(HOLDERS) as readonly Permission[];
+export const PERMISSIONS = Object.keys(ROLES_BY_PERMISSION) as readonly Permission[];
 
-export function may({ method, roles }: Actor, permission: Permission): boolean {
-  return method === 'cluster' || HOLDERS[permission].some((role) => roles.includes(role));
+export function hasPermission({ method, roles }: Actor, permission: Permission): boolean {
+  return (
+    method === 'cluster' || ROLES_BY_PERMISSION[permission].some((role) => roles.includes(role))
+  );
 }
 
 /** Why the actor is denied the permission, or undefined. */
-export function lackOf(actor: Actor, permission: Permission): string | undefined {
-  if (may(actor, permission)) return undefined;
+export function permissionDenial(actor: Actor, permission: Permission): string | undefined {
+  if (hasPermission(actor, permission)) return undefined;
   const has = actor.roles.length === 0 ? 'has no role' : `is ${actor.roles.join(' and ')}`;
-  return `this needs the permission ${permission}, which comes with the role ${HOLDERS[permission].join(' or ')}, but ${actor.name} ${has}`;
+  return `this needs the permission ${permission}, which comes with the role ${ROLES_BY_PERMISSION[permission].join(' or ')}, but ${actor.name} ${has}`;
 }
 
 export function isOwnGid({ gidPrefix = '' }: Actor, gid: string): boolean {
@@ -41,13 +43,13 @@ export function isOwnGid({ gidPrefix = '' }: Actor, gid: string): boolean {
 }
 
 /** Security, egress and destination settings would let an operator escalate privileges. */
-export function lackForSettings(
+export function settingsDenial(
   actor: Actor,
   changes: readonly { readonly name: string }[],
 ): string | undefined {
   const guarded = changes.find(({ name }) => /^(security|egress|tls|archive|backup)\./.test(name));
-  const lack = lackOf(actor, 'security:admin');
-  return guarded === undefined || lack === undefined
+  const denial = permissionDenial(actor, 'security:admin');
+  return guarded === undefined || denial === undefined
     ? undefined
-    : `${guarded.name} would change; ${lack}`;
+    : `${guarded.name} would change; ${denial}`;
 }

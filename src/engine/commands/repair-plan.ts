@@ -54,7 +54,7 @@ export type RepairRequest =
   | ({ readonly action: 'edit-headers' } & HeaderCorrection)
   | ({ readonly action: 'resolve-branch' } & Resolution);
 
-export interface Occasion {
+export interface RepairContext {
   readonly state: ReadableState;
   readonly timeMs: number;
   readonly by: string;
@@ -66,7 +66,7 @@ export interface Occasion {
   readonly clusterVersion?: number | undefined;
 }
 
-export interface Planned {
+export interface PlannedRepair {
   readonly kind: 'planned';
   /** The stored transaction itself, if it is already as requested. */
   readonly after: Transaction;
@@ -80,30 +80,30 @@ export interface Planned {
   /** Later calls take inputs from the response that the repair records. */
   readonly shapesCalls?: boolean;
   /** Further fields of the request that the plan's hash covers. */
-  readonly agreed?: readonly unknown[];
+  readonly hashedFields?: readonly unknown[];
 }
 
-export interface Refused {
+export interface RefusedRepair {
   readonly kind: 'refused';
   readonly code: AdminRefusal;
   readonly message: string;
 }
 
-export type Plan = Planned | Refused;
+export type Plan = PlannedRepair | RefusedRepair;
 
 const NAMED_BRANCHES_MAX = 10;
 /** Forty client-chosen ids must fit into an admin response, where JSON can grow them sixfold. */
 const NAMED_ID_BYTES_MAX = 100;
 
-export function impossible(message: string): Refused {
+export function impossible(message: string): RefusedRepair {
   return { kind: 'refused', code: 'NOT_POSSIBLE', message };
 }
 
-export function hasEnded({ state }: Transaction): Refused {
+export function refuseAsEnded({ state }: Transaction): RefusedRepair {
   return impossible(`the transaction has ended with the status ${state.status}, which is final`);
 }
 
-export function unchanged(after: Transaction, because: string): Planned {
+export function unchanged(after: Transaction, because: string): PlannedRepair {
   return { kind: 'planned', after, summary: `Nothing changes, because ${because}.` };
 }
 
@@ -122,7 +122,10 @@ export function branchesText(branchIds: readonly string[]): string {
 }
 
 /** Such as "aborted by ann: the order was withdrawn". */
-export function signed(what: string, { by, reason }: Pick<Occasion, 'by' | 'reason'>): string {
+export function attributed(
+  what: string,
+  { by, reason }: Pick<RepairContext, 'by' | 'reason'>,
+): string {
   return `${what} by ${by}${reason === '' ? '' : `: ${reason}`}`;
 }
 

@@ -15,7 +15,7 @@ import type {
   TransactionInput,
   TransactionStatus,
 } from '../transaction/index.ts';
-import type { Actor, Asker } from './admin.ts';
+import type { Actor, Requester } from './admin.ts';
 
 /** The receiving node, its boot, and a counter. */
 export interface OperationId {
@@ -53,7 +53,7 @@ export interface ChangeWorkflow {
 
 export type OperationRequest = BareRequest & {
   /** Absent for anonymous clients, and until the cluster supports admin commands. */
-  readonly asker?: Asker;
+  readonly requester?: Requester;
 };
 
 export type DtmOperation = Exclude<OperationRequest, AdminRequest>;
@@ -161,7 +161,7 @@ export interface Comparison {
     | undefined;
 }
 
-export interface ComparisonAnswer {
+export interface ComparisonResponse {
   /** The index of the entry with the request. */
   readonly index: number;
   readonly bootId: number;

@@ -1,7 +1,7 @@
 // Which calls a transaction waits for, and whether it is stuck. Derived from committed state alone,
 // so all nodes agree and commands can use it.
 
-import { isDurable, needsProgram } from '../patterns/index.ts';
+import { isDurable, needsWorker } from '../patterns/index.ts';
 import {
   awaitsOperator,
   awaitsPermit,
@@ -12,10 +12,10 @@ import {
   lastAttempt,
   type Transaction,
 } from '../transaction/index.ts';
-import { holdsUp, plannedActions } from './describe.ts';
+import { blocksTransaction, plannedActions } from './describe.ts';
 import { errorKindOf } from './error-kind.ts';
 
-export interface Obstacle {
+export interface Blocker {
   /** Undefined, and the target is empty: the transaction was parked although no call had failed. */
   readonly row: number | undefined;
   readonly target: string;
@@ -51,7 +51,7 @@ function pausedSteps(transaction: Transaction): readonly number[] {
   if (!isDurable(transaction)) return [];
   return branches.flatMap(({ retryAtMs, attemptCount, wanted }, row) => {
     const isPlanned = retryAtMs !== undefined && attemptCount === 0;
-    return isPlanned && (status === 'prepared' || wanted) && isRunByProgram(transaction, row)
+    return isPlanned && (status === 'prepared' || wanted) && isRunByWorker(transaction, row)
       ? [row]
       : [];
   });
@@ -63,8 +63,8 @@ export function isFailing(transaction: Transaction, row: number): boolean {
   const branch = definition.branches[row];
   const progress = state.branches[row];
   if (progress === undefined) return false;
-  if (branch?.op === 'resume' && !needsProgram(transaction)) return false;
-  if (branch?.op !== 'callback') return holdsUp(state.status, branch, progress);
+  if (branch?.op === 'resume' && !needsWorker(transaction)) return false;
+  if (branch?.op !== 'callback') return blocksTransaction(state.status, branch, progress);
   // No response ends a workflow. What counts is a step recorded since the callback.
   const last = lastAttempt(progress);
   if (last === undefined) return false;
@@ -73,7 +73,7 @@ export function isFailing(transaction: Transaction, row: number): boolean {
 }
 
 /** The cluster does not make this call, so limits and the circuit breaker do not hold it back. */
-export function isRunByProgram(transaction: Transaction, row: number | undefined): boolean {
+export function isRunByWorker(transaction: Transaction, row: number | undefined): boolean {
   const op = transaction.definition.branches[row ?? -1]?.op;
   if ((op !== 'action' && op !== 'rollback') || !isDurable(transaction)) return false;
   const { key } = transaction.state.branches[row ?? -1] ?? {};
@@ -92,17 +92,17 @@ export function pathOfRow({ definition }: Transaction, row: number): string {
  * One blocker per stuck row. A row without a failed attempt is `not_called` if its target is held
  * back, or a timely call would have been recorded by now.
  */
-export function obstaclesOf(
+export function blockersOf(
   transaction: Transaction,
   nowMs: number,
   isHeld?: IsHeld,
   countMax = Number.POSITIVE_INFINITY,
-): readonly Obstacle[] {
+): readonly Blocker[] {
   const { branches, parked } = transaction.state;
   let overdue: ReadonlySet<number> | undefined;
-  const obstacles: Obstacle[] = [];
+  const blockers: Blocker[] = [];
   for (const row of awaitedRows(transaction, nowMs)) {
-    if (obstacles.length >= countMax) break;
+    if (blockers.length >= countMax) break;
     const progress = branches[row];
     if (progress === undefined) continue;
     const { attemptCount, retryAtMs } = progress;
@@ -114,20 +114,20 @@ export function obstaclesOf(
       const { attempt, thrownAt: frame } = progress.details?.exception ?? {};
       const thrownAt = attempt === last.attempt ? frame : undefined;
       const nextTryMs = awaitsPermit(progress) ? undefined : retryAtMs;
-      obstacles.push({ row, target, path, errorKind, attemptCount, nextTryMs, thrownAt });
+      blockers.push({ row, target, path, errorKind, attemptCount, nextTryMs, thrownAt });
       continue;
     }
     overdue ??= overdueRows(transaction, nowMs);
     if (overdue.has(row) || isHeld?.(target, path) === true) {
       const errorKind = 'not_called';
-      obstacles.push({ row, target, path, errorKind, attemptCount, nextTryMs: undefined });
+      blockers.push({ row, target, path, errorKind, attemptCount, nextTryMs: undefined });
     }
   }
-  if (parked === undefined) return obstacles;
-  const places =
-    obstacles.length > 0 ? obstacles : [{ row: undefined, target: '', path: '/', attemptCount: 0 }];
+  if (parked === undefined) return blockers;
+  const affected =
+    blockers.length > 0 ? blockers : [{ row: undefined, target: '', path: '/', attemptCount: 0 }];
   const nextTryMs = awaitsOperator(transaction.state) ? undefined : parked.untilMs;
-  return places.map((place) => ({ ...place, errorKind: 'parked', nextTryMs }));
+  return affected.map((blocker) => ({ ...blocker, errorKind: 'parked', nextTryMs }));
 }
 
 /** The earliest time at which one of its calls counts as not made. */
@@ -145,10 +145,10 @@ function overdueRows(transaction: Transaction, nowMs: number): ReadonlySet<numbe
 }
 
 /** The first blocker. Undefined: the transaction is not stuck. */
-export function obstacleOf(
+export function blockerOf(
   transaction: Transaction,
   nowMs: number,
   isHeld?: IsHeld,
-): Obstacle | undefined {
-  return obstaclesOf(transaction, nowMs, isHeld, 1)[0];
+): Blocker | undefined {
+  return blockersOf(transaction, nowMs, isHeld, 1)[0];
 }

@@ -115,9 +115,9 @@ export function rowError(branch: BranchDefinition, progress: BranchProgress): st
       // A transaction with many rows keeps only a few of these texts.
       return last.detail === '' ? 'the call gave no result' : last.detail;
     case 'ongoing':
-      return withAnswer('it answered that it has not finished yet', last.detail);
+      return withResponseText('it answered that it has not finished yet', last.detail);
     case 'failure':
-      return withAnswer(
+      return withResponseText(
         progress.status === 'failed' || isOwnCall(branch)
           ? 'it answered that it failed'
           : `it answered that it failed, but ${branch.op} is called until it succeeds`,
@@ -144,7 +144,7 @@ export function lastError({ definition, state }: Transaction): LastError | undef
     const last = lastAttempt(progress);
     if (progress.status !== 'prepared' || last === undefined || last.outcome === 'success')
       continue;
-    const holds = holdsUp(state.status, definition.branches[row], progress);
+    const holds = blocksTransaction(state.status, definition.branches[row], progress);
     const isLater = latest === undefined || last.atMs >= latest.atMs;
     if (latest?.holds === holds ? isLater : holds || latest === undefined) {
       latest = { row, atMs: last.atMs, holds };
@@ -165,13 +165,13 @@ function nameOf({ op, branchId }: BranchDefinition): string {
   return isOwnCall({ op }) ? 'callback of the workflow' : `${op} of branch ${branchId}`;
 }
 
-function withAnswer(text: string, answer: string): string {
-  return answer === '' ? text : `${text}: ${answer}`;
+function withResponseText(text: string, response: string): string {
+  return response === '' ? text : `${text}: ${response}`;
 }
 
 // Whether a row blocks its transaction: its calls have failed, and it must still succeed.
 
-export function holdsUp(
+export function blocksTransaction(
   status: TransactionStatus,
   branch: BranchDefinition | undefined,
   progress: BranchProgress,

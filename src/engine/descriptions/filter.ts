@@ -9,7 +9,7 @@ import {
   type TransactionStatus,
   type TransactionType,
 } from '../transaction/index.ts';
-import { awaitedRows, type IsHeld, obstaclesOf, pathOfRow, targetOfRow } from './blockers.ts';
+import { awaitedRows, blockersOf, type IsHeld, pathOfRow, targetOfRow } from './blockers.ts';
 
 /** All given conditions must hold. A filter can be written as JSON. */
 export interface TransactionFilter {
@@ -41,9 +41,9 @@ export function matches(
 ): boolean {
   if (!matchesState(filter, transaction) || !matchesNames(filter, transaction)) return false;
   const { target, path = '/', errorKind, stuck } = filter;
-  if (stuck === false && obstaclesOf(transaction, nowMs, isHeld).length > 0) return false;
+  if (stuck === false && blockersOf(transaction, nowMs, isHeld).length > 0) return false;
   if (stuck === true || errorKind !== undefined) {
-    return obstaclesOf(transaction, nowMs, isHeld).some(
+    return blockersOf(transaction, nowMs, isHeld).some(
       (one) =>
         one.target === (target ?? one.target) &&
         hasPrefix(one.path, path) &&

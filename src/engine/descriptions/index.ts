@@ -2,19 +2,19 @@
 
 export {
   awaitedRows,
+  type Blocker,
+  blockerOf,
+  blockersOf,
   type IsHeld,
   isFailing,
-  isRunByProgram,
-  type Obstacle,
-  obstacleOf,
-  obstaclesOf,
+  isRunByWorker,
   overdueAtMs,
   pathOfRow,
   targetOfRow,
 } from './blockers.ts';
 export {
+  blocksTransaction,
   describeTransaction,
-  holdsUp,
   lastError,
   notUndone,
   plannedActions,

@@ -35,7 +35,7 @@ import {
   truncateText,
 } from '../transaction/index.ts';
 import { recordResult } from './branch-progress.ts';
-import { tellChildren } from './durable/children.ts';
+import { notifyChildren } from './durable/children.ts';
 import { withAnnounced, withKeysInDoubt, withUnsent } from './keys.ts';
 import { withLateResults } from './late-results.ts';
 import { isParked, PatternFault, unparked, withParked } from './parking.ts';
@@ -92,7 +92,7 @@ export function advance(
       after = { definition, state: { ...state, retryCount } };
     }
     if (after === stored) {
-      if (isDurable(stored)) tellChildren(context, stored);
+      if (isDurable(stored)) notifyChildren(context, stored);
       return undefined;
     }
     const next = isParked(stored, timeMs) ? after : unparked(after);
@@ -136,7 +136,8 @@ function recordResults(
     changed = true;
     branches[result.row] = next;
     intervalMs = next.status === 'prepared' ? next.intervalMs : definition.baseIntervalMs;
-    if (state.status === 'aborting') want(branches, pattern.compensationOf(stored, result.row));
+    if (state.status === 'aborting')
+      markWanted(branches, pattern.compensationOf(stored, result.row));
   }
   if (!changed) return stored;
   const draft = draftOf(state);
@@ -146,7 +147,7 @@ function recordResults(
   return { definition, state: draft };
 }
 
-function want(branches: BranchProgress[], row: number | undefined): void {
+function markWanted(branches: BranchProgress[], row: number | undefined): void {
   const progress = row === undefined ? undefined : branches[row];
   if (row === undefined || progress === undefined || progress.wanted) return;
   branches[row] = { ...progress, wanted: true };
@@ -176,7 +177,7 @@ export function decide(
       break;
     case 'aborting': {
       const branches = [...state.branches];
-      for (const row of decision.compensate) want(branches, row);
+      for (const row of decision.compensate) markWanted(branches, row);
       draft.branches = branches;
       draft.rollbackReason = bounded(decision.reason);
     }

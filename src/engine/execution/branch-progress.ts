@@ -8,7 +8,7 @@
 //       short text (P8). If the transaction has more than 16 rows, only the last three are kept,
 //       and only the text of the last one.
 
-import { inDoubt } from '../patterns/index.ts';
+import { withKeyInDoubt } from '../patterns/index.ts';
 import {
   type Attempt,
   type BranchProgress,
@@ -18,21 +18,26 @@ import {
 } from '../transaction/index.ts';
 
 /** How many of a row's attempts are kept, and how much of each. */
-interface Trace {
+interface AttemptRetention {
   readonly firstMax: number;
   readonly lastMax: number;
   readonly detailBytesMax: number;
   readonly keepsTexts: boolean;
 }
-const FULL_TRACE: Trace = {
+const FULL_RETENTION: AttemptRetention = {
   firstMax: 2,
   lastMax: 5,
   detailBytesMax: DETAIL_BYTES_MAX,
   keepsTexts: true,
 };
-const SHORT_TRACE: Trace = { firstMax: 0, lastMax: 3, detailBytesMax: 256, keepsTexts: false };
+const SHORT_RETENTION: AttemptRetention = {
+  firstMax: 0,
+  lastMax: 3,
+  detailBytesMax: 256,
+  keepsTexts: false,
+};
 /** If the transaction has more rows, it keeps the short history of attempts. */
-const FULL_TRACE_ROWS_MAX = 16;
+const FULL_RETENTION_ROWS_MAX = 16;
 
 /** The row with the result recorded, or undefined when nothing changes. */
 export function recordResult(
@@ -54,20 +59,20 @@ export function recordResult(
   const { ended } = how;
   // A failure that cannot end its row counts as an unknown error (docs/protocol.md §4.5).
   const isUnknown = ended === undefined && (outcome === 'unknown' || outcome === 'failure');
-  const trace = how.rowCount > FULL_TRACE_ROWS_MAX ? SHORT_TRACE : FULL_TRACE;
+  const retention = how.rowCount > FULL_RETENTION_ROWS_MAX ? SHORT_RETENTION : FULL_RETENTION;
   const bare: Attempt = {
     attempt: result.attempt,
     term: result.term,
     atMs: result.atMs,
     durationMs: result.durationMs,
     outcome,
-    detail: truncateText(result.detail, trace.detailBytesMax),
+    detail: truncateText(result.detail, retention.detailBytesMax),
     retryAtMs: ended === undefined ? notBefore(result.retryAtMs, how.leasedUntilMs) : undefined,
   };
   const attempt = withResponseOf(bare, result, how.dropsValues === true);
   const { firstAttempts, lastAttempts } = progress;
-  const early = firstAttempts.length < trace.firstMax;
-  const earlier = trace.keepsTexts ? lastAttempts : lastAttempts.map(withoutText);
+  const early = firstAttempts.length < retention.firstMax;
+  const earlier = retention.keepsTexts ? lastAttempts : lastAttempts.map(withoutText);
   const recorded: BranchProgress = {
     status: ended ?? 'prepared',
     createTimeMs: progress.createTimeMs,
@@ -80,11 +85,11 @@ export function recordResult(
     ongoingCount: progress.ongoingCount + (outcome === 'ongoing' ? 1 : 0),
     unknownCount: progress.unknownCount + (isUnknown ? 1 : 0),
     firstAttempts: early ? [...firstAttempts, attempt] : firstAttempts,
-    lastAttempts: early ? lastAttempts : [...earlier, attempt].slice(-trace.lastMax),
+    lastAttempts: early ? lastAttempts : [...earlier, attempt].slice(-retention.lastMax),
   };
   const { key, details } = progress;
   const whole = details === undefined ? recorded : { ...recorded, details };
-  return key === undefined ? whole : inDoubt({ ...whole, key });
+  return key === undefined ? whole : withKeyInDoubt({ ...whole, key });
 }
 
 function withResponseOf(bare: Attempt, { status, values }: Attempt, dropsValues: boolean): Attempt {

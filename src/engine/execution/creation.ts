@@ -1,7 +1,12 @@
 // The context of an operation, and the validation and creation of a client's transaction.
 
 import type { Actor, OperationId } from '../commands/index.ts';
-import { type Answer, createPatterns, type Pattern, type Patterns } from '../patterns/index.ts';
+import {
+  createPatterns,
+  type Pattern,
+  type Patterns,
+  type RequestOutcome,
+} from '../patterns/index.ts';
 import { gidProblem, type MutableState } from '../state/index.ts';
 import {
   calledTargetOf,
@@ -84,15 +89,17 @@ export function validateInput(
   ) {
     return error('name must be absent, or the one in custom_data, which names a workflow');
   }
-  const unfit = headerOptionsProblem(input);
-  return unfit === undefined ? pattern.validate(input) : error(`branch_headers: ${unfit}`);
+  const headerProblem = headerOptionsProblem(input);
+  return headerProblem === undefined
+    ? pattern.validate(input)
+    : error(`branch_headers: ${headerProblem}`);
 }
 
 /**
  * Rejects rows that could never succeed. The receiving node cannot: it knows neither a topic's
  * subscribers nor the prepared protocol.
  */
-export function uncallable(
+export function refusalIfUncallable(
   transaction: Transaction,
   pattern: Pattern,
 ): OperationResult | undefined {
@@ -132,7 +139,7 @@ function grpcProblemOfSteps(definition: TransactionDefinition): string | undefin
 }
 
 /** Refuses new rows for a target that has too many unfinished transactions (P8). */
-export function overloaded(
+export function refusalIfOverloaded(
   { fullTargets }: OperationContext,
   { protocol, branches }: TransactionDefinition,
   firstRow = 0,
@@ -157,13 +164,13 @@ export function create(
   submitted: boolean,
   replaced?: Transaction,
 ): OperationResult {
-  const created = admitted(context, input, defaults, submitted);
+  const created = buildTransaction(context, input, defaults, submitted);
   if ('kind' in created) return created;
   return success(context.table.save(replaced, created, { opId: context.opId }));
 }
 
 /** The new transaction, not yet saved, or why it is refused. */
-export function admitted(
+export function buildTransaction(
   context: OperationContext,
   input: TransactionInput,
   defaults: TransactionDefaults,
@@ -186,8 +193,9 @@ export function admitted(
     principals,
     subscribedBy: principals && subscribedRows(authorsOfRows(subscribers, input)),
   });
-  const inVain = uncallable(created, pattern) ?? overloaded(context, created.definition);
-  if (inVain !== undefined) return inVain;
+  const refusal =
+    refusalIfUncallable(created, pattern) ?? refusalIfOverloaded(context, created.definition);
+  if (refusal !== undefined) return refusal;
   return input.trace === undefined ? created : traced(created, input.trace, context.term);
 }
 
@@ -201,10 +209,10 @@ function traced(
 }
 
 /** Saves the transaction that the pattern returned, and returns the pattern's result. */
-export function carryOut(
+export function applyOutcome(
   context: OperationContext,
   stored: Transaction | undefined,
-  { result, after, dueMs }: Answer,
+  { result, after, dueMs }: RequestOutcome,
 ): OperationResult {
   if (after !== undefined && after !== stored) {
     const { opId, table } = context;

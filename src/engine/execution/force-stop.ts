@@ -1,12 +1,12 @@
 // A force stop ends a transaction at once, and undoes nothing.
 
-import { type Occasion, signed } from '../commands/index.ts';
+import { attributed, type RepairContext } from '../commands/index.ts';
 import { REASON_BYTES_MAX, type Transaction, truncateText } from '../transaction/index.ts';
 
 /** The one exception to P3. Who did it, and why, is recorded. */
 export function forceStopped(
   { definition, state }: Transaction,
-  { by, reason }: Pick<Occasion, 'by' | 'reason'>,
+  { by, reason }: Pick<RepairContext, 'by' | 'reason'>,
   timeMs: number,
 ): Transaction {
   const forced = {
@@ -14,7 +14,7 @@ export function forceStopped(
     reason: truncateText(reason, REASON_BYTES_MAX),
   };
   // An earlier rollback reason says more than the forced stop (docs/protocol.md §12.15).
-  const stopped = truncateText(signed('force stopped', forced), REASON_BYTES_MAX);
+  const stopped = truncateText(attributed('force stopped', forced), REASON_BYTES_MAX);
   return {
     definition,
     state: {

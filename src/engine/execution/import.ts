@@ -4,25 +4,25 @@ import { createPatterns } from '../patterns/index.ts';
 import { isLarge, type MutableState } from '../state/index.ts';
 import type { Transaction } from '../transaction/index.ts';
 import { ReadBudget } from './read-budget.ts';
-import { RememberedParts } from './transaction-parts.ts';
-import { RunningTransactions, type TableBasis, TransactionTable } from './transaction-table.ts';
+import { PartsCache } from './transaction-parts.ts';
+import { RunningTransactions, type TableDeps, TransactionTable } from './transaction-table.ts';
 
 /** Gids must be new to `state`. A transaction without a due time gets one as of `timeMs`. */
 export function transactionWriter(
   state: MutableState,
   timeMs: number,
 ): (transaction: Transaction) => void {
-  const basis: TableBasis = {
+  const deps: TableDeps = {
     patterns: createPatterns(),
     isLarge,
-    remembered: new RememberedParts(),
+    partsCache: new PartsCache(),
     running: new RunningTransactions(),
     statusListeners: [],
     budget: new ReadBudget(),
   };
   return (transaction) => {
     const { dueMs } = transaction.state;
-    const table = new TransactionTable(state, basis, { timeMs }, []);
+    const table = new TransactionTable(state, deps, { timeMs }, []);
     table.save(undefined, transaction, dueMs === undefined ? {} : { dueMs });
   };
 }

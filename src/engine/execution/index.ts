@@ -4,10 +4,10 @@ export { advance, decide, park, postpone, purge } from './advance.ts';
 export { recordResult } from './branch-progress.ts';
 export {
   type AdminContext,
-  carryOut,
+  applyOutcome,
   load,
   type OperationContext,
-  uncallable,
+  refusalIfUncallable,
   validateInput,
 } from './creation.ts';
 export { clearDeferredHistory, deferredExpiryMs, hasDeferredHistory } from './deferred-history.ts';
@@ -55,13 +55,13 @@ export {
   subscribersProblem,
   TopicTable,
 } from './topics.ts';
-export { type IsLarge, RememberedParts } from './transaction-parts.ts';
-export { RunningTransactions, type TableBasis, TransactionTable } from './transaction-table.ts';
+export { type IsLarge, PartsCache } from './transaction-parts.ts';
+export { RunningTransactions, type TableDeps, TransactionTable } from './transaction-table.ts';
 export {
-  held,
   isFromClient,
   isHeld,
   isUncertain,
   mayBeUncommitted,
   QUARANTINED,
+  withHold,
 } from './uncertain.ts';

@@ -1,11 +1,11 @@
 // Keeps the idempotency keys of a transaction up to date (patterns/keyed-steps.ts).
 
 import {
+  asUnsent,
   hasKeys,
   isStep,
   isTimer,
   timerEndMs,
-  unsent,
   withCompensationsAligned,
   withKeysOfSteps,
 } from '../patterns/index.ts';
@@ -37,7 +37,7 @@ export function withUnsent(
   { unsent: rows }: KeyChanges,
   term: number,
 ): Transaction {
-  return changed(stored, rows, (key) => (key.sender === term ? unsent(key) : key));
+  return withChangedKeys(stored, rows, (key) => (key.sender === term ? asUnsent(key) : key));
 }
 
 /** keyed-steps.ts IK1. */
@@ -46,7 +46,7 @@ export function withAnnounced(
   { announced }: KeyChanges,
   { term, timeMs }: { readonly term: number; readonly timeMs: number },
 ): Transaction {
-  return changed(stored, announced, (key) => {
+  return withChangedKeys(stored, announced, (key) => {
     if (key.sinceMs === undefined) return { ...key, sinceMs: timeMs, term, sender: term };
     return key.sender === SENDER.oldCluster ? { ...key, sender: SENDER.anybody } : key;
   });
@@ -54,14 +54,14 @@ export function withAnnounced(
 
 /** A result may have been lost (parking.ts PK1). */
 export function withKeysInDoubt(stored: Transaction): Transaction {
-  return changed(stored, stored.state.branches.keys(), (key) =>
+  return withChangedKeys(stored, stored.state.branches.keys(), (key) =>
     key.sender > 0 ? { ...key, sender: SENDER.anybody } : key,
   );
 }
 
 type Key = NonNullable<BranchProgress['key']>;
 
-function changed(
+function withChangedKeys(
   stored: Transaction,
   rows: Iterable<number>,
   change: (key: Key, row: number) => Key,
@@ -96,7 +96,7 @@ export function withRestoredKeys(
     state.status === 'aborting' &&
     !mayBeUncommitted(origin, transaction) &&
     state.repairs?.some(({ action, atMs }) => action === 'abort' && atMs > origin.timeMs) !== true;
-  return changed(transaction, state.branches.keys(), (known, row) => {
+  return withChangedKeys(transaction, state.branches.keys(), (known, row) => {
     if (known.originMs === origin.timeMs) return known;
     const key = { ...known, term: undefined, originMs: origin.timeMs };
     const isAction = definition.branches[row]?.op === 'action';

@@ -35,17 +35,17 @@ import {
   withRows,
 } from '../transaction/index.ts';
 import {
-  carryOut,
+  applyOutcome,
   create,
   load,
   type OperationContext,
-  overloaded,
-  uncallable,
+  refusalIfOverloaded,
+  refusalIfUncallable,
   validateInput,
 } from './creation.ts';
 import { changeDurable, startDurable } from './durable/operations.ts';
 import { forceStopped } from './force-stop.ts';
-import { authored, joinedPrincipals, subscribingPrincipal } from './principals.ts';
+import { joinedPrincipals, subscribingPrincipal, withAuthorRecorded } from './principals.ts';
 import { differingSchedule, differingWork, mergeSubmit } from './resubmit.ts';
 import { runTopicOperation } from './topics.ts';
 import { HELD_BACK, isHeld } from './uncertain.ts';
@@ -139,21 +139,21 @@ function submit(
   {
     transaction: input,
     defaults,
-    asker,
+    requester,
   }: Extract<OperationRequest, { readonly kind: 'prepare' | 'submit' }>,
 ): OperationResult {
   const stored = load(context, input.gid);
-  if (stored !== undefined && isHeld(stored) && asker?.isRescue !== true) return HELD_BACK;
+  if (stored !== undefined && isHeld(stored) && requester?.isRescue !== true) return HELD_BACK;
   const strict = defaults.strictResubmit;
   if (input.type === 'workflow' || stored?.definition.type === 'workflow') {
     const { timeMs } = context;
-    return carryOut(context, stored, endWorkflow(stored, input, { timeMs, strict }));
+    return applyOutcome(context, stored, endWorkflow(stored, input, { timeMs, strict }));
   }
   if (stored === undefined)
     return lostPrepare(context, input) ?? create(context, input, defaults, true);
   switch (stored.state.status) {
     case 'prepared':
-      return submitPrepared(context, stored, input, defaults, asker?.isRescue === true);
+      return submitPrepared(context, stored, input, defaults, requester?.isRescue === true);
     case 'submitted': {
       // The rows are the stored ones, never generated again (docs/protocol.md §12.1).
       const refused = strict ? undefined : refusalOfRepeat(input, stored);
@@ -239,7 +239,8 @@ function submitPrepared(
     state: draft,
   };
   return (
-    uncallable(after, pattern) ?? success(context.table.save(stored, after, { opId: context.opId }))
+    refusalIfUncallable(after, pattern) ??
+    success(context.table.save(stored, after, { opId: context.opId }))
   );
 }
 
@@ -269,7 +270,7 @@ function tryAgain(context: OperationContext, stored: Transaction): OperationResu
   const { timeMs: dueMs } = context;
   const result = success(stored);
   return hasPlannedAttempt(stored, dueMs)
-    ? carryOut(context, stored, { result, after: retryNow(stored, dueMs), dueMs })
+    ? applyOutcome(context, stored, { result, after: retryNow(stored, dueMs), dueMs })
     : result;
 }
 
@@ -279,19 +280,19 @@ function tryAgain(context: OperationContext, stored: Transaction): OperationResu
 function abort(context: OperationContext, request: Request<'abort'>): OperationResult {
   const stored = load(context, request.gid);
   if (stored === undefined) return unknownGid(request.gid);
-  if (isHeld(stored) && request.asker?.isRescue !== true) return HELD_BACK;
+  if (isHeld(stored) && request.requester?.isRescue !== true) return HELD_BACK;
   const { definition, state } = stored;
   // The client of another transaction must not drop a message whose sender may have committed.
   const isOther = request.type !== '' && request.type !== definition.type;
-  const answer = isOther
+  const outcome = isOther
     ? undefined
     : context.patterns[definition.type]?.abort?.(stored, request, context.timeMs);
-  if (answer === undefined)
+  if (outcome === undefined)
     return failure(
       `trans type: '${definition.type}' current status '${state.status}', cannot abort.`,
     );
-  const after = withReplayPlanned(stored, answer.after ?? stored, context);
-  return carryOut(context, stored, { ...answer, after });
+  const after = withReplayPlanned(stored, outcome.after ?? stored, context);
+  return applyOutcome(context, stored, { ...outcome, after });
 }
 
 /** The type must match. Branch ids are opaque: clients pad and nest them as they like. */
@@ -306,16 +307,17 @@ function registerBranch(context: OperationContext, request: RegisterRequest): Op
   if (stored !== undefined && isHeld(stored)) return HELD_BACK;
   const pattern =
     stored?.definition.type === registration.kind ? context.patterns[registration.kind] : undefined;
-  const answer =
+  const outcome =
     stored === undefined
       ? undefined
       : pattern?.register?.(stored, request, context.timeMs, context.clusterVersion);
-  if (answer === undefined) return failure(`no trans with gid: ${gid} status: prepared found`);
+  if (outcome === undefined) return failure(`no trans with gid: ${gid} status: prepared found`);
   // The steps of a workflow only record what its client has done, and are never called.
   const isCounted = context.fullTargets !== undefined && registration.kind !== 'workflow';
-  const counted = isCounted ? answer.after?.definition : undefined;
-  const refusal = counted && overloaded(context, counted, stored?.definition.branches.length);
-  return refusal ?? carryOut(context, stored, authored(context, stored, answer));
+  const counted = isCounted ? outcome.after?.definition : undefined;
+  const refusal =
+    counted && refusalIfOverloaded(context, counted, stored?.definition.branches.length);
+  return refusal ?? applyOutcome(context, stored, withAuthorRecorded(context, stored, outcome));
 }
 
 /** Also returns an existing workflow in any status, whose progress the client replays. */
@@ -328,7 +330,7 @@ function prepareWorkflow(
     if (isHeld(stored)) return HELD_BACK;
     const differsIn = isDurable(stored) ? 'trans_type' : differingWork(input, stored.definition);
     if (differsIn !== undefined) return cannotPrepare(stored, differsIn);
-    return carryOut(context, stored, startWorkflow(stored, input.workflowRun, context));
+    return applyOutcome(context, stored, startWorkflow(stored, input.workflowRun, context));
   }
   return input.type === 'workflow'
     ? create(context, input, defaults, false)

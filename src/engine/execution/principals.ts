@@ -11,7 +11,7 @@
 //        others. An admin is none, as in PR4.
 
 import { type Actor, PROVIDERS_VERSION } from '../commands/index.ts';
-import type { Answer } from '../patterns/index.ts';
+import type { RequestOutcome } from '../patterns/index.ts';
 import type {
   Transaction,
   TransactionDefinition,
@@ -24,7 +24,7 @@ const TOO_MANY = ':too-many';
 const ANONYMOUS = ':anonymous';
 const ADMIN = ':admin';
 
-export interface Authored {
+export interface AuthorContext {
   readonly actor?: Actor | undefined;
   readonly clusterVersion?: number | undefined;
 }
@@ -35,14 +35,17 @@ function principalOf(actor: Actor | undefined): string {
   return actor.method === 'token' ? actor.name : `${actor.method}:${actor.name}`;
 }
 
-export function firstPrincipals({ actor, clusterVersion = 0 }: Authored): string[] | undefined {
+export function firstPrincipals({
+  actor,
+  clusterVersion = 0,
+}: AuthorContext): string[] | undefined {
   if (clusterVersion < PROVIDERS_VERSION) return undefined;
   const principal = principalOf(actor);
   return principal === ANONYMOUS ? undefined : [principal];
 }
 
 /** What a topic records with a new subscriber. Undefined: not known. */
-export function subscribingPrincipal(context: Authored): string | undefined {
+export function subscribingPrincipal(context: AuthorContext): string | undefined {
   const [principal] = firstPrincipals(context) ?? [];
   return principal !== undefined && context.actor?.roles.includes('admin') ? ADMIN : principal;
 }
@@ -64,7 +67,7 @@ export function subscribedRows(
 /** Adds the actor to the principals. Returns the same array if it is among them already. */
 export function joinedPrincipals(
   { options: { principals } }: TransactionDefinition,
-  { actor }: Authored,
+  { actor }: AuthorContext,
 ): readonly string[] | undefined {
   const principal = principalOf(actor);
   if (principals === undefined || principals.includes(principal)) return principals;
@@ -73,16 +76,16 @@ export function joinedPrincipals(
 }
 
 /** Makes the actor a principal if the outcome changes the definition, which a repeat does not. */
-export function authored(
-  context: Authored,
+export function withAuthorRecorded(
+  context: AuthorContext,
   stored: Transaction | undefined,
-  answer: Answer,
-): Answer {
-  const { after } = answer;
-  if (after === undefined || after.definition === stored?.definition) return answer;
+  outcome: RequestOutcome,
+): RequestOutcome {
+  const { after } = outcome;
+  if (after === undefined || after.definition === stored?.definition) return outcome;
   const { definition, state } = after;
   const principals = joinedPrincipals(definition, context);
-  if (principals === undefined || principals === definition.options.principals) return answer;
+  if (principals === undefined || principals === definition.options.principals) return outcome;
   const options = { ...definition.options, principals };
-  return { ...answer, after: { definition: { ...definition, options }, state } };
+  return { ...outcome, after: { definition: { ...definition, options }, state } };
 }

@@ -77,8 +77,8 @@ export function differingSchedule(
   if (!isAbsent(input.customData) && !hasSameCustomData(input, stored)) return 'custom_data';
   if (type !== 'msg') return undefined;
   // Another sender would commit its change where the check-back does not look.
-  const asksElsewhere = !isAbsent(queryPrepared) && queryPrepared !== definition.queryPrepared;
-  if (state.status === 'prepared' && asksElsewhere) return 'query_prepared';
+  const hasOtherCheckBack = !isAbsent(queryPrepared) && queryPrepared !== definition.queryPrepared;
+  if (state.status === 'prepared' && hasOtherCheckBack) return 'query_prepared';
   const isNewlyConcurrent = input.options.concurrent === true && !definition.concurrent;
   return isNewlyConcurrent && !isSubmittedByCheckBack(stored) ? 'concurrent' : undefined;
 }

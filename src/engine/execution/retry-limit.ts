@@ -2,7 +2,7 @@
 // (transaction/header-options.ts). Each row counts its recorded calls, so the count survives a
 // leader change. No result is lost, so parking.ts PK1 does not apply.
 
-import { holdsUp } from '../descriptions/index.ts';
+import { blocksTransaction } from '../descriptions/index.ts';
 import {
   awaitsOperator,
   type BranchResult,
@@ -25,7 +25,8 @@ export function withRetryLimit(
   if (limit === undefined || isFinal(state.status)) return after;
   const failedCalls = (row: number): number => {
     const progress = state.branches[row];
-    return progress !== undefined && holdsUp(state.status, definition.branches[row], progress)
+    return progress !== undefined &&
+      blocksTransaction(state.status, definition.branches[row], progress)
       ? progress.attemptCount
       : 0;
   };

@@ -16,13 +16,13 @@ import { assertThat, defined } from '../../raft/index.ts';
 import type { OperationId } from '../commands/index.ts';
 import {
   allocateBytes,
+  enumValueOf,
   type Key,
   type MutableState,
   packVersioned,
   sessionKey,
   sessionResultsKey,
   unpackVersioned,
-  wordOf,
 } from '../state/index.ts';
 import { type OperationResult, TRANSACTION_STATUSES } from '../transaction/index.ts';
 
@@ -259,7 +259,7 @@ export function encodeResult(result: OperationResult): Uint8Array {
 
 export function decodeResult(bytes: Uint8Array): OperationResult {
   const fields = unpackVersioned('operation result', RESULT_VERSION, bytes);
-  const kind = wordOf(RESULT_KINDS, fields[0]);
+  const kind = enumValueOf(RESULT_KINDS, fields[0]);
   if (kind === 'error') {
     const [, message, code] = fields as readonly [number, string, string?];
     return code === undefined ? { kind, message } : { kind, message, code };
@@ -276,6 +276,12 @@ export function decodeResult(bytes: Uint8Array): OperationResult {
     boolean,
     string?,
   ];
-  const result = { kind, gid, status: wordOf(TRANSACTION_STATUSES, status), count, waitResult };
+  const result = {
+    kind,
+    gid,
+    status: enumValueOf(TRANSACTION_STATUSES, status),
+    count,
+    waitResult,
+  };
   return json === undefined ? result : { ...result, json };
 }

@@ -187,8 +187,9 @@ export function publishProblem(
     if (urls.length === 0) return error('topic not found');
     const isTopic = topicOf(step) !== undefined;
     // dtm would retry such a URL forever (docs/protocol.md §12.13). It may be meant for gRPC.
-    const odd = byHttpOnly && isTopic ? urls.find((url) => !isCallableByHttp(url)) : undefined;
-    if (odd !== undefined) return error(`steps: the subscriber ${odd} is not called by HTTP`);
+    const invalid = byHttpOnly && isTopic ? urls.find((url) => !isCallableByHttp(url)) : undefined;
+    if (invalid !== undefined)
+      return error(`steps: the subscriber ${invalid} is not called by HTTP`);
     // The request was checked only against its own URLs (docs/protocol.md §12.33).
     if (isTopic && !byHttpOnly && !isMetadataText(input.gid) && !urls.every(isOnlyHttp)) {
       return error('gid: a subscriber is called by gRPC, which cannot send it');

@@ -46,7 +46,7 @@ import {
 import type { ReadBudget } from './read-budget.ts';
 
 /** The encoded size of all transactions in the cache of decoded parts. */
-const REMEMBERED_BYTES_MAX = 8 * 1024 * 1024;
+const CACHE_BYTES_MAX = 8 * 1024 * 1024;
 
 /**
  * Revisions of a live copy of a history record begin here. A reader that still has the heads from
@@ -61,7 +61,7 @@ interface Read<T> {
   readonly value: T;
 }
 
-interface Remembered {
+interface CacheEntry {
   readonly definition: Read<TransactionDefinition>;
   readonly rows: readonly Read<RowsPart>[];
   readonly progress: readonly Read<ProgressPart>[];
@@ -69,20 +69,20 @@ interface Remembered {
 }
 
 /** Decoded parts of the transactions used last (TP3). */
-export class RememberedParts {
-  readonly #byGid = new Map<string, Remembered>();
+export class PartsCache {
+  readonly #byGid = new Map<string, CacheEntry>();
   #bytes = 0;
 
-  get(gid: string): Remembered | undefined {
+  get(gid: string): CacheEntry | undefined {
     return this.#byGid.get(gid);
   }
 
-  set(gid: string, remembered: Remembered): void {
+  set(gid: string, cached: CacheEntry): void {
     this.delete(gid);
-    this.#byGid.set(gid, remembered);
-    this.#bytes += remembered.bytes;
+    this.#byGid.set(gid, cached);
+    this.#bytes += cached.bytes;
     for (const oldest of this.#byGid.keys()) {
-      if (this.#bytes <= REMEMBERED_BYTES_MAX) break;
+      if (this.#bytes <= CACHE_BYTES_MAX) break;
       this.delete(oldest);
     }
   }
@@ -95,15 +95,15 @@ export class RememberedParts {
 
 export class TransactionParts {
   readonly #state: MutableState;
-  readonly #remembered: RememberedParts;
+  readonly #partsCache: PartsCache;
   readonly #budget: ReadBudget;
   /** The extents of the transactions that were loaded or saved in this entry. */
   readonly #extents = new Map<string, Extent>();
 
-  constructor(state: MutableState, remembered: RememberedParts, budget: ReadBudget) {
+  constructor(state: MutableState, cached: PartsCache, budget: ReadBudget) {
     this.#budget = budget;
     this.#state = state;
-    this.#remembered = remembered;
+    this.#partsCache = cached;
   }
 
   /** True if a transaction that was loaded is stored in parts. */
@@ -112,7 +112,7 @@ export class TransactionParts {
   }
 
   load(gid: string, definitionBytes: Uint8Array, stateBytes: Uint8Array): Transaction {
-    const known = this.#remembered.get(gid);
+    const known = this.#partsCache.get(gid);
     const head = decodeStateHead(stateBytes);
     const old = known?.definition.bytes === definitionBytes ? known.definition.value : undefined;
     let definition = old ?? decodeDefinitionHead(definitionBytes);
@@ -144,7 +144,7 @@ export class TransactionParts {
     }
     const branches = joined(progress, (part) => part.branches);
     const read = { bytes: definitionBytes, value: definition };
-    this.#remembered.set(gid, { definition: read, rows, progress, bytes: size });
+    this.#partsCache.set(gid, { definition: read, rows, progress, bytes: size });
     this.#extents.set(gid, head.extent);
     return { definition, state: head.stateWith(definition, branches) };
   }
@@ -221,7 +221,7 @@ export class TransactionParts {
       this.#state.delete(payloadKey(gid, part));
     }
     this.#extents.delete(gid);
-    this.#remembered.delete(gid);
+    this.#partsCache.delete(gid);
     return 2 * partCount(extent) + extent.payloadParts;
   }
 

@@ -22,7 +22,7 @@ import type {
   TransactionChange,
 } from '../commands/index.ts';
 import { LARGE_HISTORY_VERSION } from '../commands/index.ts';
-import { holdsUp } from '../descriptions/index.ts';
+import { blocksTransaction } from '../descriptions/index.ts';
 import type { Patterns } from '../patterns/index.ts';
 import {
   decodeTransaction,
@@ -66,21 +66,21 @@ import { assertValidChange } from './assertions.ts';
 import { isDeferred, markDeferredHistory } from './deferred-history.ts';
 import { changesOfRelatives } from './durable/child-reports.ts';
 import { withKeysSettled } from './keys.ts';
-import { settled } from './parking.ts';
+import { unparkedOnStatusChange } from './parking.ts';
 import type { ReadBudget } from './read-budget.ts';
-import { type IsLarge, type RememberedParts, TransactionParts } from './transaction-parts.ts';
+import { type IsLarge, type PartsCache, TransactionParts } from './transaction-parts.ts';
 
 /** What the tables of all entries share. */
-export interface TableBasis {
+export interface TableDeps {
   readonly patterns: Patterns;
   readonly isLarge: IsLarge;
-  readonly remembered: RememberedParts;
+  readonly partsCache: PartsCache;
   readonly running: RunningTransactions;
   readonly statusListeners: readonly StatusListener[];
   readonly budget: ReadBudget;
 }
 
-interface SavedBy {
+interface SaveOptions {
   readonly opId?: OperationId;
   readonly dueMs?: number;
   /** The transaction has ended elsewhere, so it is no event for webhooks and metrics. */
@@ -99,7 +99,7 @@ interface RecordKeys {
   readonly state: Key;
 }
 
-interface Remembered extends Records {
+interface CacheEntry extends Records {
   readonly keys: RecordKeys;
   readonly transaction: Transaction;
   /** The shared block that was in use when the records were written (format.ts). */
@@ -107,33 +107,33 @@ interface Remembered extends Records {
 }
 
 /** Enough for some 5,000 small transactions. The others are decoded when a command needs them. */
-const REMEMBERED_BYTES_MAX = 32 * 1024 * 1024;
+const CACHE_BYTES_MAX = 32 * 1024 * 1024;
 /** Approximate memory of an entry besides its records: objects and GC headroom. */
-const REMEMBERED_OVERHEAD_BYTES = 6 * 1024;
+const CACHE_OVERHEAD_BYTES = 6 * 1024;
 /** One record keeps its whole block in memory, so those of older blocks are evicted. */
-const REMEMBERED_BLOCKS_MAX = REMEMBERED_BYTES_MAX / SHARED_BLOCK_BYTES;
+const CACHE_BLOCKS_MAX = CACHE_BYTES_MAX / SHARED_BLOCK_BYTES;
 
 /** Unfinished transactions, so that their records need not be decoded for each result. */
 export class RunningTransactions {
-  readonly #byGid = new SlotMap<string, Remembered>();
+  readonly #byGid = new SlotMap<string, CacheEntry>();
   #bytes = 0;
   #blockNumber = 0;
 
-  get(gid: string): Remembered | undefined {
+  get(gid: string): CacheEntry | undefined {
     return this.#byGid.get(gid);
   }
 
-  set(gid: string, remembered: Remembered): void {
+  set(gid: string, cached: CacheEntry): void {
     this.delete(gid);
-    this.#byGid.set(gid, remembered);
-    this.#bytes += sizeOf(remembered);
-    const { blockNumber } = remembered;
-    if (this.#bytes <= REMEMBERED_BYTES_MAX && blockNumber === this.#blockNumber) return;
+    this.#byGid.set(gid, cached);
+    this.#bytes += sizeOf(cached);
+    const { blockNumber } = cached;
+    if (this.#bytes <= CACHE_BYTES_MAX && blockNumber === this.#blockNumber) return;
     this.#blockNumber = blockNumber;
-    for (const longest of this.#byGid.keys()) {
-      const age = blockNumber - (this.#byGid.get(longest)?.blockNumber ?? 0);
-      if (this.#bytes <= REMEMBERED_BYTES_MAX && age < REMEMBERED_BLOCKS_MAX) return;
-      this.delete(longest);
+    for (const oldest of this.#byGid.keys()) {
+      const age = blockNumber - (this.#byGid.get(oldest)?.blockNumber ?? 0);
+      if (this.#bytes <= CACHE_BYTES_MAX && age < CACHE_BLOCKS_MAX) return;
+      this.delete(oldest);
     }
   }
 
@@ -151,13 +151,13 @@ export class RunningTransactions {
 }
 
 function sizeOf({ definition, state }: Records): number {
-  return definition.length + state.length + REMEMBERED_OVERHEAD_BYTES;
+  return definition.length + state.length + CACHE_OVERHEAD_BYTES;
 }
 
 export class TransactionTable {
   readonly #changes: TransactionChange[];
   readonly #state: MutableState;
-  readonly #basis: TableBasis;
+  readonly #deps: TableDeps;
   readonly #parts: TransactionParts;
   readonly #timeMs: number;
   readonly #hasLargeHistory: boolean;
@@ -169,21 +169,21 @@ export class TransactionTable {
   /** Adds to `changes`. */
   constructor(
     state: MutableState,
-    basis: TableBasis,
+    deps: TableDeps,
     { timeMs, clusterVersion = 0 }: Pick<CommandEntry, 'timeMs' | 'clusterVersion'>,
     changes: TransactionChange[],
   ) {
     this.#changes = changes;
     this.#state = state;
-    this.#basis = basis;
-    this.#parts = new TransactionParts(state, basis.remembered, basis.budget);
+    this.#deps = deps;
+    this.#parts = new TransactionParts(state, deps.partsCache, deps.budget);
     this.#timeMs = timeMs;
     this.#hasLargeHistory = clusterVersion >= LARGE_HISTORY_VERSION;
   }
 
   /** A command that goes through many transactions ends when this is true. */
   get hasReadEnough(): boolean {
-    return this.#basis.budget.isSpent;
+    return this.#deps.budget.isSpent;
   }
 
   load(gid: string): Transaction | undefined {
@@ -191,7 +191,7 @@ export class TransactionTable {
     if (stored === undefined) return undefined;
     const { definition, state } = stored;
     if (isInParts(state)) return this.#parts.load(gid, definition, state);
-    const known = this.#basis.running.get(gid);
+    const known = this.#deps.running.get(gid);
     return known?.state === state && known.definition === definition
       ? known.transaction
       : decodeTransaction(definition, state);
@@ -200,7 +200,7 @@ export class TransactionTable {
   /** The encoded state, which changes with every change of the transaction. */
   readState(gid: string): Uint8Array | undefined {
     const bytes = this.#state.get(stateKey(gid));
-    this.#basis.budget.spend(1, bytes?.length);
+    this.#deps.budget.spend(1, bytes?.length);
     return bytes;
   }
 
@@ -219,7 +219,7 @@ export class TransactionTable {
 
   #keysOf(gid: string): RecordKeys {
     if (this.#lastKeys?.gid !== gid) {
-      const known = this.#basis.running.get(gid)?.keys;
+      const known = this.#deps.running.get(gid)?.keys;
       this.#lastKeys = known ?? { gid, definition: definitionKey(gid), state: stateKey(gid) };
     }
     return this.#lastKeys;
@@ -229,7 +229,7 @@ export class TransactionTable {
     const keys = this.#keysOf(gid);
     const definition = this.#state.get(keys.definition);
     const state = this.#state.get(keys.state);
-    this.#basis.budget.spend(2, (definition?.length ?? 0) + (state?.length ?? 0));
+    this.#deps.budget.spend(2, (definition?.length ?? 0) + (state?.length ?? 0));
     if (definition === undefined && state === undefined) return undefined;
     // A transaction that has lost one of them must not count as new: it would run again.
     if (definition === undefined || state === undefined) {
@@ -241,7 +241,7 @@ export class TransactionTable {
   #historyRecords(gid: string): Records | undefined {
     const record = historyRecordOf(this.#state, gid);
     if (record !== undefined)
-      this.#basis.budget.spend(1, record.definition.length + record.state.length);
+      this.#deps.budget.spend(1, record.definition.length + record.state.length);
     return record;
   }
 
@@ -265,15 +265,19 @@ export class TransactionTable {
    * Replaces `before` and its index keys, and reports the change. The pattern sets the due time
    * unless the command does. If it throws, nothing is written.
    */
-  save(before: Transaction | undefined, after: Transaction, by: SavedBy = {}): Transaction {
-    const decided = withKeysSettled(this.#state, settled(before, after), this.#timeMs);
+  save(before: Transaction | undefined, after: Transaction, by: SaveOptions = {}): Transaction {
+    const decided = withKeysSettled(
+      this.#state,
+      unparkedOnStatusChange(before, after),
+      this.#timeMs,
+    );
     const dueMs = by.dueMs ?? this.#dueMs(decided);
     const saved = dueMs === decided.state.dueMs ? decided : withDue(decided, dueMs);
     if (before !== undefined) assertValidChange(before, saved);
     const stored = this.#store(before, saved);
     if (by.isHistorical === true) return stored;
     if (before?.state.status !== saved.state.status) {
-      for (const listener of this.#basis.statusListeners)
+      for (const listener of this.#deps.statusListeners)
         listener.statusChanged(this.#state, before?.state.status, saved, this.#timeMs);
     }
     // Listeners get the payloads that came with the command, even if these are stored apart.
@@ -287,8 +291,8 @@ export class TransactionTable {
   }
 
   /** As `save`, for a version with other rows and all its payloads (durable/continuation.ts). */
-  replace(before: Transaction | undefined, after: Transaction, by: SavedBy): Transaction {
-    this.#basis.budget.spend(this.#parts.remove(after.definition.gid));
+  replace(before: Transaction | undefined, after: Transaction, by: SaveOptions): Transaction {
+    this.#deps.budget.spend(this.#parts.remove(after.definition.gid));
     return this.save(before, after, by);
   }
 
@@ -337,7 +341,7 @@ export class TransactionTable {
   #enterHistoryWhole(before: Transaction | undefined, after: Transaction): Transaction | undefined {
     const definition = this.#parts.withPayloads(after.definition);
     if (definition === undefined) return undefined;
-    this.#basis.budget.spend(this.#parts.remove(definition.gid));
+    this.#deps.budget.spend(this.#parts.remove(definition.gid));
     const records = { definition: encodeDefinition(definition), state: encodeState(after.state) };
     this.#enterHistory(before, after, records);
     return { definition, state: after.state };
@@ -359,12 +363,12 @@ export class TransactionTable {
     this.#state.put(historyKey(keys.gid), record, true);
     const present = before === undefined ? [] : this.#indexesOf(before);
     this.#state.reindex(gidBytes(keys.gid), present, historyIndexesOf(after));
-    this.#basis.running.delete(keys.gid);
+    this.#deps.running.delete(keys.gid);
   }
 
   #isInParts(before: Transaction | undefined, { definition }: Transaction): boolean {
     const isChanged = before?.definition !== definition;
-    return this.#parts.has(definition.gid) || (isChanged && this.#basis.isLarge(definition));
+    return this.#parts.has(definition.gid) || (isChanged && this.#deps.isLarge(definition));
   }
 
   #write(before: Transaction | undefined, after: Transaction): Transaction {
@@ -376,12 +380,12 @@ export class TransactionTable {
     if (isChanged) this.#state.put(keys.definition, encodeDefinition(definition), isNew);
     const stateBytes = encodeState(state);
     this.#state.put(keys.state, stateBytes, isNew);
-    this.#remember(after, keys, stateBytes);
+    this.#cache(after, keys, stateBytes);
     return after;
   }
 
-  #remember(transaction: Transaction, keys: RecordKeys, state: Uint8Array): void {
-    const { running } = this.#basis;
+  #cache(transaction: Transaction, keys: RecordKeys, state: Uint8Array): void {
+    const { running } = this.#deps;
     const isOver = isFinal(transaction.state.status);
     const definition = isOver ? undefined : this.#state.get(keys.definition);
     if (definition === undefined) {
@@ -396,7 +400,7 @@ export class TransactionTable {
     const { gid } = transaction.definition;
     this.#state.delete(definitionKey(gid));
     this.#state.delete(stateKey(gid));
-    this.#basis.budget.spend(this.#parts.remove(gid));
+    this.#deps.budget.spend(this.#parts.remove(gid));
     this.#state.reindex(gidBytes(gid), this.#indexesOf(transaction), []);
     this.#report(transaction, undefined, undefined);
   }
@@ -405,7 +409,7 @@ export class TransactionTable {
     const { status, parked } = transaction.state;
     if (isFinal(status)) return undefined;
     if (parked !== undefined) return parked.untilMs;
-    const pattern = this.#basis.patterns[transaction.definition.type];
+    const pattern = this.#deps.patterns[transaction.definition.type];
     if (pattern === undefined) throw new Error(`${transaction.definition.type} has no pattern`);
     return pattern.dueMs(transaction, this.#timeMs);
   }
@@ -517,7 +521,7 @@ function stuckIndexes({ definition, state }: Transaction): readonly string[] {
     const branch = definition.branches[row];
     const progress = state.branches[row];
     if (branch === undefined || progress === undefined) continue;
-    if (!holdsUp(state.status, branch, progress)) continue;
+    if (!blocksTransaction(state.status, branch, progress)) continue;
     const errorClass = lastAttempt(progress)?.outcome;
     if (errorClass === undefined || errorClass === 'success') continue;
     const { url } = branch;

@@ -45,7 +45,7 @@ export function mayBeUncommitted(origin: Origin | undefined, { state }: Transact
   return state.parked?.reason === HELD_UNCOMMITTED || gids === 'all' || gids.includes(state.gid);
 }
 
-export function held(
+export function withHold(
   transaction: Transaction,
   isUncommitted: boolean,
   timeMs: number,
@@ -59,7 +59,7 @@ export function held(
 export function isFromClient(request: OperationRequest): boolean {
   const { kind } = request;
   if (kind === 'directive' || kind === 'forceStop' || kind === 'releaseQuarantine') return false;
-  return request.asker?.isRescue !== true;
+  return request.requester?.isRescue !== true;
 }
 
 export const QUARANTINED: OperationResult = {

@@ -12,15 +12,15 @@ import type { HistoryFile } from './history-file.ts';
 import { historyPath } from './history-file.ts';
 import { mergeInto } from './merge.ts';
 import { chooseMerge } from './merge-policy.ts';
-import { type RepairPorts, repairFile } from './repair.ts';
+import { type RepairDeps, repairFile } from './repair.ts';
 
-export interface CompactorPorts extends Omit<RepairPorts, 'fetch' | 'pause'> {
+export interface CompactorDeps extends Omit<RepairDeps, 'fetch' | 'pause'> {
   readonly clock: Clock;
   readonly logger: Pick<Logger, 'info' | 'warn'>;
   readonly fatal: Fatal;
   spaceLow(): boolean;
   /** Called at the start of each attempt to repair the file. */
-  fetcherFor(damaged: DamagedFile): RepairPorts['fetch'];
+  fetcherFor(damaged: DamagedFile): RepairDeps['fetch'];
 }
 
 const MERGE_RETRY_MS = 10_000;
@@ -32,7 +32,7 @@ const REPAIR_REST_MS_MAX = 60_000;
 
 export class Compactor {
   readonly #history: History;
-  readonly #ports: CompactorPorts;
+  readonly #deps: CompactorDeps;
   #running: Promise<void> | undefined;
   #isWokenAgain = false;
   #mergesFromMs = Number.NEGATIVE_INFINITY;
@@ -42,9 +42,9 @@ export class Compactor {
   #abortFetch: (() => void) | undefined;
   #isStopped = false;
 
-  constructor(history: History, ports: CompactorPorts) {
+  constructor(history: History, deps: CompactorDeps) {
     this.#history = history;
-    this.#ports = ports;
+    this.#deps = deps;
   }
 
   /** To be called at the start, and whenever files were added or found damaged. */
@@ -73,7 +73,7 @@ export class Compactor {
   }
 
   async #repairAll(): Promise<void> {
-    const { clock } = this.#ports;
+    const { clock } = this.#deps;
     const startedMs = clock.monotonicMs();
     for (const damaged of this.#history.damaged) await this.#tryRepair(damaged);
     if (this.#history.damaged.length === 0) this.#failedRepairCount = 0;
@@ -91,36 +91,36 @@ export class Compactor {
   }
 
   async #tryRepair(damaged: DamagedFile): Promise<void> {
-    const ports = this.#ports;
+    const deps = this.#deps;
     const history = this.#history;
     const file = historyPath(history.folder.directory, damaged.entry.number);
     try {
       await this.#pause();
       // The file may have expired meanwhile.
-      if (ports.spaceLow() || !history.damaged.includes(damaged)) return;
-      const fetch = ports.fetcherFor(damaged);
+      if (deps.spaceLow() || !history.damaged.includes(damaged)) return;
+      const fetch = deps.fetcherFor(damaged);
       const isRepaired = await repairFile(history, damaged, {
-        ...ports,
+        ...deps,
         fetch: (range) => this.#unlessStopped(fetch(range)),
         pause: () => this.#pause(),
       });
       if (!isRepaired) return;
-      ports.logger.info({ file }, 'a history file was repaired');
-      await ports.flush();
+      deps.logger.info({ file }, 'a history file was repaired');
+      await deps.flush();
     } catch (error) {
       if (error instanceof InvariantViolation) this.#fail(error);
       if (!this.#isStopped)
-        ports.logger.warn({ file, error: messageOf(error) }, 'a history file was not repaired');
+        deps.logger.warn({ file, error: messageOf(error) }, 'a history file was not repaired');
     }
   }
 
   /** False if there is nothing to merge or to read now. */
   async #tryMerge(): Promise<boolean> {
-    const { clock, logger } = this.#ports;
+    const { clock, logger } = this.#deps;
     if (clock.monotonicMs() < this.#mergesFromMs) return false;
     const { damaged } = this.#history;
     try {
-      await this.#history.folder.tidy();
+      await this.#history.folder.deleteOrphans();
       const isExtended = await this.#history.extendGidFilter(() => this.#isStopped);
       return (await this.#merge()) || isExtended;
     } catch (error) {
@@ -138,8 +138,8 @@ export class Compactor {
     const history = this.#history;
     const { folder } = history;
     const choose = (bytesMax?: number) =>
-      chooseMerge(history.healthyFiles, this.#ports.nowMs(), folder.config, bytesMax);
-    if (choose().length === 0 || this.#ports.spaceLow()) return false;
+      chooseMerge(history.healthyFiles, this.#deps.nowMs(), folder.config, bytesMax);
+    if (choose().length === 0 || this.#deps.spaceLow()) return false;
     const inputs = choose((await folder.files.freeBytes(folder.directory)) / 2);
     if (inputs.length === 0) return false;
     const { watermarkMs, ...view } = history.view(inputs);
@@ -167,7 +167,7 @@ export class Compactor {
   /** Other errors are retried, but a bug could replace good files by wrong ones. */
   #fail(error: InvariantViolation): void {
     this.#isStopped = true;
-    this.#ports.fatal(error, { component: 'history' });
+    this.#deps.fatal(error, { component: 'history' });
   }
 
   /** Resolves to undefined on `stop`, so that closing the store does not wait for a peer. */
@@ -180,7 +180,7 @@ export class Compactor {
   }
 
   async #pause(): Promise<void> {
-    await new Promise<void>((resolve) => this.#ports.clock.defer(resolve));
+    await new Promise<void>((resolve) => this.#deps.clock.defer(resolve));
     if (this.#isStopped) throw new Error('the store is closing');
   }
 }

@@ -9,13 +9,13 @@ import {
 } from '../state/index.ts';
 import { Pairs } from './block.ts';
 import { HistoryDamage } from './errors.ts';
-import type { FileEntry, FileFacts } from './file-index.ts';
+import type { FileEntry, FileStats } from './file-index.ts';
 import type { HistoryFile } from './history-file.ts';
 import type { Pair } from './records.ts';
 
 export interface DamagedFile {
   readonly entry: FileEntry;
-  readonly facts: FileFacts;
+  readonly stats: FileStats;
   /** Undefined if the file is lost, so it may have had any gid. */
   readonly file: HistoryFile | undefined;
   /** Names the path and the cause. */
@@ -23,25 +23,25 @@ export interface DamagedFile {
 }
 
 /** For a lost file whose manifest was written before 0.15. */
-export const UNKNOWN_FACTS: FileFacts = {
+export const UNKNOWN_STATS: FileStats = {
   transactionCount: -1,
   firstExpiryMs: 0,
   lastExpiryMs: 2 ** 48 - 2,
 };
 
 /** The keys by expiry that the file had. */
-export function expiryRangeOf({ firstExpiryMs, lastExpiryMs }: FileFacts): KeyRange {
+export function expiryRangeOf({ firstExpiryMs, lastExpiryMs }: FileStats): KeyRange {
   return { gte: keyByExpiry(firstExpiryMs, ''), lt: keyByExpiry(lastExpiryMs + 1, '') };
 }
 
 /** Whether a lost file may have had keys in `range`. */
-export function mayHaveHad({ facts }: DamagedFile, range: KeyRange): boolean {
-  const records = expiryRangeOf(facts);
+export function mayHaveHad({ stats }: DamagedFile, range: KeyRange): boolean {
+  const records = expiryRangeOf(stats);
   const otherIndexes = { gte: keyByExpiry(2 ** 48 - 1, ''), lt: HISTORY_INDEXES.lt };
   return [records, otherIndexes].some(({ gte, lt }) => gte < range.lt && range.gte < lt);
 }
 
-export type Salvaged =
+export type SalvagedBlock =
   | { readonly kind: 'records'; readonly records: readonly Pair[] }
   /** Keys by expiry whose records cannot be read. */
   | { readonly kind: 'gap'; readonly range: KeyRange };
@@ -51,11 +51,11 @@ export type Salvaged =
  * them leaves no gap. @throws what reading throws, except for damage.
  */
 export async function* salvage(
-  { file, facts }: DamagedFile,
+  { file, stats }: DamagedFile,
   watermarkMs: () => number,
-): AsyncGenerator<Salvaged, void> {
+): AsyncGenerator<SalvagedBlock, void> {
   if (file === undefined) {
-    if (facts.lastExpiryMs > watermarkMs()) yield { kind: 'gap', range: expiryRangeOf(facts) };
+    if (stats.lastExpiryMs > watermarkMs()) yield { kind: 'gap', range: expiryRangeOf(stats) };
     return;
   }
   const { index } = file;

@@ -17,7 +17,7 @@ const HEAD_BYTES = 21;
 const HINT_BYTES = 9;
 const ROW_BYTES = 19 + HINT_BYTES;
 
-export interface BlockFacts {
+export interface BlockStats {
   readonly bytes: number;
   readonly checksum: number;
   readonly lastExpiryMs: number;
@@ -26,7 +26,7 @@ export interface BlockFacts {
   readonly lastKey: Key;
 }
 
-export interface FileFacts {
+export interface FileStats {
   readonly transactionCount: number;
   readonly firstExpiryMs: number;
   readonly lastExpiryMs: number;
@@ -41,15 +41,15 @@ export interface FileEntry {
 }
 
 export function encodeIndex(
-  facts: FileFacts,
-  blocks: readonly BlockFacts[],
+  stats: FileStats,
+  blocks: readonly BlockStats[],
   bloom: Uint8Array,
 ): Uint8Array {
   const table = Buffer.alloc(HEAD_BYTES + ROW_BYTES * blocks.length);
   table.writeUInt8(FORMAT, 0);
-  table.writeUInt32BE(facts.transactionCount, 1);
-  table.writeUIntBE(facts.firstExpiryMs, 5, 6);
-  table.writeUIntBE(facts.lastExpiryMs, 11, 6);
+  table.writeUInt32BE(stats.transactionCount, 1);
+  table.writeUIntBE(stats.firstExpiryMs, 5, 6);
+  table.writeUIntBE(stats.lastExpiryMs, 11, 6);
   table.writeUInt32BE(blocks.length, 17);
   let end = 0;
   let keyEnd = table.length;
@@ -67,7 +67,7 @@ export function encodeIndex(
   return Buffer.concat([table, keys, bloom]);
 }
 
-export class FileIndex implements FileFacts {
+export class FileIndex implements FileStats {
   readonly transactionCount: number;
   readonly firstExpiryMs: number;
   readonly lastExpiryMs: number;
@@ -129,7 +129,7 @@ export class FileIndex implements FileFacts {
     return { gte, lt: `${this.lastKeyOf(block)}\x00` };
   }
 
-  factsOf(block: number): BlockFacts {
+  statsOf(block: number): BlockStats {
     return {
       bytes: this.bytesOf(block),
       checksum: this.checksumOf(block),

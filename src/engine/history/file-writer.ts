@@ -22,7 +22,7 @@ import {
 } from './block.ts';
 import { addToBloom, newBloom } from './bloom.ts';
 import { deflatedBytesMax, type HistoryConfig } from './config.ts';
-import { type BlockFacts, encodeIndex, FileIndex } from './file-index.ts';
+import { type BlockStats, encodeIndex, FileIndex } from './file-index.ts';
 import { HistoryFile } from './history-file.ts';
 
 export class FileWriter {
@@ -33,8 +33,8 @@ export class FileWriter {
   readonly #hash = new KeyHash();
   readonly #pairs = new PairsBuilder();
   readonly #records = new RecordBlocks();
-  readonly #blocks: BlockFacts[] = [];
-  readonly #facts = { transactionCount: 0, firstExpiryMs: 2 ** 48 - 1, lastExpiryMs: 0 };
+  readonly #blocks: BlockStats[] = [];
+  readonly #stats = { transactionCount: 0, firstExpiryMs: 2 ** 48 - 1, lastExpiryMs: 0 };
   /** The first key of the block that is being filled. */
   #firstKey: Key = '';
   #group = '';
@@ -42,7 +42,7 @@ export class FileWriter {
   #lastExpiryMs = 0;
   #unwritten: Uint8Array[] = [];
   /** Counted before compression, so that it also measures the work since the last `drain`. */
-  #gatheredBytes = 0;
+  #bufferedBytes = 0;
   #offset = 0;
 
   /** `handle` is that of a new file, which will hold at most `transactionsMax` transactions. */
@@ -59,7 +59,7 @@ export class FileWriter {
 
   /** True when the caller should await `drain`. */
   get isFull(): boolean {
-    return this.#gatheredBytes >= this.#config.runBytes;
+    return this.#bufferedBytes >= this.#config.runBytes;
   }
 
   /** For an index without records, `value` may be the whole record. */
@@ -84,21 +84,21 @@ export class FileWriter {
   /**
    * Copies a block of another file unchanged. Not for blocks of gids, which the filter must see.
    */
-  copy(block: Uint8Array, facts: BlockFacts): void {
-    assertThat(facts.lastKey > this.#lastKey, 'the blocks of a history file ascend');
-    assertThat(block.length === facts.bytes, 'a copied block has the size that the index records');
+  copy(block: Uint8Array, stats: BlockStats): void {
+    assertThat(stats.lastKey > this.#lastKey, 'the blocks of a history file ascend');
+    assertThat(block.length === stats.bytes, 'a copied block has the size that the index records');
     this.#endBlock();
-    this.#lastKey = facts.lastKey;
-    this.#blocks.push(facts);
+    this.#lastKey = stats.lastKey;
+    this.#blocks.push(stats);
     this.#unwritten.push(block);
-    this.#gatheredBytes += block.length;
+    this.#bufferedBytes += block.length;
   }
 
   async drain(): Promise<void> {
     const bytes = Buffer.concat(this.#unwritten);
     const offset = this.#offset;
     this.#unwritten = [];
-    this.#gatheredBytes = 0;
+    this.#bufferedBytes = 0;
     this.#offset += bytes.length;
     await this.#handle.writeAt(offset, bytes);
   }
@@ -106,7 +106,7 @@ export class FileWriter {
   /** Resolves when the content is durable. The caller syncs the directory. */
   async finish(): Promise<HistoryFile> {
     this.#endBlock();
-    const block = encodeBlock('index', encodeIndex(this.#facts, this.#blocks, this.#bloom));
+    const block = encodeBlock('index', encodeIndex(this.#stats, this.#blocks, this.#bloom));
     this.#unwritten.push(block);
     await this.drain();
     await this.#handle.datasync();
@@ -125,12 +125,12 @@ export class FileWriter {
   }
 
   #count(key: Key, expiryMs: number): void {
-    const facts = this.#facts;
+    const stats = this.#stats;
     this.#hash.take(key, 1);
     addToBloom(this.#bloom, this.#hash);
-    facts.transactionCount += 1;
-    facts.firstExpiryMs = Math.min(facts.firstExpiryMs, expiryMs);
-    facts.lastExpiryMs = Math.max(facts.lastExpiryMs, expiryMs);
+    stats.transactionCount += 1;
+    stats.firstExpiryMs = Math.min(stats.firstExpiryMs, expiryMs);
+    stats.lastExpiryMs = Math.max(stats.lastExpiryMs, expiryMs);
   }
 
   #endBlock(): void {
@@ -148,6 +148,6 @@ export class FileWriter {
     });
     this.#lastExpiryMs = 0;
     this.#unwritten.push(block);
-    this.#gatheredBytes += content.length;
+    this.#bufferedBytes += content.length;
   }
 }

@@ -12,7 +12,7 @@ export class HistoryFolder {
   readonly config: HistoryConfig;
   readonly #kept: ReadonlySet<number>;
   #lastNumber: number;
-  #tidied: Promise<void> | undefined;
+  #orphansDeleted: Promise<void> | undefined;
 
   /** `kept`: the numbers of the files that the manifest names. */
   constructor(files: HistoryFiles, directory: string, kept: number[], config: HistoryConfig) {
@@ -25,16 +25,16 @@ export class HistoryFolder {
   }
 
   /** Deletes what a crash has left, once. */
-  tidy(): Promise<void> {
-    this.#tidied ??= this.#tidy().catch((error: unknown) => {
-      this.#tidied = undefined;
+  deleteOrphans(): Promise<void> {
+    this.#orphansDeleted ??= this.#deleteOrphans().catch((error: unknown) => {
+      this.#orphansDeleted = undefined;
       throw error;
     });
-    return this.#tidied;
+    return this.#orphansDeleted;
   }
 
   async create(): Promise<{ readonly handle: FileHandle; readonly number: number }> {
-    await this.tidy();
+    await this.deleteOrphans();
     this.#lastNumber += 1;
     const number = this.#lastNumber;
     return { handle: await this.files.open(historyPath(this.directory, number), 'create'), number };
@@ -78,7 +78,7 @@ export class HistoryFolder {
     return this.files.remove(path).catch(() => undefined);
   }
 
-  async #tidy(): Promise<void> {
+  async #deleteOrphans(): Promise<void> {
     for (const name of await this.files.list(this.directory)) {
       const number = numberOfName(name);
       if (number === undefined) continue;

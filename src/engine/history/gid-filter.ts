@@ -22,7 +22,7 @@ const LOAD_MAX = 1.5;
 const LOAD_MIN = 0.25;
 const NONE: readonly HistoryFile[] = [];
 
-interface Combined {
+interface CombinedFilter {
   readonly bloom: Uint8Array;
   readonly capacity: number;
   readonly covered: WeakSet<HistoryFile>;
@@ -33,8 +33,8 @@ interface Combined {
 export class GidFilter {
   readonly #config: HistoryConfig;
   readonly #hash = new KeyHash();
-  #current: Combined | undefined;
-  #next: Combined | undefined;
+  #current: CombinedFilter | undefined;
+  #next: CombinedFilter | undefined;
   /** The files of the list `of` that `#current` does not cover. */
   #uncovered: { readonly of: readonly HistoryFile[]; readonly files: readonly HistoryFile[] } = {
     of: NONE,
@@ -94,7 +94,7 @@ export class GidFilter {
   }
 
   /** A new, empty filter, or undefined if none is needed. */
-  #successor(files: readonly HistoryFile[]): Combined | undefined {
+  #successor(files: readonly HistoryFile[]): CombinedFilter | undefined {
     const { mergeCount, fileTransactionsMax } = this.#config;
     const stored = files.reduce((sum, { index }) => sum + index.transactionCount, 0);
     const capacity = Math.max(stored, Math.ceil(fileTransactionsMax / 8));
@@ -111,7 +111,11 @@ export class GidFilter {
   }
 
   /** Resolves to false if it was stopped. */
-  async #cover(combined: Combined, file: HistoryFile, isStopped: () => boolean): Promise<boolean> {
+  async #cover(
+    combined: CombinedFilter,
+    file: HistoryFile,
+    isStopped: () => boolean,
+  ): Promise<boolean> {
     const hash = new KeyHash();
     const take = (text: string, from: number, to: number): void => {
       hash.take(text, from + 1, to);

@@ -14,9 +14,9 @@
 
 import { assertThat } from '../../raft/index.ts';
 import type { Key, KeyRange } from '../state/index.ts';
-import { type DamagedFile, expiryRangeOf, mayHaveHad, UNKNOWN_FACTS } from './damage.ts';
+import { type DamagedFile, expiryRangeOf, mayHaveHad, UNKNOWN_STATS } from './damage.ts';
 import { HistoryDamage } from './errors.ts';
-import type { FileEntry, FileFacts } from './file-index.ts';
+import type { FileEntry, FileStats } from './file-index.ts';
 import type { HistoryFolder } from './folder.ts';
 import { GidFilter } from './gid-filter.ts';
 import { HistoryFile, historyPath } from './history-file.ts';
@@ -27,7 +27,7 @@ import { scanFiles } from './scan.ts';
 export interface ManifestEntry {
   readonly entry: FileEntry;
   /** What is missing if the file is lost. Undefined in manifests from before 0.15. */
-  readonly facts: FileFacts | undefined;
+  readonly stats: FileStats | undefined;
 }
 
 export interface Manifest {
@@ -70,7 +70,7 @@ export interface ReadablePairs {
 }
 
 /** A file that is no longer in use. A lost one has nothing to release. */
-interface Retired {
+interface RetiredFile {
   readonly entry: FileEntry;
   readonly file: HistoryFile | undefined;
 }
@@ -87,7 +87,7 @@ export class History {
   /** Files written by the flush in progress. */
   #staged: HistoryFile[] = [];
   /** Files that were replaced or have expired, but that a manifest may still name. */
-  #retired: Retired[] = [];
+  #retired: RetiredFile[] = [];
   #flushedWatermarkMs: number;
   #hasUnflushedRepair = false;
 
@@ -110,7 +110,7 @@ export class History {
     return history;
   }
 
-  async #open({ entry, facts = UNKNOWN_FACTS }: ManifestEntry): Promise<void> {
+  async #open({ entry, stats = UNKNOWN_STATS }: ManifestEntry): Promise<void> {
     const { files, directory } = this.folder;
     const opened = await HistoryFile.open(files, directory, entry).catch(asDamage);
     if (opened instanceof HistoryFile) {
@@ -122,7 +122,7 @@ export class History {
       this.#add([file]);
       this.markDamaged(file, opened);
     } else {
-      this.#damaged = [...this.#damaged, { entry, facts, file: undefined, reason: opened.message }];
+      this.#damaged = [...this.#damaged, { entry, stats, file: undefined, reason: opened.message }];
     }
   }
 
@@ -212,7 +212,7 @@ export class History {
     except?: DamagedFile,
   ): Promise<ReadablePairs> {
     const lost = this.#lostAbove(watermarkMs).filter((one) => one !== except);
-    const gaps = lost.map(({ facts }) => expiryRangeOf(facts));
+    const gaps = lost.map(({ stats }) => expiryRangeOf(stats));
     const files = this.#files.filter((file) => file !== except?.file);
     const scanned = await this.#scan(files, page, watermarkMs, (gap) => gaps.push(gap));
     return { ...scanned, gaps };
@@ -253,7 +253,7 @@ export class History {
 
   #lostAbove(watermarkMs: number): readonly DamagedFile[] {
     return this.#damaged.filter(
-      ({ file, facts }) => file === undefined && isKept(facts, watermarkMs),
+      ({ file, stats }) => file === undefined && isKept(stats, watermarkMs),
     );
   }
 
@@ -279,12 +279,12 @@ export class History {
     this.#hasUnflushedRepair = false;
     const open = [...this.#files, ...this.#staged].map(({ entry, index }) => ({
       entry,
-      facts: index,
+      stats: index,
     }));
-    const kept = open.filter(({ facts }) => isKept(facts, watermarkMs));
-    const lost = this.#lostAbove(watermarkMs).map(({ entry, facts }) => ({
+    const kept = open.filter(({ stats }) => isKept(stats, watermarkMs));
+    const lost = this.#lostAbove(watermarkMs).map(({ entry, stats }) => ({
       entry,
-      facts: facts === UNKNOWN_FACTS ? undefined : facts,
+      stats: stats === UNKNOWN_STATS ? undefined : stats,
     }));
     return { watermarkMs, files: [...kept, ...lost] };
   }
@@ -295,7 +295,7 @@ export class History {
     this.#flushedWatermarkMs = watermarkMs;
     this.#retire(this.#files.filter(({ index }) => !isKept(index, watermarkMs)));
     for (const damaged of this.#damaged)
-      if (!isKept(damaged.facts, watermarkMs)) this.#retireLost(damaged);
+      if (!isKept(damaged.stats, watermarkMs)) this.#retireLost(damaged);
   }
 
   /** Deletes what the last manifest, which is durable, does not name (HF2). */
@@ -339,7 +339,7 @@ export class History {
 
   markDamaged(file: HistoryFile, { message: reason }: HistoryDamage): void {
     if (!this.healthyFiles.includes(file)) return;
-    const damaged = { entry: file.entry, facts: file.index, file, reason };
+    const damaged = { entry: file.entry, stats: file.index, file, reason };
     this.#damaged = [...this.#damaged, damaged];
     this.onDamage(damaged);
   }
@@ -379,7 +379,7 @@ export class History {
   }
 }
 
-function isKept({ lastExpiryMs }: FileFacts, watermarkMs: number): boolean {
+function isKept({ lastExpiryMs }: FileStats, watermarkMs: number): boolean {
   return lastExpiryMs > watermarkMs;
 }
 

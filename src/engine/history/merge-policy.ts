@@ -12,11 +12,11 @@
 //        rewritten a logarithmic number of times.
 
 import type { HistoryConfig } from './config.ts';
-import type { FileFacts } from './file-index.ts';
+import type { FileStats } from './file-index.ts';
 
 export interface Mergeable {
   readonly entry: { readonly number: number; readonly bytes: number };
-  readonly index: FileFacts & { readonly blockCount: number };
+  readonly index: FileStats & { readonly blockCount: number };
 }
 
 const GROWTH = 3;

@@ -38,7 +38,7 @@ export async function mergeInto(
       head !== writer.lastKey &&
       canCopy(cursor, stored.length, cursors.secondHead, config)
     ) {
-      writer.copy(stored, cursor.file.index.factsOf(cursor.block));
+      writer.copy(stored, cursor.file.index.statsOf(cursor.block));
       cursor.skipBlock();
     } else cursor.decode(stored);
     if (!writer.isFull) continue;

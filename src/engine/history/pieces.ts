@@ -100,7 +100,7 @@ export class HistoryReceiver {
       } finally {
         await file.release();
       }
-      verified.push({ entry, facts: file.index });
+      verified.push({ entry, stats: file.index });
     }
     return verified;
   }

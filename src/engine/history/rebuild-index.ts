@@ -17,13 +17,13 @@ import {
 } from './block.ts';
 import { addToBloom } from './bloom.ts';
 import { HistoryDamage } from './errors.ts';
-import { type BlockFacts, encodeIndex, type FileEntry, FileIndex } from './file-index.ts';
+import { type BlockStats, encodeIndex, type FileEntry, FileIndex } from './file-index.ts';
 
 /** @throws {HistoryDamage} if a block is damaged too; what reading throws. */
 export async function rebuildIndex(handle: FileHandle, entry: FileEntry): Promise<FileIndex> {
-  const blocks: BlockFacts[] = [];
+  const blocks: BlockStats[] = [];
   const gidKeys: Key[] = [];
-  const facts = { transactionCount: 0, firstExpiryMs: 2 ** 48 - 1, lastExpiryMs: 0 };
+  const stats = { transactionCount: 0, firstExpiryMs: 2 ** 48 - 1, lastExpiryMs: 0 };
   for (let offset = 0; offset < entry.indexOffset; ) {
     const block = await readBlock(handle, offset, entry.indexOffset);
     const pairs = new Pairs(block);
@@ -32,9 +32,9 @@ export async function rebuildIndex(handle: FileHandle, entry: FileEntry): Promis
       const expiryMs = pairs.expiryMs(at);
       lastExpiryMs = Math.max(lastExpiryMs, expiryMs);
       if (!isKeyByGid(key)) continue;
-      facts.transactionCount = gidKeys.push(key);
-      facts.firstExpiryMs = Math.min(facts.firstExpiryMs, expiryMs);
-      facts.lastExpiryMs = Math.max(facts.lastExpiryMs, expiryMs);
+      stats.transactionCount = gidKeys.push(key);
+      stats.firstExpiryMs = Math.min(stats.firstExpiryMs, expiryMs);
+      stats.lastExpiryMs = Math.max(stats.lastExpiryMs, expiryMs);
     }
     blocks.push({
       bytes: block.length,
@@ -46,7 +46,7 @@ export async function rebuildIndex(handle: FileHandle, entry: FileEntry): Promis
     offset += block.length;
   }
   // The Bloom filter takes the rest of the index.
-  const tableBytes = encodeIndex(facts, blocks, new Uint8Array(0)).length;
+  const tableBytes = encodeIndex(stats, blocks, new Uint8Array(0)).length;
   const bloomBytes = entry.bytes - entry.indexOffset - BLOCK_OVERHEAD_BYTES - tableBytes;
   const bloom = new Uint8Array(Math.max(0, bloomBytes));
   const hash = new KeyHash();
@@ -54,7 +54,7 @@ export async function rebuildIndex(handle: FileHandle, entry: FileEntry): Promis
     hash.take(key, 1);
     addToBloom(bloom, hash);
   }
-  const index = encodeBlock('index', encodeIndex(facts, blocks, bloom));
+  const index = encodeBlock('index', encodeIndex(stats, blocks, bloom));
   if (checksumOfBlock(index) !== entry.indexChecksum)
     throw new HistoryDamage('its blocks are not the ones that were written');
   return new FileIndex(contentOfBlock(index));

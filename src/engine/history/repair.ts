@@ -22,7 +22,7 @@ export interface RecordPage {
   readonly isComplete: boolean;
 }
 
-export interface RepairPorts {
+export interface RepairDeps {
   /** What peers have in `range`, and this node has nowhere else. Undefined if none responded. */
   fetch(range: KeyRange): Promise<RecordPage | undefined>;
   /** The watermark as of the applied index. */
@@ -41,15 +41,15 @@ export interface RepairPorts {
 export async function repairFile(
   history: History,
   damaged: DamagedFile,
-  ports: RepairPorts,
+  deps: RepairDeps,
 ): Promise<boolean> {
   if (damaged.file === undefined && (await reopen(history, damaged))) return true;
-  const writer = new RecordWriter(history.folder, ports.nowMs(), () => ports.pause());
+  const writer = new RecordWriter(history.folder, deps.nowMs(), () => deps.pause());
   const view = history.view(damaged.file === undefined ? [] : [damaged.file]);
   try {
-    if (!(await copyAll(history, damaged, writer, ports))) return false;
+    if (!(await copyAll(history, damaged, writer, deps))) return false;
     await writer.finish();
-    if (!(await ports.flush())) return false;
+    if (!(await deps.flush())) return false;
     history.repaired(damaged, writer.take());
     return true;
   } finally {
@@ -75,17 +75,17 @@ async function copyAll(
   history: History,
   damaged: DamagedFile,
   writer: RecordWriter,
-  ports: RepairPorts,
+  deps: RepairDeps,
 ): Promise<boolean> {
   let isComplete = true;
-  for await (const part of salvage(damaged, () => ports.watermarkMs())) {
-    await ports.pause();
+  for await (const part of salvage(damaged, () => deps.watermarkMs())) {
+    await deps.pause();
     if (part.kind === 'records') {
       await writer.add(part.records);
       continue;
     }
     for (let { gte } = part.range; gte < part.range.lt; ) {
-      const page = await ports.fetch({ gte, lt: part.range.lt });
+      const page = await deps.fetch({ gte, lt: part.range.lt });
       if (page === undefined) return false;
       await writer.add(page.records);
       isComplete &&= page.isComplete;
@@ -94,5 +94,5 @@ async function copyAll(
   }
   // With a second damaged file, some of the records that were counted may be that one's.
   const isCountProof = history.damaged.length === 1;
-  return isComplete || (isCountProof && writer.count === damaged.facts.transactionCount);
+  return isComplete || (isCountProof && writer.count === damaged.stats.transactionCount);
 }

@@ -2,7 +2,7 @@
 // have.
 
 import { expiryOfKey, type KeyRange } from '../state/index.ts';
-import { type DamagedFile, salvage, UNKNOWN_FACTS } from './damage.ts';
+import { type DamagedFile, salvage, UNKNOWN_STATS } from './damage.ts';
 import { HistoryDamage } from './errors.ts';
 import type { History } from './history.ts';
 import { piecesOf } from './pieces.ts';
@@ -49,14 +49,14 @@ export async function* salvageDamaged(
 }
 
 function lossOf(
-  { facts }: DamagedFile,
+  { stats }: DamagedFile,
   gaps: readonly KeyRange[],
   count: number,
 ): Pick<SalvagedFile, 'lostCountMax' | 'expiresMs'> {
   const [first, last] = [gaps[0], gaps.at(-1)];
   if (first === undefined || last === undefined) return { lostCountMax: 0, expiresMs: undefined };
-  if (facts === UNKNOWN_FACTS)
+  if (stats === UNKNOWN_STATS)
     return { lostCountMax: Number.POSITIVE_INFINITY, expiresMs: undefined };
   const expiresMs = { from: expiryOfKey(first.gte), to: expiryOfKey(last.lt) };
-  return { lostCountMax: facts.transactionCount - count, expiresMs };
+  return { lostCountMax: stats.transactionCount - count, expiresMs };
 }

@@ -14,7 +14,7 @@ export interface ScrubPace {
   readonly scrubRestMs: number;
 }
 
-export interface HistoryScrubPorts {
+export interface HistoryScrubDeps {
   readonly clock: Clock;
   /** A file cannot be read, for a reason that says nothing about its content. */
   onUnreadable(error: unknown): void;
@@ -25,7 +25,7 @@ const LISTING_INTERVALS = 5;
 
 export class HistoryScrub {
   readonly #history: History;
-  readonly #ports: HistoryScrubPorts;
+  readonly #deps: HistoryScrubDeps;
   readonly #pace: ScrubPace;
   /** The files that are left in this pass, the next one last. */
   #unscrubbed: HistoryFile[] = [];
@@ -37,9 +37,9 @@ export class HistoryScrub {
   #cancel: Cancel | undefined;
   #isStopped = false;
 
-  constructor(history: History, ports: HistoryScrubPorts, pace: ScrubPace) {
+  constructor(history: History, deps: HistoryScrubDeps, pace: ScrubPace) {
     this.#history = history;
-    this.#ports = ports;
+    this.#deps = deps;
     this.#pace = pace;
   }
 
@@ -58,20 +58,20 @@ export class HistoryScrub {
 
   #schedule(intervals: number): void {
     if (this.#isStopped) return;
-    this.#cancel = this.#ports.clock.after(intervals * this.#pace.scrubIntervalMs, () => {
+    this.#cancel = this.#deps.clock.after(intervals * this.#pace.scrubIntervalMs, () => {
       this.#running = this.#step().then(
         () => this.#schedule(this.#unscrubbed.length > 0 ? 1 : LISTING_INTERVALS),
         (error: unknown) => {
           // Nothing depends on this read, so it can wait until there are descriptors again.
           if (isOutOfResources(error)) this.#schedule(1);
-          else this.#ports.onUnreadable(error);
+          else this.#deps.onUnreadable(error);
         },
       );
     });
   }
 
   async #step(): Promise<void> {
-    const { clock } = this.#ports;
+    const { clock } = this.#deps;
     await this.#findDeleted();
     if (this.#unscrubbed.length === 0) {
       if (clock.monotonicMs() < this.#nextPassMs) return;
@@ -79,7 +79,7 @@ export class HistoryScrub {
     }
     let bytesLeft = this.#pace.scrubBytesMax;
     for (let file = this.#unscrubbed.at(-1); file && bytesLeft > 0 && !this.#isStopped; ) {
-      const bytes = await this.#readOn(file, bytesLeft);
+      const bytes = await this.#scrubNextRun(file, bytesLeft);
       if (bytes === undefined) await this.#endFile();
       bytesLeft -= bytes ?? 0;
       file = this.#unscrubbed.at(-1);
@@ -98,7 +98,7 @@ export class HistoryScrub {
   }
 
   /** Resolves to the bytes that it has read, or to undefined if it is done with the file. */
-  async #readOn(file: HistoryFile, bytesMax: number): Promise<number | undefined> {
+  async #scrubNextRun(file: HistoryFile, bytesMax: number): Promise<number | undefined> {
     const history = this.#history;
     // A merge or a repair reads all that it keeps of a file.
     if (!history.healthyFiles.includes(file)) return undefined;

@@ -6,8 +6,8 @@
 
 import {
   BackupError,
-  type DataPorts,
-  type Imported,
+  type DataDeps,
+  type ImportRecord,
   openStoredState,
   type Survivor,
 } from '../backup/index.ts';
@@ -21,7 +21,7 @@ export interface LegacyCluster extends Omit<Survivor, 'pairs'> {
   /** How many more directories a majority needs. */
   readonly missingCount: number;
   /** May be called more than once. */
-  records(): AsyncIterable<Imported>;
+  records(): AsyncIterable<ImportRecord>;
 }
 
 interface Node {
@@ -31,18 +31,18 @@ interface Node {
 
 /** Changes no file. @throws {DATA_REFUSED}; what reading a log or a state throws. */
 export async function openLegacyCluster(
-  ports: DataPorts,
+  deps: DataDeps,
   directories: readonly string[],
 ): Promise<LegacyCluster> {
   const nodes: Node[] = [];
   try {
     for (const directory of directories) {
-      const node = { directory, log: await inspectLegacyLog(ports.files, directory) };
+      const node = { directory, log: await inspectLegacyLog(deps.files, directory) };
       nodes.push(node);
       for (const other of nodes.slice(0, -1)) requirePeers(other, node);
     }
     if (nodes.length > 1) nodes.forEach(requireIntactLog);
-    return await openNewest(ports, nodes);
+    return await openNewest(deps, nodes);
   } finally {
     for (const { log } of nodes) await log.close();
   }
@@ -75,9 +75,9 @@ function isAhead({ log: left }: Node, { log: right }: Node): boolean {
   return one.term === other.term ? one.index > other.index : one.term > other.term;
 }
 
-async function openNewest(ports: DataPorts, nodes: readonly Node[]): Promise<LegacyCluster> {
+async function openNewest(deps: DataDeps, nodes: readonly Node[]): Promise<LegacyCluster> {
   const { directory, log } = nodes.reduce((best, node) => (isAhead(node, best) ? node : best));
-  const { image, problems } = await openStoredState(ports, directory, log);
+  const { image, problems } = await openStoredState(deps, directory, log);
   try {
     const state = await readNodeState(log, image);
     const { clusterId, nodeId, voters } = log.identity;

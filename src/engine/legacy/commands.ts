@@ -1,12 +1,12 @@
 // Decodes the commands in the log of 0.1 and 0.2.
 
 import {
-  absent,
+  enumValueOf,
   FormatError,
+  nilToUndefined,
   unpackDefaults,
   unpackInput,
   unpackVersioned,
-  wordOf,
 } from '../state/index.ts';
 import {
   type BranchResult,
@@ -127,7 +127,7 @@ type ResultFields = readonly [
 /** @throws {FormatError} */
 export function decodeCommand(bytes: Uint8Array): Command {
   const [code, ...fields] = unpackVersioned('command', COMMAND_VERSION, bytes);
-  const kind = wordOf(COMMAND_KINDS, code);
+  const kind = enumValueOf(COMMAND_KINDS, code);
   try {
     return readCommand(kind, fields);
   } catch (error) {
@@ -149,7 +149,7 @@ function readCommand(kind: Command['kind'], fields: Fields): Command {
       return {
         kind,
         gid,
-        expectStatus: wordOf(TRANSACTION_STATUSES, status),
+        expectStatus: enumValueOf(TRANSACTION_STATUSES, status),
         results: results.map(readResult),
         decision: decision === null ? undefined : readDecision(decision),
         retries,
@@ -163,7 +163,7 @@ function readCommand(kind: Command['kind'], fields: Fields): Command {
 }
 
 function readRequest([code, ...fields]: Fields): Request {
-  const kind = wordOf(REQUEST_KINDS, code);
+  const kind = enumValueOf(REQUEST_KINDS, code);
   const [first, second, third] = fields as [string, string, string];
   switch (kind) {
     case 'prepare':
@@ -193,7 +193,7 @@ function readRequest([code, ...fields]: Fields): Request {
 
 function readRegistration(fields: Fields): Registration {
   const [code, first, second] = fields as readonly [number, string, string];
-  const kind = wordOf(REGISTRATIONS, code);
+  const kind = enumValueOf(REGISTRATIONS, code);
   switch (kind) {
     case 'tcc':
       return { kind, confirm: first, cancel: second };
@@ -213,16 +213,16 @@ function readResult(fields: Fields): BranchResult {
     term,
     atMs,
     durationMs,
-    outcome: wordOf(OUTCOMES, outcome),
+    outcome: enumValueOf(OUTCOMES, outcome),
     detail,
-    retryAtMs: absent(retryAtMs),
+    retryAtMs: nilToUndefined(retryAtMs),
     intervalMs,
   };
 }
 
 function readDecision(fields: Fields): Decision {
   const [code, reason, compensate] = fields as readonly [number, string, readonly number[]];
-  const to = wordOf(DECISIONS, code);
+  const to = enumValueOf(DECISIONS, code);
   switch (to) {
     case 'aborting':
       return { to, reason, compensate };

@@ -2,7 +2,7 @@
 // The records of the state still have the same format.
 
 import type { SnapshotMeta } from '../../raft/index.ts';
-import { BackupError, type Imported, takeCensus } from '../backup/index.ts';
+import { BackupError, type ImportRecord, takeCensus } from '../backup/index.ts';
 import type { InspectedLog } from '../log/index.ts';
 import {
   decodeTopic,
@@ -25,7 +25,7 @@ export interface NodeState {
   /** The transactions that the replay has changed. */
   readonly replayedGids: readonly string[];
   readonly problems: readonly string[];
-  records(): AsyncIterable<Imported>;
+  records(): AsyncIterable<ImportRecord>;
 }
 
 /** The tail is decoded in memory: about a second's worth, unless the state is lost. */
@@ -76,7 +76,7 @@ async function readTail(log: InspectedLog, start: SnapshotMeta) {
   return { meta, entries };
 }
 
-async function* recordsOf(image: StateImage, changes: Tables): AsyncGenerator<Imported, void> {
+async function* recordsOf(image: StateImage, changes: Tables): AsyncGenerator<ImportRecord, void> {
   // Definitions and states are both sorted by gid, so a second cursor joins them.
   const definitions = image.pairs()[Symbol.asyncIterator]();
   const nextDefinition = async (): Promise<StatePair | undefined> => {

@@ -54,8 +54,8 @@ export async function dropLaterAside(
   const later = voided
     .map(({ sequence }) => segmentName(sequence) + DAMAGED_SUFFIX)
     .filter((name) => aside.includes(name));
-  const room = context.config.damagedFilesMax - (aside.length - later.length);
-  await remove(context, later.slice(Math.max(0, room)));
+  const freeCount = context.config.damagedFilesMax - (aside.length - later.length);
+  await remove(context, later.slice(Math.max(0, freeCount)));
 }
 
 async function remove(

@@ -47,7 +47,7 @@ const RECORD_ALIGNMENT = 8;
 const ARENA_BYTES_MIN = 4 * 1024;
 
 /** A batch's position, which the checksum of its header also covers. */
-export interface BatchPlace {
+export interface BatchPosition {
   readonly segment: number;
   readonly offset: number;
 }
@@ -75,14 +75,14 @@ export interface EncodedBatch {
   readonly placed: readonly PlacedRecord[];
 }
 
-export interface Sized {
+export interface BatchLayout {
   readonly fields: readonly RecordFields[];
   readonly recordsBytes: number;
   readonly extentBytes: number;
 }
 
 /** Computes the size of a batch, so that its segment can be chosen before encoding. */
-export function sizeBatch(records: readonly LogRecord[]): Sized {
+export function sizeBatch(records: readonly LogRecord[]): BatchLayout {
   const fields = records.map(recordFields);
   let recordsBytes = 0;
   for (const { payload } of fields) {
@@ -105,19 +105,19 @@ export class BatchEncoder {
 
   encode(
     records: readonly LogRecord[],
-    sized: Sized,
-    place: BatchPlace,
+    layout: BatchLayout,
+    place: BatchPosition,
     previousChain: number,
   ): EncodedBatch {
     assertThat(
       place.offset > 0 && place.offset % SECTOR_BYTES === 0,
       'a batch starts at a sector after the segment header',
     );
-    const bytes = this.#buffer(sized.extentBytes);
+    const bytes = this.#buffer(layout.extentBytes);
     const placed: PlacedRecord[] = [];
     let at = HEADER_BYTES;
     let chain = previousChain;
-    for (const [position, fields] of sized.fields.entries()) {
+    for (const [position, fields] of layout.fields.entries()) {
       const record = records[position];
       if (record !== undefined) placed.push({ record, offset: place.offset + at });
       const end = writeRecord(bytes, at, fields, chain);
@@ -126,16 +126,16 @@ export class BatchEncoder {
     }
     // `parseRecords` checks the same, and would take the batch for corruption.
     assertThat(
-      at === HEADER_BYTES + sized.recordsBytes && sized.fields.length === records.length,
+      at === HEADER_BYTES + layout.recordsBytes && layout.fields.length === records.length,
       'a batch has the records that its header announces',
     );
     assertThat(at < bytes.length, 'a batch ends with padding (LB4)');
     bytes.fill(PAD_BYTE, at);
     const endChain = crc32(bytes.subarray(at), chain);
     this.#writeHeader(bytes, place, {
-      extentBytes: sized.extentBytes,
+      extentBytes: layout.extentBytes,
       recordCount: records.length,
-      recordsBytes: sized.recordsBytes,
+      recordsBytes: layout.recordsBytes,
       // The sector of the header itself is never thin, so it need not be written yet.
       thinSectors: countThinSectors(bytes.subarray(SECTOR_BYTES)),
       previousChain,
@@ -145,7 +145,7 @@ export class BatchEncoder {
     return { bytes, endChain, placed };
   }
 
-  #writeHeader(bytes: Buffer, place: BatchPlace, header: BatchHeader): void {
+  #writeHeader(bytes: Buffer, place: BatchPosition, header: BatchHeader): void {
     bytes.fill(0, 0, HEADER_BYTES);
     bytes.writeUInt32BE(MAGIC, 4);
     bytes.writeUInt16BE(FORMAT_VERSION, 8);
@@ -195,7 +195,7 @@ function writeRecord(bytes: Buffer, at: number, fields: RecordFields, chain: num
 /** Returns undefined unless the header is valid at this position. @throws {UNKNOWN_FORMAT} */
 export function parseBatchHeader(
   bytes: Uint8Array,
-  place: BatchPlace,
+  place: BatchPosition,
   seed: number,
 ): BatchHeader | undefined {
   const buffer = asBuffer(bytes);

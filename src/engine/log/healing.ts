@@ -24,7 +24,7 @@ export interface HealingContext {
 }
 
 /** The files after the one in which reading stopped. */
-function behind(found: Survey, replay: Replay | undefined): readonly SurveyedFile[] {
+function filesAfterStop(found: Survey, replay: Replay | undefined): readonly SurveyedFile[] {
   const stopped = replay?.stop.segment.sequence ?? 0;
   const last = found.path.at(-1)?.sequence ?? 0;
   const cutOff = found.path.filter((segment) => segment.sequence > stopped);
@@ -46,7 +46,7 @@ async function assess(
     const file = { sequence: segment.sequence, handle: segment.handle, parsed: undefined };
     await salvage.collect(file, offset);
   }
-  for (const file of behind(found, replay)) await salvage.collect(file, 0);
+  for (const file of filesAfterStop(found, replay)) await salvage.collect(file, 0);
   let lostFromIndex = Math.min(state.lastIndex + 1, salvage.touchesFrom ?? state.lastIndex + 1);
   state.adoptHardState(salvage.hardState);
   const { installed, flushMark } = salvage;
@@ -110,7 +110,7 @@ export async function heal(
     { ...info },
     'the log is damaged: this node does not vote until the other nodes have repaired it',
   );
-  return goOn(context, state, info, found, replay);
+  return continueInNewSegment(context, state, info, found, replay);
 }
 
 /** Restarts the log at 0 as `recovering`, keeping HardState, identity and generation. */
@@ -122,7 +122,7 @@ export async function startOver(
   const state = emptyState(context.writer);
   const { logger } = context.writer;
   const salvage = new Salvage(context.seed);
-  for (const file of behind(found, undefined)) await salvage.collect(file, 0);
+  for (const file of filesAfterStop(found, undefined)) await salvage.collect(file, 0);
   state.adoptHardState(salvage.hardState);
   state.generation = Math.max(state.generation, replay?.state.generation ?? 0);
   const info = { reason: 'damaged', file: 'state', offset: 0, lostFromIndex: 1 } as const;
@@ -130,11 +130,11 @@ export async function startOver(
     { ...info },
     'the log starts over: this node does not vote until the other nodes have repaired it',
   );
-  return goOn(context, state, info, found, undefined);
+  return continueInNewSegment(context, state, info, found, undefined);
 }
 
 /** Opens the segment that continues the readable part, or starts the log. */
-async function goOn(
+async function continueInNewSegment(
   context: HealingContext,
   state: LogState,
   info: RecoveringInfo,

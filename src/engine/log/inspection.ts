@@ -8,7 +8,7 @@ import { readEntries } from './log-reader.ts';
 import type { LogState } from './log-state.ts';
 import { identityOf } from './opening.ts';
 import type { FileHandle, Files } from './ports.ts';
-import { readBehindDamage, readLog } from './reading.ts';
+import { readAfterDamage, readLog } from './reading.ts';
 import type { Replay } from './replay.ts';
 import { type SlotFields, SlotFile } from './slots.ts';
 import { survey } from './survey.ts';
@@ -50,16 +50,16 @@ export async function inspectLog(
   try {
     const seed = identitySeed(identity);
     const slots = await SlotFile.open(await files.open(`${directory}/${SLOTS_NAME}`, 'read'), seed);
-    const facts =
+    const slotFields =
       formerGeneration === undefined
         ? slots.fields
         : { ...slots.fields, ...(await boundsOf(files, directory)), generation: formerGeneration };
-    const context = { seed, tailBytesMax: 0, activeSegment: facts.activeSegment };
+    const context = { seed, tailBytesMax: 0, activeSegment: slotFields.activeSegment };
     const all = await readLog(
-      await survey({ files, directory, identity, facts, logger: SILENT }),
+      await survey({ files, directory, identity, slotFields, logger: SILENT }),
       context,
     );
-    const rest = all.verdict.kind === 'damage' ? await readBehindDamage(all, context) : undefined;
+    const rest = all.verdict.kind === 'damage' ? await readAfterDamage(all, context) : undefined;
     const { replay } = rest ?? all;
     // Files from an earlier damage may lie before a former log, so a gap there is no damage.
     const { verdict } = formerGeneration === undefined ? all : (rest ?? all);
@@ -71,7 +71,7 @@ export async function inspectLog(
       lostFromIndex !== undefined &&
         `The node waited for a repair, and may lack entries from ${lostFromIndex} on.`,
     ].filter((problem) => problem !== false);
-    const generation = Math.max(facts.generation, replay?.state.generation ?? 0);
+    const generation = Math.max(slotFields.generation, replay?.state.generation ?? 0);
     const entries = (from: LogIndex) => entriesOf(replay, from);
     return { identity, generation, state: replay?.state, problems, entries, close };
   } catch (error) {

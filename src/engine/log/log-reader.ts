@@ -11,9 +11,9 @@ import type { Segment } from './segment.ts';
 /** Entries that are more than this many bytes apart are read separately. */
 const GAP_BYTES_MAX = 64 * 1024;
 
-type Written = Pick<LogWriter, 'state' | 'segment'>;
+type ReadableLog = Pick<LogWriter, 'state' | 'segment'>;
 
-interface Wanted {
+interface EntryToRead {
   readonly index: LogIndex;
   readonly term: number | undefined;
   readonly location: EntryLocation;
@@ -24,9 +24,14 @@ function endOf(location: EntryLocation): number {
   return location.offset + RECORD_HEADER_BYTES + alignUp(location.payloadBytes, 8);
 }
 
-function choose(writer: Written, from: LogIndex, to: LogIndex, bytesMax: number): Wanted[] {
+function locateEntries(
+  writer: ReadableLog,
+  from: LogIndex,
+  to: LogIndex,
+  bytesMax: number,
+): EntryToRead[] {
   const { state } = writer;
-  const wanted: Wanted[] = [];
+  const wanted: EntryToRead[] = [];
   let bytes = 0;
   for (let index = from; index < Math.min(to, state.lastIndex + 1); index += 1) {
     const location = state.entries.find(index);
@@ -42,8 +47,8 @@ function choose(writer: Written, from: LogIndex, to: LogIndex, bytesMax: number)
 }
 
 /** Entries that lie close enough in one file to be read together. */
-function spans(wanted: readonly Wanted[]): readonly (readonly Wanted[])[] {
-  const groups: Wanted[][] = [];
+function spans(wanted: readonly EntryToRead[]): readonly (readonly EntryToRead[])[] {
+  const groups: EntryToRead[][] = [];
   let end = 0;
   for (const item of wanted) {
     const group = groups.at(-1);
@@ -61,18 +66,20 @@ function spans(wanted: readonly Wanted[]): readonly (readonly Wanted[])[] {
  * @throws {LOG_DAMAGED} naming file and offset.
  */
 export async function readEntries(
-  writer: Written,
+  writer: ReadableLog,
   from: LogIndex,
   to: LogIndex,
   bytesMax: number,
 ): Promise<readonly Entry[]> {
   // Starts all reads at once, because a file that is being read stays open if compaction deletes
   // it.
-  const groups = await Promise.all(spans(choose(writer, from, to, bytesMax)).map(readTogether));
+  const groups = await Promise.all(
+    spans(locateEntries(writer, from, to, bytesMax)).map(readTogether),
+  );
   return groups.flat();
 }
 
-async function readTogether(group: readonly Wanted[]): Promise<readonly Entry[]> {
+async function readTogether(group: readonly EntryToRead[]): Promise<readonly Entry[]> {
   const first = group[0];
   const last = group.at(-1);
   if (first === undefined || last === undefined) return [];
@@ -81,7 +88,7 @@ async function readTogether(group: readonly Wanted[]): Promise<readonly Entry[]>
   return group.map((item) => verified(item, bytes, item.location.offset - start));
 }
 
-function verified(item: Wanted, bytes: Uint8Array, at: number): Entry {
+function verified(item: EntryToRead, bytes: Uint8Array, at: number): Entry {
   const record = parseRecord(bytes, at)?.record;
   const { index, term, location } = item;
   if (record?.kind !== 'entry' || record.index !== index || record.term !== term) {

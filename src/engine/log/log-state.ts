@@ -119,13 +119,13 @@ export class LogState {
    * begins at a segment with a later base: either the entries were kept at its install, or that
    * base is void.
    */
-  keepsBehind(meta: SnapshotMeta): boolean {
+  keepsEntriesAfter(meta: SnapshotMeta): boolean {
     return meta.index < this.base.index || this.termAt(meta.index) === meta.term;
   }
 
   install(installed: Installed): void {
     const { meta } = installed;
-    if (this.keepsBehind(meta)) {
+    if (this.keepsEntriesAfter(meta)) {
       if (meta.index >= this.base.index) this.compactTo(meta);
     } else {
       this.entries.truncateFrom(0);

@@ -40,7 +40,7 @@ export function voidBases(segments: readonly Segment[], record: LogRecord, state
   let from: number;
   if (record.kind === 'truncate') from = record.from;
   else if (record.kind !== 'installed') return;
-  else if (state.keepsBehind(record.meta)) return;
+  else if (state.keepsEntriesAfter(record.meta)) return;
   else from = record.meta.index + 1;
   for (const segment of segments) if (segment.base.index >= from) segment.baseIsLive = false;
 }
@@ -76,7 +76,7 @@ export class LogWriter {
     return this.#segments.find((segment) => segment.sequence === sequence);
   }
 
-  takeSupply(supply: SegmentSupply): void {
+  setSupply(supply: SegmentSupply): void {
     this.#supply = supply;
   }
 
@@ -84,13 +84,13 @@ export class LogWriter {
   async write(records: readonly LogRecord[]): Promise<void> {
     assertThat(!this.#isWriting, 'the log writes one batch at a time (LW3)');
     this.#isWriting = true;
-    const sized = sizeBatch(records);
-    const active = await this.#segmentFor(sized.extentBytes);
+    const layout = sizeBatch(records);
+    const active = await this.#segmentFor(layout.extentBytes);
     const place = { segment: active.sequence, offset: active.endOffset };
-    const batch = this.#encoder.encode(records, sized, place, this.#chain);
+    const batch = this.#encoder.encode(records, layout, place, this.#chain);
     await active.handle.writeAt(place.offset, batch.bytes);
     await active.handle.datasync();
-    active.endOffset += sized.extentBytes;
+    active.endOffset += layout.extentBytes;
     this.#chain = batch.endChain;
     for (const { record, offset } of batch.placed) {
       voidBases(this.#segments, record, this.state);
@@ -105,7 +105,7 @@ export class LogWriter {
   async startSegment(
     blank: BlankSegment,
     previous: PreviousSegment | undefined,
-    facts: Partial<SlotFields> = {},
+    slotFields: Partial<SlotFields> = {},
   ): Promise<void> {
     const { state } = this;
     const header: SegmentHeader = {
@@ -121,7 +121,7 @@ export class LogWriter {
     const bytes = encodeSegmentHeader(header, this.#context.identity);
     await blank.handle.writeAt(0, bytes);
     await blank.handle.datasync();
-    await this.#context.slots.write({ ...facts, activeSegment: blank.sequence });
+    await this.#context.slots.write({ ...slotFields, activeSegment: blank.sequence });
     const parsed = parseSegmentHeader(bytes, blank.sequence, this.#context.identity);
     if (parsed === undefined) throw new LogError('LOG_INVARIANT', 'unreadable segment header');
     this.#segments.push(new Segment(blank.handle, parsed));
@@ -155,14 +155,14 @@ export class LogWriter {
   }
 
   /** Whether a small batch can be written without a segment that is yet to be created. */
-  get hasRoom(): boolean {
+  get hasSpace(): boolean {
     const active = this.#segments.at(-1);
     if (active === undefined) return false;
     return this.#fits(active, SECTOR_BYTES) || this.#supply?.available === true;
   }
 
   /** Whether the active segment has space for new work and for all that follows from it. */
-  get hasMuchRoom(): boolean {
+  get hasAmpleSpace(): boolean {
     const active = this.#segments.at(-1);
     return active !== undefined && this.#fits(active, this.#context.config.segmentBytes / 4);
   }

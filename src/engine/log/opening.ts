@@ -19,7 +19,7 @@ import { type Identity, identitySeed, readIdentity, writeIdentity } from './iden
 import { BALLAST_NAME, FORMATTING_NAME, IDENTITY_NAME, SLOTS_NAME, segmentName } from './layout.ts';
 import { LogWriter } from './log-writer.ts';
 import type { Files } from './ports.ts';
-import { type Reading, readBehindDamage, readLog } from './reading.ts';
+import { type ReadResult, readAfterDamage, readLog } from './reading.ts';
 import type { Replay } from './replay.ts';
 import { type BlankSegment, fillWithZeroes, SegmentSupply } from './segment-supply.ts';
 import { type LogMarks, SegmentedLog } from './segmented-log.ts';
@@ -94,12 +94,12 @@ async function openIdentity({ files, directory, logger }: OpenLogOptions): Promi
 }
 
 /** Everything that steps of opening share. */
-interface Opening extends HealingContext {
+interface OpenContext extends HealingContext {
   readonly options: OpenLogOptions;
   readonly config: LogConfig;
 }
 
-async function begin(options: OpenLogOptions): Promise<Opening> {
+async function begin(options: OpenLogOptions): Promise<OpenContext> {
   const { files, directory, clock, logger } = options;
   const config = { ...DEFAULT_LOG_CONFIG, ...options.config };
   const identity = await openIdentity(options);
@@ -110,7 +110,7 @@ async function begin(options: OpenLogOptions): Promise<Opening> {
   const { segmentBytes, zeroFillSliceBytes: sliceBytes } = config;
   const supply = { files, directory, segmentBytes, sliceBytes, clock, logger };
   const hasBallast = (await files.list(directory)).includes(BALLAST_NAME);
-  const opening: Opening = {
+  const opening: OpenContext = {
     options,
     config,
     writer: { files, directory, identity, config, slots, logger },
@@ -124,13 +124,20 @@ async function begin(options: OpenLogOptions): Promise<Opening> {
   return opening;
 }
 
-async function read({ options, config, seed, writer }: Opening): Promise<Reading> {
+async function read({ options, config, seed, writer }: OpenContext): Promise<ReadResult> {
   const { files, directory, identity, slots, logger } = writer;
-  const facts = slots.fields;
-  const context = { seed, tailBytesMax: config.tailBytesMax, activeSegment: facts.activeSegment };
-  const all = await readLog(await survey({ files, directory, identity, facts, logger }), context);
+  const slotFields = slots.fields;
+  const context = {
+    seed,
+    tailBytesMax: config.tailBytesMax,
+    activeSegment: slotFields.activeSegment,
+  };
+  const all = await readLog(
+    await survey({ files, directory, identity, slotFields, logger }),
+    context,
+  );
   if (all.verdict.kind !== 'damage' || slots.damaged || options.startOver === true) return all;
-  const rest = await readBehindDamage(all, context);
+  const rest = await readAfterDamage(all, context);
   if (rest === undefined) return all;
   logger.warn(
     { ...all.verdict.damage },
@@ -140,7 +147,7 @@ async function read({ options, config, seed, writer }: Opening): Promise<Reading
 }
 
 async function continueLog(
-  opening: Opening,
+  opening: OpenContext,
   verdict: Verdict,
   found: Survey,
   replay: Replay | undefined,
@@ -167,7 +174,7 @@ async function continueLog(
 
 /** Returns the preallocated segments that can still be used, and removes the others. */
 async function usableBlanks(
-  opening: Opening,
+  opening: OpenContext,
   found: Survey,
   active: number,
 ): Promise<readonly BlankSegment[]> {
@@ -227,7 +234,7 @@ export async function openLog(options: OpenLogOptions): Promise<OpenedSegmentedL
   await files.syncDirectory(directory);
   const next = Math.max(active, found.highestSequence) + 1;
   const supply = new SegmentSupply(opening.supply, blanks, next);
-  writer.takeSupply(supply);
+  writer.setSupply(supply);
   space.onCheck(() => void supply.refill());
   void supply.refill();
   const log = new SegmentedLog({

@@ -8,9 +8,9 @@ import { errorCode } from './errors.ts';
 import { type Replay, Replayer, TailWindow } from './replay.ts';
 import { Segment } from './segment.ts';
 import type { Survey, SurveyedFile } from './survey.ts';
-import { judge, type Verdict } from './tail.ts';
+import { classifyLog, type Verdict } from './tail.ts';
 
-export interface Reading {
+export interface ReadResult {
   readonly found: Survey;
   /** Undefined when the first segment cannot be read. */
   readonly replay: Replay | undefined;
@@ -26,20 +26,20 @@ interface ReadingContext {
 }
 
 /** @throws {UNKNOWN_FORMAT} or {LOG_INVARIANT} */
-export async function readLog(found: Survey, context: ReadingContext): Promise<Reading> {
+export async function readLog(found: Survey, context: ReadingContext): Promise<ReadResult> {
   const { seed, tailBytesMax } = context;
   const tail = new TailWindow(tailBytesMax);
   const first = found.path[0];
   const replay =
     first === undefined ? undefined : await new Replayer(first, seed, tail).run(found.path);
-  return { found, replay, tail, verdict: await judge(found, replay, seed) };
+  return { found, replay, tail, verdict: await classifyLog(found, replay, seed) };
 }
 
 /** The longest intact log after the corruption. Undefined if the state needs more than that. */
-export async function readBehindDamage(
-  damaged: Reading,
+export async function readAfterDamage(
+  damaged: ReadResult,
   context: ReadingContext,
-): Promise<Reading | undefined> {
+): Promise<ReadResult | undefined> {
   const { found } = damaged;
   const files = [...found.path, ...found.unlinked].sort((a, b) => a.sequence - b.sequence);
   if ((files.at(-1)?.sequence ?? 0) < context.activeSegment) return undefined;
@@ -74,7 +74,7 @@ function newestChain(files: readonly SurveyedFile[], sequence: number): readonly
 }
 
 /** Undefined if a later record truncates the first segment's base: the log cannot start there. */
-async function tryToRead(found: Survey, context: ReadingContext): Promise<Reading | undefined> {
+async function tryToRead(found: Survey, context: ReadingContext): Promise<ReadResult | undefined> {
   try {
     return await readLog(found, context);
   } catch (error) {

@@ -65,7 +65,7 @@ export class TailWindow {
 }
 
 /** Where reading stopped before the end that the next segment announces, or at the very end. */
-export interface Stop {
+export interface ReplayStop {
   readonly segment: Segment;
   readonly reader: SectorReader;
   readonly offset: number;
@@ -80,7 +80,7 @@ export interface Replay {
   readonly chain: number;
   /** The segments read, the last one perhaps in part. */
   readonly segments: readonly Segment[];
-  readonly stop: Stop;
+  readonly stop: ReplayStop;
   /** Reading stopped before the last segment. */
   readonly beforeEnd: boolean;
   /** The last header or batch that was read. Opening writes it again. */
@@ -104,7 +104,7 @@ export class Replayer {
 
   /** @throws {UNKNOWN_FORMAT} or {LOG_INVARIANT} */
   async run(path: readonly Segment[]): Promise<Replay> {
-    let stop: Stop | undefined;
+    let stop: ReplayStop | undefined;
     let beforeEnd = false;
     for (const [position, segment] of path.entries()) {
       const next = path[position + 1];
@@ -122,7 +122,7 @@ export class Replayer {
   }
 
   /** Whether reading stopped exactly where the header of `next` continues. */
-  #continues(stop: Stop, next: SegmentHeader): boolean {
+  #continues(stop: ReplayStop, next: SegmentHeader): boolean {
     const { previous, installed, base } = next;
     if (stop.offset !== previous?.endOffset || previous.chain !== this.#chain) return false;
     const { state } = this;
@@ -147,15 +147,15 @@ export class Replayer {
 
   /** Drops the cached payloads if the snapshot replaces the log. */
   #beforeInstall({ meta }: Installed): void {
-    if (!this.state.keepsBehind(meta)) this.#tail.clear();
+    if (!this.state.keepsEntriesAfter(meta)) this.#tail.clear();
   }
 
   /** Applies batches until `limit`, or until there is none. */
-  async #readSegment(segment: Segment, limit: number | undefined): Promise<Stop> {
+  async #readSegment(segment: Segment, limit: number | undefined): Promise<ReplayStop> {
     const reader = await SectorReader.open(segment.handle);
     const context = { reader, sequence: segment.sequence, seed: this.#seed };
     let offset = segment.headerBytes;
-    const stopAt = (header: BatchHeader | undefined, chainBroken: boolean): Stop => {
+    const stopAt = (header: BatchHeader | undefined, chainBroken: boolean): ReplayStop => {
       segment.endOffset = offset;
       return { segment, reader, offset, header, chainBroken };
     };
@@ -184,7 +184,7 @@ export interface ReadContext {
   readonly seed: number;
 }
 
-export type BatchReading =
+export type BatchReadResult =
   | {
       readonly kind: 'batch';
       readonly header: BatchHeader;
@@ -194,7 +194,7 @@ export type BatchReading =
   | { readonly kind: 'none'; readonly header: BatchHeader | undefined };
 
 /** The batch at `offset`, all checksums verified. @throws {UNKNOWN_FORMAT} */
-export async function readBatch(context: ReadContext, offset: number): Promise<BatchReading> {
+export async function readBatch(context: ReadContext, offset: number): Promise<BatchReadResult> {
   const place = { segment: context.sequence, offset };
   const sector = await context.reader.read(offset, SECTOR_BYTES);
   const header = parseBatchHeader(sector, place, context.seed);

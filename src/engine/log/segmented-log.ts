@@ -51,7 +51,7 @@ export interface LogStats {
   readonly belowFloor: boolean;
 }
 
-export interface SegmentedLogParts {
+export interface SegmentedLogDeps {
   readonly writer: LogWriter;
   readonly slots: SlotFile;
   readonly supply: SegmentSupply;
@@ -69,7 +69,7 @@ export interface SegmentedLogParts {
 const JOBS_MAX = 1_000;
 
 export class SegmentedLog implements LogStorage {
-  readonly #parts: SegmentedLogParts;
+  readonly #deps: SegmentedLogDeps;
   readonly #jobs: (() => Promise<void>)[] = [];
   #draining: Promise<void> | undefined;
   #status: 'open' | 'closed' | 'failed' = 'open';
@@ -79,16 +79,16 @@ export class SegmentedLog implements LogStorage {
   #lastWriteMs: number;
   #cancelMark: Cancel | undefined;
 
-  constructor(parts: SegmentedLogParts) {
-    this.#parts = parts;
-    this.#tail = parts.tail;
-    this.#lastWriteMs = parts.clock.monotonicMs();
+  constructor(deps: SegmentedLogDeps) {
+    this.#deps = deps;
+    this.#tail = deps.tail;
+    this.#lastWriteMs = deps.clock.monotonicMs();
     this.#armMark();
   }
 
   /** What a core starts from. Meant for the time before the first append. */
   opened(): OpenedLog {
-    const { writer, slots, nodeId } = this.#parts;
+    const { writer, slots, nodeId } = this.#deps;
     const { state } = writer;
     const { bootId } = slots.fields;
     const tail = this.#tail.filter((entry) => entry.index > state.base.index);
@@ -112,19 +112,19 @@ export class SegmentedLog implements LogStorage {
   }
 
   marks(): LogMarks {
-    const { state } = this.#parts.writer;
+    const { state } = this.#deps.writer;
     const { flushMark, installed } = state;
-    const generation = Math.max(state.generation, this.#parts.slots.fields.generation);
+    const generation = Math.max(state.generation, this.#deps.slots.fields.generation);
     return { flushMark, installed, generation };
   }
 
   /** Undefined if `index` is neither in the log nor its base. */
   termAt(index: LogIndex): Term | undefined {
-    return this.#parts.writer.state.termAt(index);
+    return this.#deps.writer.state.termAt(index);
   }
 
   stats(): LogStats {
-    const { writer, supply, space } = this.#parts;
+    const { writer, supply, space } = this.#deps;
     return {
       segments: writer.segments.length,
       segmentsAhead: supply.ahead,
@@ -143,7 +143,7 @@ export class SegmentedLog implements LogStorage {
   async read(from: LogIndex, to: LogIndex, bytesMax: number): Promise<readonly Entry[]> {
     if (this.#status !== 'open') return this.#refused();
     try {
-      return await readEntries(this.#parts.writer, from, to, bytesMax);
+      return await readEntries(this.#deps.writer, from, to, bytesMax);
     } catch (error) {
       this.#fail(asError(error));
       return this.#refused();
@@ -152,7 +152,7 @@ export class SegmentedLog implements LogStorage {
 
   compact(index: LogIndex): Promise<{ readonly index: LogIndex; readonly term: Term }> {
     return this.#job(async () => {
-      const { writer } = this.#parts;
+      const { writer } = this.#deps;
       const { state } = writer;
       const proven = state.provenIndex;
       if (index > proven) {
@@ -168,19 +168,19 @@ export class SegmentedLog implements LogStorage {
 
   installed(meta: SnapshotMeta, generation: number): Promise<void> {
     return this.#job(async () => {
-      const { base } = this.#parts.writer.state;
+      const { base } = this.#deps.writer.state;
       if (meta.index < base.index) {
         throw new LogError('LOG_INVARIANT', `snapshot at ${meta.index} below base ${base.index}`);
       }
       await this.#write([{ kind: 'installed', meta, generation }]);
-      await this.#parts.slots.write({ generation });
+      await this.#deps.slots.write({ generation });
     });
   }
 
   /** Records that the state on disk contains everything up to `mark.appliedIndex`. */
   flushMark(mark: FlushMark): Promise<void> {
     return this.#job(async () => {
-      const { lastIndex } = this.#parts.writer.state;
+      const { lastIndex } = this.#deps.writer.state;
       if (mark.appliedIndex > lastIndex) {
         throw new LogError(
           'LOG_INVARIANT',
@@ -192,39 +192,39 @@ export class SegmentedLog implements LogStorage {
   }
 
   admissionOpen(): boolean {
-    const { supply, space, writer } = this.#parts;
+    const { supply, space, writer } = this.#deps;
     if (this.#status !== 'open' || space.belowFloor) return false;
-    return supply.available || (supply.isFilling && writer.hasMuchRoom);
+    return supply.available || (supply.isFilling && writer.hasAmpleSpace);
   }
 
   isSpaceLow(): boolean {
-    return this.#parts.space.belowFloor;
+    return this.#deps.space.belowFloor;
   }
 
-  isPreparingRoom(): boolean {
-    return !this.#parts.supply.available;
+  isPreallocating(): boolean {
+    return !this.#deps.supply.available;
   }
 
   /** The free space at the last check, less what the log is about to preallocate. */
   spareBytes(): number {
-    return this.#parts.space.freeBytes - this.#parts.supply.missingBytes;
+    return this.#deps.space.freeBytes - this.#deps.supply.missingBytes;
   }
 
   get freeBytes(): number {
-    return this.#parts.space.freeBytes;
+    return this.#deps.space.freeBytes;
   }
 
   get ballastBytes(): number {
-    return this.#parts.config.ballastBytes;
+    return this.#deps.config.ballastBytes;
   }
 
   onSpaceCheck(listener: () => void): void {
-    this.#parts.space.onCheck(listener);
+    this.#deps.space.onCheck(listener);
   }
 
   /** How far to compact to meet the size limit. Undefined if no segment must or can go. */
   surplusIndex(indexMax: LogIndex): LogIndex | undefined {
-    const { writer, config, space } = this.#parts;
+    const { writer, config, space } = this.#deps;
     const { trailingBytesMax, segmentBytes } = config;
     // Keep some even below the floor, so that a slightly lagging follower needs no snapshot.
     const keptBytes = space.belowFloor
@@ -241,7 +241,7 @@ export class SegmentedLog implements LogStorage {
 
   /** Deletes the ballast file, to clean up on a full disk. */
   releaseBallast(): Promise<void> {
-    return this.#parts.space.releaseBallast();
+    return this.#deps.space.releaseBallast();
   }
 
   /** Resolves when all writes and the end mark are durable. Later calls are refused. */
@@ -252,7 +252,7 @@ export class SegmentedLog implements LogStorage {
     this.#status = 'closed';
     this.#cancelMark?.();
     if (!failed) await this.#draining;
-    const { writer, slots, supply, space } = this.#parts;
+    const { writer, slots, supply, space } = this.#deps;
     await space.close();
     await supply.close();
     await writer.close();
@@ -261,7 +261,7 @@ export class SegmentedLog implements LogStorage {
 
   async #append(batch: LogBatch, done: () => void): Promise<void> {
     const { hardState, truncateFrom } = batch;
-    const { slots, writer } = this.#parts;
+    const { slots, writer } = this.#deps;
     this.#check(batch);
     const records: LogRecord[] = [];
     if (hardState !== undefined) records.push({ kind: 'hardState', hardState });
@@ -286,7 +286,7 @@ export class SegmentedLog implements LogStorage {
 
   /** @throws {LOG_INVARIANT} when the batch does not continue the log. */
   #check({ hardState, truncateFrom, entries }: LogBatch): void {
-    const { state } = this.#parts.writer;
+    const { state } = this.#deps.writer;
     const { base, lastIndex } = state;
     const refuse = (what: string): never => {
       throw new LogError('LOG_INVARIANT', `${what}; the log is (${base.index}, ${lastIndex}]`);
@@ -317,15 +317,15 @@ export class SegmentedLog implements LogStorage {
 
   async #write(records: readonly LogRecord[]): Promise<void> {
     if (records.length === 0) return;
-    await this.#parts.writer.write(records);
-    this.#lastWriteMs = this.#parts.clock.monotonicMs();
+    await this.#deps.writer.write(records);
+    this.#lastWriteMs = this.#deps.clock.monotonicMs();
     this.#tailOpen = true;
     this.#armMark();
   }
 
   async #mark(): Promise<void> {
-    const { writer } = this.#parts;
-    if (!this.#tailOpen || !writer.hasRoom) return;
+    const { writer } = this.#deps;
+    if (!this.#tailOpen || !writer.hasSpace) return;
     await writer.write([{ kind: 'mark' }]);
     this.#tailOpen = false;
   }
@@ -333,7 +333,7 @@ export class SegmentedLog implements LogStorage {
   /** One timer for many writes: it checks the idle time when it fires. */
   #armMark(): void {
     if (this.#cancelMark !== undefined || this.#status !== 'open') return;
-    const { clock, config } = this.#parts;
+    const { clock, config } = this.#deps;
     const idleMs = clock.monotonicMs() - this.#lastWriteMs;
     this.#cancelMark = clock.after(Math.max(1, config.markIdleMs - idleMs), () => {
       this.#cancelMark = undefined;
@@ -389,7 +389,7 @@ export class SegmentedLog implements LogStorage {
     this.#status = 'failed';
     this.#jobs.length = 0;
     this.#cancelMark?.();
-    const { writer, fatal } = this.#parts;
+    const { writer, fatal } = this.#deps;
     const context = {
       component: 'log',
       code: errorCode(error),

@@ -40,7 +40,7 @@ export interface SurveyInput {
   readonly files: Files;
   readonly directory: string;
   readonly identity: Identity;
-  readonly facts: SlotFields;
+  readonly slotFields: SlotFields;
   readonly logger: Logger;
 }
 
@@ -65,7 +65,7 @@ async function readFile(input: SurveyInput, sequence: number): Promise<FoundFile
   const parsed = parseSegmentHeader(head, sequence, input.identity);
   const isBlank =
     parsed === undefined &&
-    sequence > input.facts.activeSegment &&
+    sequence > input.slotFields.activeSegment &&
     !hasBatch(head, sequence, input.identity);
   if (isBlank) await eraseTornHeader(handle, head, input.logger);
   return { sequence, handle, parsed, isBlank };
@@ -76,9 +76,10 @@ async function eraseTornHeader(
   head: Uint8Array,
   logger: Logger,
 ): Promise<void> {
-  let solid = false;
-  for (let at = 0; at < head.length; at += SECTOR_BYTES) if (!isThinSector(head, at)) solid = true;
-  if (!solid) return;
+  let hasData = false;
+  for (let at = 0; at < head.length; at += SECTOR_BYTES)
+    if (!isThinSector(head, at)) hasData = true;
+  if (!hasData) return;
   logger.warn(
     { file: handle.path },
     'removed a log file that had not been written completely and was never used',
@@ -107,31 +108,31 @@ function linkPath(found: readonly SurveyedFile[], first: number): readonly Segme
 function findBreak(
   last: number | undefined,
   beyond: readonly SurveyedFile[],
-  facts: SlotFields,
+  slotFields: SlotFields,
 ): number | undefined {
-  if (last === undefined) return facts.firstSegment;
+  if (last === undefined) return slotFields.firstSegment;
   const suspects = beyond
     .map((file) => file.parsed?.header.previous?.sequence ?? file.sequence)
     .filter((sequence) => sequence > last);
-  if (facts.activeSegment > last) suspects.push(facts.activeSegment);
+  if (slotFields.activeSegment > last) suspects.push(slotFields.activeSegment);
   return suspects.length === 0 ? undefined : Math.min(...suspects);
 }
 
 export async function survey(input: SurveyInput): Promise<Survey> {
-  const { files, directory, facts } = input;
+  const { files, directory, slotFields } = input;
   const sequences: number[] = [];
   for (const name of await files.list(directory)) {
     const sequence = segmentSequence(name);
     if (sequence === undefined) continue;
     // Old segments that were to be deleted and are still there.
-    if (sequence < facts.firstSegment) await files.remove(`${directory}/${name}`);
+    if (sequence < slotFields.firstSegment) await files.remove(`${directory}/${name}`);
     else sequences.push(sequence);
   }
   const found: FoundFile[] = [];
   for (const sequence of sequences.sort((a, b) => a - b)) {
     found.push(await readFile(input, sequence));
   }
-  const path = linkPath(found, facts.firstSegment);
+  const path = linkPath(found, slotFields.firstSegment);
   const linked = new Set(path.map((segment) => segment.sequence));
   const rest = found.filter((file) => !linked.has(file.sequence));
   const last = path.at(-1)?.sequence;
@@ -143,8 +144,8 @@ export async function survey(input: SurveyInput): Promise<Survey> {
     brokenAt: findBreak(
       last,
       unlinked.filter((file) => file.sequence > (last ?? 0)),
-      facts,
+      slotFields,
     ),
-    highestSequence: Math.max(facts.activeSegment, ...sequences),
+    highestSequence: Math.max(slotFields.activeSegment, ...sequences),
   };
 }

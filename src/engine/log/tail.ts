@@ -44,26 +44,26 @@ export async function forEachWrittenSector(
   }
 }
 
-interface Rest {
+interface TailScan {
   readonly validBatch: boolean;
   /** Whether some sector has more than a stray bit. */
-  readonly solid: boolean;
+  readonly hasData: boolean;
   /** The offset after the last sector that is not all zeroes. */
   readonly writtenEnd: number;
 }
 
-async function scanRest(context: ReadContext, from: number): Promise<Rest> {
+async function scanRest(context: ReadContext, from: number): Promise<TailScan> {
   let validBatch = false;
-  let solid = false;
+  let hasData = false;
   let writtenEnd = from;
   await forEachWrittenSector(context.reader, from, (sector, offset) => {
     writtenEnd = offset + SECTOR_BYTES;
     if (isThinSector(sector, 0)) return;
-    solid = true;
+    hasData = true;
     const place = { segment: context.sequence, offset };
     if (parseBatchHeader(sector, place, context.seed) !== undefined) validBatch = true;
   });
-  return { validBatch, solid, writtenEnd };
+  return { validBatch, hasData, writtenEnd };
 }
 
 /** Classifies the unreadable data at `offset` of the last segment. */
@@ -87,7 +87,7 @@ async function inspectTail(
   const isBegun = !isThinSector(sector, 0);
   if (isBegun && !endsInHeader(sector)) return { kind: 'ambiguous' };
   // The batch's first sector is missing or torn, but later ones may have been written.
-  if (isBegun || rest.solid) return { kind: 'torn', from: offset, to: rest.writtenEnd };
+  if (isBegun || rest.hasData) return { kind: 'torn', from: offset, to: rest.writtenEnd };
   return { kind: 'clean' };
 }
 
@@ -107,7 +107,7 @@ export type Verdict =
   | { readonly kind: 'damage'; readonly damage: Damage };
 
 /** `replay` is undefined when the first segment cannot be read. @throws {UNKNOWN_FORMAT} */
-export async function judge(
+export async function classifyLog(
   found: Survey,
   replay: Replay | undefined,
   seed: number,

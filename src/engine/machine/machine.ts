@@ -27,6 +27,7 @@ import {
   guardPatterns,
   type IsLarge,
   isFromClient,
+  PartsCache,
   PatternFault,
   park,
   parkedUntilMs,
@@ -34,13 +35,12 @@ import {
   purge,
   QUARANTINED,
   ReadBudget,
-  RememberedParts,
   RunningTransactions,
   recordAhead,
   recordClockCheck,
   recordTimeJump,
   Sessions,
-  type TableBasis,
+  type TableDeps,
   TopicTable,
   TransactionTable,
   timeJumpsOf,
@@ -65,20 +65,20 @@ export interface MachineOptions {
   readonly isLarge?: IsLarge;
 }
 
-interface Basis extends TableBasis {
+interface MachineDeps extends TableDeps {
   readonly commands: AdminCommands;
 }
 
 export class Machine {
-  readonly #basis: Basis;
+  readonly #deps: MachineDeps;
 
   constructor(options: MachineOptions = {}) {
     const { features = [] } = options;
-    this.#basis = {
+    this.#deps = {
       commands: commandsByName(features.flatMap(({ commands = [] }) => commands)),
       patterns: guardPatterns(options.patterns ?? createPatterns()),
       isLarge: options.isLarge ?? isLarge,
-      remembered: new RememberedParts(),
+      partsCache: new PartsCache(),
       running: new RunningTransactions(),
       statusListeners: features.flatMap(({ statusListener }) => statusListener?.() ?? []),
       budget: new ReadBudget(),
@@ -87,13 +87,13 @@ export class Machine {
 
   /** Drops the caches, because another leader executes from now on. */
   forget(): void {
-    this.#basis.running.clear();
-    forgetCaches(this.#basis);
+    this.#deps.running.clear();
+    forgetCaches(this.#deps);
   }
 
   /** Executes commands one after the other, as those of the entry at `position`. */
   begin(position: EntryPosition, state: MutableState): Execution {
-    return new Execution(position, state, this.#basis);
+    return new Execution(position, state, this.#deps);
   }
 
   /** All commands of an entry at once. */
@@ -104,7 +104,7 @@ export class Machine {
   }
 }
 
-function forgetCaches({ statusListeners }: Basis): void {
+function forgetCaches({ statusListeners }: MachineDeps): void {
   for (const listener of statusListeners) listener.forget();
 }
 
@@ -114,7 +114,7 @@ type OperationCommand = Extract<Command, { readonly kind: 'operation' }>;
 export class Execution {
   readonly #position: EntryPosition;
   readonly #state: MutableState;
-  readonly #basis: Basis;
+  readonly #deps: MachineDeps;
   readonly #sessions: Sessions;
   readonly #topics: TopicTable;
   #table: TransactionTable;
@@ -125,10 +125,10 @@ export class Execution {
   readonly #faults: { readonly gid: string; readonly fault: Error }[] = [];
   #comparison: AppliedEntry['comparison'];
 
-  constructor(position: EntryPosition, state: MutableState, basis: Basis) {
+  constructor(position: EntryPosition, state: MutableState, deps: MachineDeps) {
     this.#position = position;
     this.#state = state;
-    this.#basis = basis;
+    this.#deps = deps;
     this.#sessions = new Sessions(state);
     this.#topics = new TopicTable(state, position.timeMs);
     this.#table = this.#newTable();
@@ -141,7 +141,7 @@ export class Execution {
   }
 
   run(command: Command): void {
-    this.#basis.budget.renew();
+    this.#deps.budget.renew();
     switch (command.kind) {
       case 'openSession': {
         const { nodeId, bootId } = command;
@@ -190,7 +190,7 @@ export class Execution {
 
   get #context() {
     const { timeMs, aheadMs = 0, term, clusterVersion } = this.#position;
-    const { patterns } = this.#basis;
+    const { patterns } = this.#deps;
     return {
       state: this.#state,
       table: this.#table,
@@ -233,13 +233,13 @@ export class Execution {
       opId,
       fullTargets,
       clusterVersion,
-      actor: request.asker?.actor,
+      actor: request.requester?.actor,
     };
     const isRefused = this.#position.isQuarantined === true && isFromClient(request);
     const run = (): OperationResult =>
-      isRefused ? QUARANTINED : runIfAllowed(context, request, this.#basis.commands);
+      isRefused ? QUARANTINED : runIfAllowed(context, request, this.#deps.commands);
     const result = this.#try(gidsOf(request)[0] ?? '', run) ?? this.#unchanged();
-    if (request.kind === 'directive') forgetCaches(this.#basis);
+    if (request.kind === 'directive') forgetCaches(this.#deps);
     this.#sessions.remember(opId, result);
     this.#operations.push({ opId, result });
   }
@@ -268,13 +268,13 @@ export class Execution {
 
   /** Undefined if `run` threw. Its changes are then rolled back (SM2). */
   #try<T>(gid: string, run: () => T): T | undefined {
-    const takeBack = this.#state.savepoint?.();
+    const rollBack = this.#state.savepoint?.();
     const changeCount = this.#changes.length;
     try {
       return run();
     } catch (thrown) {
-      if (takeBack === undefined && !(thrown instanceof PatternFault)) throw thrown;
-      takeBack?.();
+      if (rollBack === undefined && !(thrown instanceof PatternFault)) throw thrown;
+      rollBack?.();
       this.#changes.length = changeCount;
       // The old table may have cached parts of the command that failed.
       this.#table = this.#newTable();
@@ -285,6 +285,6 @@ export class Execution {
   }
 
   #newTable(): TransactionTable {
-    return new TransactionTable(this.#state, this.#basis, this.#position, this.#changes);
+    return new TransactionTable(this.#state, this.#deps, this.#position, this.#changes);
   }
 }

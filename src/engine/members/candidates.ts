@@ -39,10 +39,10 @@ export interface Voter extends Candidacy {
 export interface Candidate {
   readonly id: NodeId;
   readonly bootId: BootId;
-  readonly fitSinceMs: MonotonicMs;
+  readonly eligibleSinceMs: MonotonicMs;
 }
 
-export interface Look {
+export interface Poll {
   readonly zone: string;
   readonly voters: readonly Voter[];
   /** The leader's applied index at the previous poll. */
@@ -54,33 +54,33 @@ export interface Look {
 export type Choice = { readonly to: NodeId } | { readonly reason: string };
 
 /** Returns the voters that are eligible now. `earlier` has the candidates of the previous poll. */
-export function candidatesOf(look: Look, earlier: readonly Candidate[]): readonly Candidate[] {
-  return look.voters
-    .filter((voter) => voter.zone === look.zone && objectionTo(voter, look) === undefined)
+export function candidatesOf(poll: Poll, earlier: readonly Candidate[]): readonly Candidate[] {
+  return poll.voters
+    .filter((voter) => voter.zone === poll.zone && ineligibilityOf(voter, poll) === undefined)
     .map(
       ({ id, bootId }) =>
         earlier.find((one) => one.id === id && one.bootId === bootId) ?? {
           id,
           bootId,
-          fitSinceMs: look.nowMs,
+          eligibleSinceMs: poll.nowMs,
         },
     );
 }
 
 /** Returns the candidate that has been eligible for longest, or why there is none. */
-export function choose(look: Look, candidates: readonly Candidate[]): Choice {
-  const [first] = candidates.toSorted((a, b) => a.fitSinceMs - b.fitSinceMs);
+export function choose(poll: Poll, candidates: readonly Candidate[]): Choice {
+  const [first] = candidates.toSorted((a, b) => a.eligibleSinceMs - b.eligibleSinceMs);
   if (first !== undefined) {
-    if (look.nowMs - first.fitSinceMs >= look.steadyMs) return { to: first.id };
-    return { reason: `node ${first.id} must first stay healthy for ${look.steadyMs / 1_000} s` };
+    if (poll.nowMs - first.eligibleSinceMs >= poll.steadyMs) return { to: first.id };
+    return { reason: `node ${first.id} must first stay healthy for ${poll.steadyMs / 1_000} s` };
   }
-  const objections = look.voters
-    .filter(({ zone }) => zone === look.zone)
-    .map((voter) => `node ${voter.id} ${objectionTo(voter, look) ?? ''}`);
-  return { reason: objections.join(', and ') || 'no voter of that zone responds' };
+  const reasons = poll.voters
+    .filter(({ zone }) => zone === poll.zone)
+    .map((voter) => `node ${voter.id} ${ineligibilityOf(voter, poll) ?? ''}`);
+  return { reason: reasons.join(', and ') || 'no voter of that zone responds' };
 }
 
-function objectionTo(voter: Voter, { zone, earlierIndex }: Look): string | undefined {
+function ineligibilityOf(voter: Voter, { zone, earlierIndex }: Poll): string | undefined {
   if (voter.preferredZone !== zone) return 'has another cluster.preferredLeaderZone';
   if (voter.unfitness !== undefined) return voter.unfitness;
   if (Math.min(voter.matchIndex, voter.appliedIndex) < earlierIndex) return 'is behind';

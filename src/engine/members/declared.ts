@@ -7,7 +7,7 @@ import {
   type NodeId,
   VOTERS_MAX,
 } from '../../raft/index.ts';
-import { uselessAddress } from './next-step.ts';
+import { unreachableAddressError } from './next-step.ts';
 import type { MembershipRequest } from './types.ts';
 
 const DECLARED_MIN = 3;
@@ -21,16 +21,16 @@ export interface Pending {
 }
 
 /** A declared address, and the members that are recorded there. */
-export interface Seat {
+export interface Slot {
   readonly address: string;
   /** The newest member at the address. */
-  readonly holder: Member | undefined;
+  readonly current: Member | undefined;
   /** A voter that keeps its vote until `current`, a learner, is promoted in its place. */
   readonly predecessor: Member | undefined;
 }
 
-export interface Seating {
-  readonly seats: readonly Seat[];
+export interface Assignment {
+  readonly slots: readonly Slot[];
   /** The members that belong to no declared address. */
   readonly surplus: readonly Member[];
 }
@@ -44,23 +44,26 @@ function isDeclared(addresses: readonly string[], address: string | undefined): 
   return addresses.some((one) => keyOf(one) === keyOf(address));
 }
 
-export function seatingOf(addresses: readonly string[], configuration: Configuration): Seating {
+export function assignmentOf(
+  addresses: readonly string[],
+  configuration: Configuration,
+): Assignment {
   const { voters } = configuration;
   const members = membersOf(configuration);
-  const seats = addresses.map((address): Seat => {
+  const slots = addresses.map((address): Slot => {
     const there = members.filter((member) => keyOf(member.address) === keyOf(address));
-    const holder = there.at(-1);
-    const isTakingOver = holder !== undefined && !voters.includes(holder.nodeId);
+    const current = there.at(-1);
+    const isTakingOver = current !== undefined && !voters.includes(current.nodeId);
     const voter = there.findLast(({ nodeId }) => voters.includes(nodeId));
-    return { address, holder, predecessor: isTakingOver ? voter : undefined };
+    return { address, current, predecessor: isTakingOver ? voter : undefined };
   });
-  const isSeated = (member: Member): boolean =>
-    seats.some(({ holder, predecessor }) => member === holder || member === predecessor);
-  return { seats, surplus: members.filter((member) => !isSeated(member)) };
+  const isAssigned = (member: Member): boolean =>
+    slots.some(({ current, predecessor }) => member === current || member === predecessor);
+  return { slots, surplus: members.filter((member) => !isAssigned(member)) };
 }
 
-export function hasVoter({ holder }: Seat, voters: readonly NodeId[]): boolean {
-  return holder !== undefined && voters.includes(holder.nodeId);
+export function hasVoter({ current }: Slot, voters: readonly NodeId[]): boolean {
+  return current !== undefined && voters.includes(current.nodeId);
 }
 
 /**
@@ -71,14 +74,14 @@ export function differencesOf(
   configuration: Configuration,
 ): readonly Pending[] {
   if (addresses.length === 0) return [];
-  const { seats, surplus } = seatingOf(addresses, configuration);
+  const { slots, surplus } = assignmentOf(addresses, configuration);
   return [
-    ...seats
-      .filter((seat) => !hasVoter(seat, configuration.voters))
-      .map(({ address, holder }) => ({
+    ...slots
+      .filter((slot) => !hasVoter(slot, configuration.voters))
+      .map(({ address, current }) => ({
         address,
         isDeclared: true,
-        reason: holder === undefined ? 'it has no member' : `node ${holder.nodeId} is a learner`,
+        reason: current === undefined ? 'it has no member' : `node ${current.nodeId} is a learner`,
       })),
     ...surplus.map(({ nodeId, address = '' }) => ({
       address,
@@ -95,7 +98,7 @@ export function problemOfList(addresses: readonly string[]): string | undefined 
   }
   const keys = addresses.map(keyOf);
   const twice = addresses.find((address, at) => keys.indexOf(keyOf(address)) < at);
-  return twice === undefined ? uselessAddress(addresses) : `${twice} is named twice`;
+  return twice === undefined ? unreachableAddressError(addresses) : `${twice} is named twice`;
 }
 
 /** Returns why the reconciler would undo an operator's request, if it would. */
@@ -107,7 +110,7 @@ export function conflictOf(
   if (request.kind === 'demote' || (request.kind === 'add' && request.asLearner)) {
     return 'every declared address gets a voter';
   }
-  const isPlacing = request.kind === 'add' || request.kind === 'move';
-  if (!isPlacing || isDeclared(addresses, request.address)) return undefined;
+  const setsAddress = request.kind === 'add' || request.kind === 'move';
+  if (!setsAddress || isDeclared(addresses, request.address)) return undefined;
   return `${request.address} is not declared`;
 }

@@ -5,4 +5,4 @@ export { Management } from './management.ts';
 export { Members } from './members.ts';
 export { noSuchMember } from './next-step.ts';
 export { type PlanTiming, timingFor } from './plan.ts';
-export type { Finding, MembershipOutcome, MembershipRequest } from './types.ts';
+export type { MembershipOutcome, MembershipRequest, ProbeResult } from './types.ts';

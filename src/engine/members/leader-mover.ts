@@ -5,7 +5,7 @@ import type { Cancel, Clock, Logger } from '../../base/ports.ts';
 import { isJoint, type LogIndex, type NodeId, type RaftNode } from '../../raft/index.ts';
 import { delayOfMove, recordLeaderMove } from '../admin/index.ts';
 import { CLUSTER_ACTOR, ROUTES_VERSION } from '../commands/index.ts';
-import { type Admin, notFinalized, type Questions } from '../operations/index.ts';
+import { type Admin, notFinalized, type PeerRpc } from '../operations/index.ts';
 import {
   type Candidacy,
   type Candidate,
@@ -22,7 +22,7 @@ export interface LeaderMoverDeps {
   readonly zones: Zones;
   readonly raft: Pick<RaftNode, 'members' | 'leadership' | 'appliedIndex' | 'status'>;
   readonly admin: Pick<Admin, 'state' | 'propose' | 'isAtLeast'>;
-  readonly questions: Questions;
+  readonly rpc: PeerRpc;
   readonly clock: Clock;
   /** Cluster time. */
   readonly nowMs: () => number;
@@ -39,7 +39,7 @@ export interface PreferenceStatus {
   readonly reason?: string | undefined;
 }
 
-const LOOK_PAUSE_MS = 1_000;
+const POLL_INTERVAL_MS = 1_000;
 const STEADY_MS = 10_000;
 
 export class LeaderMover {
@@ -77,7 +77,7 @@ export class LeaderMover {
 
   #pause(): void {
     if (this.#isStopped) return;
-    this.#cancelPause = this.#deps.clock.after(LOOK_PAUSE_MS, () => {
+    this.#cancelPause = this.#deps.clock.after(POLL_INTERVAL_MS, () => {
       void this.#step().then(() => this.#pause());
     });
   }
@@ -86,7 +86,7 @@ export class LeaderMover {
     const { raft, zones } = this.#deps;
     const zone = zones.preferredZone;
     const { appliedIndex } = raft;
-    const choice = await this.#look(zone);
+    const choice = await this.#poll(zone);
     if (choice === undefined) this.#last = undefined;
     else if ('reason' in choice) this.#last = { zone, reason: choice.reason };
     else await this.#move(zone, choice.to);
@@ -94,33 +94,33 @@ export class LeaderMover {
   }
 
   /** Returns undefined if this node need not hand over for `zone`. */
-  async #look(zone: string): Promise<Choice | undefined> {
+  async #poll(zone: string): Promise<Choice | undefined> {
     const { raft, admin, clock, zones, steadyMs = STEADY_MS } = this.#deps;
     const earlier = this.#candidates;
     this.#candidates = [];
     if (!this.#isElsewhere) return undefined;
     if (!admin.isAtLeast(ROUTES_VERSION)) return { reason: notFinalized(ROUTES_VERSION) };
-    const voters = await this.#askVoters(raft.members.view().current.voters);
+    const voters = await this.#pollVoters(raft.members.view().current.voters);
     if (this.#isStopped || zones.preferredZone !== zone) return undefined;
     const { current, committed } = raft.members.view();
     if (current !== committed || isJoint(current)) return { reason: 'the members are changing' };
     const nowMs = clock.monotonicMs();
-    const look = { zone, voters, earlierIndex: this.#earlierIndex, nowMs, steadyMs };
-    this.#candidates = candidatesOf(look, earlier);
-    return choose(look, this.#candidates);
+    const poll = { zone, voters, earlierIndex: this.#earlierIndex, nowMs, steadyMs };
+    this.#candidates = candidatesOf(poll, earlier);
+    return choose(poll, this.#candidates);
   }
 
-  async #askVoters(ids: readonly NodeId[]): Promise<readonly Voter[]> {
-    const { nodeId, raft, questions, electionTimeoutMs } = this.#deps;
+  async #pollVoters(ids: readonly NodeId[]): Promise<readonly Voter[]> {
+    const { nodeId, raft, rpc, electionTimeoutMs } = this.#deps;
     const voters = await Promise.all(
       ids
         .filter((id) => id !== nodeId)
         .map(async (id) => {
-          const told = await questions.ask(id, { kind: 'candidacy' }, electionTimeoutMs);
+          const response = await rpc.call(id, { kind: 'candidacy' }, electionTimeoutMs);
           const peer = raft.status().peers.find((one) => one.nodeId === id);
-          if (told === undefined || peer === undefined) return [];
+          if (response === undefined || peer === undefined) return [];
           const { matchIndex, clockOffsetMs } = peer;
-          return { ...(told as Candidacy), id, matchIndex, clockOffsetMs };
+          return { ...(response as Candidacy), id, matchIndex, clockOffsetMs };
         }),
     );
     return voters.flat();
@@ -135,17 +135,17 @@ export class LeaderMover {
     const recorded = await admin.propose(recordLeaderMove, move, { actor: CLUSTER_ACTOR });
     if (recorded.kind !== 'done' || this.#isStopped) return;
     logger.info({ to, zone }, 'the leader hands over to a node of the preferred zone');
-    if (await handOver(to, () => this.#isStillFit(zone, to))) return;
+    if (await handOver(to, () => this.#isStillEligible(zone, to))) return;
     logger.warn({ to, zone }, 'the node of the preferred zone has not taken over');
   }
 
   /** Draining the calls takes time, and a transfer to a dead node would stop all commits. */
-  async #isStillFit(zone: string, to: NodeId): Promise<boolean> {
+  async #isStillEligible(zone: string, to: NodeId): Promise<boolean> {
     const { clock, zones } = this.#deps;
-    const voters = await this.#askVoters([to]);
+    const voters = await this.#pollVoters([to]);
     const nowMs = clock.monotonicMs();
-    const look = { zone, voters, earlierIndex: this.#earlierIndex, nowMs, steadyMs: 0 };
-    const isSame = candidatesOf(look, this.#candidates).some((one) =>
+    const poll = { zone, voters, earlierIndex: this.#earlierIndex, nowMs, steadyMs: 0 };
+    const isSame = candidatesOf(poll, this.#candidates).some((one) =>
       this.#candidates.includes(one),
     );
     return isSame && !this.#isStopped && zones.preferredZone === zone;

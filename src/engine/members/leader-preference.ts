@@ -20,8 +20,8 @@ export class LeaderPreference {
 
   constructor(deps: LeaderPreferenceDeps) {
     this.#deps = deps;
-    deps.questions.answer('candidacy', () => this.#candidacy());
-    deps.questions.answer('leaderPreference', () => this.#mover?.status);
+    deps.rpc.handle('candidacy', () => this.#candidacy());
+    deps.rpc.handle('leaderPreference', () => this.#mover?.status);
   }
 
   /** This node is about to stop, so leadership must not move to it. */
@@ -40,17 +40,17 @@ export class LeaderPreference {
 
   /** Returns the leader's view, or undefined if no zone is preferred. */
   async status(): Promise<PreferenceStatus | undefined> {
-    const { raft, questions, zones, electionTimeoutMs } = this.#deps;
+    const { raft, rpc, zones, electionTimeoutMs } = this.#deps;
     const { leaderId } = raft.leadership();
-    const question = { kind: 'leaderPreference' };
-    const told = (leaderId && (await questions.ask(leaderId, question, electionTimeoutMs))) as
+    const rpcRequest = { kind: 'leaderPreference' };
+    const response = (leaderId && (await rpc.call(leaderId, rpcRequest, electionTimeoutMs))) as
       | Partial<PreferenceStatus>
       | undefined;
-    if (told?.zone) return { zone: told.zone, reason: told.reason };
+    if (response?.zone) return { zone: response.zone, reason: response.reason };
     const zone = zones.preferredZone;
     if (zone === '') return undefined;
     const reason =
-      told?.zone === '' ? 'the leader has no such setting' : 'no leader acts on it at present';
+      response?.zone === '' ? 'the leader has no such setting' : 'no leader acts on it at present';
     return { zone, reason };
   }
 

@@ -27,7 +27,7 @@ import {
   refusalOf,
   refused,
   subjectOf,
-  uselessAddress,
+  unreachableAddressError,
 } from './next-step.ts';
 import type {
   Finalization,
@@ -52,9 +52,9 @@ export interface LeaderStepsDeps {
   readonly isStopped: () => boolean;
 }
 
-interface Terms {
+interface StepContext {
   readonly leftMs: number;
-  readonly stillCounts: () => boolean;
+  readonly isStillValid: () => boolean;
 }
 
 /**
@@ -98,17 +98,18 @@ export class LeaderSteps {
     const { raft, electionTimeoutMs } = this.#deps;
     const configuration = await confirmedConfiguration(raft, 2 * electionTimeoutMs);
     if (configuration === undefined || !raft.leadership().isLeader) return ELECTION;
-    const stillCounts = (): boolean => this.#stillCounts(configuration) && isCurrent(configuration);
-    if (isJoint(configuration) || !stillCounts()) return COMMIT;
-    const outcome = await this.#take(request, configuration, { leftMs, stillCounts });
+    const isStillValid = (): boolean =>
+      this.#isStillValid(configuration) && isCurrent(configuration);
+    if (isJoint(configuration) || !isStillValid()) return COMMIT;
+    const outcome = await this.#execute(request, configuration, { leftMs, isStillValid });
     if (outcome.kind === 'refused') return outcome;
     return { ...outcome, id: subjectOf(request, configuration) };
   }
 
-  async #take(
+  async #execute(
     request: MembershipRequest,
     configuration: Configuration,
-    terms: Terms,
+    context: StepContext,
   ): Promise<MembershipOutcome> {
     const { raft, nodeId: leaderId } = this.#deps;
     const step = nextStep(request, configuration, leaderId);
@@ -121,7 +122,7 @@ export class LeaderSteps {
         return { kind: 'done', leaderId, clusterVersion, voters, learners };
       }
       case 'change':
-        return this.#change(step.change, configuration, terms);
+        return this.#change(step.change, configuration, context);
       case 'amend':
         raft.members.amend(step.amendment);
         return COMMIT;
@@ -135,7 +136,7 @@ export class LeaderSteps {
   async #change(
     roles: RolesChange,
     configuration: Configuration,
-    { leftMs, stillCounts }: Terms,
+    { leftMs, isStillValid }: StepContext,
   ): Promise<MembershipOutcome> {
     const { raft, nodeId, electionTimeoutMs, survey, handOver } = this.#deps;
     const catchUpMsMax = Math.ceil(Math.min(leftMs, CATCH_UP_TIMEOUTS * electionTimeoutMs));
@@ -158,10 +159,10 @@ export class LeaderSteps {
       if (recovering !== undefined) return unfinished(`node ${recovering.id} is recovering`);
       // The core accepts no other change while it waits, so start only if the wait will be short.
       if (members.some(({ role, state }) => role === 'learner' && state !== 'well')) return waiting;
-      const heir = leaving.includes(nodeId) ? members.find(canLead) : undefined;
-      if (heir !== undefined && (await handOver(heir.id))) return ELECTION;
+      const successor = leaving.includes(nodeId) ? members.find(canLead) : undefined;
+      if (successor !== undefined && (await handOver(successor.id))) return ELECTION;
     }
-    if (!stillCounts()) return COMMIT;
+    if (!isStillValid()) return COMMIT;
     const result = raft.members.change(change);
     if (result.accepted) return { ...waiting, tolerance: result.tolerance };
     return refusalOf(result.reason, result.tolerance) ?? waiting;
@@ -172,26 +173,28 @@ export class LeaderSteps {
     configuration: Configuration,
   ): Promise<MembershipOutcome> {
     const addresses = new Map<NodeId, string>();
-    const silent: NodeId[] = [];
+    const unreachable: NodeId[] = [];
     for (const member of await this.#deps.survey(memberIds(configuration))) {
       const { id, address, clusterVersionMax } = member;
-      if (clusterVersionMax === undefined) silent.push(id);
+      if (clusterVersionMax === undefined) unreachable.push(id);
       else if (clusterVersionMax < version) {
         return refused(`node ${id} does not know cluster version ${version}: upgrade it first`);
       }
       if (address !== undefined) addresses.set(id, address);
     }
-    const useless = uselessAddress([...addresses.values()]);
-    if (useless !== undefined) {
-      return refused(`cluster.peers of the leader would be recorded for all nodes, but ${useless}`);
-    }
-    const isMinority = toleranceOf(configuration.voters, (id) => !silent.includes(id)) >= 0;
-    if (silent.length > 0 && !(acceptsUnreachable && isMinority)) {
+    const addressError = unreachableAddressError([...addresses.values()]);
+    if (addressError !== undefined) {
       return refused(
-        `node ${silent.join(', ')} does not answer, so it is not known whether it is upgraded; to go on without a minority that is lost, say acceptUnreachable`,
+        `cluster.peers of the leader would be recorded for all nodes, but ${addressError}`,
       );
     }
-    if (this.#stillCounts(configuration)) this.#deps.raft.members.amend({ version, addresses });
+    const isMinority = toleranceOf(configuration.voters, (id) => !unreachable.includes(id)) >= 0;
+    if (unreachable.length > 0 && !(acceptsUnreachable && isMinority)) {
+      return refused(
+        `node ${unreachable.join(', ')} does not answer, so it is not known whether it is upgraded; to go on without a minority that is lost, say acceptUnreachable`,
+      );
+    }
+    if (this.#isStillValid(configuration)) this.#deps.raft.members.amend({ version, addresses });
     return COMMIT;
   }
 
@@ -205,13 +208,13 @@ export class LeaderSteps {
       return refused(`nobody can take over: ${states}`);
     }
     // If all can lead, the Raft core chooses the best one.
-    const heir = able.length === members.length ? to : able[0]?.id;
-    if (await handOver(heir)) return ELECTION;
+    const successor = able.length === members.length ? to : able[0]?.id;
+    if (await handOver(successor)) return ELECTION;
     return refused('no other node has taken over within an election timeout');
   }
 
   /** Checks that the step is still valid, because time has passed since it was planned. */
-  #stillCounts(configuration: Configuration): boolean {
+  #isStillValid(configuration: Configuration): boolean {
     const { raft, isStopped } = this.#deps;
     return !isStopped() && raft.members.view().current === configuration;
   }

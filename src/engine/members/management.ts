@@ -6,7 +6,7 @@ import { type Configuration, highestId, membersOf } from '../../raft/index.ts';
 import { DECLARATION, type Declaration, declarationOf, declareMembers } from '../admin/index.ts';
 import { CLUSTER_ACTOR, MANAGEMENT_VERSION } from '../commands/index.ts';
 import type { Identity } from '../log/index.ts';
-import type { Admin, Questions } from '../operations/index.ts';
+import type { Admin, PeerRpc } from '../operations/index.ts';
 import { differencesOf, type Pending, problemOfList } from './declared.ts';
 import type { MembersConsensus } from './leader-steps.ts';
 import { type PlanReport, Reconciler, type ReconcilerDeps } from './reconciler.ts';
@@ -15,7 +15,7 @@ export interface ManagementDeps extends Omit<ReconcilerDeps, 'nodeId' | 'declara
   readonly identity: Identity;
   readonly raft: MembersConsensus;
   readonly admin: Pick<Admin, 'state' | 'propose' | 'watch'>;
-  readonly questions: Questions;
+  readonly rpc: PeerRpc;
   /** The setting `cluster.manage`. */
   readonly declaresInitialMembers: boolean;
 }
@@ -27,7 +27,7 @@ export class Management {
 
   constructor(deps: ManagementDeps) {
     this.#deps = deps;
-    deps.questions.answer('plan', () => this.#reconciler?.report);
+    deps.rpc.handle('plan', () => this.#reconciler?.report);
   }
 
   /** The declaration in this node's applied state. */
@@ -42,12 +42,12 @@ export class Management {
    */
   watchStandby(listener: (isStandby: boolean) => void): void {
     const { admin, raft, identity } = this.#deps;
-    const tell = (): void => {
+    const notify = (): void => {
       const isVoter = raft.members.view().committed.voters.includes(identity.nodeId);
       listener(!isVoter && this.declaration.addresses.length > 0);
     };
-    admin.watch(DECLARATION, tell);
-    raft.members.onView(tell);
+    admin.watch(DECLARATION, notify);
+    raft.members.onView(notify);
   }
 
   /** The differences from `configuration`, with the leader's reasons, and its unreachable voters. */
@@ -55,11 +55,10 @@ export class Management {
     { addresses, generation }: Declaration,
     configuration: Configuration,
   ): Promise<readonly Pending[]> {
-    const { raft, questions, electionTimeoutMs } = this.#deps;
+    const { raft, rpc, electionTimeoutMs } = this.#deps;
     const { leaderId } = raft.leadership();
     if (addresses.length === 0) return [];
-    const report = (leaderId &&
-      (await questions.ask(leaderId, { kind: 'plan' }, electionTimeoutMs))) as
+    const report = (leaderId && (await rpc.call(leaderId, { kind: 'plan' }, electionTimeoutMs))) as
       | PlanReport
       | undefined;
     const planned = report?.generation === generation ? report.pending : [];

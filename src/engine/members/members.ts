@@ -11,7 +11,7 @@ import {
   type NodeId,
   toleranceOf,
 } from '../../raft/index.ts';
-import type { Questions } from '../operations/index.ts';
+import type { PeerRpc } from '../operations/index.ts';
 import { confirmedConfiguration, LeaderSteps, type MembersConsensus } from './leader-steps.ts';
 import { refused } from './next-step.ts';
 import type {
@@ -19,18 +19,18 @@ import type {
   MemberDescription,
   MembershipOutcome,
   MembershipRequest,
-  NodeFacts,
+  NodeDetails,
   SelfReport,
 } from './types.ts';
 
 export interface MembersDeps {
   readonly nodeId: NodeId;
   readonly raft: MembersConsensus;
-  readonly questions: Questions;
+  readonly rpc: PeerRpc;
   readonly clock: Clock;
   readonly electionTimeoutMs: number;
   readonly clusterVersionMax: number;
-  readonly facts: () => NodeFacts;
+  readonly facts: () => NodeDetails;
   /** A node that runs on an unverified copy does not vote freely, so it counts as recovering. */
   readonly isUnverifiedCopy?: () => boolean;
   /** The addresses in the settings, which are used until the configuration has its own. */
@@ -39,7 +39,7 @@ export interface MembersDeps {
 }
 
 /** A request is retried this many times per election timeout. */
-const REPEATS_PER_TIMEOUT = 20;
+const RETRIES_PER_TIMEOUT = 20;
 /** Election timeouts for one step: confirm the leader, poll the members, maybe transfer. */
 const STEP_TIMEOUTS = 6;
 /** A member counts as behind if its applied index lags this node's by more than this. */
@@ -47,7 +47,7 @@ const LAG_ENTRIES_MAX = 1_000;
 
 export class Members {
   readonly #deps: MembersDeps;
-  readonly #questions: Questions;
+  readonly #rpc: PeerRpc;
   readonly #steps: LeaderSteps;
   #isStopped = false;
 
@@ -58,9 +58,9 @@ export class Members {
       survey: (ids) => this.survey(ids),
       isStopped: () => this.#isStopped,
     });
-    this.#questions = deps.questions;
-    this.#questions.answer('report', () => this.#report());
-    this.#questions.answer('step', ({ wish: request, leftMs }) =>
+    this.#rpc = deps.rpc;
+    this.#rpc.handle('report', () => this.#report());
+    this.#rpc.handle('step', ({ wish: request, leftMs }) =>
       isMembershipRequest(request) && typeof leftMs === 'number'
         ? this.#steps.step(request, leftMs)
         : undefined,
@@ -82,13 +82,13 @@ export class Members {
     const configuration =
       (await this.configuration(electionTimeoutMs)) ?? raft.members.view().current;
     const members = await this.survey(memberIds(configuration));
-    const works = (id: NodeId): boolean =>
+    const isHealthy = (id: NodeId): boolean =>
       members.some((one) => one.id === id && (one.state === 'well' || one.state === 'older'));
     const halves = [configuration.voters, configuration.outgoing].filter((ids) => ids.length > 0);
     return {
       clusterVersion: clusterVersionOf(configuration),
       leaderId: raft.leadership().leaderId,
-      tolerance: Math.min(...halves.map((voters) => toleranceOf(voters, works))),
+      tolerance: Math.min(...halves.map((voters) => toleranceOf(voters, isHealthy))),
       members,
     };
   }
@@ -100,7 +100,7 @@ export class Members {
     let tolerance: FailureTolerance | undefined;
     let unsafeSinceMs: number | undefined;
     for (;;) {
-      const outcome = await this.#askLeader(request, Math.max(1, untilMs - clock.monotonicMs()));
+      const outcome = await this.#sendToLeader(request, Math.max(1, untilMs - clock.monotonicMs()));
       const nowMs = clock.monotonicMs();
       if (outcome.kind === 'done') return { ...outcome, tolerance };
       if (nowMs >= untilMs || this.#isStopped) return outcome;
@@ -116,7 +116,7 @@ export class Members {
           request = { ...request, id: outcome.id };
       }
       await new Promise<void>((resolve) => {
-        clock.after(electionTimeoutMs / REPEATS_PER_TIMEOUT, resolve);
+        clock.after(electionTimeoutMs / RETRIES_PER_TIMEOUT, resolve);
       });
     }
   }
@@ -129,11 +129,11 @@ export class Members {
     return this.#steps.step(request, STEP_TIMEOUTS * this.#deps.electionTimeoutMs, isCurrent);
   }
 
-  async #askLeader(request: MembershipRequest, leftMs: number): Promise<MembershipOutcome> {
+  async #sendToLeader(request: MembershipRequest, leftMs: number): Promise<MembershipOutcome> {
     const { raft, electionTimeoutMs } = this.#deps;
     const { leaderId } = raft.leadership();
     if (leaderId === undefined) return { kind: 'unfinished', message: 'no leader is known' };
-    if (this.#questions.isOlder(leaderId)) {
+    if (this.#rpc.isOlder(leaderId)) {
       const isFulfilled =
         request.kind === 'lead'
           ? request.id === leaderId
@@ -145,8 +145,8 @@ export class Members {
       return { kind: 'done', leaderId, clusterVersion: 1, voters, learners };
     }
     const timeoutMs = STEP_TIMEOUTS * electionTimeoutMs;
-    const question = { kind: 'step', wish: request, leftMs };
-    const outcome = (await this.#questions.ask(leaderId, question, timeoutMs)) as
+    const rpcRequest = { kind: 'step', wish: request, leftMs };
+    const outcome = (await this.#rpc.call(leaderId, rpcRequest, timeoutMs)) as
       | MembershipOutcome
       | undefined;
     return (
@@ -168,13 +168,11 @@ export class Members {
     const ownIndex = raft.appliedIndex;
     const members = membersOf(current).filter(({ nodeId }) => ids.includes(nodeId));
     const reports = await Promise.all(
-      members.map(({ nodeId }) =>
-        this.#questions.ask(nodeId, { kind: 'report' }, electionTimeoutMs),
-      ),
+      members.map(({ nodeId }) => this.#rpc.call(nodeId, { kind: 'report' }, electionTimeoutMs)),
     );
     return members.map(({ nodeId: id, address }, at): MemberDescription => {
       const report = reports[at] as SelfReport | undefined;
-      const isOlder = this.#questions.isOlder(id);
+      const isOlder = this.#rpc.isOlder(id);
       return {
         id,
         address: address ?? addresses.get(id),

@@ -75,10 +75,10 @@ export function subjectOf(
 ): NodeId | undefined {
   if (request.kind === 'finalize') return undefined;
   if (request.kind !== 'add') return request.id;
-  const isIt = membersOf(configuration).find(
+  const existing = membersOf(configuration).find(
     ({ birthId, address }) => birthId === request.birthId && address === request.address,
   );
-  return request.id ?? isIt?.nodeId;
+  return request.id ?? existing?.nodeId;
 }
 
 function add(
@@ -104,9 +104,14 @@ function add(
   const taken = addressTaken(configuration, address, [id, replaces]);
   if (taken !== undefined) return taken;
   const others = membersOf(configuration).filter(({ nodeId }) => nodeId !== id);
-  const useless = uselessAddress([...others.map((member) => member.address ?? ''), address]);
-  if (useless !== undefined) {
-    return refused(`${useless}; the address of a member is changed by POST /v1/members/ID/address`);
+  const addressError = unreachableAddressError([
+    ...others.map((member) => member.address ?? ''),
+    address,
+  ]);
+  if (addressError !== undefined) {
+    return refused(
+      `${addressError}; the address of a member is changed by POST /v1/members/ID/address`,
+    );
   }
   const getsVote = !request.asLearner;
   if (voters.includes(id)) {
@@ -167,7 +172,7 @@ function addressTaken(
 }
 
 /** Why nodes with these addresses could not reach each other. A single node may have any. */
-export function uselessAddress(addresses: readonly string[]): string | undefined {
+export function unreachableAddressError(addresses: readonly string[]): string | undefined {
   if (addresses.length < 2) return undefined;
   const wildcard = addresses.find((address) => WILDCARD.test(address));
   if (wildcard !== undefined) return `${wildcard} is no address at which a node can be reached`;

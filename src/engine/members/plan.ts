@@ -23,8 +23,8 @@ import {
   VOTERS_MAX,
 } from '../../raft/index.ts';
 import type { Declaration } from '../admin/index.ts';
-import { hasVoter, type Pending, type Seat, seatingOf } from './declared.ts';
-import type { Finding, MemberDescription, MembershipRequest } from './types.ts';
+import { assignmentOf, hasVoter, type Pending, type Slot } from './declared.ts';
+import type { MemberDescription, MembershipRequest, ProbeResult } from './types.ts';
 
 export interface PlanTiming {
   readonly promoteAfterMs: number;
@@ -51,7 +51,7 @@ export interface MemberView {
   readonly roleMs: number;
 }
 
-export interface Situation {
+export interface PlanContext {
   /** The configuration is committed, and not joint. */
   readonly configuration: Configuration;
   readonly declaration: Declaration;
@@ -61,7 +61,9 @@ export interface Situation {
   readonly timing: PlanTiming;
   readonly viewOf: (id: NodeId) => MemberView;
   /** The result of probing a declared address, and for how long it has been the same. */
-  readonly findingAt: (address: string) => (Finding & { readonly forMs: number }) | undefined;
+  readonly probeResultAt: (
+    address: string,
+  ) => (ProbeResult & { readonly forMs: number }) | undefined;
 }
 
 export interface PlannedStep {
@@ -80,42 +82,43 @@ export interface PlanItem extends Pending {
 type Move = Pick<PlanItem, 'reason' | 'step'>;
 
 /** Each step is safe by itself in this situation. Only one may be taken before the next plan. */
-export function plan(situation: Situation): readonly PlanItem[] {
-  const { configuration, declaration, leaderId, viewOf } = situation;
-  const { seats, surplus } = seatingOf(declaration.addresses, configuration);
+export function plan(context: PlanContext): readonly PlanItem[] {
+  const { configuration, declaration, leaderId, viewOf } = context;
+  const { slots, surplus } = assignmentOf(declaration.addresses, configuration);
   // Dead members are removed first, which can only raise the tolerance. The leader is removed last,
   // so that it hands over only once.
   const rankOf = ({ nodeId }: Member): number =>
     viewOf(nodeId).state === 'well' ? 1 + Number(nodeId === leaderId) : 0;
   const leaving = surplus.toSorted((a, b) => rankOf(a) - rankOf(b) || b.nodeId - a.nodeId);
   return [
-    ...seats.flatMap((seat) => {
-      const move = forSeat(situation, seat, leaving);
-      return move === undefined ? [] : { address: seat.address, isDeclared: true, ...move };
+    ...slots.flatMap((slot) => {
+      const move = planSlot(context, slot, leaving);
+      return move === undefined ? [] : { address: slot.address, isDeclared: true, ...move };
     }),
     ...leaving.map((member) => ({
       address: member.address ?? '',
       isDeclared: false,
-      ...forSurplus(situation, member, seats),
+      ...planSurplus(context, member, slots),
     })),
   ];
 }
 
 /** Returns undefined if the address has a voter that responds. */
-function forSeat(situation: Situation, seat: Seat, leaving: readonly Member[]): Move | undefined {
-  const { holder } = seat;
-  if (holder === undefined || situation.viewOf(holder.nodeId).state === 'unreachable') {
-    return forVacancy(situation, seat);
+function planSlot(context: PlanContext, slot: Slot, leaving: readonly Member[]): Move | undefined {
+  const { current } = slot;
+  if (current === undefined || context.viewOf(current.nodeId).state === 'unreachable') {
+    return planVacancy(context, slot);
   }
-  if (hasVoter(seat, situation.configuration.voters)) return undefined;
-  return promotion(situation, holder, seat.predecessor, leaving);
+  if (hasVoter(slot, context.configuration.voters)) return undefined;
+  return promotion(context, current, slot.predecessor, leaving);
 }
 
-function forVacancy(situation: Situation, { address, holder }: Seat): Move {
-  const { configuration, findingAt } = situation;
-  const found = findingAt(address);
+function planVacancy(context: PlanContext, { address, current }: Slot): Move {
+  const { configuration, probeResultAt } = context;
+  const found = probeResultAt(address);
   if (found?.kind !== 'empty') {
-    const who = holder === undefined ? 'it has no member' : `node ${holder.nodeId} is unreachable`;
+    const who =
+      current === undefined ? 'it has no member' : `node ${current.nodeId} is unreachable`;
     return { reason: found === undefined ? who : `${who}: ${found.reason}` };
   }
   const { birthId } = found;
@@ -125,7 +128,7 @@ function forVacancy(situation: Situation, { address, holder }: Seat): Move {
       reason: `its empty node was added as node ${known.nodeId}, and has not joined yet; if it ran before, empty its directory`,
     };
   }
-  if (holder !== undefined) return replacement(situation, address, holder, found);
+  if (current !== undefined) return replacement(context, address, current, found);
   if (memberIds(configuration).length >= MEMBERS_MAX) {
     return { reason: `its empty node waits, because the cluster has ${MEMBERS_MAX} members` };
   }
@@ -137,7 +140,7 @@ function forVacancy(situation: Situation, { address, holder }: Seat): Move {
 }
 
 function replacement(
-  { configuration, declaration, nowMs, timing, viewOf }: Situation,
+  { configuration, declaration, nowMs, timing, viewOf }: PlanContext,
   address: string,
   { nodeId: id }: Member,
   { birthId, forMs }: { readonly birthId: string; readonly forMs: number },
@@ -163,7 +166,7 @@ function replacement(
 }
 
 function promotion(
-  { configuration: { voters }, timing, viewOf }: Situation,
+  { configuration: { voters }, timing, viewOf }: PlanContext,
   { nodeId: id, birthId, address = '' }: Member,
   predecessor: Member | undefined,
   leaving: readonly Member[],
@@ -186,12 +189,12 @@ function promotion(
   return { reason, step: { action: 'member.promote', request } };
 }
 
-function forSurplus(situation: Situation, { nodeId: id }: Member, seats: readonly Seat[]): Move {
-  const { configuration, timing, viewOf } = situation;
+function planSurplus(context: PlanContext, { nodeId: id }: Member, slots: readonly Slot[]): Move {
+  const { configuration, timing, viewOf } = context;
   const { state, roleMs } = viewOf(id);
   const isVoter = configuration.voters.includes(id);
-  const obstacle = isVoter ? whyItKeepsItsVote(situation, id, seats) : undefined;
-  if (obstacle !== undefined) return { reason: `node ${id} keeps its vote ${obstacle}` };
+  const blocker = isVoter ? whyItKeepsItsVote(context, id, slots) : undefined;
+  if (blocker !== undefined) return { reason: `node ${id} keeps its vote ${blocker}` };
   const isLive = state !== 'unreachable';
   if (isLive && !isVoter && roleMs < timing.removeAfterMs) {
     return { reason: `node ${id} drains its clients for ${seconds(timing.removeAfterMs)}` };
@@ -205,18 +208,18 @@ function forSurplus(situation: Situation, { nodeId: id }: Member, seats: readonl
 }
 
 function whyItKeepsItsVote(
-  { configuration: { voters }, viewOf }: Situation,
+  { configuration: { voters }, viewOf }: PlanContext,
   id: NodeId,
-  seats: readonly Seat[],
+  slots: readonly Slot[],
 ): string | undefined {
-  const works = (one: NodeId): boolean => viewOf(one).state === 'well';
+  const isHealthy = (one: NodeId): boolean => viewOf(one).state === 'well';
   // A mistyped address is unreachable, or resolves to this very member.
-  const isAwaited = works(id) && !seats.every((seat) => hasVoter(seat, voters));
-  if (voters.length <= seats.length || isAwaited) return 'until every declared address has a voter';
-  const declaredTolerance = Math.floor((seats.length - 1) / 2);
-  const needed = Math.min(toleranceOf(voters, works), declaredTolerance);
+  const isAwaited = isHealthy(id) && !slots.every((slot) => hasVoter(slot, voters));
+  if (voters.length <= slots.length || isAwaited) return 'until every declared address has a voter';
+  const declaredTolerance = Math.floor((slots.length - 1) / 2);
+  const needed = Math.min(toleranceOf(voters, isHealthy), declaredTolerance);
   const staying = voters.filter((one) => one !== id);
-  if (toleranceOf(staying, works) >= needed) return undefined;
+  if (toleranceOf(staying, isHealthy) >= needed) return undefined;
   return 'until the other voters are healthy, so that the failure tolerance does not drop';
 }
 

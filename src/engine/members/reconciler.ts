@@ -17,24 +17,24 @@ import {
 import { type Declaration, recordMemberStep } from '../admin/index.ts';
 import { CLUSTER_ACTOR } from '../commands/index.ts';
 import type { Admin } from '../operations/index.ts';
-import { type Pending, seatingOf } from './declared.ts';
+import { assignmentOf, type Pending } from './declared.ts';
 import type { Members } from './members.ts';
 import {
   type MemberView,
+  type PlanContext,
   type PlanItem,
   type PlannedStep,
   type PlanTiming,
   plan,
-  type Situation,
 } from './plan.ts';
-import type { Finding } from './types.ts';
+import type { ProbeResult } from './types.ts';
 
 export interface ReconcilerDeps {
   readonly nodeId: NodeId;
   readonly members: Pick<Members, 'configuration' | 'survey' | 'step'>;
   readonly admin: Pick<Admin, 'propose'>;
   readonly declaration: () => Declaration;
-  readonly probe: (address: string) => Promise<Finding>;
+  readonly probe: (address: string) => Promise<ProbeResult>;
   readonly clock: Clock;
   /** Cluster time. */
   readonly nowMs: () => number;
@@ -50,15 +50,15 @@ export interface PlanReport {
 
 const ROUND_PAUSE_MS_MAX = 1_000;
 /** A refused step is skipped for this many rounds, so that the others can run. */
-const REFUSED_ROUNDS = 5;
+const BACKOFF_ROUNDS = 5;
 const UNSEEN: MemberView = { state: 'unreachable', stateMs: 0, roleMs: 0 };
 
 /** The progress of a step that is still planned. */
 interface Attempt {
   isRecorded: boolean;
   /** Why the step could not be completed. */
-  obstacle?: string | undefined;
-  restsUntilRound: number;
+  blocker?: string | undefined;
+  backoffUntilRound: number;
 }
 
 export class Reconciler {
@@ -97,38 +97,38 @@ export class Reconciler {
     const declaration = this.#deps.declaration();
     // An empty list would make every member surplus.
     if (declaration.addresses.length === 0) return;
-    const situation = await this.#observe(configuration, declaration);
-    const items = plan(situation);
+    const context = await this.#observe(configuration, declaration);
+    const items = plan(context);
     this.#round += 1;
     const earlier = this.#attempts;
     this.#attempts = new Map();
     const tried = items.map(({ step, ...item }) => {
       if (step === undefined) return { item };
       const key = JSON.stringify([declaration.generation, step]);
-      const attempt = earlier.get(key) ?? { isRecorded: false, restsUntilRound: 0 };
+      const attempt = earlier.get(key) ?? { isRecorded: false, backoffUntilRound: 0 };
       this.#attempts.set(key, attempt);
       return { item, step, attempt };
     });
     this.report = {
       generation: declaration.generation,
       pending: tried.map(({ item, attempt }) =>
-        attempt?.obstacle === undefined
+        attempt?.blocker === undefined
           ? item
-          : { ...item, reason: `${item.reason}, but ${attempt.obstacle}` },
+          : { ...item, reason: `${item.reason}, but ${attempt.blocker}` },
       ),
     };
-    const next = tried.find(({ attempt }) => attempt && attempt.restsUntilRound <= this.#round);
-    if (next?.step !== undefined) await this.#take(situation, next.item, next.step, next.attempt);
+    const next = tried.find(({ attempt }) => attempt && attempt.backoffUntilRound <= this.#round);
+    if (next?.step !== undefined) await this.#execute(context, next.item, next.step, next.attempt);
   }
 
-  async #observe(configuration: Configuration, declaration: Declaration): Promise<Situation> {
+  async #observe(configuration: Configuration, declaration: Declaration): Promise<PlanContext> {
     const { members, clock, nodeId, nowMs, timing } = this.#deps;
     const surveyed = await members.survey(memberIds(configuration));
     const responds = (id: NodeId | undefined): boolean =>
       surveyed.some((member) => member.id === id && member.state !== 'unreachable');
     const probed = await Promise.all(
-      seatingOf(declaration.addresses, configuration)
-        .seats.filter(({ holder }) => !responds(holder?.nodeId))
+      assignmentOf(declaration.addresses, configuration)
+        .slots.filter(({ current }) => !responds(current?.nodeId))
         .map(async ({ address }) => ({
           address,
           found: await this.#probe(address, configuration),
@@ -158,11 +158,11 @@ export class Reconciler {
       nowMs: nowMs(),
       timing,
       viewOf: (id) => views.get(id) ?? UNSEEN,
-      findingAt: (address) => findings.get(address),
+      probeResultAt: (address) => findings.get(address),
     };
   }
 
-  async #probe(address: string, configuration: Configuration): Promise<Finding> {
+  async #probe(address: string, configuration: Configuration): Promise<ProbeResult> {
     const found = await this.#deps.probe(address);
     const version = clusterVersionOf(configuration);
     if (found.kind !== 'empty' || found.clusterVersionMax >= version) return found;
@@ -170,8 +170,8 @@ export class Reconciler {
     return { kind: 'other', reason };
   }
 
-  async #take(
-    { configuration, declaration: { clusterId, generation } }: Situation,
+  async #execute(
+    { configuration, declaration: { clusterId, generation } }: PlanContext,
     { address, reason }: PlanItem,
     { action, request, replacedBy }: PlannedStep,
     attempt: Attempt,
@@ -190,7 +190,7 @@ export class Reconciler {
       logger.info({ address, reason }, 'the leader changes the members, as they are declared');
     }
     const outcome = await members.step(request, isCurrent);
-    attempt.obstacle = outcome.kind === 'done' ? undefined : outcome.message;
-    if (outcome.kind === 'refused') attempt.restsUntilRound = this.#round + REFUSED_ROUNDS;
+    attempt.blocker = outcome.kind === 'done' ? undefined : outcome.message;
+    if (outcome.kind === 'refused') attempt.backoffUntilRound = this.#round + BACKOFF_ROUNDS;
   }
 }

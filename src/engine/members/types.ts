@@ -73,7 +73,7 @@ interface DiskStats {
 }
 
 /** Details of a node that only operators need. Nodes of 0.6 and before do not report them. */
-export interface NodeFacts {
+export interface NodeDetails {
   readonly version?: string | undefined;
   readonly disk?: DiskStats | undefined;
   /** The number of history files that await repair. Nodes before 0.15 do not report it. */
@@ -83,13 +83,13 @@ export interface NodeFacts {
 }
 
 /** A node's status, as it reports it to a peer. */
-export interface SelfReport extends NodeFacts {
+export interface SelfReport extends NodeDetails {
   readonly clusterVersionMax: number;
   readonly appliedIndex: LogIndex;
   readonly isRecovering: boolean;
 }
 
-export interface MemberDescription extends NodeFacts {
+export interface MemberDescription extends NodeDetails {
   readonly id: NodeId;
   readonly address: string | undefined;
   readonly role: 'voter' | 'learner';
@@ -108,7 +108,7 @@ export interface ClusterDescription {
 }
 
 /** The result of probing the address of a peer port. */
-export type Finding =
+export type ProbeResult =
   /** An empty node that waits to be added, and has authenticated itself. */
   | { readonly kind: 'empty'; readonly birthId: string; readonly clusterVersionMax: number }
   | { readonly kind: 'other'; readonly reason: string };

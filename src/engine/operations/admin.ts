@@ -7,17 +7,17 @@ import {
   type Actor,
   ADMIN_VERSION,
   type AdminRefusal,
-  type Asker,
   type OperationRequest,
+  type Requester,
 } from '../commands/index.ts';
 import type { ReadableState } from '../state/index.ts';
 import type { Store } from '../store/index.ts';
 import { type LocalCoordinator, notFinalized } from './coordinator.ts';
 import type { RefusalCode } from './types.ts';
 
-export type Proposed<Answer> =
+export type ProposalOutcome<Result> =
   /** The command has been applied on this node, at this log index. */
-  | { readonly kind: 'done'; readonly index: number; readonly answer: Answer }
+  | { readonly kind: 'done'; readonly index: number; readonly result: Result }
   | {
       readonly kind: 'failed';
       readonly code: AdminRefusal | RefusalCode | 'OUTCOME_UNKNOWN' | 'INTERNAL';
@@ -64,16 +64,16 @@ export class Admin {
   }
 
   /** Attaches the actor for authorization and auditing, if the cluster version allows. */
-  signed(request: OperationRequest, asker: Asker): OperationRequest {
-    return this.isAvailable ? { asker, ...request } : request;
+  withRequester(request: OperationRequest, requester: Requester): OperationRequest {
+    return this.isAvailable ? { requester, ...request } : request;
   }
 
   /** Resolves when the command is applied on this node. A quarantine does not block it. */
-  async propose<Input, Answer>(
-    command: AdminCommand<Input, Answer>,
+  async propose<Input, Result>(
+    command: AdminCommand<Input, Result>,
     input: Input,
     { actor, reason = '' }: { readonly actor: Actor; readonly reason?: string | undefined },
-  ): Promise<Proposed<Answer>> {
+  ): Promise<ProposalOutcome<Result>> {
     const coordinator = this.#deps.coordinator();
     const { name, since = ADMIN_VERSION } = command;
     if (!this.isAtLeast(since)) {
@@ -98,7 +98,7 @@ export class Admin {
     const { result } = outcome;
     if (result.kind === 'success') {
       const [index, value] = decodeAdminResult(result);
-      return { kind: 'done', index, answer: value as Answer };
+      return { kind: 'done', index, result: value as Result };
     }
     const code = result.kind === 'error' ? (result.code as AdminRefusal | undefined) : undefined;
     return { kind: 'failed', code: code ?? 'INTERNAL', message: result.message };

@@ -21,7 +21,7 @@ import {
   type WorkflowEvent,
 } from '../transaction/index.ts';
 import {
-  type AnswerHandler,
+  type ComparisonHandler,
   type ForwardHandler,
   type ForwardTransport,
   type LateResult,
@@ -68,15 +68,15 @@ export interface CoordinatorDeps {
   readonly logTimeNowMs: () => number;
   readonly isQuarantined: () => boolean;
   /** Whether the applied cluster version supports options in headers. */
-  readonly knowsHeaderOptions: () => boolean;
+  readonly supportsHeaderOptions: () => boolean;
   /** Whether sagas submitted here get the option. Requires that every leader supports it. */
   readonly commitsEachResult?: () => boolean;
   /** Whether the applied cluster version supports workflow leases. */
-  readonly knowsLeases: () => boolean;
+  readonly supportsLeases: () => boolean;
   readonly isAtLeast: (clusterVersion: number) => boolean;
   readonly onLateResult: LateResult;
-  readonly onAnswer: AnswerHandler;
-  readonly onQuestion: ForwardHandler;
+  readonly onComparisonResponse: ComparisonHandler;
+  readonly onRpc: ForwardHandler;
 }
 
 export class LocalCoordinator implements Coordinator {
@@ -103,8 +103,8 @@ export class LocalCoordinator implements Coordinator {
       deps.forward,
       deps.consensus,
       deps.onLateResult,
-      deps.onAnswer,
-      deps.onQuestion,
+      deps.onComparisonResponse,
+      deps.onRpc,
     );
   }
 
@@ -144,11 +144,11 @@ export class LocalCoordinator implements Coordinator {
     this.#waits.applied(entry);
   }
 
-  readonly #knowsAuthoring = (): boolean => this.#deps.isAtLeast(AUTHORING_VERSION);
-  readonly #knowsKeys = (): boolean => this.#deps.isAtLeast(PROVIDERS_VERSION);
-  readonly #knowsCommitPoints = (): boolean => this.#deps.isAtLeast(COMMIT_POINT_VERSION);
-  readonly #knowsLongWorkflows = (): boolean => this.#deps.isAtLeast(LONG_WORKFLOWS_VERSION);
-  readonly #knowsAddedCompensations = (): boolean =>
+  readonly #supportsAuthoring = (): boolean => this.#deps.isAtLeast(AUTHORING_VERSION);
+  readonly #supportsKeys = (): boolean => this.#deps.isAtLeast(PROVIDERS_VERSION);
+  readonly #supportsCommitPoints = (): boolean => this.#deps.isAtLeast(COMMIT_POINT_VERSION);
+  readonly #supportsLongWorkflows = (): boolean => this.#deps.isAtLeast(LONG_WORKFLOWS_VERSION);
+  readonly #supportsAddedCompensations = (): boolean =>
     this.#deps.isAtLeast(ADDED_COMPENSATION_VERSION);
 
   execute(request: OperationRequest, timeoutMs: number): Promise<OperationOutcome> {
@@ -156,36 +156,36 @@ export class LocalCoordinator implements Coordinator {
     if (
       'transaction' in request &&
       request.transaction.workflowRun !== undefined &&
-      !this.#deps.knowsLeases()
+      !this.#deps.supportsLeases()
     )
       return this.#executeWithLeaseIfUpgraded(request, timeoutMs);
-    if (usesHeaderOptions(request) && !this.#deps.knowsHeaderOptions())
+    if (usesHeaderOptions(request) && !this.#deps.supportsHeaderOptions())
       return this.#executeIfUpgraded(
         request,
         timeoutMs,
-        this.#deps.knowsHeaderOptions,
+        this.#deps.supportsHeaderOptions,
         NO_HEADER_OPTIONS,
       );
     const feature = authoringFeatureOf(request);
-    if (feature !== undefined && !this.#knowsAuthoring()) {
+    if (feature !== undefined && !this.#supportsAuthoring()) {
       const message = `${feature}, and ${notFinalized(AUTHORING_VERSION)}`;
-      return this.#executeIfUpgraded(request, timeoutMs, this.#knowsAuthoring, message);
+      return this.#executeIfUpgraded(request, timeoutMs, this.#supportsAuthoring, message);
     }
-    if (addsCompensation(request) && !this.#knowsAddedCompensations()) {
+    if (addsCompensation(request) && !this.#supportsAddedCompensations()) {
       const message = `a deploy has added a compensation to a recorded step, and ${notFinalized(ADDED_COMPENSATION_VERSION)}`;
-      return this.#executeIfUpgraded(request, timeoutMs, this.#knowsAddedCompensations, message);
+      return this.#executeIfUpgraded(request, timeoutMs, this.#supportsAddedCompensations, message);
     }
-    if (usesKeys(request) && !this.#knowsKeys()) {
+    if (usesKeys(request) && !this.#supportsKeys()) {
       const message = `a step has an idempotency key, and ${notFinalized(PROVIDERS_VERSION)}`;
-      return this.#executeIfUpgraded(request, timeoutMs, this.#knowsKeys, message);
+      return this.#executeIfUpgraded(request, timeoutMs, this.#supportsKeys, message);
     }
-    if (hasCommitPoint(request) && !this.#knowsCommitPoints()) {
+    if (hasCommitPoint(request) && !this.#supportsCommitPoints()) {
       const message = `the workflow has a commit point, and ${notFinalized(COMMIT_POINT_VERSION)}`;
-      return this.#executeIfUpgraded(request, timeoutMs, this.#knowsCommitPoints, message);
+      return this.#executeIfUpgraded(request, timeoutMs, this.#supportsCommitPoints, message);
     }
-    if (!this.#knowsLongWorkflows() && isOfLongWorkflow(request)) {
+    if (!this.#supportsLongWorkflows() && usesLongWorkflow(request)) {
       const message = `the workflow uses a child, continueAsNew, onRollback, an optional step, a date or a repeatable signal, and ${notFinalized(LONG_WORKFLOWS_VERSION)}`;
-      return this.#executeIfUpgraded(request, timeoutMs, this.#knowsLongWorkflows, message);
+      return this.#executeIfUpgraded(request, timeoutMs, this.#supportsLongWorkflows, message);
     }
     const sent =
       request.kind === 'submit' && this.#deps.commitsEachResult?.() === true
@@ -199,7 +199,7 @@ export class LocalCoordinator implements Coordinator {
     request: Extract<OperationRequest, { readonly transaction: unknown }>,
     timeoutMs: number,
   ): Promise<OperationOutcome> {
-    const read = await this.readNewest(async () => this.#deps.knowsLeases());
+    const read = await this.readNewest(async () => this.#deps.supportsLeases());
     if (read.kind === 'refused') return read;
     const transaction = { ...request.transaction, workflowRun: undefined };
     return this.execute(read.value ? request : { ...request, transaction }, timeoutMs);
@@ -309,7 +309,7 @@ function hasCommitPoint(request: OperationRequest): boolean {
 
 const LONG_EVENTS: readonly string[] = ['child', 'cleanup', 'continue', 'exhausted', 'started'];
 
-function isOfLongWorkflow(request: OperationRequest): boolean {
+function usesLongWorkflow(request: OperationRequest): boolean {
   if (request.kind === 'changeWorkflow' && 'signal' in request.change)
     return request.change.signal.name.includes(SLOT_MARK);
   return eventsOf(request).some(

@@ -6,12 +6,17 @@
 // node, because the outcome of an operation depends on it (docs/architecture.md §Consensus).
 
 import { Buffer } from 'node:buffer';
-import { apart } from '../../base/bytes.ts';
+import { copyIfSmallView } from '../../base/bytes.ts';
 import type { Priority } from '../../base/priority.ts';
 import type { DropReason, NodeId, ProposeResult } from '../../raft/index.ts';
-import type { ComparisonAnswer } from '../commands/index.ts';
+import type { ComparisonResponse } from '../commands/index.ts';
 import type { BranchResult } from '../transaction/index.ts';
-import { decodeAnswer, decodeCommand, encodeAnswer, encodeCommand } from '../wire/index.ts';
+import {
+  decodeCommand,
+  decodeComparisonResponse,
+  encodeCommand,
+  encodeComparisonResponse,
+} from '../wire/index.ts';
 import type { Consensus } from './types.ts';
 
 export type ForwardResult =
@@ -44,7 +49,7 @@ export interface ForwardTransport {
 
 const FORWARD_FORMAT = 1;
 /** The first byte of an RPC (operations/questions.ts), as opposed to a command. */
-export const QUESTION_FORMAT = 2;
+export const RPC_FORMAT = 2;
 const REPLY_BYTES = 1 + 1 + 8 + 8 + 8;
 const REASONS = [
   'notLeader',
@@ -77,7 +82,10 @@ export function decodeForward(bytes: Uint8Array): {
       `forwarded frame has format ${String(bytes[0])}, expected ${FORWARD_FORMAT}`,
     );
   }
-  return { command: apart(bytes.subarray(2)), priority: bytes[1] === 0 ? 'admission' : 'progress' };
+  return {
+    command: copyIfSmallView(bytes.subarray(2)),
+    priority: bytes[1] === 0 ? 'admission' : 'progress',
+  };
 }
 
 /** format u8 · kind u8 (0 accepted, else 1 + reason) · term f64 · index f64 · leaderId f64. */
@@ -112,18 +120,18 @@ export function decodeForwardReply(bytes: Uint8Array): ProposeResult {
 /** Passes a call result from a former leader to the scheduler. */
 export type LateResult = (gid: string, result: BranchResult) => void;
 
-export type AnswerHandler = (from: NodeId, answer: ComparisonAnswer) => void;
+export type ComparisonHandler = (from: NodeId, response: ComparisonResponse) => void;
 
 export function serveForwarding(
   forward: ForwardTransport,
   consensus: Consensus,
   onLateResult: LateResult,
-  onAnswer: AnswerHandler,
-  onQuestion: ForwardHandler,
+  onComparisonResponse: ComparisonHandler,
+  onRpc: ForwardHandler,
 ): void {
   forward.onForward((from, request, reply) => {
-    if (request[0] === QUESTION_FORMAT) {
-      onQuestion(from, request, reply);
+    if (request[0] === RPC_FORMAT) {
+      onRpc(from, request, reply);
       return;
     }
     const { command, priority } = decodeForward(request);
@@ -134,9 +142,9 @@ export function serveForwarding(
   });
   forward.onNotify((from, bytes) => {
     const content = decodeForward(bytes).command;
-    const answer = decodeAnswer(content);
-    if (answer !== undefined) {
-      onAnswer(from, answer);
+    const response = decodeComparisonResponse(content);
+    if (response !== undefined) {
+      onComparisonResponse(from, response);
       return;
     }
     const command = decodeCommand(content);
@@ -145,12 +153,12 @@ export function serveForwarding(
   });
 }
 
-export function forwardAnswer(
+export function forwardComparisonResponse(
   forward: ForwardTransport,
   leaderId: NodeId,
-  answer: ComparisonAnswer,
+  response: ComparisonResponse,
 ): void {
-  forward.notify(leaderId, encodeForward(encodeAnswer(answer), 'progress'));
+  forward.notify(leaderId, encodeForward(encodeComparisonResponse(response), 'progress'));
 }
 
 /** If a result is lost on the way, its call is repeated (P5). */

@@ -9,10 +9,10 @@ export {
   type ForwardHandler,
   type ForwardResult,
   type ForwardTransport,
-  forwardAnswer,
+  forwardComparisonResponse,
   forwardLateResult,
 } from './forwarding.ts';
-export { Questions } from './questions.ts';
+export { PeerRpc } from './questions.ts';
 export type * from './types.ts';
 export type { Consensus } from './types.ts';
 export { unfinishedBecause } from './wait-rule.ts';

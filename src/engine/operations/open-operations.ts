@@ -32,7 +32,7 @@ interface OpenOperation {
   /** The current attempt. A reply to an earlier one only says whether it may be in a log. */
   attempt: number;
   /** The term in which it was proposed. In a new term it must be proposed again. */
-  offeredTerm: number;
+  proposedTerm: number;
   /** An attempt may be in some log (OO2). */
   maybeAppended: boolean;
 }
@@ -103,9 +103,9 @@ export class OpenOperations {
       return Promise.resolve(refused('DRAINING', 'this node is stopping'));
     }
     const { openOperationsMax } = this.#config;
-    const room =
-      priorityOf(request) === 'admission' ? openOperationsMax : progressRoom(openOperationsMax);
-    if (this.#open.size >= room) {
+    const capacity =
+      priorityOf(request) === 'admission' ? openOperationsMax : progressCapacity(openOperationsMax);
+    if (this.#open.size >= capacity) {
       return Promise.resolve(
         refused('OVERLOADED', `${this.#open.size} operations are waiting on this node`),
       );
@@ -121,7 +121,7 @@ export class OpenOperations {
         done: resolve,
         state: 'waiting',
         attempt: 0,
-        offeredTerm: 0,
+        proposedTerm: 0,
         maybeAppended: false,
       };
       this.#nextSeq += 1;
@@ -135,7 +135,7 @@ export class OpenOperations {
   leadershipChanged(): void {
     const { term } = this.#consensus.leadership();
     for (const operation of this.#open.values()) {
-      if (operation.state === 'waiting' || operation.offeredTerm === term) continue;
+      if (operation.state === 'waiting' || operation.proposedTerm === term) continue;
       // A leader that never replied may still have appended the operation.
       operation.maybeAppended = true;
       operation.state = 'waiting';
@@ -239,7 +239,7 @@ export class OpenOperations {
       bootId: this.#bootId,
     };
     // The sweep retries this until the session is open. Opening is idempotent.
-    this.#offer(command, 'progress', () => undefined);
+    this.#propose(command, 'progress', () => undefined);
   }
 
   #dispatch(operation: OpenOperation): void {
@@ -250,7 +250,7 @@ export class OpenOperations {
     const { leaderId, term } = this.#consensus.leadership();
     if (leaderId === undefined) return;
     operation.state = 'handedOver';
-    operation.offeredTerm = term;
+    operation.proposedTerm = term;
     operation.attempt += 1;
     const { attempt } = operation;
     const command: Command = {
@@ -259,18 +259,18 @@ export class OpenOperations {
       lowestOpenSeq: this.#lowestOpenSeq(),
       request: operation.request,
     };
-    this.#offer(command, priorityOf(operation.request), (answer) => {
+    this.#propose(command, priorityOf(operation.request), (reply) => {
       if (this.#open.get(operation.seq) !== operation) return;
-      if (operation.attempt === attempt) this.#answered(operation, answer);
-      else if (typeof answer === 'string' || answer.accepted) operation.maybeAppended = true;
+      if (operation.attempt === attempt) this.#onReply(operation, reply);
+      else if (typeof reply === 'string' || reply.accepted) operation.maybeAppended = true;
     });
   }
 
   /** Proposes a command to the leader, locally or by forwarding it. */
-  #offer(
+  #propose(
     command: Command,
     priority: Priority,
-    done: (answer: ProposeResult | 'notSent' | 'lost') => void,
+    done: (reply: ProposeResult | 'notSent' | 'lost') => void,
   ): void {
     const { leaderId, isLeader } = this.#consensus.leadership();
     if (isLeader) {
@@ -285,18 +285,18 @@ export class OpenOperations {
     }
   }
 
-  #answered(operation: OpenOperation, answer: ProposeResult | 'notSent' | 'lost'): void {
-    if (answer === 'notSent' || answer === 'lost') {
-      if (answer === 'lost') operation.maybeAppended = true;
+  #onReply(operation: OpenOperation, reply: ProposeResult | 'notSent' | 'lost'): void {
+    if (reply === 'notSent' || reply === 'lost') {
+      if (reply === 'lost') operation.maybeAppended = true;
       operation.state = 'waiting';
       return;
     }
-    if (answer.accepted) {
+    if (reply.accepted) {
       operation.maybeAppended = true;
       operation.state = 'appended';
-      operation.offeredTerm = answer.term;
+      operation.proposedTerm = reply.term;
       // The term may have ended while the response travelled.
-      if (this.#consensus.leadership().term > answer.term) {
+      if (this.#consensus.leadership().term > reply.term) {
         operation.state = 'waiting';
         this.#schedulePump();
       }
@@ -304,9 +304,9 @@ export class OpenOperations {
     }
     operation.state = 'waiting';
     if (operation.maybeAppended) return;
-    if (answer.reason === 'overloaded') {
+    if (reply.reason === 'overloaded') {
       this.#finish(operation.seq, refused('OVERLOADED', 'the leader is overloaded'));
-    } else if (answer.reason === 'admissionClosed') {
+    } else if (reply.reason === 'admissionClosed') {
       this.#finish(
         operation.seq,
         refused(
@@ -314,7 +314,7 @@ export class OpenOperations {
           'the leader has no room prepared on its disk and takes no new work for now',
         ),
       );
-    } else if (answer.reason === 'tooLarge') {
+    } else if (reply.reason === 'tooLarge') {
       this.#finish(
         operation.seq,
         refused(
@@ -400,7 +400,7 @@ function isNewBySubmit(type: TransactionType): boolean {
   return type === 'saga' || type === 'msg';
 }
 
-function progressRoom(admissionMax: number): number {
+function progressCapacity(admissionMax: number): number {
   return Math.ceil(admissionMax * 1.1);
 }
 

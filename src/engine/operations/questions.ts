@@ -7,18 +7,18 @@
 import { Buffer } from 'node:buffer';
 import type { Clock } from '../../base/ports.ts';
 import type { NodeId } from '../../raft/index.ts';
-import { type ForwardTransport, QUESTION_FORMAT } from './forwarding.ts';
+import { type ForwardTransport, RPC_FORMAT } from './forwarding.ts';
 import type { Consensus } from './types.ts';
 
 /** Nodes that support this cluster version serve RPCs. */
-const QUESTIONS_VERSION = 2;
+const RPC_VERSION = 2;
 
 /** The other fields may come from a newer version, so the handler validates them. */
-type Question = Readonly<Record<string, unknown>> & { readonly kind: string };
+type RpcRequest = Readonly<Record<string, unknown>> & { readonly kind: string };
 /** A handler returns undefined if it does not understand the request. */
-type Answerer = (question: Question) => object | undefined | Promise<object | undefined>;
+type RpcHandler = (rpcRequest: RpcRequest) => object | undefined | Promise<object | undefined>;
 
-interface QuestionsDeps {
+interface PeerRpcDeps {
   readonly nodeId: NodeId;
   readonly forward: ForwardTransport;
   readonly clock: Clock;
@@ -32,25 +32,25 @@ const UNKNOWN = {
   message: 'the version of the leader does not know this request',
 };
 
-export class Questions {
-  readonly #deps: QuestionsDeps;
-  readonly #answerers = new Map<unknown, Answerer>();
+export class PeerRpc {
+  readonly #deps: PeerRpcDeps;
+  readonly #handlers = new Map<unknown, RpcHandler>();
 
-  constructor(deps: QuestionsDeps) {
+  constructor(deps: PeerRpcDeps) {
     this.#deps = deps;
   }
 
   /** Registers the handler for requests of one kind. */
-  answer(kind: string, answerer: Answerer): void {
-    this.#answerers.set(kind, answerer);
+  handle(kind: string, handler: RpcHandler): void {
+    this.#handlers.set(kind, handler);
   }
 
   /** Serves `callLeader`, only if this node leads and has applied all earlier commits. */
-  answerAsLeader(kind: string, list: (question: Question) => readonly unknown[]): void {
+  handleAsLeader(kind: string, list: (rpcRequest: RpcRequest) => readonly unknown[]): void {
     const { raft, leaderTimeoutMs } = this.#deps;
-    this.answer(kind, (question) =>
+    this.handle(kind, (rpcRequest) =>
       raft.readIndex(leaderTimeoutMs).then(
-        () => (raft.leadership().isLeader ? list(question) : undefined),
+        () => (raft.leadership().isLeader ? list(rpcRequest) : undefined),
         () => undefined,
       ),
     );
@@ -58,17 +58,17 @@ export class Questions {
 
   /** Whether a node is connected, and too old to serve RPCs. */
   isOlder(id: NodeId): boolean {
-    return (this.#deps.forward.clusterVersionMaxOf(id) ?? QUESTIONS_VERSION) < QUESTIONS_VERSION;
+    return (this.#deps.forward.clusterVersionMaxOf(id) ?? RPC_VERSION) < RPC_VERSION;
   }
 
   /** Returns undefined if no response comes in time. */
-  async ask(id: NodeId, question: Question, timeoutMs: number): Promise<unknown> {
+  async call(id: NodeId, rpcRequest: RpcRequest, timeoutMs: number): Promise<unknown> {
     const { nodeId, forward, clock } = this.#deps;
-    if (id === nodeId) return this.#answerTo(question);
-    if ((forward.clusterVersionMaxOf(id) ?? 0) < QUESTIONS_VERSION) return undefined;
+    if (id === nodeId) return this.#respondTo(rpcRequest);
+    if ((forward.clusterVersionMaxOf(id) ?? 0) < RPC_VERSION) return undefined;
     return new Promise((resolve) => {
       const cancel = clock.after(timeoutMs, () => resolve(undefined));
-      forward.forward(id, encode(question), (result) => {
+      forward.forward(id, encode(rpcRequest), (result) => {
         cancel();
         resolve(result.kind === 'reply' ? decode(result.bytes) : undefined);
       });
@@ -76,25 +76,25 @@ export class Questions {
   }
 
   /** Returns undefined if no leader responds, or if it does not support the request. */
-  async askLeader(question: Question): Promise<readonly unknown[] | undefined> {
+  async callLeader(rpcRequest: RpcRequest): Promise<readonly unknown[] | undefined> {
     const { raft, leaderTimeoutMs } = this.#deps;
     const { leaderId } = raft.leadership();
     if (leaderId === undefined) return undefined;
-    const answer = await this.ask(leaderId, question, leaderTimeoutMs);
-    return Array.isArray(answer) ? (answer as unknown[]) : undefined;
+    const response = await this.call(leaderId, rpcRequest, leaderTimeoutMs);
+    return Array.isArray(response) ? (response as unknown[]) : undefined;
   }
 
   async serve(request: Uint8Array, reply: (bytes: Uint8Array) => void): Promise<void> {
-    reply(encode(await this.#answerTo((decode(request) ?? {}) as Question)));
+    reply(encode(await this.#respondTo((decode(request) ?? {}) as RpcRequest)));
   }
 
-  async #answerTo(question: Question): Promise<object> {
-    return (await this.#answerers.get(question.kind)?.(question)) ?? UNKNOWN;
+  async #respondTo(rpcRequest: RpcRequest): Promise<object> {
+    return (await this.#handlers.get(rpcRequest.kind)?.(rpcRequest)) ?? UNKNOWN;
   }
 }
 
 function encode(value: object): Uint8Array {
-  return Buffer.concat([Buffer.of(QUESTION_FORMAT), Buffer.from(JSON.stringify(value))]);
+  return Buffer.concat([Buffer.of(RPC_FORMAT), Buffer.from(JSON.stringify(value))]);
 }
 
 /** Returns undefined if the bytes are malformed. */

@@ -5,16 +5,21 @@
 // running call is not in the log, so it looks due, and the client keeps waiting. Nobody waits for a
 // delayed message. The client of a durable workflow waits only for its end.
 
-import { holdsUp } from '../descriptions/index.ts';
-import { createPatterns, isDelayed, isDurable, type Knowledge } from '../patterns/index.ts';
+import { blocksTransaction } from '../descriptions/index.ts';
+import {
+  createPatterns,
+  isDelayed,
+  isDurable,
+  type UncommittedResults,
+} from '../patterns/index.ts';
 import { type Attempt, awaitsOperator, type Transaction } from '../transaction/index.ts';
 
 const PATTERNS = createPatterns();
 
-const MOMENT_MS = 500;
+const IDLE_MS_MIN = 500;
 
 /** The client waits for what is recorded, not for what an earlier leader may have called. */
-const ONLY_THE_LOG: Knowledge = {
+const ONLY_THE_LOG: UncommittedResults = {
   drivenSinceAccepted: true,
   started: new Set(),
   inflight: new Set(),
@@ -40,7 +45,7 @@ export function isNotFinishedButIdle(transaction: Transaction, nowMs: number): b
   const actions = pattern.next(transaction, nowMs, ONLY_THE_LOG);
   const { call, record, waitUntilMs } = actions;
   if (call.length > 0 || record !== undefined) return false;
-  return waitUntilMs === undefined || waitUntilMs - nowMs > MOMENT_MS;
+  return waitUntilMs === undefined || waitUntilMs - nowMs > IDLE_MS_MIN;
 }
 
 /** Why a transaction is unfinished, as far as its state shows. This determines the response. */
@@ -66,7 +71,7 @@ export function unfinishedBecause(transaction: Transaction): Unfinished {
   for (const [row, progress] of state.branches.entries()) {
     const branch = definition.branches[row];
     const last = progress.lastAttempts.at(-1) ?? progress.firstAttempts.at(-1);
-    if (last === undefined || !holdsUp(state.status, branch, progress)) {
+    if (last === undefined || !blocksTransaction(state.status, branch, progress)) {
       continue;
     }
     if (latest === undefined || last.atMs >= latest.atMs) {

@@ -73,7 +73,7 @@ export class Waits {
       this.#count += 1;
       const recent = this.#recent.get(gid);
       if (recent !== undefined) {
-        this.#look(wait, recent.transaction, recent.timeMs);
+        this.#check(wait, recent.transaction, recent.timeMs);
         return;
       }
       // What was applied before the wait began is found in the state.
@@ -91,7 +91,7 @@ export class Waits {
       const waits = this.#waits.get(change.gid);
       if (waits === undefined) continue;
       if (this.#reading.has(change.gid)) this.#reading.set(change.gid, true);
-      for (const wait of [...waits]) this.#look(wait, change.after, entry.timeMs);
+      for (const wait of [...waits]) this.#check(wait, change.after, entry.timeMs);
     }
   }
 
@@ -145,7 +145,7 @@ export class Waits {
           return;
         }
         const nowMs = this.#logTimeNowMs();
-        for (const wait of [...(this.#waits.get(gid) ?? [])]) this.#look(wait, transaction, nowMs);
+        for (const wait of [...(this.#waits.get(gid) ?? [])]) this.#check(wait, transaction, nowMs);
       },
       (error: unknown) => {
         this.#reading.delete(gid);
@@ -157,7 +157,7 @@ export class Waits {
     );
   }
 
-  #look(wait: Wait, transaction: Transaction | undefined, nowMs: number): void {
+  #check(wait: Wait, transaction: Transaction | undefined, nowMs: number): void {
     if (transaction === undefined) return;
     wait.last = transaction;
     const { status } = transaction.state;

@@ -12,7 +12,7 @@ import {
   type Transaction,
   truncateText,
 } from '../transaction/index.ts';
-import type { Knowledge, Pattern } from './types.ts';
+import type { Pattern, UncommittedResults } from './types.ts';
 
 /** Undefined: the row stays open, and is called again. */
 export function rowEnd(
@@ -92,11 +92,14 @@ export function retryNow({ definition, state }: Transaction, nowMs: number): Tra
 const HOLD_MS = 20;
 
 /** The held results whose rows are open, by row. */
-export function heldResults({ state }: Transaction, knowledge: Knowledge): readonly BranchResult[] {
+export function heldResults(
+  { state }: Transaction,
+  pending: UncommittedResults,
+): readonly BranchResult[] {
   const held: BranchResult[] = [];
   let isSorted = true;
   let isReversed = true;
-  for (const result of knowledge.held.values()) {
+  for (const result of pending.held.values()) {
     if (state.branches[result.row]?.status !== 'prepared') continue;
     const last = held.at(-1);
     isSorted &&= last === undefined || result.row > last.row;
@@ -120,8 +123,8 @@ export function recordedResults(held: readonly BranchResult[]): readonly BranchR
  * The cluster time by which the held results must be proposed. A clock set back only makes it
  * earlier.
  */
-export function proposeHeldMs(held: readonly BranchResult[], knowledge: Knowledge): number {
-  if (knowledge.commitEachResult) return Number.NEGATIVE_INFINITY;
+export function proposeHeldMs(held: readonly BranchResult[], pending: UncommittedResults): number {
+  if (pending.commitEachResult) return Number.NEGATIVE_INFINITY;
   let earliestMs = Number.POSITIVE_INFINITY;
   for (const { outcome, atMs, durationMs } of held) {
     if (outcome !== 'success') return Number.NEGATIVE_INFINITY;

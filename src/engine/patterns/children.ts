@@ -20,18 +20,21 @@ export function hasOpenJoins({ definition, state }: Transaction): boolean {
  * The joins whose children must be cancelled, if they are `wanted`, or else be made final. `turn`:
  * the compensation that may run now.
  */
-export function joinsToTell(transaction: Transaction, turn: number | undefined): readonly number[] {
+export function joinsToNotify(
+  transaction: Transaction,
+  turn: number | undefined,
+): readonly number[] {
   const { definition, state } = transaction;
   const rows: number[] = [];
-  let places = 0;
+  let slots = 0;
   for (const [row, stepRow] of compensatedRows(definition).toReversed()) {
     const [join, step] = [state.branches[row], state.branches[stepRow]];
     if (join?.status !== 'prepared' || step === undefined) continue;
-    if (row === turn) places = join.details?.concurrency ?? 1;
-    else if (join.wanted && join.details?.concurrency === undefined) places = 0;
+    if (row === turn) slots = join.details?.concurrency ?? 1;
+    else if (join.wanted && join.details?.concurrency === undefined) slots = 0;
     if (definition.branches[row]?.op !== 'join') continue;
-    const isDue = isDueAs(state, join, step, places > 0);
-    if (join.wanted) places -= 1;
+    const isDue = isDueAs(state, join, step, slots > 0);
+    if (join.wanted) slots -= 1;
     if (isDue && join.details?.isTold !== true) rows.push(row);
   }
   return rows;

@@ -35,24 +35,24 @@ import {
   withRows,
 } from '../transaction/index.ts';
 import { earliest, heldResults, OWN_CALL_ROW, recordedResults } from './attempts.ts';
-import { hasOpenJoins, joinsToTell } from './children.ts';
+import { hasOpenJoins, joinsToNotify } from './children.ts';
 import {
   awaitsReplay,
   compensatedRows,
   compensationRows,
-  compensationsAlone,
   isCompensating,
   isDurable,
-  isProgramFailing,
-  isProgramsTurn,
   isRunning,
-  needsProgram,
+  isWorkerFailing,
+  isWorkersTurn,
+  needsWorker,
   nextCompensation,
   openTimers,
+  standaloneCompensations,
 } from './journal.ts';
 import { resolvingFirst } from './keyed-steps.ts';
 import { freshProgress } from './new-transaction.ts';
-import type { Answer, Knowledge, NextActions, Pattern } from './types.ts';
+import type { NextActions, Pattern, RequestOutcome, UncommittedResults } from './types.ts';
 import { callbackOf } from './workflow-input.ts';
 import { leasedUntilMs } from './workflow-lease.ts';
 
@@ -88,12 +88,12 @@ export function asDurable({ definition, state }: Transaction): Transaction {
   return { definition: withRows(definition, rows, definition.payloads), state: draft };
 }
 
-function next(transaction: Transaction, nowMs: number, knowledge: Knowledge): NextActions {
-  const actions = nextInTurn(transaction, nowMs, knowledge);
-  const alone = compensationsAlone(transaction, 'compensate');
-  if (alone.length === 0 || actions.record !== undefined) return actions;
+function next(transaction: Transaction, nowMs: number, pending: UncommittedResults): NextActions {
+  const actions = nextInTurn(transaction, nowMs, pending);
+  const standalone = standaloneCompensations(transaction, 'compensate');
+  if (standalone.length === 0 || actions.record !== undefined) return actions;
   // DW7.
-  const idle = alone.filter((row) => !knowledge.inflight.has(row));
+  const idle = standalone.filter((row) => !pending.inflight.has(row));
   const atMs = (row: number): number => transaction.state.branches[row]?.retryAtMs ?? 0;
   const later = idle.map(atMs).filter((timeMs) => timeMs > nowMs);
   return {
@@ -103,9 +103,13 @@ function next(transaction: Transaction, nowMs: number, knowledge: Knowledge): Ne
   };
 }
 
-function nextInTurn(transaction: Transaction, nowMs: number, knowledge: Knowledge): NextActions {
+function nextInTurn(
+  transaction: Transaction,
+  nowMs: number,
+  pending: UncommittedResults,
+): NextActions {
   const { status } = transaction.state;
-  const results = recordedResults(heldResults(transaction, knowledge)).map(asRecorded);
+  const results = recordedResults(heldResults(transaction, pending)).map(asRecorded);
   const decision = results.length === 0 ? decisionOf(transaction, nowMs) : undefined;
   if (results.length > 0 || decision !== undefined || hasFamilyWork(transaction, nowMs)) {
     const record = { results, decision, retries: 0 };
@@ -127,14 +131,14 @@ function nextInTurn(transaction: Transaction, nowMs: number, knowledge: Knowledg
   const deadlineMs =
     row === OWN_CALL_ROW ? (deadlineOf(transaction) ?? replayWaitEndMs(transaction)) : undefined;
   const response = (): string => `the response of its ${row ? 'compensation' : 'callback'}`;
-  if (row !== undefined && knowledge.inflight.has(row)) return waiting(deadlineMs, response);
+  if (row !== undefined && pending.inflight.has(row)) return waiting(deadlineMs, response);
   const atMs = callAtMs(transaction);
   if (row === undefined || isJoin(transaction, row) || atMs === undefined || nowMs < atMs)
     return waiting(earliest([isJoin(transaction, row) ? undefined : atMs, deadlineMs]), () =>
       waitText(transaction, nowMs),
     );
   const actions = { call: [row], record: undefined, waitUntilMs: deadlineMs, waitingFor: response };
-  return resolvingFirst(transaction, knowledge, actions);
+  return resolvingFirst(transaction, pending, actions);
 }
 
 function isJoin({ definition }: Transaction, row: number | undefined): boolean {
@@ -145,7 +149,10 @@ function isJoin({ definition }: Transaction, row: number | undefined): boolean {
 export function dueJoins(transaction: Transaction, nowMs: number): readonly number[] {
   const { state } = transaction;
   if (isFinal(state.status) || !hasOpenJoins(transaction)) return [];
-  return joinsToTell(transaction, isCompensating(state) ? nextRow(transaction, nowMs) : undefined);
+  return joinsToNotify(
+    transaction,
+    isCompensating(state) ? nextRow(transaction, nowMs) : undefined,
+  );
 }
 
 /** Whether an orphan must stop or children must be notified (execution/durable/children.ts). */
@@ -157,15 +164,15 @@ function hasFamilyWork(transaction: Transaction, nowMs: number): boolean {
 
 function nextRow(transaction: Transaction, nowMs: number): number | undefined {
   const isWaitOver = nowMs >= (replayWaitEndMs(transaction) ?? Number.POSITIVE_INFINITY);
-  if (needsProgram(transaction) && !isWaitOver) return OWN_CALL_ROW;
+  if (needsWorker(transaction) && !isWaitOver) return OWN_CALL_ROW;
   return isCompensating(transaction.state) ? nextCompensation(transaction) : undefined;
 }
 
 /** When a compensation that is a call stops waiting for the replay (DW6). Undefined: none waits. */
 function replayWaitEndMs(transaction: Transaction): number | undefined {
-  if (!awaitsReplay(transaction) || isProgramsTurn(transaction)) return undefined;
+  if (!awaitsReplay(transaction) || isWorkersTurn(transaction)) return undefined;
   if (nextCompensation(transaction) === undefined) return undefined;
-  if (isProgramFailing(transaction)) return 0;
+  if (isWorkerFailing(transaction)) return 0;
   const plannedMs = transaction.state.branches[OWN_CALL_ROW]?.updateTimeMs ?? 0;
   return Math.max(plannedMs, leasedUntilMs(transaction)) + REPLAY_WAIT_MS;
 }
@@ -205,15 +212,15 @@ function callAtMs(transaction: Transaction): number | undefined {
     const turn = nextCompensation(transaction);
     const awaitsChildren =
       turn === undefined ? hasOpenJoins(transaction) : isJoin(transaction, turn);
-    if (awaitsChildren && !needsProgram(transaction)) return undefined;
+    if (awaitsChildren && !needsWorker(transaction)) return undefined;
     const retryMs = branches[turn ?? -1]?.retryAtMs ?? 0;
     // Otherwise the plan is the retry of a step, which no longer runs.
-    const isCalledBack = needsProgram(transaction) && replayWaitEndMs(transaction) === undefined;
-    const backsOff = isCalledBack && isProgramFailing(transaction);
+    const isCalledBack = needsWorker(transaction) && replayWaitEndMs(transaction) === undefined;
+    const backsOff = isCalledBack && isWorkerFailing(transaction);
     return Math.max(retryMs, leasedMs, (backsOff && plannedMs) || 0);
   }
   if (!isRunning(transaction.state)) return undefined;
-  if (leasedMs > 0 || isProgramFailing(transaction)) return Math.max(leasedMs, plannedMs ?? 0);
+  if (leasedMs > 0 || isWorkerFailing(transaction)) return Math.max(leasedMs, plannedMs ?? 0);
   return earliest([plannedMs, openTimers(transaction)[0]?.endMs]);
 }
 
@@ -248,17 +255,21 @@ function dueMs(transaction: Transaction, nowMs: number): number | undefined {
   if (isFinal(transaction.state.status)) return undefined;
   if (hasFamilyWork(transaction, nowMs)) return nowMs;
   const { branches } = transaction.state;
-  const alone = compensationsAlone(transaction, 'compensate').map(
+  const standalone = standaloneCompensations(transaction, 'compensate').map(
     (row) => branches[row]?.retryAtMs ?? 0,
   );
   const isChildsTurn =
     isCompensating(transaction.state) && isJoin(transaction, nextRow(transaction, nowMs));
   const callMs = isChildsTurn ? undefined : callAtMs(transaction);
-  const atMs = earliest([callMs, deadlineOf(transaction), ...alone]);
+  const atMs = earliest([callMs, deadlineOf(transaction), ...standalone]);
   return atMs === 0 ? nowMs : (atMs ?? NEVER_MS);
 }
 
-function cancel(stored: Transaction, request: AbortRequest, timeMs: number): Answer | undefined {
+function cancel(
+  stored: Transaction,
+  request: AbortRequest,
+  timeMs: number,
+): RequestOutcome | undefined {
   const { status, forced } = stored.state;
   if (status === 'succeed' || status === 'submitted' || forced !== undefined) return undefined;
   if (status !== 'prepared') return { result: success(stored) };

@@ -63,7 +63,7 @@ export interface ImportedRecord {
   readonly rows: readonly ImportedRow[];
 }
 
-export interface ImportTerms {
+export interface ImportContext {
   readonly defaults: TransactionDefaults;
   /** Cluster time, and how far it is ahead of the wall clock. */
   readonly nowMs: number;
@@ -93,18 +93,18 @@ interface Shape {
 export function importedTransaction(
   record: ImportedRecord,
   pattern: Pattern,
-  terms: ImportTerms,
+  context: ImportContext,
 ): Transaction | string {
-  const made = transactionOf(record, pattern, terms);
+  const made = transactionOf(record, pattern, context);
   if (typeof made !== 'string' || !isFinal(record.status)) return made;
   // A client may still query the gid and the outcome, so these are imported anyway.
-  return transactionOf({ ...record, customData: '', payloads: [], rows: [] }, pattern, terms);
+  return transactionOf({ ...record, customData: '', payloads: [], rows: [] }, pattern, context);
 }
 
 function transactionOf(
   record: ImportedRecord,
   pattern: Pattern,
-  terms: ImportTerms,
+  context: ImportContext,
 ): Transaction | string {
   const { gid, type, protocol, queryPrepared, rollbackReason } = record;
   // dtm goes on calling a workflow back, whatever its unfinished status.
@@ -112,7 +112,7 @@ function transactionOf(
   if (type === 'msg' && status === 'aborting') return 'a message cannot be aborting';
   const shape = shapeOf(record);
   if (typeof shape === 'string') return shape;
-  const timeOf = (wallMs: number): number => Math.min(terms.nowMs, wallMs + terms.aheadMs);
+  const timeOf = (wallMs: number): number => Math.min(context.nowMs, wallMs + context.aheadMs);
   const createMs = timeOf(record.createMs);
   const updateMs = Math.max(createMs, timeOf(record.updateMs));
   const input: TransactionInput = {
@@ -123,17 +123,17 @@ function transactionOf(
     rollbackReason,
     steps: shape.steps,
     payloads: shape.payloads,
-    customData: customDataOf(record, terms),
+    customData: customDataOf(record, context),
     options: { ...record.options, isImported: true },
   };
   const refusal = pattern.validate(input);
   if (refusal !== undefined && refusal.kind !== 'success') return refusal.message;
   const at = { timeMs: createMs, term: 0, submitted: status !== 'prepared' };
-  const created = pattern.create(input, defaultsOf(record, terms, createMs, updateMs), at);
+  const created = pattern.create(input, defaultsOf(record, context, createMs, updateMs), at);
   const own = created.definition.branches.filter((row) => isOwnCall(row));
   const { baseIntervalMs } = created.definition;
   const progress = record.rows.map((row) => progressOf(record, row, timeOf, baseIntervalMs));
-  return resumed(record, terms, {
+  return resumed(record, context, {
     definition: withRows(created.definition, [...own, ...shape.branches], shape.payloads),
     state: {
       ...created.state,
@@ -150,7 +150,7 @@ function transactionOf(
 /** dtm has neither retention nor an expiry of what is prepared, so both count from the import. */
 function defaultsOf(
   { status }: ImportedRecord,
-  { defaults, nowMs }: ImportTerms,
+  { defaults, nowMs }: ImportContext,
   createMs: number,
   updateMs: number,
 ): TransactionDefaults {
@@ -219,27 +219,27 @@ function progressOf(
 }
 
 /** How long dtm would still wait. Its PostgreSQL store can shift both times by the time zone. */
-function waitMsOf({ nextMs, updateMs }: ImportedRecord, { nowMs, aheadMs }: ImportTerms): number {
+function waitMsOf({ nextMs, updateMs }: ImportedRecord, { nowMs, aheadMs }: ImportContext): number {
   return nextMs === null ? 0 : nextMs - Math.max(updateMs, nowMs - aheadMs);
 }
 
 /**
  * IM3: SQL loses the delay of a message that was prepared first. Only its next attempt shows it.
  */
-function customDataOf(record: ImportedRecord, terms: ImportTerms): string {
+function customDataOf(record: ImportedRecord, context: ImportContext): string {
   const { type, status, customData, nextMs, updateMs, intervalMs } = record;
-  const waitMs = waitMsOf(record, terms);
+  const waitMs = waitMsOf(record, context);
   const isDelayed = nextMs !== null && nextMs - updateMs > intervalMs + ROUNDING_MS && waitMs > 0;
   if (type !== 'msg' || status !== 'submitted' || !isDelayed) return customData;
   const delivery = parseDelivery(customData);
   if (typeof delivery === 'string' || delivery.kind !== 'atOnce') return customData;
-  return JSON.stringify({ deliver_at: Math.round(terms.nowMs - terms.aheadMs + waitMs) });
+  return JSON.stringify({ deliver_at: Math.round(context.nowMs - context.aheadMs + waitMs) });
 }
 
 /** Marks what is still to be called, and when. */
 function resumed(
   record: ImportedRecord,
-  terms: ImportTerms,
+  context: ImportContext,
   transaction: Transaction,
 ): Transaction {
   const { definition, state } = transaction;
@@ -256,7 +256,7 @@ function resumed(
   if (isFinal(state.status)) return transaction;
   if (definition.type === 'workflow') {
     // Its client may be in the middle of a run.
-    const retryAtMs = terms.nowMs + definition.baseIntervalMs;
+    const retryAtMs = context.nowMs + definition.baseIntervalMs;
     return marked(transaction, (row) => isOwnCall(row) && { retryAtMs });
   }
   if (state.status === 'prepared') return transaction;
@@ -265,8 +265,8 @@ function resumed(
     case 'msg': {
       // A lost delay that is shorter than the interval looks like a retry.
       const mayHaveLostDelay = record.queryPrepared !== '' && definition.customData === '';
-      const waitMs = mayHaveLostDelay ? waitMsOf(record, terms) : 0;
-      const retryAtMs = terms.nowMs + waitMs;
+      const waitMs = mayHaveLostDelay ? waitMsOf(record, context) : 0;
+      const retryAtMs = context.nowMs + waitMs;
       return marked(
         transaction,
         (row, at) => waitMs > 0 && !isOwnCall(row) && isOpen(at) && { retryAtMs },
@@ -279,7 +279,7 @@ function resumed(
     }
     case 'saga': {
       const isLate =
-        terms.hasLateResults && !definition.concurrent && definition.timeoutMs === undefined;
+        context.hasLateResults && !definition.concurrent && definition.timeoutMs === undefined;
       const started = marked(
         transaction,
         ({ op }, at) => isLate && op === 'action' && isOpen(at) && { attemptCount: 1 },

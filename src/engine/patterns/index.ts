@@ -18,42 +18,42 @@ export {
 } from './attempts.ts';
 export { hasOpenJoins } from './children.ts';
 export { asDurable, dueJoins, returnedText, rollingBack, withReplayPlanned } from './durable.ts';
-export { type ImportedRecord, type ImportTerms, importedTransaction } from './imported.ts';
+export { type ImportContext, type ImportedRecord, importedTransaction } from './imported.ts';
 export {
   awaitsReplay,
   committedSteps,
   compensatedRows,
-  compensationsAlone,
   isCompensating,
   isCompensation,
   isDurable,
-  isProgramFailing,
-  isProgramsTurn,
   isRunning,
   isStep,
   isSuperseded,
   isTimer,
+  isWorkerFailing,
+  isWorkersTurn,
   lateSignals,
   leaseHolder,
-  needsProgram,
+  needsWorker,
   nextCompensation,
   openTimers,
   pendingSignals,
+  standaloneCompensations,
   timerEndMs,
 } from './journal.ts';
-export { type KeyMoment, mayBeForgotten, unnoticedAgeMs } from './key-age.ts';
+export { type ClockReadings, mayBeForgotten, unnoticedAgeMs } from './key-age.ts';
 export {
+  asUnsent,
   calledInsteadOf,
   hasKeys,
-  inDoubt,
   isResolving,
   isSkipped,
   newKey,
   notRepeatedText,
-  replaced,
+  replacementKey,
   UNTIL_RESOLVED_MS,
-  unsent,
   withCompensationsAligned,
+  withKeyInDoubt,
   withKeysOfSteps,
   withoutRollback,
   workerKeyOf,
@@ -64,7 +64,7 @@ export {
   checkInputs,
   firstOnlyRefusalsOf,
   isLookup,
-  mayAnswerRepeat,
+  mayBeResponseToRetry,
   providerRequestOf,
   refusalsOf,
   valuesNeededOf,
@@ -75,7 +75,7 @@ export {
   SHORT_RESULT_BYTES_MAX,
 } from './registered-rows.ts';
 export { rowOrderOf } from './row-order.ts';
-export { compensationsOfAnyLeader, NOTHING_KNOWN } from './saga-compensation.ts';
+export { compensationsOfAnyLeader, NO_UNCOMMITTED_RESULTS } from './saga-compensation.ts';
 export { sagaOrderOf } from './saga-input.ts';
 export {
   canTakeInputs,

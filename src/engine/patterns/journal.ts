@@ -157,8 +157,8 @@ export function compensatedRows({ branches }: TransactionDefinition): readonly P
     compensations.delete(branchId);
     ofSteps.push([compensation, row]);
   }
-  const alone = Array.from(compensations.values(), (row): Pair => [row, row]);
-  const pairs = alone.length === 0 ? ofSteps : [...alone, ...ofSteps];
+  const standalone = Array.from(compensations.values(), (row): Pair => [row, row]);
+  const pairs = standalone.length === 0 ? ofSteps : [...standalone, ...ofSteps];
   // A draft appends to its rows.
   pairsOf.set(branches, { rowCount: branches.length, pairs });
   return pairs;
@@ -168,7 +168,7 @@ export function compensatedRows({ branches }: TransactionDefinition): readonly P
  * The compensations that are due while the workflow goes on: of optional steps, or of an earlier
  * run.
  */
-export function compensationsAlone(
+export function standaloneCompensations(
   { definition, state }: Transaction,
   op: 'compensate' | 'rollback',
 ): readonly number[] {
@@ -193,8 +193,8 @@ export function isCompensating({ status }: TransactionState): boolean {
 }
 
 /** Whether the workflow cannot end without a run of the worker. */
-export function needsProgram(transaction: Transaction): boolean {
-  return awaitsReplay(transaction) || isProgramsTurn(transaction);
+export function needsWorker(transaction: Transaction): boolean {
+  return awaitsReplay(transaction) || isWorkersTurn(transaction);
 }
 
 /** durable.ts DW6. */
@@ -203,7 +203,7 @@ export function awaitsReplay({ state }: Transaction): boolean {
 }
 
 /** Whether the worker has steps to run, or the next compensation. */
-export function isProgramsTurn(transaction: Transaction): boolean {
+export function isWorkersTurn(transaction: Transaction): boolean {
   const { definition, state } = transaction;
   if (!isCompensating(state)) return isRunning(state);
   return definition.branches[nextCompensation(transaction) ?? -1]?.op === 'rollback';
@@ -215,7 +215,7 @@ export function leaseHolder({ state: { lease } }: Transaction): string | undefin
 }
 
 /** Whether a callback or a run has failed since the last progress. */
-export function isProgramFailing({ state }: Transaction): boolean {
+export function isWorkerFailing({ state }: Transaction): boolean {
   const progress = state.branches[OWN_CALL_ROW];
   return progress !== undefined && lastAttempt(progress) !== undefined;
 }
@@ -236,5 +236,5 @@ export function isSuperseded(
   if (replacedSeq !== undefined) return repairSeq < replacedSeq && outcome !== 'success';
   if (row !== OWN_CALL_ROW || !isDurable(transaction)) return false;
   const attemptCount = transaction.state.branches[row]?.attemptCount ?? 0;
-  return attempt <= attemptCount || !needsProgram(transaction);
+  return attempt <= attemptCount || !needsWorker(transaction);
 }

@@ -12,7 +12,7 @@ import { type IdempotencyKey, keyExpiresMs } from '../transaction/index.ts';
 const SMALL_STEP_BACK_MS = 2_000;
 
 /** The leader's clock readings. */
-export interface KeyMoment {
+export interface ClockReadings {
   readonly term: number;
   readonly nowMs: number;
   /** The latest time that its own wall clock or those of the voters show. */
@@ -30,7 +30,11 @@ export function unnoticedAgeMs(key: IdempotencyKey, term: number): number {
 }
 
 /** `isFirstCall`: nobody can have sent it yet. A fast wall clock would renew such a key forever. */
-export function mayBeForgotten(key: IdempotencyKey, at: KeyMoment, isFirstCall: boolean): boolean {
+export function mayBeForgotten(
+  key: IdempotencyKey,
+  at: ClockReadings,
+  isFirstCall: boolean,
+): boolean {
   if (key.sinceMs === undefined) return false;
   if (at.nowMs >= keyExpiresMs(key)) return true;
   if (isFirstCall) return false;

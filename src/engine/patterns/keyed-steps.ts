@@ -25,7 +25,7 @@ import {
   type Transaction,
 } from '../transaction/index.ts';
 import { isCompensation } from './journal.ts';
-import type { Knowledge, NextActions } from './types.ts';
+import type { NextActions, UncommittedResults } from './types.ts';
 import { leasedUntilMs } from './workflow-lease.ts';
 
 /** Only an operator ends this wait. */
@@ -39,7 +39,7 @@ export function newKey(call: ProviderCall): IdempotencyKey {
   return { call, generation: 0, sender: SENDER.anybody };
 }
 
-export function unsent(key: IdempotencyKey): IdempotencyKey {
+export function asUnsent(key: IdempotencyKey): IdempotencyKey {
   return {
     ...key,
     sinceMs: undefined,
@@ -50,15 +50,15 @@ export function unsent(key: IdempotencyKey): IdempotencyKey {
 }
 
 /** The key that the transaction's next repair gives to the row. */
-export function replaced(key: IdempotencyKey, { state }: Transaction): IdempotencyKey {
+export function replacementKey(key: IdempotencyKey, { state }: Transaction): IdempotencyKey {
   const repairSeq = (state.repairs?.at(-1)?.seq ?? 0) + 1;
-  return { ...unsent(key), generation: key.generation + 1, repairSeq };
+  return { ...asUnsent(key), generation: key.generation + 1, repairSeq };
 }
 
 /**
  * Marks the row's call as possibly sent, because its sender can no longer vouch that it was not.
  */
-export function inDoubt(progress: BranchProgress): BranchProgress {
+export function withKeyInDoubt(progress: BranchProgress): BranchProgress {
   const { key } = progress;
   if (key === undefined || key.sender === SENDER.anybody || key.sender === SENDER.oldCluster)
     return progress;
@@ -87,7 +87,7 @@ export function calledInsteadOf(transaction: Transaction, row: number): number {
 
 export function resolvingFirst(
   transaction: Transaction,
-  { inflight, held }: Knowledge,
+  { inflight, held }: UncommittedResults,
   actions: NextActions,
 ): NextActions {
   const rows = actions.call.map((row) => calledInsteadOf(transaction, row));
@@ -156,8 +156,8 @@ export function withCompensationsAligned(transaction: Transaction, timeMs: numbe
     else if (mustSkip) branches[row] = skipped(undo, timeMs);
     else {
       // A run learns of the rollback only with its next checkpoint, and may call until then.
-      branches[at] = closed(action, Math.max(timeMs, leasedUntilMs(transaction)));
-      branches[row] = following(undo, branches[at]);
+      branches[at] = withKeyClosed(action, Math.max(timeMs, leasedUntilMs(transaction)));
+      branches[row] = withRetryTimeOfAction(undo, branches[at]);
     }
   }
   const isSame = branches.every((progress, row) => progress === state.branches[row]);
@@ -185,7 +185,7 @@ export function withoutRollback(progress: BranchProgress): BranchProgress {
 /**
  * The rollback has begun. That ends the action's backoff, unless its provider requested the delay.
  */
-function closed(action: BranchProgress, closedMs: number): BranchProgress {
+function withKeyClosed(action: BranchProgress, closedMs: number): BranchProgress {
   const { key, status } = action;
   if (key === undefined || key.closedMs !== undefined || status !== 'prepared') return action;
   const retryAtMs = lastAttempt(action)?.status === undefined ? undefined : action.retryAtMs;
@@ -193,7 +193,7 @@ function closed(action: BranchProgress, closedMs: number): BranchProgress {
 }
 
 /** Patterns plan by the compensation's row, so that has the retry time of an open action. */
-function following(undo: BranchProgress, action: BranchProgress): BranchProgress {
+function withRetryTimeOfAction(undo: BranchProgress, action: BranchProgress): BranchProgress {
   const own = undo.attemptCount === 0 && !awaitsPermit(undo) ? undefined : undo.retryAtMs;
   const retryAtMs = action.status === 'prepared' ? action.retryAtMs : own;
   return undo.wanted && undo.retryAtMs === retryAtMs ? undo : { ...undo, wanted: true, retryAtMs };

@@ -12,11 +12,11 @@ import {
 import { earliest, heldResults, OWN_CALL_ROW, proposeHeldMs, recordedResults } from './attempts.ts';
 import { deliverAtMs } from './msg-input.ts';
 
-import type { Knowledge, NextActions } from './types.ts';
+import type { NextActions, UncommittedResults } from './types.ts';
 
 interface MsgView {
   readonly transaction: Transaction;
-  readonly knowledge: Knowledge;
+  readonly pending: UncommittedResults;
   /** Held results whose rows are open, by row. */
   readonly held: readonly BranchResult[];
 }
@@ -24,9 +24,9 @@ interface MsgView {
 export function nextMsg(
   transaction: Transaction,
   nowMs: number,
-  knowledge: Knowledge,
+  pending: UncommittedResults,
 ): NextActions {
-  const view = { transaction, knowledge, held: heldResults(transaction, knowledge) };
+  const view = { transaction, pending, held: heldResults(transaction, pending) };
   switch (transaction.state.status) {
     case 'prepared':
       return nextPrepared(view, nowMs);
@@ -57,12 +57,12 @@ export function checkBackAtMs({ definition, state }: Transaction): number {
 
 /** The check-back decides. Without one, the change counts as committed (docs/protocol.md §5.8). */
 function nextPrepared(view: MsgView, nowMs: number): NextActions {
-  const { transaction, knowledge } = view;
-  const answer = effectiveStatus(view, OWN_CALL_ROW);
-  if (answer === 'succeed') return decide(view, { to: 'submitted' });
-  if (answer === 'failed') return decide(view, { to: 'failed', reason: checkBackReason(view) });
+  const { transaction, pending } = view;
+  const checkBack = effectiveStatus(view, OWN_CALL_ROW);
+  if (checkBack === 'succeed') return decide(view, { to: 'submitted' });
+  if (checkBack === 'failed') return decide(view, { to: 'failed', reason: checkBackReason(view) });
   if (view.held.length > 0) return waiting('the commit of results', recordOf(view, undefined));
-  if (knowledge.inflight.has(OWN_CALL_ROW)) return waiting('the response of query_prepared');
+  if (pending.inflight.has(OWN_CALL_ROW)) return waiting('the response of query_prepared');
   const atMs = checkBackAtMs(transaction);
   if (nowMs < atMs) {
     return { ...waiting('its submit or abort'), waitUntilMs: atMs };
@@ -71,8 +71,8 @@ function nextPrepared(view: MsgView, nowMs: number): NextActions {
 }
 
 function nextSubmitted(view: MsgView, nowMs: number): NextActions {
-  const { transaction, knowledge } = view;
-  const proposeMs = view.held.length === 0 ? undefined : proposeHeldMs(view.held, knowledge);
+  const { transaction, pending } = view;
+  const proposeMs = view.held.length === 0 ? undefined : proposeHeldMs(view.held, pending);
   const deliverMs = deliverAtMs(transaction);
   if (deliverMs !== undefined && nowMs < deliverMs) {
     const record = isDue(proposeMs, nowMs) ? recordOf(view, undefined) : undefined;
@@ -84,7 +84,7 @@ function nextSubmitted(view: MsgView, nowMs: number): NextActions {
   const call: number[] = [];
   const times: (number | undefined)[] = [];
   for (const row of blocked ? [] : open) {
-    if (knowledge.inflight.has(row) || knowledge.held.has(row)) continue;
+    if (pending.inflight.has(row) || pending.held.has(row)) continue;
     const retryAtMs = transaction.state.branches[row]?.retryAtMs;
     if (retryAtMs === undefined || retryAtMs <= nowMs) call.push(row);
     else times.push(retryAtMs);
@@ -105,7 +105,7 @@ function nextSubmitted(view: MsgView, nowMs: number): NextActions {
  * first one that has a URL. `blocked`: they wait until the successes before them are committed.
  */
 function openRows(view: MsgView): { readonly open: readonly number[]; readonly blocked: boolean } {
-  const { transaction, knowledge } = view;
+  const { transaction, pending } = view;
   const { definition, state } = transaction;
   const open: number[] = [];
   let uncommitted = 0;
@@ -118,23 +118,23 @@ function openRows(view: MsgView): { readonly open: readonly number[]; readonly b
       uncommitted += 1;
     }
   }
-  const uncommittedMax = knowledge.commitEachResult ? 0 : 1;
+  const uncommittedMax = pending.commitEachResult ? 0 : 1;
   return { open, blocked: !definition.concurrent && uncommitted > uncommittedMax };
 }
 
 /** A row's status once the held results are recorded. Only the check-back can fail. */
-function effectiveStatus({ transaction, knowledge }: MsgView, row: number): BranchStatus {
+function effectiveStatus({ transaction, pending }: MsgView, row: number): BranchStatus {
   const committed = transaction.state.branches[row]?.status ?? 'prepared';
   if (committed !== 'prepared') return committed;
-  const outcome = knowledge.held.get(row)?.outcome;
+  const outcome = pending.held.get(row)?.outcome;
   if (outcome === 'success') return 'succeed';
   return outcome === 'failure' && row === OWN_CALL_ROW ? 'failed' : committed;
 }
 
-function checkBackReason({ transaction, knowledge }: MsgView): string {
+function checkBackReason({ transaction, pending }: MsgView): string {
   const progress = transaction.state.branches[OWN_CALL_ROW];
   const recorded = progress?.lastAttempts.at(-1) ?? progress?.firstAttempts.at(-1);
-  const attempt = knowledge.held.get(OWN_CALL_ROW) ?? recorded;
+  const attempt = pending.held.get(OWN_CALL_ROW) ?? recorded;
   return attempt?.outcome === 'failure'
     ? actionFailedReason(transaction.definition.queryPrepared, attempt.detail)
     : FAIL_MESSAGE_LOST;
@@ -158,7 +158,7 @@ function waiting(waitingFor: string, record?: NextActions['record']): NextAction
 
 function describeWait(view: MsgView, open: readonly number[], call: readonly number[]): string {
   // By the time this is evaluated, those in `call` may be in flight.
-  const called = new Set([...call, ...view.knowledge.inflight]);
+  const called = new Set([...call, ...view.pending.inflight]);
   const running = open.filter((row) => called.has(row));
   const rows = running.length > 0 ? running : open;
   const first = rows[0] ?? OWN_CALL_ROW;

@@ -26,7 +26,7 @@ import { OWN_CALL_ROW, ownCall } from './attempts.ts';
 import { deliverAtMs, topicOf, validateMsg } from './msg-input.ts';
 import { checkBackAtMs, nextMsg } from './msg-next.ts';
 import { type CreatedAt, defaultTimeoutMs, NO_ORDERS, newTransaction } from './new-transaction.ts';
-import type { Answer, Pattern } from './types.ts';
+import type { Pattern, RequestOutcome } from './types.ts';
 
 const NO_REASON_GIVEN = 'aborted by its client';
 
@@ -77,12 +77,12 @@ function rowsOf(step: StepInput, number: number, at: CreatedAt): readonly Branch
 }
 
 function checkDecision({ state }: Transaction, decision: Decision): Decision | undefined {
-  const answer = state.status === 'prepared' ? state.branches[OWN_CALL_ROW]?.status : undefined;
+  const checkBack = state.status === 'prepared' ? state.branches[OWN_CALL_ROW]?.status : undefined;
   switch (decision.to) {
     case 'submitted':
-      return answer === 'succeed' ? decision : undefined;
+      return checkBack === 'succeed' ? decision : undefined;
     case 'failed':
-      return answer === 'failed' ? decision : undefined;
+      return checkBack === 'failed' ? decision : undefined;
     case 'succeed': {
       const done = state.branches.every(
         ({ status }, row) => row === OWN_CALL_ROW || status === 'succeed',
@@ -95,7 +95,11 @@ function checkDecision({ state }: Transaction, decision: Decision): Decision | u
 }
 
 /** A prepared message fails at once, even without a stated type (docs/protocol.md §1.4, §12.15). */
-function abort(stored: Transaction, request: AbortRequest, timeMs: number): Answer | undefined {
+function abort(
+  stored: Transaction,
+  request: AbortRequest,
+  timeMs: number,
+): RequestOutcome | undefined {
   const { definition, state } = stored;
   // A repeated abort is a success (P6), also if the check-back has decided it.
   const repeats = state.status === 'failed' && state.forced === undefined;

@@ -47,7 +47,7 @@ const NOT_FOUND = 404;
  * On a retry, these statuses can also mean that the key is known or in use, or that a gateway
  * blocks retries.
  */
-const ANSWERS_TO_REPEATS: readonly number[] = [400, 403, 422];
+const AMBIGUOUS_ON_RETRY: readonly number[] = [400, 403, 422];
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
@@ -85,8 +85,8 @@ export function providerRequestOf(
     (call.urlInputs ?? placeholdersIn(originalUrlOf(transaction, row))).concat(placeholdersIn(url)),
   );
   const inBody = [...values].filter(([name]) => !inUrl.has(name));
-  const missingIn = (place: 'payload' | 'URL') => (name: string) =>
-    new Error(missingInputText(transaction, row, name, place));
+  const missingIn = (part: 'payload' | 'URL') => (name: string) =>
+    new Error(missingInputText(transaction, row, name, part));
   const json = withFields(payloadOf(transaction, row), new Map(inBody), missingIn('payload'));
   const isForm = call.encoding === 'form';
   const own = { [call.header ?? KEY_HEADER]: key, ...(isForm && { 'Content-Type': FORM_TYPE }) };
@@ -112,17 +112,17 @@ export function refusalsOf(
 ): readonly (number | BodyRefusal)[] {
   return refusedBy.flatMap<number | BodyRefusal>((one) => {
     if (typeof one !== 'number') return 'path' in one ? one : one.status;
-    return isFirst || !ANSWERS_TO_REPEATS.includes(one) ? one : [];
+    return isFirst || !AMBIGUOUS_ON_RETRY.includes(one) ? one : [];
   });
 }
 
 /** The statuses of `refusedBy` that refuse no repeat (keyed-steps.ts IK6). */
 export function firstOnlyRefusalsOf({ refusedBy = [] }: ProviderCall): readonly number[] {
-  return ANSWERS_TO_REPEATS.filter((status) => refusedBy.includes(status));
+  return AMBIGUOUS_ON_RETRY.filter((status) => refusedBy.includes(status));
 }
 
 /** keyed-steps.ts IK6. The call of an earlier leader may have arrived after its successor's. */
-export function mayAnswerRepeat(
+export function mayBeResponseToRetry(
   { state }: Transaction,
   result: BranchResult,
   term: number,
@@ -207,17 +207,17 @@ function missingInputText(
   transaction: Transaction,
   row: number,
   name: string,
-  place: 'payload' | 'URL',
+  part: 'payload' | 'URL',
 ): string {
   const { definition, state } = transaction;
   const call = state.branches[row]?.key?.call ?? {};
   const pointer = call.inputs?.[name];
   if (pointer === undefined)
-    return `the input ${name} is not on record${place === 'URL' ? ' as an id' : ''}; correct the ${place} of its step`;
+    return `the input ${name} is not on record${part === 'URL' ? ' as an id' : ''}; correct the ${part} of its step`;
   const isRecorded = valuesOf(transaction, row, call).get(name) !== undefined;
   const found = isRecorded ? undefined : valuesAt([pointer], stepResultOf(transaction, row));
   const reason = typeof found === 'string' ? found : `${pointer} is no id`;
-  return `the compensation of step ${definition.branches[row]?.branchId} lacks its input ${name} from the step's response: ${reason}. Put it into the ${place} with "assent txn edit"`;
+  return `the compensation of step ${definition.branches[row]?.branchId} lacks its input ${name} from the step's response: ${reason}. Put it into the ${part} with "assent txn edit"`;
 }
 
 function filled(

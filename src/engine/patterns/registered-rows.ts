@@ -12,7 +12,7 @@ import {
   withRows,
 } from '../transaction/index.ts';
 import { freshProgress } from './new-transaction.ts';
-import type { Answer } from './types.ts';
+import type { RequestOutcome } from './types.ts';
 
 /** The row limit for requests that predate the setting. */
 export const REGISTERED_ROWS_MAX = 4096;
@@ -51,7 +51,7 @@ export function addRows(
   request: RegisterRequest,
   rows: readonly NewRow[],
   timeMs: number,
-): Answer {
+): RequestOutcome {
   const full = boundReached(stored, request, rows);
   return full === undefined ? appendRows(stored, request, rows, timeMs) : { result: error(full) };
 }
@@ -62,7 +62,7 @@ export function appendRows(
   request: RegisterRequest,
   rows: readonly NewRow[],
   timeMs: number,
-): Answer {
+): RequestOutcome {
   const payload = request.payload.length === 0 ? undefined : definition.payloads.length;
   const branches = definition.branches.slice();
   const progress = state.branches.slice();

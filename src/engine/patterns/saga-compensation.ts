@@ -24,10 +24,10 @@ import {
   type SagaView,
   viewOf,
 } from './saga-view.ts';
-import type { Knowledge } from './types.ts';
+import type { UncommittedResults } from './types.ts';
 
 /** A leader has no uncommitted results for a transaction that it takes over. */
-export const NOTHING_KNOWN: Knowledge = {
+export const NO_UNCOMMITTED_RESULTS: UncommittedResults = {
   drivenSinceAccepted: false,
   started: new Set(),
   inflight: new Set(),
@@ -37,13 +37,13 @@ export const NOTHING_KNOWN: Knowledge = {
 
 /** The compensating rows of all steps whose action may have run, in order. */
 export function compensationsWanted(view: SagaView): readonly number[] {
-  const inherited = view.knowledge.drivenSinceAccepted
+  const inherited = view.pending.drivenSinceAccepted
     ? new Set<number>()
     : startedByEarlierLeader(view);
   const rows: number[] = [];
   for (let step = 0; step < view.stepCount; step += 1) {
     const row = actionRow(step);
-    const { started, inflight, held } = view.knowledge;
+    const { started, inflight, held } = view.pending;
     const ran = mayHaveRun(progressOf(view, row)) || held.has(row);
     if (ran || started.has(row) || inflight.has(row) || inherited.has(step)) {
       rows.push(compensateRow(step));
@@ -57,7 +57,7 @@ export function compensationsWanted(view: SagaView): readonly number[] {
  * possible (SA3).
  */
 export function compensationsOfAnyLeader(transaction: Transaction): readonly number[] {
-  return compensationsWanted(viewOf(transaction, NOTHING_KNOWN));
+  return compensationsWanted(viewOf(transaction, NO_UNCOMMITTED_RESULTS));
 }
 
 /** SA3: steps that a leader before this one may have started without a trace in the log. */

@@ -94,7 +94,7 @@ export function nextAborting(view: SagaView, nowMs: number): NextActions {
     // After a correction, the result of the action says which payload is to be undone
     // (execution/late-results.ts).
     const awaitsRecord = repairs !== undefined && isHeld(view, actionRow(step));
-    const ownActionEnded = !view.knowledge.inflight.has(actionRow(step)) && !awaitsRecord;
+    const ownActionEnded = !view.pending.inflight.has(actionRow(step)) && !awaitsRecord;
     if (ownActionEnded && (followers[step] ?? []).every(isRolledBack)) {
       candidates.push(compensateRow(step));
     }
@@ -120,7 +120,7 @@ function abortReason(view: SagaView, nowMs: number): string | undefined {
   for (let step = 0; step < view.stepCount; step += 1) {
     const row = actionRow(step);
     if (effectiveStatus(view, row) !== 'failed') continue;
-    const attempt = view.knowledge.held.get(row) ?? lastAttempt(progressOf(view, row));
+    const attempt = view.pending.held.get(row) ?? lastAttempt(progressOf(view, row));
     return attempt?.outcome === 'failure'
       ? actionFailedReason(definition.branches[row]?.url ?? '', attempt.detail)
       : FAIL_MESSAGE_LOST;
@@ -131,7 +131,7 @@ function abortReason(view: SagaView, nowMs: number): string | undefined {
   return timedOut ? timeoutReason(timeoutMs) : undefined;
 }
 
-interface Course {
+interface Direction {
   /** Rows whose predecessors are done. */
   readonly candidates: readonly number[];
   /** What each step waits for in this direction. */
@@ -142,18 +142,18 @@ interface Course {
 }
 
 /** Calls what may be called now, and proposes held results when their time has come. */
-function drive(view: SagaView, nowMs: number, course: Course): NextActions {
-  const { knowledge, transaction } = view;
-  const commitsEach = knowledge.commitEachResult || transaction.definition.options.commitEachResult;
+function drive(view: SagaView, nowMs: number, direction: Direction): NextActions {
+  const { pending, transaction } = view;
+  const commitsEach = pending.commitEachResult || transaction.definition.options.commitEachResult;
   const levelsMax = commitsEach === true ? 0 : 1;
   const call: number[] = [];
-  const times: (number | undefined)[] = [course.deadlineMs];
-  const uncommittedLevels = uncommittedLevelsOf(course.adjacency, course.isCommitted);
+  const times: (number | undefined)[] = [direction.deadlineMs];
+  const uncommittedLevels = uncommittedLevelsOf(direction.adjacency, direction.isCommitted);
   const notBeforeMs = notBeforeOf(transaction);
   const hasStepOptions = transaction.definition.options.extensions?.steps !== undefined;
   let blocked = false;
-  for (const row of course.candidates) {
-    if (knowledge.inflight.has(row) || isHeld(view, row)) continue;
+  for (const row of direction.candidates) {
+    if (pending.inflight.has(row) || isHeld(view, row)) continue;
     if (uncommittedLevels(stepOfRow(row)) > levelsMax) {
       blocked = true;
       continue;
@@ -169,7 +169,7 @@ function drive(view: SagaView, nowMs: number, course: Course): NextActions {
   }
   let record: NextActions['record'];
   if (view.held.length > 0) {
-    const proposeMs = blocked ? nowMs : proposeHeldMs(view.held, knowledge);
+    const proposeMs = blocked ? nowMs : proposeHeldMs(view.held, pending);
     if (proposeMs <= nowMs) record = recordOf(view, undefined);
     else times.push(proposeMs);
   }
@@ -202,7 +202,7 @@ function describeWait(
   waitUntilMs: number | undefined,
 ): string {
   // By the time this is evaluated, those in `call` may be in flight.
-  const running = [...new Set([...call, ...view.knowledge.inflight])];
+  const running = [...new Set([...call, ...view.pending.inflight])];
   if (running.length > 0) return `the response of ${rowNames(view, running)}`;
   if (view.held.length > 0) return 'the commit of results';
   const retried: number[] = [];

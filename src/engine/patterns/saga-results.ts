@@ -58,13 +58,13 @@ interface Input {
 type Inputs = ReadonlyMap<number, readonly Input[]>;
 
 const NO_INPUTS: Inputs = new Map();
-const remembered = new WeakMap<readonly StepOptions[], Inputs>();
+const cache = new WeakMap<readonly StepOptions[], Inputs>();
 
 function inputsOf({ options }: Pick<TransactionInput, 'options'>): Inputs {
   const steps = options.extensions?.steps;
   if (steps === undefined) return NO_INPUTS;
-  const inputs = remembered.get(steps) ?? readInputs(steps);
-  remembered.set(steps, inputs);
+  const inputs = cache.get(steps) ?? readInputs(steps);
+  cache.set(steps, inputs);
   return inputs;
 }
 
@@ -236,7 +236,7 @@ export function awaitedResult(view: SagaView, row: number): 'running' | 'commit'
     const from = actionRow(source);
     if (from === row || progressOf(view, from).status !== 'prepared') continue;
     if (isHeld(view, from)) return 'commit';
-    if (isActionRow(row) || view.knowledge.inflight.has(from)) awaited = 'running';
+    if (isActionRow(row) || view.pending.inflight.has(from)) awaited = 'running';
   }
   return awaited;
 }

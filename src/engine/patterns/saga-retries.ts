@@ -11,7 +11,7 @@ import { lastAttempt, type Transaction } from '../transaction/index.ts';
 import { isActionRow, type SagaView } from './saga-view.ts';
 
 /** The delay of a transaction's second quick retry. It doubles for each further one. */
-const HURRIED_DELAY_MS = 50;
+const QUICK_RETRY_DELAY_MS = 50;
 
 export function hasRetryLimit(transaction: Transaction): boolean {
   return transaction.definition.options.retryLimit > 0;
@@ -31,7 +31,7 @@ export function notBeforeOf(transaction: Transaction): (row: number) => number |
   const { branches } = transaction.state;
   if (!hasRetryLimit(transaction)) return (row) => branches[row]?.retryAtMs;
   const doublings = endedWithoutResult(transaction) - 2;
-  const delayMs = doublings < 0 ? 0 : HURRIED_DELAY_MS * 2 ** Math.min(doublings, 20);
+  const delayMs = doublings < 0 ? 0 : QUICK_RETRY_DELAY_MS * 2 ** Math.min(doublings, 20);
   return (row) => {
     const progress = branches[row];
     if (progress?.retryAtMs === undefined || !isActionRow(row)) return progress?.retryAtMs;

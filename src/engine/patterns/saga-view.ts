@@ -9,11 +9,11 @@ import type {
   TransactionDefinition,
 } from '../transaction/index.ts';
 import { heldResults } from './attempts.ts';
-import type { Knowledge } from './types.ts';
+import type { UncommittedResults } from './types.ts';
 
 export interface SagaView {
   readonly transaction: Transaction;
-  readonly knowledge: Knowledge;
+  readonly pending: UncommittedResults;
   readonly stepCount: number;
   readonly predecessors: readonly (readonly number[])[];
   readonly followers: readonly (readonly number[])[];
@@ -21,12 +21,12 @@ export interface SagaView {
   readonly held: readonly BranchResult[];
 }
 
-export function viewOf(transaction: Transaction, knowledge: Knowledge): SagaView {
+export function viewOf(transaction: Transaction, pending: UncommittedResults): SagaView {
   const { definition } = transaction;
   const stepCount = definition.branches.length >> 1;
   const { predecessors, followers } = graphOf(definition);
-  const held = heldResults(transaction, knowledge);
-  return { transaction, knowledge, stepCount, predecessors, followers, held };
+  const held = heldResults(transaction, pending);
+  return { transaction, pending, stepCount, predecessors, followers, held };
 }
 
 export function progressOf(view: SagaView, row: number): BranchProgress {
@@ -36,13 +36,13 @@ export function progressOf(view: SagaView, row: number): BranchProgress {
 }
 
 export function isHeld(view: SagaView, row: number): boolean {
-  return view.knowledge.held.has(row) && progressOf(view, row).status === 'prepared';
+  return view.pending.held.has(row) && progressOf(view, row).status === 'prepared';
 }
 
 /** A row's status once the held results are recorded. Only an action can fail. */
 export function effectiveStatus(view: SagaView, row: number): BranchStatus {
   const committed = progressOf(view, row).status;
-  const held = committed === 'prepared' ? view.knowledge.held.get(row) : undefined;
+  const held = committed === 'prepared' ? view.pending.held.get(row) : undefined;
   if (held?.outcome === 'success') return 'succeed';
   return held?.outcome === 'failure' && isActionRow(row) ? 'failed' : committed;
 }

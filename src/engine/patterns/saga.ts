@@ -20,15 +20,15 @@ export function createSagaPattern(): Pattern {
   return {
     validate: validateSaga,
     create: createSaga,
-    next(transaction, nowMs, knowledge) {
-      const view = viewOf(transaction, knowledge);
+    next(transaction, nowMs, pending) {
+      const view = viewOf(transaction, pending);
       switch (transaction.state.status) {
         case 'prepared':
           return nextPrepared(view, nowMs);
         case 'submitted':
           return nextSubmitted(view, nowMs);
         case 'aborting':
-          return resolvingFirst(transaction, knowledge, nextAborting(view, nowMs));
+          return resolvingFirst(transaction, pending, nextAborting(view, nowMs));
         case 'succeed':
         case 'failed':
           return nextFinished(view);

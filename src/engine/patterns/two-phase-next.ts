@@ -11,17 +11,17 @@
 import type { BranchResult, Decision, Transaction } from '../transaction/index.ts';
 import { earliest, heldResults, proposeHeldMs, recordedResults } from './attempts.ts';
 import { rowsInOrder, type TwoPhase, timeoutOf } from './two-phase-rows.ts';
-import type { Knowledge, NextActions } from './types.ts';
+import type { NextActions, UncommittedResults } from './types.ts';
 
 export interface TwoPhaseView {
   readonly phases: TwoPhase;
   readonly transaction: Transaction;
-  readonly knowledge: Knowledge;
+  readonly pending: UncommittedResults;
 }
 
 export function nextTwoPhase(view: TwoPhaseView, nowMs: number): NextActions {
-  const { transaction, knowledge } = view;
-  const held = heldResults(transaction, knowledge);
+  const { transaction, pending } = view;
+  const held = heldResults(transaction, pending);
   switch (transaction.state.status) {
     case 'prepared': {
       const { atMs, reason } = timeoutOf(transaction);
@@ -50,7 +50,7 @@ export function nextTwoPhase(view: TwoPhaseView, nowMs: number): NextActions {
 
 /** Calls the row whose turn it is; decides when none is left. */
 function drive(view: TwoPhaseView, held: readonly BranchResult[], nowMs: number): NextActions {
-  const { knowledge, transaction } = view;
+  const { pending, transaction } = view;
   const { state } = transaction;
   const { turn, uncommitted, free: withoutUrl } = turnOf(view);
   if (turn === undefined) {
@@ -58,16 +58,16 @@ function drive(view: TwoPhaseView, held: readonly BranchResult[], nowMs: number)
     return decide(held, forward ? { to: 'succeed' } : { to: 'failed', reason: '' });
   }
   // One call at a time. A call may still run here although another leader's result ended it.
-  const [running] = knowledge.inflight;
-  const blocked = uncommitted > (knowledge.commitEachResult ? 0 : 1);
-  const free = running === undefined && !blocked && !knowledge.held.has(turn);
+  const [running] = pending.inflight;
+  const blocked = uncommitted > (pending.commitEachResult ? 0 : 1);
+  const free = running === undefined && !blocked && !pending.held.has(turn);
   const retryAtMs = state.branches[turn]?.retryAtMs;
   const isDue = retryAtMs === undefined || retryAtMs <= nowMs;
   const call = free && isDue ? [turn, ...withoutUrl] : [];
   const times: (number | undefined)[] = free && !isDue ? [retryAtMs] : [];
   let record: NextActions['record'];
   if (held.length > 0) {
-    const proposeMs = blocked ? nowMs : proposeHeldMs(held, knowledge);
+    const proposeMs = blocked ? nowMs : proposeHeldMs(held, pending);
     if (proposeMs <= nowMs) record = recordOf(held, undefined);
     else times.push(proposeMs);
   }
@@ -91,7 +91,7 @@ function describeWait(
  * that is not committed (TN3). `free`: rows after it that need no call because they have no URL, as
  * long as `turn` has none either.
  */
-function turnOf({ phases, transaction, knowledge }: TwoPhaseView): {
+function turnOf({ phases, transaction, pending }: TwoPhaseView): {
   readonly turn: number | undefined;
   readonly uncommitted: number;
   readonly free: readonly number[];
@@ -105,7 +105,7 @@ function turnOf({ phases, transaction, knowledge }: TwoPhaseView): {
   for (const row of rows) {
     const hasUrl = definition.branches[row]?.url !== '';
     if (state.branches[row]?.status === 'succeed') continue;
-    if (knowledge.held.get(row)?.outcome === 'success') {
+    if (pending.held.get(row)?.outcome === 'success') {
       if (turn === undefined && hasUrl) uncommitted += 1;
       continue;
     }

@@ -31,7 +31,7 @@ import {
 import { hasPlannedAttempt, retryNow } from './attempts.ts';
 import { addRows, findRow, hasPayload, type NewRow } from './registered-rows.ts';
 import type { TwoPhase } from './two-phase-rows.ts';
-import type { Answer } from './types.ts';
+import type { RequestOutcome } from './types.ts';
 
 /** Undefined: the transaction takes no branches (any more). */
 export function registerTwoPhase(
@@ -39,7 +39,7 @@ export function registerTwoPhase(
   stored: Transaction,
   request: RegisterRequest,
   timeMs: number,
-): Answer | undefined {
+): RequestOutcome | undefined {
   if (stored.state.status !== 'prepared') return undefined;
   const { branchId, payload } = request;
   const rows = rowsOf(phases, request);
@@ -106,7 +106,7 @@ export function abortTwoPhase(
   stored: Transaction,
   request: AbortRequest,
   timeMs: number,
-): Answer | undefined {
+): RequestOutcome | undefined {
   const { definition, state } = stored;
   if (request.type !== definition.type) return undefined;
   switch (state.status) {
@@ -115,11 +115,11 @@ export function abortTwoPhase(
       return { result: success(after), after };
     }
     case 'aborting': {
-      const told = withReason(stored, request.rollbackReason, timeMs);
-      const result = success(told);
-      return hasPlannedAttempt(told, timeMs)
-        ? { result, after: retryNow(told, timeMs), dueMs: timeMs }
-        : { result, after: told };
+      const updated = withReason(stored, request.rollbackReason, timeMs);
+      const result = success(updated);
+      return hasPlannedAttempt(updated, timeMs)
+        ? { result, after: retryNow(updated, timeMs), dueMs: timeMs }
+        : { result, after: updated };
     }
     case 'failed':
       // A forced stop leaves the transaction half done. That is not what an abort asks for.

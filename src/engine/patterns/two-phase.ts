@@ -29,8 +29,7 @@ export function createTwoPhasePattern(phases: TwoPhase): Pattern {
         orders: NO_ORDERS,
         defaultTimeoutMs: defaultTimeoutMs(defaults),
       }),
-    next: (transaction, nowMs, knowledge) =>
-      nextTwoPhase({ phases, transaction, knowledge }, nowMs),
+    next: (transaction, nowMs, pending) => nextTwoPhase({ phases, transaction, pending }, nowMs),
     failureEndsRow: () => false,
     checkDecision: (transaction, decision, timeMs) =>
       checkDecision(phases, transaction, decision, timeMs),

@@ -16,7 +16,7 @@ import type {
 import type { CreatedAt } from './new-transaction.ts';
 
 /** What the leader knows and the log does not contain yet. Rows are named by their positions. */
-export interface Knowledge {
+export interface UncommittedResults {
   /** This leader has driven the transaction in its own term since it was accepted. */
   readonly drivenSinceAccepted: boolean;
   /** Rows this leader has called since loading it. Never shrinks (docs/protocol.md §12.20). */
@@ -47,7 +47,7 @@ export interface NextActions {
 }
 
 /** The transaction after a client's request, and the response. */
-export interface Answer {
+export interface RequestOutcome {
   readonly result: OperationResult;
   /** Absent, or the stored one: nothing changes. */
   readonly after?: Transaction;
@@ -61,7 +61,7 @@ export interface Pattern {
   validate(input: TransactionInput): OperationResult | undefined;
   /** A new transaction from a prepare or a submit. */
   create(input: TransactionInput, defaults: TransactionDefaults, at: CreatedAt): Transaction;
-  next(transaction: Transaction, nowMs: number, knowledge: Knowledge): NextActions;
+  next(transaction: Transaction, nowMs: number, pending: UncommittedResults): NextActions;
   /**
    * Whether the outcome `failure` ends a row of this op; else it is retried as an unknown error.
    */
@@ -79,7 +79,7 @@ export interface Pattern {
     row: number,
   ): { readonly op?: string; readonly payload?: Uint8Array; readonly outcomeRule?: OutcomeRule };
   /** Handles a client's abort. Absent or undefined: the transaction cannot be aborted (now). */
-  abort?(stored: Transaction, request: AbortRequest, timeMs: number): Answer | undefined;
+  abort?(stored: Transaction, request: AbortRequest, timeMs: number): RequestOutcome | undefined;
   /**
    * Handles a branch registration. Absent or undefined: the transaction takes no branches (now).
    */
@@ -88,7 +88,7 @@ export interface Pattern {
     request: RegisterRequest,
     timeMs: number,
     clusterVersion?: number,
-  ): Answer | undefined;
+  ): RequestOutcome | undefined;
   /** When the scheduler must next evaluate the transaction. Undefined once finished. */
   dueMs(transaction: Transaction, nowMs: number): number | undefined;
 }

@@ -35,7 +35,7 @@ import {
   hasPayload,
   SHORT_RESULT_BYTES_MAX,
 } from './registered-rows.ts';
-import type { Answer } from './types.ts';
+import type { RequestOutcome } from './types.ts';
 import { acquireLease, extendLease, fence, releaseLease } from './workflow-lease.ts';
 
 const STEP_OPS = [
@@ -75,12 +75,12 @@ export function startWorkflow(
   stored: Transaction,
   run: string | undefined,
   at: { readonly timeMs: number; readonly term: number },
-): Answer {
+): RequestOutcome {
   const result = success(stored);
   if (!isRunning(stored)) return { result };
-  const asked = run === undefined ? stored : acquireLease(stored, run, at);
-  const begins = run === undefined || asked.state.lease?.run === run;
-  return { result, after: begins ? renewLease(asked, at.timeMs, 'run') : asked };
+  const requested = run === undefined ? stored : acquireLease(stored, run, at);
+  const begins = run === undefined || requested.state.lease?.run === run;
+  return { result, after: begins ? renewLease(requested, at.timeMs, 'run') : requested };
 }
 
 /**
@@ -92,7 +92,7 @@ export function registerStep(
   request: RegisterRequest,
   timeMs: number,
   clusterVersion = 0,
-): Answer {
+): RequestOutcome {
   const { branchId, payload, registration } = request;
   if (registration.kind !== 'workflow') throw new Error('not the registration of a step');
   const { run } = registration;
@@ -140,7 +140,7 @@ export function endWorkflow(
   stored: Transaction | undefined,
   input: TransactionInput,
   { timeMs, strict }: { readonly timeMs: number; readonly strict: boolean },
-): Answer {
+): RequestOutcome {
   if (stored?.definition.type !== 'workflow') return { result: error('storage: NotFound') };
   if (input.type !== 'workflow' || isDurable(stored)) {
     const text = `current status '${stored.state.status}', cannot sumbmit.`;
@@ -156,7 +156,7 @@ export function endWorkflow(
     const after = { definition: stored.definition, state: ended(stored.state, end, timeMs) };
     return { result: success(after), after };
   }
-  const repeats = !strict && saysTheSameEnd(stored.state, end);
+  const repeats = !strict && isSameEnd(stored.state, end);
   return { result: repeats ? success(stored) : error('storage: NotFound') };
 }
 
@@ -179,7 +179,7 @@ function ended(state: TransactionState, end: WorkflowEnd, timeMs: number): Trans
  * is not compared either, and the first one stands: dtm's Go client words it differently when a run
  * was resumed over gRPC (docs/protocol.md §10.5).
  */
-function saysTheSameEnd(state: TransactionState, end: WorkflowEnd): boolean {
+function isSameEnd(state: TransactionState, end: WorkflowEnd): boolean {
   if (state.forced !== undefined || state.status !== end.status) return false;
   return end.status === 'failed' || end.result === '' || end.result === state.result;
 }

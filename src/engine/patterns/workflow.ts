@@ -24,7 +24,7 @@ import { heldResults, OWN_CALL_ROW, ownCall, recordedResults } from './attempts.
 import { DURABLE } from './durable.ts';
 import { isDurable } from './journal.ts';
 import { type CreatedAt, NO_ORDERS, newTransaction } from './new-transaction.ts';
-import type { Knowledge, NextActions, Pattern } from './types.ts';
+import type { NextActions, Pattern, UncommittedResults } from './types.ts';
 import { callbackOf, validateWorkflow } from './workflow-input.ts';
 import { acquireLease, leasedUntilMs } from './workflow-lease.ts';
 import { registerStep, renewLease } from './workflow-requests.ts';
@@ -33,8 +33,8 @@ export function createWorkflowPattern(): Pattern {
   return {
     validate: validateWorkflow,
     create: createWorkflow,
-    next: (transaction, nowMs, knowledge) =>
-      (isDurable(transaction) ? DURABLE.next : nextWorkflow)(transaction, nowMs, knowledge),
+    next: (transaction, nowMs, pending) =>
+      (isDurable(transaction) ? DURABLE.next : nextWorkflow)(transaction, nowMs, pending),
     // The cluster calls an action only to resolve it (keyed-steps.ts IK2).
     failureEndsRow: (op) => op === 'action',
     checkDecision(transaction, decision, timeMs) {
@@ -78,8 +78,12 @@ function createWorkflow(
   return input.workflowRun === undefined ? started : acquireLease(started, input.workflowRun, at);
 }
 
-function nextWorkflow(transaction: Transaction, nowMs: number, knowledge: Knowledge): NextActions {
-  const held = heldResults(transaction, knowledge);
+function nextWorkflow(
+  transaction: Transaction,
+  nowMs: number,
+  pending: UncommittedResults,
+): NextActions {
+  const held = heldResults(transaction, pending);
   const results = recordedResults(held);
   const record = held.length === 0 ? undefined : { results, decision: undefined, retries: 0 };
   const { definition, state } = transaction;
@@ -89,7 +93,7 @@ function nextWorkflow(transaction: Transaction, nowMs: number, knowledge: Knowle
   // Recorded at once, whatever the response was, so that a new leader knows when to call back next.
   if (record !== undefined) return actions({ record, waitingFor: () => 'the commit of results' });
   if (definition.queryPrepared === '') return nextWithoutCallback(transaction, nowMs);
-  if (knowledge.inflight.has(OWN_CALL_ROW)) {
+  if (pending.inflight.has(OWN_CALL_ROW)) {
     return actions({ waitingFor: () => 'the response of its callback' });
   }
   const atMs = callbackAtMs(transaction);

@@ -23,7 +23,7 @@ import {
 } from '../transaction/index.ts';
 
 /** A key range of an index. */
-export interface Walk extends KeyRange {
+export interface IndexScan extends KeyRange {
   readonly gidOf: (key: Key) => string;
 }
 
@@ -47,7 +47,7 @@ export function maySleep({ status, type }: Kind): boolean {
 }
 
 /** Scans newest first, so new transactions cannot prolong it. Retries do not move these keys. */
-export function listingWalks(kind: Kind): readonly Walk[] {
+export function listingScans(kind: Kind): readonly IndexScan[] {
   const ranges = listRanges({
     ...kind,
     createdFromMs: undefined,
@@ -58,18 +58,18 @@ export function listingWalks(kind: Kind): readonly Walk[] {
   return (ranges ?? []).map((range) => ({ ...range, gidOf }));
 }
 
-export function dueWalk(fromMs: number, toMs: number): Walk {
+export function dueScan(fromMs: number, toMs: number): IndexScan {
   return { ...dueRange(fromMs, toMs), gidOf: (key) => dueOfKey(key).gid };
 }
 
 /**
  * Covers the transactions that have failed calls, are due before `untilMs`, or await an operator.
  */
-export function awakeWalks(untilMs: number): readonly Walk[] {
+export function awakeScans(untilMs: number): readonly IndexScan[] {
   return [
     { ...stuckRange(), gidOf: (key) => stuckOfKey(key).gid },
-    dueWalk(0, untilMs),
-    dueWalk(UNTIL_RETRIED_MS, UNTIL_RETRIED_MS + 1),
+    dueScan(0, untilMs),
+    dueScan(UNTIL_RETRIED_MS, UNTIL_RETRIED_MS + 1),
   ];
 }
 
@@ -96,9 +96,9 @@ export async function awakeGids(
   }: { readonly nowMs: number; readonly countMax: number; readonly timeSlice: TimeSlice },
 ): Promise<readonly string[] | undefined> {
   const gids = new Set<string>();
-  for (const walk of awakeWalks(Math.floor(nowMs) + SOON_MS)) {
-    for await (const keys of pagesOf(reader, walk)) {
-      for (const key of keys) gids.add(walk.gidOf(key));
+  for (const scan of awakeScans(Math.floor(nowMs) + SOON_MS)) {
+    for await (const keys of pagesOf(reader, scan)) {
+      for (const key of keys) gids.add(scan.gidOf(key));
       if (gids.size > Math.min(countMax, KEYS_MAX)) return undefined;
       await timeSlice.yieldIfOver();
     }

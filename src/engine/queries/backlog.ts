@@ -6,8 +6,8 @@ import type { Clock } from '../../base/ports.ts';
 import { TimeSlice } from '../../base/time-slice.ts';
 import {
   awaitedRows,
-  type Obstacle,
-  obstaclesOf,
+  type Blocker,
+  blockersOf,
   overdueAtMs,
   pathOfRow,
   plannedActions,
@@ -19,19 +19,19 @@ import { isFinal, TRANSACTION_STATUSES, type Transaction } from '../transaction/
 import {
   awakeGids,
   type Kind,
-  listingWalks,
+  listingScans,
   maySleep,
   pagesOf,
   UNFINISHED_KINDS,
 } from './awake.ts';
-import type { Circumstances } from './explanation.ts';
+import type { QueryContext } from './explanation.ts';
 import { MANY_WORKFLOWS, type OpenWorkflows } from './open-workflows.ts';
 
 export interface BacklogSource {
   /** The reader changes when a snapshot is installed. */
   readonly reader: () => StateReader;
   readonly clock: Pick<Clock, 'monotonicMs' | 'after'>;
-  readonly circumstances: () => Circumstances;
+  readonly queryContext: () => QueryContext;
 }
 
 export interface UnfinishedSource extends BacklogSource {
@@ -47,7 +47,7 @@ export interface BacklogGroup {
 
 type Counts = Omit<BacklogGroup, 'labels'>;
 
-export interface Trouble {
+export interface StuckStats {
   /** The stuck transactions, grouped by status and cause. */
   readonly stuck: readonly BacklogGroup[];
   readonly overdueCount: number;
@@ -76,7 +76,7 @@ export async function countUnfinished(source: UnfinishedSource): Promise<readonl
 async function countWorkflows(source: UnfinishedSource, timeSlice: TimeSlice): Promise<Counts> {
   const workflows = await counted(source, timeSlice);
   const oldestMs = await workflows.oldestMs();
-  const oldestAgeMs = Math.max(0, source.circumstances().nowMs - oldestMs);
+  const oldestAgeMs = Math.max(0, source.queryContext().nowMs - oldestMs);
   return { count: workflows.count, oldestAgeMs };
 }
 
@@ -86,9 +86,9 @@ async function countListed(
   timeSlice: TimeSlice,
 ): Promise<Counts> {
   const counts = { count: 0, oldestAgeMs: 0 };
-  for (const walk of listingWalks(kind)) {
-    for await (const keys of pagesOf(source.reader, walk)) {
-      const { nowMs } = source.circumstances();
+  for (const scan of listingScans(kind)) {
+    for await (const keys of pagesOf(source.reader, scan)) {
+      const { nowMs } = source.queryContext();
       for (const key of keys) add(counts, nowMs - (createTimeOfListingKey(key) ?? nowMs));
       await timeSlice.yieldIfOver();
     }
@@ -97,16 +97,16 @@ async function countListed(
 }
 
 /** Reads the unfinished transactions, except for sleeping workflows, so it takes much longer than `countUnfinished`. */
-export async function findTrouble(source: UnfinishedSource): Promise<Trouble> {
+export async function collectStuckStats(source: UnfinishedSource): Promise<StuckStats> {
   const stuck = STATUSES.flatMap((status) =>
     CAUSES.map((cause) => ({ labels: { status, cause }, count: 0, oldestAgeMs: 0 })),
   );
   let overdueCount = 0;
   let overdueMsMax = 0;
   for await (const transaction of unfinished(source)) {
-    const now = source.circumstances();
+    const now = source.queryContext();
     const { status, createTimeMs } = transaction.state;
-    const causes = obstaclesOf(transaction, now.nowMs, now.isHeld).map(causeOf);
+    const causes = blockersOf(transaction, now.nowMs, now.isHeld).map(causeOf);
     const group = stuck.find(
       ({ labels }) => labels.status === status && causes.includes(labels.cause),
     );
@@ -118,12 +118,12 @@ export async function findTrouble(source: UnfinishedSource): Promise<Trouble> {
   return { stuck, overdueCount, overdueMsMax };
 }
 
-function causeOf({ errorKind }: Obstacle): string {
+function causeOf({ errorKind }: Blocker): string {
   return CAUSES.includes(errorKind) ? errorKind : 'failing';
 }
 
 /** Returns how late a result is. A call that is held back on purpose is not overdue. */
-function overdueMs(transaction: Transaction, now: Circumstances): number {
+function overdueMs(transaction: Transaction, now: QueryContext): number {
   const { dueMs = now.nowMs, updateTimeMs } = transaction.state;
   const lateMs = now.nowMs - overdueAtMs(transaction) - Math.max(0, dueMs - updateTimeMs);
   if (lateMs <= 0 || now.isQuarantined) return 0;
@@ -148,7 +148,7 @@ async function* unfinished(source: UnfinishedSource): AsyncGenerator<Transaction
   for (const kind of UNFINISHED_KINDS) {
     const isOfKind = (one: Transaction | undefined): one is Transaction =>
       one?.state.status === kind.status && one.state.type === kind.type;
-    for await (const gids of suspectsOf(source, kind, timeSlice)) {
+    for await (const gids of candidatesOf(source, kind, timeSlice)) {
       for (let at = 0; at < gids.length; at += READS_AT_ONCE) {
         const found = await Promise.all(gids.slice(at, at + READS_AT_ONCE).map(read));
         yield* found.filter(isOfKind);
@@ -159,22 +159,22 @@ async function* unfinished(source: UnfinishedSource): AsyncGenerator<Transaction
 }
 
 /** If there are many workflows, all are read only if even more transactions are awake. */
-async function* suspectsOf(
+async function* candidatesOf(
   source: UnfinishedSource,
   kind: Kind,
   timeSlice: TimeSlice,
 ): AsyncGenerator<readonly string[]> {
   const countMax = maySleep(kind) ? (await counted(source, timeSlice)).count : 0;
   if (countMax >= MANY_WORKFLOWS) {
-    const { nowMs } = source.circumstances();
+    const { nowMs } = source.queryContext();
     const awake = await awakeGids(source.reader, { nowMs, countMax, timeSlice });
     if (awake !== undefined) {
       yield awake;
       return;
     }
   }
-  for (const walk of listingWalks(kind))
-    for await (const keys of pagesOf(source.reader, walk)) yield keys.map(walk.gidOf);
+  for (const scan of listingScans(kind))
+    for await (const keys of pagesOf(source.reader, scan)) yield keys.map(scan.gidOf);
 }
 
 async function counted(source: UnfinishedSource, timeSlice: TimeSlice): Promise<OpenWorkflows> {

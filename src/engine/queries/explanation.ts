@@ -7,10 +7,10 @@
 
 import {
   awaitedRows,
+  type Blocker,
+  blockersOf,
   type IsHeld,
-  isRunByProgram,
-  type Obstacle,
-  obstaclesOf,
+  isRunByWorker,
   pathOfRow,
   plannedActions,
   targetOfRow,
@@ -40,7 +40,7 @@ export type Hold =
       readonly path?: string | undefined;
     };
 
-export interface Circumstances {
+export interface QueryContext {
   readonly nowMs: number;
   readonly isQuarantined: boolean;
   readonly holdOf: (target: string, path: string) => Hold | undefined;
@@ -75,13 +75,13 @@ interface Wait extends Omit<Explanation, 'sentence'> {
   readonly event?: string;
 }
 
-export function explain(transaction: Transaction, circumstances: Circumstances): Explanation {
+export function explain(transaction: Transaction, queryContext: QueryContext): Explanation {
   const { type, status } = transaction.state;
-  const { nowMs } = circumstances;
+  const { nowMs } = queryContext;
   const subject = `The ${TYPE_NAMES[type]}${quoted(nameOfTransaction(transaction.definition))}`;
   if (isFinal(status))
     return { cause: 'finished', sentence: `${subject} ${endWords(transaction, nowMs)}.` };
-  const { event, ...wait } = waitOf(transaction, circumstances);
+  const { event, ...wait } = waitOf(transaction, queryContext);
   const { waitsFor, untilMs, unblock } = wait;
   const clauses = [
     `${subject} ${status === 'aborting' ? 'is rolling back and ' : ''}waits for ${waitsFor}`,
@@ -109,8 +109,8 @@ function endWords(transaction: Transaction, nowMs: number): string {
   return `failed ${ago}${why === undefined ? '' : ` because ${why}`}${kept}, and waits for nothing`;
 }
 
-function waitOf(transaction: Transaction, circumstances: Circumstances): Wait {
-  const { nowMs, isQuarantined, holdOf, isHeld } = circumstances;
+function waitOf(transaction: Transaction, queryContext: QueryContext): Wait {
+  const { nowMs, isQuarantined, holdOf, isHeld } = queryContext;
   if (isQuarantined) {
     return {
       cause: 'quarantine',
@@ -127,31 +127,31 @@ function waitOf(transaction: Transaction, circumstances: Circumstances): Wait {
       unblock: 'an operator compares it with the services, and runs "assent txn release"',
     };
   }
-  const [obstacle, ...others] = obstaclesOf(transaction, nowMs, isHeld);
-  if (obstacle === undefined)
-    return queuedWait(transaction, circumstances) ?? ordinaryWait(transaction, circumstances);
-  const call = callName(transaction, obstacle.row ?? 0, others.length);
-  if (awaitsOperator(transaction.state)) return limitWait(call, obstacle);
-  if (obstacle.errorKind === 'parked') return parkedWait(obstacle);
-  const hold = holdOn(transaction, obstacle, holdOf);
+  const [blocker, ...others] = blockersOf(transaction, nowMs, isHeld);
+  if (blocker === undefined)
+    return queuedWait(transaction, queryContext) ?? ordinaryWait(transaction, queryContext);
+  const call = callName(transaction, blocker.row ?? 0, others.length);
+  if (awaitsOperator(transaction.state)) return limitWait(call, blocker);
+  if (blocker.errorKind === 'parked') return parkedWait(blocker);
+  const hold = holdOn(transaction, blocker, holdOf);
   const wait =
-    hold === undefined ? failingWait(transaction, call, obstacle) : heldWait(call, obstacle, hold);
-  const queued = hold === undefined ? queuedWait(transaction, circumstances) : undefined;
+    hold === undefined ? failingWait(transaction, call, blocker) : heldWait(call, blocker, hold);
+  const queued = hold === undefined ? queuedWait(transaction, queryContext) : undefined;
   if (queued !== undefined) return { ...queued, cause: wait.cause };
-  return withOtherWaysOut(transaction, wait);
+  return withAlternatives(transaction, wait);
 }
 
 /** Returns undefined if none of the transaction's calls is queued. */
-function queuedWait(transaction: Transaction, { nowMs, waits }: Circumstances): Wait | undefined {
-  const ofProgram = permitWait(transaction, nowMs);
-  if (ofProgram !== undefined) return withOtherWaysOut(transaction, ofProgram);
+function queuedWait(transaction: Transaction, { nowMs, waits }: QueryContext): Wait | undefined {
+  const workerWait = permitWait(transaction, nowMs);
+  if (workerWait !== undefined) return withAlternatives(transaction, workerWait);
   const [wait] = waits ?? [];
   const rows = wait === undefined ? [] : awaitedRows(transaction, nowMs);
   const row = rows.find((one) => targetOfRow(transaction, one) === wait?.target);
   if (wait === undefined || row === undefined) return undefined;
   const { limit, waitedMs, adaptiveLimit } = wait;
   const size = limit === 'adaptive' && adaptiveLimit !== null ? `, now ${adaptiveLimit} calls` : '';
-  return withOtherWaysOut(transaction, {
+  return withAlternatives(transaction, {
     cause: 'running',
     waitsFor: `${callName(transaction, row, rows.length - 1)}, which has been queued for ${spanText(waitedMs)} because of ${limitWords(limit)}${size}`,
     unblock: 'its turn comes ("assent target show")',
@@ -163,7 +163,7 @@ function permitWait(transaction: Transaction, nowMs: number): Wait | undefined {
   const { branches } = transaction.state;
   const rows = awaitedRows(transaction, nowMs);
   const isQueued = (row: number): boolean =>
-    branches[row] !== undefined && awaitsPermit(branches[row]) && isRunByProgram(transaction, row);
+    branches[row] !== undefined && awaitsPermit(branches[row]) && isRunByWorker(transaction, row);
   const [row] = rows;
   if (row === undefined || !rows.every(isQueued)) return undefined;
   const waitedMs = nowMs - (branches[row]?.details?.throttle?.sinceMs ?? nowMs);
@@ -177,11 +177,11 @@ function permitWait(transaction: Transaction, nowMs: number): Wait | undefined {
 /** Only a pause holds back a call that a worker makes. */
 export function holdOn(
   transaction: Transaction,
-  { row, target, path }: Obstacle,
-  holdOf: Circumstances['holdOf'],
+  { row, target, path }: Blocker,
+  holdOf: QueryContext['holdOf'],
 ): Hold | undefined {
   const hold = holdOf(target, path);
-  return hold?.kind === 'paused' || !isRunByProgram(transaction, row) ? hold : undefined;
+  return hold?.kind === 'paused' || !isRunByWorker(transaction, row) ? hold : undefined;
 }
 
 function callName(transaction: Transaction, row: number, otherCount: number): string {
@@ -190,7 +190,7 @@ function callName(transaction: Transaction, row: number, otherCount: number): st
   return otherCount === 0 ? name : `${otherCount + 1} calls, first for ${name}`;
 }
 
-function limitWait(call: string, { attemptCount }: Obstacle): Wait {
+function limitWait(call: string, { attemptCount }: Blocker): Wait {
   return {
     cause: 'parked',
     waitsFor: `${call}, and was parked by its retry limit at attempt ${attemptCount}`,
@@ -198,7 +198,7 @@ function limitWait(call: string, { attemptCount }: Obstacle): Wait {
   };
 }
 
-function parkedWait({ nextTryMs }: Obstacle): Wait {
+function parkedWait({ nextTryMs }: Blocker): Wait {
   return {
     cause: 'parked',
     waitsFor: 'another try, because an error in Assent has parked it',
@@ -208,7 +208,7 @@ function parkedWait({ nextTryMs }: Obstacle): Wait {
   };
 }
 
-function heldWait(call: string, { target }: Obstacle, hold: Hold): Wait {
+function heldWait(call: string, { target }: Blocker, hold: Hold): Wait {
   if (hold.kind === 'paused') {
     return {
       cause: 'paused',
@@ -228,8 +228,8 @@ function heldWait(call: string, { target }: Obstacle, hold: Hold): Wait {
   };
 }
 
-function failingWait(transaction: Transaction, call: string, obstacle: Obstacle): Wait {
-  const { errorKind, attemptCount, nextTryMs } = obstacle;
+function failingWait(transaction: Transaction, call: string, blocker: Blocker): Wait {
+  const { errorKind, attemptCount, nextTryMs } = blocker;
   if (errorKind === 'not_called') {
     return {
       cause: 'not_called',
@@ -237,21 +237,21 @@ function failingWait(transaction: Transaction, call: string, obstacle: Obstacle)
       unblock: 'its turn comes within the limits of the target ("assent target show")',
     };
   }
-  const { what, cure } = errorWords(errorKind, obstacle.target);
+  const { what, fix } = errorWords(errorKind, blocker.target);
   return {
     cause: 'failing',
     waitsFor: `${call}, which ${what} at attempt ${attemptCount}`,
     untilMs: nextTryMs,
     event: 'the next attempt is due',
     unblock:
-      transaction.definition.branches[obstacle.row ?? -1]?.op === 'callback'
+      transaction.definition.branches[blocker.row ?? -1]?.op === 'callback'
         ? 'its client runs it again'
-        : cure,
+        : fix,
   };
 }
 
 /** A saga can time out before its next attempt, and a message's client can still decide it. */
-function withOtherWaysOut({ definition, state }: Transaction, wait: Wait): Wait {
+function withAlternatives({ definition, state }: Transaction, wait: Wait): Wait {
   if (state.type === 'msg' && state.status === 'prepared') {
     return { ...wait, unblock: `its client submits or aborts it, or when ${wait.unblock}` };
   }
@@ -265,7 +265,7 @@ function withOtherWaysOut({ definition, state }: Transaction, wait: Wait): Wait 
   return { ...wait, untilMs, event: 'its timeout rolls it back' };
 }
 
-function ordinaryWait(transaction: Transaction, { nowMs, isLimited }: Circumstances): Wait {
+function ordinaryWait(transaction: Transaction, { nowMs, isLimited }: QueryContext): Wait {
   const [row, ...others] = awaitedRows(transaction, nowMs);
   if (row !== undefined) {
     const limit = spanText(callTimeoutMs(transaction.definition, row));
@@ -282,7 +282,7 @@ function ordinaryWait(transaction: Transaction, { nowMs, isLimited }: Circumstan
   if (next === undefined || next.record !== undefined || next.call.length > 0) {
     return { cause: 'running', waitsFor: 'the leader to record its next step' };
   }
-  if (isDurable(transaction)) return withOtherWaysOut(transaction, durableWait(transaction, nowMs));
+  if (isDurable(transaction)) return withAlternatives(transaction, durableWait(transaction, nowMs));
   const untilMs = next.waitUntilMs;
   return transaction.state.status === 'prepared'
     ? { cause: 'client', waitsFor: 'its client', untilMs, ...clientWords(transaction) }

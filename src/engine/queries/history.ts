@@ -19,7 +19,7 @@ export interface HistoryDeps {
   readonly sampleStuck: () => Promise<StuckSample | undefined>;
 }
 
-interface Step {
+interface Bucket {
   /** How many seconds of the bucket were counted. */
   seconds: number;
   begun: number;
@@ -34,11 +34,11 @@ const POINTS_MAX = 360;
 /** An entry gets its time before it is committed, so the last seconds may still grow. */
 const UNSETTLED_SECONDS = 3;
 /** After a sample, the next one waits this many times as long as it took. */
-const REST_FACTOR = 9;
+const COOLDOWN_FACTOR = 9;
 
 export class History {
   /** The buckets by their start time. */
-  readonly #steps = new Map<number, Step>();
+  readonly #buckets = new Map<number, Bucket>();
   /** A node does not know the cluster's time when it starts. */
   #uptimeMs = (): number => 0;
   #countedMs = 0;
@@ -76,12 +76,12 @@ export class History {
     const length = Math.ceil(spanMs / stepMs);
     const points = Array.from({ length }, (_, at) => {
       const timeMs = (Math.floor(nowMs / stepMs) - (length - 1 - at)) * stepMs;
-      const steps = Array.from({ length: stepMs / STEP_MS }, (_unused, part) =>
-        this.#steps.get(timeMs + part * STEP_MS),
+      const buckets = Array.from({ length: stepMs / STEP_MS }, (_unused, part) =>
+        this.#buckets.get(timeMs + part * STEP_MS),
       );
       return pointOf(
         timeMs,
-        steps.filter((step) => step !== undefined),
+        buckets.filter((bucket) => bucket !== undefined),
       );
     });
     return { sinceMs: Math.round(nowMs - this.#uptimeMs()), stepMs, points };
@@ -91,11 +91,11 @@ export class History {
     for (const { timeMs, begun, succeeded, failed } of seconds) {
       if (timeMs <= this.#countedMs) continue;
       this.#countedMs = timeMs;
-      const step = this.#stepAt(timeMs);
-      step.seconds += 1;
-      step.begun += begun;
-      step.succeeded += succeeded;
-      step.failed += failed;
+      const bucket = this.#bucketAt(timeMs);
+      bucket.seconds += 1;
+      bucket.begun += begun;
+      bucket.succeeded += succeeded;
+      bucket.failed += failed;
     }
   }
 
@@ -103,33 +103,33 @@ export class History {
     const beganMs = clock.monotonicMs();
     if (beganMs < this.#nextSampleMs) return;
     this.#nextSampleMs = Number.POSITIVE_INFINITY;
-    const step = this.#stepAt(nowMs());
-    step.stuck = (await sampleStuck()) ?? step.stuck;
+    const bucket = this.#bucketAt(nowMs());
+    bucket.stuck = (await sampleStuck()) ?? bucket.stuck;
     const endMs = clock.monotonicMs();
-    this.#nextSampleMs = endMs + REST_FACTOR * (endMs - beganMs);
+    this.#nextSampleMs = endMs + COOLDOWN_FACTOR * (endMs - beganMs);
   }
 
-  #stepAt(timeMs: number): Step {
+  #bucketAt(timeMs: number): Bucket {
     const startMs = Math.floor(timeMs / STEP_MS) * STEP_MS;
-    const known = this.#steps.get(startMs);
+    const known = this.#buckets.get(startMs);
     if (known !== undefined) return known;
-    const step = { seconds: 0, begun: 0, succeeded: 0, failed: 0, stuck: undefined };
-    this.#steps.set(startMs, step);
-    for (const oldest of this.#steps.keys()) {
-      if (this.#steps.size <= SPAN_MS_MAX / STEP_MS) break;
-      this.#steps.delete(oldest);
+    const bucket = { seconds: 0, begun: 0, succeeded: 0, failed: 0, stuck: undefined };
+    this.#buckets.set(startMs, bucket);
+    for (const oldest of this.#buckets.keys()) {
+      if (this.#buckets.size <= SPAN_MS_MAX / STEP_MS) break;
+      this.#buckets.delete(oldest);
     }
-    return step;
+    return bucket;
   }
 }
 
-function pointOf(timeMs: number, steps: readonly Step[]) {
-  const sum = (name: Exclude<keyof Step, 'stuck'>): number =>
-    steps.reduce((total, step) => total + step[name], 0);
+function pointOf(timeMs: number, buckets: readonly Bucket[]) {
+  const sum = (name: Exclude<keyof Bucket, 'stuck'>): number =>
+    buckets.reduce((total, bucket) => total + bucket[name], 0);
   const seconds = sum('seconds');
   const rate = (name: 'begun' | 'succeeded' | 'failed'): number | null =>
     seconds === 0 ? null : Math.round((1_000 * sum(name)) / seconds) / 1_000;
-  const samples = steps.flatMap(({ stuck }) => stuck ?? []);
+  const samples = buckets.flatMap(({ stuck }) => stuck ?? []);
   return {
     timeMs,
     begun: rate('begun'),

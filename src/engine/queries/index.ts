@@ -1,11 +1,11 @@
 export {
   type BacklogGroup,
+  collectStuckStats,
   countUnfinished,
-  findTrouble,
-  type Trouble,
+  type StuckStats,
   type UnfinishedSource,
 } from './backlog.ts';
-export { type Circumstances, explain, holdOn } from './explanation.ts';
+export { explain, holdOn, type QueryContext } from './explanation.ts';
 export { StateQueries } from './lists.ts';
 export { Monitor } from './monitor.ts';
 export { findRemains } from './remains.ts';

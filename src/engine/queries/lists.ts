@@ -129,14 +129,14 @@ async function readBounded<T>(
   let bytes = 0;
   let length = 1;
   while (values.length < limit) {
-    const asked = Math.min(length, limit - values.length);
-    const slice = await next(asked);
+    const requested = Math.min(length, limit - values.length);
+    const slice = await next(requested);
     for (const one of slice) {
       if (bytes >= bytesMax) return { values, isCut: true };
       values.push(one.value);
       bytes += one.bytes;
     }
-    if (slice.length < asked) return { values, isCut: false };
+    if (slice.length < requested) return { values, isCut: false };
     const fitting = Math.floor((SLICE_BYTES * values.length) / Math.max(1, bytes));
     length = Math.max(1, Math.min(2 * length, SLICE_LENGTH_MAX, fitting));
   }

@@ -9,7 +9,7 @@ import type { AppliedEntry } from '../commands/index.ts';
 import { allRulesOf, pauseOf, type TargetRecord } from '../execution/index.ts';
 import { gidOfBytes, statusOfIndexes } from '../state/index.ts';
 import { isFinal } from '../transaction/index.ts';
-import type { Circumstances, Hold } from './explanation.ts';
+import type { Hold, QueryContext } from './explanation.ts';
 import { Flow } from './flow.ts';
 import { History } from './history.ts';
 import { OpenWorkflows } from './open-workflows.ts';
@@ -33,7 +33,7 @@ export class Monitor {
   #flow: Flow;
   #workflows: OpenWorkflows;
   #survey: Survey | undefined;
-  #askedMs = 0;
+  #lastUsedMs = 0;
   /**
    * The transactions that the current entry ends. Most end between two counts, and are never read.
    */
@@ -49,7 +49,7 @@ export class Monitor {
     return this.#workflows;
   }
 
-  circumstances(): Circumstances {
+  queryContext(): QueryContext {
     const nowMs = this.#deps.nowMs();
     const isQuarantined = this.#deps.isQuarantined();
     const holdOf = (target: string, path: string): Hold | undefined =>
@@ -77,12 +77,12 @@ export class Monitor {
 
   count(): Promise<Count> {
     const { store, clock } = this.#deps;
-    this.#askedMs = clock.monotonicMs();
+    this.#lastUsedMs = clock.monotonicMs();
     this.#survey ??= new Survey({
       store,
       clock,
       workflows: this.#workflows,
-      circumstances: () => this.circumstances(),
+      queryContext: () => this.queryContext(),
     });
     return this.#survey.count();
   }
@@ -109,7 +109,7 @@ export class Monitor {
     for (const gid of changedGids) survey.changed(gid);
     for (const gid of this.#ended) survey.ended(gid);
     this.#ended.clear();
-    if (this.#deps.clock.monotonicMs() - this.#askedMs > IDLE_MS) this.#endSurvey();
+    if (this.#deps.clock.monotonicMs() - this.#lastUsedMs > IDLE_MS) this.#endSurvey();
   }
 
   snapshotInstalled(): void {

@@ -3,14 +3,14 @@
 
 import type { TransactionFilter } from '../descriptions/index.ts';
 import {
-  gidPlaces,
+  gidEntries,
   gidPrefixRanges,
   type KeyRange,
+  type ListEntry,
   type ListQuery,
+  listEntryOf,
   listRanges,
   orderOfKey,
-  type Place,
-  placeOf,
   SEARCH_START_KEY,
   type StateReader,
   searchStartMs,
@@ -19,9 +19,9 @@ import {
 } from '../state/index.ts';
 import { isFinal, TRANSACTION_STATUSES, type TransactionStatus } from '../transaction/index.ts';
 
-export interface Places {
+export interface CandidatePage {
   /** The list is empty only at the end of the search. */
-  readonly places: readonly Place[];
+  readonly entries: readonly ListEntry[];
   /** True if it is known that no more entries follow. */
   readonly isLast: boolean;
   /** How many indexes were read, each for up to `limit` entries. */
@@ -36,12 +36,12 @@ interface Query extends Omit<ListQuery, 'status'> {
 const GID_PAGE_BYTES_MAX = 1024 * 1024;
 
 /** Returns at most `limit` entries, or undefined for an invalid cursor. */
-export async function placesAfter(
+export async function candidatesAfter(
   reader: () => StateReader,
   filter: TransactionFilter,
   position: string,
   limit: number,
-): Promise<Places | undefined> {
+): Promise<CandidatePage | undefined> {
   const { type, gidPrefix = '', createdFromMs, createdToMs } = filter;
   const mustBeStuck = filter.stuck === true || filter.errorKind !== undefined;
   const statuses = TRANSACTION_STATUSES.filter(
@@ -50,19 +50,19 @@ export async function placesAfter(
   const query = { statuses, type, createdFromMs, createdToMs, position, limit };
   const terms = termsFor(filter.name, filter.labels ?? []);
   const isByGid = gidPrefix !== '' && statuses.some(isFinal);
-  if (!isByGid && terms.length > 0) return placesByTerms(reader, terms, query);
-  const places = isByGid
-    ? await placesByGid(reader, gidPrefix, position, limit)
-    : (await ordersIn(reader, listingOf(query), limit))?.map(placeOf);
-  return places && { places, isLast: false, indexCount: 1 };
+  if (!isByGid && terms.length > 0) return candidatesByTerms(reader, terms, query);
+  const entries = isByGid
+    ? await candidatesByGid(reader, gidPrefix, position, limit)
+    : (await ordersIn(reader, listingOf(query), limit))?.map(listEntryOf);
+  return entries && { entries, isLast: false, indexCount: 1 };
 }
 
 /** Transactions that predate the index are all older, and so come last (state/terms.ts TI1). */
-async function placesByTerms(
+async function candidatesByTerms(
   reader: () => StateReader,
   terms: readonly string[],
   query: Query,
-): Promise<Places | undefined> {
+): Promise<CandidatePage | undefined> {
   const { statuses, limit, createdFromMs = 0, createdToMs = Number.POSITIVE_INFINITY } = query;
   const startMs = searchStartMs(await reader().get(SEARCH_START_KEY));
   const indexed = { ...query, createdFromMs: Math.max(createdFromMs, startMs) };
@@ -75,13 +75,17 @@ async function placesByTerms(
   if (!pages.every((page) => page !== undefined)) return undefined;
   const { orders, isLast } = intersection(pages, limit);
   const indexCount = read.length;
-  if (!isLast) return { places: orders.map(placeOf), isLast, indexCount };
-  const room = limit - orders.length;
+  if (!isLast) return { entries: orders.map(listEntryOf), isLast, indexCount };
+  const capacity = limit - orders.length;
   const before = { ...query, createdToMs: Math.min(createdToMs, startMs - 1) };
   const unindexed = Number.isFinite(startMs) ? before : query;
-  const older = await ordersIn(reader, listingOf(unindexed), room);
+  const older = await ordersIn(reader, listingOf(unindexed), capacity);
   if (older === undefined) return undefined;
-  return { places: [...orders, ...older].map(placeOf), isLast: older.length < room, indexCount };
+  return {
+    entries: [...orders, ...older].map(listEntryOf),
+    isLast: older.length < capacity,
+    indexCount,
+  };
 }
 
 /**
@@ -125,12 +129,12 @@ async function ordersIn(
   return [...new Set(pages.flat().map(([key]) => orderOfKey(key)))].sort().slice(0, limit);
 }
 
-async function placesByGid(
+async function candidatesByGid(
   reader: () => StateReader,
   prefix: string,
   position: string,
   limit: number,
-): Promise<readonly Place[] | undefined> {
+): Promise<readonly ListEntry[] | undefined> {
   const ranges = gidPrefixRanges(prefix, position);
   if (ranges === undefined) return undefined;
   const bytesMax = GID_PAGE_BYTES_MAX;
@@ -144,7 +148,7 @@ async function placesByGid(
     )
     .map((page) => page.at(-1)?.[0].slice(1) ?? '');
   const keys = pages.flat().map(([key]) => key);
-  return gidPlaces(
+  return gidEntries(
     keys.filter((key) => ends.every((end) => key.slice(1) <= end)),
     limit,
   );

@@ -9,10 +9,10 @@
 
 import type { TimeSlice } from '../../base/time-slice.ts';
 import { type IsHeld, matches, type TransactionFilter } from '../descriptions/index.ts';
-import type { Key, Place, StateReader } from '../state/index.ts';
+import type { Key, ListEntry, StateReader } from '../state/index.ts';
 import { readListed } from '../store/index.ts';
 import { isFinal, type Transaction } from '../transaction/index.ts';
-import { placesAfter } from './places.ts';
+import { candidatesAfter } from './places.ts';
 
 export interface Search {
   readonly filter: TransactionFilter;
@@ -37,7 +37,7 @@ const KEYS_MAX = 10_000;
 /** The default limit. Reading this many takes about 200 ms, which suits interactive search. */
 const SCANNED_MAX = 500;
 const BYTES_MAX = 8 * 1024 * 1024;
-const PLACES_AT_ONCE = 500;
+const CANDIDATES_AT_ONCE = 500;
 const READS_AT_ONCE = 16;
 
 /**
@@ -59,18 +59,21 @@ export async function searchTransactions(
     return value;
   };
   for (let keyCount = 0; keyCount < KEYS_MAX; ) {
-    const length = keyCount === 0 ? Math.min(limit + 1, PLACES_AT_ONCE) : PLACES_AT_ONCE;
-    const page = await placesAfter(reader, filter, cursor, length);
+    const length = keyCount === 0 ? Math.min(limit + 1, CANDIDATES_AT_ONCE) : CANDIDATES_AT_ONCE;
+    const page = await candidatesAfter(reader, filter, cursor, length);
     if (page === undefined) return undefined;
-    const { places, isLast, indexCount } = page;
-    const last = places.at(-1);
+    const { entries, isLast, indexCount } = page;
+    const last = entries.at(-1);
     if (last === undefined) return { transactions, cursor: undefined, scanned };
-    const wanted = places.filter(({ gid }) => gid.startsWith(filter.gidPrefix ?? ''));
+    const wanted = entries.filter(({ gid }) => gid.startsWith(filter.gidPrefix ?? ''));
     while (wanted.length > 0) {
-      const room = Math.min(limit - transactions.length, Math.max(SCANNED_MAX, limit) - scanned);
-      if (room <= 0 || bytes >= BYTES_MAX) return { transactions, cursor, scanned };
+      const capacity = Math.min(
+        limit - transactions.length,
+        Math.max(SCANNED_MAX, limit) - scanned,
+      );
+      if (capacity <= 0 || bytes >= BYTES_MAX) return { transactions, cursor, scanned };
       await timeSlice?.yieldIfOver();
-      const slice = wanted.splice(0, Math.min(room, READS_AT_ONCE));
+      const slice = wanted.splice(0, Math.min(capacity, READS_AT_ONCE));
       const read = await Promise.all(slice.map(({ gid }) => readListed({ get }, gid)));
       const found = read.filter((one) => one !== undefined);
       transactions.push(...found.filter((one) => matches(filter, one, nowMs, isHeld)));
@@ -96,14 +99,14 @@ export async function countTransactions(
   let count = 0;
   let cursor: string | undefined = '';
   // SE2 bounds each page.
-  const pagesMax = needsNoReads ? keysMax / PLACES_AT_ONCE : scannedMax / SCANNED_MAX;
+  const pagesMax = needsNoReads ? keysMax / CANDIDATES_AT_ONCE : scannedMax / SCANNED_MAX;
   for (let pages = 0; pages < pagesMax && cursor !== undefined; pages += 1) {
     await search.timeSlice?.yieldIfOver();
     if (needsNoReads) {
-      const places: readonly Place[] =
-        (await placesAfter(reader, search.filter, cursor, PLACES_AT_ONCE))?.places ?? [];
-      count += places.filter(({ gid }) => gid.startsWith(search.filter.gidPrefix ?? '')).length;
-      cursor = places.at(-1)?.position;
+      const entries: readonly ListEntry[] =
+        (await candidatesAfter(reader, search.filter, cursor, CANDIDATES_AT_ONCE))?.entries ?? [];
+      count += entries.filter(({ gid }) => gid.startsWith(search.filter.gidPrefix ?? '')).length;
+      cursor = entries.at(-1)?.position;
     } else {
       const page = await searchTransactions(reader, { ...search, cursor, limit: SCANNED_MAX });
       count += page?.transactions.length ?? 0;

@@ -8,7 +8,7 @@
 //   SQ2. A sample's reads are bounded. If it reaches a bound, the count is marked as incomplete.
 
 import { TimeSlice } from '../../base/time-slice.ts';
-import { obstacleOf } from '../descriptions/index.ts';
+import { blockerOf } from '../descriptions/index.ts';
 import { dueOfKey, dueRange, type Key, stuckOfKey, stuckRange } from '../state/index.ts';
 import { readListed } from '../store/index.ts';
 import type { BacklogSource } from './backlog.ts';
@@ -36,7 +36,7 @@ const PACE = { workMs: 4, restMs: 16 };
 
 export async function sampleStuck(source: BacklogSource, bounds = BOUNDS): Promise<StuckSample> {
   const timeSlice = new TimeSlice(source.clock, PACE);
-  const nowMs = Math.floor(source.circumstances().nowMs);
+  const nowMs = Math.floor(source.queryContext().nowMs);
   const failed = new Set<string>();
   /** Returns false if `max` has truncated the result. */
   const collect = async (
@@ -77,9 +77,9 @@ async function countStuck(
   for (let at = 0; at < gids.length; at += READS_AT_ONCE) {
     const slice = gids.slice(at, at + READS_AT_ONCE);
     const read = await Promise.all(slice.map((gid) => readListed(source.reader(), gid)));
-    const { nowMs, isHeld } = source.circumstances();
+    const { nowMs, isHeld } = source.queryContext();
     for (const one of read) {
-      if (one && obstacleOf(one, nowMs, isHeld)) count += 1;
+      if (one && blockerOf(one, nowMs, isHeld)) count += 1;
       await timeSlice.yieldIfOver();
     }
   }

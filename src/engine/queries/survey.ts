@@ -24,16 +24,16 @@ import {
 } from '../state/index.ts';
 import type { Transaction } from '../transaction/index.ts';
 import {
-  awakeWalks,
-  dueWalk,
-  listingWalks,
+  awakeScans,
+  dueScan,
+  type IndexScan,
+  listingScans,
   maySleep,
   UNFINISHED_KINDS,
-  type Walk,
 } from './awake.ts';
-import type { Circumstances } from './explanation.ts';
+import type { QueryContext } from './explanation.ts';
 import { MANY_WORKFLOWS, type OpenWorkflows } from './open-workflows.ts';
-import { type Sketch, sketchOf, type Tally, tallyOf } from './tally.ts';
+import { type Summary, summaryOf, type Tally, tallyOf } from './tally.ts';
 
 export interface SurveyDeps {
   readonly store: {
@@ -43,7 +43,7 @@ export interface SurveyDeps {
   };
   readonly workflows: OpenWorkflows;
   readonly clock: Pick<Clock, 'monotonicMs' | 'after'>;
-  readonly circumstances: () => Circumstances;
+  readonly queryContext: () => QueryContext;
 }
 
 export interface Count extends Tally {
@@ -68,7 +68,7 @@ const PACE = { workMs: 4, restMs: 2 };
 export class Survey {
   readonly #deps: SurveyDeps;
   readonly #weightMax: number;
-  readonly #sketches = new Map<string, Sketch>();
+  readonly #summaries = new Map<string, Summary>();
   readonly #unread = new Set<string>();
   /** The gids of the summaries that fall under SU3. */
   readonly #asleep = new Set<string>();
@@ -78,7 +78,7 @@ export class Survey {
   /** The gids of the summaries that `deps.workflows` counts too. */
   readonly #workflows = new Set<string>();
   /** The remaining index scans, or undefined if they must start over. */
-  #walks: Walk[] | undefined;
+  #scans: IndexScan[] | undefined;
   /** The horizon is infinite if there were few workflows. */
   #horizonMs = Number.POSITIVE_INFINITY;
   #hasDropped = false;
@@ -91,7 +91,7 @@ export class Survey {
 
   changed(gid: string): void {
     this.#forget(gid);
-    if (this.#room() > 0) this.#unread.add(gid);
+    if (this.#capacity() > 0) this.#unread.add(gid);
     else if (!this.#unread.has(gid)) this.#hasDropped = true;
   }
 
@@ -114,38 +114,38 @@ export class Survey {
   }
 
   async #count(): Promise<Count> {
-    const { clock, store, workflows, circumstances } = this.#deps;
+    const { clock, store, workflows, queryContext } = this.#deps;
     const untilMs = clock.monotonicMs() + COUNT_MS_MAX;
-    const { nowMs } = circumstances();
-    if (this.#hasDropped && this.#room() > this.#weightMax / 10) {
+    const { nowMs } = queryContext();
+    if (this.#hasDropped && this.#capacity() > this.#weightMax / 10) {
       this.#hasDropped = false;
-      this.#walks = undefined;
+      this.#scans = undefined;
     }
     if (this.#hasDroppedAsleep && this.#asleep.size < (ASLEEP_FACTOR * this.#weightMax) / 2) {
       this.#hasDroppedAsleep = false;
-      this.#walks = undefined;
+      this.#scans = undefined;
     }
     await workflows.step();
     const oldestWorkflowMs = await workflows.oldestMs();
-    const walks = this.#planWalks(Math.floor(nowMs) + HORIZON_MS);
-    for (const [gid, { validUntilMs }] of this.#sketches)
+    const scans = this.#planScans(Math.floor(nowMs) + HORIZON_MS);
+    for (const [gid, { validUntilMs }] of this.#summaries)
       if (validUntilMs <= nowMs) this.changed(gid);
     const timeSlice = new TimeSlice(clock, PACE);
     while (clock.monotonicMs() < untilMs) {
       this.#readUnread(timeSlice);
       if (this.#unread.size > 0) await timeSlice.yieldIfOver();
-      else if (walks[0] !== undefined && !this.#hasDropped)
-        walks.splice(0, 1, ...(await this.#walk(walks[0])));
+      else if (scans[0] !== undefined && !this.#hasDropped)
+        scans.splice(0, 1, ...(await this.#scan(scans[0])));
       else if (workflows.isComplete) break;
       else await workflows.step();
     }
     const isComplete =
       this.#unread.size === 0 &&
-      walks.length === 0 &&
+      scans.length === 0 &&
       workflows.isComplete &&
       !this.#hasDropped &&
       !this.#hasDroppedAsleep;
-    const tally = tallyOf(this.#sketches, circumstances());
+    const tally = tallyOf(this.#summaries, queryContext());
     const unseen = Math.max(0, workflows.count - this.#workflows.size);
     return {
       ...tally,
@@ -157,93 +157,93 @@ export class Survey {
   }
 
   /** Plans the index scans, which skip distant sleepers (SU4). */
-  #planWalks(horizonMs: number): Walk[] {
-    if (this.#walks === undefined) {
+  #planScans(horizonMs: number): IndexScan[] {
+    if (this.#scans === undefined) {
       const areMany = this.#deps.workflows.count >= MANY_WORKFLOWS;
-      const others = UNFINISHED_KINDS.filter((kind) => !maySleep(kind)).flatMap(listingWalks);
+      const others = UNFINISHED_KINDS.filter((kind) => !maySleep(kind)).flatMap(listingScans);
       this.#horizonMs = areMany ? horizonMs : Number.POSITIVE_INFINITY;
-      this.#walks = areMany
-        ? [...awakeWalks(horizonMs), ...others]
-        : [{ ...dueWalk(0, 0), ...activeRange() }];
-    } else if (horizonMs > this.#horizonMs && this.#walks.length === 0) {
-      this.#walks.push(dueWalk(this.#horizonMs, horizonMs));
+      this.#scans = areMany
+        ? [...awakeScans(horizonMs), ...others]
+        : [{ ...dueScan(0, 0), ...activeRange() }];
+    } else if (horizonMs > this.#horizonMs && this.#scans.length === 0) {
+      this.#scans.push(dueScan(this.#horizonMs, horizonMs));
       this.#horizonMs = horizonMs;
     }
-    return this.#walks;
+    return this.#scans;
   }
 
   /**
    * Scans a page, and returns the rest of the range. `changed` catches a transaction that moves in
    * the index meanwhile.
    */
-  async #walk({ gte, lt, gidOf }: Walk): Promise<readonly Walk[]> {
+  async #scan({ gte, lt, gidOf }: IndexScan): Promise<readonly IndexScan[]> {
     const pairs = await this.#deps.store.reader.range({ gte, lt, limit: KEYS_AT_ONCE });
     for (const [key] of pairs) {
       const gid = gidOf(key);
-      if (!this.#sketches.has(gid)) this.changed(gid);
+      if (!this.#summaries.has(gid)) this.changed(gid);
     }
     const last = pairs[KEYS_AT_ONCE - 1];
     return last === undefined ? [] : [{ gte: `${last[0]}\x00`, lt, gidOf }];
   }
 
   #readUnread(timeSlice: TimeSlice): void {
-    const { store, circumstances } = this.#deps;
-    const { nowMs } = circumstances();
+    const { store, queryContext } = this.#deps;
+    const { nowMs } = queryContext();
     for (const gid of this.#unread) {
-      const transaction = readAtOnce(store.apply, gid);
-      const sketch = transaction && sketchOf(transaction, nowMs);
+      const transaction = readSync(store.apply, gid);
+      const summary = transaction && summaryOf(transaction, nowMs);
       this.#unread.delete(gid);
-      if (transaction && sketch) this.#take(transaction, sketch, nowMs);
+      if (transaction && summary) this.#take(transaction, summary, nowMs);
       if (timeSlice.isOver) return;
     }
   }
 
-  #take({ state }: Transaction, sketch: Sketch, nowMs: number): void {
+  #take({ state }: Transaction, summary: Summary, nowMs: number): void {
     const { gid, dueMs = 0 } = state;
-    const isClear = sketch.obstacles.length + sketch.ifHeld.length === 0;
+    const isClear = summary.blockers.length + summary.ifHeld.length === 0;
     if (maySleep(state) && isClear && dueMs >= this.#horizonMs) return;
-    this.#keep(gid, sketch, nowMs);
-    if (maySleep(state) && this.#sketches.has(gid)) this.#workflows.add(gid);
+    this.#keep(gid, summary, nowMs);
+    if (maySleep(state) && this.#summaries.has(gid)) this.#workflows.add(gid);
   }
 
-  #keep(gid: string, sketch: Sketch, nowMs: number): void {
-    const { obstacles, ifHeld, validUntilMs } = sketch;
-    if (obstacles.length + ifHeld.length === 0 && validUntilMs > nowMs + ASLEEP_MS_MIN) {
+  #keep(gid: string, summary: Summary, nowMs: number): void {
+    const { blockers, ifHeld, validUntilMs } = summary;
+    if (blockers.length + ifHeld.length === 0 && validUntilMs > nowMs + ASLEEP_MS_MIN) {
       if (this.#asleep.size >= ASLEEP_FACTOR * this.#weightMax) this.#hasDroppedAsleep = true;
       else {
-        this.#sketches.set(gid, sketch);
+        this.#summaries.set(gid, summary);
         this.#asleep.add(gid);
       }
       return;
     }
-    if (this.#weight + weightOf(sketch) > this.#weightMax) {
+    if (this.#weight + weightOf(summary) > this.#weightMax) {
       this.#hasDropped = true;
       return;
     }
-    this.#sketches.set(gid, sketch);
-    this.#weight += weightOf(sketch);
+    this.#summaries.set(gid, summary);
+    this.#weight += weightOf(summary);
   }
 
   #forget(gid: string): void {
-    const sketch = this.#sketches.get(gid);
-    if (sketch === undefined) return;
-    this.#sketches.delete(gid);
+    const summary = this.#summaries.get(gid);
+    if (summary === undefined) return;
+    this.#summaries.delete(gid);
     this.#workflows.delete(gid);
-    if (!this.#asleep.delete(gid)) this.#weight -= weightOf(sketch);
+    if (!this.#asleep.delete(gid)) this.#weight -= weightOf(summary);
   }
 
-  #room(): number {
+  #capacity(): number {
     return this.#weightMax - this.#weight - this.#unread.size;
   }
 }
 
 /** A transaction that waits for many targets counts as that many transactions. */
-function weightOf({ obstacles, ifHeld }: Sketch): number {
-  return Math.max(1, obstacles.length + ifHeld.length);
+function weightOf({ blockers, ifHeld }: Summary): number {
+  return Math.max(1, blockers.length + ifHeld.length);
 }
 
 /** Returns undefined for a transaction that lacks records. */
-function readAtOnce(state: ReadableState, gid: string): Transaction | undefined {
+function readSync(state: ReadableState, gid: string): Transaction | undefined {
   try {
     return readNow(state, gid, 'withoutPayloads');
   } catch (error) {

@@ -1,6 +1,6 @@
 // A compact summary of each unfinished transaction, and the totals over all of them. Pure.
 
-import { type Obstacle, obstaclesOf, overdueAtMs, plannedActions } from '../descriptions/index.ts';
+import { type Blocker, blockersOf, overdueAtMs, plannedActions } from '../descriptions/index.ts';
 import {
   isFinal,
   nameOfTransaction,
@@ -8,17 +8,17 @@ import {
   type Transaction,
   type TransactionStatus,
 } from '../transaction/index.ts';
-import type { Circumstances } from './explanation.ts';
+import type { QueryContext } from './explanation.ts';
 
-export interface Sketch {
+export interface Summary {
   readonly status: TransactionStatus;
   readonly createdMs: number;
   /** The name is set only if the transaction is stuck, or can be. */
   readonly name: string | undefined;
   /** There is one blocker for each target, path, error kind and exception site. */
-  readonly obstacles: readonly Obstacle[];
+  readonly blockers: readonly Blocker[];
   /** These blockers count only while their target is held back. */
-  readonly ifHeld: readonly Obstacle[];
+  readonly ifHeld: readonly Blocker[];
   /** From this time on the summary may be stale, even if the transaction has not changed. */
   readonly validUntilMs: number;
 }
@@ -59,23 +59,23 @@ interface TargetGroups {
 const ROUTE_NAMES_MAX = 64;
 const SAMPLES_MAX = 5;
 const REVIEW_MS_MIN = 1_000;
-const NONE: readonly Obstacle[] = [];
+const NONE: readonly Blocker[] = [];
 
 /** Returns undefined if the transaction has ended. */
-export function sketchOf(transaction: Transaction, nowMs: number): Sketch | undefined {
+export function summaryOf(transaction: Transaction, nowMs: number): Summary | undefined {
   const { status, createTimeMs } = transaction.state;
   if (isFinal(status)) return undefined;
-  const possible = obstaclesOf(transaction, nowMs, () => true);
+  const possible = blockersOf(transaction, nowMs, () => true);
   const haveAllFailed = possible.every(({ errorKind }) => errorKind !== 'not_called');
   const seen = new Set<string>();
-  const distinct = (all: readonly Obstacle[]): readonly Obstacle[] => {
+  const distinct = (all: readonly Blocker[]): readonly Blocker[] => {
     const kept = all.filter(
       ({ target, path, errorKind, thrownAt = '' }) =>
         seen.size < seen.add(`${errorKind} ${target} ${path} ${thrownAt}`).size,
     );
     return kept.length === 0 ? NONE : kept.slice();
   };
-  const obstacles = distinct(haveAllFailed ? possible : obstaclesOf(transaction, nowMs));
+  const blockers = distinct(haveAllFailed ? possible : blockersOf(transaction, nowMs));
   const ifHeld = distinct(possible);
   // Time alone lets a first call become due, and then overdue.
   let validUntilMs = Number.POSITIVE_INFINITY;
@@ -83,34 +83,34 @@ export function sketchOf(transaction: Transaction, nowMs: number): Sketch | unde
   else if (possible.length === 0)
     validUntilMs = plannedActions(transaction, nowMs)?.waitUntilMs ?? validUntilMs;
   const name = possible.length === 0 ? undefined : nameOfTransaction(transaction.definition);
-  return { status, createdMs: createTimeMs, name, obstacles, ifHeld, validUntilMs };
+  return { status, createdMs: createTimeMs, name, blockers, ifHeld, validUntilMs };
 }
 
 export function tallyOf(
-  sketches: ReadonlyMap<string, Sketch>,
-  { isHeld, prefixesOf }: Pick<Circumstances, 'isHeld' | 'prefixesOf'>,
+  summaries: ReadonlyMap<string, Summary>,
+  { isHeld, prefixesOf }: Pick<QueryContext, 'isHeld' | 'prefixesOf'>,
 ): Tally {
   const byStatus = { prepared: 0, submitted: 0, aborting: 0, succeed: 0, failed: 0 };
   const byTarget = new Map<string, TargetGroups>();
   let oldestMs = Number.POSITIVE_INFINITY;
   let oldestStuckMs = oldestMs;
   let stuckCount = 0;
-  for (const [gid, { status, createdMs, name, obstacles, ifHeld }] of sketches) {
+  for (const [gid, { status, createdMs, name, blockers, ifHeld }] of summaries) {
     byStatus[status] += 1;
     oldestMs = Math.min(oldestMs, createdMs);
     const all =
       ifHeld === NONE
-        ? obstacles
-        : obstacles.concat(ifHeld.filter(({ target, path }) => isHeld(target, path)));
+        ? blockers
+        : blockers.concat(ifHeld.filter(({ target, path }) => isHeld(target, path)));
     if (all.length === 0) continue;
     stuckCount += 1;
     oldestStuckMs = Math.min(oldestStuckMs, createdMs);
     const counted = new Set<StuckGroup>();
-    for (const obstacle of all) {
-      const group = groupOf(byTarget, obstacle, prefixesOf);
+    for (const blocker of all) {
+      const group = groupOf(byTarget, blocker, prefixesOf);
       if (counted.has(group)) continue;
       counted.add(group);
-      add(group, obstacle, gid, createdMs);
+      add(group, blocker, gid, createdMs);
       if (name !== undefined) addName(group, name);
     }
   }
@@ -123,8 +123,8 @@ export function tallyOf(
 
 function groupOf(
   byTarget: Map<string, TargetGroups>,
-  { target, path, errorKind, thrownAt }: Obstacle,
-  prefixesOf: Circumstances['prefixesOf'],
+  { target, path, errorKind, thrownAt }: Blocker,
+  prefixesOf: QueryContext['prefixesOf'],
 ): StuckGroup {
   const groups = byTarget.get(target) ?? {
     names: new RouteNames(() => ROUTE_NAMES_MAX),
@@ -154,8 +154,8 @@ function groupOf(
   return group;
 }
 
-function add(group: StuckGroup, obstacle: Obstacle, gid: string, createdMs: number): void {
-  const { attemptCount, nextTryMs } = obstacle;
+function add(group: StuckGroup, blocker: Blocker, gid: string, createdMs: number): void {
+  const { attemptCount, nextTryMs } = blocker;
   const { samples } = group;
   group.count += 1;
   group.attemptsMax = Math.max(group.attemptsMax, attemptCount);

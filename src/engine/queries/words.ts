@@ -64,20 +64,20 @@ const ERRORS: Readonly<Record<string, readonly [string, string]>> = {
 export function errorWords(
   errorKind: string,
   target: string,
-): { readonly what: string; readonly cure: string } {
+): { readonly what: string; readonly fix: string } {
   const registry = errorKind === 'dns' ? parseServiceUrl(target)?.registry : undefined;
   if (registry !== undefined && registry !== 'direct' && registry !== 'dapr') {
     return {
       what: 'had no known instance',
-      cure: 'the nodes find an instance of the service in its registry ("assent target show")',
+      fix: 'the nodes find an instance of the service in its registry ("assent target show")',
     };
   }
   if (errorKind.startsWith('http_'))
-    return { what: `returned ${errorKind.slice(5)}`, cure: 'the service returns 200' };
+    return { what: `returned ${errorKind.slice(5)}`, fix: 'the service returns 200' };
   if (errorKind.startsWith('grpc_'))
-    return { what: `returned ${errorKind.slice(5).toUpperCase()}`, cure: 'the service returns OK' };
-  const [what, cure] = ERRORS[errorKind] ?? ['gave no result', SUCCESS];
-  return { what, cure };
+    return { what: `returned ${errorKind.slice(5).toUpperCase()}`, fix: 'the service returns OK' };
+  const [what, fix] = ERRORS[errorKind] ?? ['gave no result', SUCCESS];
+  return { what, fix };
 }
 
 /** These patterns match the reasons that transaction/texts.ts makes. */

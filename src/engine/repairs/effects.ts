@@ -1,7 +1,7 @@
 // Whether a call may already have taken effect. Then a barrier ignores a corrected payload, and a
 // compensation would undo something else than was done.
 
-import type { Occasion } from '../commands/index.ts';
+import type { RepairContext } from '../commands/index.ts';
 import { errorKindOf, isUnreached } from '../descriptions/index.ts';
 import { compensationsOfAnyLeader, isDelayed } from '../patterns/index.ts';
 import { isFromOldCluster } from '../state/index.ts';
@@ -11,7 +11,7 @@ import type { Attempt, Transaction } from '../transaction/index.ts';
 const REJECTED =
   /^(?:egress_denied|invalid_call|no_access_token|refused|http_4(?!08|99)\d\d|grpc_(?:invalid_argument|unimplemented|unauthenticated|permission_denied))$/;
 
-function wasInVain(attempt: Attempt): boolean {
+function hadNoEffect(attempt: Attempt): boolean {
   const kind = errorKindOf(attempt);
   return isUnreached(kind) || REJECTED.test(kind ?? '');
 }
@@ -19,16 +19,17 @@ function wasInVain(attempt: Attempt): boolean {
 export function mayHaveTakenEffect(
   stored: Transaction,
   row: number,
-  { state, timeMs }: Occasion,
+  { state, timeMs }: RepairContext,
 ): boolean {
   const progress = stored.state.branches[row];
   if (progress === undefined || isFromOldCluster(state, stored)) return true;
   if (progress.attemptCount === 0) return mayHaveStarted(stored, row, timeMs);
   const kept = [...progress.firstAttempts, ...progress.lastAttempts];
   // With a retry limit, the next call comes before its planned time.
-  const rests = (progress.retryAtMs ?? 0) > timeMs && stored.definition.options.retryLimit === 0;
-  const mayBeRunning = !rests && stored.state.parked === undefined;
-  return mayBeRunning || kept.length < progress.attemptCount || !kept.every(wasInVain);
+  const isInBackoff =
+    (progress.retryAtMs ?? 0) > timeMs && stored.definition.options.retryLimit === 0;
+  const mayBeRunning = !isInBackoff && stored.state.parked === undefined;
+  return mayBeRunning || kept.length < progress.attemptCount || !kept.every(hadNoEffect);
 }
 
 /** A call in flight is not on record. */

@@ -10,12 +10,12 @@
 //       who has looked at it.
 
 import {
+  attributed,
   branchesText,
-  hasEnded,
   impossible,
-  type Occasion,
   type Plan,
-  signed,
+  type RepairContext,
+  refuseAsEnded,
   unchanged,
 } from '../commands/index.ts';
 import { notUndone } from '../descriptions/index.ts';
@@ -32,24 +32,24 @@ import { type Decision, isFinal, type Transaction } from '../transaction/index.t
 
 const PATTERNS = createPatterns();
 
-export function planAbort(stored: Transaction, occasion: Occasion): Plan {
+export function planAbort(stored: Transaction, context: RepairContext): Plan {
   const { type, status, forced } = stored.state;
   if (status === 'aborting') return unchanged(stored, 'it is being rolled back already');
   if (status === 'failed' && forced === undefined)
     return unchanged(stored, 'it was rolled back already');
-  if (isFinal(status)) return hasEnded(stored);
+  if (isFinal(status)) return refuseAsEnded(stored);
   if (type === 'workflow' && !isDurable(stored))
     return impossible('only the client of a workflow can undo its steps');
   if (status === 'prepared' && stored.state.lineage?.hasReturned === true)
     return impossible(returnedText(stored));
-  const after = aborted(stored, occasion);
+  const after = aborted(stored, context);
   if (after === undefined) {
     return impossible(
       `this ${type} was submitted, and some branches may have committed, so it can only go forward; retry it, or correct or resolve its branch`,
     );
   }
-  const doubt = doubtOf(stored, occasion);
-  if (doubt !== undefined && occasion.jobId !== undefined) {
+  const doubt = doubtOf(stored, context);
+  if (doubt !== undefined && context.jobId !== undefined) {
     return impossible(`${doubt}; find that out, and abort it on its own`);
   }
   const wanted = wantedRows(after);
@@ -82,10 +82,10 @@ export function planAbort(stored: Transaction, occasion: Occasion): Plan {
 }
 
 /** Undefined: the pattern does not allow an abort (GU2). */
-function aborted(stored: Transaction, occasion: Occasion): Transaction | undefined {
+function aborted(stored: Transaction, context: RepairContext): Transaction | undefined {
   const { gid, type, status } = stored.state;
-  const { state, timeMs } = occasion;
-  const reason = signed('aborted', occasion);
+  const { state, timeMs } = context;
+  const reason = attributed('aborted', context);
   if (type !== 'saga') {
     return PATTERNS[type]?.abort?.(
       stored,
@@ -105,7 +105,7 @@ function aborted(stored: Transaction, occasion: Occasion): Transaction | undefin
 }
 
 /** GU3. */
-function doubtOf(stored: Transaction, { state }: Occasion): string | undefined {
+function doubtOf(stored: Transaction, { state }: RepairContext): string | undefined {
   if (stored.state.type === 'msg')
     return 'the sender may have committed its own change, and then the message must be delivered';
   return isFromOldCluster(state, stored)
@@ -117,23 +117,23 @@ function wantedRows({ definition, state }: Transaction) {
   return definition.branches.filter((_, row) => state.branches[row]?.wanted);
 }
 
-export function planForceStop(stored: Transaction, occasion: Occasion): Plan {
+export function planForceStop(stored: Transaction, context: RepairContext): Plan {
   const { type, status, forced } = stored.state;
   if (forced !== undefined) return unchanged(stored, 'it was stopped already');
-  if (isFinal(status)) return hasEnded(stored);
-  const left = leftBehind(stored, occasion);
+  if (isFinal(status)) return refuseAsEnded(stored);
+  const left = leftBehind(stored, context);
   const summary = `The ${type} ends as failed at once. No further call is made, and nothing is undone.`;
   const warnings =
     left.length === 0 ? [] : [`What ran or may have run in ${branchesText(left)} is NOT undone.`];
   if (type === 'tcc' || type === 'xa')
     warnings.push('Branches that are still open keep their reservations and locks.');
   if (type === 'msg') warnings.push('Whoever has not got the message yet never gets it.');
-  const after = forceStopped(stored, occasion, occasion.timeMs);
+  const after = forceStopped(stored, context, context.timeMs);
   return { kind: 'planned', after, summary, warnings, notUndone: left };
 }
 
 /** Calls that are not on record count too. For a message, any receiver may have got one. */
-function leftBehind(stored: Transaction, occasion: Occasion): readonly string[] {
+function leftBehind(stored: Transaction, context: RepairContext): readonly string[] {
   const { type, status } = stored.state;
   if (type === 'msg' && status === 'submitted') {
     return stored.definition.branches
@@ -141,5 +141,5 @@ function leftBehind(stored: Transaction, occasion: Occasion): readonly string[] 
       .map(({ branchId }) => branchId);
   }
   const isUndecidedSaga = type === 'saga' && status !== 'aborting';
-  return notUndone(isUndecidedSaga ? (aborted(stored, occasion) ?? stored) : stored);
+  return notUndone(isUndecidedSaga ? (aborted(stored, context) ?? stored) : stored);
 }

@@ -1,7 +1,7 @@
 // What a correction of headers can break (headers.ts RH3, headers.ts RH4). No text has a header's
 // value.
 
-import { branchesText, type HeaderCorrection, type Occasion } from '../commands/index.ts';
+import { branchesText, type HeaderCorrection, type RepairContext } from '../commands/index.ts';
 import {
   KEY_HEADER,
   type ProviderCall,
@@ -49,10 +49,10 @@ export function riskOf(
   stored: Transaction,
   edited: Transaction,
   correction: HeaderCorrection,
-  occasion: Occasion,
+  context: RepairContext,
 ): string | undefined {
   const repeated = stored.definition.branches.filter((_branch, row) =>
-    mayBeRepeated(stored, edited, row, occasion),
+    mayBeRepeated(stored, edited, row, context),
   );
   if (repeated.length === 0) return riskOfSpreading(stored, correction);
   const steps = branchesText([...new Set(repeated.map(({ branchId }) => branchId))]);
@@ -63,7 +63,7 @@ function mayBeRepeated(
   stored: Transaction,
   edited: Transaction,
   row: number,
-  occasion: Occasion,
+  context: RepairContext,
 ): boolean {
   const { status, key } = stored.state.branches[row] ?? {};
   if (status !== 'prepared' || key?.call.isCode === true) return false;
@@ -73,7 +73,7 @@ function mayBeRepeated(
   );
   if (key !== undefined) return key.sinceMs !== undefined && changed.length > 0;
   return (
-    changed.some((name) => OWN_KEY_HEADER.test(name)) && mayHaveTakenEffect(stored, row, occasion)
+    changed.some((name) => OWN_KEY_HEADER.test(name)) && mayHaveTakenEffect(stored, row, context)
   );
 }
 

@@ -10,11 +10,11 @@
 import {
   branchesText,
   type HeaderCorrection,
-  hasEnded,
   impossible,
-  type Occasion,
   type Plan,
-  type Refused,
+  type RefusedRepair,
+  type RepairContext,
+  refuseAsEnded,
   unchanged,
 } from '../commands/index.ts';
 import { targetOfRow } from '../descriptions/index.ts';
@@ -41,10 +41,10 @@ const encoder = new TextEncoder();
 export function planHeaders(
   stored: Transaction,
   correction: HeaderCorrection,
-  occasion: Occasion,
+  context: RepairContext,
 ): Plan {
   const { branchId, op, headers: changes } = correction;
-  if (isFinal(stored.state.status)) return hasEnded(stored);
+  if (isFinal(stored.state.status)) return refuseAsEnded(stored);
   if (op !== undefined && (branchId === undefined || stored.definition.type !== 'workflow'))
     return impossible("op is only for a workflow's step, which branchId must name");
   const edited =
@@ -58,7 +58,7 @@ export function planHeaders(
   const problem =
     grpcProblem(stored, branchId, changes) ??
     keyHeaderProblem(stored, edited) ??
-    (correction.force === true ? undefined : riskOf(stored, edited, correction, occasion));
+    (correction.force === true ? undefined : riskOf(stored, edited, correction, context));
   if (problem !== undefined) return impossible(problem);
   const { set, removed } = changedNames(changes);
   const parts = [
@@ -66,7 +66,7 @@ export function planHeaders(
     ...(removed.length > 0 ? [`loses ${removed.join(', ')}`] : []),
   ];
   const summary = `Of its headers, ${whose} ${parts.join(' and ')}. The transaction is tried again now.`;
-  return { kind: 'planned', after: retryNow(edited, occasion.timeMs), summary, warnings };
+  return { kind: 'planned', after: retryNow(edited, context.timeMs), summary, warnings };
 }
 
 export function changedNames(changes: Changes): Record<'set' | 'removed', readonly string[]> {
@@ -92,7 +92,7 @@ function corrected(headers: Headers | undefined, changes: Changes): Headers | st
     : Object.fromEntries(all);
 }
 
-function ofTransaction(stored: Transaction, changes: Changes): Transaction | Refused {
+function ofTransaction(stored: Transaction, changes: Changes): Transaction | RefusedRepair {
   const { definition, state } = stored;
   const branchHeaders = corrected(definition.options.branchHeaders, changes);
   if (branchHeaders === undefined) return stored;
@@ -107,7 +107,7 @@ function ofStep(
   stored: Transaction,
   branchId: string,
   { op, headers: changes }: HeaderCorrection,
-): Transaction | Refused {
+): Transaction | RefusedRepair {
   const { definition, state } = stored;
   if (definition.type === 'workflow')
     return ofKeyedRows(stored, { branchId, op, headers: changes });
@@ -134,7 +134,7 @@ function ofStep(
 function ofKeyedRows(
   stored: Transaction,
   { branchId, op, headers: changes }: HeaderCorrection,
-): Transaction | Refused {
+): Transaction | RefusedRepair {
   const { definition, state } = stored;
   let { branches } = state;
   const targets = new Set<string>();

@@ -8,4 +8,4 @@ export {
   type RepairReport,
   repairReport,
 } from './repair.ts';
-export { planBulkRelease, type ReleaseTerms } from './sleepers.ts';
+export { planBulkRelease, type ReleaseOptions } from './sleepers.ts';

@@ -2,22 +2,22 @@
 // provider.
 
 import {
+  attributed,
   impossible,
-  type Occasion,
   type Plan,
-  type Planned,
-  type Refused,
+  type PlannedRepair,
+  type RefusedRepair,
+  type RepairContext,
   type Resolution,
-  signed,
 } from '../commands/index.ts';
-import { isRunByProgram, pathOfRow, targetOfRow } from '../descriptions/index.ts';
+import { isRunByWorker, pathOfRow, targetOfRow } from '../descriptions/index.ts';
 import { pauseOf, recordResult, TARGETS, targetAsOf, WorkflowDraft } from '../execution/index.ts';
 import {
   isDurable,
   isResolving,
   leasedUntilMs,
   leaseHolder,
-  replaced,
+  replacementKey,
   retryNow,
   valuesNeededOf,
 } from '../patterns/index.ts';
@@ -36,7 +36,8 @@ import { hasStepOutcomes, openStepRows } from './steps.ts';
 
 /** No run can have this id. */
 const NO_RUN = '(revoked)';
-const ASK_FIRST = 'Ask the provider first. A wrong outcome loses money, or moves it twice.';
+const CHECK_PROVIDER_FIRST =
+  'Ask the provider first. A wrong outcome loses money, or moves it twice.';
 
 /** The open keyed rows that a provider may have received. */
 export function rowsInDoubt({ definition, state }: Transaction): readonly number[] {
@@ -52,30 +53,30 @@ export function planKeyedOutcome(
   stored: Transaction,
   { row, name, key }: { readonly row: number; readonly name: string; readonly key: IdempotencyKey },
   resolution: Resolution,
-  occasion: Occasion,
+  context: RepairContext,
 ): Plan {
   const { outcome = 'succeeded', response } = resolution;
-  const { timeMs } = occasion;
-  const refused = outcomeRefusal(stored, { row, name }, resolution, occasion);
+  const { timeMs } = context;
+  const refused = outcomeRefusal(stored, { row, name }, resolution, context);
   if (refused !== undefined) return refused;
-  const planned = (after: Transaction, summary: string): Planned => ({
+  const planned = (after: Transaction, summary: string): PlannedRepair => ({
     kind: 'planned',
-    after: retryNow(withProgramWoken(after, timeMs), timeMs),
+    after: retryNow(withWorkerWoken(after, timeMs), timeMs),
     summary: `The ${name}, with the key ${keyTextOf(stored, row)}, ${summary}`,
-    warnings: [ASK_FIRST],
+    warnings: [CHECK_PROVIDER_FIRST],
     row,
   });
   if (outcome === 'not-done') {
     const next = isResolving(stored, row)
       ? 'is neither repeated nor compensated.'
       : 'is sent with a new key.';
-    return planned(withNewKey(stored, row, key, occasion), `had no effect, and ${next}`);
+    return planned(withNewKey(stored, row, key, context), `had no effect, and ${next}`);
   }
   const isAction = stored.definition.branches[row]?.op === 'action';
   if (outcome === 'refused') {
     if (!isAction || stored.state.type === 'msg')
       return impossible(`the ${name} cannot be refused; use not-done to send it with a new key`);
-    const detail = signed('marked as refused', occasion);
+    const detail = attributed('marked as refused', context);
     const after = ended(
       stored,
       row,
@@ -91,7 +92,7 @@ export function planKeyedOutcome(
     return impossible(`the ${name} needs the provider's response, as JSON in response`);
   if (typeof values === 'string')
     return impossible(`the ${name} needs another response: ${values}`);
-  const result = { detail: signed('marked as done', occasion), data: response ?? '', values };
+  const result = { detail: attributed('marked as done', context), data: response ?? '', values };
   const plan = planned(ended(stored, row, 'succeed', result, timeMs), 'counts as a success.');
   return { ...plan, shapesCalls: isResult || values !== undefined };
 }
@@ -100,16 +101,16 @@ function outcomeRefusal(
   stored: Transaction,
   { row, name }: { readonly row: number; readonly name: string },
   { outcome = 'succeeded', response }: Resolution,
-  occasion: Occasion,
-): Refused | undefined {
-  const isDecided = outcome !== 'not-done' && hasStepOutcomes(occasion);
+  context: RepairContext,
+): RefusedRepair | undefined {
+  const isDecided = outcome !== 'not-done' && hasStepOutcomes(context);
   if (!rowsInDoubt(stored).includes(row) && !(isDecided && openStepRows(stored).includes(row)))
     return impossible(`the ${name} has ended, or was never sent`);
-  if (occasion.timeMs < leasedUntilMs(stored))
+  if (context.timeMs < leasedUntilMs(stored))
     return impossible('its program is running it, and may get the outcome; try again shortly');
   if (outcome === 'succeeded') return undefined;
   return response === undefined
-    ? refusalWhileSent(stored, row, name, occasion)
+    ? refusalWhileSent(stored, row, name, context)
     : impossible(`the ${name} takes a response only if it has succeeded`);
 }
 
@@ -118,24 +119,29 @@ export function refusalWhileSent(
   stored: Transaction,
   row: number,
   name: string,
-  occasion: Occasion,
-): Refused | undefined {
-  return mayBeOnItsWay(stored, row, occasion)
+  context: RepairContext,
+): RefusedRepair | undefined {
+  return mayBeInFlight(stored, row, context)
     ? impossible(
         `a call of the ${name} may be on its way. Pause its target ("assent target pause"), wait for the call to end, and ask the provider again`,
       )
     : undefined;
 }
 
-function mayBeOnItsWay(stored: Transaction, row: number, { state, timeMs }: Occasion): boolean {
+function mayBeInFlight(
+  stored: Transaction,
+  row: number,
+  { state, timeMs }: RepairContext,
+): boolean {
   const { key, retryAtMs = 0 } = stored.state.branches[row] ?? {};
   if (key?.sinceMs === undefined || key.sender === SENDER.oldCluster) return false;
   // A worker sends only under its lease.
-  if (isRunByProgram(stored, row) || stored.state.parked !== undefined) return false;
+  if (isRunByWorker(stored, row) || stored.state.parked !== undefined) return false;
   if (originOf(state)?.isQuarantined === true) return false;
   // With a retry limit, the next call comes before its planned time.
-  const isHurried = stored.state.status === 'submitted' && stored.definition.options.retryLimit > 0;
-  if (retryAtMs > timeMs && !isHurried) return false;
+  const retriesEarly =
+    stored.state.status === 'submitted' && stored.definition.options.retryLimit > 0;
+  if (retryAtMs > timeMs && !retriesEarly) return false;
   const record = TARGETS.get(state, targetOfRow(stored, row));
   const pause = record && pauseOf(targetAsOf(record, timeMs), pathOfRow(stored, row));
   const lastSentMs = Math.min(keyExpiresMs(key), pause?.sinceMs ?? timeMs);
@@ -147,14 +153,14 @@ function withNewKey(
   { definition, state }: Transaction,
   row: number,
   old: IdempotencyKey,
-  occasion: Occasion,
+  context: RepairContext,
 ): Transaction {
   const checkedForMs =
-    old.sender === SENDER.oldCluster ? originOf(occasion.state)?.timeMs : undefined;
-  const key = { ...replaced(old, { definition, state }), checkedForMs };
+    old.sender === SENDER.oldCluster ? originOf(context.state)?.timeMs : undefined;
+  const key = { ...replacementKey(old, { definition, state }), checkedForMs };
   const branches = state.branches.map((progress, at) =>
     at === row
-      ? { ...progress, key, updateTimeMs: occasion.timeMs, intervalMs: definition.baseIntervalMs }
+      ? { ...progress, key, updateTimeMs: context.timeMs, intervalMs: definition.baseIntervalMs }
       : progress,
   );
   return { definition, state: { ...state, branches } };
@@ -204,7 +210,7 @@ function ended(
 }
 
 /** A suspended workflow has planned its callback for the retry of the step. */
-function withProgramWoken(transaction: Transaction, timeMs: number): Transaction {
+function withWorkerWoken(transaction: Transaction, timeMs: number): Transaction {
   if (!isDurable(transaction) || transaction.state.status !== 'prepared') return transaction;
   const draft = new WorkflowDraft(transaction, { timeMs, term: 0 });
   draft.planCallback(timeMs);

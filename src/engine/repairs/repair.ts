@@ -3,19 +3,18 @@
 
 import {
   branchesText,
-  hasEnded,
   impossible,
   namedBranches,
-  type Occasion,
   type Plan,
-  type Planned,
-  type Refused,
+  type PlannedRepair,
+  type RefusedRepair,
+  type RepairContext,
   type RepairRequest,
+  refuseAsEnded,
   unchanged,
 } from '../commands/index.ts';
 import { awaitedRows, pathOfRow, targetOfRow } from '../descriptions/index.ts';
 import {
-  held,
   isHeld,
   isUncertain,
   mayBeUncommitted,
@@ -23,6 +22,7 @@ import {
   TARGETS,
   targetAsOf,
   unparked,
+  withHold,
 } from '../execution/index.ts';
 import { retryNow } from '../patterns/index.ts';
 import { originOf } from '../state/index.ts';
@@ -44,17 +44,21 @@ const REPAIRS_KEPT = 8;
 const TEXT_BYTES_MAX = 512;
 const POSSIBLE_ROWS_MAX = 100;
 
-export function planRepair(stored: Transaction, request: RepairRequest, occasion: Occasion): Plan {
-  const plan = planOf(stored, request, occasion);
+export function planRepair(
+  stored: Transaction,
+  request: RepairRequest,
+  context: RepairContext,
+): Plan {
+  const plan = planOf(stored, request, context);
   if (plan.kind === 'refused' || plan.after === stored) return plan;
   const earlier = stored.state.repairs ?? [];
   const repair: Repair = {
     seq: (earlier.at(-1)?.seq ?? 0) + 1,
     action: request.action,
-    atMs: occasion.timeMs,
-    by: truncateText(occasion.by, TEXT_BYTES_MAX),
-    reason: truncateText(occasion.reason, TEXT_BYTES_MAX),
-    jobId: occasion.jobId,
+    atMs: context.timeMs,
+    by: truncateText(context.by, TEXT_BYTES_MAX),
+    reason: truncateText(context.reason, TEXT_BYTES_MAX),
+    jobId: context.jobId,
     row: plan.row,
     payloadBefore: stored.definition.branches[plan.row ?? -1]?.payload,
   };
@@ -67,36 +71,36 @@ export function planRepair(stored: Transaction, request: RepairRequest, occasion
 }
 
 /** A hold ends only with a release, or with a decision for this gid (uncertain.ts U2). */
-function planOf(stored: Transaction, request: RepairRequest, occasion: Occasion): Plan {
-  const plan = planOfAction(stored, request, occasion);
+function planOf(stored: Transaction, request: RepairRequest, context: RepairContext): Plan {
+  const plan = planOfAction(stored, request, context);
   if (plan.kind === 'refused' || plan.after === stored || !isHeld(stored)) return plan;
   const { action } = request;
   if (action === 'release' || action === 'abort' || isFinal(plan.after.state.status))
     return { ...plan, after: unparked(plan.after) };
-  const after = held(plan.after, mayBeUncommitted(undefined, stored), occasion.timeMs);
+  const after = withHold(plan.after, mayBeUncommitted(undefined, stored), context.timeMs);
   return { ...plan, after };
 }
 
-function planOfAction(stored: Transaction, request: RepairRequest, occasion: Occasion): Plan {
+function planOfAction(stored: Transaction, request: RepairRequest, context: RepairContext): Plan {
   switch (request.action) {
     case 'release':
-      return planRelease(stored, occasion);
+      return planRelease(stored, context);
     case 'reverse':
-      return planReverse(stored, occasion);
+      return planReverse(stored, context);
     case 'add-branch':
-      return planAddBranch(stored, request, occasion);
+      return planAddBranch(stored, request, context);
     case 'retry':
-      return planRetry(stored, occasion);
+      return planRetry(stored, context);
     case 'abort':
-      return planAbort(stored, occasion);
+      return planAbort(stored, context);
     case 'force-stop':
-      return planForceStop(stored, occasion);
+      return planForceStop(stored, context);
     case 'edit-branch':
-      return planEdit(stored, request, occasion);
+      return planEdit(stored, request, context);
     case 'edit-headers':
-      return planHeaders(stored, request, occasion);
+      return planHeaders(stored, request, context);
     case 'resolve-branch':
-      return planResolve(stored, request, occasion);
+      return planResolve(stored, request, context);
   }
 }
 
@@ -104,7 +108,7 @@ function planOfAction(stored: Transaction, request: RepairRequest, occasion: Occ
 function holdText(
   stored: Transaction,
   rows: readonly number[],
-  { state, timeMs }: Occasion,
+  { state, timeMs }: RepairContext,
 ): string | undefined {
   for (const row of rows) {
     const target = targetOfRow(stored, row);
@@ -119,10 +123,10 @@ function holdText(
   return undefined;
 }
 
-function planRetry(stored: Transaction, occasion: Occasion): Plan {
-  const { timeMs } = occasion;
+function planRetry(stored: Transaction, context: RepairContext): Plan {
+  const { timeMs } = context;
   const { definition, state } = stored;
-  if (isFinal(state.status)) return hasEnded(stored);
+  if (isFinal(state.status)) return refuseAsEnded(stored);
   if (isHeld(stored))
     return impossible(
       'it comes from restored data, and needs a release of its own ("assent txn release")',
@@ -134,7 +138,7 @@ function planRetry(stored: Transaction, occasion: Occasion): Plan {
   const rows = awaitedRows(after, timeMs);
   const branchIds = rows.map((row) => definition.branches[row]?.branchId ?? '');
   if (branchIds.length === 0) return unchanged(stored, 'it does not wait for a call');
-  const hold = holdText(stored, rows, occasion);
+  const hold = holdText(stored, rows, context);
   const summary =
     hold === undefined
       ? `It is tried again now, in ${branchesText(branchIds)}. A call that is running is not repeated.`
@@ -150,7 +154,7 @@ function planRetry(stored: Transaction, occasion: Occasion): Plan {
 const encoder = new TextEncoder();
 
 /** Hashes what the operator confirms, without the summary, which has volatile target states. */
-function hashOf({ state }: Transaction, request: RepairRequest, plan: Planned): string {
+function hashOf({ state }: Transaction, request: RepairRequest, plan: PlannedRepair): string {
   const {
     action,
     branchId,
@@ -162,7 +166,7 @@ function hashOf({ state }: Transaction, request: RepairRequest, plan: Planned): 
   }: Partial<Record<string, unknown>> = { ...request };
   const lastEdit = state.repairs?.findLast((one) => one.action === 'edit-branch')?.seq;
   const { key, attemptCount } = state.branches[plan.row ?? -1] ?? {};
-  const agreed = [
+  const hashed = [
     [state.gid, state.createTimeMs, state.status, lastEdit],
     [action, branchId, op, url, payloadBase64, registration],
     [plan.after.state.status, plan.compensated, plan.notUndone, plan.warnings],
@@ -170,9 +174,9 @@ function hashOf({ state }: Transaction, request: RepairRequest, plan: Planned): 
     ...(key === undefined ? [] : [[outcome, key.generation, attemptCount]]),
     // Only here, so that older nodes compute the same hash for other repairs.
     ...(request.action === 'edit-headers' ? [request.headers] : []),
-    ...(plan.agreed ?? []),
+    ...(plan.hashedFields ?? []),
   ];
-  return hashPayload(encoder.encode(JSON.stringify(agreed)));
+  return hashPayload(encoder.encode(JSON.stringify(hashed)));
 }
 
 /**
@@ -181,7 +185,7 @@ function hashOf({ state }: Transaction, request: RepairRequest, plan: Planned): 
 export function planMismatch(
   report: RepairReport,
   planHash: string | undefined,
-): Refused | undefined {
+): RefusedRepair | undefined {
   if (planHash === undefined || planHash === report.planHash || !report.changed) return undefined;
   const now = [report.summary, ...report.warnings].join(' ');
   return impossible(
@@ -195,8 +199,8 @@ export type RepairReport = ReturnType<typeof repairReport>;
 export function repairReport(
   stored: Transaction,
   request: RepairRequest,
-  plan: Planned,
-  { state }: Occasion,
+  plan: PlannedRepair,
+  { state }: RepairContext,
 ) {
   const counted = (ids: readonly string[] = []) => ({
     count: ids.length,
@@ -219,12 +223,12 @@ export function repairReport(
 }
 
 /** For each repair, whether it would change the transaction now. */
-export function possibleRepairs(stored: Transaction, occasion: Occasion) {
-  const ofRestored = isUncertain(originOf(occasion.state), stored)
+export function possibleRepairs(stored: Transaction, context: RepairContext) {
+  const ofRestored = isUncertain(originOf(context.state), stored)
     ? (['release', 'reverse'] as const)
     : [];
   const ofWhole = (['retry', 'abort', 'force-stop', ...ofRestored] as const).map((action) => {
-    const plan = planOf(stored, { action }, occasion);
+    const plan = planOf(stored, { action }, context);
     const possible = plan.kind === 'planned' && plan.after !== stored;
     const text = plan.kind === 'refused' ? plan.message : plan.summary;
     return { action, possible, whyNot: possible ? null : text, branches: [] };
@@ -238,7 +242,7 @@ export function possibleRepairs(stored: Transaction, occasion: Occasion) {
       .flatMap((row) => stored.definition.branches[row] ?? [])
       .map(({ branchId, op }) => ({ branchId, op })),
   });
-  const ended = isFinal(stored.state.status) ? hasEnded(stored).message : null;
+  const ended = isFinal(stored.state.status) ? refuseAsEnded(stored).message : null;
   return [
     ...ofWhole,
     { action: 'edit-headers' as const, possible: ended === null, whyNot: ended, branches: [] },
@@ -246,8 +250,8 @@ export function possibleRepairs(stored: Transaction, occasion: Occasion) {
     ofRows(
       'resolve-branch',
       [
-        ...resolvableRows(stored, occasion.timeMs),
-        ...(hasStepOutcomes(occasion) ? openStepRows(stored) : []),
+        ...resolvableRows(stored, context.timeMs),
+        ...(hasStepOutcomes(context) ? openStepRows(stored) : []),
       ],
       'it does not wait for the success of a call',
     ),

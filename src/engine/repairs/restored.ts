@@ -7,14 +7,14 @@
 //        then it is final (P3).
 
 import {
+  attributed,
   bytesOfBase64,
-  hasEnded,
   impossible,
   type LostBranch,
-  type Occasion,
   type Plan,
-  type Refused,
-  signed,
+  type RefusedRepair,
+  type RepairContext,
+  refuseAsEnded,
   unchanged,
 } from '../commands/index.ts';
 import {
@@ -46,9 +46,9 @@ const PATTERNS = createPatterns();
 /** Clocks may differ by this much, and the old cluster has stopped for longer. */
 const LAG_MS_MAX = 2_000;
 
-export function planRelease(stored: Transaction, occasion: Occasion): Plan {
-  const { timeMs, behindMs = 0, clusterVersion = 0 } = occasion;
-  const origin = originOf(occasion.state);
+export function planRelease(stored: Transaction, context: RepairContext): Plan {
+  const { timeMs, behindMs = 0, clusterVersion = 0 } = context;
+  const origin = originOf(context.state);
   if (!isUncertain(origin, stored)) return unchanged(stored, 'it does not wait for a release');
   // The repair has cluster time, which would hide how far the old cluster can have got (keys.ts).
   const isLate = origin !== undefined && isDurable(stored) && behindMs > LAG_MS_MAX;
@@ -75,15 +75,18 @@ export function planRelease(stored: Transaction, occasion: Occasion): Plan {
   };
 }
 
-function refusalUnlessInherited(stored: Transaction, { state }: Occasion): Refused | undefined {
-  if (isFinal(stored.state.status)) return hasEnded(stored);
+function refusalUnlessInherited(
+  stored: Transaction,
+  { state }: RepairContext,
+): RefusedRepair | undefined {
+  if (isFinal(stored.state.status)) return refuseAsEnded(stored);
   return isHeld(stored) || originOf(state)?.isQuarantined === true
     ? undefined
     : impossible('this is only for a transaction from restored data, before its release');
 }
 
-export function planAddBranch(stored: Transaction, lost: LostBranch, occasion: Occasion): Plan {
-  const refused = refusalUnlessInherited(stored, occasion);
+export function planAddBranch(stored: Transaction, lost: LostBranch, context: RepairContext): Plan {
+  const refused = refusalUnlessInherited(stored, context);
   if (refused !== undefined) return refused;
   const { gid, type, status } = stored.state;
   const { branchId, registration, payloadBase64 = '' } = lost;
@@ -98,17 +101,17 @@ export function planAddBranch(stored: Transaction, lost: LostBranch, occasion: O
     registration,
     payload: bytesOfBase64(payloadBase64),
   } as const;
-  const answer = fits(registration, stored)
-    ? PATTERNS[type]?.register?.(undecided, request, occasion.timeMs)
+  const outcome = fits(registration, stored)
+    ? PATTERNS[type]?.register?.(undecided, request, context.timeMs)
     : undefined;
-  if (answer === undefined)
+  if (outcome === undefined)
     return impossible(`a branch of type ${registration.kind} cannot be added to this ${type}`);
-  if (answer.result.kind !== 'success')
-    return impossible(answer.result.message.replace(/ FAILURE$/, ''));
-  if (answer.after === undefined) return unchanged(stored, `it has branch ${branchId} already`);
-  const { definition, state } = answer.after;
+  if (outcome.result.kind !== 'success')
+    return impossible(outcome.result.message.replace(/ FAILURE$/, ''));
+  if (outcome.after === undefined) return unchanged(stored, `it has branch ${branchId} already`);
+  const { definition, state } = outcome.after;
   const added = { definition, state: { ...state, status } };
-  const after = status === 'aborting' ? rolledBack(added, state.rollbackReason, occasion) : added;
+  const after = status === 'aborting' ? rolledBack(added, state.rollbackReason, context) : added;
   return {
     kind: 'planned',
     after,
@@ -120,25 +123,25 @@ function fits({ kind }: Registration, { state }: Transaction): boolean {
   return kind !== 'workflow' && kind === state.type;
 }
 
-export function planReverse(stored: Transaction, occasion: Occasion): Plan {
+export function planReverse(stored: Transaction, context: RepairContext): Plan {
   // A request that is repeated must not reverse it back.
   if (stored.state.repairs?.some(({ action }) => action === 'reverse') === true)
     return unchanged(stored, 'its decision was reversed already');
-  const refused = refusalUnlessInherited(stored, occasion);
+  const refused = refusalUnlessInherited(stored, context);
   if (refused !== undefined) return refused;
   const { type, status } = stored.state;
   if (type === 'workflow') return impossible('the rollback of a workflow cannot be reversed');
   const isDecided = type === 'saga' ? status === 'aborting' : status !== 'prepared';
   if (!isDecided) return impossible(`this ${type} is ${status}, so it has no decision to reverse`);
-  if (!mayBeUncommitted(originOf(occasion.state), stored) || hasObeyed(stored))
+  if (!mayBeUncommitted(originOf(context.state), stored) || hasActedOnDecision(stored))
     return impossible('its decision was committed, and is final');
-  const reason = signed('reversed', occasion);
+  const reason = attributed('reversed', context);
   const after =
     status === 'aborting'
-      ? goingForward(stored, occasion)
+      ? withRollbackReversed(stored, context)
       : type === 'msg'
-        ? decide(stored, { to: 'failed', reason }, occasion.timeMs)
-        : rolledBack(stored, reason, occasion);
+        ? decide(stored, { to: 'failed', reason }, context.timeMs)
+        : rolledBack(stored, reason, context);
   return {
     kind: 'planned',
     after,
@@ -148,7 +151,7 @@ export function planReverse(stored: Transaction, occasion: Occasion): Plan {
 }
 
 /** RO1. */
-function hasObeyed({ definition, state }: Transaction): boolean {
+function hasActedOnDecision({ definition, state }: Transaction): boolean {
   const undoes = (op: BranchOp) => op === 'compensate' || op === twoPhaseOf(state.type)?.backward;
   return definition.branches.some(
     (branch, row) =>
@@ -158,7 +161,7 @@ function hasObeyed({ definition, state }: Transaction): boolean {
   );
 }
 
-function rolledBack(stored: Transaction, reason: string, { timeMs }: Occasion): Transaction {
+function rolledBack(stored: Transaction, reason: string, { timeMs }: RepairContext): Transaction {
   const backward = twoPhaseOf(stored.state.type)?.backward;
   const compensate = stored.definition.branches.flatMap(({ op }, row) =>
     op === backward ? [row] : [],
@@ -167,7 +170,10 @@ function rolledBack(stored: Transaction, reason: string, { timeMs }: Occasion): 
 }
 
 /** A step's failure came with the decision, so it is reverted too, and the step is retried. */
-function goingForward({ definition, state }: Transaction, { timeMs }: Occasion): Transaction {
+function withRollbackReversed(
+  { definition, state }: Transaction,
+  { timeMs }: RepairContext,
+): Transaction {
   const branches = state.branches.map((progress) =>
     progress.status === 'failed' || isSkipped(progress)
       ? {

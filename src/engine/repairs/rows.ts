@@ -11,27 +11,27 @@
 //   RR4. A payload that may have taken effect is replaced only by force.
 
 import {
+  attributed,
   branchesText,
   bytesOfBase64,
   type Correction,
-  hasEnded,
   impossible,
   type NamedRow,
-  type Occasion,
   type Plan,
-  type Refused,
+  type RefusedRepair,
+  type RepairContext,
   type Resolution,
-  signed,
+  refuseAsEnded,
   unchanged,
 } from '../commands/index.ts';
-import { awaitedRows, isRunByProgram } from '../descriptions/index.ts';
+import { awaitedRows, isRunByWorker } from '../descriptions/index.ts';
 import { isHeld, recordResult, unparked, withPayloadAt } from '../execution/index.ts';
 import {
   canTakeInputs,
   isDurable,
   isOwnCall,
   nextCompensation,
-  replaced,
+  replacementKey,
   retryNow,
   takesResults,
   twoPhaseOf,
@@ -66,7 +66,7 @@ interface Found {
 function find(
   { definition: { branches } }: Transaction,
   { branchId, op }: NamedRow,
-): Found | Refused {
+): Found | RefusedRepair {
   const row = branches.findIndex((one) => one.branchId === branchId && one.op === op);
   const branch = branches[row];
   if (branch !== undefined)
@@ -91,7 +91,7 @@ export function editableRows(transaction: Transaction): readonly number[] {
     if (status === 'prepared') return isOwnCall(branch) ? [row] : [];
     if (branch.op === 'resume') return [row];
     if (status === 'aborting' || type === 'workflow')
-      return progress.wanted && !isRunByProgram(transaction, row) ? [row] : [];
+      return progress.wanted && !isRunByWorker(transaction, row) ? [row] : [];
     return isOwnCall(branch) || branch.op === twoPhaseOf(type)?.backward ? [] : [row];
   });
 }
@@ -114,8 +114,12 @@ function rowsInTurn(transaction: Transaction, nowMs: number): readonly number[] 
   return awaitedRows(driven, type === 'saga' ? createTimeMs : nowMs);
 }
 
-export function planEdit(stored: Transaction, correction: Correction, occasion: Occasion): Plan {
-  const { timeMs } = occasion;
+export function planEdit(
+  stored: Transaction,
+  correction: Correction,
+  context: RepairContext,
+): Plan {
+  const { timeMs } = context;
   const found = find(stored, correction);
   if (found.kind === 'refused') return found;
   const { row, branch, name } = found;
@@ -126,9 +130,9 @@ export function planEdit(stored: Transaction, correction: Correction, occasion: 
   const refused = editRefusal(stored, found, url) ?? payloadRefusal(stored, found, payload);
   if (refused !== undefined) return refused;
   const isRisky = payload !== undefined && correction.force !== true;
-  const risk = isRisky ? riskOfNewPayload(stored, found, occasion) : undefined;
+  const risk = isRisky ? riskOfNewPayload(stored, found, context) : undefined;
   if (risk !== undefined) return impossible(risk);
-  const running = payload && refusalWhileSent(stored, row, name, occasion);
+  const running = payload && refusalWhileSent(stored, row, name, context);
   if (running !== undefined) return running;
   const { key } = stored.state.branches[row] ?? {};
   let { definition } = stored;
@@ -179,19 +183,19 @@ function editedKey(
   // Unlike a saga, a workflow keeps no original URL, whose inputs must not move to the body.
   const kept = inputs === undefined ? key : { ...key, call: { ...key.call, urlInputs } };
   // A provider rejects a key that comes with another payload.
-  return hasNewPayload ? replaced(kept, stored) : kept;
+  return hasNewPayload ? replacementKey(kept, stored) : kept;
 }
 
 /** RR4. */
 function riskOfNewPayload(
   stored: Transaction,
   { row, name }: Found,
-  occasion: Occasion,
+  context: RepairContext,
 ): string | undefined {
   const { key } = stored.state.branches[row] ?? {};
   if (key?.sinceMs !== undefined)
     return `the provider may have the key of the ${name} with the old payload. Ask it, and use force if that call had no effect: the new payload is sent with a new key`;
-  return key === undefined && mayHaveTakenEffect(stored, row, occasion)
+  return key === undefined && mayHaveTakenEffect(stored, row, context)
     ? `a call of the ${name} with the old payload may have taken effect, or is running. A compensation would then undo something else than was done. Look into the barrier table of the service, and use force if the call is not there`
     : undefined;
 }
@@ -213,9 +217,9 @@ function editRefusal(
   stored: Transaction,
   { row, branch, name }: Found,
   url: string,
-): Refused | undefined {
+): RefusedRepair | undefined {
   const { definition, state } = stored;
-  if (isFinal(state.status)) return hasEnded(stored);
+  if (isFinal(state.status)) return refuseAsEnded(stored);
   if (!editableRows(stored).includes(row)) {
     return impossible(
       `the ${name} has ended, has no URL, or is not called while the transaction is ${state.status}`,
@@ -240,7 +244,7 @@ function payloadRefusal(
   { definition, state }: Transaction,
   { row, branch, name }: Found,
   payload: Uint8Array | undefined,
-): Refused | undefined {
+): RefusedRepair | undefined {
   if (payload === undefined) return undefined;
   if (isOwnCall(branch) || twoPhaseOf(definition.type)?.sendsPayload === false) {
     return impossible(`the ${name} has no payload of its own`);
@@ -297,29 +301,34 @@ function responseProblem(
     : undefined;
 }
 
-export function planResolve(stored: Transaction, named: Resolution, occasion: Occasion): Plan {
+export function planResolve(stored: Transaction, named: Resolution, context: RepairContext): Plan {
   const found = find(stored, named);
   if (found.kind === 'refused') return found;
   const { row, name } = found;
   const { state } = stored;
-  const { timeMs } = occasion;
+  const { timeMs } = context;
   const progress = state.branches[row];
   if (progress?.status === 'succeed')
     return unchanged(stored, `the ${name} has succeeded already${awaitedText(stored, timeMs)}`);
-  if (isFinal(state.status)) return hasEnded(stored);
+  if (isFinal(state.status)) return refuseAsEnded(stored);
   if (progress?.key !== undefined)
-    return planKeyedOutcome(stored, { row, name, key: progress.key }, named, occasion);
+    return planKeyedOutcome(stored, { row, name, key: progress.key }, named, context);
   if (isDurable(stored) && found.branch.op === 'action')
-    return planStepOutcome(stored, found, named, occasion);
+    return planStepOutcome(stored, found, named, context);
   if ((named.outcome ?? 'succeeded') !== 'succeeded')
     return impossible(`the ${name} has no idempotency key, so it can only be marked as succeeded`);
-  return planDone(stored, found, named, occasion);
+  return planDone(stored, found, named, context);
 }
 
-function planDone(stored: Transaction, found: Found, named: Resolution, occasion: Occasion): Plan {
+function planDone(
+  stored: Transaction,
+  found: Found,
+  named: Resolution,
+  context: RepairContext,
+): Plan {
   const { row, name } = found;
   const { definition, state } = stored;
-  const { timeMs } = occasion;
+  const { timeMs } = context;
   const progress = state.branches[row];
   const values = valuesIn(definition, row, named.response ?? '');
   const result = {
@@ -331,7 +340,7 @@ function planDone(stored: Transaction, found: Found, named: Resolution, occasion
     atMs: timeMs,
     durationMs: 0,
     outcome: 'success',
-    detail: signed('marked as done', occasion),
+    detail: attributed('marked as done', context),
     retryAtMs: undefined,
     intervalMs: definition.baseIntervalMs,
   } as const;
@@ -343,8 +352,8 @@ function planDone(stored: Transaction, found: Found, named: Resolution, occasion
       `the transaction does not wait for a success of the ${name} now${awaitedText(stored, timeMs)}`,
     );
   }
-  const unfit = responseProblem(named, values);
-  if (unfit !== undefined) return impossible(`the ${name} ${unfit}`);
+  const problem = responseProblem(named, values);
+  if (problem !== undefined) return impossible(`the ${name} ${problem}`);
   const after = retryNow(
     { definition, state: { ...state, branches: state.branches.with(row, done) } },
     timeMs,

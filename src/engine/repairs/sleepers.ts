@@ -5,14 +5,14 @@
 //        in the restored data, and its timers and its timeout outlasted the old cluster.
 //   BR2. One that waits for a signal is released only if the operator vouches for the signals.
 
-import { impossible, type Occasion, type Plan } from '../commands/index.ts';
+import { impossible, type Plan, type RepairContext } from '../commands/index.ts';
 import { isUncertain, mayBeUncommitted } from '../execution/index.ts';
 import {
   createPatterns,
   isCompensation,
   isDurable,
-  isProgramFailing,
   isTimer,
+  isWorkerFailing,
   leaseHolder,
   OWN_CALL_ROW,
   openTimers,
@@ -21,7 +21,7 @@ import { originOf } from '../state/index.ts';
 import type { Transaction } from '../transaction/index.ts';
 import { planRepair } from './repair.ts';
 
-export interface ReleaseTerms {
+export interface ReleaseOptions {
   /** The old cluster did nothing after this time. Absent: it may have run until now. */
   readonly oldClusterStoppedMs?: number | undefined;
   readonly includeWaiting?: boolean | undefined;
@@ -31,32 +31,32 @@ const WORKFLOW = createPatterns().workflow;
 
 export function planBulkRelease(
   stored: Transaction,
-  terms: ReleaseTerms,
-  occasion: Occasion,
+  options: ReleaseOptions,
+  context: RepairContext,
 ): Plan {
-  const origin = originOf(occasion.state);
-  if (!isUncertain(origin, stored)) return planRepair(stored, { action: 'release' }, occasion);
+  const origin = originOf(context.state);
+  if (!isUncertain(origin, stored)) return planRepair(stored, { action: 'release' }, context);
   // After a start on old data, cluster time can stay at that of the data for a quarter of an hour.
-  const nowMs = occasion.timeMs + (occasion.behindMs ?? 0);
+  const nowMs = context.timeMs + (context.behindMs ?? 0);
   const doubt = mayBeUncommitted(origin, stored)
     ? 'its last change may not have been committed'
-    : doubtOf(stored, terms, nowMs);
+    : doubtOf(stored, options, nowMs);
   if (doubt !== undefined) return impossible(doubt);
-  const plan = planRepair(stored, { action: 'release' }, occasion);
+  const plan = planRepair(stored, { action: 'release' }, context);
   return plan.kind === 'refused'
     ? plan
     : { kind: 'planned', after: plan.after, summary: 'It was asleep, and its timers run again.' };
 }
 
 /** A preview groups by these texts, so they name nothing of the transaction. */
-function doubtOf(stored: Transaction, terms: ReleaseTerms, nowMs: number): string | undefined {
+function doubtOf(stored: Transaction, options: ReleaseOptions, nowMs: number): string | undefined {
   if (!isDurable(stored)) return 'it is not a typed workflow';
   if (hasRelatives(stored)) return 'its parent or a child may have gone on in the old cluster';
   if (!isSuspended(stored)) return 'it was not asleep, or was woken since';
   const wakesMs = WORKFLOW?.dueMs(stored, 0) ?? 0;
-  if (wakesMs <= (terms.oldClusterStoppedMs ?? nowMs))
+  if (wakesMs <= (options.oldClusterStoppedMs ?? nowMs))
     return 'its timer or its timeout may have ended in the old cluster';
-  return terms.includeWaiting !== true && openTimers(stored).some(({ op }) => op === 'wait')
+  return options.includeWaiting !== true && openTimers(stored).some(({ op }) => op === 'wait')
     ? 'it waits for a signal, which the old cluster may have received'
     : undefined;
 }
@@ -72,7 +72,7 @@ function hasRelatives({ state: { lineage, branches } }: Transaction): boolean {
 function isSuspended(stored: Transaction): boolean {
   const { definition, state } = stored;
   const isCalledBack = state.branches[OWN_CALL_ROW]?.retryAtMs !== undefined;
-  const isRunning = leaseHolder(stored) !== undefined || isProgramFailing(stored);
+  const isRunning = leaseHolder(stored) !== undefined || isWorkerFailing(stored);
   if (state.status !== 'prepared' || isCalledBack || isRunning) return false;
   const isAtRest = definition.branches.every(
     ({ op }, row) =>

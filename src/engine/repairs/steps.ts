@@ -2,11 +2,11 @@
 // key, keyed.ts does that.
 
 import {
+  attributed,
   impossible,
-  type Occasion,
   type Plan,
+  type RepairContext,
   type Resolution,
-  signed,
 } from '../commands/index.ts';
 import { resolveStep, WorkflowDraft } from '../execution/index.ts';
 import { isDurable, leaseHolder } from '../patterns/index.ts';
@@ -30,7 +30,7 @@ const MUST_FIT =
 const NEEDS_BARRIER =
   'Its work must have been done, and be noted in the barrier of the service, or a compensation finds nothing to undo.';
 
-export function hasStepOutcomes({ clusterVersion = 0 }: Occasion): boolean {
+export function hasStepOutcomes({ clusterVersion = 0 }: RepairContext): boolean {
   return clusterVersion >= LONG_WORKFLOWS_VERSION;
 }
 
@@ -57,17 +57,17 @@ export function planStepOutcome(
   stored: Transaction,
   { row, name }: { readonly row: number; readonly name: string },
   given: Resolution,
-  occasion: Occasion,
+  context: RepairContext,
 ): Plan {
-  const { timeMs, aheadMs = 0 } = occasion;
-  if (!hasStepOutcomes(occasion))
+  const { timeMs, aheadMs = 0 } = context;
+  if (!hasStepOutcomes(context))
     return impossible(
       `the outcome of a step without an idempotency key needs cluster version ${LONG_WORKFLOWS_VERSION}; finalize the upgrade first`,
     );
   const progress = stored.state.branches[row];
   if (progress === undefined || !openStepRows(stored).includes(row))
     return impossible(`the ${name} has ended, or has been compensated`);
-  const resolution = resolutionOf(given, occasion);
+  const resolution = resolutionOf(given, context);
   if (typeof resolution === 'string') return impossible(`the ${name} ${resolution}`);
   const draft = new WorkflowDraft(stored, { timeMs, aheadMs, term: 0 });
   resolveStep(draft, row, resolution);
@@ -81,7 +81,7 @@ export function planStepOutcome(
     warnings: isSuccess ? [NEEDS_BARRIER, MUST_FIT, MAY_STILL_ARRIVE] : [MAY_STILL_ARRIVE],
     row,
     shapesCalls: isSuccess,
-    agreed: [resolution.status, given.response],
+    hashedFields: [resolution.status, given.response],
   } as const;
   if (leaseHolder(stored) === undefined) {
     if (draft.state.status === 'prepared') draft.planCallback(timeMs);
@@ -104,19 +104,19 @@ export function planStepOutcome(
 /** The step's resolution, or what is wrong with the request. */
 function resolutionOf(
   { outcome = 'succeeded', response }: Resolution,
-  occasion: Occasion,
+  context: RepairContext,
 ): StepResolution | string {
   if (outcome === 'not-done')
     return 'has no idempotency key to replace; use "assent txn retry" to run it again';
   if (outcome === 'refused') {
-    const detail = signed('marked as refused', occasion);
+    const detail = attributed('marked as refused', context);
     return response === undefined
       ? { status: 'failed', data: JSON.stringify({ body: detail }), detail }
       : 'takes a response only if it has succeeded';
   }
   // The cluster cannot tell whether the function uses the result.
   return response !== undefined && isReadableJson(response)
-    ? { status: 'succeed', data: response, detail: signed('marked as done', occasion) }
+    ? { status: 'succeed', data: response, detail: attributed('marked as done', context) }
     : 'needs its result, as JSON in response; give null if it has none';
 }
 

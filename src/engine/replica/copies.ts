@@ -42,7 +42,7 @@ export interface CopiesDeps {
 }
 
 /** How many election timeouts a report stays current. A copy repeats it four times in each. */
-const REPORT_IS_CURRENT_FOR = 2;
+const REPORT_VALID_TIMEOUTS = 2;
 
 /** In a joint configuration, either half may have lost a commit. */
 export function areQuorum(copies: readonly Copy[], { voters, outgoing }: Configuration): boolean {
@@ -102,10 +102,10 @@ export class Copies {
     const { clusterId, store } = this.#deps;
     const { appliedIndex: index, appliedTimeMs: timeMs, configuration } = store.apply;
     this.#forgetVerified();
-    const isOwed =
+    const needsQuarantine =
       areQuorum([...this.#reports.values()], configuration) &&
       clusterVersionOf(configuration) >= COPIES_VERSION;
-    if (!isOwed) {
+    if (!needsQuarantine) {
       this.#settledTerm = term;
       return undefined;
     }
@@ -139,7 +139,7 @@ export class Copies {
     const { store, clock, electionTimeoutMs } = this.#deps;
     for (const { nodeId, bootId, atMs } of this.#reports.values()) {
       const sessionBoot = sessionBootOf(store.apply, nodeId);
-      const isCurrent = clock.monotonicMs() - atMs < REPORT_IS_CURRENT_FOR * electionTimeoutMs;
+      const isCurrent = clock.monotonicMs() - atMs < REPORT_VALID_TIMEOUTS * electionTimeoutMs;
       if (sessionBoot === bootId || (sessionBoot > bootId && !isCurrent))
         this.#reports.delete(nodeId);
     }

@@ -23,7 +23,7 @@ export function diskStats(log: SegmentedLog) {
 }
 
 /** An estimate. If a flush meets a full disk after all, the process ends, and nothing is lost. */
-export function hasRoomToFlush(disk: OnDisk, config: StoreConfig): boolean {
+export function hasSpaceToFlush(disk: OnDisk, config: StoreConfig): boolean {
   return bytesLackingToFlush(disk, config) <= 0;
 }
 
@@ -36,13 +36,13 @@ function bytesLackingToFlush({ log, store }: OnDisk, config: StoreConfig): numbe
 }
 
 /** Cleans up after every free-space check, without waiting for a flush that may never come. */
-export function keepRoom(
+export function manageDiskSpace(
   { log, store }: OnDisk,
   config: StoreConfig,
   compact: (index: LogIndex) => Promise<unknown>,
   logger: Logger,
 ): void {
-  const tidyUp = async (): Promise<void> => {
+  const freeSpace = async (): Promise<void> => {
     // While a state is rebuilt, the last flush mark is still that of the one before it.
     const isMarked = (log.marks().flushMark?.appliedIndex ?? 0) <= store.flushedIndex;
     const index = isMarked ? log.surplusIndex(store.flushedIndex) : undefined;
@@ -54,14 +54,14 @@ export function keepRoom(
       if (lackingBytes > 0 && lackingBytes <= log.ballastBytes) await log.releaseBallast();
     }
   };
-  let isTidying = false;
+  let isFreeing = false;
   log.onSpaceCheck(() => {
-    if (isTidying) return;
-    isTidying = true;
-    void tidyUp()
+    if (isFreeing) return;
+    isFreeing = true;
+    void freeSpace()
       .catch((error: unknown) => logger.warn({ error: String(error) }, 'no space could be freed'))
       .finally(() => {
-        isTidying = false;
+        isFreeing = false;
       });
   });
 }

@@ -18,13 +18,13 @@ class DivergedError extends Error {
 
 /** Persists a mark first: after a restart, the node could not tell which entries were committed. */
 export function stopAsDiverged(
-  ports: { readonly files: Files; readonly fatal: Fatal },
+  deps: { readonly files: Files; readonly fatal: Fatal },
   directory: string,
   cause: Error,
 ): void {
   const stop = (): void =>
-    ports.fatal(new DivergedError(directory, cause), { reason: cause.message });
-  setMark(ports.files, directory, DIVERGED_MARK).then(stop, stop);
+    deps.fatal(new DivergedError(directory, cause), { reason: cause.message });
+  setMark(deps.files, directory, DIVERGED_MARK).then(stop, stop);
 }
 
 /** @throws {DATA_REFUSED} */

@@ -35,7 +35,7 @@ const PUT_NEW = 2;
 const DELETE = 3;
 const REINDEX = 4;
 
-export function makeChange(change: Change, state: MutableState): void {
+export function applyChange(change: Change, state: MutableState): void {
   switch (change.kind) {
     case 'put':
       state.put(change.key, change.value, change.isNew);

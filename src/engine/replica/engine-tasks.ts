@@ -5,7 +5,7 @@ import type { Scheduler } from '../scheduler/index.ts';
 import { PermitTask, type Targets } from '../targets/index.ts';
 import type { LeaderTask } from './leader-tasks.ts';
 
-interface EngineParts {
+interface EngineTasksDeps {
   readonly scheduler: Scheduler;
   /** The retention tasks of the live state and of the history. */
   readonly retention: readonly LeaderTask[];
@@ -19,7 +19,7 @@ export function engineTasks({
   retention,
   targets,
   alerts,
-}: EngineParts): readonly LeaderTask[] {
+}: EngineTasksDeps): readonly LeaderTask[] {
   const permits: LeaderTask = { start: (leader) => new PermitTask(leader) };
   return [
     taskOf(scheduler),

@@ -4,18 +4,18 @@
 import type { NodeId, RaftNode } from '../../raft/index.ts';
 import type { Scheduler } from '../scheduler/index.ts';
 
-interface Parts {
+interface HandOverDeps {
   readonly raft: Pick<RaftNode, 'leadership' | 'transferLeadership'>;
   readonly scheduler: Pick<Scheduler, 'settle' | 'resume'>;
 }
 
 export class HandOver {
-  readonly #parts: Parts;
+  readonly #deps: HandOverDeps;
   /** Attempts in progress. A transfer for a shutdown can overlap with an automatic one. */
   #count = 0;
 
-  constructor(parts: Parts) {
-    this.#parts = parts;
+  constructor(deps: HandOverDeps) {
+    this.#deps = deps;
   }
 
   /** True once another node leads. `isStillWanted` is called when the calls have settled. */
@@ -24,7 +24,7 @@ export class HandOver {
     to?: NodeId,
     isStillWanted?: () => Promise<boolean>,
   ): Promise<boolean> {
-    const { raft, scheduler } = this.#parts;
+    const { raft, scheduler } = this.#deps;
     if (!raft.leadership().isLeader) return true;
     this.#count += 1;
     await scheduler.settle(settleTimeoutMs);

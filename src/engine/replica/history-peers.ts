@@ -9,7 +9,7 @@ import { Buffer } from 'node:buffer';
 import type { Clock } from '../../base/ports.ts';
 import { memberIds, type NodeId } from '../../raft/index.ts';
 import type { Pair, RecordPage } from '../history/index.ts';
-import type { Questions } from '../operations/index.ts';
+import type { PeerRpc } from '../operations/index.ts';
 import {
   expiryOfValue,
   isHistoryKey,
@@ -22,7 +22,7 @@ import { type Store, StoreError } from '../store/index.ts';
 export interface HistoryPeersDeps {
   readonly nodeId: NodeId;
   readonly store: Store;
-  readonly questions: Questions;
+  readonly rpc: PeerRpc;
   readonly clock: Clock;
   /** Does nothing unless this node leads. */
   readonly handOverTo: (id: NodeId) => void;
@@ -37,7 +37,7 @@ interface HistoryResponse {
   readonly records: readonly (readonly [string, string])[];
 }
 
-const QUESTION = 'historyRecords';
+const REQUEST_KIND = 'historyRecords';
 /** A page has at least one record, of any size. So a peer's timeout doubles when it gets tight. */
 const TIMEOUT_MS_MIN = 2_000;
 /** The peer network gives up on a response after this long. */
@@ -55,7 +55,7 @@ export class HistoryPeers {
 
   constructor(deps: HistoryPeersDeps) {
     this.#deps = deps;
-    deps.questions.answer(QUESTION, ({ gte, lt }) => this.#supply(gte, lt));
+    deps.rpc.handle(REQUEST_KIND, ({ gte, lt }) => this.#supply(gte, lt));
   }
 
   stop(): void {
@@ -69,7 +69,7 @@ export class HistoryPeers {
     peers.sort((a, b) => Number(b === this.#lastSupplier) - Number(a === this.#lastSupplier));
     const partial: HistoryResponse[] = [];
     for (const id of peers) {
-      const response = await this.#ask(id, range);
+      const response = await this.#query(id, range);
       if (response === undefined) continue;
       if (!response.isComplete || response.appliedIndex < index) {
         partial.push(response);
@@ -83,13 +83,13 @@ export class HistoryPeers {
     return partial.length === 0 ? undefined : unionOf(partial);
   }
 
-  async #ask(id: NodeId, range: KeyRange): Promise<HistoryResponse | undefined> {
-    const { store, questions, clock } = this.#deps;
+  async #query(id: NodeId, range: KeyRange): Promise<HistoryResponse | undefined> {
+    const { store, rpc, clock } = this.#deps;
     if (this.#isStopped) return undefined;
     const timeoutMs = this.#timeoutsMs.get(id) ?? TIMEOUT_MS_MIN;
-    const askedMs = clock.monotonicMs();
-    const response = await questions.ask(id, { kind: QUESTION, ...range }, timeoutMs);
-    if (clock.monotonicMs() - askedMs > timeoutMs / 2)
+    const sentAtMs = clock.monotonicMs();
+    const response = await rpc.call(id, { kind: REQUEST_KIND, ...range }, timeoutMs);
+    if (clock.monotonicMs() - sentAtMs > timeoutMs / 2)
       this.#timeoutsMs.set(id, Math.min(2 * timeoutMs, TIMEOUT_MS_MAX));
     if (!isResponse(response) || response.end <= range.gte || response.end > range.lt)
       return undefined;

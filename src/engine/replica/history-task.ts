@@ -120,8 +120,8 @@ class HistoryTask implements RunningTask {
     const { admin, loggerOf, clock } = this.#leader;
     const startedMs = clock.monotonicMs();
     const step = { candidates, version };
-    const given = await admin.propose(migrateHistory, step, { actor: CLUSTER_ACTOR });
-    if (given.kind === 'failed') return START_INTERVAL_MS;
+    const result = await admin.propose(migrateHistory, step, { actor: CLUSTER_ACTOR });
+    if (result.kind === 'failed') return START_INTERVAL_MS;
     if (this.#migration === 'deferred')
       return Math.min(
         REST_MS_MAX,
@@ -133,9 +133,9 @@ class HistoryTask implements RunningTask {
   }
 
   async #restartMigration(): Promise<number> {
-    const asker = { actor: CLUSTER_ACTOR };
-    const given = await this.#leader.admin.propose(restartHistoryMigration, null, asker);
-    return given.kind === 'done' ? 0 : START_INTERVAL_MS;
+    const requester = { actor: CLUSTER_ACTOR };
+    const result = await this.#leader.admin.propose(restartHistoryMigration, null, requester);
+    return result.kind === 'done' ? 0 : START_INTERVAL_MS;
   }
 
   #migrateDeferred(): void {
@@ -166,7 +166,9 @@ class HistoryTask implements RunningTask {
 
   async #expireUntil(untilMs: number): Promise<boolean> {
     if (this.#isStopped) return false;
-    const asker = { actor: CLUSTER_ACTOR };
-    return (await this.#leader.admin.propose(expireHistory, { untilMs }, asker)).kind === 'done';
+    const requester = { actor: CLUSTER_ACTOR };
+    return (
+      (await this.#leader.admin.propose(expireHistory, { untilMs }, requester)).kind === 'done'
+    );
   }
 }

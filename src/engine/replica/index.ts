@@ -3,5 +3,5 @@ export { firstExpiredMs, historyHorizonMs } from './history-horizon.ts';
 export type { Leader, LeaderTask, RunningTask } from './leader-tasks.ts';
 export { changesOf } from './log-changes.ts';
 export { COPY_MARK, clearMark, hasMark, REBUILD_MARK, setMark } from './marks.ts';
-export type { EngineFeature, ReplicaConfig, ReplicaPorts, ReplicaSelf } from './ports.ts';
+export type { EngineFeature, ReplicaConfig, ReplicaDeps, ReplicaSelf } from './ports.ts';
 export { LocalReplica } from './replica.ts';

@@ -10,8 +10,8 @@ import type { Identity, SegmentedLog } from '../log/index.ts';
 import {
   type Consensus,
   type ForwardTransport,
-  forwardAnswer,
-  type Questions,
+  forwardComparisonResponse,
+  type PeerRpc,
 } from '../operations/index.ts';
 import type { Store } from '../store/index.ts';
 import { Copies } from './copies.ts';
@@ -26,24 +26,24 @@ import {
   setMark,
 } from './marks.ts';
 import type { Storage } from './open-storage.ts';
-import type { ReplicaConfig, ReplicaPorts } from './ports.ts';
+import type { ReplicaConfig, ReplicaDeps } from './ports.ts';
 import { StartCheck } from './start-check.ts';
 import { StateComparison } from './state-comparison.ts';
 
 /** `raft` and `coordinator` are read only once the replica has started. */
-interface Checked {
+interface CheckedReplica {
   readonly identity: Identity;
   readonly bootId: number;
   readonly log: SegmentedLog;
   readonly store: Store;
-  readonly questions: Questions;
+  readonly rpc: PeerRpc;
   readonly raft: Pick<RaftNode, 'status' | 'readIndex' | 'durableIndex'>;
   readonly coordinator: { start(): void };
   handOverLeadership(settleTimeoutMs: number, to?: NodeId): Promise<boolean>;
 }
 
-interface Surroundings {
-  readonly ports: ReplicaPorts;
+interface IntegrityDeps {
+  readonly deps: ReplicaDeps;
   readonly config: ReplicaConfig;
   readonly fatal: Fatal;
   readonly forward: ForwardTransport;
@@ -58,21 +58,21 @@ interface IntegrityChecks {
 }
 
 export function integrityChecks(
-  replica: Checked,
-  { ports, config, fatal, forward }: Surroundings,
+  replica: CheckedReplica,
+  { deps, config, fatal, forward }: IntegrityDeps,
   { isCopy, opened }: Pick<Storage, 'isCopy' | 'opened'>,
   consensus: Consensus,
 ): IntegrityChecks {
-  const { bootId, log, store, questions } = replica;
-  const { files, clock, logger } = ports;
+  const { bootId, log, store, rpc } = replica;
+  const { files, clock, logger } = deps;
   const { directory } = config;
-  const shared = { nodeId: replica.identity.nodeId, bootId, store, questions, clock, logger };
+  const shared = { nodeId: replica.identity.nodeId, bootId, store, rpc, clock, logger };
   const rebuild = (context: Readonly<Record<string, unknown>>): void =>
-    restartWith(REBUILD_MARK, ports, directory, context);
+    restartWith(REBUILD_MARK, deps, directory, context);
   const rebuildFromPeer = (context: Readonly<Record<string, unknown>>): void => {
     setMark(files, directory, FROM_PEER_MARK).then(
       () => rebuild(context),
-      (error: unknown) => ports.fatal(asError(error), context),
+      (error: unknown) => deps.fatal(asError(error), context),
     );
   };
   const copies = new Copies({
@@ -101,7 +101,7 @@ export function integrityChecks(
         // If the mark stays, the next start is only as careful as this one.
         clearMark(files, directory, COPY_MARK).catch(() => undefined);
       },
-      onRolledBack: (context) => restartWith(COPY_MARK, ports, directory, context),
+      onRolledBack: (context) => restartWith(COPY_MARK, deps, directory, context),
     }),
     lostRecords: new LostRecordCheck({ ...shared, rebuild }),
     historyPeers: new HistoryPeers({
@@ -112,9 +112,9 @@ export function integrityChecks(
       {
         ...shared,
         consensus,
-        fatal: ports.fatal,
-        hasRoom: () => !log.isSpaceLow(),
-        send: (to, answer) => forwardAnswer(forward, to, answer),
+        fatal: deps.fatal,
+        hasDiskSpace: () => !log.isSpaceLow(),
+        send: (to, response) => forwardComparisonResponse(forward, to, response),
         rebuild: rebuildFromPeer,
       },
       config.store,

@@ -69,7 +69,7 @@ export class LeaderExecution implements EntryBuilder<Command> {
 
   constructor(
     machine: Machine,
-    ports: {
+    deps: {
       readonly clock: Pick<Clock, 'monotonicMs'>;
       /** The applied state of this node. */
       readonly read: (key: Key) => Uint8Array | undefined;
@@ -81,14 +81,14 @@ export class LeaderExecution implements EntryBuilder<Command> {
     limits: LeaderExecutionLimits,
   ) {
     this.#machine = machine;
-    this.#clock = ports.clock;
-    this.#read = ports.read;
-    this.#fullTargets = ports.fullTargets;
-    this.#isQuarantined = ports.isQuarantined;
-    this.#clusterVersion = ports.clusterVersion;
-    this.#executed = ports.executed;
+    this.#clock = deps.clock;
+    this.#read = deps.read;
+    this.#fullTargets = deps.fullTargets;
+    this.#isQuarantined = deps.isQuarantined;
+    this.#clusterVersion = deps.clusterVersion;
+    this.#executed = deps.executed;
     this.#limits = limits;
-    this.#view = new LeaderView(ports.read);
+    this.#view = new LeaderView(deps.read);
   }
 
   /** The first entry of this node's own term has been applied (LE1). */

@@ -19,13 +19,13 @@ export function parseEntryId(value: unknown): EntryId | undefined {
 }
 
 /**
- * True only on proof that another leader of the same term wrote `theirs`. Call only on the leader.
+ * True only on proof that another leader of the same term wrote `peerEntry`. Call only on the leader.
  */
 export async function isFromRivalLeader(
-  theirs: EntryId,
+  peerEntry: EntryId,
   { log, raft }: LeaderLog,
 ): Promise<boolean> {
-  const { index, term, timeMs } = theirs;
+  const { index, term, timeMs } = peerEntry;
   const status = raft.status();
   // A leader has every entry of its own term.
   if (term === status.term && index > status.lastIndex) return true;

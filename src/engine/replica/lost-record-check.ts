@@ -6,20 +6,20 @@ import { Buffer } from 'node:buffer';
 import { backoffMs } from '../../base/backoff.ts';
 import type { Cancel, Clock, Logger } from '../../base/ports.ts';
 import { memberIds, type NodeId } from '../../raft/index.ts';
-import type { Questions } from '../operations/index.ts';
+import type { PeerRpc } from '../operations/index.ts';
 import { type LostRecord, type Store, StoreError } from '../store/index.ts';
 
 export interface LostRecordCheckDeps {
   readonly nodeId: NodeId;
   readonly store: Store;
-  readonly questions: Questions;
+  readonly rpc: PeerRpc;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly rebuild: (context: Readonly<Record<string, unknown>>) => void;
 }
 
-const QUESTION = 'holdsKey';
-const ANSWER_MS_MAX = 2_000;
+const REQUEST_KIND = 'holdsKey';
+const RESPONSE_TIMEOUT_MS = 2_000;
 const RETRY_MS_MIN = 100;
 const RETRY_MS_MAX = 10_000;
 
@@ -30,7 +30,7 @@ export class LostRecordCheck {
 
   constructor(deps: LostRecordCheckDeps) {
     this.#deps = deps;
-    deps.questions.answer(QUESTION, ({ key }) => this.#answer(key));
+    deps.rpc.handle(REQUEST_KIND, ({ key }) => this.#respond(key));
   }
 
   /** Returns at once: it is called in the middle of a read. */
@@ -55,13 +55,13 @@ export class LostRecordCheck {
 
   /** Resolves to false if a peer has not responded. */
   async #decide({ gid, key, isStillLost }: LostRecord): Promise<boolean> {
-    const { nodeId, store, questions, logger, rebuild } = this.#deps;
-    const question = { kind: QUESTION, key: Buffer.from(key, 'latin1').toString('hex') };
+    const { nodeId, store, rpc, logger, rebuild } = this.#deps;
+    const request = { kind: REQUEST_KIND, key: Buffer.from(key, 'latin1').toString('hex') };
     const peers = memberIds(store.apply.configuration).filter((id) => id !== nodeId);
-    const answers = await Promise.all(
-      peers.map((id) => questions.ask(id, question, ANSWER_MS_MAX)),
+    const responses = await Promise.all(
+      peers.map((id) => rpc.call(id, request, RESPONSE_TIMEOUT_MS)),
     );
-    const holds = answers.map((answer) => (answer as { holds?: unknown } | undefined)?.holds);
+    const holds = responses.map((response) => (response as { holds?: unknown } | undefined)?.holds);
     if (this.#isStopped || !isStillLost()) return true;
     if (holds.includes(true)) {
       this.stop();
@@ -69,12 +69,12 @@ export class LostRecordCheck {
       rebuild({ gid });
       return true;
     }
-    if (!holds.every((answer) => answer === false)) return false;
+    if (!holds.every((response) => response === false)) return false;
     logger.error({ gid }, 'a record of a transaction is missing, and no other node has it');
     return true;
   }
 
-  async #answer(key: unknown): Promise<object | undefined> {
+  async #respond(key: unknown): Promise<object | undefined> {
     if (typeof key !== 'string') return undefined;
     // A range, because a single read of a missing record would itself be reported.
     const gte = Buffer.from(key, 'hex').toString('latin1');

@@ -46,12 +46,12 @@ export async function clearMark(files: Files, directory: string, mark: Mark): Pr
 /** Writes the mark, then ends the process. */
 export function restartWith(
   mark: RestartMark,
-  ports: { readonly files: Files; readonly fatal: Fatal },
+  deps: { readonly files: Files; readonly fatal: Fatal },
   directory: string,
   context: Readonly<Record<string, unknown>>,
 ): void {
-  setMark(ports.files, directory, mark).then(
-    () => ports.fatal(new RebuildError(REASONS[mark]), context),
-    (cause: unknown) => ports.fatal(new RebuildError(REASONS[mark], { cause }), context),
+  setMark(deps.files, directory, mark).then(
+    () => deps.fatal(new RebuildError(REASONS[mark]), context),
+    (cause: unknown) => deps.fatal(new RebuildError(REASONS[mark], { cause }), context),
   );
 }

@@ -4,26 +4,26 @@ import { CLUSTER_VERSION_MAX, type RaftNode } from '../../raft/index.ts';
 import type { Command } from '../commands/index.ts';
 import type { Identity, SegmentedLog } from '../log/index.ts';
 import {
-  type Finding,
   LeaderPreference,
   Management,
   Members,
+  type ProbeResult,
   timingFor,
 } from '../members/index.ts';
-import type { Admin, LocalCoordinator, Questions } from '../operations/index.ts';
+import type { Admin, LocalCoordinator, PeerRpc } from '../operations/index.ts';
 import type { Store } from '../store/index.ts';
 import { diskStats } from './disk-space.ts';
 import type { HandOver } from './hand-over.ts';
-import type { ReplicaConfig, ReplicaPorts } from './ports.ts';
+import type { ReplicaConfig, ReplicaDeps } from './ports.ts';
 import type { StartCheck } from './start-check.ts';
 
-interface Parts {
+interface ReplicaComponents {
   readonly identity: Identity;
   readonly bootId: number;
   readonly log: SegmentedLog;
   readonly store: Store;
   readonly raft: RaftNode<Command>;
-  readonly questions: Questions;
+  readonly rpc: PeerRpc;
   readonly admin: Admin;
   readonly startCheck: StartCheck;
   /** Created later than the others. */
@@ -31,23 +31,23 @@ interface Parts {
   readonly handOver: HandOver;
 }
 
-const NO_PROBE: Finding = { kind: 'other', reason: 'the leader cannot probe addresses' };
+const NO_PROBE: ProbeResult = { kind: 'other', reason: 'the leader cannot probe addresses' };
 
 export function membership(
-  replica: Parts,
-  ports: ReplicaPorts,
+  replica: ReplicaComponents,
+  deps: ReplicaDeps,
   config: ReplicaConfig,
 ): {
   readonly members: Members;
   readonly management: Management;
   readonly preference: LeaderPreference;
 } {
-  const { identity, raft, questions, admin, startCheck, log, store } = replica;
+  const { identity, raft, rpc, admin, startCheck, log, store } = replica;
   const { electionTimeoutMs } = config.raft;
   const { zones = { zone: '', preferredZone: '' } } = config;
   const nowMs = (): number => raft.logTimeNowMs();
-  const logger = ports.loggerOf?.('raft') ?? ports.logger;
-  const shared = { raft, questions, clock: ports.clock, electionTimeoutMs };
+  const logger = deps.loggerOf?.('raft') ?? deps.logger;
+  const shared = { raft, rpc, clock: deps.clock, electionTimeoutMs };
   const members = new Members({
     ...shared,
     nodeId: identity.nodeId,
@@ -67,7 +67,7 @@ export function membership(
     identity,
     members,
     admin,
-    probe: ports.probe ?? (() => Promise.resolve(NO_PROBE)),
+    probe: deps.probe ?? (() => Promise.resolve(NO_PROBE)),
     nowMs,
     logger,
     timing: config.membersTiming ?? timingFor(electionTimeoutMs),
@@ -89,7 +89,13 @@ export function membership(
 }
 
 /** Why this node could not be elected, or would transfer leadership away again. */
-function unfitnessOf({ raft, startCheck, coordinator, log, store }: Parts): string | undefined {
+function unfitnessOf({
+  raft,
+  startCheck,
+  coordinator,
+  log,
+  store,
+}: ReplicaComponents): string | undefined {
   if (raft.leadership().recovering || startCheck.isUnverifiedCopy) return 'is recovering';
   if (!coordinator.counts().sessionOpen) return 'is starting';
   if (!log.admissionOpen()) return 'has no room on its disk';

@@ -32,10 +32,10 @@ export class MigrationWatch {
 
   start(admin: Pick<Admin, 'watch' | 'isAtLeast'>): void {
     this.#admin = admin;
-    admin.watch(HISTORY_MIGRATION, (state) => this.#look(state));
+    admin.watch(HISTORY_MIGRATION, (state) => this.#onChange(state));
   }
 
-  #look(state: ReadableState): void {
+  #onChange(state: ReadableState): void {
     try {
       this.#hasEnded = migrationCursorOf(state) === null;
       this.#version = migrationVersionOf(state);
@@ -44,8 +44,8 @@ export class MigrationWatch {
       if (!(error instanceof StoreError)) throw error;
     }
     if (this.isPending) return;
-    const occasion = String(this.#version ?? '');
-    this.#store.compactOnce(transactionsRange(), occasion).catch((error: unknown) => {
+    const tag = String(this.#version ?? '');
+    this.#store.compactOnce(transactionsRange(), tag).catch((error: unknown) => {
       this.#logger.warn({ error: messageOf(error) }, 'the live state could not be compacted');
     });
   }

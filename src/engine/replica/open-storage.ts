@@ -23,10 +23,10 @@ import {
   openStore,
   type Store,
   type StoreConfig,
+  type StoreDeps,
   StoreError,
-  type StorePorts,
 } from '../store/index.ts';
-import { hasRoomToFlush } from './disk-space.ts';
+import { hasSpaceToFlush } from './disk-space.ts';
 import {
   COPY_MARK,
   clearMark,
@@ -37,7 +37,7 @@ import {
   setMark,
 } from './marks.ts';
 
-export interface StoragePorts {
+export interface StorageDeps {
   readonly files: Files;
   readonly kvOpener: KvOpener;
   readonly clock: Clock;
@@ -92,11 +92,11 @@ function copyBootStep(clock: Clock): number {
  * @throws {LogError, StoreError} for problems that need an operator.
  */
 export async function openStorage(
-  ports: StoragePorts,
+  deps: StorageDeps,
   config: StorageConfig,
   node: StorageOwner,
 ): Promise<Storage> {
-  const { files, clock, fatal, logger } = ports;
+  const { files, clock, fatal, logger } = deps;
   const { directory } = config;
   const isCopy = await hasMark(files, directory, COPY_MARK);
   const open = (startOver: boolean): Promise<OpenedSegmentedLog> =>
@@ -116,7 +116,7 @@ export async function openStorage(
   let result: Awaited<ReturnType<typeof openStore>> | undefined;
   const spaceLow = (): boolean =>
     result?.kind !== 'open' ||
-    !hasRoomToFlush({ log: opened.log, store: result.store }, config.store);
+    !hasSpaceToFlush({ log: opened.log, store: result.store }, config.store);
   const isLogSuspect = marked && (await hasMark(files, directory, FROM_PEER_MARK));
   const holdsAll = opened.opened.recovered.base.index === 0 && !isLogSuspect;
   const canRebuild = holdsAll || canRebuildFromPeer(opened);
@@ -129,11 +129,11 @@ export async function openStorage(
         rebuild,
         verify: marked && !rebuild,
       },
-      { ...storePorts(ports, directory, () => opened, node), spaceLow },
+      { ...storeDeps(deps, directory, () => opened, node), spaceLow },
       config.store,
     );
   // The read that left the mark may have been wrong, so the only copy is verified again.
-  if (!marked || !canRebuild) result = await makingRoom(opened, () => tryStore(false));
+  if (!marked || !canRebuild) result = await withSpaceFreed(opened, () => tryStore(false));
   if (result?.kind === 'open' && marked) await clearMark(files, directory, REBUILD_MARK);
   if (result?.kind === 'stale' && !canRebuild) {
     await opened.log.close();
@@ -147,7 +147,7 @@ export async function openStorage(
       { reason, error: detail, from: holdsAll ? 'log' : 'peer' },
       'the state must be rebuilt',
     );
-    opened = await giveUpState({ files, directory, names }, opened, holdsAll ? undefined : open);
+    opened = await discardState({ files, directory, names }, opened, holdsAll ? undefined : open);
     result = await tryStore(true);
     if (result.kind === 'stale') throw new StoreError('STATE_UNREADABLE', result.detail);
     await clearMark(files, directory, REBUILD_MARK);
@@ -155,7 +155,7 @@ export async function openStorage(
   }
   const { store } = result;
   if (opened.opened.recovering === undefined) await dropStateAside(files, directory);
-  await liftLog(opened, store, logger);
+  await alignLogWithState(opened, store, logger);
   assertThat(
     opened.log.termAt(store.appliedIndex) === store.apply.appliedTerm,
     'the log continues the state',
@@ -164,7 +164,7 @@ export async function openStorage(
 }
 
 /** `reopen` restarts the log. It is undefined if the log has every entry, and stays. */
-async function giveUpState(
+async function discardState(
   disk: { readonly files: Files; readonly directory: string; readonly names: readonly string[] },
   before: OpenedSegmentedLog,
   reopen: ((startOver: boolean) => Promise<OpenedSegmentedLog>) | undefined,
@@ -213,7 +213,7 @@ function canRebuildFromPeer(log: OpenedSegmentedLog): boolean {
  * If there is no space to open the state, old log segments are deleted. But a log that has every
  * entry is kept: the state is not verified yet, and may have to be rebuilt from it.
  */
-async function makingRoom<T>({ log }: OpenedSegmentedLog, open: () => Promise<T>): Promise<T> {
+async function withSpaceFreed<T>({ log }: OpenedSegmentedLog, open: () => Promise<T>): Promise<T> {
   try {
     return await open();
   } catch (error) {
@@ -231,7 +231,11 @@ async function makingRoom<T>({ log }: OpenedSegmentedLog, open: () => Promise<T>
  * before that index, or have another entry there because a truncation record is lost. The state is
  * committed and audited, so the log may begin after it, as after a snapshot. It stays `recovering`.
  */
-async function liftLog({ log }: OpenedSegmentedLog, store: Store, logger: Logger): Promise<void> {
+async function alignLogWithState(
+  { log }: OpenedSegmentedLog,
+  store: Store,
+  logger: Logger,
+): Promise<void> {
   const { appliedIndex: index, appliedTerm: term, appliedTimeMs: timeMs } = store.apply;
   const { lastIndex } = log.stats();
   if (log.termAt(index) === term) return;
@@ -242,13 +246,13 @@ async function liftLog({ log }: OpenedSegmentedLog, store: Store, logger: Logger
   );
 }
 
-function storePorts(
-  ports: StoragePorts,
+function storeDeps(
+  deps: StorageDeps,
   directory: string,
   opened: () => OpenedSegmentedLog,
   node: StorageOwner,
-): Omit<StorePorts, 'spaceLow'> {
-  const { files, kvOpener, clock, fatal, logger } = ports;
+): Omit<StoreDeps, 'spaceLow'> {
+  const { files, kvOpener, clock, fatal, logger } = deps;
   let damaged = false;
   return {
     opener: kvOpener,
@@ -269,7 +273,7 @@ function storePorts(
       damaged = true;
       const found = { key: hex(key), generation };
       logger.error(found, 'a value of the state is damaged; the state will be rebuilt');
-      restartWith(REBUILD_MARK, ports, directory, found);
+      restartWith(REBUILD_MARK, deps, directory, found);
     },
   };
 }

@@ -6,12 +6,12 @@ import type { AlertSender, AlertsConfig } from '../alerts/index.ts';
 import type { AppliedEntry, CommandEntry } from '../commands/index.ts';
 import type { Identity } from '../log/index.ts';
 import type { MachineFeature } from '../machine/index.ts';
-import type { Finding, PlanTiming, Zones } from '../members/index.ts';
+import type { PlanTiming, ProbeResult, Zones } from '../members/index.ts';
 import type { CoordinatorConfig, ForwardTransport } from '../operations/index.ts';
 import type { SchedulerConfig, TransactionObserver } from '../scheduler/index.ts';
 import type { ParticipantCaller } from '../targets/index.ts';
 import type { LeaderTask, LoggingPart } from './leader-tasks.ts';
-import type { StorageConfig, StoragePorts } from './open-storage.ts';
+import type { StorageConfig, StorageDeps } from './open-storage.ts';
 
 /** Known once the log is open, and sent first on every peer connection. */
 export interface ReplicaSelf {
@@ -25,7 +25,7 @@ export interface EngineFeature extends MachineFeature {
   readonly observer?: TransactionObserver | undefined;
 }
 
-export interface ReplicaPorts extends StoragePorts {
+export interface ReplicaDeps extends StorageDeps {
   readonly features?: readonly EngineFeature[];
   /** Called after the observers of the features. */
   readonly observers?: readonly TransactionObserver[];
@@ -37,7 +37,7 @@ export interface ReplicaPorts extends StoragePorts {
   };
   readonly caller: ParticipantCaller;
   /** Identifies the node at a declared address. If absent, the leader adds no members by itself. */
-  readonly probe?: (address: string) => Promise<Finding>;
+  readonly probe?: (address: string) => Promise<ProbeResult>;
   /** If absent, alerts are only recorded. */
   readonly alerts?: AlertSender;
   /** Loggers for the lines that are not about storage. Defaults to `logger`. */

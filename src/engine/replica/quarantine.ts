@@ -29,7 +29,7 @@ export class Quarantine {
   }
 
   /** To be called whenever the state has changed. */
-  look(): void {
+  refresh(): void {
     if (this.#isActive || this.#generation !== this.#deps.store.generation) this.read();
   }
 

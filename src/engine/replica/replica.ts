@@ -30,7 +30,7 @@ import {
   type ForwardTransport,
   forwardLateResult,
   LocalCoordinator,
-  Questions,
+  PeerRpc,
   RemoteWaits,
 } from '../operations/index.ts';
 import { createPatterns } from '../patterns/index.ts';
@@ -56,7 +56,7 @@ import {
 import { Targets } from '../targets/index.ts';
 import { sizeOfCommand } from '../wire/index.ts';
 import type { Copies } from './copies.ts';
-import { keepRoom } from './disk-space.ts';
+import { manageDiskSpace } from './disk-space.ts';
 import { requireNotDiverged, stopAsDiverged } from './diverged.ts';
 import { engineTasks } from './engine-tasks.ts';
 import { expiryHorizonMs } from './expiry-horizon.ts';
@@ -71,7 +71,7 @@ import { REBUILD_MARK, restartWith } from './marks.ts';
 import { membership } from './membership.ts';
 import { MigrationWatch } from './migration-watch.ts';
 import { openStorage } from './open-storage.ts';
-import type { ReplicaConfig, ReplicaPorts } from './ports.ts';
+import type { ReplicaConfig, ReplicaDeps } from './ports.ts';
 import { Quarantine } from './quarantine.ts';
 import { ReplicatedMachine } from './replicated-machine.ts';
 import type { StartCheck } from './start-check.ts';
@@ -85,7 +85,7 @@ export class LocalReplica {
   readonly wasStateDamaged: boolean;
   readonly raft: RaftNode<Command>;
   readonly scheduler: Scheduler;
-  readonly questions: Questions;
+  readonly rpc: PeerRpc;
   readonly targets: Targets;
   readonly alerts: AlertManager | undefined;
   readonly coordinator: LocalCoordinator;
@@ -99,7 +99,7 @@ export class LocalReplica {
   readonly startCheck: StartCheck;
   readonly migration: MigrationWatch;
   readonly handOver: HandOver = new HandOver(this);
-  readonly #ports: ReplicaPorts;
+  readonly #deps: ReplicaDeps;
   readonly #config: ReplicaConfig;
   readonly #execution: LeaderExecution;
   readonly #remoteWaits: RemoteWaits;
@@ -114,11 +114,11 @@ export class LocalReplica {
   #stopping: Promise<void> | undefined;
 
   /** @throws {LogError, StoreError} for problems that need an operator. */
-  static async open(ports: ReplicaPorts, config: ReplicaConfig): Promise<LocalReplica> {
+  static async open(deps: ReplicaDeps, config: ReplicaConfig): Promise<LocalReplica> {
     const running: { replica?: LocalReplica } = {};
     const lostEarly: LostRecord[] = [];
-    await requireNotDiverged(ports.files, config.directory);
-    const storage = await openStorage(ports, config, {
+    await requireNotDiverged(deps.files, config.directory);
+    const storage = await openStorage(deps, config, {
       durableIndex: () => running.replica?.raft.durableIndex ?? Number.POSITIVE_INFINITY,
       flushed: (appliedIndex) => running.replica?.compactBehind(appliedIndex),
       fetchHistory: async (range, index) =>
@@ -130,36 +130,36 @@ export class LocalReplica {
         else running.replica.#lostRecords.check(record);
       },
     });
-    running.replica = new LocalReplica(ports, config, storage);
+    running.replica = new LocalReplica(deps, config, storage);
     for (const record of lostEarly) running.replica.#lostRecords.check(record);
     return running.replica;
   }
 
   private constructor(
-    ports: ReplicaPorts,
+    deps: ReplicaDeps,
     config: ReplicaConfig,
     storage: Awaited<ReturnType<typeof openStorage>>,
   ) {
     const { opened, identity, log, store } = storage;
-    this.#ports = ports;
+    this.#deps = deps;
     this.#config = config;
     this.identity = identity;
     this.bootId = opened.bootId;
     this.log = log;
     this.store = store;
     this.wasStateDamaged = storage.wasStateDamaged;
-    const { transport, forward } = ports.connect({ identity, bootId: opened.bootId });
-    const { clock, random, logger, raftObserver, features = [], observers = [] } = ports;
+    const { transport, forward } = deps.connect({ identity, bootId: opened.bootId });
+    const { clock, random, logger, raftObserver, features = [], observers = [] } = deps;
     this.#observer = combineObservers([
       ...features.flatMap((one) => one.observer ?? []),
       ...observers,
     ]);
     const fatal: Fatal = (error, context) => this.#fatal(error, context);
     this.#execution = this.#makeExecution();
-    this.questions = this.#makeQuestions(forward);
+    this.rpc = this.#makeRpc(forward);
     const checks = integrityChecks(
       this,
-      { ports, config, fatal, forward },
+      { deps, config, fatal, forward },
       storage,
       this.#consensus(),
     );
@@ -199,7 +199,7 @@ export class LocalReplica {
     this.quarantine = new Quarantine({ store, isPending, released, logger, fatal });
     this.migration = new MigrationWatch(store, logger);
     this.monitor = this.#makeMonitor();
-    const parts = membership(this, ports, config);
+    const parts = membership(this, deps, config);
     ({ members: this.members, management: this.management, preference: this.preference } = parts);
     this.coordinator = this.#makeCoordinator(forward);
     this.#tasks = this.#makeTasks(source, fatal);
@@ -207,9 +207,14 @@ export class LocalReplica {
   }
 
   start(): void {
-    this.quarantine.look();
-    this.raft.onInstalled(() => this.quarantine.look());
-    keepRoom(this, this.#config.store, (index) => this.raft.compact(index), this.#ports.logger);
+    this.quarantine.refresh();
+    this.raft.onInstalled(() => this.quarantine.refresh());
+    manageDiskSpace(
+      this,
+      this.#config.store,
+      (index) => this.raft.compact(index),
+      this.#deps.logger,
+    );
     this.migration.start(this.admin);
     this.raft.start();
     this.startCheck.start();
@@ -252,9 +257,9 @@ export class LocalReplica {
     const target = flushedIndex - trailingEntries;
     if (target - this.#compactedTo < Math.max(1, trailingEntries / 8)) return;
     this.#compactedTo = target;
-    this.#ports.logger.debug({ index: target }, 'old log entries are being deleted');
+    this.#deps.logger.debug({ index: target }, 'old log entries are being deleted');
     this.raft.compact(target).catch((error: unknown) => {
-      this.#ports.logger.warn(
+      this.#deps.logger.warn(
         { error: String(error), target },
         'old log entries could not be deleted',
       );
@@ -263,10 +268,10 @@ export class LocalReplica {
 
   /** For a damaged state, writes a rebuild mark before the process ends. */
   #fatal(error: Error, context: Readonly<Record<string, unknown>>): void {
-    if (isStateLost(error)) restartWith(REBUILD_MARK, this.#ports, this.#config.directory, context);
+    if (isStateLost(error)) restartWith(REBUILD_MARK, this.#deps, this.#config.directory, context);
     else if (error instanceof DivergedLogError)
-      stopAsDiverged(this.#ports, this.#config.directory, error);
-    else this.#ports.fatal(error, context);
+      stopAsDiverged(this.#deps, this.#config.directory, error);
+    else this.#deps.fatal(error, context);
   }
 
   /** Contains an observer's error, which would otherwise end every node at the same entry. */
@@ -275,19 +280,19 @@ export class LocalReplica {
       watch();
     } catch (error) {
       if (error instanceof StoreError) throw error;
-      this.#ports.logger.error({ error }, 'an observer of entries has failed; nothing else stops');
+      this.#deps.logger.error({ error }, 'an observer of entries has failed; nothing else stops');
     }
   }
 
   #loggerOf(module: LoggingPart): Logger {
-    return this.#ports.loggerOf?.(module) ?? this.#ports.logger;
+    return this.#deps.loggerOf?.(module) ?? this.#deps.logger;
   }
 
   #machine(fatal: Fatal): ReplicatedMachine {
     return new ReplicatedMachine({
       store: this.store,
       execution: this.#execution,
-      clock: this.#ports.clock,
+      clock: this.#deps.clock,
       sliceMsMax: this.#config.raft.applySliceMsMax,
       fatal,
       onApplied: (entry) => {
@@ -302,7 +307,7 @@ export class LocalReplica {
         }
         if (this.#leadingTerm !== undefined) this.#remoteWaits.applied(entry);
         this.scheduler.onApplied(entry);
-        this.quarantine.look();
+        this.quarantine.refresh();
         this.#observe(() => this.monitor.applied(entry));
         this.coordinator.applied(entry);
         this.comparison.applied(entry);
@@ -319,7 +324,7 @@ export class LocalReplica {
       onNoop: (term) => {
         if (term !== this.#leadingTerm) return;
         this.#execution.lead(term, this.#copies.lead(term));
-        this.quarantine.look();
+        this.quarantine.refresh();
         this.#tasks.lead(term);
       },
     });
@@ -351,7 +356,7 @@ export class LocalReplica {
   }
 
   #makeCoordinator(forward: ForwardTransport): LocalCoordinator {
-    const { clock } = this.#ports;
+    const { clock } = this.#deps;
     return new LocalCoordinator(
       { nodeId: this.identity.nodeId, bootId: this.bootId },
       {
@@ -362,20 +367,20 @@ export class LocalReplica {
         logTimeNowMs: () => this.raft.logTimeNowMs(),
         commitsEachResult: () =>
           this.#config.scheduler.commitEachResult && this.admin.isAtLeast(INTEGRITY_VERSION),
-        knowsHeaderOptions: () => this.admin.isAvailable,
-        knowsLeases: () => clusterVersionOf(this.store.apply.configuration) >= INTEGRITY_VERSION,
+        supportsHeaderOptions: () => this.admin.isAvailable,
+        supportsLeases: () => clusterVersionOf(this.store.apply.configuration) >= INTEGRITY_VERSION,
         isAtLeast: (version) => this.admin.isAtLeast(version),
         isQuarantined: () => this.quarantine.isActive,
         onLateResult: (gid, result) => this.scheduler.acceptResult(gid, result),
-        onAnswer: (from, answer) => this.comparison.answered(from, answer),
-        onQuestion: (_from, request, reply) => void this.questions.serve(request, reply),
+        onComparisonResponse: (from, response) => this.comparison.onResponse(from, response),
+        onRpc: (_from, request, reply) => void this.rpc.serve(request, reply),
       },
       this.#config.coordinator,
     );
   }
 
   #makeTasks(source: TransactionSource, fatal: Fatal): LeaderTasks {
-    const { clock, features = [] } = this.#ports;
+    const { clock, features = [] } = this.#deps;
     const deps: RetentionDeps = {
       clock,
       source,
@@ -414,7 +419,7 @@ export class LocalReplica {
   #makeMonitor(): Monitor {
     return new Monitor({
       store: this.store,
-      clock: this.#ports.clock,
+      clock: this.#deps.clock,
       nowMs: () => this.raft.logTimeNowMs(),
       isQuarantined: () => this.quarantine.isActive,
       conditionOf: (target) => this.targets.conditionOf(target),
@@ -424,14 +429,14 @@ export class LocalReplica {
   #makeExecution(): LeaderExecution {
     const { raft, outageProbationMs } = this.#config;
     return new LeaderExecution(
-      new Machine({ features: this.#ports.features ?? [] }),
+      new Machine({ features: this.#deps.features ?? [] }),
       {
-        clock: this.#ports.clock,
+        clock: this.#deps.clock,
         read: (key) => this.store.apply.get(key),
         fullTargets: () => this.scheduler.backlog.fullTargets(),
         isQuarantined: () => this.quarantine.isActive && this.admin.isAtLeast(COPIES_VERSION),
         clusterVersion: () => this.admin.clusterVersion,
-        executed: this.#ports.onExecuted,
+        executed: this.#deps.onExecuted,
       },
       {
         entryBytesMax: raft.entryBytesMax,
@@ -442,11 +447,11 @@ export class LocalReplica {
     );
   }
 
-  #makeQuestions(forward: ForwardTransport): Questions {
-    return new Questions({
+  #makeRpc(forward: ForwardTransport): PeerRpc {
+    return new PeerRpc({
       nodeId: this.identity.nodeId,
       forward,
-      clock: this.#ports.clock,
+      clock: this.#deps.clock,
       raft: this.#consensus(),
       leaderTimeoutMs: this.#config.coordinator.readTimeoutMs,
     });
@@ -454,34 +459,34 @@ export class LocalReplica {
 
   #makeTargets(): Targets {
     return new Targets({
-      caller: this.#ports.caller,
-      clock: this.#ports.clock,
+      caller: this.#deps.caller,
+      clock: this.#deps.clock,
       nowMs: () => this.raft.logTimeNowMs(),
       admin: this.admin,
-      questions: this.questions,
+      rpc: this.rpc,
       throttle: () => this.scheduler.throttle,
     });
   }
 
   #makeAlertManager(): AlertManager | undefined {
-    const { clock, alerts: sender } = this.#ports;
-    const { admin, questions } = this;
+    const { clock, alerts: sender } = this.#deps;
+    const { admin, rpc } = this;
     const nowMs = (): number => this.raft.logTimeNowMs();
-    const ports = {
+    const deps = {
       clock,
       nowMs,
       logger: this.#loggerOf('alerts'),
       sender,
       admin,
-      questions,
+      rpc,
       scheduler: () => this.scheduler,
     };
     const { alerts } = this.#config;
-    return alerts === undefined ? undefined : new AlertManager(ports, alerts);
+    return alerts === undefined ? undefined : new AlertManager(deps, alerts);
   }
 
   #makeScheduler(source: TransactionSource, forward: ForwardTransport): Scheduler {
-    const { clock, random, caller } = this.#ports;
+    const { clock, random, caller } = this.#deps;
     const logger = this.#loggerOf('txn');
     return new Scheduler(
       {

@@ -20,7 +20,7 @@ import {
 import type { AppliedEntry } from '../commands/index.ts';
 import { collectionOfKey, gidOfChangedKey, type Key, ORIGIN_KEY } from '../state/index.ts';
 import type { Store } from '../store/index.ts';
-import { applyEffects, makeChange } from './effects.ts';
+import { applyChange, applyEffects } from './effects.ts';
 import type { LeaderExecution } from './leader-execution.ts';
 
 export interface ReplicatedMachineDeps {
@@ -85,8 +85,8 @@ export class ReplicatedMachine implements StateMachine {
 
   async #applyAll(entries: readonly Entry[]): Promise<void> {
     const { store, clock, sliceMsMax } = this.#deps;
-    const room = store.apply.backpressure();
-    if (room !== undefined) await room;
+    const backpressure = store.apply.backpressure();
+    if (backpressure !== undefined) await backpressure;
     let startMs = clock.monotonicMs();
     for (const [at, entry] of entries.entries()) {
       this.#applyOne(entry);
@@ -101,7 +101,7 @@ export class ReplicatedMachine implements StateMachine {
     const { index, term, timeMs } = entry;
     assertThat(index === store.apply.appliedIndex + 1, 'entries are applied without a gap');
     assertThat(term >= store.apply.appliedTerm, 'the applied term never decreases');
-    const applied = entry.kind === 'commands' ? this.#makeChanges(entry) : undefined;
+    const applied = entry.kind === 'commands' ? this.#applyChanges(entry) : undefined;
     store.apply.commitBatch({
       index,
       term,
@@ -120,12 +120,12 @@ export class ReplicatedMachine implements StateMachine {
     if (entry.kind === 'noop') onNoop(term);
   }
 
-  #makeChanges(entry: CommandsEntry): AppliedEntry {
+  #applyChanges(entry: CommandsEntry): AppliedEntry {
     const { execution, store } = this.#deps;
     const executed = execution.find(entry);
-    if (executed === undefined) return this.#readChanges(entry);
+    if (executed === undefined) return this.#decodeAndApply(entry);
     for (const change of executed.changes) {
-      makeChange(change, store.apply);
+      applyChange(change, store.apply);
       if (change.kind === 'put') this.#noteCollection(change.key);
       else if (change.kind === 'reindex')
         this.#deps.onReindexed?.(change.name, change.before, change.after, entry.timeMs);
@@ -141,7 +141,7 @@ export class ReplicatedMachine implements StateMachine {
   }
 
   /** Decodes the changes, because this node did not execute the entry or has stepped down since. */
-  #readChanges({ index, term, timeMs, commands: [content] }: CommandsEntry): AppliedEntry {
+  #decodeAndApply({ index, term, timeMs, commands: [content] }: CommandsEntry): AppliedEntry {
     if (content === undefined) throw new Error(`entry ${index} is empty`);
     const { apply } = this.#deps.store;
     const changedGids: string[] = [];

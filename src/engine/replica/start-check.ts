@@ -24,7 +24,7 @@ import {
   type Transport,
 } from '../../raft/index.ts';
 import { sessionBootOf } from '../execution/index.ts';
-import type { Questions } from '../operations/index.ts';
+import type { PeerRpc } from '../operations/index.ts';
 import type { Store } from '../store/index.ts';
 import { areQuorum, type Copies, type Copy, parseCopies } from './copies.ts';
 import { type EntryId, isFromRivalLeader, type LeaderLog, parseEntryId } from './log-comparison.ts';
@@ -40,7 +40,7 @@ export interface StartCheckDeps {
   readonly lastEntry: EntryId | undefined;
   readonly store: Store;
   readonly raft: () => Pick<RaftNode, 'status' | 'readIndex' | 'durableIndex'>;
-  readonly questions: Questions;
+  readonly rpc: PeerRpc;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly fatal: Fatal;
@@ -55,7 +55,7 @@ interface LogEnd {
   readonly lastLogIndex: number;
 }
 
-interface Heard {
+interface PeerReport {
   /**
    * The end of the peer's log. Undefined if it is recovering, or its version does not report it.
    */
@@ -65,28 +65,28 @@ interface Heard {
   readonly bootId: number | undefined;
   readonly isCopy: boolean;
   /** The copies that were reported to the peer. */
-  readonly told: readonly Copy[];
+  readonly reportedCopies: readonly Copy[];
 }
 
 type Fields = Readonly<Record<string, unknown>>;
 
-const QUESTION = 'startCheck';
+const REQUEST_KIND = 'startCheck';
 const RETRY_MS = 25;
 /**
  * How many election timeouts a response stays valid. A peer that has responded and died must not
  * block elections for long.
  */
-const ANSWER_COUNTS_FOR = 1;
+const REPORT_VALID_TIMEOUTS = 1;
 /**
  * For how many election timeouts votes are withheld at most. Only a peer that no other node reaches
  * could block elections longer.
  */
-const HOLDS_VOTES_FOR = 10;
+const VOTE_HOLD_TIMEOUTS = 10;
 
 export class StartCheck {
   readonly #deps: StartCheckDeps;
-  readonly #heard = new Map<NodeId, Heard>();
-  readonly #asking = new Set<NodeId>();
+  readonly #reports = new Map<NodeId, PeerReport>();
+  readonly #querying = new Set<NodeId>();
   #phase: 'checking' | 'verified' | 'stopped' | 'diverged' = 'checking';
   #startedAtMs = 0;
   #isReading = false;
@@ -102,7 +102,7 @@ export class StartCheck {
   constructor(deps: StartCheckDeps) {
     this.#deps = deps;
     this.#lastEntry = parseEntryId(deps.lastEntry);
-    deps.questions.answer(QUESTION, (question) => this.#respond(question));
+    deps.rpc.handle(REQUEST_KIND, (request) => this.#respond(request));
   }
 
   get isUnverifiedCopy(): boolean {
@@ -118,11 +118,11 @@ export class StartCheck {
         'the data directory is a copy, and may be out of date; this node serves when it has caught up, and votes before that only if all other voters answer (docs/deployment.md)',
       );
     }
-    this.#look();
+    this.#poll();
   }
 
   /** Checks for catch-up now, instead of at the next poll. */
-  hasten(): void {
+  checkNow(): void {
     if (this.#phase === 'checking') void this.#catchUp();
   }
 
@@ -143,7 +143,7 @@ export class StartCheck {
   }
 
   /** A peer has seen a later boot of this node. If this process was verified, it was replaced. */
-  calledOutdated(): void {
+  onLaterBootSeen(): void {
     this.#rolledBack({ reason: 'a peer knows a later start' });
   }
 
@@ -177,8 +177,8 @@ export class StartCheck {
   #copies(): readonly Copy[] {
     const { nodeId, bootId, isCopy } = this.#deps;
     if (!isCopy) return [];
-    const others = [...this.#heard].flatMap(([id, heard]) =>
-      heard.isCopy && heard.bootId !== undefined ? { nodeId: id, bootId: heard.bootId } : [],
+    const others = [...this.#reports].flatMap(([id, report]) =>
+      report.isCopy && report.bootId !== undefined ? { nodeId: id, bootId: report.bootId } : [],
     );
     return [{ nodeId, bootId }, ...others];
   }
@@ -187,11 +187,13 @@ export class StartCheck {
   #knowsCopies({ from, fromBoot }: Message): boolean {
     const copies = this.#copies();
     if (!areQuorum(copies, this.#deps.raft().status().configuration)) return true;
-    const heard = this.#heard.get(from);
-    if (heard?.bootId === undefined) return heard !== undefined;
-    const wasTold = (copy: Copy): boolean =>
-      heard.told.some(({ nodeId, bootId }) => nodeId === copy.nodeId && bootId === copy.bootId);
-    return heard.bootId === fromBoot && copies.every(wasTold);
+    const report = this.#reports.get(from);
+    if (report?.bootId === undefined) return report !== undefined;
+    const wasReported = (copy: Copy): boolean =>
+      report.reportedCopies.some(
+        ({ nodeId, bootId }) => nodeId === copy.nodeId && bootId === copy.bootId,
+      );
+    return report.bootId === fromBoot && copies.every(wasReported);
   }
 
   #mayElect(candidate: LogEnd, peer: NodeId): boolean {
@@ -200,58 +202,56 @@ export class StartCheck {
     const voters = this.#otherVoters(raft().status().configuration);
     if (isCopy) {
       return voters.every((id) => {
-        const end = this.#heard.get(id)?.end;
+        const end = this.#reports.get(id)?.end;
         return end !== undefined && !isBehind(candidate, end);
       });
     }
     const nowMs = clock.monotonicMs();
-    if (nowMs - this.#startedAtMs >= HOLDS_VOTES_FOR * electionTimeoutMs) return true;
-    if (voters.includes(peer) && !this.#heard.has(peer)) return false;
-    return [...this.#heard.values()].every(
+    if (nowMs - this.#startedAtMs >= VOTE_HOLD_TIMEOUTS * electionTimeoutMs) return true;
+    if (voters.includes(peer) && !this.#reports.has(peer)) return false;
+    return [...this.#reports.values()].every(
       ({ end, atMs }) =>
         end === undefined ||
-        nowMs - atMs > ANSWER_COUNTS_FOR * electionTimeoutMs ||
+        nowMs - atMs > REPORT_VALID_TIMEOUTS * electionTimeoutMs ||
         !isBehind(candidate, end),
     );
   }
 
-  #look(): void {
+  #poll(): void {
     if (this.#phase !== 'checking') return;
     const { clock, raft } = this.#deps;
     const { configuration, leaderId } = raft().status();
     this.#deps.copies.note(this.#copies());
-    for (const id of this.#otherVoters(configuration)) void this.#ask(id);
+    for (const id of this.#otherVoters(configuration)) void this.#query(id);
     if (leaderId !== undefined) void this.#catchUp();
-    this.#cancel = clock.after(RETRY_MS, () => this.#look());
+    this.#cancel = clock.after(RETRY_MS, () => this.#poll());
   }
 
-  async #ask(id: NodeId): Promise<void> {
-    const { nodeId, bootId, questions, raft, clock, electionTimeoutMs } = this.#deps;
-    const ageMs = clock.monotonicMs() - (this.#heard.get(id)?.atMs ?? Number.NEGATIVE_INFINITY);
+  async #query(id: NodeId): Promise<void> {
+    const { nodeId, bootId, rpc, raft, clock, electionTimeoutMs } = this.#deps;
+    const ageMs = clock.monotonicMs() - (this.#reports.get(id)?.atMs ?? Number.NEGATIVE_INFINITY);
     const mustCompare = !this.#isLogCompared && id === raft().status().leaderId;
-    if (this.#asking.has(id) || (ageMs < electionTimeoutMs / 4 && !mustCompare)) return;
-    this.#asking.add(id);
-    const told = this.#copies();
+    if (this.#querying.has(id) || (ageMs < electionTimeoutMs / 4 && !mustCompare)) return;
+    this.#querying.add(id);
+    const reportedCopies = this.#copies();
     const lastEntry = mustCompare ? this.#lastEntry : undefined;
-    const question = { kind: QUESTION, nodeId, copies: told, lastEntry };
-    const answer = questions.isOlder(id)
-      ? {}
-      : await questions.ask(id, question, electionTimeoutMs / 2);
-    this.#asking.delete(id);
-    if (typeof answer !== 'object' || answer === null) return;
-    const response = answer as Fields;
+    const request = { kind: REQUEST_KIND, nodeId, copies: reportedCopies, lastEntry };
+    const reply = rpc.isOlder(id) ? {} : await rpc.call(id, request, electionTimeoutMs / 2);
+    this.#querying.delete(id);
+    if (typeof reply !== 'object' || reply === null) return;
+    const response = reply as Fields;
     const { sessionBoot, lastLogTerm, lastLogIndex } = response;
     if (typeof sessionBoot === 'number' && sessionBoot >= bootId) {
       this.#rolledBack({ peer: id, reason: `boot ${sessionBoot} has a session already` });
     }
     const isKnown = typeof lastLogTerm === 'number' && typeof lastLogIndex === 'number';
     const end = isKnown ? { lastLogTerm, lastLogIndex } : undefined;
-    this.#heard.set(id, {
+    this.#reports.set(id, {
       end,
       atMs: clock.monotonicMs(),
       bootId: typeof response['bootId'] === 'number' ? response['bootId'] : undefined,
       isCopy: response['isCopy'] === true,
-      told,
+      reportedCopies,
     });
     if (this.#phase !== 'checking') return;
     this.#deps.copies.note(this.#copies());
@@ -276,7 +276,7 @@ export class StartCheck {
     const { leaderId } = raft().status();
     if (this.#isReading || this.#mustWaitForQuarantine()) return;
     if (leaderId !== undefined && leaderId !== nodeId && !this.#isLogCompared) {
-      void this.#ask(leaderId);
+      void this.#query(leaderId);
       return;
     }
     this.#isReading = true;
@@ -335,11 +335,11 @@ export class StartCheck {
     }
   }
 
-  async #compare(theirs: EntryId | undefined): Promise<'consistent' | 'diverged' | 'notLeader'> {
+  async #compare(peerEntry: EntryId | undefined): Promise<'consistent' | 'diverged' | 'notLeader'> {
     const { log, raft } = this.#deps;
     if (raft().status().role !== 'leader') return 'notLeader';
-    if (theirs === undefined) return 'consistent';
-    return (await isFromRivalLeader(theirs, { log, raft: raft() })) ? 'diverged' : 'consistent';
+    if (peerEntry === undefined) return 'consistent';
+    return (await isFromRivalLeader(peerEntry, { log, raft: raft() })) ? 'diverged' : 'consistent';
   }
 
   #ownEnd(): LogEnd {

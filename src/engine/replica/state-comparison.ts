@@ -21,11 +21,11 @@
 import { asError } from '../../base/errors.ts';
 import type { Cancel, Clock, Fatal, Logger } from '../../base/ports.ts';
 import { type Configuration, type LogIndex, memberIds, type NodeId } from '../../raft/index.ts';
-import type { AppliedEntry, Comparison, ComparisonAnswer } from '../commands/index.ts';
+import type { AppliedEntry, Comparison, ComparisonResponse } from '../commands/index.ts';
 import type { Consensus } from '../operations/index.ts';
 import { HISTORY_INDEXES, type Key, type KeyRange, restOfKind } from '../state/index.ts';
 import { checksumOfRange, type Store, type StoreConfig, StoreError } from '../store/index.ts';
-import { judge } from './verdict.ts';
+import { compareChecksums } from './verdict.ts';
 
 export interface StateComparisonDeps {
   readonly nodeId: NodeId;
@@ -36,8 +36,8 @@ export interface StateComparisonDeps {
   readonly logger: Logger;
   readonly fatal: Fatal;
   /** False if the disk is nearly full, so that comparison entries should not use up the rest. */
-  readonly hasRoom: () => boolean;
-  readonly send: (to: NodeId, answer: ComparisonAnswer) => void;
+  readonly hasDiskSpace: () => boolean;
+  readonly send: (to: NodeId, response: ComparisonResponse) => void;
   readonly rebuild: (context: Readonly<Record<string, unknown>>) => void;
 }
 
@@ -56,11 +56,11 @@ interface Round {
   readonly range: Comparison['range'];
   /** The node that was wrong about this range in the previous round (SC1). */
   readonly suspect: NodeId | undefined;
-  readonly answers: Map<NodeId, ComparisonAnswer>;
+  readonly responses: Map<NodeId, ComparisonResponse>;
 }
 
 /** The last comparison request that was applied here, and its context. */
-interface Asked {
+interface AppliedRequest {
   readonly index: LogIndex;
   readonly atMs: number;
   readonly generation: number;
@@ -87,7 +87,7 @@ export class StateComparison {
   readonly #next: Record<'live' | 'history', Key> = { live: '', history: '' };
   #last: 'live' | 'history' = 'history';
   #round: Round | undefined;
-  #asked: Asked | undefined;
+  #lastRequest: AppliedRequest | undefined;
   /** When the last order to any node was applied here. */
   #orderedAtMs = Number.NEGATIVE_INFINITY;
   #isProposing = false;
@@ -121,14 +121,14 @@ export class StateComparison {
     const { store, clock, consensus, logger, rebuild } = this.#deps;
     if (this.#mustObey(comparison.rebuild)) {
       this.stop();
-      const context = { comparedIndex: this.#asked?.index };
+      const context = { comparedIndex: this.#lastRequest?.index };
       logger.error(context, 'the state differs from that of the majority; it will be rebuilt');
       rebuild(context);
       return;
     }
     if (comparison.rebuild !== undefined) this.#orderedAtMs = clock.monotonicMs();
     const { generation, apply } = store;
-    this.#asked = {
+    this.#lastRequest = {
       index,
       atMs: clock.monotonicMs(),
       generation,
@@ -136,32 +136,32 @@ export class StateComparison {
     };
     const { term: currentTerm, leaderId, recovering } = consensus.leadership();
     if (term !== currentTerm || leaderId === undefined || recovering || this.#isReading) return;
-    void this.#answer(leaderId, index, comparison.range);
+    void this.#respond(leaderId, index, comparison.range);
   }
 
   #mustObey(order: Comparison['rebuild']): boolean {
     const { nodeId, bootId, store, clock } = this.#deps;
-    const asked = this.#asked;
+    const request = this.#lastRequest;
     return (
       order?.nodeId === nodeId &&
       order.bootId === bootId &&
-      order.index === asked?.index &&
-      asked.generation === store.generation &&
-      asked.configuration === store.apply.configuration &&
-      clock.monotonicMs() - asked.atMs <= ORDER_INTERVALS_MAX * this.#config.compareIntervalMs
+      order.index === request?.index &&
+      request.generation === store.generation &&
+      request.configuration === store.apply.configuration &&
+      clock.monotonicMs() - request.atMs <= ORDER_INTERVALS_MAX * this.#config.compareIntervalMs
     );
   }
 
-  async #answer(leaderId: NodeId, index: LogIndex, range: Comparison['range']): Promise<void> {
+  async #respond(leaderId: NodeId, index: LogIndex, range: Comparison['range']): Promise<void> {
     const { nodeId, bootId, store, send, fatal } = this.#deps;
     this.#isReading = true;
     try {
       const { checksum, next } = await checksumOfRange(store, range);
       this.#last = range.gte < HISTORY_INDEXES.gte ? 'live' : 'history';
       this.#next[this.#last] = next;
-      const answer = { index, bootId, checksum };
-      if (leaderId === nodeId) this.answered(nodeId, answer);
-      else send(leaderId, answer);
+      const response = { index, bootId, checksum };
+      if (leaderId === nodeId) this.onResponse(nodeId, response);
+      else send(leaderId, response);
     } catch (error) {
       // The store has reported it if it is damage. A read that failed says nothing about what is
       // stored.
@@ -174,11 +174,11 @@ export class StateComparison {
 
   // ---------------------------------------------------------------------------------- the leader
 
-  answered(from: NodeId, answer: ComparisonAnswer): void {
+  onResponse(from: NodeId, response: ComparisonResponse): void {
     const round = this.#round;
-    if (round?.index !== answer.index) return;
-    round.answers.set(from, answer);
-    if (!this.#members().every((id) => round.answers.has(id))) return;
+    if (round?.index !== response.index) return;
+    round.responses.set(from, response);
+    if (!this.#members().every((id) => round.responses.has(id))) return;
     this.#stats.completeCount += 1;
     this.#endRound(round);
   }
@@ -188,7 +188,7 @@ export class StateComparison {
     this.#cancel = this.#deps.clock.after(this.#config.compareIntervalMs, () => {
       this.#schedule();
       if (this.#round !== undefined) this.#endRound(this.#round);
-      this.#ask({ range: this.#nextRange(), rebuild: undefined });
+      this.#request({ range: this.#nextRange(), rebuild: undefined });
     });
   }
 
@@ -203,10 +203,10 @@ export class StateComparison {
     return { ...range, limit: compareKeysMax, bytesMax };
   }
 
-  #ask(comparison: Comparison, suspect?: NodeId): void {
-    const { consensus, hasRoom } = this.#deps;
+  #request(comparison: Comparison, suspect?: NodeId): void {
+    const { consensus, hasDiskSpace } = this.#deps;
     if (this.#isStopped || this.#isProposing || !consensus.leadership().isLeader) return;
-    if (this.#members().length < 2 || !hasRoom()) return;
+    if (this.#members().length < 2 || !hasDiskSpace()) return;
     this.#isProposing = true;
     // An unscheduled comparison also gets a full interval for its responses.
     this.#schedule();
@@ -215,18 +215,18 @@ export class StateComparison {
       // The responses to an order are not checked. Otherwise, if it is not obeyed, requests would
       // follow each other without a pause.
       if (!result.accepted || comparison.rebuild !== undefined) return;
-      this.#round = { index: result.index, range: comparison.range, suspect, answers: new Map() };
+      this.#round = { index: result.index, range: comparison.range, suspect, responses: new Map() };
     });
   }
 
-  #endRound({ index, range, suspect, answers }: Round): void {
+  #endRound({ index, range, suspect, responses }: Round): void {
     const { store, logger } = this.#deps;
     this.#round = undefined;
-    const verdict = judge(answers, store.apply.configuration, this.#deps.nodeId);
+    const verdict = compareChecksums(responses, store.apply.configuration, this.#deps.nodeId);
     if (verdict.kind === 'equal') return;
     this.#stats.differentCount += 1;
     const checksums = Object.fromEntries(
-      [...answers].map(([id, { checksum }]) => [id, checksum.toString(16)]),
+      [...responses].map(([id, { checksum }]) => [id, checksum.toString(16)]),
     );
     if (verdict.kind === 'undecided') {
       this.#stats.undecidedCount += 1;
@@ -241,20 +241,20 @@ export class StateComparison {
       { comparedIndex: index, checksums, wrongNodeId: nodeId },
       'the state of a node differs from that of the majority',
     );
-    if (this.#isAnotherRebuilding(answers)) return;
-    const bootId = answers.get(nodeId)?.bootId;
+    if (this.#isAnotherRebuilding(responses)) return;
+    const bootId = responses.get(nodeId)?.bootId;
     if (nodeId === suspect && bootId !== undefined) {
-      this.#ask({ range, rebuild: { nodeId, bootId, index } });
+      this.#request({ range, rebuild: { nodeId, bootId, index } });
     } else if (suspect === undefined) {
-      this.#ask({ range, rebuild: undefined }, nodeId);
+      this.#request({ range, rebuild: undefined }, nodeId);
     }
   }
 
-  #isAnotherRebuilding(answers: Round['answers']): boolean {
+  #isAnotherRebuilding(responses: Round['responses']): boolean {
     const { clock, store } = this.#deps;
     const sinceMs = clock.monotonicMs() - this.#orderedAtMs;
     if (sinceMs > REBUILD_INTERVALS * this.#config.compareIntervalMs) return false;
-    return store.apply.configuration.voters.some((id) => !answers.has(id));
+    return store.apply.configuration.voters.some((id) => !responses.has(id));
   }
 
   #members(): readonly NodeId[] {

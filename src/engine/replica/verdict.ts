@@ -17,14 +17,18 @@ export type Verdict =
   | { readonly kind: 'wrong'; readonly nodeId: NodeId }
   | { readonly kind: 'undecided'; readonly reason: string };
 
-export function judge(answers: Checksums, configuration: Configuration, leaderId: NodeId): Verdict {
+export function compareChecksums(
+  responses: Checksums,
+  configuration: Configuration,
+  leaderId: NodeId,
+): Verdict {
   const { voters, outgoing } = configuration;
-  const members = memberIds(configuration).filter((id) => answers.has(id));
-  const checksumOf = (id: NodeId): bigint | undefined => answers.get(id)?.checksum;
-  const given = members.map(checksumOf).filter((checksum) => checksum !== undefined);
-  if (new Set(given).size <= 1) return { kind: 'equal' };
+  const members = memberIds(configuration).filter((id) => responses.has(id));
+  const checksumOf = (id: NodeId): bigint | undefined => responses.get(id)?.checksum;
+  const checksums = members.map(checksumOf).filter((checksum) => checksum !== undefined);
+  if (new Set(checksums).size <= 1) return { kind: 'equal' };
   if (outgoing.length > 0) return undecided('the members are changing');
-  const agreed = given.find(
+  const agreed = checksums.find(
     (checksum) => 2 * voters.filter((id) => checksumOf(id) === checksum).length > voters.length,
   );
   if (agreed === undefined) return undecided('no majority of the voters agrees');

@@ -160,7 +160,7 @@ export function followsOverload(transaction: Transaction, row: number): boolean 
 }
 
 /** Whether continue-as-new has replaced the rows since the call started. */
-export function isOfEarlierRun({ state }: Transaction, call: StartedCall): boolean {
+export function isFromEarlierRun({ state }: Transaction, call: StartedCall): boolean {
   return call.generation !== state.lineage?.generation;
 }
 

@@ -22,7 +22,7 @@ import {
   branchCall,
   type CallEnd,
   followsOverload,
-  isOfEarlierRun,
+  isFromEarlierRun,
   isWithdrawn,
   progressOf,
   resultOf,
@@ -30,10 +30,10 @@ import {
   withValues,
 } from './branch-call.ts';
 import type { SchedulerConfig } from './config.ts';
-import { keyedResult, momentOf, verdictOf } from './keyed-calls.ts';
-import type { SchedulerPorts } from './ports.ts';
+import { clockReadingsOf, keyedResult, verdictOf } from './keyed-calls.ts';
+import type { SchedulerDeps } from './ports.ts';
 import type { Run } from './run.ts';
-import { isLightRoute, type Room, TargetPlaces } from './target-places.ts';
+import { type Capacity, isLightRoute, TargetSlots } from './target-places.ts';
 
 export interface CallEvents {
   /** `result` is undefined if nothing was sent, or the result is lost. */
@@ -46,25 +46,25 @@ export interface CallEvents {
   waitingCount(): number;
   isCrowded(): boolean;
   /** Returns the free capacity for more transactions. */
-  room(): Room;
+  capacity(): Capacity;
   /** A target that the transaction waits for may have capacity again. */
   wake(gid: string): void;
 }
 
 /** The earliest retry of a transaction for which the throttle has no slot. */
-const NO_PLACE_DELAY_MS = 1_000;
+const NO_SLOT_DELAY_MS = 1_000;
 
 type NotSent = Extract<CallOutcome, { kind: 'notSent' }>;
 
 export class Calls {
-  readonly #ports: SchedulerPorts;
+  readonly #deps: SchedulerDeps;
   readonly #config: SchedulerConfig;
   readonly #events: CallEvents;
   readonly #throttle: TargetThrottle;
   #term = 0;
   /** Changes with leadership, to detect calls of an earlier term. */
   #leadershipId = 0;
-  readonly #places: TargetPlaces;
+  readonly #slots: TargetSlots;
   // eslint-disable-next-line no-restricted-syntax -- Empty while the leader has its lease.
   readonly #waitingForLease = new Set<Run>();
   #cancelLeasePoll: Cancel | undefined;
@@ -72,16 +72,16 @@ export class Calls {
   #paused = false;
 
   constructor(
-    ports: SchedulerPorts,
+    deps: SchedulerDeps,
     config: SchedulerConfig,
     throttle: TargetThrottle,
     events: CallEvents,
   ) {
     this.#throttle = throttle;
-    this.#ports = ports;
+    this.#deps = deps;
     this.#config = config;
     this.#events = events;
-    this.#places = new TargetPlaces(config.dueEntriesMax);
+    this.#slots = new TargetSlots(config.dueEntriesMax);
   }
 
   /** Calls in progress, also those that this node began when it led before. */
@@ -106,7 +106,7 @@ export class Calls {
 
   stop(): void {
     this.#leadershipId += 1;
-    this.#places.clear();
+    this.#slots.clear();
     this.#waitingForLease.clear();
     this.#cancelLeasePoll?.();
     this.#cancelLeasePoll = undefined;
@@ -125,28 +125,28 @@ export class Calls {
       run.waitsForLease = false;
       this.#waitingForLease.delete(run);
     }
-    let lookMs: number | undefined;
+    let wakeMs: number | undefined;
     for (const row of rows) {
       if (run.inflight.size >= this.#config.callsPerTransactionMax) {
         // Capacity is freed when a call ends.
         break;
       }
       const { target, path } = run.destinationOf(row);
-      if (this.#hasRoom(run, target)) {
+      if (this.#hasCapacity(run, target)) {
         const isRetry = followsOverload(run.transaction, row);
         const route = this.#throttle.routeOf(target, path, isRetry, nowMs);
         if (this.#isAdmitted(run, route, nowMs)) this.#call(run, pattern, { row, route }, nowMs);
       }
       const deferredMs = run.deferred?.get(target);
       if (deferredMs !== undefined && deferredMs > nowMs) {
-        lookMs = Math.min(lookMs ?? deferredMs, deferredMs);
+        wakeMs = Math.min(wakeMs ?? deferredMs, deferredMs);
       }
     }
-    return lookMs;
+    return wakeMs;
   }
 
   /** Whether the transaction may start one more call to the target (CL2). */
-  #hasRoom(run: Run, target: string): boolean {
+  #hasCapacity(run: Run, target: string): boolean {
     const takenCount = run.callsAt.get(target)?.count ?? 0;
     const leftCount = this.#config.callsPerTransactionMax - run.inflight.size;
     return takenCount === 0 || takenCount < leftCount;
@@ -156,8 +156,8 @@ export class Calls {
   #isDeferred(run: Run, target: string, route: Route, nowMs: number): boolean {
     if ((run.deferred?.get(target) ?? 0) > nowMs) return true;
     if (run.callsAt.has(target)) return false;
-    const free = this.#events.room();
-    if (this.#places.hasRoom(target, free)) return false;
+    const free = this.#events.capacity();
+    if (this.#slots.hasCapacity(target, free)) return false;
     if (isLightRoute(route.inflight, run.memoryBytes, free)) return false;
     this.#defer(run, target, 0);
     return true;
@@ -169,12 +169,12 @@ export class Calls {
     if (!this.#isDeferred(run, target, route, nowMs)) {
       const verdict = this.#throttle.admit(route, run.gid, run.stalledSinceMs, nowMs);
       if (verdict === 'start') return true;
-      this.#ports.observer?.heldBack(run.gid, target);
+      this.#deps.observer?.heldBack(run.gid, target);
       if (verdict === 'heldBack') {
         run.heldBackAt = (run.heldBackAt ?? new Set<Route>()).add(route);
         return false;
       }
-      this.#defer(run, target, NO_PLACE_DELAY_MS);
+      this.#defer(run, target, NO_SLOT_DELAY_MS);
     }
     run.isDeferred = true;
     this.#throttle.deferred(route, run.gid, nowMs);
@@ -191,7 +191,7 @@ export class Calls {
       route: route.route,
       term: this.#term,
     });
-    const request = this.#ports.observer?.withContext(bare, run.transaction) ?? bare;
+    const request = this.#deps.observer?.withContext(bare, run.transaction) ?? bare;
     const { target } = route.target.record;
     const call: StartedCall = {
       row,
@@ -215,36 +215,37 @@ export class Calls {
     run.started.add(row);
     this.#began(run, row, target);
     const permits = route.began();
-    let isUnderWay = true;
-    const over = (outcome?: CallOutcome): void => {
-      if (!isUnderWay) return;
-      isUnderWay = false;
-      this.#over(run, row, target, leadershipId === this.#leadershipId);
+    let isInFlight = true;
+    const finish = (outcome?: CallOutcome): void => {
+      if (!isInFlight) return;
+      isInFlight = false;
+      this.#finished(run, row, target, leadershipId === this.#leadershipId);
       leaveQueue();
       this.#throttle.ended(route, permits, request.url, outcome);
     };
     try {
-      this.#ports.observer?.callBegan(request);
-      this.#ports.caller.call(request, mayWrite, (outcome) => {
-        if (outcome.kind === 'notSent') this.#ports.observer?.callNotSent(request, outcome.reason);
-        over(outcome);
+      this.#deps.observer?.callBegan(request);
+      this.#deps.caller.call(request, mayWrite, (outcome) => {
+        if (outcome.kind === 'notSent') this.#deps.observer?.callNotSent(request, outcome.reason);
+        finish(outcome);
         const result = this.#events.guard(run, () =>
           outcome.kind === 'notSent'
             ? this.#notSent(run, target, outcome)
             : this.#resultOf(run, pattern, { request, call }, outcome),
         );
         if (leadershipId !== this.#leadershipId) {
-          if (result !== undefined) this.#ports.forwardResult(run.gid, result);
+          if (result !== undefined) this.#deps.forwardResult(run.gid, result);
           return;
         }
         this.#events.ended(run, result);
         if (outcome.kind !== 'notSent') {
-          for (const gid of this.#places.next(target, this.#events.room())) this.#events.wake(gid);
+          for (const gid of this.#slots.next(target, this.#events.capacity()))
+            this.#events.wake(gid);
         }
       });
     } catch (error) {
       // Something may have been sent, so the row stays in `started`.
-      over();
+      finish();
       throw error;
     }
     if (transport.hasQueued && !route.unsent.has(run.gid)) route.unsent.set(run.gid, nowMs);
@@ -255,27 +256,27 @@ export class Calls {
     const { row } = call;
     const leadershipId = this.#leadershipId;
     const direction = run.transaction.state.status;
-    const askedAtMs = progressOf(run.transaction, row).retryAtMs;
+    const initialRetryAtMs = progressOf(run.transaction, row).retryAtMs;
     const { rulesVersion } = this.#throttle;
     return () => {
       if (!this.#throttle.mayWrite(target, rulesVersion)) return false;
-      if (isOfEarlierRun(run.transaction, call)) return false;
+      if (isFromEarlierRun(run.transaction, call)) return false;
       const wanted =
         leadershipId === this.#leadershipId && run.transaction.state.status === direction;
-      const writtenMs = this.#ports.logTimeNowMs();
+      const writtenMs = this.#deps.logTimeNowMs();
       const { retryAtMs } = progressOf(run.transaction, row);
-      const postponed = retryAtMs !== askedAtMs && (retryAtMs ?? 0) > writtenMs;
+      const postponed = retryAtMs !== initialRetryAtMs && (retryAtMs ?? 0) > writtenMs;
       if (!wanted || postponed || isWithdrawn(run.transaction, call) || !this.#hasLease()) {
         return false;
       }
       const { key } = progressOf(run.transaction, row);
       if (key !== undefined) {
         // The key may have expired while the call was queued.
-        const at = momentOf(this.#ports, call.term, writtenMs);
+        const at = clockReadingsOf(this.#deps, call.term, writtenMs);
         if (verdictOf(run.transaction, row, at) !== 'call' && !call.mayBeSent) return false;
         call.mayBeSent = true;
         call.mayBeForgotten = mayBeForgotten(key, at, false);
-        call.steadySinceMs = this.#ports.clockEvidence?.()?.steadySinceMs;
+        call.steadySinceMs = this.#deps.clockEvidence?.()?.steadySinceMs;
       }
       call.atMs = writtenMs;
       return true;
@@ -289,13 +290,13 @@ export class Calls {
     if (calls === undefined) {
       const bytes = run.memoryBytes;
       run.callsAt.set(target, { count: 1, bytes });
-      this.#places.take(target, bytes);
+      this.#slots.take(target, bytes);
     } else {
       calls.count += 1;
     }
   }
 
-  #over(run: Run, row: number, target: string, current: boolean): void {
+  #finished(run: Run, row: number, target: string, current: boolean): void {
     this.#inflightCount -= 1;
     run.inflight.delete(row);
     const calls = run.callsAt.get(target);
@@ -303,7 +304,7 @@ export class Calls {
     calls.count -= 1;
     if (calls.count > 0) return;
     run.callsAt.delete(target);
-    if (current) this.#places.giveBack(target, calls.bytes);
+    if (current) this.#slots.release(target, calls.bytes);
   }
 
   #resultOf(
@@ -312,9 +313,9 @@ export class Calls {
     { request, call }: { readonly request: BranchCall; readonly call: StartedCall },
     outcome: CallEnd,
   ): BranchResult | undefined {
-    if (isOfEarlierRun(run.transaction, call)) {
+    if (isFromEarlierRun(run.transaction, call)) {
       const { attempt } = call;
-      this.#ports.observer?.callEnded({
+      this.#deps.observer?.callEnded({
         call: request,
         end: outcome,
         attempt,
@@ -323,10 +324,10 @@ export class Calls {
       return undefined;
     }
     const end = withValues(run.transaction, call.row, outcome);
-    const nowMs = this.#ports.logTimeNowMs();
+    const nowMs = this.#deps.logTimeNowMs();
     const plain = resultOf(run.transaction, pattern, call, end, {
       nowMs,
-      random: this.#ports.random.next(),
+      random: this.#deps.random.next(),
       capMs: this.#config.retryIntervalMsMax,
     });
     const computed =
@@ -335,7 +336,7 @@ export class Calls {
         : keyedResult(run.transaction, request, call, plain);
     const { attempt, retryAtMs } = computed;
     const retryInMs = retryAtMs === undefined ? undefined : Math.max(0, retryAtMs - nowMs);
-    this.#ports.observer?.callEnded({ call: request, end, attempt, retryInMs });
+    this.#deps.observer?.callEnded({ call: request, end, attempt, retryInMs });
     return computed;
   }
 
@@ -349,9 +350,9 @@ export class Calls {
   }
 
   #defer(run: Run, target: string, retryAfterMs: number): void {
-    const nowMs = this.#ports.logTimeNowMs();
+    const nowMs = this.#deps.logTimeNowMs();
     run.deferred ??= new Map();
-    this.#places.wait(target, run.gid);
+    this.#slots.wait(target, run.gid);
     if ((run.deferred.get(target) ?? 0) > nowMs) return;
     const { refusedCallDelayMsMin, refusedCallsPerSecondMax } = this.#config;
     const paceMs = (1000 * this.#events.waitingCount()) / refusedCallsPerSecondMax;
@@ -364,13 +365,13 @@ export class Calls {
       paceMs,
       Math.min(longerMs, this.#config.retryIntervalMsMax),
     );
-    run.deferred.set(target, nowMs + leastMs * (1 + this.#ports.random.next()));
+    run.deferred.set(target, nowMs + leastMs * (1 + this.#deps.random.next()));
   }
 
   // ---------------------------------------------------------------------------------- lease
 
   #hasLease(): boolean {
-    return !this.#paused && this.#ports.lease();
+    return !this.#paused && this.#deps.lease();
   }
 
   #waitForLease(run: Run): void {
@@ -380,7 +381,7 @@ export class Calls {
   }
 
   #pollLease(): void {
-    this.#cancelLeasePoll ??= this.#ports.clock.after(this.#config.leasePollMs, () => {
+    this.#cancelLeasePoll ??= this.#deps.clock.after(this.#config.leasePollMs, () => {
       this.#cancelLeasePoll = undefined;
       if (!this.#hasLease()) {
         this.#pollLease();

@@ -16,12 +16,12 @@ import { asError } from '../../base/errors.ts';
 import { SlotMap } from '../../base/slot-map.ts';
 import { isParked, parkedUntilMs } from '../execution/index.ts';
 import {
+  type ClockReadings,
   checkInputs,
   earlyByMs,
   hasKeys,
   isOwnCall,
-  type KeyMoment,
-  mayAnswerRepeat,
+  mayBeResponseToRetry,
   type NextActions,
   type Pattern,
   recordedResults,
@@ -33,16 +33,16 @@ import { Calls } from './calls.ts';
 import type { SchedulerConfig } from './config.ts';
 import {
   type AdvanceCommand,
+  clockReadingsOf,
   gated,
-  momentOf,
   notRepeatedResult,
   verdictOf,
   withKeyChanges,
 } from './keyed-calls.ts';
-import type { ProposeOutcome, SchedulerPorts } from './ports.ts';
+import type { ProposeOutcome, SchedulerDeps } from './ports.ts';
 import { type LeaderCommand, needsNoRecording, type Outstanding, type Run } from './run.ts';
-import type { Room } from './target-places.ts';
-import { WideTurns } from './wide-turns.ts';
+import type { Capacity } from './target-places.ts';
+import { WidePacer } from './wide-turns.ts';
 
 /**
  * While cluster time is ahead of the wall clocks, they may be corrected at any moment. So a date is
@@ -58,14 +58,14 @@ const NO_ROWS: readonly number[] = [];
 /** Callbacks that report the state of a run after it was driven. */
 export interface DriverEvents {
   /** Work is in progress; evaluate again at `wakeMs` if nothing happens before. */
-  busy(run: Run, lookMs: number | undefined): void;
+  busy(run: Run, wakeMs: number | undefined): void;
   /** Nothing is in progress, so the run may leave memory until `wakeMs` or a command. */
-  resting(run: Run, lookMs: number | undefined): void;
+  idle(run: Run, wakeMs: number | undefined): void;
   /** How many transactions wait for a due time in memory, and whether that is the limit. */
   waitingCount(): number;
   isCrowded(): boolean;
   /** Returns the free capacity for more transactions. */
-  room(): Room;
+  capacity(): Capacity;
   /** A target that the transaction waits for may have capacity again. */
   wake(gid: string): void;
 }
@@ -73,12 +73,12 @@ export interface DriverEvents {
 type ToRecord = NonNullable<NextActions['record']>;
 
 export class Driver {
-  readonly #ports: SchedulerPorts;
+  readonly #deps: SchedulerDeps;
   readonly #config: SchedulerConfig;
   readonly #events: DriverEvents;
   readonly #throttle: TargetThrottle;
   readonly #calls: Calls;
-  readonly #wide: WideTurns<Run>;
+  readonly #wide: WidePacer<Run>;
 
   #leading = false;
   #term = 0;
@@ -89,17 +89,17 @@ export class Driver {
   readonly #proposed = new SlotMap<number, Run[]>();
 
   constructor(
-    ports: SchedulerPorts,
+    deps: SchedulerDeps,
     config: SchedulerConfig,
     throttle: TargetThrottle,
     events: DriverEvents,
   ) {
     this.#throttle = throttle;
-    this.#ports = ports;
+    this.#deps = deps;
     this.#config = config;
     this.#events = events;
-    this.#wide = new WideTurns(ports.clock, (run) => this.#look(run));
-    this.#calls = new Calls(ports, config, throttle, {
+    this.#wide = new WidePacer(deps.clock, (run) => this.#evaluate(run));
+    this.#calls = new Calls(deps, config, throttle, {
       ended: (run, result) => {
         if (result !== undefined) this.accept(run, result);
         this.drive(run);
@@ -108,7 +108,7 @@ export class Driver {
       guard: (run, step) => this.#guard(run, step),
       waitingCount: () => events.waitingCount(),
       isCrowded: () => events.isCrowded(),
-      room: () => events.room(),
+      capacity: () => events.capacity(),
       wake: (gid) => events.wake(gid),
     });
   }
@@ -149,7 +149,7 @@ export class Driver {
     if (run.isWide) {
       this.#wide.add(run);
     } else {
-      this.#look(run);
+      this.#evaluate(run);
     }
   }
 
@@ -166,7 +166,7 @@ export class Driver {
 
   /** Holds a call's result from any node. A success or failure is never replaced. */
   accept(run: Run, result: BranchResult): void {
-    if (mayAnswerRepeat(run.transaction, result, this.#term)) return;
+    if (mayBeResponseToRetry(run.transaction, result, this.#term)) return;
     const before = run.held.get(result.row)?.outcome;
     const ended = before === 'success' || before === 'failure';
     if (!ended && !needsNoRecording(run.transaction, result)) {
@@ -174,43 +174,43 @@ export class Driver {
     }
   }
 
-  #look(run: Run): void {
+  #evaluate(run: Run): void {
     run.heldBackAt = undefined;
     run.isDeferred = false;
-    if (run.isFinal && run.isAtRest) {
-      this.#throttle.looked(run.gid);
-      this.#events.resting(run, undefined);
+    if (run.isFinal && run.isIdle) {
+      this.#throttle.evaluated(run.gid);
+      this.#events.idle(run, undefined);
       return;
     }
-    const nowMs = this.#ports.logTimeNowMs();
-    let lookMs = this.#guard(run, () => this.#advance(run, nowMs));
+    const nowMs = this.#deps.logTimeNowMs();
+    let wakeMs = this.#guard(run, () => this.#advance(run, nowMs));
     if (run.fault !== undefined) {
-      lookMs = this.#park(run, run.fault, nowMs);
+      wakeMs = this.#park(run, run.fault, nowMs);
     }
     // Without the lease the run keeps its slot, or the whole backlog would be read one by one.
-    if (!run.waitsForLease) this.#throttle.looked(run.gid, run.heldBackAt, run.isDeferred);
-    if (run.isAtRest) {
-      this.#postpone(run, lookMs, nowMs);
+    if (!run.waitsForLease) this.#throttle.evaluated(run.gid, run.heldBackAt, run.isDeferred);
+    if (run.isIdle) {
+      this.#postpone(run, wakeMs, nowMs);
     }
-    run.lookAtMs = lookMs === undefined ? undefined : Math.max(lookMs, nowMs + 1);
-    if (run.isAtRest) {
-      this.#events.resting(run, run.lookAtMs);
+    run.wakeAtMs = wakeMs === undefined ? undefined : Math.max(wakeMs, nowMs + 1);
+    if (run.isIdle) {
+      this.#events.idle(run, run.wakeAtMs);
     } else {
-      this.#events.busy(run, run.lookAtMs);
+      this.#events.busy(run, run.wakeAtMs);
     }
   }
 
   /** Does what is due now. Returns when to evaluate again if nothing happens before. */
   #advance(run: Run, nowMs: number): number | undefined {
     run.actions = undefined;
-    const pattern = this.#ports.patterns[run.transaction.definition.type];
+    const pattern = this.#deps.patterns[run.transaction.definition.type];
     if (pattern === undefined || run.fault !== undefined) {
       return undefined;
     }
     if (isParked(run.transaction, nowMs)) {
       return earliest(run.transaction.state.parked?.untilMs, this.#recordHeld(run, nowMs));
     }
-    const earlyMs = earlyByMs(run.transaction, nowMs, this.#ports.timeAheadMs?.() ?? 0);
+    const earlyMs = earlyByMs(run.transaction, nowMs, this.#deps.timeAheadMs?.() ?? 0);
     if (earlyMs > 0) {
       const ageMs = Math.max(DATE_RECHECK_MS_MIN, nowMs - run.transaction.state.createTimeMs);
       return earliest(
@@ -221,7 +221,7 @@ export class Driver {
     const actions = this.#nextActions(run, pattern, nowMs);
     run.actions = actions;
     const gate = hasKeys(run.transaction)
-      ? gated(run, actions.call, this.#momentAt(nowMs), this.#config.callsPerTransactionMax)
+      ? gated(run, actions.call, this.#clockReadingsAt(nowMs), this.#config.callsPerTransactionMax)
       : undefined;
     // Parked after its announcement, a call that cannot be made would count as possibly sent.
     for (const row of gate?.announced ?? NO_ROWS) checkInputs(run.transaction, row);
@@ -234,8 +234,8 @@ export class Driver {
     return earliest(actions.waitUntilMs, recordMs, callMs);
   }
 
-  #momentAt(nowMs: number): KeyMoment {
-    return momentOf(this.#ports, this.#term, nowMs);
+  #clockReadingsAt(nowMs: number): ClockReadings {
+    return clockReadingsOf(this.#deps, this.#term, nowMs);
   }
 
   /** Asks the pattern what is next. Rows that end without a call do so at once, and it asks again. */
@@ -243,18 +243,20 @@ export class Driver {
     for (;;) {
       const actions = pattern.next(run.transaction, nowMs, run);
       const { branches } = run.transaction.definition;
-      const isFree = (row: number): boolean => branches[row]?.url === '';
+      const hasNoUrl = (row: number): boolean => branches[row]?.url === '';
       const isStuck = (row: number): boolean =>
         run.transaction.state.branches[row]?.key !== undefined &&
-        verdictOf(run.transaction, row, this.#momentAt(nowMs)) === 'stuck';
-      const ended = run.isDeciding ? [] : actions.call.filter((row) => isFree(row) || isStuck(row));
+        verdictOf(run.transaction, row, this.#clockReadingsAt(nowMs)) === 'stuck';
+      const ended = run.isDeciding
+        ? []
+        : actions.call.filter((row) => hasNoUrl(row) || isStuck(row));
       if (ended.length === 0) {
         return actions;
       }
       for (const row of ended) {
-        const resultOf = isFree(row) ? emptyUrlResult : notRepeatedResult;
+        const resultOf = hasNoUrl(row) ? emptyUrlResult : notRepeatedResult;
         run.started.add(row);
-        run.held.set(row, resultOf(run.transaction, row, this.#momentAt(nowMs)));
+        run.held.set(row, resultOf(run.transaction, row, this.#clockReadingsAt(nowMs)));
       }
     }
   }
@@ -268,7 +270,7 @@ export class Driver {
     } catch (thrown) {
       const error = asError(thrown);
       run.fault = error.message;
-      this.#ports.drivingFailed?.(run.transaction, error);
+      this.#deps.drivingFailed?.(run.transaction, error);
       return undefined;
     }
   }
@@ -299,9 +301,9 @@ export class Driver {
     // during the election comes first. That includes the sending of a message whose client gave no
     // URL to ask.
     const { branches } = run.transaction.definition;
-    const asksNobody = ({ row }: BranchResult): boolean =>
+    const hasNoCheckBack = ({ row }: BranchResult): boolean =>
       isOwnCall(branches[row]) && branches[row]?.url === '';
-    const timeDecided = record.decision !== undefined && record.results.every(asksNobody);
+    const timeDecided = record.decision !== undefined && record.results.every(hasNoCheckBack);
     const isEarly = nowMs < this.#graceEndsMs && run.outstanding === undefined;
     if (timeDecided && record.decision.to !== 'succeed' && isEarly) {
       return this.#graceEndsMs;
@@ -321,12 +323,12 @@ export class Driver {
   }
 
   /** When memory cannot hold all wake-up times, the log stores that of a blocked transaction. */
-  #postpone(run: Run, lookMs: number | undefined, nowMs: number): void {
+  #postpone(run: Run, wakeMs: number | undefined, nowMs: number): void {
     if (run.heldBackAt !== undefined) return;
     const { status, dueMs } = run.transaction.state;
     const isOverdue = dueMs !== undefined && dueMs <= nowMs;
-    if (isOverdue && lookMs !== undefined && lookMs > nowMs && this.#events.isCrowded()) {
-      const untilMs = Math.ceil(lookMs);
+    if (isOverdue && wakeMs !== undefined && wakeMs > nowMs && this.#events.isCrowded()) {
+      const untilMs = Math.ceil(wakeMs);
       this.#propose(run, { kind: 'postpone', gid: run.gid, expectStatus: status, untilMs }, nowMs);
     }
   }
@@ -342,7 +344,7 @@ export class Driver {
     const outstanding: Outstanding = { command, index: undefined };
     run.outstanding = outstanding;
     const leadershipId = this.#leadershipId;
-    this.#ports.proposer.propose(command, (outcome) => {
+    this.#deps.proposer.propose(command, (outcome) => {
       if (leadershipId === this.#leadershipId && run.outstanding === outstanding) {
         this.#proposedAs(run, outstanding, outcome);
       }
@@ -399,7 +401,7 @@ export class Driver {
   #backOff(run: Run): void {
     const delayMs = backoffMs(run.refusedCount, this.#config.proposeRetryMs, PROPOSE_RETRY_MS_MAX);
     run.refusedCount += 1;
-    run.proposeNotBeforeMs = this.#ports.logTimeNowMs() + delayMs;
+    run.proposeNotBeforeMs = this.#deps.logTimeNowMs() + delayMs;
   }
 }
 

@@ -29,14 +29,14 @@ export class DueHeap {
     const position = this.#positions.get(entry.gid);
     if (position === undefined) {
       this.#entries.push(entry);
-      this.#rise(this.#entries.length - 1, entry);
+      this.#siftUp(this.#entries.length - 1, entry);
       return;
     }
     const before = this.#entries[position];
     if (before !== undefined && entry.atMs > before.atMs) {
-      this.#sink(position, entry);
+      this.#siftDown(position, entry);
     } else {
-      this.#rise(position, entry);
+      this.#siftUp(position, entry);
     }
   }
 
@@ -50,9 +50,9 @@ export class DueHeap {
     const last = this.#entries.pop();
     if (last !== undefined && removed !== undefined && position < this.#entries.length) {
       if (last.atMs > removed.atMs) {
-        this.#sink(position, last);
+        this.#siftDown(position, last);
       } else {
-        this.#rise(position, last);
+        this.#siftUp(position, last);
       }
     }
     return true;
@@ -65,13 +65,13 @@ export class DueHeap {
     const lastMs = Float64Array.from(this.#entries, ({ atMs }) => atMs).sort()[count - 1] ?? -1;
     const entries = this.#entries;
     const dropped: HeapEntry[] = [];
-    let room = count - entries.filter(({ atMs }) => atMs < lastMs).length;
+    let capacity = count - entries.filter(({ atMs }) => atMs < lastMs).length;
     this.clear();
     for (const entry of entries) {
-      if (entry.atMs > lastMs || (entry.atMs === lastMs && room === 0)) {
+      if (entry.atMs > lastMs || (entry.atMs === lastMs && capacity === 0)) {
         dropped.push(entry);
       } else {
-        if (entry.atMs === lastMs) room -= 1;
+        if (entry.atMs === lastMs) capacity -= 1;
         this.set(entry);
       }
     }
@@ -83,7 +83,7 @@ export class DueHeap {
     this.#positions.clear();
   }
 
-  #rise(from: number, entry: HeapEntry): void {
+  #siftUp(from: number, entry: HeapEntry): void {
     let position = from;
     while (position > 0) {
       const parentPosition = (position - 1) >> 1;
@@ -97,7 +97,7 @@ export class DueHeap {
     this.#place(position, entry);
   }
 
-  #sink(from: number, entry: HeapEntry): void {
+  #siftDown(from: number, entry: HeapEntry): void {
     let position = from;
     for (;;) {
       let childPosition = 2 * position + 1;

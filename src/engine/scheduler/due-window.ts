@@ -29,7 +29,7 @@ const SLEEP_MS_MAX = 1000;
 /** After entries were dropped, at least this long passes before the index is read again. */
 const REREAD_MS_MIN = 5000;
 
-export interface DueWindowPorts {
+export interface DueWindowDeps {
   readonly clock: Clock;
   readonly nowMs: () => number;
   readonly readDue: (
@@ -47,12 +47,12 @@ export interface DueWindowPorts {
 }
 
 export class DueWindow {
-  readonly #ports: DueWindowPorts;
+  readonly #deps: DueWindowDeps;
   readonly #config: SchedulerConfig;
   /** The transactions that are being driven. */
   readonly #driven = new DueHeap();
   /** The idle transactions, which only wait. */
-  readonly #resting = new DueHeap();
+  readonly #idle = new DueHeap();
   readonly #heldBack = new DueHeap();
   #open = false;
   #hasRefilled = false;
@@ -74,23 +74,23 @@ export class DueWindow {
   #cancelTimer: Cancel | undefined;
   #armedForMs = Number.POSITIVE_INFINITY;
 
-  constructor(ports: DueWindowPorts, config: SchedulerConfig) {
-    this.#ports = ports;
+  constructor(deps: DueWindowDeps, config: SchedulerConfig) {
+    this.#deps = deps;
     this.#config = config;
   }
 
   /** The number of idle transactions. */
-  get restingCount(): number {
-    return this.#resting.size;
+  get idleCount(): number {
+    return this.#idle.size;
   }
 
   get size(): number {
-    return this.#driven.size + this.#resting.size;
+    return this.#driven.size + this.#idle.size;
   }
 
   /** True if there are as many entries as are left after some were dropped. */
   get isCrowded(): boolean {
-    return this.#resting.size >= this.#keptAtBound;
+    return this.#idle.size >= this.#keptAtBound;
   }
 
   get #keptAtBound(): number {
@@ -107,12 +107,12 @@ export class DueWindow {
   }
 
   /** The earliest wake-up time in the window. */
-  get nextLookMs(): number {
+  get nextWakeMs(): number {
     return this.#first()?.atMs ?? Number.POSITIVE_INFINITY;
   }
 
   /** Returns the transaction's wake-up time, if it is in the window. */
-  lookAtMs(gid: string): number | undefined {
+  wakeAtMs(gid: string): number | undefined {
     return this.#get(gid)?.atMs;
   }
 
@@ -129,7 +129,7 @@ export class DueWindow {
     this.#open = false;
     this.#readId += 1;
     this.#driven.clear();
-    this.#resting.clear();
+    this.#idle.clear();
     this.#heldBack.clear();
     this.#cursor = undefined;
     this.#readingToMs = Number.NEGATIVE_INFINITY;
@@ -139,7 +139,7 @@ export class DueWindow {
 
   /** Sets the wake-up time of a transaction that is being driven. */
   wake(gid: string, atMs: number): void {
-    this.#resting.delete(gid);
+    this.#idle.delete(gid);
     if (this.#driven.get(gid)?.atMs !== atMs) {
       this.#driven.set({ gid, atMs, dueMs: undefined });
       this.#arm();
@@ -147,16 +147,16 @@ export class DueWindow {
   }
 
   /** A transaction leaves memory. Without `atMs`, it waits only for a command. */
-  rest(gid: string, atMs: number | undefined, dueMs: number | undefined): void {
+  sleep(gid: string, atMs: number | undefined, dueMs: number | undefined): void {
     this.#driven.delete(gid);
     this.#heldBack.delete(gid);
     if (atMs === undefined || (dueMs !== undefined && atMs >= dueMs && this.#isAhead(dueMs))) {
-      this.#resting.delete(gid);
+      this.#idle.delete(gid);
       return;
     }
-    const before = this.#resting.get(gid);
+    const before = this.#idle.get(gid);
     if (before === undefined || before.atMs !== atMs || before.dueMs !== dueMs) {
-      this.#resting.set({ gid, atMs, dueMs });
+      this.#idle.set({ gid, atMs, dueMs });
       this.#dropAtBound();
       this.#arm();
     }
@@ -175,15 +175,15 @@ export class DueWindow {
   forget(gid: string): void {
     if (this.#heldBack.size > 0) this.#heldBack.delete(gid);
     this.#driven.delete(gid);
-    this.#resting.delete(gid);
+    this.#idle.delete(gid);
   }
 
   #get(gid: string): HeapEntry | undefined {
-    return this.#driven.get(gid) ?? this.#resting.get(gid) ?? this.#heldBack.get(gid);
+    return this.#driven.get(gid) ?? this.#idle.get(gid) ?? this.#heldBack.get(gid);
   }
 
   #first(): HeapEntry | undefined {
-    return earlier(earlier(this.#driven.first(), this.#resting.first()), this.#heldBack.first());
+    return earlier(earlier(this.#driven.first(), this.#idle.first()), this.#heldBack.first());
   }
 
   /** Whether a later refill will find an entry with this due time. */
@@ -194,16 +194,16 @@ export class DueWindow {
   }
 
   #dropAtBound(): void {
-    if (this.#resting.size <= this.#config.dueEntriesMax) {
+    if (this.#idle.size <= this.#config.dueEntriesMax) {
       return;
     }
-    const dropped = this.#resting.keepEarliest(this.#keptAtBound);
+    const dropped = this.#idle.keepEarliest(this.#keptAtBound);
     let lowestMs = this.#horizonMs;
     let firstAtMs = Number.POSITIVE_INFINITY;
     for (const entry of dropped) {
       if (entry.dueMs === undefined) {
         // The index does not have the entry, so it must stay.
-        this.#resting.set(entry);
+        this.#idle.set(entry);
       } else {
         lowestMs = Math.min(lowestMs, entry.dueMs);
         firstAtMs = Math.min(firstAtMs, entry.atMs);
@@ -211,7 +211,7 @@ export class DueWindow {
     }
     if (firstAtMs !== Number.POSITIVE_INFINITY) {
       // A time that is set already stays, or many drops could put it off forever.
-      const soonestMs = this.#ports.nowMs() + REREAD_MS_MIN;
+      const soonestMs = this.#deps.nowMs() + REREAD_MS_MIN;
       const nextMs = Math.max(soonestMs, Math.min(firstAtMs, this.#horizonMs));
       this.#rereadAtMs = Math.min(nextMs, this.#rereadAtMs ?? nextMs);
       this.#horizonMs = lowestMs;
@@ -225,7 +225,7 @@ export class DueWindow {
     if (!this.#open) {
       return;
     }
-    const nowMs = this.#ports.nowMs();
+    const nowMs = this.#deps.nowMs();
     const firstMs = this.#first()?.atMs ?? Number.POSITIVE_INFINITY;
     const atMs = Math.min(firstMs, nowMs + SLEEP_MS_MAX);
     if (this.#cancelTimer !== undefined && this.#armedForMs <= atMs) {
@@ -233,7 +233,7 @@ export class DueWindow {
     }
     this.#disarm();
     this.#armedForMs = atMs;
-    this.#cancelTimer = this.#ports.clock.after(Math.max(0, atMs - nowMs), () => {
+    this.#cancelTimer = this.#deps.clock.after(Math.max(0, atMs - nowMs), () => {
       this.#cancelTimer = undefined;
       this.#turn();
     });
@@ -246,26 +246,26 @@ export class DueWindow {
   }
 
   #turn(): void {
-    const nowMs = this.#ports.nowMs();
+    const nowMs = this.#deps.nowMs();
     for (let count = 0; count < this.#config.pageSize; count += 1) {
       const first = this.#first();
       if (first === undefined || first.atMs > nowMs) {
         break;
       }
       this.forget(first.gid);
-      this.#ports.onDue(first.gid, first.dueMs);
+      this.#deps.onDue(first.gid, first.dueMs);
     }
-    this.#ports.onDueEnd();
+    this.#deps.onDueEnd();
     this.#refill();
     this.#arm();
   }
 
   #refill(): void {
-    const nowMs = this.#ports.nowMs();
+    const nowMs = this.#deps.nowMs();
     const behind = this.#horizonMs < nowMs + this.#config.dueHorizonMs / 2;
-    const room = this.#config.dueEntriesMax - this.#resting.size;
+    const capacity = this.#config.dueEntriesMax - this.#idle.size;
     const reading = this.#readingToMs !== Number.NEGATIVE_INFINITY;
-    if (!this.#open || !behind || room <= 0 || reading || nowMs < (this.#rereadAtMs ?? 0)) {
+    if (!this.#open || !behind || capacity <= 0 || reading || nowMs < (this.#rereadAtMs ?? 0)) {
       return;
     }
     this.#rereadAtMs = undefined;
@@ -273,22 +273,22 @@ export class DueWindow {
     const readId = this.#readId;
     this.#readingToMs = toMs;
     const range = { fromMs: this.#horizonMs, toMs };
-    const limit = Math.min(room, this.#config.pageSize);
-    this.#ports.readDue(range, this.#cursor, limit).then(
+    const limit = Math.min(capacity, this.#config.pageSize);
+    this.#deps.readDue(range, this.#cursor, limit).then(
       (page) => {
         if (readId === this.#readId) {
           this.#refilled(page, toMs);
         }
       },
-      (error: unknown) => this.#ports.onError(error),
+      (error: unknown) => this.#deps.onError(error),
     );
   }
 
   #refilled(page: Page<DueEntry>, toMs: number): void {
     this.#readingToMs = Number.NEGATIVE_INFINITY;
     for (const { gid, dueMs } of page.items) {
-      if (this.#get(gid) === undefined && !this.#ports.isKnown(gid)) {
-        this.#resting.set({ gid, atMs: dueMs, dueMs });
+      if (this.#get(gid) === undefined && !this.#deps.isKnown(gid)) {
+        this.#idle.set({ gid, atMs: dueMs, dueMs });
         this.#hasRefilled = true;
       }
     }

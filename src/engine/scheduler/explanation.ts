@@ -22,11 +22,11 @@ export type Explanation =
   /** The transaction is queued, or is being read from the state. */
   | { readonly kind: 'queued' }
   /** Nothing is in progress. Without `wakeAtMs`, the transaction wakes at its due time. */
-  | { readonly kind: 'resting'; readonly lookAtMs: number | undefined }
+  | { readonly kind: 'resting'; readonly wakeAtMs: number | undefined }
   | {
       readonly kind: 'running';
       readonly waitingFor: string;
-      readonly lookAtMs: number | undefined;
+      readonly wakeAtMs: number | undefined;
       readonly lease: boolean;
       /** Rows with a call in flight or in its target's queue. */
       readonly inflight: readonly number[];
@@ -41,7 +41,7 @@ export function explainRun(run: Run, lease: boolean): Explanation {
   return {
     kind: 'running',
     waitingFor: run.waitingFor,
-    lookAtMs: run.lookAtMs,
+    wakeAtMs: run.wakeAtMs,
     lease,
     inflight: [...run.inflight].sort((a, b) => a - b),
     held: [...run.held.keys()].sort((a, b) => a - b),

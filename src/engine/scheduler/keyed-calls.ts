@@ -2,9 +2,9 @@
 // (patterns/keyed-steps.ts).
 
 import {
+  type ClockReadings,
   isLookup,
   isResolving,
-  type KeyMoment,
   leaseMsOf,
   mayBeForgotten,
   notRepeatedText,
@@ -21,25 +21,25 @@ import {
   type Transaction,
 } from '../transaction/index.ts';
 import { emptyUrlResult, progressOf, type StartedCall } from './branch-call.ts';
-import type { SchedulerPorts } from './ports.ts';
+import type { SchedulerDeps } from './ports.ts';
 import type { LeaderCommand, Run } from './run.ts';
 
 export type AdvanceCommand = Extract<LeaderCommand, { readonly kind: 'advance' }>;
 
-export function momentOf(ports: SchedulerPorts, term: number, nowMs: number): KeyMoment {
-  const { behindMs = 0, aheadUntilMs = 0 } = ports.clockEvidence?.() ?? {};
+export function clockReadingsOf(deps: SchedulerDeps, term: number, nowMs: number): ClockReadings {
+  const { behindMs = 0, aheadUntilMs = 0 } = deps.clockEvidence?.() ?? {};
   return {
     term,
     nowMs,
-    wallMs: Math.max(ports.clock.wallMs(), nowMs + behindMs),
-    aheadUntilMs: Math.max(aheadUntilMs, ports.recordedAheadUntilMs?.() ?? 0),
+    wallMs: Math.max(deps.clock.wallMs(), nowMs + behindMs),
+    aheadUntilMs: Math.max(aheadUntilMs, deps.recordedAheadUntilMs?.() ?? 0),
   };
 }
 
 type Verdict = 'call' | 'announce' | 'unsent' | 'stuck';
 
 /** The row has no call in progress, and no held result. */
-export function verdictOf(transaction: Transaction, row: number, at: KeyMoment): Verdict {
+export function verdictOf(transaction: Transaction, row: number, at: ClockReadings): Verdict {
   const { key } = progressOf(transaction, row);
   if (key === undefined) return 'call';
   const isOnlyToUndo = isResolving(transaction, row);
@@ -56,16 +56,17 @@ export function verdictOf(transaction: Transaction, row: number, at: KeyMoment):
 export function gated(
   run: Run,
   rows: readonly number[],
-  at: KeyMoment,
+  at: ClockReadings,
   callsMax: number,
 ): KeyChanges & { readonly call: readonly number[] } {
   const verdicts = rows.map((row) => verdictOf(run.transaction, row, at));
-  const those = (verdict: Verdict): number[] => rows.filter((_, one) => verdicts[one] === verdict);
+  const rowsWith = (verdict: Verdict): number[] =>
+    rows.filter((_, one) => verdicts[one] === verdict);
   const command = run.outstanding?.command;
   const withdrawn = (command?.kind === 'advance' && command.keys?.unsent) || [];
-  const call = those('call').filter((row) => !withdrawn.includes(row));
+  const call = rowsWith('call').filter((row) => !withdrawn.includes(row));
   const capacity = Math.max(call.length > 0 ? 0 : 1, callsMax - call.length - run.inflight.size);
-  return { call, announced: those('announce').slice(0, capacity), unsent: those('unsent') };
+  return { call, announced: rowsWith('announce').slice(0, capacity), unsent: rowsWith('unsent') };
 }
 
 /**
@@ -89,7 +90,7 @@ export function withKeyChanges(command: AdvanceCommand, changes?: KeyChanges): A
 export function notRepeatedResult(
   transaction: Transaction,
   row: number,
-  at: KeyMoment,
+  at: ClockReadings,
 ): BranchResult {
   return {
     ...emptyUrlResult(transaction, row, at),

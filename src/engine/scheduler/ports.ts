@@ -50,7 +50,7 @@ export interface Proposer {
   propose(command: Command, done: (outcome: ProposeOutcome) => void): void;
 }
 
-export interface SchedulerPorts {
+export interface SchedulerDeps {
   readonly clock: Clock;
   readonly random: Random;
   readonly source: TransactionSource;

@@ -4,13 +4,13 @@ import { backoffMs } from '../../base/backoff.ts';
 import { asError } from '../../base/errors.ts';
 import type { Cancel } from '../../base/ports.ts';
 import type { SchedulerConfig } from './config.ts';
-import type { SchedulerPorts } from './ports.ts';
+import type { SchedulerDeps } from './ports.ts';
 
 /** The delay after a batch: more may remain, or a large transaction ended the command early. */
 const BUSY_INTERVAL_MS = 100;
 
 export interface RetentionDeps
-  extends Pick<SchedulerPorts, 'clock' | 'source' | 'proposer' | 'fatal'> {
+  extends Pick<SchedulerDeps, 'clock' | 'source' | 'proposer' | 'fatal'> {
   /** What has expired by this time may be deleted. */
   readonly expiryHorizonMs: () => Promise<number>;
   /** If true, the archive deletes expired transactions, after it has stored them. */
@@ -47,7 +47,7 @@ export class Retention {
   }
 
   #sleep(delayMs: number): void {
-    this.#cancelTimer = this.#deps.clock.after(delayMs, () => this.#look());
+    this.#cancelTimer = this.#deps.clock.after(delayMs, () => this.#purge());
   }
 
   async #expired(): Promise<readonly string[]> {
@@ -56,7 +56,7 @@ export class Retention {
     return source.expired(untilMs, this.#config.purgeBatchMax);
   }
 
-  #look(): void {
+  #purge(): void {
     this.#expired().then(
       (gids) => {
         if (this.#isStopped) {

@@ -7,7 +7,7 @@
 // run").
 
 import type { Command } from '../commands/index.ts';
-import { isSuperseded, type Knowledge, type NextActions } from '../patterns/index.ts';
+import { isSuperseded, type NextActions, type UncommittedResults } from '../patterns/index.ts';
 import type { Route } from '../targets/index.ts';
 import {
   type Attempt,
@@ -42,7 +42,7 @@ export interface Outstanding {
   index: number | undefined;
 }
 
-export class Run implements Knowledge {
+export class Run implements UncommittedResults {
   readonly gid: string;
   transaction: Transaction;
   readonly drivenSinceAccepted: boolean;
@@ -71,7 +71,7 @@ export class Run implements Knowledge {
   actions: NextActions | undefined;
   /** The error that driving threw. The run will be parked, and its pattern is not called again. */
   fault: string | undefined;
-  lookAtMs: number | undefined;
+  wakeAtMs: number | undefined;
   memoryBytes: number;
   /** A cache by URL for wide runs, or each evaluation would parse the URLs of all waiting rows. */
   #destinations: Map<string, Destination> | undefined;
@@ -148,7 +148,7 @@ export class Run implements Knowledge {
   }
 
   /** Nothing is in progress: the run waits only for a time or a command. */
-  get isAtRest(): boolean {
+  get isIdle(): boolean {
     // A call whose result was lost is accounted for only once the transaction is parked.
     const isToBeParked = this.fault !== undefined && !this.isFinal;
     return this.isSettled && !this.waitsForLease && !isToBeParked;

@@ -29,11 +29,11 @@ import type { SchedulerConfig } from './config.ts';
 import { Driver } from './driver.ts';
 import { DueWindow } from './due-window.ts';
 import { type Explanation, explainRun, type SchedulerStats } from './explanation.ts';
-import type { SchedulerPorts } from './ports.ts';
+import type { SchedulerDeps } from './ports.ts';
 import { ReadyQueue } from './ready-queue.ts';
 import { isFinal, Run } from './run.ts';
 import { Takeover } from './takeover.ts';
-import type { Room } from './target-places.ts';
+import type { Capacity } from './target-places.ts';
 
 const RAMP_STEP_MS = 10;
 const SETTLE_POLL_MS = 5;
@@ -53,7 +53,7 @@ interface Loading {
 export class Scheduler {
   readonly throttle: TargetThrottle;
   readonly backlog: TargetBacklog;
-  readonly #ports: SchedulerPorts;
+  readonly #deps: SchedulerDeps;
   readonly #config: SchedulerConfig;
   readonly #driver: Driver;
   readonly #window: DueWindow;
@@ -81,8 +81,8 @@ export class Scheduler {
   /** By this time, the transactions that the takeover left to the due window have been read. */
   #seenAllMs = 0;
 
-  constructor(ports: SchedulerPorts, config: SchedulerConfig) {
-    this.#ports = ports;
+  constructor(deps: SchedulerDeps, config: SchedulerConfig) {
+    this.#deps = deps;
     this.#config = config;
     this.#ready = new ReadyQueue({
       countMax: config.readyMax,
@@ -90,27 +90,27 @@ export class Scheduler {
     });
     this.throttle = new TargetThrottle(
       {
-        clock: ports.clock,
-        nowMs: ports.logTimeNowMs,
-        records: () => ports.targets.records(),
+        clock: deps.clock,
+        nowMs: deps.logTimeNowMs,
+        records: () => deps.targets.records(),
         wake: (gid) => this.#wake(gid),
-        reachChanged: () => ports.targets.reachChanged(),
+        reachabilityChanged: () => deps.targets.reachabilityChanged(),
       },
       config,
     );
-    this.#driver = new Driver(ports, config, this.throttle, {
-      busy: (run, lookMs) => this.#busy(run, lookMs),
-      resting: (run, lookMs) => this.#resting(run, lookMs),
-      waitingCount: () => this.#window.restingCount,
+    this.#driver = new Driver(deps, config, this.throttle, {
+      busy: (run, wakeMs) => this.#busy(run, wakeMs),
+      idle: (run, wakeMs) => this.#idle(run, wakeMs),
+      waitingCount: () => this.#window.idleCount,
       isCrowded: () => this.#window.isCrowded,
-      room: () => this.#room(),
+      capacity: () => this.#capacity(),
       wake: (gid) => this.#wake(gid),
     });
     this.#window = new DueWindow(
       {
-        clock: ports.clock,
-        nowMs: ports.logTimeNowMs,
-        readDue: (range, after, limit) => ports.source.due(range, after, limit),
+        clock: deps.clock,
+        nowMs: deps.logTimeNowMs,
+        readDue: (range, after, limit) => deps.source.due(range, after, limit),
         isKnown: (gid) => this.#isKnown(gid),
         onDue: (gid, dueMs) => this.#due(gid, dueMs),
         onDueEnd: () => this.#pump(),
@@ -123,7 +123,7 @@ export class Scheduler {
 
   /** Whether this leader has read every unfinished transaction, or has seen it change. */
   get hasSeenAll(): boolean {
-    if (this.#takeover !== undefined || this.#ports.logTimeNowMs() < this.#seenAllMs) return false;
+    if (this.#takeover !== undefined || this.#deps.logTimeNowMs() < this.#seenAllMs) return false;
     return ![...this.#loading.values()].some(({ resumed }) => resumed);
   }
 
@@ -131,9 +131,9 @@ export class Scheduler {
    * The earliest wake-up time in the due window. It is undefined before the takeover ends, and
    * while a call waits for the lease.
    */
-  get nextLookMs(): number | undefined {
+  get nextWakeMs(): number | undefined {
     const isKnown = this.#takeover === undefined && this.#driver.leaseWaitingCount === 0;
-    return this.#leading && isKnown ? this.#window.nextLookMs : undefined;
+    return this.#leading && isKnown ? this.#window.nextWakeMs : undefined;
   }
 
   /** To be called when the first entry of this node's own term (the no-op) has been applied. */
@@ -141,9 +141,9 @@ export class Scheduler {
     this.stopLeading();
     this.#leading = true;
     this.#term = term;
-    const nowMs = this.#ports.logTimeNowMs();
-    const startedMs = this.#ports.clock.monotonicMs();
-    this.#takeover = new Takeover(this.#ports.source, this.#config, startedMs);
+    const nowMs = this.#deps.logTimeNowMs();
+    const startedMs = this.#deps.clock.monotonicMs();
+    this.#takeover = new Takeover(this.#deps.source, this.#config, startedMs);
     this.#driver.lead(term, nowMs + this.#config.timeoutGraceMs);
     this.#window.open(nowMs + this.#config.dueHorizonMs);
     this.#pump();
@@ -156,15 +156,15 @@ export class Scheduler {
    */
   settle(timeoutMs: number): Promise<boolean> {
     this.#driver.pauseCalls(true);
-    const { clock } = this.#ports;
+    const { clock } = this.#deps;
     const endMs = clock.monotonicMs() + timeoutMs;
     return new Promise((resolve) => {
-      const look = (): void => {
+      const poll = (): void => {
         const isSettled = [...this.#runs.values()].every((run) => run.isSettled);
         if (isSettled || clock.monotonicMs() >= endMs) resolve(isSettled);
-        else clock.after(SETTLE_POLL_MS, look);
+        else clock.after(SETTLE_POLL_MS, poll);
       };
-      look();
+      poll();
     });
   }
 
@@ -201,7 +201,7 @@ export class Scheduler {
     this.#memoryBytes = 0;
     for (const run of runs) {
       for (const result of run.held.values()) {
-        this.#ports.forwardResult(run.gid, result);
+        this.#deps.forwardResult(run.gid, result);
       }
     }
   }
@@ -213,7 +213,7 @@ export class Scheduler {
     }
     const changed = new Set<Run>();
     for (const { gid, after } of entry.changes) {
-      if (after !== undefined) this.#ports.alerts?.see(after);
+      if (after !== undefined) this.#deps.alerts?.observe(after);
       if (after === undefined || isFinal(after)) this.backlog.forget(gid);
       const run = this.#runs.get(gid);
       if (run !== undefined && after !== undefined) {
@@ -274,12 +274,12 @@ export class Scheduler {
     }
     const run = this.#runs.get(gid);
     if (run !== undefined) {
-      return explainRun(run, this.#ports.lease());
+      return explainRun(run, this.#deps.lease());
     }
     if (this.#isKnown(gid)) {
       return { kind: 'queued' };
     }
-    return { kind: 'resting', lookAtMs: this.#window.lookAtMs(gid) };
+    return { kind: 'resting', wakeAtMs: this.#window.wakeAtMs(gid) };
   }
 
   stats(): SchedulerStats {
@@ -314,7 +314,7 @@ export class Scheduler {
   #changedOutsideRun(gid: string, after: Transaction | undefined): void {
     // Such a transaction is not evaluated now, so it would keep its slot at a target.
     if (after === undefined || isFinal(after) || after.state.status === 'prepared')
-      this.throttle.looked(gid);
+      this.throttle.evaluated(gid);
     // The workflow's worker may have recovered, and the workflow may now sleep for days.
     if (after !== undefined && isDurable(after)) this.backlog.forget(gid);
     const loading = this.#loading.get(gid);
@@ -335,7 +335,7 @@ export class Scheduler {
     }
     const { status, dueMs } = after.state;
     if (status === 'prepared') {
-      this.#window.rest(gid, dueMs, dueMs);
+      this.#window.sleep(gid, dueMs, dueMs);
     } else if (!isWhole(after.definition)) {
       this.#ready.delete(gid);
       this.#loadLater(gid, dueMs);
@@ -368,11 +368,11 @@ export class Scheduler {
       this.#toLoad.add(gid);
       this.#window.forget(gid);
     } else {
-      this.#window.rest(gid, this.#ports.logTimeNowMs() + READY_RETRY_MS, dueMs);
+      this.#window.sleep(gid, this.#deps.logTimeNowMs() + READY_RETRY_MS, dueMs);
     }
   }
 
-  #room(): Room {
+  #capacity(): Capacity {
     const { runningMax, memoryBytesMax } = this.#config;
     return {
       transactions: runningMax - this.#runs.size - this.#loading.size,
@@ -380,8 +380,8 @@ export class Scheduler {
     };
   }
 
-  #hasRoom(): boolean {
-    const { transactions, bytes } = this.#room();
+  #hasCapacity(): boolean {
+    const { transactions, bytes } = this.#capacity();
     return transactions > 0 && bytes > 0;
   }
 
@@ -395,13 +395,14 @@ export class Scheduler {
     }
     this.#pumping = true;
     let took = true;
-    while (took && this.#hasRoom()) {
+    while (took && this.#hasCapacity()) {
       const ready = this.#ready.take();
       if (ready !== undefined) {
         this.#start(ready, false);
       }
-      const due = this.#hasRoom() && this.#takeFrom(this.#toLoad, false);
-      const resumed = this.#hasRoom() && this.#mayResume() && this.#takeFrom(this.#resume, true);
+      const due = this.#hasCapacity() && this.#takeFrom(this.#toLoad, false);
+      const resumed =
+        this.#hasCapacity() && this.#mayResume() && this.#takeFrom(this.#resume, true);
       took = ready !== undefined || due || resumed;
     }
     this.#pumping = false;
@@ -409,7 +410,7 @@ export class Scheduler {
   }
 
   #mayResume(): boolean {
-    const allowance = this.#takeover?.allowance(this.#ports.clock.monotonicMs());
+    const allowance = this.#takeover?.allowance(this.#deps.clock.monotonicMs());
     const may = allowance === undefined || this.#resumedCount < allowance;
     if (!may && this.#resume.size > 0) {
       this.#waitForRamp();
@@ -426,7 +427,7 @@ export class Scheduler {
   }
 
   #waitForRamp(): void {
-    this.#cancelRamp ??= this.#ports.clock.after(RAMP_STEP_MS, () => {
+    this.#cancelRamp ??= this.#deps.clock.after(RAMP_STEP_MS, () => {
       this.#cancelRamp = undefined;
       this.#pump();
     });
@@ -448,12 +449,12 @@ export class Scheduler {
           return;
         }
         for (const gid of gids) {
-          if (!this.#isKnown(gid) && this.#window.lookAtMs(gid) === undefined) {
+          if (!this.#isKnown(gid) && this.#window.wakeAtMs(gid) === undefined) {
             this.#resume.add(gid);
           }
         }
         if (this.#window.hasRefilled)
-          this.#seenAllMs = this.#ports.logTimeNowMs() + this.#config.dueHorizonMs;
+          this.#seenAllMs = this.#deps.logTimeNowMs() + this.#config.dueHorizonMs;
         this.#pump();
       },
       (error: unknown) => this.#failed(error, 'reading what to resume'),
@@ -465,7 +466,7 @@ export class Scheduler {
     const leadershipId = this.#leadershipId;
     this.#loading.set(gid, loading);
     this.#resumedCount += resumed ? 1 : 0;
-    this.#ports.source.load(gid).then(
+    this.#deps.source.load(gid).then(
       (read) => {
         if (leadershipId !== this.#leadershipId) {
           return;
@@ -483,7 +484,7 @@ export class Scheduler {
           // New payloads were added while it was read.
           this.#load(gid, resumed);
         } else {
-          this.#ports.alerts?.see(transaction);
+          this.#deps.alerts?.observe(transaction);
           this.#start(transaction, resumed);
         }
         this.#pump();
@@ -504,8 +505,8 @@ export class Scheduler {
     this.#loading.delete(gid);
     this.#resumedCount -= resumed ? 1 : 0;
     this.#forgetForwarded(gid);
-    this.#ports.incomplete?.(error);
-    this.#window.rest(gid, this.#ports.logTimeNowMs() + INCOMPLETE_RETRY_MS, undefined);
+    this.#deps.incomplete?.(error);
+    this.#window.sleep(gid, this.#deps.logTimeNowMs() + INCOMPLETE_RETRY_MS, undefined);
     this.#pump();
   }
 
@@ -538,16 +539,16 @@ export class Scheduler {
 
   // ------------------------------------------------------------------------ driver callbacks
 
-  #busy(run: Run, lookMs: number | undefined): void {
-    if (lookMs === undefined) {
+  #busy(run: Run, wakeMs: number | undefined): void {
+    if (wakeMs === undefined) {
       this.#window.forget(run.gid);
     } else {
-      this.#window.wake(run.gid, lookMs);
+      this.#window.wake(run.gid, wakeMs);
     }
   }
 
-  #resting(run: Run, lookMs: number | undefined): void {
-    if (!run.isFinal) this.backlog.rests(run.transaction, run.actions?.call ?? []);
+  #idle(run: Run, wakeMs: number | undefined): void {
+    if (!run.isFinal) this.backlog.track(run.transaction, run.actions?.call ?? []);
     if (this.#runs.get(run.gid) !== run) {
       return;
     }
@@ -557,14 +558,14 @@ export class Scheduler {
     if (run.isFinal) {
       this.#window.forget(run.gid);
     } else if (run.heldBackAt !== undefined) {
-      this.#window.holdBack(run.gid, lookMs);
+      this.#window.holdBack(run.gid, wakeMs);
     } else {
-      this.#window.rest(run.gid, lookMs, run.transaction.state.dueMs);
+      this.#window.sleep(run.gid, wakeMs, run.transaction.state.dueMs);
     }
     this.#pump();
   }
 
   #failed(error: unknown, during: string): void {
-    this.#ports.fatal(asError(error), { during });
+    this.#deps.fatal(asError(error), { during });
   }
 }

@@ -9,7 +9,7 @@ const WOKEN_PER_CALL = 2;
 /** When its target has no slot left, a route may still use 1/16 of the free slots. */
 const LIGHT_ROUTE_PARTS = 16;
 
-export interface Room {
+export interface Capacity {
   readonly transactions: number;
   readonly bytes: number;
 }
@@ -17,18 +17,18 @@ export interface Room {
 /**
  * Whether a route may exceed its target's slots, which another route that hangs may have used up.
  */
-export function isLightRoute(callCount: number, bytesEach: number, free: Room): boolean {
+export function isLightRoute(callCount: number, bytesEach: number, free: Capacity): boolean {
   const count = LIGHT_ROUTE_PARTS * (callCount + 1);
   return count <= free.transactions && count * bytesEach <= free.bytes;
 }
 
-interface Taken {
+interface Usage {
   transactions: number;
   bytes: number;
 }
 
-export class TargetPlaces {
-  readonly #taken = new Map<string, Taken>();
+export class TargetSlots {
+  readonly #usage = new Map<string, Usage>();
   readonly #waiting = new Map<string, GidQueue>();
   readonly #waitingMax: number;
   #waitingCount = 0;
@@ -39,30 +39,30 @@ export class TargetPlaces {
   }
 
   /** `free` is the remaining shared capacity. One transaction is always allowed. */
-  hasRoom(target: string, free: Room): boolean {
-    const taken = this.#taken.get(target);
+  hasCapacity(target: string, free: Capacity): boolean {
+    const usage = this.#usage.get(target);
     return (
-      taken === undefined || (taken.transactions < free.transactions && taken.bytes < free.bytes)
+      usage === undefined || (usage.transactions < free.transactions && usage.bytes < free.bytes)
     );
   }
 
   take(target: string, bytes: number): void {
-    const taken = this.#taken.get(target);
-    if (taken === undefined) {
-      this.#taken.set(target, { transactions: 1, bytes });
+    const usage = this.#usage.get(target);
+    if (usage === undefined) {
+      this.#usage.set(target, { transactions: 1, bytes });
     } else {
-      taken.transactions += 1;
-      taken.bytes += bytes;
+      usage.transactions += 1;
+      usage.bytes += bytes;
     }
   }
 
   /** `bytes` must be the value that was passed to `take`. */
-  giveBack(target: string, bytes: number): void {
-    const taken = this.#taken.get(target);
-    if (taken === undefined) return;
-    taken.transactions -= 1;
-    taken.bytes -= bytes;
-    if (taken.transactions === 0) this.#taken.delete(target);
+  release(target: string, bytes: number): void {
+    const usage = this.#usage.get(target);
+    if (usage === undefined) return;
+    usage.transactions -= 1;
+    usage.bytes -= bytes;
+    if (usage.transactions === 0) this.#usage.delete(target);
   }
 
   wait(target: string, gid: string): void {
@@ -77,10 +77,10 @@ export class TargetPlaces {
   }
 
   /** A call has ended at the target: returns the next waiters for which there is capacity. */
-  next(target: string, free: Room): readonly string[] {
+  next(target: string, free: Capacity): readonly string[] {
     const queue = this.#waiting.get(target);
     const gids: string[] = [];
-    while (queue !== undefined && gids.length < WOKEN_PER_CALL && this.hasRoom(target, free)) {
+    while (queue !== undefined && gids.length < WOKEN_PER_CALL && this.hasCapacity(target, free)) {
       const gid = queue.take();
       if (gid === undefined) break;
       this.#waitingCount -= 1;
@@ -91,7 +91,7 @@ export class TargetPlaces {
   }
 
   clear(): void {
-    this.#taken.clear();
+    this.#usage.clear();
     this.#waiting.clear();
     this.#waitingCount = 0;
   }

@@ -17,18 +17,18 @@ const TIME_SHARE_MAX = 0.2;
  */
 const ROW_COST_MS = 0.002;
 /** The limit of catching up after a late timer, because that work is done without yielding. */
-const MAKE_UP_MS_MAX = 5;
+const CATCH_UP_MS_MAX = 5;
 
-export class WideTurns<R extends { readonly rowCount: number }> {
+export class WidePacer<R extends { readonly rowCount: number }> {
   readonly #clock: Clock;
-  readonly #look: (run: R) => void;
+  readonly #evaluate: (run: R) => void;
   readonly #waiting = new Set<R>();
-  #restUntilMs = Number.NEGATIVE_INFINITY;
+  #pausedUntilMs = Number.NEGATIVE_INFINITY;
   #cancelTimer: Cancel | undefined;
 
-  constructor(clock: Clock, look: (run: R) => void) {
+  constructor(clock: Clock, evaluate: (run: R) => void) {
     this.#clock = clock;
-    this.#look = look;
+    this.#evaluate = evaluate;
   }
 
   /** A run that is already queued keeps its position. */
@@ -45,7 +45,7 @@ export class WideTurns<R extends { readonly rowCount: number }> {
 
   #arm(): void {
     if (this.#waiting.size === 0) return;
-    const delayMs = Math.max(0, this.#restUntilMs - this.#clock.monotonicMs());
+    const delayMs = Math.max(0, this.#pausedUntilMs - this.#clock.monotonicMs());
     this.#cancelTimer ??= this.#clock.after(delayMs, () => {
       this.#cancelTimer = undefined;
       this.#next();
@@ -54,12 +54,12 @@ export class WideTurns<R extends { readonly rowCount: number }> {
 
   #next(): void {
     const nowMs = this.#clock.monotonicMs();
-    this.#restUntilMs = Math.max(this.#restUntilMs, nowMs - MAKE_UP_MS_MAX);
+    this.#pausedUntilMs = Math.max(this.#pausedUntilMs, nowMs - CATCH_UP_MS_MAX);
     for (const run of this.#waiting) {
-      if (this.#restUntilMs > nowMs) break;
+      if (this.#pausedUntilMs > nowMs) break;
       this.#waiting.delete(run);
-      this.#restUntilMs += (run.rowCount * ROW_COST_MS) / TIME_SHARE_MAX;
-      this.#look(run);
+      this.#pausedUntilMs += (run.rowCount * ROW_COST_MS) / TIME_SHARE_MAX;
+      this.#evaluate(run);
     }
     this.#arm();
   }

@@ -109,22 +109,25 @@ export function unpackVersioned(
 /**
  * The stored code of an enum value: its position in the list. Lists only ever grow at their end.
  */
-export function codeOf<T extends string>(words: readonly T[], word: T): number {
-  const code = words.indexOf(word);
-  if (code < 0) throw new FormatError('UNKNOWN_FORMAT', `no code for ${word}`);
+export function codeOf<T extends string>(values: readonly T[], value: T): number {
+  const code = values.indexOf(value);
+  if (code < 0) throw new FormatError('UNKNOWN_FORMAT', `no code for ${value}`);
   return code;
 }
 
-export function wordOf<T extends string>(words: readonly T[], code: unknown): T {
-  const word = typeof code === 'number' ? words[code] : undefined;
-  if (word === undefined) {
-    throw new FormatError('UNKNOWN_FORMAT', `unknown code ${String(code)}; known: ${words.join()}`);
+export function enumValueOf<T extends string>(values: readonly T[], code: unknown): T {
+  const value = typeof code === 'number' ? values[code] : undefined;
+  if (value === undefined) {
+    throw new FormatError(
+      'UNKNOWN_FORMAT',
+      `unknown code ${String(code)}; known: ${values.join()}`,
+    );
   }
-  return word;
+  return value;
 }
 
 /** Nil is how an absent field is written. */
-export function absent<T>(field: T | null): T | undefined {
+export function nilToUndefined<T>(field: T | null): T | undefined {
   return field ?? undefined;
 }
 

@@ -26,7 +26,7 @@ import {
   type Transaction,
   type TransactionStatus,
 } from '../transaction/index.ts';
-import { allocateBytes, codeOf, FormatError, wordOf } from './format.ts';
+import { allocateBytes, codeOf, enumValueOf, FormatError } from './format.ts';
 import {
   createTimeInListing,
   gidBytes,
@@ -142,7 +142,7 @@ export function decodeHistoryRecord(bytes: Uint8Array): HistoryRecord {
   const definitionAt = hasTerms ? termAt(termCountOf(bytes)) : HEAD_BYTES;
   const stateAt = definitionAt + readNumber(bytes, LENGTH_AT, 4);
   return {
-    status: wordOf(TRANSACTION_STATUSES, bytes[STATUS_AT]),
+    status: enumValueOf(TRANSACTION_STATUSES, bytes[STATUS_AT]),
     endedMs: readNumber(bytes, ENDED_AT, TIME_BYTES),
     expiresMs: expiryOfValue(bytes),
     definition: bytes.subarray(definitionAt, stateAt),

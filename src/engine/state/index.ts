@@ -2,17 +2,17 @@
 
 export { Catalog, Journal, type ReadableState } from './collections.ts';
 export {
-  absent,
   allocateBytes,
   codeOf,
   DamagedRecordError,
+  enumValueOf,
   FormatError,
   IncompleteTransactionError,
+  nilToUndefined,
   packVersioned,
   SHARED_BLOCK_BYTES,
   sharedBlockNumber,
   unpackVersioned,
-  wordOf,
 } from './format.ts';
 export {
   createTimeOfHistoryKey,
@@ -108,13 +108,13 @@ export {
   transactionsRange,
 } from './keyspace.ts';
 export {
-  gidPlaces,
+  gidEntries,
   gidPrefixRanges,
+  type ListEntry,
   type ListQuery,
+  listEntryOf,
   listRanges,
   mergeListing,
-  type Place,
-  placeOf,
   positionAfter,
   positionAfterTopic,
   type TopicPage,

@@ -13,7 +13,7 @@ import {
   type TransactionType,
   type WorkflowEnd,
 } from '../transaction/index.ts';
-import { absent, codeOf, flattenRecord, unflattenRecord, wordOf } from './format.ts';
+import { codeOf, enumValueOf, flattenRecord, nilToUndefined, unflattenRecord } from './format.ts';
 import { packTrace, withTrace } from './trace-codec.ts';
 
 export function packSteps(steps: readonly StepInput[]): readonly string[] {
@@ -65,7 +65,7 @@ function packEnd({ status, rollbackReason, result }: WorkflowEnd): readonly unkn
 
 function unpackEnd(fields: readonly unknown[]): WorkflowEnd {
   const [status, rollbackReason, result] = fields as readonly [number, string, string];
-  return { status: wordOf(END_STATUSES, status), rollbackReason, result };
+  return { status: enumValueOf(END_STATUSES, status), rollbackReason, result };
 }
 
 type InputFields = readonly [
@@ -96,13 +96,14 @@ export function unpackInput(fields: readonly unknown[]): TransactionInput {
   ] = fields as InputFields;
   const input: TransactionInput = {
     gid,
-    type: typeof type === 'string' ? (type as TransactionType) : wordOf(TRANSACTION_TYPES, type),
+    type:
+      typeof type === 'string' ? (type as TransactionType) : enumValueOf(TRANSACTION_TYPES, type),
     steps: steps === null ? undefined : unpackSteps(steps),
-    payloads: absent(payloads),
-    queryPrepared: absent(queryPrepared),
-    protocol: protocol === null ? undefined : wordOf(PROTOCOLS, protocol),
-    customData: absent(customData),
-    rollbackReason: absent(reason),
+    payloads: nilToUndefined(payloads),
+    queryPrepared: nilToUndefined(queryPrepared),
+    protocol: protocol === null ? undefined : enumValueOf(PROTOCOLS, protocol),
+    customData: nilToUndefined(customData),
+    rollbackReason: nilToUndefined(reason),
     options: options === null ? {} : unpackPartialOptions(options),
     ...(end === null ? {} : { workflowEnd: unpackEnd(end) }),
   };

@@ -79,27 +79,27 @@ export function mergeListing(
   keysOfRanges: readonly (readonly Key[])[],
   limit: number,
 ): { readonly gids: readonly string[]; readonly nextPosition: string } {
-  const places = listingPlaces(keysOfRanges.flat(), limit + 1);
-  const page = places.slice(0, limit);
+  const entries = listingEntries(keysOfRanges.flat(), limit + 1);
+  const page = entries.slice(0, limit);
   return {
     gids: page.map(({ gid }) => gid),
-    nextPosition: places.length <= limit ? '' : (page.at(-1)?.position ?? ''),
+    nextPosition: entries.length <= limit ? '' : (page.at(-1)?.position ?? ''),
   };
 }
 
 /** A transaction in a list, and the cursor just after it. */
-export interface Place {
+export interface ListEntry {
   readonly gid: string;
   readonly position: string;
 }
 
 /** The first `limit` of keys from several ranges. A live copy has the position of its record. */
-function listingPlaces(keys: readonly Key[], limit: number): readonly Place[] {
-  return [...new Set(keys.map(listingOrder))].sort().slice(0, limit).map(placeOf);
+function listingEntries(keys: readonly Key[], limit: number): readonly ListEntry[] {
+  return [...new Set(keys.map(listingOrder))].sort().slice(0, limit).map(listEntryOf);
 }
 
 /** `order`: a creation time and a gid, as in a key. */
-export function placeOf(order: string): Place {
+export function listEntryOf(order: string): ListEntry {
   return { gid: gidOfListingOrder(order), position: toOpaque(order) };
 }
 
@@ -121,7 +121,7 @@ function stateRange(prefix: string, position: string): KeyRange | undefined {
 }
 
 /** The first `limit` entries for keys from `gidPrefixRanges`. */
-export function gidPlaces(keys: readonly Key[], limit: number): readonly Place[] {
+export function gidEntries(keys: readonly Key[], limit: number): readonly ListEntry[] {
   const names = [...new Set(keys.map((key) => key.slice(1)))].sort().slice(0, limit);
   return names.map(gidOfBytes).map((gid) => ({ gid, position: toOpaque(stateKey(gid)) }));
 }

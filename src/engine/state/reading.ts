@@ -28,17 +28,20 @@ import type { Key, MutableState } from './types.ts';
 export type WithPayloads = 'withPayloads' | 'withoutPayloads';
 
 /** A generator that yields keys, gets their values, and returns the transaction in the end. */
-type Reading<T> = Generator<readonly Key[], T, readonly (Uint8Array | undefined)[]>;
+type ReadGenerator<T> = Generator<readonly Key[], T, readonly (Uint8Array | undefined)[]>;
 
 /**
  * Returns undefined if there is no such transaction. `withoutPayloads` leaves out the payloads that
  * are stored apart, because lists do not show them. The reads are made by the store
  * (state-reader.ts).
  */
-export function* readingOf(gid: string, payloads: WithPayloads): Reading<Transaction | undefined> {
+export function* readingOf(
+  gid: string,
+  payloads: WithPayloads,
+): ReadGenerator<Transaction | undefined> {
   let revisionBefore: number | undefined;
   let halfCount = 0;
-  let unfitBefore: string | undefined;
+  let mismatchBefore: string | undefined;
   for (;;) {
     const [definition, state] = yield [definitionKey(gid), stateKey(gid)];
     // A transaction only ever moves into the history, so this order of reads cannot miss it.
@@ -57,9 +60,9 @@ export function* readingOf(gid: string, payloads: WithPayloads): Reading<Transac
     if (!fit) {
       // An entry between the two reads has added a row, or has moved the transaction into parts.
       const pair = hashPayload(definition) + hashPayload(state);
-      if (pair === unfitBefore)
+      if (pair === mismatchBefore)
         throw new IncompleteTransactionError(gid, 'a record that fits the other');
-      unfitBefore = pair;
+      mismatchBefore = pair;
       continue;
     }
     if (small !== undefined) return small;
@@ -86,14 +89,21 @@ function belongTogether({ definition, state }: Transaction): boolean {
 }
 
 /** Whether continue-as-new has replaced the parts since the heads were read. */
-function* hasContinued(gid: string, definition: Uint8Array, state: Uint8Array): Reading<boolean> {
+function* hasContinued(
+  gid: string,
+  definition: Uint8Array,
+  state: Uint8Array,
+): ReadGenerator<boolean> {
   // Only workflows have a lease.
   if (stateAlone(state).lease === undefined) return false;
   const [now] = yield [definitionKey(gid)];
   return now !== undefined && !samePayload(now, definition);
 }
 
-function* readingOfHistory(gid: string, payloads: WithPayloads): Reading<Transaction | undefined> {
+function* readingOfHistory(
+  gid: string,
+  payloads: WithPayloads,
+): ReadGenerator<Transaction | undefined> {
   const [bytes] = yield [historyKey(gid)];
   if (bytes === undefined) return undefined;
   const record = decodeHistoryRecord(bytes);
@@ -129,7 +139,7 @@ function* joinParts(
   gid: string,
   definitionBytes: Uint8Array,
   stateBytes: Uint8Array,
-): Reading<Transaction | undefined> {
+): ReadGenerator<Transaction | undefined> {
   const head = decodeStateHead(stateBytes);
   const bare = decodeDefinitionHead(definitionBytes);
   const steps = packSteps(bare.steps);
@@ -152,7 +162,7 @@ function* joinParts(
 }
 
 /** Undefined: the transaction was deleted meanwhile. */
-function* joinPayloads({ definition, state }: Transaction): Reading<Transaction | undefined> {
+function* joinPayloads({ definition, state }: Transaction): ReadGenerator<Transaction | undefined> {
   const { gid } = definition;
   const keys = definition.payloads.flatMap((payload) =>
     payload instanceof Uint8Array ? [] : [payloadKey(gid, payload.part)],
@@ -180,10 +190,10 @@ export function endedMsOfState(bytes: Uint8Array): number {
  * here.
  */
 function stateAlone(bytes: Uint8Array): Transaction['state'] {
-  const anyone = { gid: '', type: 'saga' } as const;
+  const placeholder = { gid: '', type: 'saga' } as const;
   return isInParts(bytes)
-    ? decodeStateHead(bytes).stateWith(anyone, [])
-    : decodeState(anyone, bytes);
+    ? decodeStateHead(bytes).stateWith(placeholder, [])
+    : decodeState(placeholder, bytes);
 }
 
 /** When a finished transaction has ended. */

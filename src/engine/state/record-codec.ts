@@ -24,7 +24,7 @@ import {
   type TransactionState,
   type WorkflowLease,
 } from '../transaction/index.ts';
-import { absent, codeOf, packVersioned, unpackVersioned, wordOf } from './format.ts';
+import { codeOf, enumValueOf, nilToUndefined, packVersioned, unpackVersioned } from './format.ts';
 import { packOptions, packSteps, unpackOptions, unpackSteps } from './input-codec.ts';
 import { hasResponseFields, packResponse, withResponse } from './response-codec.ts';
 import { packTrace, withTrace } from './trace-codec.ts';
@@ -132,8 +132,8 @@ export function decodeDefinition(
   const [, , , , , , , , , , , , , baseIntervalMs, retentionMs, preparedExpiryMs] = fields;
   const definition: TransactionDefinition = {
     gid,
-    type: wordOf(TRANSACTION_TYPES, type),
-    protocol: wordOf(PROTOCOLS, protocol),
+    type: enumValueOf(TRANSACTION_TYPES, type),
+    protocol: enumValueOf(PROTOCOLS, protocol),
     steps: unpackSteps(urls),
     payloads,
     queryPrepared,
@@ -142,7 +142,7 @@ export function decodeDefinition(
     branches: unpackRows(rows, [...urls, queryPrepared]),
     concurrent,
     orders: unpackOrders(orders),
-    timeoutMs: absent(timeoutMs),
+    timeoutMs: nilToUndefined(timeoutMs),
     requestTimeoutMs,
     baseIntervalMs,
     retentionMs,
@@ -157,9 +157,9 @@ export function unpackRows(flat: readonly unknown[], urls: readonly string[]): B
     const url = flat[at + 2] as string | number;
     rows.push({
       branchId: flat[at] as string,
-      op: wordOf(BRANCH_OPS, flat[at + 1]),
+      op: enumValueOf(BRANCH_OPS, flat[at + 1]),
       url: typeof url === 'number' ? (urls[url] ?? '') : url,
-      payload: absent(flat[at + 3] as number | null),
+      payload: nilToUndefined(flat[at + 3] as number | null),
     });
   }
   return rows;
@@ -227,13 +227,13 @@ function packRepair(repair: Repair): readonly unknown[] {
 function unpackRepair([seq, action, atMs, by, reason, jobId, row, payload]: RepairFields): Repair {
   return {
     seq,
-    action: wordOf(REPAIR_ACTIONS, action),
+    action: enumValueOf(REPAIR_ACTIONS, action),
     atMs,
     by,
     reason,
-    jobId: absent(jobId),
-    row: absent(row),
-    payloadBefore: absent(payload),
+    jobId: nilToUndefined(jobId),
+    row: nilToUndefined(row),
+    payloadBefore: nilToUndefined(payload),
   };
 }
 
@@ -296,14 +296,14 @@ export function stateOf(
   const [status, createTimeMs, update, finish, rollback, rollbackReason, acceptedTerm] = fields;
   const [, , , , , , , retryCount, due, intervalMs, forced, , result, parked = null, repairs] =
     fields;
-  const lease = absent(fields[15] ?? null);
+  const lease = nilToUndefined(fields[15] ?? null);
   const lineage = fields[16];
   const at = (sinceMs: number | null): number | undefined =>
     sinceMs === null ? undefined : createTimeMs + sinceMs;
   return {
     gid: definition.gid,
     type: definition.type,
-    status: wordOf(TRANSACTION_STATUSES, status),
+    status: enumValueOf(TRANSACTION_STATUSES, status),
     createTimeMs,
     updateTimeMs: createTimeMs + update,
     finishTimeMs: at(finish),
@@ -397,7 +397,7 @@ export function unpackProgress(row: number | readonly unknown[], baseMs: number)
   const [status, create, update, finish, wanted, retryAt, intervalMs] = fields;
   const [, , , , , , , attemptCount, ongoingCount, unknownCount, first, last] = fields;
   const progress: BranchProgress = {
-    status: wordOf(BRANCH_STATUSES, status),
+    status: enumValueOf(BRANCH_STATUSES, status),
     createTimeMs: baseMs + create,
     updateTimeMs: baseMs + update,
     finishTimeMs: finish === null ? undefined : baseMs + finish,
@@ -450,7 +450,7 @@ function unpackAttempt(fields: readonly unknown[], baseMs: number): Attempt {
     term,
     atMs: baseMs + at,
     durationMs,
-    outcome: wordOf(OUTCOMES, outcome),
+    outcome: enumValueOf(OUTCOMES, outcome),
     detail,
     retryAtMs: retryAt === null ? undefined : baseMs + retryAt,
   };

@@ -2,7 +2,7 @@
 // context, one if the context is only passed on, and two if the transaction is recorded.
 
 import type { TransactionTrace } from '../transaction/index.ts';
-import { absent } from './format.ts';
+import { nilToUndefined } from './format.ts';
 
 export function packTrace({ context, anchor }: TransactionTrace): readonly unknown[] {
   const first = [context.traceId, context.spanId, context.flags, context.state];
@@ -24,7 +24,7 @@ export function withTrace<T extends { readonly trace?: TransactionTrace }>(
   const [[traceId, spanId, flags, state], anchor] = fields.slice(from) as TraceFields;
   const trace: TransactionTrace = {
     context: { traceId, spanId, flags, state },
-    anchor: anchor && { parentId: absent(anchor[0]), startMs: anchor[1], term: anchor[2] },
+    anchor: anchor && { parentId: nilToUndefined(anchor[0]), startMs: anchor[1], term: anchor[2] },
   };
   return { trace, ...bare };
 }

@@ -18,7 +18,7 @@ import {
 } from '../state/index.ts';
 import type { HistoryReader } from './history-reader.ts';
 import type { KvLease } from './kv-lease.ts';
-import { type Applied, KEY_BYTES_MAX, KEYS_FROM } from './layout.ts';
+import { type AppliedPosition, KEY_BYTES_MAX, KEYS_FROM } from './layout.ts';
 import type { LostRecords } from './lost-records.ts';
 import type { RecordFilter } from './record-filter.ts';
 import type { SealedReader } from './sealed-reader.ts';
@@ -49,7 +49,7 @@ export interface ApplyTarget extends MutableState {
 }
 
 export interface ApplyStart {
-  readonly applied: Applied;
+  readonly applied: AppliedPosition;
   readonly configuration: Configuration;
 }
 
@@ -62,16 +62,16 @@ export class ApplyState implements ApplyTarget {
   readonly #history: HistoryReader;
   readonly #overlayBytesMax: number;
   readonly #digest: StateDigest;
-  #applied: Omit<Applied, 'digest'>;
+  #applied: Omit<AppliedPosition, 'digest'>;
   #configuration: Configuration;
   #isEntryOpen = false;
-  #room: { readonly promise: Promise<void>; readonly resolve: () => void } | undefined;
+  #capacity: { readonly promise: Promise<void>; readonly resolve: () => void } | undefined;
   #diskReadCount = 0;
   /** Called after each applied entry. The flusher sets it. */
   onCommit: () => void = () => undefined;
 
   constructor(
-    parts: {
+    deps: {
       readonly layers: StateLayers;
       readonly lease: KvLease;
       readonly reader: SealedReader;
@@ -82,12 +82,12 @@ export class ApplyState implements ApplyTarget {
     start: ApplyStart,
     overlayBytesMax: number,
   ) {
-    this.#layers = parts.layers;
-    this.#lease = parts.lease;
-    this.#reader = parts.reader;
-    this.#records = parts.records;
-    this.#lost = parts.lost;
-    this.#history = parts.history;
+    this.#layers = deps.layers;
+    this.#lease = deps.lease;
+    this.#reader = deps.reader;
+    this.#records = deps.records;
+    this.#lost = deps.lost;
+    this.#history = deps.history;
     this.#overlayBytesMax = overlayBytesMax;
     this.#applied = start.applied;
     this.#configuration = start.configuration;
@@ -170,21 +170,21 @@ export class ApplyState implements ApplyTarget {
     if (layers.activeBytes < this.#overlayBytesMax) return undefined;
     // When the same keys are overwritten, little of their entries stays in use.
     if (layers.changedBytes < this.#overlayBytesMax / 2) {
-      layers.letGoOfEntries();
+      layers.detachFromEntries();
       return undefined;
     }
-    if (this.#room === undefined) {
+    if (this.#capacity === undefined) {
       let resolve: () => void = () => undefined;
       const promise = new Promise<void>((done) => (resolve = done));
-      this.#room = { promise, resolve };
+      this.#capacity = { promise, resolve };
     }
-    return this.#room.promise;
+    return this.#capacity.promise;
   }
 
   /** The active overlay is empty again, or the store is closing: releases the waiters. */
   admit(): void {
-    this.#room?.resolve();
-    this.#room = undefined;
+    this.#capacity?.resolve();
+    this.#capacity = undefined;
   }
 
   digest(): bigint {
@@ -192,7 +192,7 @@ export class ApplyState implements ApplyTarget {
   }
 
   /** The position and digest of the applied state, for a flush. */
-  applied(): Applied {
+  applied(): AppliedPosition {
     return { ...this.#applied, digest: this.#digest.value() };
   }
 

@@ -36,7 +36,7 @@ export type StaleReason =
   /** The log no longer holds the entries that the state needs next. */
   | 'behindLog';
 
-export interface Stale {
+export interface StaleState {
   readonly kind: 'stale';
   readonly reason: StaleReason;
   /** What was found, for operators. */
@@ -45,7 +45,7 @@ export interface Stale {
   readonly appliedIndex: number;
 }
 
-export interface Sound {
+export interface IntactState {
   readonly kind: 'sound';
   /** Undefined for a new generation, to which nothing was ever flushed. */
   readonly meta: StateMeta | undefined;
@@ -66,7 +66,7 @@ export async function auditState(
   kv: OrderedKv,
   expected: AuditExpectation,
   config: Pick<StoreConfig, 'pageKeysMax'>,
-): Promise<Sound | Stale> {
+): Promise<IntactState | StaleState> {
   const sealedMeta = await kv.get(META_KEY);
   if (sealedMeta === undefined) return auditEmpty(kv, expected);
   const decoded = decodeMeta(sealedMeta);
@@ -92,7 +92,10 @@ export async function auditState(
 }
 
 /** No meta record: nothing was ever flushed, or those batches are lost. */
-async function auditEmpty(kv: OrderedKv, expected: AuditExpectation): Promise<Sound | Stale> {
+async function auditEmpty(
+  kv: OrderedKv,
+  expected: AuditExpectation,
+): Promise<IntactState | StaleState> {
   const ledger = await kv.range({ gte: LEDGER_FROM, lt: LEDGER_TO, limit: 1 });
   const keys = await kv.range({ gte: toBytes(KEYS_FROM), lt: toBytes(KEYS_TO), limit: 1 });
   if (ledger.length > 0 || keys.length > 0) {
@@ -113,7 +116,7 @@ async function auditLedger(
   meta: StateMeta,
   mark: FlushMark | undefined,
   pageKeysMax: number,
-): Promise<Stale | undefined> {
+): Promise<StaleState | undefined> {
   let next = meta.ledgerFirst;
   let previous: LedgerEntry | undefined;
   let from = LEDGER_FROM;
@@ -159,7 +162,7 @@ function contradicts(entry: LedgerEntry, mark: FlushMark | undefined): boolean {
 function compareWithLog(
   meta: StateMeta | undefined,
   { lastMark, logBaseIndex }: AuditExpectation,
-): Stale | undefined {
+): StaleState | undefined {
   const index = meta?.index ?? 0;
   // Ledger numbers restart with each generation, so the applied index decides.
   if (lastMark !== undefined && index < lastMark.appliedIndex) {
@@ -182,6 +185,6 @@ function compareWithLog(
   return undefined;
 }
 
-function stale(reason: StaleReason, detail: string, appliedIndex: number): Stale {
+function stale(reason: StaleReason, detail: string, appliedIndex: number): StaleState {
   return { kind: 'stale', reason, detail, appliedIndex };
 }

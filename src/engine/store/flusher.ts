@@ -20,7 +20,7 @@ import type { ApplyState } from './apply-state.ts';
 import type { StoreConfig } from './config.ts';
 import type { KvLease } from './kv-lease.ts';
 import {
-  type Applied,
+  type AppliedPosition,
   batchBytes,
   CONFIGURATION_KEY,
   encodeConfiguration,
@@ -35,7 +35,7 @@ import type { FlushMark, KvOperation } from './ports.ts';
 import type { ShadowSums } from './shadow-sums.ts';
 import type { StateLayers } from './state-layers.ts';
 
-export interface FlusherPorts {
+export interface FlusherDeps {
   readonly clock: Clock;
   readonly fatal: Fatal;
   durableIndex(): number;
@@ -43,7 +43,7 @@ export interface FlusherPorts {
   recordFlushMark(mark: FlushMark): Promise<void>;
 }
 
-export interface FlusherParts {
+export interface FlusherComponents {
   readonly layers: StateLayers;
   readonly apply: ApplyState;
   readonly lease: KvLease;
@@ -67,10 +67,10 @@ export interface FlushMetrics {
 const SLICE_KEYS = 512;
 
 export class Flusher {
-  readonly #ports: FlusherPorts;
-  readonly #parts: FlusherParts;
+  readonly #deps: FlusherDeps;
+  readonly #components: FlusherComponents;
   readonly #config: StoreConfig;
-  #flushed: Applied;
+  #flushed: AppliedPosition;
   #flushedConfiguration: Configuration;
   #status: 'open' | 'stopping' | 'failed' = 'open';
   #running: Promise<void> | undefined;
@@ -90,21 +90,21 @@ export class Flusher {
   };
 
   constructor(
-    ports: FlusherPorts,
-    parts: FlusherParts,
-    start: { readonly flushed: Applied; readonly configuration: Configuration },
+    deps: FlusherDeps,
+    components: FlusherComponents,
+    start: { readonly flushed: AppliedPosition; readonly configuration: Configuration },
     config: StoreConfig,
   ) {
-    this.#ports = ports;
-    this.#parts = parts;
+    this.#deps = deps;
+    this.#components = components;
     this.#flushed = start.flushed;
     this.#flushedConfiguration = start.configuration;
     this.#config = config;
-    parts.apply.onCommit = () => this.#applied();
+    components.apply.onCommit = () => this.#applied();
   }
 
   /** The position up to which LevelDB has the state. */
-  get flushed(): Applied {
+  get flushed(): AppliedPosition {
     return this.#flushed;
   }
   /** The configuration as of `flushed`. */
@@ -120,7 +120,7 @@ export class Flusher {
 
   /** True once the applied state and its mark are durable. False on low space or closing. */
   flush(): Promise<boolean> {
-    const { appliedIndex } = this.#parts.apply;
+    const { appliedIndex } = this.#components.apply;
     if (!this.#isDirty() && this.#running === undefined) return Promise.resolve(true);
     if (this.#status !== 'open') return Promise.resolve(false);
     return new Promise((done) => {
@@ -153,14 +153,14 @@ export class Flusher {
     this.#wake?.();
     await this.#running;
     this.#settleWaiters({ postponed: true });
-    this.#parts.apply.admit();
+    this.#components.apply.admit();
   }
 
   #applied(): void {
-    if (this.#parts.layers.activeBytes >= this.#config.flushBytes) {
+    if (this.#components.layers.activeBytes >= this.#config.flushBytes) {
       this.#start();
     } else if (this.#running === undefined && this.#cancelTimer === undefined) {
-      this.#cancelTimer = this.#ports.clock.after(this.#config.flushIntervalMs, () => {
+      this.#cancelTimer = this.#deps.clock.after(this.#config.flushIntervalMs, () => {
         this.#cancelTimer = undefined;
         this.#urgent = true;
         this.#start();
@@ -187,8 +187,8 @@ export class Flusher {
       do {
         this.#urgent = false;
         // Yields first, because an entry may be in the middle of being applied.
-        await this.#turn();
-        while (this.#isOpen() && this.#ports.spaceLow()) {
+        await this.#nextIteration();
+        while (this.#isOpen() && this.#deps.spaceLow()) {
           this.#settleWaiters({ postponed: true });
           await this.#sleep(this.#config.flushIntervalMs);
         }
@@ -200,27 +200,27 @@ export class Flusher {
   }
 
   async #flushOnce(): Promise<void> {
-    const { layers, apply, history } = this.#parts;
+    const { layers, apply, history } = this.#components;
     assertThat(!apply.isEntryOpen, 'a flush begins between entries (AS1)');
     const applied = apply.applied();
     const { configuration } = apply;
-    const startedMs = this.#ports.clock.monotonicMs();
+    const startedMs = this.#deps.clock.monotonicMs();
     const { watermarkMs } = layers;
     const frozen = layers.freeze();
     apply.admit();
     const historyBytes =
       frozen.records.size === 0
         ? 0
-        : await history.stage(frozen.records, applied.timeMs, () => this.#turn());
+        : await history.stage(frozen.records, applied.timeMs, () => this.#nextIteration());
     const batch = await this.#prepare(frozen, configuration);
     // The state can be ahead of the local log if a quorum of others has the entries (FL2).
-    while (this.#isOpen() && this.#ports.durableIndex() < applied.index) {
+    while (this.#isOpen() && this.#deps.durableIndex() < applied.index) {
       await this.#sleep(this.#config.flushPollMs);
     }
     if (!this.#isOpen()) return;
     const manifest = history.manifest(watermarkMs);
     await this.#write(applied, configuration, batch, manifest);
-    const elapsedMs = this.#ports.clock.monotonicMs() - startedMs;
+    const elapsedMs = this.#deps.clock.monotonicMs() - startedMs;
     this.#metrics = {
       flushCount: this.#metrics.flushCount + 1,
       flushedKeyCount: this.#metrics.flushedKeyCount + frozen.size + frozen.records.size,
@@ -233,17 +233,17 @@ export class Flusher {
     if (!this.#isOpen()) return;
     const mark: FlushMark = {
       appliedIndex: applied.index,
-      ledger: this.#parts.ledger.last,
+      ledger: this.#components.ledger.last,
       digest: applied.digest,
     };
-    await this.#ports.recordFlushMark(mark);
+    await this.#deps.recordFlushMark(mark);
     this.#settleWaiters();
     if (history.hasRetired) await history.deleteRetired(manifest);
-    this.#parts.onFlushed();
+    this.#components.onFlushed();
   }
 
   async #write(
-    applied: Applied,
+    applied: AppliedPosition,
     configuration: Configuration,
     batch: Batch,
     history: Manifest,
@@ -251,18 +251,18 @@ export class Flusher {
     assertThat(!this.#batchInFlight, 'no batch follows one that has not succeeded (FL4)');
     assertThat(applied.index >= this.#flushed.index, 'the flushed index never decreases');
     assertThat(
-      applied.index <= this.#ports.durableIndex(),
+      applied.index <= this.#deps.durableIndex(),
       'only durable entries are flushed (FL2)',
     );
-    const { operations, meta } = this.#parts.ledger.next(applied, batch.bytes);
-    const stamp = this.#parts.sums.stamp(meta.ledger);
+    const { operations, meta } = this.#components.ledger.next(applied, batch.bytes);
+    const stamp = this.#components.sums.stamp(meta.ledger);
     const bookkeeping = [...operations, stamp, ...metaPuts({ ...meta, history })];
     this.#batchInFlight = true;
-    await this.#parts.lease.use(async (kv) => {
+    await this.#components.lease.use(async (kv) => {
       await kv.batch([...batch.operations, ...bookkeeping], { sync: true });
     });
     this.#batchInFlight = false;
-    this.#parts.history.commit(history);
+    this.#components.history.commit(history);
     this.#flushed = applied;
     this.#flushedConfiguration = configuration;
     const waiting = this.#betweenBatches;
@@ -276,16 +276,16 @@ export class Flusher {
     for (const [key, { value, absentBelow }] of frozen.entries()) {
       const change: KvOperation =
         value === undefined ? { type: 'del', key: toBytes(key) } : sealedPut(toBytes(key), value);
-      const shadow = this.#parts.sums.changeFor(key, change, absentBelow);
+      const shadow = this.#components.sums.changeFor(key, change, absentBelow);
       operations.push(change);
       if (shadow !== undefined) operations.push(shadow);
       count += 1;
-      if (count % SLICE_KEYS === 0) await this.#turn();
+      if (count % SLICE_KEYS === 0) await this.#nextIteration();
     }
-    if (configuration !== this.#flushedConfiguration || this.#parts.ledger.last === 0) {
+    if (configuration !== this.#flushedConfiguration || this.#components.ledger.last === 0) {
       operations.push(sealedPut(CONFIGURATION_KEY, encodeConfiguration(configuration)));
     }
-    const scrubPosition = this.#parts.takeScrubPosition();
+    const scrubPosition = this.#components.takeScrubPosition();
     if (scrubPosition !== undefined) operations.push(sealedPut(SCRUB_KEY, scrubPosition));
     return { operations, bytes: batchBytes(operations) };
   }
@@ -293,9 +293,9 @@ export class Flusher {
   async #moveToCache(frozen: Overlay): Promise<void> {
     let count = 0;
     for (const [key, entry] of frozen.entries()) {
-      this.#parts.layers.written(key, entry);
+      this.#components.layers.written(key, entry);
       count += 1;
-      if (count % SLICE_KEYS === 0) await this.#turn();
+      if (count % SLICE_KEYS === 0) await this.#nextIteration();
     }
   }
 
@@ -304,22 +304,22 @@ export class Flusher {
   }
 
   #isDirty(): boolean {
-    const { apply, history } = this.#parts;
+    const { apply, history } = this.#components;
     return apply.appliedIndex > this.#flushed.index || history.hasUnflushedRepair;
   }
 
   #isWanted(): boolean {
-    const isMuch = this.#parts.layers.activeBytes >= this.#config.flushBytes;
+    const isMuch = this.#components.layers.activeBytes >= this.#config.flushBytes;
     return this.#isDirty() && (this.#urgent || isMuch);
   }
 
-  #turn(): Promise<void> {
-    return new Promise((resolve) => this.#ports.clock.defer(resolve));
+  #nextIteration(): Promise<void> {
+    return new Promise((resolve) => this.#deps.clock.defer(resolve));
   }
 
   #sleep(delayMs: number): Promise<void> {
     return new Promise((resolve) => {
-      const cancel = this.#ports.clock.after(delayMs, resolve);
+      const cancel = this.#deps.clock.after(delayMs, resolve);
       this.#wake = () => {
         cancel();
         resolve();
@@ -344,10 +344,10 @@ export class Flusher {
     this.#settleWaiters({ postponed: true });
     for (const { reject } of this.#betweenBatches) reject(error);
     this.#betweenBatches = [];
-    this.#ports.fatal(error, {
+    this.#deps.fatal(error, {
       component: 'store',
       flushedIndex: this.#flushed.index,
-      appliedIndex: this.#parts.apply.appliedIndex,
+      appliedIndex: this.#components.apply.appliedIndex,
     });
   }
 }

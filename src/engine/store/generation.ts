@@ -17,7 +17,7 @@ import type { KeyRange, StateReader } from '../state/index.ts';
 import { ApplyState, type ApplyTarget } from './apply-state.ts';
 import type { StoreConfig } from './config.ts';
 import { StoreError } from './errors.ts';
-import { Flusher, type FlusherPorts, type FlushMetrics } from './flusher.ts';
+import { Flusher, type FlusherDeps, type FlushMetrics } from './flusher.ts';
 import { HistoryReader } from './history-reader.ts';
 import { KvLease } from './kv-lease.ts';
 import { KEYS_FROM, type StateMeta, toKey } from './layout.ts';
@@ -39,7 +39,7 @@ import { LayeredReader } from './state-reader.ts';
  */
 export type FetchHistory = (range: KeyRange, index: number) => Promise<RecordPage | undefined>;
 
-export interface GenerationPorts extends FlusherPorts, ReadFailures {
+export interface GenerationDeps extends FlusherDeps, ReadFailures {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly fetchHistory: FetchHistory;
@@ -93,47 +93,51 @@ export class Generation {
   readonly #historyReader: HistoryReader;
   readonly #historyScrub: HistoryScrub;
   readonly #compactor: Compactor;
-  #compaction: { readonly occasion: string; readonly done: Promise<void> } | undefined;
+  #compaction: { readonly tag: string; readonly done: Promise<void> } | undefined;
   #damagedFileCount = 0;
   #isClosing = false;
 
-  constructor(start: GenerationStart, ports: GenerationPorts, config: StoreConfig) {
+  constructor(start: GenerationStart, deps: GenerationDeps, config: StoreConfig) {
     this.number = start.number;
     this.#config = config;
-    this.#spaceLow = () => ports.spaceLow();
+    this.#spaceLow = () => deps.spaceLow();
     this.#lease = new KvLease(start.kv);
-    this.#sealed = new SealedReader(start.sums, ports);
+    this.#sealed = new SealedReader(start.sums, deps);
     const disk = { lease: this.#lease, reader: this.#sealed };
-    this.#records = new RecordFilter(ports.clock, disk, config, (key) => lost.checkListed(key));
+    this.#records = new RecordFilter(deps.clock, disk, config, (key) => lost.checkListed(key));
     this.#layers = new StateLayers(config.readCacheBytesMax, this.#records);
     const lost: LostRecords = new LostRecords(
       this.#layers,
       this.#records,
       () => this.#lease.peek(),
-      ports.onLostRecord,
+      deps.onLostRecord,
     );
     this.#lost = lost;
     this.#history = start.history;
     this.#layers.watermarkMs = start.history.flushedWatermarkMs;
     const history = new HistoryReader(start.history, { layers: this.#layers, ...disk });
     this.#historyReader = history;
-    const parts = { layers: this.#layers, records: this.#records, lost, history, ...disk };
-    this.reader = new LayeredReader(parts, config, ports.clock);
+    const components = { layers: this.#layers, records: this.#records, lost, history, ...disk };
+    this.reader = new LayeredReader(components, config, deps.clock);
     const meta = start.meta ?? EMPTY_META;
     const { configuration } = start;
-    this.#apply = new ApplyState(parts, { applied: meta, configuration }, config.overlayBytesMax);
+    this.#apply = new ApplyState(
+      components,
+      { applied: meta, configuration },
+      config.overlayBytesMax,
+    );
     this.#ledger = new Ledger(meta, config);
     const position = start.scrubPosition && toKey(start.scrubPosition);
-    this.#scrub = new Scrub(ports.clock, parts, position, config);
+    this.#scrub = new Scrub(deps.clock, components, position, config);
     const onUnreadable = (error: unknown): void => void this.#sealed.failure(error, '');
     this.#historyScrub = new HistoryScrub(
       start.history,
-      { clock: ports.clock, onUnreadable },
+      { clock: deps.clock, onUnreadable },
       config,
     );
-    this.#compactor = this.#makeCompactor(ports);
+    this.#compactor = this.#makeCompactor(deps);
     this.#flusher = new Flusher(
-      ports,
+      deps,
       {
         layers: this.#layers,
         apply: this.#apply,
@@ -149,11 +153,11 @@ export class Generation {
     );
     this.#records.fill();
     this.#scrub.start();
-    this.#watchDamage(ports.logger);
+    this.#watchDamage(deps.logger);
     this.#wakeHistory();
   }
 
-  #makeCompactor({ clock, logger, fatal, fetchHistory }: GenerationPorts): Compactor {
+  #makeCompactor({ clock, logger, fatal, fetchHistory }: GenerationDeps): Compactor {
     return new Compactor(this.#history, {
       clock,
       logger,
@@ -225,13 +229,13 @@ export class Generation {
     return this.#flusher.flush();
   }
 
-  compactOnce({ gte, lt }: KeyRange, occasion: string): Promise<void> {
-    if (this.#compaction?.occasion === occasion) return this.#compaction.done;
-    const mayGoOn = async (): Promise<boolean> =>
+  compactOnce({ gte, lt }: KeyRange, tag: string): Promise<void> {
+    if (this.#compaction?.tag === tag) return this.#compaction.done;
+    const mayContinue = async (): Promise<boolean> =>
       !this.#spaceLow() && (await this.#flusher.flush()) && !this.#isClosing;
-    const compaction = { from: gte.charCodeAt(0), to: lt.charCodeAt(0), occasion };
-    const done = this.#lease.use(async (kv) => kv.compactOnce?.(compaction, mayGoOn));
-    this.#compaction = { occasion, done };
+    const compaction = { from: gte.charCodeAt(0), to: lt.charCodeAt(0), tag };
+    const done = this.#lease.use(async (kv) => kv.compactOnce?.(compaction, mayContinue));
+    this.#compaction = { tag, done };
     return done;
   }
 

@@ -38,12 +38,12 @@ export class HistoryReader {
 
   constructor(
     history: History,
-    parts: { readonly layers: StateLayers; readonly lease: KvLease; readonly reader: SealedReader },
+    deps: { readonly layers: StateLayers; readonly lease: KvLease; readonly reader: SealedReader },
   ) {
     this.#history = history;
-    this.#layers = parts.layers;
-    this.#lease = parts.lease;
-    this.#sealed = parts.reader;
+    this.#layers = deps.layers;
+    this.#lease = deps.lease;
+    this.#sealed = deps.reader;
   }
 
   /** False if the history certainly has no such record. */

@@ -26,5 +26,5 @@ export {
   type OpenStoreResult,
   openStore,
   type Store,
-  type StorePorts,
+  type StoreDeps,
 } from './store.ts';

@@ -25,14 +25,14 @@ export const META_KEY = toBytes('\x00meta');
 export const CONFIGURATION_KEY = toBytes('\x00configuration');
 export const SCRUB_KEY = toBytes('\x00scrub');
 /** Separate from `meta`, so that versions before 0.15 can still read that. */
-export const HISTORY_FACTS_KEY = toBytes('\x00history-facts');
+export const HISTORY_STATS_KEY = toBytes('\x00history-facts');
 const LEDGER_PREFIX = '\x00ledger/';
 /** Bounds of all ledger keys; '0' is the byte after '/'. */
 export const LEDGER_FROM = toBytes(LEDGER_PREFIX);
 export const LEDGER_TO = toBytes('\x00ledger0');
 
 /** How far the state has been applied. */
-export interface Applied {
+export interface AppliedPosition {
   readonly index: number;
   readonly term: number;
   readonly timeMs: number;
@@ -40,7 +40,7 @@ export interface Applied {
 }
 
 /** Written by every flush, in the same batch as the mutations (flusher.ts FL1). */
-export interface StateMeta extends Applied {
+export interface StateMeta extends AppliedPosition {
   /** Number of the last flush; 0 = none yet. */
   readonly ledger: number;
   /** The oldest entry that the ledger still holds; `ledger + 1` when it is empty. */
@@ -89,7 +89,7 @@ const FILE_BYTES = 6 + 3 * 4;
 export function metaPuts(meta: StateMeta): readonly KvOperation[] {
   const put = sealedPut(META_KEY, encodeMeta(meta));
   if (meta.history.files.length === 0) return [put];
-  return [sealedPut(HISTORY_FACTS_KEY, encodeFacts(meta.history)), put];
+  return [sealedPut(HISTORY_STATS_KEY, encodeFileStats(meta.history)), put];
 }
 
 export function encodeMeta(meta: StateMeta): Uint8Array {
@@ -129,7 +129,7 @@ function decodeManifest(format: number, bytes: Buffer): Manifest | undefined {
       indexOffset: bytes.readUInt32BE(at + 10),
       indexChecksum: bytes.readUInt32BE(at + 14),
     };
-    files.push({ entry, facts: undefined });
+    files.push({ entry, stats: undefined });
   }
   return { watermarkMs: bytes.readUIntBE(0, WATERMARK_BYTES), files };
 }
@@ -137,27 +137,27 @@ function decodeManifest(format: number, bytes: Buffer): Manifest | undefined {
 /**
  * For each file: number u48 · index checksum u32 · transactions u32 · first and last expiry u48.
  */
-const FACTS_BYTES = 6 + 4 + 4 + 6 + 6;
+const FILE_STATS_BYTES = 6 + 4 + 4 + 6 + 6;
 
-function encodeFacts({ files }: Manifest): Uint8Array {
-  const bytes = Buffer.alloc(FACTS_BYTES * files.length);
+function encodeFileStats({ files }: Manifest): Uint8Array {
+  const bytes = Buffer.alloc(FILE_STATS_BYTES * files.length);
   let at = 0;
-  for (const { entry, facts } of files) {
-    if (facts === undefined) continue;
+  for (const { entry, stats } of files) {
+    if (stats === undefined) continue;
     at = bytes.writeUIntBE(entry.number, at, 6);
     at = bytes.writeUInt32BE(entry.indexChecksum, at);
-    at = bytes.writeUInt32BE(facts.transactionCount, at);
-    at = bytes.writeUIntBE(facts.firstExpiryMs, at, 6);
-    at = bytes.writeUIntBE(facts.lastExpiryMs, at, 6);
+    at = bytes.writeUInt32BE(stats.transactionCount, at);
+    at = bytes.writeUIntBE(stats.firstExpiryMs, at, 6);
+    at = bytes.writeUIntBE(stats.lastExpiryMs, at, 6);
   }
   return bytes.subarray(0, at);
 }
 
 /** After a rollback to an older version the value is outdated, so each row names its file. */
-export function withFacts(manifest: Manifest, sealed: Uint8Array | undefined): Manifest {
-  const bytes = Buffer.from((sealed && unseal(HISTORY_FACTS_KEY, sealed)) ?? []);
-  const rows = new Map<string, ManifestEntry['facts']>();
-  for (let at = 0; at + FACTS_BYTES <= bytes.length; at += FACTS_BYTES) {
+export function withFileStats(manifest: Manifest, sealed: Uint8Array | undefined): Manifest {
+  const bytes = Buffer.from((sealed && unseal(HISTORY_STATS_KEY, sealed)) ?? []);
+  const rows = new Map<string, ManifestEntry['stats']>();
+  for (let at = 0; at + FILE_STATS_BYTES <= bytes.length; at += FILE_STATS_BYTES) {
     rows.set(`${bytes.readUIntBE(at, 6)} ${bytes.readUInt32BE(at + 6)}`, {
       transactionCount: bytes.readUInt32BE(at + 10),
       firstExpiryMs: bytes.readUIntBE(at + 14, 6),
@@ -166,7 +166,7 @@ export function withFacts(manifest: Manifest, sealed: Uint8Array | undefined): M
   }
   const files = manifest.files.map(({ entry }) => ({
     entry,
-    facts: rows.get(`${entry.number} ${entry.indexChecksum}`),
+    stats: rows.get(`${entry.number} ${entry.indexChecksum}`),
   }));
   return { ...manifest, files };
 }

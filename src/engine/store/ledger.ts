@@ -8,7 +8,13 @@
 //        tables, so only batches since then count.
 
 import type { StoreConfig } from './config.ts';
-import { type Applied, encodeLedger, ledgerKey, type StateMeta, sealedPut } from './layout.ts';
+import {
+  type AppliedPosition,
+  encodeLedger,
+  ledgerKey,
+  type StateMeta,
+  sealedPut,
+} from './layout.ts';
 import type { KvOperation } from './ports.ts';
 
 /**
@@ -49,7 +55,7 @@ export class Ledger {
 
   /** What the next batch adds to the ledger, and the meta that goes with it. */
   next(
-    applied: Applied,
+    applied: AppliedPosition,
     batchBytes: number,
   ): { readonly operations: readonly KvOperation[]; readonly meta: Omit<StateMeta, 'history'> } {
     this.#last += 1;

@@ -246,8 +246,8 @@ class LevelKv implements OrderedKv {
     await translated(batch.write({ sync }));
   }
 
-  compactOnce(compaction: KvCompaction, mayGoOn: () => Promise<boolean>): Promise<void> {
-    return translated(compactOnce(this.#db, this.#directory, compaction, mayGoOn));
+  compactOnce(compaction: KvCompaction, mayContinue: () => Promise<boolean>): Promise<void> {
+    return translated(compactOnce(this.#db, this.#directory, compaction, mayContinue));
   }
 
   checkFile(after: string | undefined): Promise<KvFileCheck> {

@@ -115,19 +115,19 @@ export async function repair(db: Db): Promise<void> {
 export async function compactOnce(
   db: Db,
   directory: string,
-  { from, to, occasion }: KvCompaction,
-  mayGoOn: () => Promise<boolean>,
+  { from, to, tag }: KvCompaction,
+  mayContinue: () => Promise<boolean>,
 ): Promise<void> {
   const marker = join(directory, COMPACTED_NAME);
-  if ((await readFile(marker, 'utf8').catch(ifAbsent(undefined))) === occasion) return;
+  if ((await readFile(marker, 'utf8').catch(ifAbsent(undefined))) === tag) return;
   for (let kind = from; kind < to; kind += 1) {
-    if (!(await mayGoOn())) return;
+    if (!(await mayContinue())) return;
     await (db as unknown as NativeMethods).compactRange(
       Uint8Array.of(kind),
       Uint8Array.of(kind + 1),
     );
   }
-  await writeFile(marker, occasion);
+  await writeFile(marker, tag);
 }
 
 /** Keys that span two tables, from lines like ` 7:2113['a' @ 1 : 1 .. 'z' @ 9 : 1]`. */

@@ -42,9 +42,9 @@ export interface OrderedKv {
   checkFile?(after: string | undefined): Promise<KvFileCheck>;
   /**
    * Frees the space of deleted keys, unless the directory's last compaction had the same tag.
-   * `mayGoOn` is awaited before each step. Absent where there are no files.
+   * `mayContinue` is awaited before each step. Absent where there are no files.
    */
-  compactOnce?(compaction: KvCompaction, mayGoOn: () => Promise<boolean>): Promise<void>;
+  compactOnce?(compaction: KvCompaction, mayContinue: () => Promise<boolean>): Promise<void>;
   close(): Promise<void>;
 }
 
@@ -93,5 +93,5 @@ export interface FlushMark {
 export interface KvCompaction {
   readonly from: number;
   readonly to: number;
-  readonly occasion: string;
+  readonly tag: string;
 }

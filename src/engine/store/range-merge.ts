@@ -41,10 +41,10 @@ export async function mergeRange(
     results.push([key, value]);
     bytesLeft -= key.length + value.length;
   };
-  const hasRoom = (): boolean => results.length < range.limit && bytesLeft > 0;
+  const isWithinLimits = (): boolean => results.length < range.limit && bytesLeft > 0;
   let above = nextOf(overlay);
   let below = await disk.next();
-  while (hasRoom() && (above !== undefined || below !== undefined)) {
+  while (isWithinLimits() && (above !== undefined || below !== undefined)) {
     const order = compareHeads(above?.[0], below?.key, range.reverse === true);
     if (order <= 0 && above !== undefined) {
       const { value } = above[1];
@@ -53,7 +53,7 @@ export async function mergeRange(
       if (order === 0) below = disk.nextInPage() ?? (await disk.next());
     } else if (below !== undefined) {
       add(below.key, layers.open(below.pair));
-      if (hasRoom()) below = disk.nextInPage() ?? (await disk.next());
+      if (isWithinLimits()) below = disk.nextInPage() ?? (await disk.next());
     }
   }
   return results;

@@ -56,14 +56,14 @@ export class RecordFilter {
   /** After each fill, `onListed` gets all listing keys, to check that their records exist. */
   constructor(
     clock: Clock,
-    parts: { readonly lease: KvLease; readonly reader: SealedReader },
+    deps: { readonly lease: KvLease; readonly reader: SealedReader },
     config: Pick<StoreConfig, 'pageKeysMax' | 'pageBytesMax'>,
     onListed?: (key: Key) => void,
   ) {
     this.#onListed = onListed;
     this.#clock = clock;
-    this.#lease = parts.lease;
-    this.#reader = parts.reader;
+    this.#lease = deps.lease;
+    this.#reader = deps.reader;
     this.#config = config;
   }
 
@@ -106,9 +106,9 @@ export class RecordFilter {
       if (!isDeleted && isDefinitionKey(key)) this.#stored.add(key);
     };
     this.#scan(recordRange(), visit).then(
-      (isWhole) => {
+      (isComplete) => {
         this.#filling = undefined;
-        if (!isWhole) return;
+        if (!isComplete) return;
         this.#complete = filling;
         this.#countAtFirst = filling.count;
         // Damage has been reported, and nothing else depends on this scan.

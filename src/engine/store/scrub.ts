@@ -43,13 +43,13 @@ export class Scrub {
 
   constructor(
     clock: Clock,
-    parts: { readonly lease: KvLease; readonly reader: SealedReader },
+    deps: { readonly lease: KvLease; readonly reader: SealedReader },
     position: Key | undefined,
     config: StoreConfig,
   ) {
     this.#clock = clock;
-    this.#lease = parts.lease;
-    this.#reader = parts.reader;
+    this.#lease = deps.lease;
+    this.#reader = deps.reader;
     this.#config = config;
     this.#position = position ?? KEYS_FROM;
     this.#written = this.#position;

@@ -1,7 +1,7 @@
 // Verifies the checksum of every value from LevelDB, and reports corruption, so that the replica is
 // rebuilt. A read that fails is no corruption: it says nothing about the stored bytes.
 
-import { apart } from '../../base/bytes.ts';
+import { copyIfSmallView } from '../../base/bytes.ts';
 import { HistoryDamage } from '../history/index.ts';
 import type { Key } from '../state/index.ts';
 import { kvErrorCode, StoreError, unreadable } from './errors.ts';
@@ -115,7 +115,7 @@ export class ReadCache {
     if (young !== undefined) return young;
     const old = this.#old.get(key);
     if (old === undefined) return undefined;
-    const value = apart(old);
+    const value = copyIfSmallView(old);
     this.set(key, value);
     return value;
   }

@@ -176,7 +176,7 @@ export interface SnapshotRecord {
 export class RecordParser {
   readonly #recordBytesMax: number;
   #pieces: Uint8Array[] = [];
-  #gathered = 0;
+  #bufferedBytes = 0;
   /** Bytes needed before the next record, or its length, can be read. */
   #needed = RECORD_HEAD_BYTES;
 
@@ -185,15 +185,15 @@ export class RecordParser {
   }
 
   /** True between records. */
-  get isAtBorder(): boolean {
-    return this.#gathered === 0;
+  get isAtBoundary(): boolean {
+    return this.#bufferedBytes === 0;
   }
 
   /** @throws {SNAPSHOT_DAMAGED} */
-  *push(stretch: Uint8Array): Generator<SnapshotRecord, void> {
-    this.#pieces.push(stretch);
-    this.#gathered += stretch.length;
-    if (this.#gathered < this.#needed) return;
+  *push(data: Uint8Array): Generator<SnapshotRecord, void> {
+    this.#pieces.push(data);
+    this.#bufferedBytes += data.length;
+    if (this.#bufferedBytes < this.#needed) return;
     const bytes = Buffer.concat(this.#pieces);
     let position = 0;
     this.#needed = RECORD_HEAD_BYTES;
@@ -213,7 +213,7 @@ export class RecordParser {
       this.#needed = RECORD_HEAD_BYTES;
     }
     this.#pieces = position < bytes.length ? [bytes.subarray(position)] : [];
-    this.#gathered = bytes.length - position;
+    this.#bufferedBytes = bytes.length - position;
   }
 }
 

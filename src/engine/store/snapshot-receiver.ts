@@ -18,7 +18,7 @@ import { auditState } from './audit.ts';
 import type { StoreConfig } from './config.ts';
 import { StoreError } from './errors.ts';
 import {
-  type Applied,
+  type AppliedPosition,
   batchBytes,
   CONFIGURATION_KEY,
   encodeConfiguration,
@@ -93,7 +93,7 @@ class SnapshotWriter {
   /** The totals of the records that go to LevelDB, which come first in the stream. */
   #liveTotals = this.#tally.totals;
   #watermarkMs = 0;
-  #applied: Applied | undefined;
+  #applied: AppliedPosition | undefined;
   #operations: KvOperation[] = [];
   #bytes = 0;
   #lastKey: Uint8Array = toBytes('');
@@ -136,7 +136,7 @@ class SnapshotWriter {
     if (totals === undefined || this.#applied === undefined) {
       throw new StoreError('SNAPSHOT_CUT', 'the snapshot stream ended before its end');
     }
-    if (!this.#parser.isAtBorder || !this.#tally.equals(totals)) {
+    if (!this.#parser.isAtBoundary || !this.#tally.equals(totals)) {
       throw damagedSnapshot('the content does not match its totals');
     }
     const history = { watermarkMs: this.#watermarkMs, files: await this.#history.finish() };
@@ -183,7 +183,7 @@ class SnapshotWriter {
   }
 
   async #flush(
-    applied: Applied,
+    applied: AppliedPosition,
     last?: { readonly configuration: Configuration; readonly history: Manifest },
   ): Promise<void> {
     const operations = this.#operations;

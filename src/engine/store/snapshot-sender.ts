@@ -53,7 +53,7 @@ export class SnapshotSender implements SnapshotSource, StateImage {
 
   constructor(
     header: SnapshotHeader,
-    parts: {
+    deps: {
       readonly kv: OrderedKv;
       readonly image: KvSnapshot;
       readonly history: HistoryView;
@@ -63,10 +63,10 @@ export class SnapshotSender implements SnapshotSource, StateImage {
     onClose: () => void,
   ) {
     this.#header = header;
-    this.#kv = parts.kv;
-    this.#snapshot = parts.image;
-    this.#history = parts.history;
-    this.#reader = parts.reader;
+    this.#kv = deps.kv;
+    this.#snapshot = deps.image;
+    this.#history = deps.history;
+    this.#reader = deps.reader;
     this.#config = config;
     this.#onClose = onClose;
   }

@@ -2,7 +2,7 @@
 // code, and so has all its checks.
 
 import { type Salvage, salvageDamaged } from '../history/index.ts';
-import type { Stale } from './audit.ts';
+import type { StaleState } from './audit.ts';
 import type { StoreConfig } from './config.ts';
 import { kvErrorCode, StoreError } from './errors.ts';
 import { seal, toBytes } from './layout.ts';
@@ -12,10 +12,10 @@ import { receiveSnapshot } from './snapshot-receiver.ts';
 import { SnapshotSender, type StateImage, snapshotChunks } from './snapshot-sender.ts';
 import { StateDigest } from './state-digest.ts';
 import {
-  type DiskPorts,
+  type DiskDeps,
   generationPath,
   type OpenExpectation,
-  openSound,
+  openAndAudit,
   type StoreLocation,
 } from './store.ts';
 
@@ -30,14 +30,14 @@ export interface StoredImage extends StateImage {
 export async function openImage(
   location: StoreLocation,
   expected: OpenExpectation,
-  { opener, directories, files }: DiskPorts & { readonly opener: CopyingKvOpener },
+  { opener, directories, files }: DiskDeps & { readonly opener: CopyingKvOpener },
   config: StoreConfig,
-): Promise<StoredImage | Stale | undefined> {
+): Promise<StoredImage | StaleState | undefined> {
   const { directory, generation } = location;
   const paths = (await directories.list(directory)).map((name) => `${directory}/${name}`);
   if (!paths.includes(generationPath(directory, generation))) return undefined;
-  const ports = { directories, files, opener: { open: (path: string) => opener.openCopy(path) } };
-  const opened = await openSound(location, expected, { ports, config });
+  const deps = { directories, files, opener: { open: (path: string) => opener.openCopy(path) } };
+  const opened = await openAndAudit(location, expected, { deps, config });
   if (opened.kind === 'stale') return opened;
   const { kv, history, configuration } = opened;
   const { index = 0, term = 0, timeMs = 0, digest = 0n } = opened.meta ?? {};
@@ -45,11 +45,12 @@ export async function openImage(
   const reader = new SealedReader(opened.sums, IGNORE_FAILURES);
   const image = kv.snapshot();
   let view = history.view();
-  const parts = () => ({ kv, image, history: view, reader });
+  const senderDeps = () => ({ kv, image, history: view, reader });
   return {
     kind: 'image',
     meta,
-    pairs: () => new SnapshotSender({ meta, digest }, parts(), config, () => undefined).pairs(),
+    pairs: () =>
+      new SnapshotSender({ meta, digest }, senderDeps(), config, () => undefined).pairs(),
     async *salvageHistory(watermarkMs) {
       yield* salvageDamaged(history, Math.max(watermarkMs, history.flushedWatermarkMs));
       await view.close();
@@ -68,7 +69,7 @@ export async function openImage(
 export async function writeImage(
   location: StoreLocation,
   image: StateImage,
-  { opener, directories, files }: DiskPorts,
+  { opener, directories, files }: DiskDeps,
   config: StoreConfig,
 ): Promise<void> {
   const directory = generationPath(location.directory, location.generation);

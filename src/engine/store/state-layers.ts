@@ -8,7 +8,7 @@
 //   LY2. Memory is counted in whole entries of the log, because a value may be a view of an entry
 //        and keeps all of it in memory.
 
-import { apart } from '../../base/bytes.ts';
+import { copyIfSmallView } from '../../base/bytes.ts';
 import { assertThat } from '../../raft/index.ts';
 import { indexPairsOf, type Pair } from '../history/index.ts';
 import type { Key, KeyRange } from '../state/index.ts';
@@ -17,7 +17,7 @@ import type { RecordFilter } from './record-filter.ts';
 import { ReadCache } from './sealed-reader.ts';
 
 /** A key that is in memory. An undefined value means that the key does not exist. */
-export type Known = Pick<OverlayEntry, 'value'>;
+export type InMemoryValue = Pick<OverlayEntry, 'value'>;
 
 /** Values share blocks of this size when they are made here (state/format.ts). */
 const SHARED_BLOCK_BYTES = 16 * 1024;
@@ -57,7 +57,7 @@ export class StateLayers {
   }
 
   /** Returns undefined if the key is not in memory, so that LevelDB must be read. */
-  lookup(key: Key): Known | undefined {
+  lookup(key: Key): InMemoryValue | undefined {
     const entry = this.#active.get(key) ?? this.#frozen?.get(key);
     if (entry !== undefined) return entry;
     const value = this.#cache.get(key);
@@ -126,7 +126,7 @@ export class StateLayers {
     if (absentBelow) return;
     // Keys without a value are index keys, which are read only as ranges.
     if (value === undefined || value.length === 0) this.#cache.delete(key);
-    else this.#cache.set(key, apartFromEntry(value));
+    else this.#cache.set(key, detachFromEntry(value));
   }
 
   /** Call after each entry, so that the next range read does not have to sort everything. */
@@ -135,8 +135,8 @@ export class StateLayers {
   }
 
   /** Copies the active overlay's values, so that they no longer keep log entries in memory. */
-  letGoOfEntries(): void {
-    this.#active.copyValues(apartFromEntry);
+  detachFromEntries(): void {
+    this.#active.copyValues(detachFromEntry);
     this.#entryBytes = 0;
   }
 
@@ -157,6 +157,6 @@ export class StateLayers {
 }
 
 /** Values that were made together are also cached together, so they may go on sharing a block. */
-function apartFromEntry(value: Uint8Array): Uint8Array {
-  return value.buffer.byteLength <= SHARED_BLOCK_BYTES ? value : apart(value);
+function detachFromEntry(value: Uint8Array): Uint8Array {
+  return value.buffer.byteLength <= SHARED_BLOCK_BYTES ? value : copyIfSmallView(value);
 }

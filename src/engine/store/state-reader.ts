@@ -45,7 +45,7 @@ export class LayeredReader implements StateReader {
   #largeTurn: Promise<void> = Promise.resolve();
 
   constructor(
-    parts: {
+    deps: {
       readonly layers: StateLayers;
       readonly lease: KvLease;
       readonly reader: SealedReader;
@@ -57,12 +57,12 @@ export class LayeredReader implements StateReader {
     clock: Pick<Clock, 'defer'>,
   ) {
     this.#clock = clock;
-    this.#layers = parts.layers;
-    this.#lease = parts.lease;
-    this.#sealed = parts.reader;
-    this.#lost = parts.lost;
-    this.#records = parts.records;
-    this.#history = parts.history;
+    this.#layers = deps.layers;
+    this.#lease = deps.lease;
+    this.#sealed = deps.reader;
+    this.#lost = deps.lost;
+    this.#records = deps.records;
+    this.#history = deps.history;
     this.#config = config;
   }
 
@@ -71,9 +71,9 @@ export class LayeredReader implements StateReader {
    * IncompleteTransactionError}
    */
   async get(key: Key): Promise<Uint8Array | undefined> {
-    if (isHistoryKey(key)) return this.#inTurn(await this.#history.get(key));
+    if (isHistoryKey(key)) return this.#throttleLarge(await this.#history.get(key));
     const known = this.#layers.lookup(key);
-    if (known !== undefined) return this.#inTurn(known.value);
+    if (known !== undefined) return this.#throttleLarge(known.value);
     this.#lost.requireNotBlocked(key);
     if (this.#hasLeftLiveState(key)) return undefined;
     try {
@@ -90,7 +90,7 @@ export class LayeredReader implements StateReader {
   }
 
   /** One large value per event loop iteration, so that a burst delays no heartbeat. */
-  #inTurn<T extends Uint8Array | undefined>(value: T): T | Promise<T> {
+  #throttleLarge<T extends Uint8Array | undefined>(value: T): T | Promise<T> {
     if (value === undefined || value.length < LARGE_VALUE_BYTES) return value;
     this.#largeTurn = this.#largeTurn.then(() => new Promise((done) => this.#clock.defer(done)));
     return this.#largeTurn.then(() => value);
@@ -98,7 +98,7 @@ export class LayeredReader implements StateReader {
 
   async #read(kv: OrderedKv, key: Key): Promise<Uint8Array | undefined> {
     const name = toBytes(key);
-    const sealed = await this.#inTurn(await kv.get(name));
+    const sealed = await this.#throttleLarge(await kv.get(name));
     if (sealed === undefined) this.#lost.missed(key);
     if (this.#sealed.isCurrent(kv, key, sealed)) return sealed && this.#sealed.open([name, sealed]);
     // Either it is stale, or it was written meanwhile. A synchronous read tells which.
@@ -119,9 +119,9 @@ export class LayeredReader implements StateReader {
     assertThat(range.reverse !== true || history.length === 0, 'the history is read forwards');
     let bytesLeft = range.bytesMax ?? Number.POSITIVE_INFINITY;
     return [...live, ...history].slice(0, range.limit).filter(([key, value]) => {
-      const hasRoom = bytesLeft > 0;
+      const isWithinLimits = bytesLeft > 0;
       bytesLeft -= key.length + value.length;
-      return hasRoom;
+      return isWithinLimits;
     });
   }
 

@@ -22,23 +22,23 @@ import {
 } from '../history/index.ts';
 import type { Key, KeyRange, StateReader } from '../state/index.ts';
 import type { ApplyTarget } from './apply-state.ts';
-import { auditState, type Sound, type Stale } from './audit.ts';
+import { auditState, type IntactState, type StaleState } from './audit.ts';
 import type { StoreConfig } from './config.ts';
 import { kvErrorCode, StoreError, unreadable } from './errors.ts';
 import {
   type FetchHistory,
   Generation,
+  type GenerationDeps,
   type GenerationMetrics,
-  type GenerationPorts,
 } from './generation.ts';
-import { decodeConfiguration, HISTORY_FACTS_KEY, withFacts } from './layout.ts';
+import { decodeConfiguration, HISTORY_STATS_KEY, withFileStats } from './layout.ts';
 import type { LostRecord } from './lost-records.ts';
 import type { Directories, FlushMark, KvOpener, OrderedKv } from './ports.ts';
 import { ShadowSums } from './shadow-sums.ts';
 import { receiveSnapshot } from './snapshot-receiver.ts';
 import { type SnapshotSender, verifyLiveState } from './snapshot-sender.ts';
 
-export interface StorePorts {
+export interface StoreDeps {
   readonly opener: KvOpener;
   readonly directories: Directories;
   readonly files: HistoryFiles;
@@ -61,7 +61,7 @@ export interface StorePorts {
   onLostRecord?(record: LostRecord): void;
 }
 
-export type DiskPorts = Pick<StorePorts, 'opener' | 'directories' | 'files'>;
+export type DiskDeps = Pick<StoreDeps, 'opener' | 'directories' | 'files'>;
 
 export interface StoreLocation {
   /** The existing directory that holds the generations. */
@@ -81,14 +81,14 @@ export interface OpenExpectation {
   readonly verify?: boolean;
 }
 
-export type OpenStoreResult = { readonly kind: 'open'; readonly store: Store } | Stale;
+export type OpenStoreResult = { readonly kind: 'open'; readonly store: Store } | StaleState;
 
 export interface StoreMetrics extends GenerationMetrics {
   readonly receiving: boolean;
 }
 
 interface Environment {
-  readonly ports: StorePorts;
+  readonly deps: StoreDeps;
   readonly config: StoreConfig;
 }
 
@@ -100,22 +100,22 @@ interface Environment {
 export async function openStore(
   location: StoreLocation,
   expected: OpenExpectation,
-  ports: StorePorts,
+  deps: StoreDeps,
   config: StoreConfig,
 ): Promise<OpenStoreResult> {
-  const environment: Environment = { ports, config };
-  const { directories } = ports;
+  const environment: Environment = { deps, config };
+  const { directories } = deps;
   const path = generationPath(location.directory, location.generation);
   await deleteOthers(location, directories);
   if (expected.rebuild === true) {
     await directories.removeDirectory(path);
     await directories.syncDirectory(location.directory);
   }
-  const opened = await openSound(location, expected, environment);
+  const opened = await openAndAudit(location, expected, environment);
   if (opened.kind === 'stale') return opened;
   const generation = new Generation(
     { ...opened, number: location.generation },
-    generationPorts(ports, location.generation),
+    generationDeps(deps, location.generation),
     config,
   );
   return { kind: 'open', store: new Store(location, generation, environment) };
@@ -189,8 +189,8 @@ export class Store {
   }
 
   /** Frees the space of what was deleted in whole kinds of keys, once per generation and tag. */
-  compactOnce(range: KeyRange, occasion: string): Promise<void> {
-    return this.#current.compactOnce(range, occasion);
+  compactOnce(range: KeyRange, tag: string): Promise<void> {
+    return this.#current.compactOnce(range, tag);
   }
 
   /** See `Flusher.flush`. */
@@ -211,19 +211,19 @@ export class Store {
   async receive(meta: SnapshotMeta, chunks: AsyncIterable<Uint8Array>): Promise<number> {
     if (this.#receiving) throw new StoreError('SNAPSHOT_BUSY', 'a snapshot is being received');
     this.#receiving = true;
-    const { ports, config } = this.#environment;
+    const { deps, config } = this.#environment;
     const number = this.#nextGeneration;
     this.#nextGeneration += 1;
     const directory = generationPath(this.#directory, number);
     try {
-      await ports.directories.removeDirectory(directory);
+      await deps.directories.removeDirectory(directory);
       await receiveSnapshot(
-        { opener: ports.opener, files: ports.files, directory, config },
+        { opener: deps.opener, files: deps.files, directory, config },
         meta,
         chunks,
       );
-      await ports.directories.syncDirectory(directory);
-      await ports.directories.syncDirectory(this.#directory);
+      await deps.directories.syncDirectory(directory);
+      await deps.directories.syncDirectory(this.#directory);
       return number;
     } catch (error) {
       await this.#remove(number);
@@ -246,9 +246,9 @@ export class Store {
    */
   async install(meta: SnapshotMeta, generation: number): Promise<void> {
     assertThat(generation !== this.#current.number, 'an install replaces another generation (ST2)');
-    const { ports, config } = this.#environment;
+    const { deps, config } = this.#environment;
     const location = { directory: this.#directory, generation };
-    const opened = await openSound(
+    const opened = await openAndAudit(
       location,
       { lastMark: undefined, logBase: meta },
       this.#environment,
@@ -258,7 +258,7 @@ export class Store {
     }
     const next = new Generation(
       { ...opened, number: generation },
-      generationPorts(ports, generation),
+      generationDeps(deps, generation),
       config,
     );
     const old = this.#current;
@@ -278,9 +278,9 @@ export class Store {
   }
 
   async #close(): Promise<void> {
-    const { ports } = this.#environment;
-    const isDurable = ports.durableIndex() >= this.#current.apply.appliedIndex;
-    if (isDurable && !ports.spaceLow()) await this.#current.flush();
+    const { deps } = this.#environment;
+    const isDurable = deps.durableIndex() >= this.#current.apply.appliedIndex;
+    if (isDurable && !deps.spaceLow()) await this.#current.flush();
     await this.#current.close();
     await Promise.all(this.#retiring);
   }
@@ -293,7 +293,7 @@ export class Store {
       } catch (error) {
         // The next open deletes what is left.
         const fields = { error: asError(error).message, generation: old.number };
-        this.#environment.ports.logger.warn(fields, 'an old state generation was not deleted');
+        this.#environment.deps.logger.warn(fields, 'an old state generation was not deleted');
       }
     })();
     this.#retiring.add(retiring);
@@ -301,7 +301,7 @@ export class Store {
   }
 
   async #remove(generation: number): Promise<void> {
-    const { directories } = this.#environment.ports;
+    const { directories } = this.#environment.deps;
     await directories.removeDirectory(generationPath(this.#directory, generation));
     await directories.syncDirectory(this.#directory);
   }
@@ -327,23 +327,23 @@ async function deleteOthers(location: StoreLocation, directories: Directories): 
   if (isChanged) await directories.syncDirectory(location.directory);
 }
 
-interface OpenedSound {
+interface OpenedState {
   readonly kind: 'sound';
   readonly kv: OrderedKv;
   readonly sums: ShadowSums;
   readonly history: History;
-  readonly meta: Sound['meta'];
+  readonly meta: IntactState['meta'];
   readonly configuration: Configuration;
-  readonly scrubPosition: Sound['scrubPosition'];
+  readonly scrubPosition: IntactState['scrubPosition'];
 }
 
 /** Opens and audits; closes again what is stale. */
-export async function openSound(
+export async function openAndAudit(
   location: StoreLocation,
   expected: OpenExpectation,
-  environment: { readonly ports: DiskPorts; readonly config: StoreConfig },
-): Promise<OpenedSound | Stale> {
-  const opened = await openDirectory(location, expected, environment.ports);
+  environment: { readonly deps: DiskDeps; readonly config: StoreConfig },
+): Promise<OpenedState | StaleState> {
+  const opened = await openDirectory(location, expected, environment.deps);
   if ('kind' in opened) return opened;
   try {
     const isRebuilt = expected.rebuild === true;
@@ -368,9 +368,9 @@ export async function openSound(
     if (expected.verify === true) await verifyLiveState(opened, sums, environment.config);
     const named = meta?.history ?? EMPTY_MANIFEST;
     const manifest =
-      named.files.length === 0 ? named : withFacts(named, await opened.get(HISTORY_FACTS_KEY));
+      named.files.length === 0 ? named : withFileStats(named, await opened.get(HISTORY_STATS_KEY));
     const folder = new HistoryFolder(
-      environment.ports.files,
+      environment.deps.files,
       generationPath(location.directory, location.generation),
       manifest.files.map(({ entry }) => entry.number),
       environment.config.history,
@@ -392,8 +392,8 @@ export async function openSound(
 async function openDirectory(
   { directory, generation }: StoreLocation,
   { rebuild, logBase }: OpenExpectation,
-  { opener, directories }: DiskPorts,
-): Promise<OrderedKv | Stale> {
+  { opener, directories }: DiskDeps,
+): Promise<OrderedKv | StaleState> {
   const path = generationPath(directory, generation);
   const isNew = !(await directories.list(directory)).includes(`state-${generation}`);
   // An empty one would pass for the current generation, and let the next start delete the others.
@@ -420,21 +420,21 @@ async function openDirectory(
   }
 }
 
-function damagedState(error: unknown): Stale {
+function damagedState(error: unknown): StaleState {
   return { kind: 'stale', reason: 'damaged', detail: asError(error).message, appliedIndex: 0 };
 }
 
-function generationPorts(ports: StorePorts, generation: number): GenerationPorts {
+function generationDeps(deps: StoreDeps, generation: number): GenerationDeps {
   return {
-    clock: ports.clock,
-    logger: ports.logger,
-    fatal: ports.fatal,
-    durableIndex: () => ports.durableIndex(),
-    spaceLow: () => ports.spaceLow(),
-    recordFlushMark: (mark: FlushMark) => ports.recordFlushMark(mark),
-    onDamage: (key: Key) => ports.onDamage(key, generation),
-    onUnreadable: (error: StoreError) => ports.fatal(error, { component: 'store' }),
-    fetchHistory: ports.fetchHistory ?? (() => Promise.resolve(undefined)),
-    onLostRecord: (record: LostRecord) => ports.onLostRecord?.(record),
+    clock: deps.clock,
+    logger: deps.logger,
+    fatal: deps.fatal,
+    durableIndex: () => deps.durableIndex(),
+    spaceLow: () => deps.spaceLow(),
+    recordFlushMark: (mark: FlushMark) => deps.recordFlushMark(mark),
+    onDamage: (key: Key) => deps.onDamage(key, generation),
+    onUnreadable: (error: StoreError) => deps.fatal(error, { component: 'store' }),
+    fetchHistory: deps.fetchHistory ?? (() => Promise.resolve(undefined)),
+    onLostRecord: (record: LostRecord) => deps.onLostRecord?.(record),
   };
 }

@@ -53,14 +53,14 @@ export async function checkTable(
     ['metaindex', metaindex],
     ['index', index],
   ] as const) {
-    if (!isWhole(table, handle)) return `a damaged ${name} block`;
+    if (!isIntact(table, handle)) return `a damaged ${name} block`;
     if (table[handle.offset + handle.size] !== 0) return `a compressed ${name} block`;
   }
   let expectedOffset = 0;
   let bytesThisTurn = 0;
   for (const handle of [...blockHandles(table, index), ...blockHandles(table, metaindex)]) {
     // The blocks follow each other from the start of the file; the metaindex names the filter's.
-    if (handle?.offset !== expectedOffset || !isWhole(table, handle)) {
+    if (handle?.offset !== expectedOffset || !isIntact(table, handle)) {
       return `a damaged block at ${expectedOffset}`;
     }
     expectedOffset += handle.size + TRAILER_BYTES;
@@ -72,7 +72,7 @@ export async function checkTable(
   return expectedOffset === metaindex.offset ? undefined : `a missing block at ${expectedOffset}`;
 }
 
-function isWhole(table: Buffer, { offset, size }: BlockHandle): boolean {
+function isIntact(table: Buffer, { offset, size }: BlockHandle): boolean {
   const end = offset + size + 1;
   if (end + 4 > table.length) return false;
   const masked = table.readUInt32LE(end);

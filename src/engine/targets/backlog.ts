@@ -17,7 +17,7 @@ interface Share {
 }
 
 /** One transaction counts against at most this many targets. */
-const TARGETS_OF_ONE_MAX = 4;
+const TARGETS_PER_TRANSACTION_MAX = 4;
 /** Full targets that are counted exactly. Beyond that, the free-space floor is the limit. */
 const FULL_TARGETS_MAX = 4;
 
@@ -32,7 +32,7 @@ export class TargetBacklog {
    * The set is replaced, never mutated, because an entry keeps the one that it was executed with.
    */
   #full: ReadonlySet<string> | undefined;
-  #judgedBy = '';
+  #appliedLimits = '';
 
   constructor(config: BacklogConfig) {
     this.#config = config;
@@ -43,20 +43,21 @@ export class TargetBacklog {
     if (this.#shares.size === 0) return undefined;
     // The settings are live.
     const limits = `${this.#config.unfinishedMax} ${this.#config.unfinishedBytesMax}`;
-    if (limits !== this.#judgedBy) for (const share of this.#shares.values()) this.#judge(share);
-    this.#judgedBy = limits;
+    if (limits !== this.#appliedLimits)
+      for (const share of this.#shares.values()) this.#updateFull(share);
+    this.#appliedLimits = limits;
     return this.#full;
   }
 
   /**
    * Counts a transaction that starts to wait. `wanted` has the due rows that could not be called.
    */
-  rests({ definition, state }: Transaction, wanted: readonly number[]): void {
+  track({ definition, state }: Transaction, wanted: readonly number[]): void {
     const { gid } = definition;
     this.forget(gid);
     const targets = new Set<string>();
     for (const [row, progress] of state.branches.entries()) {
-      if (targets.size === TARGETS_OF_ONE_MAX) break;
+      if (targets.size === TARGETS_PER_TRANSACTION_MAX) break;
       // The attempts of a durable workflow's callback also count its healthy runs.
       const hasFailed =
         definition.branches[row]?.op === 'resume'
@@ -99,10 +100,10 @@ export class TargetBacklog {
     share.count += count;
     share.bytes += bytes;
     if (share.count === 0) this.#shares.delete(share.target);
-    this.#judge(share);
+    this.#updateFull(share);
   }
 
-  #judge({ target, count, bytes }: Share): void {
+  #updateFull({ target, count, bytes }: Share): void {
     const isFull = count >= this.#config.unfinishedMax || bytes >= this.#config.unfinishedBytesMax;
     if (isFull === (this.#full?.has(target) ?? false)) return;
     const full = new Set(this.#full);

@@ -8,7 +8,7 @@ import { CLUSTER_ACTOR } from '../commands/index.ts';
 import { PERMIT_ACCOUNTS, PERMIT_QUEUES, PermitLedger, TARGETS } from '../execution/index.ts';
 import type { Admin } from '../operations/index.ts';
 
-interface PermitTaskPorts {
+interface PermitTaskDeps {
   readonly term: number;
   readonly clock: Pick<Clock, 'after'>;
   readonly nowMs: () => number;
@@ -18,30 +18,30 @@ interface PermitTaskPorts {
 
 const TARGETS_AT_ONCE_MAX = 16;
 /** Bounds the commands and the reads in a second. */
-const LOOK_GAP_MS = 2;
-const LOOK_GAP_MS_PER_TARGET = 0.5;
+const POLL_GAP_MS = 2;
+const POLL_GAP_MS_PER_TARGET = 0.5;
 /**
  * The longest interval, also used after a failed proposal. Cluster time can run faster than the
  * clock of this node.
  */
-const LOOK_MS_MAX = 1_000;
+const POLL_MS_MAX = 1_000;
 
 export class PermitTask {
-  readonly #ports: PermitTaskPorts;
+  readonly #deps: PermitTaskDeps;
   #cancel: Cancel | undefined;
   #state: 'idle' | 'soon' | 'proposing' | 'stopped' = 'idle';
   /** The targets in round-robin order. */
   #targets: readonly string[] = [];
 
-  constructor(ports: PermitTaskPorts) {
-    this.#ports = ports;
-    ports.watch(PERMIT_QUEUES, () => {
-      const waited = new Set(PERMIT_QUEUES.names(ports.admin.state));
+  constructor(deps: PermitTaskDeps) {
+    this.#deps = deps;
+    deps.watch(PERMIT_QUEUES, () => {
+      const waited = new Set(PERMIT_QUEUES.names(deps.admin.state));
       this.#targets = [...new Set([...this.#targets.filter((one) => waited.has(one)), ...waited])];
-      this.#lookSoon();
+      this.#pollSoon();
     });
     for (const collection of [PERMIT_ACCOUNTS, TARGETS])
-      ports.watch(collection, () => this.#lookSoon());
+      deps.watch(collection, () => this.#pollSoon());
   }
 
   stop(): void {
@@ -49,22 +49,22 @@ export class PermitTask {
     this.#cancel?.();
   }
 
-  #lookSoon(): void {
+  #pollSoon(): void {
     if (this.#state !== 'idle' || this.#targets.length === 0) return;
     this.#state = 'soon';
-    this.#lookIn(LOOK_GAP_MS + LOOK_GAP_MS_PER_TARGET * (this.#targets.length - 1));
+    this.#pollIn(POLL_GAP_MS + POLL_GAP_MS_PER_TARGET * (this.#targets.length - 1));
   }
 
-  #lookIn(delayMs: number): void {
+  #pollIn(delayMs: number): void {
     this.#cancel?.();
-    this.#cancel = this.#ports.clock.after(Math.ceil(delayMs), () => this.#look());
+    this.#cancel = this.#deps.clock.after(Math.ceil(delayMs), () => this.#poll());
   }
 
-  #look(): void {
-    const { admin, nowMs, term } = this.#ports;
+  #poll(): void {
+    const { admin, nowMs, term } = this.#deps;
     const timeMs = Math.floor(nowMs());
     const ready: string[] = [];
-    let nextMs = timeMs + LOOK_MS_MAX;
+    let nextMs = timeMs + POLL_MS_MAX;
     for (const target of this.#targets) {
       const ledger = new PermitLedger(admin.state, target, { timeMs, term });
       if (ledger.isOfEarlierTerm || ledger.nextQueue() !== undefined) ready.push(target);
@@ -73,17 +73,17 @@ export class PermitTask {
     }
     this.#state = ready.length > 0 ? 'proposing' : 'idle';
     if (ready.length > 0) void this.#invite(ready);
-    else if (this.#targets.length > 0) this.#lookIn(Math.max(LOOK_GAP_MS, nextMs - timeMs));
+    else if (this.#targets.length > 0) this.#pollIn(Math.max(POLL_GAP_MS, nextMs - timeMs));
   }
 
   async #invite(targets: readonly string[]): Promise<void> {
-    const { admin } = this.#ports;
+    const { admin } = this.#deps;
     // Rotate, because the first target may use up the read budget of the command.
     this.#targets = [...this.#targets.filter((one) => one !== targets[0]), ...targets.slice(0, 1)];
     const { kind } = await admin.propose(inviteWorkflows, { targets }, { actor: CLUSTER_ACTOR });
     if (this.#state === 'stopped') return;
     this.#state = kind === 'done' ? 'idle' : 'soon';
-    if (kind === 'done') this.#lookSoon();
-    else this.#lookIn(LOOK_MS_MAX);
+    if (kind === 'done') this.#pollSoon();
+    else this.#pollIn(POLL_MS_MAX);
   }
 }

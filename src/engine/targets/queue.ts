@@ -5,7 +5,7 @@
 // limit, the one with the fewest calls goes first, because a route that hangs keeps what it gets.
 
 import type { GidQueue } from '../../base/unique-queue.ts';
-import type { Reach } from '../admin/index.ts';
+import type { ReachabilityChange } from '../admin/index.ts';
 import type { TargetRecord } from '../execution/index.ts';
 import type { Gate } from './gate.ts';
 import { Health } from './health.ts';
@@ -50,7 +50,7 @@ export class TargetQueue {
   /** Whether the replicated state has the target as down. */
   isRecordedDown: boolean;
   /** The URL of the last call that got a usable response. */
-  answeredUrl: string | undefined;
+  lastRespondingUrl: string | undefined;
   readonly #config: TargetQueueConfig;
   /** The routes that hold back transactions, in round-robin order. */
   readonly #holding = new Set<Route>();
@@ -88,7 +88,7 @@ export class TargetQueue {
     return this.#isDown;
   }
 
-  get reach(): Reach {
+  get reachability(): ReachabilityChange {
     const sinceMs = Math.round(this.#isDown ? this.#downMs : this.#upMs);
     return { target: this.record.target, isDown: this.#isDown, sinceMs };
   }
@@ -135,7 +135,7 @@ export class TargetQueue {
   }
 
   /** A transaction has been evaluated, so its invitation is used up. */
-  looked(route: Route, gid: string, stillWaits: boolean): void {
+  evaluated(route: Route, gid: string, stillWaits: boolean): void {
     route.endInvitation(gid);
     if (stillWaits || !route.held.delete(gid)) return;
     route.backlog.delete(gid);
@@ -148,8 +148,8 @@ export class TargetQueue {
   invite(nowMs: number): readonly string[] {
     const gids: string[] = [];
     for (let route = this.#next(nowMs); route !== undefined; route = this.#next(nowMs)) {
-      const isOfBacklog = this.#turnInMs(route, route.backlog, nowMs) === 0;
-      gids.push(route.invite(isOfBacklog ? route.backlog : route.line));
+      const isFromBacklog = this.#turnInMs(route, route.backlog, nowMs) === 0;
+      gids.push(route.invite(isFromBacklog ? route.backlog : route.line));
       this.#holding.delete(route);
       this.#holding.add(route);
     }
@@ -187,7 +187,7 @@ export class TargetQueue {
   }
 
   isUsualSpelling(url: string): boolean {
-    return spellingOf(url) === spellingOf(this.answeredUrl ?? url);
+    return spellingOf(url) === spellingOf(this.lastRespondingUrl ?? url);
   }
 
   reached(nowMs: number): void {
@@ -268,7 +268,7 @@ export class TargetQueue {
       if (callsPerSecond !== null)
         waitMs = Math.max(waitMs, gate.rate.waitMs(countAt(gate), callsPerSecond, nowMs));
     }
-    if (this.#config.limits.adaptiveConcurrency && route.adaptiveRoom(isNew) < 1)
+    if (this.#config.limits.adaptiveConcurrency && route.adaptiveHeadroom(isNew) < 1)
       return this.#heldBy('adaptive', NEVER);
     const routeCalls = route.inflight + (isNew ? route.invited.size + 1 : 1);
     if (!this.#fitsNode(this.inflight + count, routeCalls))

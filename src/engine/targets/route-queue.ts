@@ -34,8 +34,8 @@ const RETRY_RAISE = 0.5;
 const RETRY_RAISE_MAX = 128;
 
 export interface Permits {
-  readonly ofRoute: Permit;
-  readonly ofRetries: Permit | undefined;
+  readonly routePermit: Permit;
+  readonly retryPermit: Permit | undefined;
 }
 
 export class RouteQueue<Target> {
@@ -73,7 +73,7 @@ export class RouteQueue<Target> {
   }
 
   /** How many more calls the adaptive limits allow. */
-  adaptiveRoom(countsInvited: boolean): number {
+  adaptiveHeadroom(countsInvited: boolean): number {
     const { first } = this;
     const own = this.#load(countsInvited);
     const sibling = this.isOfRetries ? first : this.retries;
@@ -107,14 +107,14 @@ export class RouteQueue<Target> {
   began(): Permits {
     this.#addInflight(1);
     return {
-      ofRoute: this.first.adaptive.began(this.#routeInflight),
-      ofRetries: this.isOfRetries ? this.adaptive.began(this.inflight) : undefined,
+      routePermit: this.first.adaptive.began(this.#routeInflight),
+      retryPermit: this.isOfRetries ? this.adaptive.began(this.inflight) : undefined,
     };
   }
 
   /** Without `end`, the call says nothing about the route. */
   ended(
-    { ofRoute, ofRetries }: Permits,
+    { routePermit, retryPermit }: Permits,
     end: Pick<CallResult, 'errorKind' | 'durationMs'> | undefined,
     nowMs: number,
   ): void {
@@ -125,11 +125,16 @@ export class RouteQueue<Target> {
     const inflight = this.#routeInflight;
     const demand = inflight + 1 + first.held.size + (first.retries?.held.size ?? 0);
     const isSuspect = this.isOfRetries;
-    first.adaptive.ended(ofRoute, { errorKind, durationMs, demand, isSuspect }, inflight, nowMs);
+    first.adaptive.ended(
+      routePermit,
+      { errorKind, durationMs, demand, isSuspect },
+      inflight,
+      nowMs,
+    );
     if (errorKind === undefined) this.retries?.adaptive.raise(RETRY_RAISE, RETRY_RAISE_MAX);
-    if (ofRetries === undefined) return;
+    if (retryPermit === undefined) return;
     const own = { ...end, demand: this.inflight + 1 + this.held.size, isSuspect: false };
-    this.adaptive.ended(ofRetries, own, this.inflight, nowMs);
+    this.adaptive.ended(retryPermit, own, this.inflight, nowMs);
   }
 
   invite(queue: GidQueue): string {

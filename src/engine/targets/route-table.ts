@@ -6,7 +6,7 @@ import { hasPrefix, RouteNames } from '../transaction/index.ts';
 import { Gate } from './gate.ts';
 import { RouteQueue } from './route-queue.ts';
 
-const PATHS_REMEMBERED_MAX = 32;
+const PATHS_CACHED_MAX = 32;
 /** When all route names are used up, they are reassigned this often, because routes come and go. */
 const RENEW_MS = 600_000;
 
@@ -87,7 +87,7 @@ export class RouteTable<Target> {
       if (nowMs >= this.#renewAtMs) this.#renew();
     }
     const name = this.#names.routeOf(path, [...this.#pathGates.keys()]);
-    if (this.#nameOfPath.size >= PATHS_REMEMBERED_MAX) this.#nameOfPath.clear();
+    if (this.#nameOfPath.size >= PATHS_CACHED_MAX) this.#nameOfPath.clear();
     this.#nameOfPath.set(path, name);
     return name;
   }

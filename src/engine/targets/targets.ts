@@ -11,7 +11,7 @@ import {
   type TargetRecord,
   targetAsOf,
 } from '../execution/index.ts';
-import type { Admin, Questions } from '../operations/index.ts';
+import type { Admin, PeerRpc } from '../operations/index.ts';
 import type { ParticipantCaller, TargetAddresses } from './caller-port.ts';
 import {
   type CallWait,
@@ -24,15 +24,15 @@ import {
 import { STEADY_MS } from './queue.ts';
 import type { TargetThrottle } from './throttle.ts';
 
-const REACHES_AT_ONCE_MAX = 16;
-const TARGETS_ASKED_MAX = 8;
+const CHANGES_AT_ONCE_MAX = 16;
+const TARGETS_QUERIED_MAX = 8;
 
 interface TargetsDeps {
   readonly caller: Pick<ParticipantCaller, 'addresses'>;
   readonly clock: Clock;
   readonly nowMs: () => number;
   readonly admin: Pick<Admin, 'isAvailable' | 'state' | 'propose' | 'watch'>;
-  readonly questions: Pick<Questions, 'answerAsLeader' | 'askLeader'>;
+  readonly rpc: Pick<PeerRpc, 'handleAsLeader' | 'callLeader'>;
   readonly throttle: () => TargetThrottle;
 }
 
@@ -56,7 +56,7 @@ export class Targets {
       this.#records = undefined;
       if (this.#term !== undefined) deps.throttle().readRecords();
     });
-    deps.questions.answerAsLeader('targets', ({ target }) =>
+    deps.rpc.handleAsLeader('targets', ({ target }) =>
       [...deps.throttle().queues]
         .filter(([name]) => target === undefined || name === target)
         .map(([name, queue]) => [
@@ -68,7 +68,7 @@ export class Targets {
           (name === target ? deps.caller.addresses?.(name) : undefined) ?? null,
         ]),
     );
-    deps.questions.answerAsLeader('waits', ({ gid, targets }) =>
+    deps.rpc.handleAsLeader('waits', ({ gid, targets }) =>
       (targets as readonly string[]).flatMap((one) => deps.throttle().waitsOf(String(gid), one)),
     );
   }
@@ -93,7 +93,7 @@ export class Targets {
    * undefined.
    */
   async live(target?: string): Promise<ReadonlyMap<string, LiveTarget> | undefined> {
-    const pairs = await this.#deps.questions.askLeader({ kind: 'targets', target });
+    const pairs = await this.#deps.rpc.callLeader({ kind: 'targets', target });
     return pairs === undefined ? undefined : new Map(pairs as [string, LiveTarget][]);
   }
 
@@ -102,15 +102,15 @@ export class Targets {
    * called the target.
    */
   async addresses(target: string): Promise<TargetAddresses | undefined> {
-    const rows = await this.#deps.questions.askLeader({ kind: 'targets', target });
+    const rows = await this.#deps.rpc.callLeader({ kind: 'targets', target });
     const [row] = (rows ?? []) as [string, LiveTarget, (TargetAddresses | null)?][];
     return row?.[2] ?? undefined;
   }
 
   /** Returns where a transaction's calls wait on the leader, or nothing if it does not respond. */
   async waitsOf(gid: string, all: readonly string[]): Promise<readonly TransactionWait[]> {
-    const targets = [...new Set(all)].slice(0, TARGETS_ASKED_MAX);
-    const waits = await this.#deps.questions.askLeader({ kind: 'waits', gid, targets });
+    const targets = [...new Set(all)].slice(0, TARGETS_QUERIED_MAX);
+    const waits = await this.#deps.rpc.callLeader({ kind: 'waits', gid, targets });
     return (waits ?? []) as readonly TransactionWait[];
   }
 
@@ -148,7 +148,7 @@ export class Targets {
   }
 
   /** However many targets go down and come back, this costs at most one command in a second. */
-  reachChanged(): void {
+  reachabilityChanged(): void {
     const term = this.#term;
     if (term === undefined) return;
     this.#cancelRecording ??= this.#deps.clock.after(STEADY_MS, () => void this.#record(term));
@@ -159,9 +159,9 @@ export class Targets {
     const unrecorded = () =>
       [...throttle().queues.values()].filter((queue) => queue.isDown !== queue.isRecordedDown);
     const reaches = unrecorded()
-      .map((queue) => queue.reach)
+      .map((queue) => queue.reachability)
       .filter(({ sinceMs }) => nowMs() - sinceMs >= STEADY_MS / 2)
-      .slice(0, REACHES_AT_ONCE_MAX);
+      .slice(0, CHANGES_AT_ONCE_MAX);
     if (reaches.length > 0 && admin.isAvailable) {
       const { kind } = await admin.propose(
         recordReaches,
@@ -175,6 +175,6 @@ export class Targets {
       }
     }
     this.#cancelRecording = undefined;
-    if (unrecorded().length > 0) this.reachChanged();
+    if (unrecorded().length > 0) this.reachabilityChanged();
   }
 }

@@ -20,7 +20,7 @@ import type { Permits } from './route-queue.ts';
 
 const QUEUES_MAX = 2_000;
 /** At most this many queues are examined to find one that can be evicted. */
-const SPARE_LOOKS = 8;
+const EVICTION_SCAN_MAX = 8;
 /** The limits of a target's route names. `min` applies once all targets together have `shared`. */
 const ROUTE_NAMES = { min: 8, max: 128, shared: 8_192, recountMs: 100 };
 const TURN_MS_MIN = 10;
@@ -35,18 +35,18 @@ export interface ThrottleConfig extends QueueLimits {
   readonly heldBackMax: number;
 }
 
-interface ThrottlePorts {
+interface ThrottleDeps {
   readonly clock: Clock;
   readonly nowMs: () => number;
   readonly records: () => ReadonlyMap<string, TargetRecord>;
   /** Has the transaction evaluated. A call of `evaluated` must follow. */
   readonly wake: (gid: string) => void;
   /** A target has gone down or come back. */
-  readonly reachChanged: () => void;
+  readonly reachabilityChanged: () => void;
 }
 
 export class TargetThrottle {
-  readonly #ports: ThrottlePorts;
+  readonly #deps: ThrottleDeps;
   readonly #config: ThrottleConfig;
   readonly #queues = new Map<string, TargetQueue>();
   readonly #timers = new Map<TargetQueue, { readonly atMs: number; readonly cancel: Cancel }>();
@@ -57,8 +57,8 @@ export class TargetThrottle {
   #rulesVersion = 0;
   #names = { count: 0, countedMs: Number.NEGATIVE_INFINITY };
 
-  constructor(ports: ThrottlePorts, config: ThrottleConfig) {
-    this.#ports = ports;
+  constructor(deps: ThrottleDeps, config: ThrottleConfig) {
+    this.#deps = deps;
     this.#config = config;
   }
 
@@ -77,7 +77,7 @@ export class TargetThrottle {
   /** To be called before the first call of a leader, and whenever the records have changed. */
   readRecords(): void {
     const before = this.#records;
-    this.#records = this.#ports.records();
+    this.#records = this.#deps.records();
     this.#rulesVersion += 1;
     for (const target of this.#records.keys()) {
       if (!this.#queues.has(target)) this.#queueOf(target).rulesVersion = this.#rulesVersion;
@@ -87,7 +87,7 @@ export class TargetThrottle {
       // One entry can end a pause and also evict its record for another target.
       const record = this.#records.get(target) ?? plainTarget(target);
       if (rulesOf(record) !== rulesOf(queue.record)) queue.rulesVersion = this.#rulesVersion;
-      queue.setRecord(record, this.#ports.nowMs());
+      queue.setRecord(record, this.#deps.nowMs());
       this.#arm(queue);
     }
   }
@@ -133,7 +133,7 @@ export class TargetThrottle {
   }
 
   /** Call this after each evaluation of a transaction, with what held it back in it. */
-  looked(gid: string, heldBackAt?: ReadonlySet<Route>, isDeferred = false): void {
+  evaluated(gid: string, heldBackAt?: ReadonlySet<Route>, isDeferred = false): void {
     if (!isDeferred && this.#deferredAt.size > 0) {
       this.#deferredAt.get(gid)?.deferred.delete(gid);
       this.#deferredAt.delete(gid);
@@ -142,7 +142,7 @@ export class TargetThrottle {
     if (routes === undefined) return;
     const stillWaits = (route: Route): boolean => heldBackAt?.has(route) === true;
     for (const route of routes) {
-      route.target.looked(route, gid, stillWaits(route));
+      route.target.evaluated(route, gid, stillWaits(route));
       this.#arm(route.target);
     }
     const kept = routes.filter(stillWaits);
@@ -155,7 +155,7 @@ export class TargetThrottle {
    * Returns a wait for each route of the target at which the transaction is queued on this node.
    */
   waitsOf(gid: string, target: string): readonly TransactionWait[] {
-    const nowMs = this.#ports.nowMs();
+    const nowMs = this.#deps.nowMs();
     const routes = this.#queues.get(target)?.routes.all ?? [];
     return routes.flatMap((route) => transactionWaitAt(route, gid, nowMs) ?? []);
   }
@@ -169,7 +169,7 @@ export class TargetThrottle {
   /** To be called once for each `began` of the route. */
   ended(route: Route, permits: Permits, url: string, outcome: CallOutcome | undefined): void {
     const queue = route.target;
-    const nowMs = this.#ports.nowMs();
+    const nowMs = this.#deps.nowMs();
     const wasDown = queue.isDown;
     let end: Parameters<Route['ended']>[1];
     if (outcome?.kind === 'notSent') {
@@ -179,12 +179,12 @@ export class TargetThrottle {
       const { kind, detail, durationMs } = outcome;
       const errorKind = kind === 'unknown' ? errorKindOf({ outcome: kind, detail }) : undefined;
       queue.health.count(nowMs, durationMs, errorKind);
-      if (errorKind === undefined) queue.answeredUrl = url;
+      if (errorKind === undefined) queue.lastRespondingUrl = url;
       if (!isUnreached(errorKind) || queue.isUsualSpelling(url)) end = { errorKind, durationMs };
       if (wasDown && !isUnreached(errorKind)) queue.reached(nowMs);
     }
     route.ended(permits, end, nowMs);
-    if (queue.isDown !== wasDown) this.#ports.reachChanged();
+    if (queue.isDown !== wasDown) this.#deps.reachabilityChanged();
     this.#arm(queue);
   }
 
@@ -198,7 +198,7 @@ export class TargetThrottle {
         probeGapMs: () =>
           Math.max(PROBE_GAP_MS_MIN, (1_000 * this.#timers.size) / PROBES_PER_SECOND_MAX),
       });
-      if (this.#makeRoom() || record !== undefined) this.#queues.set(target, queue);
+      if (this.#evict() || record !== undefined) this.#queues.set(target, queue);
     }
     return queue;
   }
@@ -206,7 +206,7 @@ export class TargetThrottle {
   #routeNamesMax(): number {
     const { min, max, shared, recountMs } = ROUTE_NAMES;
     if (this.#queues.size * max <= shared) return max;
-    const nowMs = this.#ports.clock.monotonicMs();
+    const nowMs = this.#deps.clock.monotonicMs();
     if (nowMs >= this.#names.countedMs + recountMs) {
       const count = [...this.#queues.values()].reduce((sum, one) => sum + one.routes.nameCount, 0);
       this.#names = { count, countedMs: nowMs };
@@ -215,11 +215,11 @@ export class TargetThrottle {
   }
 
   /** Queues that are in use go to the end, so that the next search begins with others. */
-  #makeRoom(): boolean {
-    let lookCount = 0;
+  #evict(): boolean {
+    let scannedCount = 0;
     for (const [target, queue] of this.#queues) {
-      if (this.#queues.size < QUEUES_MAX || lookCount === SPARE_LOOKS) break;
-      lookCount += 1;
+      if (this.#queues.size < QUEUES_MAX || scannedCount === EVICTION_SCAN_MAX) break;
+      scannedCount += 1;
       this.#queues.delete(target);
       if (this.#records.has(target) || !queue.routes.all.every(({ isIdle }) => isIdle))
         this.#queues.set(target, queue);
@@ -230,7 +230,7 @@ export class TargetThrottle {
   #arm(queue: TargetQueue): void {
     // The queue of a call can be one of an earlier leadership.
     if (queue.waitingCount === 0 || this.#queues.get(queue.record.target) !== queue) return;
-    const { clock, nowMs, wake } = this.#ports;
+    const { clock, nowMs, wake } = this.#deps;
     const turnInMs = queue.nextTurnInMs(nowMs());
     if (turnInMs === Number.POSITIVE_INFINITY) return;
     const delayMs = turnInMs === 0 ? 0 : Math.min(Math.max(turnInMs, TURN_MS_MIN), TURN_MS_MAX);

@@ -68,7 +68,7 @@ export function viewOfTarget(
   const { target, pause, limits, downSinceMs } = record;
   const live = stats === undefined ? null : (stats.get(target) ?? NEVER_CALLED);
   const alert = alerts.find((one) => one.target === target && one.count > 0);
-  const [health, words] = judge(record, live, alert);
+  const [health, words] = healthOf(record, live, alert);
   const paths = (record.paths ?? [])
     .filter(isInForce)
     .map((one) => ({ path: one.path, pause: one.pause, limits: one.limits }));
@@ -96,7 +96,7 @@ function waitWords({ waiting, waits = [] }: LiveTarget, health: TargetView['heal
 
 type Verdict = readonly [TargetView['health'], string];
 
-function judge(
+function healthOf(
   { pause, downSinceMs }: TargetRecord,
   live: LiveTarget | null,
   alert: Alert | undefined,
@@ -113,10 +113,10 @@ function judge(
   }
   return live === null
     ? ['unknown', 'has no statistics, because the leader does not respond']
-    : judgeCalls(live);
+    : healthOfCalls(live);
 }
 
-function judgeCalls(live: LiveTarget): Verdict {
+function healthOfCalls(live: LiveTarget): Verdict {
   const { calls, errors, errorsByKind, lastAnswerMs, lastErrorMs } = live;
   if (errors > 0 && errors >= DEGRADED_SHARE * calls) {
     const [kind = ''] = Object.keys(errorsByKind);

@@ -51,10 +51,10 @@ export function metadataProblem(
   headers: Readonly<Record<string, string>>,
   field = 'branch_headers',
 ): string | undefined {
-  const odd = Object.keys(headers).find((name) => !METADATA_KEY.test(name));
-  return odd === undefined
+  const invalid = Object.keys(headers).find((name) => !METADATA_KEY.test(name));
+  return invalid === undefined
     ? undefined
-    : `${field}: ${JSON.stringify(odd.slice(0, 60))} is not a key of metadata, and a branch is called by gRPC`;
+    : `${field}: ${JSON.stringify(invalid.slice(0, 60))} is not a key of metadata, and a branch is called by gRPC`;
 }
 
 /** An empty payload is accepted: the JSON-RPC call then has only the coordinator's params. */

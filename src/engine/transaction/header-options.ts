@@ -32,14 +32,14 @@ interface HeaderOptions {
 }
 
 const NONE: HeaderOptions = { sent: {} };
-const remembered = new WeakMap<Headers, HeaderOptions>();
+const cache = new WeakMap<Headers, HeaderOptions>();
 
 export function headerOptionsOf(headers: Headers | undefined): Readonly<HeaderOptions> {
   if (headers === undefined || Object.keys(headers).length === 0) return NONE;
-  let options = remembered.get(headers);
+  let options = cache.get(headers);
   if (options === undefined) {
     options = read(headers);
-    remembered.set(headers, options);
+    cache.set(headers, options);
   }
   return options;
 }

@@ -13,22 +13,22 @@ import type { Protocol } from './types.ts';
 const ANY = '*';
 const SEGMENTS_MAX = 8;
 const SEGMENT_LENGTH_MAX = 100;
-const REMEMBERED_MAX = 256;
+const CACHED_MAX = 256;
 
 /** Most paths need no normalization, and parsing a URL takes many times as long as this. */
 const PLAIN = /^https?:\/\/[\w.:-]+((?:\/[\w~-][\w.~-]{0,99}){1,8})(?:[?#]|$)/;
 
 /** Paths by URL. URLs whose path depends on the protocol are not cached. */
-const remembered = new Map<string, string>();
+const cache = new Map<string, string>();
 
 /** A URL's path, without the query, and cut to the longest prefix. For gRPC, `/service/method`. */
 export function calledPathOf(protocol: Protocol, url: string): string {
-  let path = remembered.get(url) ?? PLAIN.exec(url)?.[1];
+  let path = cache.get(url) ?? PLAIN.exec(url)?.[1];
   if (path === undefined) {
     const isOfRegistry = /^(?!https?:)\w+:\/\//i.test(url);
     path = joined(segmentsOf(rawPathOf(isOfRegistry ? unambiguousUrl(protocol, url) : url)));
-    if (remembered.size >= REMEMBERED_MAX) remembered.clear();
-    if (!isOfRegistry || !/^(?:discovery|nacos):\/\/\w/.test(url)) remembered.set(url, path);
+    if (cache.size >= CACHED_MAX) cache.clear();
+    if (!isOfRegistry || !/^(?:discovery|nacos):\/\/\w/.test(url)) cache.set(url, path);
   }
   return path;
 }
@@ -131,15 +131,15 @@ export class RouteNames {
     const names: string[] = [];
     let children = this.#root;
     for (const segment of segments) {
-      const hasRoom = this.count < this.#namesMax();
+      const hasCapacity = this.count < this.#namesMax();
       const isNamed =
-        children.has(segment) || (hasRoom && children.size < CHILDREN_MAX && !ID.test(segment));
+        children.has(segment) || (hasCapacity && children.size < CHILDREN_MAX && !ID.test(segment));
       const name = isNamed ? segment : ANY;
       names.push(name);
       this.isFull ||= !isNamed && !ID.test(segment);
       let next = children.get(name);
       if (next === undefined) {
-        if (!hasRoom) break;
+        if (!hasCapacity) break;
         next = new Map();
         children.set(name, next);
         this.count += 1;

@@ -14,22 +14,22 @@ export const INVALID_TARGET = 'invalid';
 
 /** DNS cannot resolve a longer name. */
 const HOST_LENGTH_MAX = 253;
-const REMEMBERED_MAX = 256;
+const CACHED_MAX = 256;
 const PLAIN_ORIGIN = /^https?:\/\/[\w.:-]+(?=\/)/;
 
 /** Interned: the same few URLs recur, and maps find an identical string much faster. */
-const remembered = new Map<string, string>();
+const cache = new Map<string, string>();
 
 /** Idempotent: a target name maps to itself. An empty URL has an empty name. */
 export function targetNameOf(url: string): string {
-  let name = remembered.get(url);
+  let name = cache.get(url);
   if (name === undefined) {
     const origin = PLAIN_ORIGIN.exec(url)?.[0];
     // URLs with ids in their paths never recur, but their origins do.
     if (origin !== undefined) name = targetNameOf(origin);
     else name = url === '' ? '' : readName(withoutPlainScheme(url));
-    if (remembered.size >= REMEMBERED_MAX) remembered.clear();
-    remembered.set(url, name);
+    if (cache.size >= CACHED_MAX) cache.clear();
+    cache.set(url, name);
   }
   return name;
 }
@@ -58,8 +58,8 @@ function readName(url: string): string {
   const isHttp = /^https?:\/\//i.test(url);
   // The default port of gRPC is that of HTTPS.
   const address = isHttp ? url : `https://${url}`;
-  const isOdd = !isHttp && (url === INVALID_TARGET || url.includes('://'));
-  if (isOdd) return parseServiceUrl(url)?.target ?? INVALID_TARGET;
+  const hasOtherScheme = !isHttp && (url === INVALID_TARGET || url.includes('://'));
+  if (hasOtherScheme) return parseServiceUrl(url)?.target ?? INVALID_TARGET;
   let parsed: URL;
   try {
     parsed = new URL(address);

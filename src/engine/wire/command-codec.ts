@@ -1,11 +1,12 @@
 // The wire format of commands that are forwarded to the leader.
 
-import type { Actor, Asker, Command, OperationRequest } from '../commands/index.ts';
+import type { Actor, Command, OperationRequest, Requester } from '../commands/index.ts';
 import {
-  absent,
   codeOf,
+  enumValueOf,
   FormatError,
   hasResponseFields,
+  nilToUndefined,
   packDefaults,
   packInput,
   packResponse,
@@ -14,7 +15,6 @@ import {
   unpackInput,
   unpackVersioned,
   withResponse,
-  wordOf,
 } from '../state/index.ts';
 import {
   type BranchResult,
@@ -81,9 +81,9 @@ function commandFields(command: Command): readonly unknown[] {
       return [command.nodeId, command.bootId];
     case 'operation': {
       const { nodeId, bootId, seq } = command.opId;
-      const { asker } = command.request;
+      const { requester } = command.request;
       const fields = [nodeId, bootId, seq, command.lowestOpenSeq, packRequest(command.request)];
-      return asker === undefined ? fields : [...fields, JSON.stringify(asker)];
+      return requester === undefined ? fields : [...fields, JSON.stringify(requester)];
     }
     case 'advance':
       return [
@@ -161,7 +161,7 @@ function sizeOfRequest(request: OperationRequest): number {
 /** @throws {FormatError} The command is of another version of Assent, or damaged. */
 export function decodeCommand(bytes: Uint8Array): Command {
   const fields = unpackVersioned('command', COMMAND_VERSION, bytes);
-  const kind = wordOf(COMMAND_KINDS, fields[0]);
+  const kind = enumValueOf(COMMAND_KINDS, fields[0]);
   try {
     return readCommand(kind, fields);
   } catch (error) {
@@ -197,10 +197,11 @@ function readCommand(kind: Command['kind'], fields: readonly unknown[]): Command
       return { kind, nodeId, bootId };
     }
     case 'operation': {
-      const [, nodeId, bootId, seq, lowestOpenSeq, packed, asker] = fields as OperationFields;
+      const [, nodeId, bootId, seq, lowestOpenSeq, packed, requester] = fields as OperationFields;
       const opId = { nodeId, bootId, seq };
       const bare = unpackRequest(packed);
-      const request = asker === undefined ? bare : { asker: JSON.parse(asker) as Asker, ...bare };
+      const request =
+        requester === undefined ? bare : { requester: JSON.parse(requester) as Requester, ...bare };
       return { kind, opId, lowestOpenSeq, request };
     }
     case 'advance': {
@@ -209,7 +210,7 @@ function readCommand(kind: Command['kind'], fields: readonly unknown[]): Command
       return {
         kind,
         gid,
-        expectStatus: wordOf(TRANSACTION_STATUSES, status),
+        expectStatus: enumValueOf(TRANSACTION_STATUSES, status),
         results: results.map(unpackResult),
         decision: decision === null ? undefined : unpackDecision(decision),
         retries,
@@ -222,7 +223,7 @@ function readCommand(kind: Command['kind'], fields: readonly unknown[]): Command
     }
     case 'postpone': {
       const [, gid, status, untilMs] = fields as readonly [number, string, number, number];
-      return { kind, gid, expectStatus: wordOf(TRANSACTION_STATUSES, status), untilMs };
+      return { kind, gid, expectStatus: enumValueOf(TRANSACTION_STATUSES, status), untilMs };
     }
     case 'purge':
       return { kind, gids: fields[1] as readonly string[] };
@@ -273,7 +274,7 @@ type RegisterFields = readonly [number, string, string, readonly unknown[], Uint
 type TextFields = readonly [number, string, string, string, boolean | null];
 
 function unpackRequest(fields: readonly unknown[]): OperationRequest {
-  const kind = wordOf(REQUEST_KINDS, fields[0]);
+  const kind = enumValueOf(REQUEST_KINDS, fields[0]);
   switch (kind) {
     case 'prepare':
     case 'submit':
@@ -350,7 +351,7 @@ function packRegistration(registration: Registration): readonly unknown[] {
 }
 
 function unpackRegistration(fields: readonly unknown[]): Registration {
-  const kind = wordOf(REGISTRATIONS, fields[0]);
+  const kind = enumValueOf(REGISTRATIONS, fields[0]);
   const [, first, second, run] = fields as readonly [number, string, string, string?];
   switch (kind) {
     case 'tcc':
@@ -420,9 +421,9 @@ function unpackResult(fields: readonly unknown[]): BranchResult {
     term,
     atMs,
     durationMs,
-    outcome: wordOf(OUTCOMES, outcome),
+    outcome: enumValueOf(OUTCOMES, outcome),
     detail,
-    retryAtMs: absent(retryAtMs),
+    retryAtMs: nilToUndefined(retryAtMs),
     intervalMs,
     ...(repairSeq === 0 ? {} : { repairSeq }),
     ...(generation === undefined ? {} : { generation }),
@@ -444,7 +445,7 @@ function packDecision(decision: Decision): readonly unknown[] {
 }
 
 function unpackDecision(fields: readonly unknown[]): Decision {
-  const to = wordOf(DECISIONS, fields[0]);
+  const to = enumValueOf(DECISIONS, fields[0]);
   switch (to) {
     case 'aborting':
       return { to, reason: fields[1] as string, compensate: fields[2] as readonly number[] };

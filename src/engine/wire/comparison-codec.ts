@@ -3,7 +3,7 @@
 // Versions 0.3 and 0.4 stop on unknown data. So both messages are encoded as a digest that those
 // versions ignore, with the new data after the fields that they read.
 
-import type { Comparison, ComparisonAnswer } from '../commands/index.ts';
+import type { Comparison, ComparisonResponse } from '../commands/index.ts';
 import { packVersioned, unpackVersioned } from '../state/index.ts';
 
 /**
@@ -16,8 +16,8 @@ const NO_DIGEST = [0, 0, 0] as const;
  * Versions 0.3 and 0.4 read a response as a command of this version and kind, and drop it if it
  * comes as a notification.
  */
-const ANSWER_VERSION = 1;
-const ANSWER_KIND = 4;
+const RESPONSE_VERSION = 1;
+const RESPONSE_KIND = 4;
 
 type ComparisonFields = readonly [
   string,
@@ -52,17 +52,21 @@ export function unpackComparison(fields: readonly unknown[]): Comparison {
   };
 }
 
-export function encodeAnswer({ index, checksum, bootId }: ComparisonAnswer): Uint8Array {
+export function encodeComparisonResponse({
+  index,
+  checksum,
+  bootId,
+}: ComparisonResponse): Uint8Array {
   // Written as two halves, because msgpack libraries for JavaScript differ in how they read
   // integers of 64 bits.
   const high = Number(BigInt.asUintN(32, checksum >> 32n));
   const low = Number(BigInt.asUintN(32, checksum));
-  return packVersioned(ANSWER_VERSION, [ANSWER_KIND, index, high, low, bootId]);
+  return packVersioned(RESPONSE_VERSION, [RESPONSE_KIND, index, high, low, bootId]);
 }
 
 /** Undefined: the notification is of another kind. @throws {FormatError} */
-export function decodeAnswer(bytes: Uint8Array): ComparisonAnswer | undefined {
-  const fields = unpackVersioned('notification', ANSWER_VERSION, bytes);
+export function decodeComparisonResponse(bytes: Uint8Array): ComparisonResponse | undefined {
+  const fields = unpackVersioned('notification', RESPONSE_VERSION, bytes);
   const [kind, index, high, low, bootId] = fields as readonly [
     number,
     number,
@@ -70,6 +74,6 @@ export function decodeAnswer(bytes: Uint8Array): ComparisonAnswer | undefined {
     number,
     number,
   ];
-  if (kind !== ANSWER_KIND) return undefined;
+  if (kind !== RESPONSE_KIND) return undefined;
   return { index, bootId, checksum: (BigInt(high) << 32n) | BigInt(low) };
 }

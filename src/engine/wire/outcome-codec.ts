@@ -55,7 +55,8 @@ class ReadOperation implements AppliedOperation {
 export function decodeOutcomes(bytes: Uint8Array): Outcomes {
   const fields = unpackVersioned('outcomes of an entry', OUTCOMES_VERSION, bytes);
   try {
-    const [operations, refusedOperations, sessionsOpened, question] = fields as unknown as Fields;
+    const [operations, refusedOperations, sessionsOpened, packedComparison] =
+      fields as unknown as Fields;
     return {
       operations: operations.map(
         ([nodeId, bootId, seq, result]) => new ReadOperation({ nodeId, bootId, seq }, result),
@@ -66,7 +67,7 @@ export function decodeOutcomes(bytes: Uint8Array): Outcomes {
         seq,
       })),
       sessionsOpened: sessionsOpened.map(([nodeId, bootId]) => ({ nodeId, bootId })),
-      comparison: isComparison(question) ? unpackComparison(question) : undefined,
+      comparison: isComparison(packedComparison) ? unpackComparison(packedComparison) : undefined,
     };
   } catch (error) {
     if (error instanceof FormatError) throw error;

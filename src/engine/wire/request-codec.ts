@@ -1,7 +1,13 @@
 // The wire format of the requests on durable workflows, as part of a command (command-codec.ts).
 
 import type { ChangeWorkflow, StartWorkflow } from '../commands/index.ts';
-import { absent, packDefaults, packInput, unpackDefaults, unpackInput } from '../state/index.ts';
+import {
+  nilToUndefined,
+  packDefaults,
+  packInput,
+  unpackDefaults,
+  unpackInput,
+} from '../state/index.ts';
 import type { WorkflowEvent } from '../transaction/index.ts';
 
 type DurableRequest = StartWorkflow | ChangeWorkflow;
@@ -26,7 +32,7 @@ export function unpackDurable(
       kind,
       gid,
       change: JSON.parse(json) as ChangeWorkflow['change'],
-      rowsMax: absent(rowsMax),
+      rowsMax: nilToUndefined(rowsMax),
     };
   }
   const [input, defaults, run, events] = fields as readonly [unknown[], unknown[], string, string];

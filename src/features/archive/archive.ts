@@ -28,7 +28,7 @@ const MEMBER_LENGTH = 512 * 1_024;
 const PURGE_LENGTH_MAX = 1_000;
 
 /** What has been written to the current file. */
-interface Found extends Size {
+interface FileProgress extends Size {
   readonly max: Readonly<Size>;
   /** The transactions that were archived from the live state. */
   readonly archived: Archived[];
@@ -43,7 +43,7 @@ interface Found extends Size {
  */
 export async function archiveIfDue(
   context: ExportContext,
-  isDoubted: boolean,
+  needsProbe: boolean,
   max = FILE_MAX,
 ): Promise<number> {
   const { replica, config } = context.deps;
@@ -51,78 +51,81 @@ export async function archiveIfDue(
   const dueMs = await archiveDueMs(replica, config);
   if (dueMs === null || dueMs > nowMs) {
     // Otherwise a mistake in the settings would show only when the first transaction expires.
-    if (isDoubted) await context.destination.probe();
+    if (needsProbe) await context.destination.probe();
     return dueMs === null ? config.archive.intervalMs : dueMs - nowMs;
   }
   const stamp = stampOf(nowMs);
   const name = `${stamp.slice(0, 10)}/${stamp}-${context.deps.io.randomName()}.ndjson.gz`;
-  const found: Found = { max, archived: [], count: 0, length: 0 };
-  await context.succeeded(await context.write(name, content(context, found)), nowMs);
+  const progress: FileProgress = { max, archived: [], count: 0, length: 0 };
+  await context.succeeded(await context.write(name, content(context, progress)), nowMs);
   // The history goes first, because a live copy is deleted only after its record.
-  const { historyUntilMs: untilMs } = found;
+  const { historyUntilMs: untilMs } = progress;
   if (untilMs !== undefined) await context.propose(expireArchived, { untilMs });
   const length = Math.min(config.retention.purgeBatchMax, PURGE_LENGTH_MAX);
-  for (let at = 0; at < found.archived.length; ) {
-    const archived = found.archived.slice(at, at + length);
+  for (let at = 0; at < progress.archived.length; ) {
+    const archived = progress.archived.slice(at, at + length);
     at += await context.propose(purgeArchived, { archived });
   }
   // A damaged transaction stays due. Without the backoff of a failure, tiny files would pile up.
-  if (found.damage !== undefined && !isFull(found)) throw found.damage;
+  if (progress.damage !== undefined && !isFull(progress)) throw progress.damage;
   return 0;
 }
 
-async function* content(context: ExportContext, found: Found): AsyncGenerator<Uint8Array> {
+async function* content(
+  context: ExportContext,
+  progress: FileProgress,
+): AsyncGenerator<Uint8Array> {
   const { config, io } = context.deps;
   const isKept = headerRule(config.archive.keptHeaders);
   let text = '';
   for (const source of [fromHistory, fromLiveState]) {
-    for await (const expired of source(context, found)) {
+    for await (const expired of source(context, progress)) {
       for await (const piece of archiveLine(expired, isKept)) {
         text += piece;
-        found.length += piece.length;
+        progress.length += piece.length;
         await context.yieldIfOver();
         if (text.length < MEMBER_LENGTH) continue;
         yield await io.compress(text, MEMBER_LENGTH);
         text = '';
       }
-      found.count += 1;
+      progress.count += 1;
     }
   }
-  if (found.count === 0 && found.historyUntilMs === undefined)
-    throw found.damage ?? new Error('the expired transactions could not be read');
+  if (progress.count === 0 && progress.historyUntilMs === undefined)
+    throw progress.damage ?? new Error('the expired transactions could not be read');
   yield await io.compress(text);
 }
 
 type Source = AsyncGenerator<Omit<Expired, 'stateHash'>>;
 
-async function* fromHistory({ deps }: ExportContext, found: Found): Source {
+async function* fromHistory({ deps }: ExportContext, progress: FileProgress): Source {
   const { store, raft } = deps.replica;
   const untilMs = await historyHorizonMs(store, raft.timeAheadMs());
   for await (const expired of readExpiredHistory(store.reader, untilMs)) {
     // The watermark cannot divide a millisecond.
-    if (isFull(found) && expired.expiresMs > (found.historyUntilMs ?? 0)) return;
-    found.historyUntilMs = expired.expiresMs;
+    if (isFull(progress) && expired.expiresMs > (progress.historyUntilMs ?? 0)) return;
+    progress.historyUntilMs = expired.expiresMs;
     // A live copy is newer, and is archived in its turn.
     if (store.apply.get(stateKey(expired.transaction.state.gid)) === undefined) yield expired;
   }
 }
 
-async function* fromLiveState({ deps }: ExportContext, found: Found): Source {
-  if (isFull(found)) return;
+async function* fromLiveState({ deps }: ExportContext, progress: FileProgress): Source {
+  if (isFull(progress)) return;
   const { replica } = deps;
   const onDamaged = (gid: string): void => {
-    found.damage ??= new Error(
+    progress.damage ??= new Error(
       `transaction ${JSON.stringify(gid)} is damaged, so it is neither archived nor deleted`,
     );
   };
   const untilMs = await replica.expiryHorizonMs();
   for await (const expired of readExpired(replica.store.reader, untilMs, onDamaged)) {
     yield expired;
-    found.archived.push([expired.transaction.state.gid, expired.stateHash]);
-    if (isFull(found)) return;
+    progress.archived.push([expired.transaction.state.gid, expired.stateHash]);
+    if (isFull(progress)) return;
   }
 }
 
-function isFull({ count, length, max }: Found): boolean {
+function isFull({ count, length, max }: FileProgress): boolean {
   return count >= max.count || length >= max.length;
 }

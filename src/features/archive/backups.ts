@@ -21,24 +21,25 @@ const NAME =
  * Resolves to the time until the next check. `needsProbe` is true if the destination is new to this
  * leader, or has failed.
  */
-export async function backUpIfDue(context: ExportContext, isDoubted: boolean): Promise<number> {
+export async function backUpIfDue(context: ExportContext, needsProbe: boolean): Promise<number> {
   const { replica, config } = context.deps;
   const nowMs = replica.raft.logTimeNowMs();
   const { last, begun, problem } = context.recorded;
   // After a restore or a change of destination, the last backup is elsewhere, and may be lost.
-  const isHere = last?.file.startsWith(context.destination.place) === true;
+  const isHere = last?.file.startsWith(context.destination.location) === true;
   const waitMs = isHere ? backupDueMs(config, last.timeMs) - nowMs : 0;
   if (waitMs > 0) {
-    if (isDoubted) await (problem === null ? context.destination.probe() : deleteOld(context));
+    if (needsProbe) await (problem === null ? context.destination.probe() : deleteOld(context));
     return waitMs;
   }
   // A leader may have died after it completed its file, and before it recorded that.
   const present = await context.destination.list();
   const whole = present.find(({ name }) => name === begun && NAME.test(name));
   // Without its key the file cannot be verified, so it must never justify deleting an older one.
-  const isSealed = whole !== undefined && isEncrypted(whole) && !context.fileKeys.has(whole.name);
-  if (isSealed) await discard(context, whole);
-  const file = whole && !isSealed ? whole : await backUp(context, stampOf(nowMs), present);
+  const isUnverifiable =
+    whole !== undefined && isEncrypted(whole) && !context.fileKeys.has(whole.name);
+  if (isUnverifiable) await discard(context, whole);
+  const file = whole && !isUnverifiable ? whole : await backUp(context, stampOf(nowMs), present);
   await readBack(context, file);
   await context.succeeded(file, Date.parse(file.name.replace(NAME, '$1:$2:$3')));
   await deleteOld(context);
@@ -74,7 +75,9 @@ async function deleteOld(context: ExportContext): Promise<void> {
   const backups = files
     .filter(({ name }) => NAME.test(name))
     .sort((a, b) => (a.name < b.name ? -1 : 1));
-  const newest = backups.findIndex(({ name }) => destination.place + name === recorded.last?.file);
+  const newest = backups.findIndex(
+    ({ name }) => destination.location + name === recorded.last?.file,
+  );
   const old = backups.slice(0, newest + 1).slice(0, -deps.config.backup.keep);
   for (const { name } of old) await destination.remove(name);
   const oldest = backups[old.length];
@@ -127,8 +130,8 @@ async function backUp(
     for (const known of [context.verifiedParts, context.fileKeys])
       for (const name of known.keys()) if (!named.has(name)) known.delete(name);
     // One part is verified again each time, so that damage does not spoil all later backups.
-    const [longestAgo = ''] = context.verifiedParts;
-    context.verifiedParts.delete(longestAgo);
+    const [leastRecent = ''] = context.verifiedParts;
+    context.verifiedParts.delete(leastRecent);
     for (const part of parts) {
       const stored = present.find((file) => file.name === part.name);
       if (stored !== undefined && context.verifiedParts.has(part.name)) continue;

@@ -63,7 +63,7 @@ export const recordExport = adminCommand({
   run(context: AdminContext, { term, use, change }: Recording): AdminOutcome<null> {
     if (term !== context.term) return OTHER_TERM;
     RECORDS.put(context.state, use, { ...exportRecordOf(context.state, use), ...change });
-    return { kind: 'done', answer: null };
+    return { kind: 'done', result: null };
   },
 });
 
@@ -84,7 +84,7 @@ export const purgeArchived = adminCommand({
       if (stored !== undefined && hashPayload(stored) === stateHash) purge(context, gid, jumps);
       count += 1;
     }
-    return { kind: 'done', answer: count };
+    return { kind: 'done', result: count };
   },
 });
 
@@ -95,7 +95,7 @@ export const expireArchived = adminCommand({
   since: HISTORY_VERSION,
   run(context: AdminContext, { untilMs }: { readonly untilMs: number }): AdminOutcome<null> {
     raiseWatermark(context, untilMs);
-    return { kind: 'done', answer: null };
+    return { kind: 'done', result: null };
   },
 });
 

@@ -68,14 +68,14 @@ export class ExportContext {
     return exportRecordOf(this.deps.replica.admin.state, this.deps.use);
   }
 
-  async propose<Input, Answer>(
-    command: AdminCommand<Input, Answer>,
+  async propose<Input, Result>(
+    command: AdminCommand<Input, Result>,
     input: Input,
-  ): Promise<Answer> {
+  ): Promise<Result> {
     this.deps.signal.throwIfAborted();
-    const given = await this.deps.replica.admin.propose(command, input, { actor: CLUSTER_ACTOR });
-    if (given.kind === 'failed') throw new Error(given.message);
-    return given.answer;
+    const outcome = await this.deps.replica.admin.propose(command, input, { actor: CLUSTER_ACTOR });
+    if (outcome.kind === 'failed') throw new Error(outcome.message);
+    return outcome.result;
   }
 
   async record(change: Partial<ExportRecord>): Promise<void> {
@@ -86,14 +86,14 @@ export class ExportContext {
   /** The name is committed first, so that the next leader knows what to clean up. */
   async write(name: string, content: AsyncIterable<Uint8Array>): Promise<StoredFile> {
     const { destination, recorded } = this;
-    if (recorded.begun !== null) await destination.tidy(recorded.begun);
+    if (recorded.begun !== null) await destination.cleanUp(recorded.begun);
     await this.record({ begun: name });
     return { name, bytes: await destination.put(name, content) };
   }
 
   async succeeded({ name, bytes }: StoredFile, timeMs: number): Promise<void> {
     const { replica, logger, use } = this.deps;
-    const file = this.destination.place + name;
+    const file = this.destination.location + name;
     const last = { file, timeMs, bytes, nodeId: replica.identity.nodeId };
     await this.record({ last, begun: null });
     logger.info({ file, bytes }, `a file of the ${use} is written`);

@@ -15,7 +15,7 @@ export interface StoredFile {
 
 export interface Destination {
   /** The path or URL that operators see, with a trailing slash. */
-  readonly place: string;
+  readonly location: string;
   /**
    * Resolves to the size of the file when it is complete and durable. It is not visible before it
    * is complete, and never replaces another. The name may begin with a folder.
@@ -31,7 +31,7 @@ export interface Destination {
   /**
    * Removes what is left if a process died during the `put` of this name. A complete file stays.
    */
-  tidy(name: string): Promise<void>;
+  cleanUp(name: string): Promise<void>;
 }
 
 export class DestinationError extends Error {

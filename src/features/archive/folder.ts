@@ -7,7 +7,7 @@ import { randomUUID } from 'node:crypto';
 import { link, lstat, mkdir, open, readdir, rename, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { Readable } from 'node:stream';
-import { watched } from '../../base/hung-calls.ts';
+import { withHangTimeout } from '../../base/hung-calls.ts';
 import { NodeFiles } from '../../engine/log/index.ts';
 import { type Destination, DestinationError, PROBE_NAME, type StoredFile } from './destination.ts';
 
@@ -21,13 +21,13 @@ const CALL_MS_MAX = 60_000;
 const files = new NodeFiles();
 
 export class Folder implements Destination {
-  readonly place: string;
+  readonly location: string;
   readonly #root: string;
   readonly #within: string;
   readonly #signal: AbortSignal;
 
   constructor(root: string, within: string, signal: AbortSignal) {
-    this.place = join(root, within, '/');
+    this.location = join(root, within, '/');
     this.#root = root;
     this.#within = within;
     this.#signal = signal;
@@ -35,9 +35,9 @@ export class Folder implements Destination {
 
   async put(name: string, content: AsyncIterable<Uint8Array>): Promise<number> {
     await this.#make(dirname(name));
-    await this.tidy();
-    const path = this.place + name;
-    const part = this.place + PART + randomUUID();
+    await this.cleanUp();
+    const path = this.location + name;
+    const part = this.location + PART + randomUUID();
     try {
       const bytes = await this.#write(part, content);
       this.#signal.throwIfAborted();
@@ -58,11 +58,11 @@ export class Folder implements Destination {
   async list(): Promise<readonly StoredFile[]> {
     await this.#make('.');
     const found: StoredFile[] = [];
-    for (const entry of await this.#io(() => readdir(this.place, { withFileTypes: true }))) {
+    for (const entry of await this.#io(() => readdir(this.location, { withFileTypes: true }))) {
       if (!entry.isFile() || entry.name.startsWith(PART)) continue;
       found.push({
         name: entry.name,
-        bytes: (await this.#io(() => lstat(this.place + entry.name))).size,
+        bytes: (await this.#io(() => lstat(this.location + entry.name))).size,
       });
     }
     return found;
@@ -72,36 +72,36 @@ export class Folder implements Destination {
     await this.list();
     const name = `${PART}${PROBE_NAME}-${randomUUID()}`;
     try {
-      await this.#write(this.place + name, Readable.from([Buffer.from(PROBE_NAME)]));
+      await this.#write(this.location + name, Readable.from([Buffer.from(PROBE_NAME)]));
     } finally {
-      await this.#io(() => rm(this.place + name, { force: true }));
+      await this.#io(() => rm(this.location + name, { force: true }));
     }
   }
 
   read(name: string, offset: number, length: number): Promise<Uint8Array> {
     return this.#io(async () => {
-      const file = await files.open(this.place + name, 'read');
+      const file = await files.open(this.location + name, 'read');
       return file.readAt(offset, length).finally(() => file.close());
     });
   }
 
   async remove(name: string): Promise<void> {
     this.#signal.throwIfAborted();
-    await this.#io(() => rm(this.place + name, { force: true }));
+    await this.#io(() => rm(this.location + name, { force: true }));
   }
 
   /**
    * Removes all partial files, because intervening leaders may have had the folder on other
    * machines.
    */
-  async tidy(): Promise<void> {
-    for (const name of await this.#io(() => files.list(this.place))) {
+  async cleanUp(): Promise<void> {
+    for (const name of await this.#io(() => files.list(this.location))) {
       if (name.startsWith(PART)) await this.remove(name);
     }
   }
 
   #io<T>(call: () => Promise<T>): Promise<T> {
-    return watched(this.#root, CALL_MS_MAX, call);
+    return withHangTimeout(this.#root, CALL_MS_MAX, call);
   }
 
   async #make(folder: string): Promise<void> {

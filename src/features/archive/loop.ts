@@ -12,14 +12,14 @@ const STEPS = { archive: archiveIfDue, backup: backUpIfDue };
 const RETRY_MS_MIN = 500;
 const RETRY_MS_MAX = 300_000;
 /** Cluster time can jump, so no wait is scheduled far ahead. */
-const LOOK_MS_MAX = 10_000;
+const POLL_MS_MAX = 10_000;
 const MESSAGE_LENGTH_MAX = 1_024;
 
 /** Resolves when the run is over. */
-export async function work(deps: ExportDeps): Promise<void> {
+export async function runExportLoop(deps: ExportDeps): Promise<void> {
   const context = new ExportContext(deps);
   const { signal, replica, use } = deps;
-  let isDoubted = true;
+  let needsProbe = true;
   let failureCount = 0;
   while (!signal.aborted) {
     let waitMs = RETRY_MS_MIN;
@@ -27,16 +27,16 @@ export async function work(deps: ExportDeps): Promise<void> {
       // A new leader may not have applied yet what the one before it has recorded.
       const hold = await replica.coordinator.readNewest(async () => holdOf(replica));
       if (hold.kind === 'value' && hold.value === null) {
-        waitMs = Math.min(await STEPS[use](context, isDoubted), LOOK_MS_MAX);
+        waitMs = Math.min(await STEPS[use](context, needsProbe), POLL_MS_MAX);
         if (context.recorded.problem !== null) await context.record({ problem: null });
-        isDoubted = false;
+        needsProbe = false;
         failureCount = 0;
       }
     } catch (error) {
       waitMs = backoffMs(failureCount, RETRY_MS_MIN, RETRY_MS_MAX);
       failureCount += 1;
       await report(context, error, waitMs).catch(() => undefined);
-      isDoubted = true;
+      needsProbe = true;
     }
     await context.sleep(waitMs);
   }

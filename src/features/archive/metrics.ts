@@ -3,10 +3,10 @@
 
 import { Gauge, type Registry } from 'prom-client';
 import type { Clock } from '../../base/ports.ts';
-import type { AnswerOf } from '../../contract/index.ts';
+import type { ResponseOf } from '../../contract/index.ts';
 import { LastResult } from '../../server/metrics/last-result.ts';
 
-type Status = AnswerOf<'GET /v1/backup/status'>;
+type Status = ResponseOf<'GET /v1/backup/status'>;
 type Read = (of: NonNullable<Status['archive' | 'backup']>, nowMs: number) => number | null;
 
 const GAUGES: readonly (readonly [suffix: string, help: string, read: Read])[] = [

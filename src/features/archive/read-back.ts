@@ -12,7 +12,7 @@ const PIECE_BYTES = 2 * 1_024 * 1_024;
 export async function readBack(context: ExportContext, file: StoredFile): Promise<void> {
   const { destination } = context;
   const { logger } = context.deps;
-  const path = destination.place + file.name;
+  const path = destination.location + file.name;
   try {
     const backup = await open(context, file);
     const { problems } = await takeCensus(backup);
@@ -67,7 +67,7 @@ function open(context: ExportContext, { name, bytes }: StoredFile): Promise<Back
     await context.yieldIfOver();
     return Buffer.concat(pieces);
   };
-  const path = destination.place + name;
+  const path = destination.location + name;
   const key = context.fileKeys.get(name);
   return readBackup(
     { path, readAt, size: () => Promise.resolve(bytes), close: () => Promise.resolve() },

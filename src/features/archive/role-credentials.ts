@@ -63,7 +63,7 @@ export class RoleCredentials {
   readonly #region: string;
   readonly #egress: Egress;
   readonly #wallMs: () => number;
-  #kept: Credentials | undefined;
+  #cached: Credentials | undefined;
   #triedMs = Number.NEGATIVE_INFINITY;
 
   constructor(source: Source, region: string, egress: Egress, wallMs: () => number) {
@@ -78,13 +78,13 @@ export class RoleCredentials {
    */
   async get(): Promise<Credentials> {
     const nowMs = this.#wallMs();
-    const leftMs = (this.#kept?.expiration?.getTime() ?? nowMs) - nowMs;
-    const valid = leftMs > 0 ? this.#kept : undefined;
+    const leftMs = (this.#cached?.expiration?.getTime() ?? nowMs) - nowMs;
+    const valid = leftMs > 0 ? this.#cached : undefined;
     if (valid && (leftMs > RENEW_BEFORE_MS || nowMs - this.#triedMs < RENEW_PAUSE_MS)) return valid;
     this.#triedMs = nowMs;
     try {
-      this.#kept = await SOURCES[this.#source](this.#region, this.#egress);
-      return this.#kept;
+      this.#cached = await SOURCES[this.#source](this.#region, this.#egress);
+      return this.#cached;
     } catch (error) {
       if (valid) return valid;
       // The parser quotes the text, which has the secret.
@@ -100,6 +100,6 @@ export class RoleCredentials {
    * Call this when the store has refused the credentials, perhaps because the role was replaced.
    */
   forget(): void {
-    this.#kept = undefined;
+    this.#cached = undefined;
   }
 }

@@ -15,7 +15,7 @@ import { RoleCredentials } from './role-credentials.ts';
 export const NOT_IMPLEMENTED = 501;
 const REQUEST_TIMEOUT_MS = 120_000;
 const RETRY_DELAYS_MS = [200, 1_000];
-const ANSWER_BYTES_MAX = 4 * 1_024 * 1_024;
+const RESPONSE_BYTES_MAX = 4 * 1_024 * 1_024;
 /** A page of a list has 1,000 files, and a store may send each by itself. */
 const ELEMENTS_MAX = 10_000;
 const CHUNKS_MAX = 16_384;
@@ -40,13 +40,13 @@ export interface S3Request {
   readonly result?: string;
 }
 
-interface S3Answer {
+interface S3Response {
   readonly xml: string;
   readonly bytes: Uint8Array;
   readonly etag: string;
 }
 
-export type AskS3 = (request: S3Request, signal: AbortSignal) => Promise<S3Answer>;
+export type SendS3 = (request: S3Request, signal: AbortSignal) => Promise<S3Response>;
 
 /** The XML within the elements of this name. */
 export function elementsOf(xml: string, name: string): readonly string[] {
@@ -86,7 +86,7 @@ export function bucketUrl(config: Config['s3'], bucket: string): string {
 }
 
 /** @throws DestinationError, and so does the returned function. */
-export function s3Requests(config: Config['s3'], bucket: string, egress: Egress): AskS3 {
+export function s3Requests(config: Config['s3'], bucket: string, egress: Egress): SendS3 {
   const [problem] = s3Problems(config);
   if (problem !== undefined) throw new DestinationError('REFUSED', problem);
   const { region, credentials: source } = config;
@@ -103,11 +103,11 @@ export function s3Requests(config: Config['s3'], bucket: string, egress: Egress)
       const { accessKeyId, secretAccessKey, sessionToken = '' } = (await role?.get()) ?? config;
       const signer = new AwsV4Signer({ ...signing, accessKeyId, secretAccessKey, sessionToken });
       const headers = Object.fromEntries((await signer.sign()).headers);
-      const answer = await send(url, { ...request, headers }, egress, signal);
-      if (!(answer instanceof DestinationError)) return answer;
-      if (answer.status === 400 || answer.status === 403) role?.forget();
+      const response = await send(url, { ...request, headers }, egress, signal);
+      if (!(response instanceof DestinationError)) return response;
+      if (response.status === 400 || response.status === 403) role?.forget();
       const delayMs = RETRY_DELAYS_MS[attempt];
-      if (answer.code === 'REFUSED' || delayMs === undefined) throw answer;
+      if (response.code === 'REFUSED' || delayMs === undefined) throw response;
       await delay(delayMs, undefined, { signal });
     }
   };
@@ -133,7 +133,7 @@ async function send(
   request: S3Request,
   egress: Egress,
   signal: AbortSignal,
-): Promise<S3Answer | DestinationError> {
+): Promise<S3Response | DestinationError> {
   signal.throwIfAborted();
   try {
     const {
@@ -143,13 +143,13 @@ async function send(
     } = await guardedRequest(egress, url, {
       ...request,
       timeoutMs: REQUEST_TIMEOUT_MS,
-      bytesMax: ANSWER_BYTES_MAX,
+      bytesMax: RESPONSE_BYTES_MAX,
       chunksMax: CHUNKS_MAX,
       signal,
     });
     const xml = status === 206 ? '' : bytes.toString();
-    const answer = { xml, bytes, etag: String(headers['etag'] ?? '') };
-    return failureOf(request, status, answer) ?? answer;
+    const response = { xml, bytes, etag: String(headers['etag'] ?? '') };
+    return failureOf(request, status, response) ?? response;
   } catch (error) {
     const { message, code = '' } = error as NodeJS.ErrnoException;
     return new DestinationError('UNAVAILABLE', `the store cannot be reached: ${message || code}`);
@@ -159,7 +159,7 @@ async function send(
 function failureOf(
   { method, result }: S3Request,
   status: number,
-  { xml, etag }: S3Answer,
+  { xml, etag }: S3Response,
 ): DestinationError | undefined {
   // Transactions are deleted because of this response, so a 200 from some other server is not
   // enough.
@@ -170,9 +170,9 @@ function failureOf(
   if (status < 300 && isConfirmed) return undefined;
   // The rest of the response can quote the credentials.
   const code = /<Code>(\w{1,64})</.exec(xml)?.[1] ?? 'not as S3 does';
-  const mayPass = [408, 429, 500, 502, 503, 504].includes(status) || code === 'InternalError';
+  const isTransient = [408, 429, 500, 502, 503, 504].includes(status) || code === 'InternalError';
   return new DestinationError(
-    mayPass ? 'UNAVAILABLE' : 'REFUSED',
+    isTransient ? 'UNAVAILABLE' : 'REFUSED',
     `the store has answered a ${method} with status ${status} (${code})`,
     // Alibaba OSS reports NotImplemented with the status 400.
     code === 'NotImplemented' ? NOT_IMPLEMENTED : status,

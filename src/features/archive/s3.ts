@@ -4,10 +4,10 @@ import type { Config } from '../../server/config/index.ts';
 import type { Egress } from '../../server/egress/index.ts';
 import { type Destination, DestinationError, PROBE_NAME, type StoredFile } from './destination.ts';
 import {
-  type AskS3,
   elementsOf,
   NOT_IMPLEMENTED,
   type S3Request,
+  type SendS3,
   s3Requests,
   textsOf,
 } from './s3-requests.ts';
@@ -27,18 +27,18 @@ interface Part {
 }
 
 export class Bucket implements Destination {
-  readonly place: string;
+  readonly location: string;
   readonly #prefix: string;
-  readonly #ask: AskS3;
+  readonly #send: SendS3;
   readonly #signal: AbortSignal;
   #hasConditionalWrites = true;
 
   /** @throws DestinationError */
-  constructor(place: string, config: Config['s3'], egress: Egress, signal: AbortSignal) {
-    const { hostname, pathname } = new URL(place);
-    this.place = place;
+  constructor(location: string, config: Config['s3'], egress: Egress, signal: AbortSignal) {
+    const { hostname, pathname } = new URL(location);
+    this.location = location;
     this.#prefix = pathname.slice(1);
-    this.#ask = s3Requests(config, hostname, egress);
+    this.#send = s3Requests(config, hostname, egress);
     this.#signal = signal;
   }
 
@@ -57,7 +57,7 @@ export class Bucket implements Destination {
         }
         uploadId ??= await this.#begin(key);
         const query = { partNumber: String(etags.length + 1), uploadId };
-        etags.push((await this.#ask({ method: 'PUT', key, query, body }, this.#signal)).etag);
+        etags.push((await this.#send({ method: 'PUT', key, query, body }, this.#signal)).etag);
         if (isLast) await this.#complete(key, uploadId, etags);
       }
       return bytes;
@@ -81,7 +81,7 @@ export class Bucket implements Destination {
     const result = 'ListBucketResult';
     let length = 0;
     for (let page = 0; page < LIST_PAGES_MAX && length < LIST_LENGTH_MAX; page += 1) {
-      const { xml } = await this.#ask({ method: 'GET', key: '', query, result }, this.#signal);
+      const { xml } = await this.#send({ method: 'GET', key: '', query, result }, this.#signal);
       length += xml.length;
       for (const item of elementsOf(xml, 'Contents')) {
         const name = textsOf(item, 'Key').join('').slice(this.#prefix.length);
@@ -91,7 +91,7 @@ export class Bucket implements Destination {
       if (token === '') return found;
       query['continuation-token'] = token;
     }
-    throw new DestinationError('REFUSED', `${this.place} has too many files to list them`);
+    throw new DestinationError('REFUSED', `${this.location} has too many files to list them`);
   }
 
   async probe(): Promise<void> {
@@ -110,21 +110,21 @@ export class Bucket implements Destination {
   async read(name: string, offset: number, length: number): Promise<Uint8Array> {
     const headers = { range: `bytes=${offset}-${offset + length - 1}` };
     const key = this.#prefix + name;
-    const { bytes } = await this.#ask({ method: 'GET', key, headers }, this.#signal);
+    const { bytes } = await this.#send({ method: 'GET', key, headers }, this.#signal);
     // A store that ignores the range has sent the whole file.
     return bytes.length > length ? bytes.subarray(offset, offset + length) : bytes;
   }
 
   async remove(name: string): Promise<void> {
-    await this.#ask({ method: 'DELETE', key: this.#prefix + name }, this.#signal);
+    await this.#send({ method: 'DELETE', key: this.#prefix + name }, this.#signal);
   }
 
   /** Queries one key, because MinIO does not list the uploads below a prefix. */
-  async tidy(name: string): Promise<void> {
+  async cleanUp(name: string): Promise<void> {
     const key = this.#prefix + name;
     const query = { uploads: '', prefix: key };
     try {
-      const { xml } = await this.#ask({ method: 'GET', key: '', query }, this.#signal);
+      const { xml } = await this.#send({ method: 'GET', key: '', query }, this.#signal);
       for (const id of textsOf(xml, 'UploadId')) await this.#abort(key, id, this.#signal);
     } catch (error) {
       // Credentials that lack this permission must still be able to write files.
@@ -136,8 +136,8 @@ export class Bucket implements Destination {
   async #refuseToReplace(key: string): Promise<void> {
     const query = { 'list-type': '2', prefix: key, 'max-keys': '1' };
     const request = { method: 'GET', key: '', query, result: 'ListBucketResult' } as const;
-    if (textsOf((await this.#ask(request, this.#signal)).xml, 'Key').includes(key)) {
-      const path = this.place + key.slice(this.#prefix.length);
+    if (textsOf((await this.#send(request, this.#signal)).xml, 'Key').includes(key)) {
+      const path = this.location + key.slice(this.#prefix.length);
       throw new DestinationError('REFUSED', `${path} exists already, and is not replaced`);
     }
   }
@@ -147,19 +147,19 @@ export class Bucket implements Destination {
     if (this.#hasConditionalWrites) {
       try {
         const headers = { ...request.headers, 'if-none-match': '*' };
-        await this.#ask({ ...request, headers }, this.#signal);
+        await this.#send({ ...request, headers }, this.#signal);
         return;
       } catch (error) {
         if (!(error instanceof DestinationError && error.status === NOT_IMPLEMENTED)) throw error;
       }
     }
-    await this.#ask(request, this.#signal);
+    await this.#send(request, this.#signal);
     this.#hasConditionalWrites = false;
   }
 
   async #begin(key: string): Promise<string> {
     const request = { method: 'POST', key, query: { uploads: '' }, result: 'UploadId' } as const;
-    return textsOf((await this.#ask(request, this.#signal)).xml, 'UploadId').join('');
+    return textsOf((await this.#send(request, this.#signal)).xml, 'UploadId').join('');
   }
 
   async #complete(key: string, uploadId: string, etags: readonly string[]): Promise<void> {
@@ -177,7 +177,7 @@ export class Bucket implements Destination {
   }
 
   async #abort(key: string, uploadId: string, signal: AbortSignal): Promise<void> {
-    await this.#ask({ method: 'DELETE', key, query: { uploadId } }, signal);
+    await this.#send({ method: 'DELETE', key, query: { uploadId } }, signal);
   }
 }
 

@@ -1,7 +1,7 @@
 // The status of the archive and of backups, and when each is due next. Any node computes it from
 // its state.
 
-import type { AnswerOf } from '../../contract/index.ts';
+import type { ResponseOf } from '../../contract/index.ts';
 import { PLATFORM_VERSION } from '../../engine/commands/index.ts';
 import { firstExpiredMs, type LocalReplica } from '../../engine/replica/index.ts';
 import { historyExpiryRange } from '../../engine/state/index.ts';
@@ -15,7 +15,7 @@ export interface ExportConfig extends Pick<Config, 'archive' | 'backup'> {
   readonly retention: Pick<Config['retention'], 'purgeBatchMax'>;
 }
 
-type Status = AnswerOf<'GET /v1/backup/status'>;
+type Status = ResponseOf<'GET /v1/backup/status'>;
 
 /** Why nothing is written at present, or null. */
 export function holdOf({ store, quarantine }: LocalReplica): Status['hold'] {

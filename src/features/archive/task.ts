@@ -7,7 +7,7 @@
 import type { Leader, LeaderTask, LocalReplica, RunningTask } from '../../engine/replica/index.ts';
 import type { ExportUse } from './commands.ts';
 import type { ExportDeps, ExportIo } from './context.ts';
-import { work } from './loop.ts';
+import { runExportLoop } from './loop.ts';
 import type { ExportConfig } from './status.ts';
 
 /**
@@ -40,7 +40,7 @@ class ExportTask implements RunningTask {
   readonly #lastRun: LastRun;
   #config: ExportConfig | undefined;
   /** The settings with which the current run began. */
-  #basis = '';
+  #settingsKey = '';
   #end: AbortController | undefined;
 
   constructor(use: ExportUse, deps: ExportTaskDeps, leader: Leader, lastRun: LastRun) {
@@ -57,8 +57,8 @@ class ExportTask implements RunningTask {
     if (config === this.#config) return;
     this.#config = config;
     const basis = JSON.stringify([config[this.#use], config.retention.purgeBatchMax]);
-    if (basis === this.#basis) return;
-    this.#basis = basis;
+    if (basis === this.#settingsKey) return;
+    this.#settingsKey = basis;
     this.stop();
     if (config[this.#use].destination === '') return;
     this.#end = new AbortController();
@@ -89,7 +89,17 @@ class ExportTask implements RunningTask {
     const use = this.#use;
     try {
       const io = await loadIo();
-      await work({ use, term, config, signal, clock, replica: replica(), backup, io, logger });
+      await runExportLoop({
+        use,
+        term,
+        config,
+        signal,
+        clock,
+        replica: replica(),
+        backup,
+        io,
+        logger,
+      });
     } catch (error) {
       logger.error({ error }, `the work on the ${use} could not begin`);
     }

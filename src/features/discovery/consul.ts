@@ -19,9 +19,9 @@ import {
   type Registry,
   RegistryError,
 } from './registry.ts';
-import { type Answer, Transport, type TransportParts } from './transport.ts';
+import { type RegistryResponse, Transport, type TransportDeps } from './transport.ts';
 
-type ConsulParts = TransportParts & Pick<OwnRegistry, 'account' | 'token' | 'tokenFile'>;
+type ConsulDeps = TransportDeps & Pick<OwnRegistry, 'account' | 'token' | 'tokenFile'>;
 
 /** A minute is the least that Consul allows. Until then, a dead node is listed as critical. */
 const CHECK = { TTL: '10s', Status: 'passing', DeregisterCriticalServiceAfter: '1m' };
@@ -31,10 +31,10 @@ export class Consul implements Registry {
   readonly #headers: Record<string, string> = {};
   readonly #tokenFile: string | undefined;
 
-  constructor(parts: ConsulParts) {
-    const { token, account } = parts;
-    this.#transport = new Transport('Consul', parts);
-    this.#tokenFile = parts.tokenFile;
+  constructor(deps: ConsulDeps) {
+    const { token, account } = deps;
+    this.#transport = new Transport('Consul', deps);
+    this.#tokenFile = deps.tokenFile;
     if (token !== undefined) this.#headers['x-consul-token'] = token;
     if (account === undefined) return;
     const pair = Buffer.from(`${account.name}:${account.password}`);
@@ -44,16 +44,19 @@ export class Consul implements Registry {
   find({ service, scope, framework }: ServiceUrl): Promise<readonly Instance[]> {
     const query = new URLSearchParams({ ...scope, passing: 'true' });
     const path = `/v1/health/service/${service}?${String(query)}`;
-    return this.#transport.ask(async (member) => {
-      const answer = await this.#transport.send(member, path, {
+    return this.#transport.withFailover(async (member) => {
+      const response = await this.#transport.send(member, path, {
         headers: await this.#credentials(),
       });
-      const entries = answer.status === 200 ? jsonIn(answer.body) : undefined;
-      if (!Array.isArray(entries)) throw this.#refusal(member, answer);
+      const entries = response.status === 200 ? jsonIn(response.body) : undefined;
+      if (!Array.isArray(entries)) throw this.#refusal(member, response);
       // Consul hides what a token may not read, and reports that only to requests with a token.
-      if (entries.length === 0 && answer.headers['x-consul-results-filtered-by-acls'] === 'true') {
-        const words = 'hides the instances: the ACL token needs service:read and node:read';
-        throw this.#transport.error(member, words);
+      if (
+        entries.length === 0 &&
+        response.headers['x-consul-results-filtered-by-acls'] === 'true'
+      ) {
+        const message = 'hides the instances: the ACL token needs service:read and node:read';
+        throw this.#transport.error(member, message);
       }
       return distinct(listOf(entries).map((entry) => instanceIn(entry, framework)));
     });
@@ -65,7 +68,7 @@ export class Consul implements Registry {
     const id = `${own.service}-${host}-${port}`;
     const named = encodeURIComponent(id);
     const entry = { ID: id, Name: own.service, Address: host, Port: port, Check: CHECK };
-    const body = JSON.stringify({ ...entry, ...marksOf(own.framework, endpoints) });
+    const body = JSON.stringify({ ...entry, ...metadataOf(own.framework, endpoints) });
     let mayBeListed = false;
     let isWritten = false;
     return {
@@ -111,30 +114,30 @@ export class Consul implements Registry {
 
   /** Returns false if the status is one of `missing`. */
   #put(path: string, missing: readonly number[], body?: string): Promise<boolean> {
-    return this.#transport.ask(async (member) => {
+    return this.#transport.withFailover(async (member) => {
       const request = { method: 'PUT', headers: await this.#credentials(), body } as const;
-      const answer = await this.#transport.send(member, `/v1/agent/${path}`, request);
-      if (answer.status !== 200 && !missing.includes(answer.status))
-        throw this.#refusal(member, answer);
-      return answer.status === 200;
+      const response = await this.#transport.send(member, `/v1/agent/${path}`, request);
+      if (response.status !== 200 && !missing.includes(response.status))
+        throw this.#refusal(member, response);
+      return response.status === 200;
     });
   }
 
-  #refusal(member: string, { status, body }: Answer): Error {
-    let words = `answered ${status}, and not as the HTTP API of Consul does`;
+  #refusal(member: string, { status, body }: RegistryResponse): Error {
+    let message = `answered ${status}, and not as the HTTP API of Consul does`;
     if (status === 401 || status === 403) {
-      words =
+      message =
         'x-consul-token' in this.#headers || this.#tokenFile !== undefined
           ? 'refuses the ACL token, or does not let it use this service'
           : 'wants an ACL token, which only the Consul of discovery.target gets';
-    } else if (body.includes('No cluster leader')) words = 'has no leader';
-    else if (body.includes('No path to datacenter')) words = 'does not know this datacenter';
-    return this.#transport.error(member, words);
+    } else if (body.includes('No cluster leader')) message = 'has no leader';
+    else if (body.includes('No path to datacenter')) message = 'does not know this datacenter';
+    return this.#transport.error(member, message);
   }
 }
 
 /** What each framework adds to a registration. */
-function marksOf(framework: Framework, endpoints: readonly OwnEndpoint[]): object {
+function metadataOf(framework: Framework, endpoints: readonly OwnEndpoint[]): object {
   if (framework !== 'kratos') return { Tags: ['tag', 'rpc'], Meta: { Protocol: 'grpc' } };
   const tagged = endpoints.map((one): [string, object] => [
     one.scheme,

@@ -6,20 +6,20 @@
 import { parseServiceUrl } from '../../engine/transaction/index.ts';
 import { type Config, ownRegistryOf } from '../../server/config/index.ts';
 import type { Directory, Instance } from '../../server/participants/discovery/directory.ts';
-import type { LookupParts, Lookups } from './lookups.ts';
+import type { LookupDeps, Lookups } from './lookups.ts';
 import type { Registration } from './registration.ts';
 
 export class Discovery implements Directory {
   readonly refreshMs = 1_000;
   readonly #config: Config;
-  readonly #parts: LookupParts;
+  readonly #deps: LookupDeps;
   #loading: Promise<Lookups> | undefined;
   #registration: Registration | undefined;
   #hasWithdrawn = false;
 
-  constructor(config: Config, parts: LookupParts) {
+  constructor(config: Config, deps: LookupDeps) {
     this.#config = config;
-    this.#parts = parts;
+    this.#deps = deps;
   }
 
   lists(target: string): boolean {
@@ -41,7 +41,7 @@ export class Discovery implements Directory {
     const listing = (await this.#lookups()).listing();
     const { Registration } = await import('./registration.ts');
     if (listing === undefined || this.#hasWithdrawn) return;
-    this.#registration = new Registration({ ...this.#parts, listing, own, isReady });
+    this.#registration = new Registration({ ...this.#deps, listing, own, isReady });
     this.#registration.start();
   }
 
@@ -57,7 +57,7 @@ export class Discovery implements Directory {
 
   #lookups(): Promise<Lookups> {
     this.#loading ??= import('./lookups.ts').then(
-      ({ Lookups }) => new Lookups(this.#config, this.#parts),
+      ({ Lookups }) => new Lookups(this.#config, this.#deps),
     );
     return this.#loading;
   }

@@ -12,9 +12,13 @@ export interface OwnEndpoint extends HostPort {
 export function endpointsIn(text: string): readonly OwnEndpoint[] {
   return itemsOf(text).flatMap((item) => {
     const [, scheme = 'grpc', address = ''] = /^(?:(\w+):\/\/)?([^?]*)/.exec(item) ?? [];
-    const place = parseAddress(address);
-    if (place === undefined) return [];
-    return { scheme, host: place.host === '0.0.0.0' ? ownAddress() : place.host, port: place.port };
+    const hostPort = parseAddress(address);
+    if (hostPort === undefined) return [];
+    return {
+      scheme,
+      host: hostPort.host === '0.0.0.0' ? ownAddress() : hostPort.host,
+      port: hostPort.port,
+    };
   });
 }
 

@@ -19,9 +19,9 @@ import {
   RegistryError,
   textOf,
 } from './registry.ts';
-import { Transport, type TransportParts } from './transport.ts';
+import { Transport, type TransportDeps } from './transport.ts';
 
-interface KubernetesParts extends TransportParts {
+interface KubernetesDeps extends TransportDeps {
   readonly accountDirectory: string;
   /** The namespaces to search if a URL names none. */
   readonly namespaces: readonly string[];
@@ -39,15 +39,15 @@ const PAGES_MAX = 32;
 
 export class Kubernetes implements Registry {
   readonly #transport: Transport;
-  readonly #parts: KubernetesParts;
+  readonly #deps: KubernetesDeps;
 
-  constructor(parts: KubernetesParts) {
-    this.#transport = new Transport('Kubernetes', parts);
-    this.#parts = parts;
+  constructor(deps: KubernetesDeps) {
+    this.#transport = new Transport('Kubernetes', deps);
+    this.#deps = deps;
   }
 
   async find({ service, scope }: ServiceUrl): Promise<readonly Instance[]> {
-    const namespaces = scope.namespace === undefined ? this.#parts.namespaces : [scope.namespace];
+    const namespaces = scope.namespace === undefined ? this.#deps.namespaces : [scope.namespace];
     const found = namespaces.map((one) => this.#instancesOf(one, service, scope.port));
     return distinct((await Promise.all(found)).flat());
   }
@@ -94,25 +94,25 @@ export class Kubernetes implements Registry {
     });
     const path = `/apis/discovery.k8s.io/v1/namespaces/${encodeURIComponent(namespace)}/endpointslices?${String(query)}`;
     const request = { headers: { authorization: `Bearer ${token}` }, tls: { ca } };
-    return this.#transport.ask(async (member) => {
+    return this.#transport.withFailover(async (member) => {
       const { status, body } = await this.#transport.send(member, path, request);
       const { kind, items, metadata } = fieldsOf(jsonIn(body));
       if (status === 200 && kind === 'EndpointSliceList') {
         return { slices: listOf(items), next: textOf(fieldsOf(metadata)['continue']) };
       }
-      const words = {
+      const message = {
         401: "refuses the token of this node's service account",
         403: `does not let this node's service account list endpointslices.discovery.k8s.io in ${namespace}`,
       }[status];
       throw this.#transport.error(
         member,
-        words ?? `answered ${status}, and with no EndpointSlices`,
+        message ?? `answered ${status}, and with no EndpointSlices`,
       );
     });
   }
 
   async #read(name: string): Promise<string> {
-    const path = join(this.#parts.accountDirectory, name);
+    const path = join(this.#deps.accountDirectory, name);
     const text = await readFile(path, 'utf8').catch((error: unknown) => {
       const { code } = error as NodeJS.ErrnoException;
       throw new RegistryError(`${path} cannot be read (${code}); mount a service account there`);

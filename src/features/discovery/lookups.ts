@@ -27,7 +27,7 @@ import type { DiscoveryMetrics } from './metrics.ts';
 import { Nacos } from './nacos.ts';
 import { distinct, instanceAt, type Listing, type Registry, RegistryError } from './registry.ts';
 
-export interface LookupParts {
+export interface LookupDeps {
   readonly egress: Egress;
   readonly certificates: Certificates;
   /** Loopback names in URLs mean the host of the container. */
@@ -48,7 +48,7 @@ const WARN_EVERY_MS = 10_000;
 
 export class Lookups {
   readonly #config: Config;
-  readonly #parts: LookupParts;
+  readonly #deps: LookupDeps;
   readonly #settings: OwnRegistry | undefined;
   readonly #own: Etcd | Consul | Nacos | undefined;
   readonly #kubernetes: Registry;
@@ -57,13 +57,13 @@ export class Lookups {
   readonly #running = { own: 0, k8s: 0, others: 0 };
   #warnedAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(config: Config, parts: LookupParts) {
-    const { egress, clock } = parts;
+  constructor(config: Config, deps: LookupDeps) {
+    const { egress, clock } = deps;
     const own = ownRegistryOf(config);
-    const keyring = parts.certificates.etcd;
+    const keyring = deps.certificates.etcd;
     const tls = keyring && (() => optionsOf(keyring.material.pem));
     this.#config = config;
-    this.#parts = parts;
+    this.#deps = deps;
     this.#settings = own;
     this.#own = own && new REGISTRIES[own.kind]({ ...own, egress, clock, tls });
     this.#kubernetes = new Kubernetes({
@@ -82,17 +82,17 @@ export class Lookups {
 
   /** @throws RegistryError */
   async find(url: ServiceUrl): Promise<readonly Instance[]> {
-    const { clock, logger, metrics } = this.#parts;
+    const { clock, logger, metrics } = this.#deps;
     const { registry, target } = url;
     if (registry === 'direct' || registry === 'dapr')
       return distinct(this.#hostsOf(url).map((host) => instanceAt(host, 1)));
     try {
       const instances = await this.#read(url, registry);
-      metrics.asked('lookup', true);
+      metrics.countRequest('lookup', true);
       logger.debug({ target, count: instances.length }, 'a registry has listed a service');
       return instances;
     } catch (error) {
-      metrics.asked('lookup', false);
+      metrics.countRequest('lookup', false);
       if (clock.monotonicMs() - this.#warnedAtMs >= WARN_EVERY_MS) {
         this.#warnedAtMs = clock.monotonicMs();
         logger.warn({ target, reason: messageOf(error) }, 'a lookup in a registry has failed');
@@ -107,7 +107,7 @@ export class Lookups {
 
   #hostsOf(url: ServiceUrl): readonly string[] {
     const { members } = url;
-    if (members.length > 0) return this.#parts.dockerHost ? members.map(outsideContainer) : members;
+    if (members.length > 0) return this.#deps.dockerHost ? members.map(outsideContainer) : members;
     const hosts = ownHostsOf(url, this.#config);
     if (typeof hosts === 'string') throw new RegistryError(hosts);
     return hosts;
@@ -142,7 +142,7 @@ export class Lookups {
 
   /** Another registry gets no credentials. */
   #other(kind: RegistryKind, members: readonly string[]): Registry {
-    const { egress, clock } = this.#parts;
+    const { egress, clock } = this.#deps;
     const key = `${kind} ${members.join()}`;
     const registry = this.#others.get(key) ?? new REGISTRIES[kind]({ egress, clock, members });
     this.#others.delete(key);

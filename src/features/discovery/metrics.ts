@@ -28,7 +28,7 @@ export class DiscoveryMetrics {
     this.#registered.set(Number(isListed));
   }
 
-  asked(purpose: (typeof PURPOSES)[number], hasWorked: boolean): void {
+  countRequest(purpose: (typeof PURPOSES)[number], hasWorked: boolean): void {
     this.#operations.inc({ purpose, outcome: hasWorked ? 'ok' : 'failed' });
   }
 }

@@ -7,6 +7,7 @@ import type { OwnRegistry } from '../../server/config/index.ts';
 import type { Instance } from '../../server/participants/discovery/directory.ts';
 import { endpointsIn } from './endpoints.ts';
 import {
+  DEFAULT_WEIGHT,
   distinct,
   type Fields,
   fieldsOf,
@@ -16,11 +17,15 @@ import {
   listOf,
   type Registry,
   textOf,
-  USUAL_WEIGHT,
 } from './registry.ts';
-import { type Answer, SIGN_IN_TIMEOUT_MS, Transport, type TransportParts } from './transport.ts';
+import {
+  type RegistryResponse,
+  SIGN_IN_TIMEOUT_MS,
+  Transport,
+  type TransportDeps,
+} from './transport.ts';
 
-type NacosParts = TransportParts & Pick<OwnRegistry, 'account' | 'nacos'>;
+type NacosDeps = TransportDeps & Pick<OwnRegistry, 'account' | 'nacos'>;
 type Parameters = Readonly<Record<string, string>> & { serviceName: string; groupName: string };
 type Operation = keyof typeof V1;
 
@@ -42,40 +47,40 @@ const NOT_SERVED = [404, 410, 501];
 const NO_INSTANCE: readonly unknown[] = [20_404, 21_003];
 /** Version 1 has no code in most responses. */
 const SUCCESS: readonly unknown[] = [undefined, 0, 10_200];
-const USUAL = { namespace: 'public', group: 'DEFAULT_GROUP', cluster: 'DEFAULT' };
+const DEFAULTS = { namespace: 'public', group: 'DEFAULT_GROUP', cluster: 'DEFAULT' };
 
 /** An empty list, which filters nothing. Nacos 3.0 takes a missing or blank one for `DEFAULT`. */
 const ALL_CLUSTERS = ',';
 
-const isDenied = ({ status }: Answer): boolean => status === 401 || status === 403;
+const isDenied = ({ status }: RegistryResponse): boolean => status === 401 || status === 403;
 
 export class Nacos implements Registry {
   readonly #transport: Transport;
-  readonly #parts: NacosParts;
+  readonly #deps: NacosDeps;
   #isV3 = false;
   #token = '';
   #signingIn: Promise<void> | undefined;
 
-  constructor(parts: NacosParts) {
-    this.#transport = new Transport('Nacos', parts);
-    this.#parts = parts;
+  constructor(deps: NacosDeps) {
+    this.#transport = new Transport('Nacos', deps);
+    this.#deps = deps;
   }
 
   find(url: ServiceUrl): Promise<readonly Instance[]> {
     const { framework, scope, members, service } = url;
-    const own = this.#parts.nacos;
+    const own = this.#deps.nacos;
     const namespace = members.length === 0 ? own?.namespace : scope.namespace;
     // A URL of kratos cannot name a group.
     const group = framework === 'kratos' ? own?.group : scope.group;
     const parameters = {
       serviceName: service,
-      groupName: group ?? USUAL.group,
-      namespaceId: namespace ?? USUAL.namespace,
+      groupName: group ?? DEFAULTS.group,
+      namespaceId: namespace ?? DEFAULTS.namespace,
     };
     const clusters = (
-      scope.clusters ?? (framework === 'gozero' ? undefined : USUAL.cluster)
+      scope.clusters ?? (framework === 'gozero' ? undefined : DEFAULTS.cluster)
     )?.split(',');
-    return this.#transport.ask(async (member) => {
+    return this.#transport.withFailover(async (member) => {
       const clusterName = clusters?.join() ?? ALL_CLUSTERS;
       let listed = await this.#list(member, { ...parameters, clusterName });
       // The API does not promise how it reads an empty list.
@@ -129,31 +134,35 @@ export class Nacos implements Registry {
   }
 
   async #list(member: string, parameters: Parameters): Promise<readonly Fields[]> {
-    const answer = await this.#send(member, 'list', parameters);
-    const { hosts, data = hosts } = this.#read(member, answer);
-    if (!Array.isArray(data)) throw this.#refusal(member, answer);
+    const response = await this.#send(member, 'list', parameters);
+    const { hosts, data = hosts } = this.#read(member, response);
+    if (!Array.isArray(data)) throw this.#refusal(member, response);
     return listOf(data);
   }
 
   /** Returns false if Nacos does not know the instance. */
   #change(operation: Operation, entry: Parameters): Promise<boolean> {
-    return this.#transport.ask(async (member) => {
-      const answer = await this.#send(member, operation, entry);
-      if (operation !== 'register' && NO_INSTANCE.includes(codeOf(answer))) return false;
-      const isPlainOk = answer.status === 200 && answer.body.trim() === 'ok';
-      if (!isPlainOk && this.#read(member, answer)['code'] === undefined)
-        throw this.#refusal(member, answer);
+    return this.#transport.withFailover(async (member) => {
+      const response = await this.#send(member, operation, entry);
+      if (operation !== 'register' && NO_INSTANCE.includes(codeOf(response))) return false;
+      const isPlainOk = response.status === 200 && response.body.trim() === 'ok';
+      if (!isPlainOk && this.#read(member, response)['code'] === undefined)
+        throw this.#refusal(member, response);
       return true;
     });
   }
 
-  #read(member: string, answer: Answer): Fields {
-    const fields = fieldsOf(jsonIn(answer.body));
-    if (answer.status === 200 && SUCCESS.includes(fields['code'])) return fields;
-    throw this.#refusal(member, answer);
+  #read(member: string, response: RegistryResponse): Fields {
+    const fields = fieldsOf(jsonIn(response.body));
+    if (response.status === 200 && SUCCESS.includes(fields['code'])) return fields;
+    throw this.#refusal(member, response);
   }
 
-  async #send(member: string, operation: Operation, parameters: Parameters): Promise<Answer> {
+  async #send(
+    member: string,
+    operation: Operation,
+    parameters: Parameters,
+  ): Promise<RegistryResponse> {
     const wasV3 = this.#isV3;
     const first = await this.#sendSignedIn(member, wasV3, operation, parameters);
     if (!NOT_SERVED.includes(first.status) || NO_INSTANCE.includes(codeOf(first))) return first;
@@ -167,20 +176,20 @@ export class Nacos implements Registry {
     isV3: boolean,
     operation: Operation,
     parameters: Parameters,
-  ): Promise<Answer> {
+  ): Promise<RegistryResponse> {
     const [method, path] = (isV3 ? V3 : V1)[operation];
     const query = new URLSearchParams(parameters);
     if (!isV3) query.set('serviceName', `${parameters.groupName}@@${parameters.serviceName}`);
     // Version 1 lists all clusters.
     if (!isV3 && operation === 'list') query.delete('clusterName');
-    const send = (): Promise<Answer> => {
+    const send = (): Promise<RegistryResponse> => {
       // The token is not put in the query, which access logs would keep.
       const headers = this.#token === '' ? {} : { authorization: `Bearer ${this.#token}` };
       return this.#transport.send(member, `/nacos${path}${String(query)}`, { method, headers });
     };
     const used = this.#token;
-    const answer = await send();
-    if (!isDenied(answer) || this.#parts.account === undefined) return answer;
+    const response = await send();
+    if (!isDenied(response) || this.#deps.account === undefined) return response;
     if (this.#token === used) {
       this.#signingIn ??= this.#signIn(member, isV3).finally(() => {
         this.#signingIn = undefined;
@@ -191,35 +200,35 @@ export class Nacos implements Registry {
   }
 
   async #signIn(member: string, isV3: boolean): Promise<void> {
-    const { name = '', password = '' } = this.#parts.account ?? {};
+    const { name = '', password = '' } = this.#deps.account ?? {};
     const path = isV3 ? '/nacos/v3/auth/user/login' : '/nacos/v1/auth/login';
-    const answer = await this.#transport.send(member, path, {
+    const response = await this.#transport.send(member, path, {
       method: 'POST',
       headers: { 'content-type': 'application/x-www-form-urlencoded' },
       body: String(new URLSearchParams({ username: name, password })),
       timeoutMs: SIGN_IN_TIMEOUT_MS,
     });
-    this.#token = textOf(fieldsOf(jsonIn(answer.body))['accessToken']);
+    this.#token = textOf(fieldsOf(jsonIn(response.body))['accessToken']);
     if (this.#token !== '') return;
-    const words = `refuses the user or the password of discovery.target (${answer.status})`;
-    throw this.#transport.error(member, words, isDenied(answer));
+    const message = `refuses the user or the password of discovery.target (${response.status})`;
+    throw this.#transport.error(member, message, isDenied(response));
   }
 
-  #refusal(member: string, answer: Answer): Error {
-    let words = `answered ${answer.status}, and not as the Open API of Nacos does`;
-    if (isDenied(answer)) {
-      words =
-        this.#parts.account === undefined
+  #refusal(member: string, response: RegistryResponse): Error {
+    let message = `answered ${response.status}, and not as the Open API of Nacos does`;
+    if (isDenied(response)) {
+      message =
+        this.#deps.account === undefined
           ? 'wants a user and a password, which only the Nacos of discovery.target gets'
           : 'does not let the user of discovery.target use this service';
-    } else if (/can't register (?:ephemeral|persistent) instance/.test(answer.body)) {
-      words = 'does not let ephemeral and persistent instances share a service';
+    } else if (/can't register (?:ephemeral|persistent) instance/.test(response.body)) {
+      message = 'does not let ephemeral and persistent instances share a service';
     }
-    return this.#transport.error(member, words);
+    return this.#transport.error(member, message);
   }
 }
 
-function codeOf({ body }: Answer): unknown {
+function codeOf({ body }: RegistryResponse): unknown {
   return fieldsOf(jsonIn(body))['code'];
 }
 
@@ -235,12 +244,12 @@ function entriesOf({ framework, service, endpoint, nacos = {} }: OwnRegistry): P
   const isKratos = framework === 'kratos';
   return endpointsIn(endpoint).map(({ scheme, host, port }) => ({
     serviceName: isKratos ? `${service}.${scheme}` : service,
-    groupName: nacos.group ?? USUAL.group,
-    namespaceId: nacos.namespace ?? USUAL.namespace,
-    clusterName: nacos.cluster ?? USUAL.cluster,
+    groupName: nacos.group ?? DEFAULTS.group,
+    namespaceId: nacos.namespace ?? DEFAULTS.namespace,
+    clusterName: nacos.cluster ?? DEFAULTS.cluster,
     ip: host,
     port: String(port),
-    weight: String(nacos.weight ?? USUAL_WEIGHT),
+    weight: String(nacos.weight ?? DEFAULT_WEIGHT),
     ephemeral: String(nacos.isPersistent !== true),
     metadata: JSON.stringify(isKratos ? { kind: scheme, version: '' } : (nacos.metadata ?? {})),
   }));

@@ -9,7 +9,7 @@ import type { OwnRegistry } from '../../server/config/index.ts';
 import type { DiscoveryMetrics } from './metrics.ts';
 import type { Listing } from './registry.ts';
 
-interface RegistrationParts {
+interface RegistrationDeps {
   readonly listing: Listing;
   readonly own: OwnRegistry;
   readonly isReady: () => boolean;
@@ -20,20 +20,20 @@ interface RegistrationParts {
 
 const PRODUCTS = { etcd: 'etcd', consul: 'Consul', nacos: 'Nacos' } as const;
 const RENEW_EVERY_MS = 2_000;
-const UNREADY_LOOK_EVERY_MS = 200;
+const UNREADY_POLL_MS = 200;
 const WITHDRAW_MS_MAX = 3_000;
 
 export class Registration {
-  readonly #parts: RegistrationParts;
+  readonly #deps: RegistrationDeps;
   readonly #product: string;
   #step: Promise<void> = Promise.resolve();
   #problem: string | undefined;
   #cancelTurn: Cancel | undefined;
   #isStopped = false;
 
-  constructor(parts: RegistrationParts) {
-    this.#parts = parts;
-    this.#product = PRODUCTS[parts.own.kind];
+  constructor(deps: RegistrationDeps) {
+    this.#deps = deps;
+    this.#product = PRODUCTS[deps.own.kind];
   }
 
   start(): void {
@@ -44,23 +44,23 @@ export class Registration {
     this.#isStopped = true;
     this.#cancelTurn?.();
     return new Promise((resolve) => {
-      const cancel = this.#parts.clock.after(WITHDRAW_MS_MAX, resolve);
+      const cancel = this.#deps.clock.after(WITHDRAW_MS_MAX, resolve);
       const again = Promise.all([this.#withdraw(), this.#step]).then(() => this.#withdraw());
       void again.then(cancel).then(resolve);
     });
   }
 
   async #turn(): Promise<void> {
-    const isReady = this.#parts.isReady();
+    const isReady = this.#deps.isReady();
     this.#step = isReady ? this.#keepListed() : this.#withdraw();
     await this.#step;
     if (this.#isStopped) return;
-    const delayMs = isReady ? RENEW_EVERY_MS : UNREADY_LOOK_EVERY_MS;
-    this.#cancelTurn = this.#parts.clock.after(delayMs, () => void this.#turn());
+    const delayMs = isReady ? RENEW_EVERY_MS : UNREADY_POLL_MS;
+    this.#cancelTurn = this.#deps.clock.after(delayMs, () => void this.#turn());
   }
 
   async #keepListed(): Promise<void> {
-    const { listing, own, logger, metrics } = this.#parts;
+    const { listing, own, logger, metrics } = this.#deps;
     const before = this.#problem;
     let hasWritten = false;
     try {
@@ -71,7 +71,7 @@ export class Registration {
     }
     if (this.#isStopped) return;
     const reason = this.#problem;
-    metrics.asked('register', reason === undefined);
+    metrics.countRequest('register', reason === undefined);
     metrics.registered(reason === undefined);
     if (reason === before && !hasWritten) return;
     if (reason === undefined) {
@@ -83,7 +83,7 @@ export class Registration {
   }
 
   async #withdraw(): Promise<void> {
-    const { listing, logger, metrics } = this.#parts;
+    const { listing, logger, metrics } = this.#deps;
     metrics.registered(false);
     try {
       if (await listing.withdraw())

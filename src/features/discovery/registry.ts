@@ -39,7 +39,7 @@ export class RegistryError extends Error {
 
 export type Fields = Readonly<Record<string, unknown>>;
 
-export const USUAL_WEIGHT = 100;
+export const DEFAULT_WEIGHT = 100;
 const WEIGHT_MIN = 0.01;
 const WEIGHT_MAX = 65_535;
 export const INSTANCES_MAX = 256;
@@ -72,11 +72,11 @@ export function textOf(value: unknown): string {
 }
 
 export function instanceAt(address: unknown, given?: unknown): Instance | undefined {
-  const place = typeof address === 'string' ? parseAddress(address) : undefined;
-  if (place === undefined || !URL.canParse(`http://${String(address)}`)) return undefined;
+  const hostPort = typeof address === 'string' ? parseAddress(address) : undefined;
+  if (hostPort === undefined || !URL.canParse(`http://${String(address)}`)) return undefined;
   const number = typeof given === 'object' ? 0 : Number(given);
-  const weight = number > 0 ? Math.min(Math.max(number, WEIGHT_MIN), WEIGHT_MAX) : USUAL_WEIGHT;
-  return { ...place, name: place.host, weight, priority: 0 };
+  const weight = number > 0 ? Math.min(Math.max(number, WEIGHT_MIN), WEIGHT_MAX) : DEFAULT_WEIGHT;
+  return { ...hostPort, name: hostPort.host, weight, priority: 0 };
 }
 
 export function instanceOn(host: unknown, port: unknown, weight?: unknown): Instance | undefined {

@@ -17,7 +17,7 @@ import {
 } from '../../server/egress/index.ts';
 import { fieldsOf, RegistryError, textOf } from './registry.ts';
 
-export interface TransportParts {
+export interface TransportDeps {
   readonly egress: Egress;
   readonly clock: Clock;
   readonly members: readonly string[];
@@ -27,7 +27,7 @@ export interface TransportParts {
 
 type Request = Pick<GuardedRequest, 'method' | 'headers' | 'body' | 'timeoutMs' | 'tls'>;
 
-export interface Answer {
+export interface RegistryResponse {
   readonly status: number;
   readonly headers: GuardedResponse['headers'];
   readonly body: string;
@@ -40,28 +40,28 @@ export const SIGN_IN_TIMEOUT_MS = 5_000;
 
 export class Transport {
   readonly #product: string;
-  readonly #parts: TransportParts;
+  readonly #deps: TransportDeps;
   readonly #closed = new AbortController();
   /** The index of the member that responded last. */
   #firstAt = 0;
 
   /** `product` names the registry in errors. */
-  constructor(product: string, parts: TransportParts) {
+  constructor(product: string, deps: TransportDeps) {
     this.#product = product;
-    this.#parts = parts;
+    this.#deps = deps;
     // Each request in flight listens.
     setMaxListeners(0, this.#closed.signal);
   }
 
   /** Tries one member after the other. */
-  async ask<T>(attempt: (member: string) => Promise<T>): Promise<T> {
-    const { members } = this.#parts;
+  async withFailover<T>(attempt: (member: string) => Promise<T>): Promise<T> {
+    const { members } = this.#deps;
     const failures: string[] = [];
     for (const member of [...members.slice(this.#firstAt), ...members.slice(0, this.#firstAt)]) {
       try {
-        const answer = await attempt(member);
+        const response = await attempt(member);
         this.#firstAt = members.indexOf(member);
-        return answer;
+        return response;
       } catch (error) {
         if (error instanceof RegistryError && error.isFinal) throw error;
         failures.push(messageOf(error));
@@ -70,24 +70,24 @@ export class Transport {
     throw new RegistryError(failures.join('; '));
   }
 
-  async send(member: string, path: string, request: Request): Promise<Answer> {
+  async send(member: string, path: string, request: Request): Promise<RegistryResponse> {
     const { signal } = this.#closed;
     if (signal.aborted) throw this.error(member, 'is not asked any more');
-    const { egress, clock } = this.#parts;
-    const { timeoutMs = TIMEOUT_MS, tls = this.#parts.tls?.() } = request;
+    const { egress, clock } = this.#deps;
+    const { timeoutMs = TIMEOUT_MS, tls = this.#deps.tls?.() } = request;
     const url = new URL(`${tls === undefined ? 'http' : 'https'}://${member}${path}`);
     try {
       const whole = { ...request, timeoutMs, tls, signal, clock };
       const { status, headers, body } = await guardedRequest(egress, url, whole);
       return { status, headers, body: body.toString() };
     } catch (error) {
-      throw this.error(member, wordsFor(error, timeoutMs));
+      throw this.error(member, describeError(error, timeoutMs));
     }
   }
 
-  /** `words` continue a sentence that begins with the member. */
-  error(member: string, words: string, isFinal = false): RegistryError {
-    return new RegistryError(`${this.#product} at ${member} ${words}`, isFinal);
+  /** `message` continue a sentence that begins with the member. */
+  error(member: string, message: string, isFinal = false): RegistryError {
+    return new RegistryError(`${this.#product} at ${member} ${message}`, isFinal);
   }
 
   /** Aborts the requests in flight. */
@@ -96,7 +96,7 @@ export class Transport {
   }
 }
 
-function wordsFor(error: unknown, timeoutMs: number): string {
+function describeError(error: unknown, timeoutMs: number): string {
   if (error instanceof RequestTimeoutError) return `did not answer within ${timeoutMs} ms`;
   const message = messageOf(error);
   if (message.startsWith(EGRESS_REFUSAL)) return `is ${message}`;

@@ -23,7 +23,7 @@ import {
   type AdminOutcome,
   branchesText,
   impossible,
-  lackOf,
+  permissionDenial,
   refuse,
 } from '../../engine/commands/index.ts';
 import { matches, type TransactionFilter, unfinishedOf } from '../../engine/descriptions/index.ts';
@@ -36,10 +36,10 @@ import {
   type ReadableState,
 } from '../../engine/state/index.ts';
 import { LONG_WORKFLOWS_VERSION, type Transaction } from '../../engine/transaction/index.ts';
-import { JOB_MEMBERS, type JobMembers, standingOf } from './members.ts';
+import { JOB_MEMBERS, type JobMembers, membershipOf } from './members.ts';
 import { type JobWork, planJob } from './plan.ts';
 
-export interface JobOrder extends JobWork {
+export interface JobSpec extends JobWork {
   readonly id: string;
   readonly filter: TransactionFilter;
   readonly ratePerSecond: number;
@@ -52,7 +52,7 @@ export interface JobOrder extends JobWork {
   readonly notUndoneMax: number;
 }
 
-export interface Job extends JobOrder {
+export interface Job extends JobSpec {
   /** The index of the entry that started the job. An id can be reused once its job is forgotten. */
   readonly index: number;
   readonly by: string;
@@ -107,13 +107,13 @@ export const startJob = adminCommand({
   needs: 'txn:operate',
   run(
     context: AdminContext,
-    { members, ...order }: JobOrder & { readonly members?: JobMembers | undefined },
+    { members, ...order }: JobSpec & { readonly members?: JobMembers | undefined },
   ): AdminOutcome<Job> {
     const { state, timeMs, index, actor, reason } = context;
     const { id, action, release, filter, ratePerSecond, total, countMax } = order;
     if (action === 'release') {
-      const lack = lackOf(actor, 'cluster:admin');
-      if (lack !== undefined) return refuse('FORBIDDEN', lack);
+      const denial = permissionDenial(actor, 'cluster:admin');
+      if (denial !== undefined) return refuse('FORBIDDEN', denial);
       if ((context.clusterVersion ?? 0) < LONG_WORKFLOWS_VERSION)
         return impossible(`a bulk release needs cluster version ${LONG_WORKFLOWS_VERSION}`);
     }
@@ -123,7 +123,7 @@ export const startJob = adminCommand({
         known.action === action &&
         JSON.stringify([known.filter, known.release]) === JSON.stringify([filter, release]);
       return isSame
-        ? { kind: 'done', answer: known }
+        ? { kind: 'done', result: known }
         : impossible(`the id ${id} belongs to a job with another action or filter`);
     }
     if (countMax !== null && total > countMax) {
@@ -158,7 +158,7 @@ export const startJob = adminCommand({
       subject: id,
       after: { action, filter, ratePerSecond, total, ...release },
     };
-    return { kind: 'done', answer: job, auditEvent };
+    return { kind: 'done', result: job, auditEvent };
   },
 });
 
@@ -168,7 +168,7 @@ export const stopJob = adminCommand({
   run(context: AdminContext, { id }: { readonly id: string }): AdminOutcome<Job> {
     const job = jobOf(context.state, id);
     if (job === undefined) return refuse('NO_SUCH_THING', `there is no job ${id}`);
-    if (job.status !== 'running') return { kind: 'done', answer: job };
+    if (job.status !== 'running') return { kind: 'done', result: job };
     const stopped = { by: context.actor.name, reason: context.reason };
     return end(context, { ...job, status: 'stopped', stopped }, 'job.stop');
   },
@@ -180,11 +180,11 @@ export const advanceJob = adminCommand({
   needs: 'txn:operate',
   run(context: AdminContext, step: JobStep): AdminOutcome<number> {
     let job = RUNNING_JOBS.get(context.state, step.id);
-    if (job?.index !== step.index || job.cursor !== step.from) return { kind: 'done', answer: 0 };
+    if (job?.index !== step.index || job.cursor !== step.from) return { kind: 'done', result: 0 };
     if (job.index <= (originOf(context.state)?.index ?? 0)) {
       const reason = 'the cluster was restored, and the job may have been stopped in the old one';
       const stopped = { by: context.actor.name, reason };
-      return { ...end(context, { ...job, status: 'stopped', stopped }, 'job.stop'), answer: 0 };
+      return { ...end(context, { ...job, status: 'stopped', stopped }, 'job.stop'), result: 0 };
     }
     const members = JOB_MEMBERS.get(context.state, job.id);
     let { to } = step;
@@ -193,7 +193,7 @@ export const advanceJob = adminCommand({
     for (const gid of step.gids) {
       const stored = load(context, gid);
       if (stored === undefined) continue;
-      job = touch(context, job, stored, members);
+      job = repairOne(context, job, stored, members);
       count += 1;
       bytes += stateBytesOf(stored);
       if (bytes < STEP_BYTES_MAX && !context.table.hasReadEnough) continue;
@@ -203,18 +203,18 @@ export const advanceJob = adminCommand({
     const total = Math.max(job.total, job.done + job.skipped + job.failed);
     if (to !== null) {
       RUNNING_JOBS.put(context.state, job.id, { ...job, total, cursor: to });
-      return { kind: 'done', answer: count };
+      return { kind: 'done', result: count };
     }
     // The search has passed over those that ended, or ceased to match, before their turn.
     const skipped = total - job.done - job.failed;
     return {
       ...end(context, { ...job, total, skipped, status: 'done' }, 'job.end'),
-      answer: count,
+      result: count,
     };
   },
 });
 
-function touch(
+function repairOne(
   context: AdminContext,
   job: Job,
   stored: Transaction,
@@ -232,8 +232,8 @@ function touch(
   };
   if (plan.kind === 'refused') return failed(plan.message);
   if (plan.after === stored) return skipped;
-  const standing = members && standingOf(members, stored.state.gid);
-  if (standing === 'stranger')
+  const membership = members && membershipOf(members, stored.state.gid);
+  if (membership === 'stranger')
     return failed('it has come to match since the preview; look at it on its own');
   if (job.done === countMax) {
     return failed(`more transactions have come to match than the ${job.done} that were agreed to`);
@@ -242,7 +242,7 @@ function touch(
   const notUndone = job.notUndone + (left.length > 0 ? 1 : 0);
   // The transaction must not use the allowance of one that was warned of and has ended meanwhile.
   const isUnwarned =
-    left.length > 0 && standing === 'member' && job.notUndoneMax <= (members?.warnedCount ?? 0);
+    left.length > 0 && membership === 'member' && job.notUndoneMax <= (members?.warnedCount ?? 0);
   if (notUndone > job.notUndoneMax || isUnwarned) {
     return failed(
       `what may have run in ${branchesText(left)} cannot be undone, and that was agreed to for ${job.notUndoneMax} transactions; look at it, and abort it on its own`,
@@ -263,7 +263,7 @@ function end({ state, timeMs }: AdminContext, last: Job, action: string) {
   if (oldest !== undefined) ENDED_JOBS.delete(state, oldest);
   ENDED_JOBS.put(state, id, job);
   const auditEvent = { action, subject: id, after: { total, done, skipped, failed } };
-  return { kind: 'done', answer: job, auditEvent } as const;
+  return { kind: 'done', result: job, auditEvent } as const;
 }
 
 export const COMMANDS = [startJob, advanceJob, stopJob];

@@ -34,7 +34,10 @@ export function membersOf(members: readonly string[]): JobMembers {
   return { sorted: members.toSorted().join(''), warnedCount };
 }
 
-export function standingOf({ sorted }: JobMembers, gid: string): 'stranger' | 'member' | 'warned' {
+export function membershipOf(
+  { sorted }: JobMembers,
+  gid: string,
+): 'stranger' | 'member' | 'warned' {
   const sought = memberOf(gid, false).slice(0, DIGITS);
   let low = 0;
   let high = sorted.length / WIDTH;

@@ -2,12 +2,12 @@
 // can do that.
 
 import type { TimeSlice } from '../../base/time-slice.ts';
-import type { Occasion } from '../../engine/commands/index.ts';
+import type { RepairContext } from '../../engine/commands/index.ts';
 import { unfinishedOf } from '../../engine/descriptions/index.ts';
 import { searchTransactions } from '../../engine/queries/index.ts';
 import type { StateReader } from '../../engine/state/index.ts';
 import { hashPayload, type TransactionState } from '../../engine/transaction/index.ts';
-import type { JobOrder } from './commands.ts';
+import type { JobSpec } from './commands.ts';
 import { JOB_MEMBERS_MAX, type JobMembers, memberOf, membersOf } from './members.ts';
 import { planJob } from './plan.ts';
 
@@ -42,8 +42,8 @@ const encoder = new TextEncoder();
  */
 export async function previewJob(
   reader: () => StateReader,
-  { action, release, filter }: Pick<JobOrder, 'action' | 'release' | 'filter'>,
-  occasion: Occasion,
+  { action, release, filter }: Pick<JobSpec, 'action' | 'release' | 'filter'>,
+  repairContext: RepairContext,
   timeSlice: TimeSlice,
 ): Promise<JobPreview | undefined> {
   const preview: JobPreview = {
@@ -60,7 +60,7 @@ export async function previewJob(
   const search = {
     filter: unfinishedOf(filter),
     limit: PAGE_LENGTH,
-    nowMs: occasion.timeMs,
+    nowMs: repairContext.timeMs,
     timeSlice,
   };
   const members: string[] = [];
@@ -71,7 +71,7 @@ export async function previewJob(
     for (const transaction of page.transactions) {
       await timeSlice.yieldIfOver();
       const { gid, type, status, createTimeMs } = transaction.state;
-      const plan = planJob(transaction, { action, release }, occasion);
+      const plan = planJob(transaction, { action, release }, repairContext);
       preview.count += 1;
       preview.newestMs = Math.max(preview.newestMs, Math.floor(createTimeMs));
       if (plan.kind === 'refused') addRefusal(preview, gid, plan.message);

@@ -1,18 +1,18 @@
 // Validates a request for a bulk release, and words the warning for its operator.
 
-import { type JobAction, lackOf } from '../../engine/commands/index.ts';
+import { type JobAction, permissionDenial } from '../../engine/commands/index.ts';
 import type { TransactionFilter } from '../../engine/descriptions/index.ts';
 import { notFinalized } from '../../engine/operations/index.ts';
-import type { ReleaseTerms } from '../../engine/repairs/index.ts';
+import type { ReleaseOptions } from '../../engine/repairs/index.ts';
 import { type Origin, originOf } from '../../engine/state/index.ts';
 import { LONG_WORKFLOWS_VERSION } from '../../engine/transaction/index.ts';
 import { ApiError, type Call } from '../../server/admin/call.ts';
 
 /** Returns undefined if the job has another action. @throws ApiError */
 export async function checkRelease(
-  { action, oldClusterStoppedMs, includeWaiting }: ReleaseTerms & { readonly action: JobAction },
+  { action, oldClusterStoppedMs, includeWaiting }: ReleaseOptions & { readonly action: JobAction },
   call: Call,
-): Promise<{ readonly terms: ReleaseTerms; readonly origin: Origin } | undefined> {
+): Promise<{ readonly terms: ReleaseOptions; readonly origin: Origin } | undefined> {
   if (action !== 'release') {
     if ((oldClusterStoppedMs ?? includeWaiting) === undefined) return undefined;
     throw new ApiError(
@@ -20,8 +20,8 @@ export async function checkRelease(
       'oldClusterStoppedMs and includeWaiting are only for the action release',
     );
   }
-  const lack = lackOf(call.actor, 'cluster:admin');
-  if (lack !== undefined) throw new ApiError('FORBIDDEN', lack);
+  const denial = permissionDenial(call.actor, 'cluster:admin');
+  if (denial !== undefined) throw new ApiError('FORBIDDEN', denial);
   const { isUpgraded, origin } = await call.read((state) => ({
     isUpgraded: call.replica.admin.isAtLeast(LONG_WORKFLOWS_VERSION),
     origin: originOf(state),

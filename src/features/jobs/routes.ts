@@ -2,7 +2,7 @@
 // leader does the work.
 
 import { randomBytes } from 'node:crypto';
-import type { AnswerOf, CheckedInputOf } from '../../contract/index.ts';
+import type { CheckedInputOf, ResponseOf } from '../../contract/index.ts';
 import {
   AUTHORING_VERSION,
   INTEGRITY_VERSION,
@@ -12,14 +12,14 @@ import { notFinalized } from '../../engine/operations/index.ts';
 import type { Origin, ReadableState } from '../../engine/state/index.ts';
 import { ApiError, type Call, type Handlers } from '../../server/admin/call.ts';
 import { Previews, previewKey } from '../../server/admin/previews.ts';
-import { occasionOf } from '../../server/admin/repairs.ts';
+import { repairContextOf } from '../../server/admin/repairs.ts';
 import { withTargetName } from '../../server/admin/targets.ts';
 import { requestSlice } from '../../server/http/pacing.ts';
 import {
   ENDED_JOBS,
   JOB_FAILURES,
   type Job,
-  type JobOrder,
+  type JobSpec,
   jobOf,
   RUNNING_JOBS,
   startJob,
@@ -74,8 +74,8 @@ export const jobHandlers = (previews = new Previews<JobPreview>(PREVIEWS_MAX)) =
 
     'POST /v1/jobs/{id}/stop': async ({ id, reason, dryRun }, call) => {
       if (dryRun) return call.read((state) => ({ job: shown(find(state, id)), index: null }));
-      const { answer, index } = await call.propose(stopJob, { id }, reason);
-      return { job: shown(answer), index };
+      const { result, index } = await call.propose(stopJob, { id }, reason);
+      return { job: shown(result), index };
     },
   }) satisfies Partial<Handlers>;
 
@@ -83,7 +83,7 @@ async function start(
   input: CheckedInputOf<'POST /v1/jobs'>,
   call: Call,
   previews: Previews<JobPreview>,
-): Promise<AnswerOf<'POST /v1/jobs'>> {
+): Promise<ResponseOf<'POST /v1/jobs'>> {
   const {
     action,
     all,
@@ -117,7 +117,7 @@ async function start(
   const { count, notUndoneCount, refusals, samples, newestMs, hash } = preview;
   const agreed = { countMax, notUndoneMax: notUndoneMax ?? notUndoneCount };
   const order = { id, action, release, filter, ratePerSecond, ...agreed, total: count, newestMs };
-  const told = {
+  const report = {
     count,
     notUndoneCount,
     summary: summaryOf(order, preview, restored?.origin),
@@ -128,15 +128,15 @@ async function start(
   const key = previewKey(call.actor, { action, release, filter });
   if (dryRun) {
     for (const name of action === 'retry' ? [] : [key, hash]) previews.set(name, preview);
-    return { ...told, job: null, index: null };
+    return { ...report, job: null, index: null };
   }
   // A retry is harmless, and a repeated start returns the existing job.
   const isBound = action !== 'retry' && jobOf(call.replica.admin.state, id) === undefined;
   const seen = planHash === hash ? preview : previews.get(planHash ?? key);
   const members = isBound ? agreedMembers({ seen, preview, planHash, filter }, call) : undefined;
-  const { answer } = await call.propose(startJob, { ...order, members }, reason);
+  const { result } = await call.propose(startJob, { ...order, members }, reason);
   previews.delete(key);
-  return { ...told, job: shown(answer), index: answer.index };
+  return { ...report, job: shown(result), index: result.index };
 }
 
 interface Binding {
@@ -145,7 +145,7 @@ interface Binding {
   /** What matches now. */
   readonly preview: JobPreview;
   readonly planHash: string | undefined;
-  readonly filter: JobOrder['filter'];
+  readonly filter: JobSpec['filter'];
 }
 
 /** @throws ApiError */
@@ -174,7 +174,7 @@ function agreedMembers(
   return canKeep ? members : undefined;
 }
 
-function checkFilter(filter: JobOrder['filter'], all: boolean): void {
+function checkFilter(filter: JobSpec['filter'], all: boolean): void {
   if (!all && Object.keys(filter).length === 0) {
     throw new ApiError(
       'BAD_REQUEST',
@@ -191,7 +191,7 @@ function checkFilter(filter: JobOrder['filter'], all: boolean): void {
 }
 
 /** An older leader would ignore these fields, and change transactions that do not match. */
-async function checkNamesAreKnown({ name, labels }: JobOrder['filter'], call: Call): Promise<void> {
+async function checkNamesAreKnown({ name, labels }: JobSpec['filter'], call: Call): Promise<void> {
   if ((name ?? labels) === undefined) return;
   if (await call.read(() => call.replica.admin.isAtLeast(AUTHORING_VERSION))) return;
   throw new ApiError(
@@ -200,14 +200,14 @@ async function checkNamesAreKnown({ name, labels }: JobOrder['filter'], call: Ca
   );
 }
 
-async function checkPathIsKnown({ path }: JobOrder['filter'], call: Call): Promise<void> {
+async function checkPathIsKnown({ path }: JobSpec['filter'], call: Call): Promise<void> {
   if (path === undefined) return;
   if (await call.read(() => call.replica.admin.isAtLeast(ROUTES_VERSION))) return;
   throw new ApiError('NOT_POSSIBLE', `the filter has a path, and ${notFinalized(ROUTES_VERSION)}`);
 }
 
 async function previewOf(
-  order: Pick<JobOrder, 'id' | 'action' | 'release' | 'filter'>,
+  order: Pick<JobSpec, 'id' | 'action' | 'release' | 'filter'>,
   call: Call,
 ): Promise<JobPreview> {
   const timeSlice = requestSlice();
@@ -215,7 +215,7 @@ async function previewOf(
     previewJob(
       () => call.replica.store.reader,
       order,
-      { ...occasionOf(call), jobId: order.id },
+      { ...repairContextOf(call), jobId: order.id },
       timeSlice,
     ),
   );
@@ -231,7 +231,7 @@ function grouped(count: number): string {
 }
 
 function summaryOf(
-  { action, ratePerSecond }: JobOrder,
+  { action, ratePerSecond }: JobSpec,
   { count, changedCount, refusedCount, notUndoneCount }: JobPreview,
   origin: Origin | undefined,
 ): string {
@@ -255,7 +255,7 @@ function find(state: ReadableState, id: string): Job {
   return job;
 }
 
-function shown(job: Job): AnswerOf<'GET /v1/jobs/{id}'> {
+function shown(job: Job): ResponseOf<'GET /v1/jobs/{id}'> {
   const { id, action, filter, ratePerSecond, by, reason, status, startedMs, endedMs } = job;
   const { stopped, total, done, skipped, failed } = job;
   const order = { id, action, ...job.release, filter, ratePerSecond, by, reason };

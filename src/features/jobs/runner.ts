@@ -32,7 +32,7 @@ export class JobRunner implements RunningTask {
   constructor(leader: Leader) {
     this.#leader = leader;
     this.#logger = leader.loggerOf('jobs');
-    leader.watch(RUNNING_JOBS, () => this.#takeUp());
+    leader.watch(RUNNING_JOBS, () => this.#startNewJobs());
   }
 
   stop(): void {
@@ -40,7 +40,7 @@ export class JobRunner implements RunningTask {
     this.#works.clear();
   }
 
-  #takeUp(): void {
+  #startNewJobs(): void {
     const { admin } = this.#leader;
     if (!admin.isAvailable) return;
     for (const id of RUNNING_JOBS.names(admin.state)) {
@@ -87,7 +87,7 @@ export class JobRunner implements RunningTask {
     if (!this.#isCurrent(work)) return;
     const actor = CLUSTER_ACTOR;
     const gids = page?.transactions.map(({ state }) => state.gid) ?? [];
-    const given =
+    const outcome =
       page &&
       (await admin.propose(
         advanceJob,
@@ -95,15 +95,15 @@ export class JobRunner implements RunningTask {
         { actor },
       ));
     this.#logger.debug(
-      { id, count: gids.length, outcome: given?.kind },
+      { id, count: gids.length, outcome: outcome?.kind },
       'a job has processed a batch',
     );
-    if (given?.kind === 'done') {
-      const nextMs = beganMs + (1000 * given.answer) / ratePerSecond;
+    if (outcome?.kind === 'done') {
+      const nextMs = beganMs + (1000 * outcome.result) / ratePerSecond;
       this.#plan(work, Math.max(0, nextMs - clock.monotonicMs()));
       return;
     }
-    if (given === undefined || given.code === 'INTERNAL') {
+    if (outcome === undefined || outcome.code === 'INTERNAL') {
       await admin.propose(
         stopJob,
         { id },

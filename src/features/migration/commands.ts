@@ -8,13 +8,17 @@
 //   MG3. An import begins only when no router sends requests to dtm.
 //   MG4. The id changes only by way of a reset, so a cluster migrates one store at a time.
 
-import type { AnswerOf, InputOf } from '../../contract/index.ts';
+import type { InputOf, ResponseOf } from '../../contract/index.ts';
 import { adminCommand } from '../../engine/admin/index.ts';
 import { type AdminOutcome, IMPORT_VERSION, refuse } from '../../engine/commands/index.ts';
-import { type AdminContext, subscribersProblem, uncallable } from '../../engine/execution/index.ts';
 import {
+  type AdminContext,
+  refusalIfUncallable,
+  subscribersProblem,
+} from '../../engine/execution/index.ts';
+import {
+  type ImportContext,
   type ImportedRecord,
-  type ImportTerms,
   importedTransaction,
   type Patterns,
 } from '../../engine/patterns/index.ts';
@@ -22,7 +26,7 @@ import { Catalog, type ReadableState, type Topic } from '../../engine/state/inde
 import { isFinal, type Transaction } from '../../engine/transaction/index.ts';
 import { CLOCK_SKEW_MS_MIN, differenceOf } from './comparison.ts';
 
-type Phase = AnswerOf<'GET /v1/migration'>['phase'];
+type Phase = ResponseOf<'GET /v1/migration'>['phase'];
 type RouterReport = InputOf<'POST /v1/migration/router'>;
 
 /** The first cluster version in which the migration has an id. */
@@ -57,16 +61,17 @@ export function isLive({ router }: Migration, nowMs: number): boolean {
 function convert(
   record: ImportedRecord,
   patterns: Patterns,
-  terms: ImportTerms,
+  importContext: ImportContext,
 ): Transaction | string {
   const pattern = patterns[record.type];
   if (pattern === undefined) return `there is no trans type '${record.type}'`;
-  if (isFinal(record.status)) return importedTransaction(record, pattern, terms);
-  const retentionMs = Math.max(terms.defaults.retentionMs, RESUME_MS);
-  const defaults = { ...terms.defaults, retentionMs };
-  const made = importedTransaction(record, pattern, { ...terms, defaults });
-  const refusal = typeof made === 'string' ? undefined : uncallable(made, pattern);
-  return refusal === undefined || refusal.kind === 'success' ? made : refusal.message;
+  if (isFinal(record.status)) return importedTransaction(record, pattern, importContext);
+  const retentionMs = Math.max(importContext.defaults.retentionMs, RESUME_MS);
+  const defaults = { ...importContext.defaults, retentionMs };
+  const converted = importedTransaction(record, pattern, { ...importContext, defaults });
+  const refusal =
+    typeof converted === 'string' ? undefined : refusalIfUncallable(converted, pattern);
+  return refusal === undefined || refusal.kind === 'success' ? converted : refusal.message;
 }
 
 /** Why a record cannot be imported, or null. `stored` has its gid. */
@@ -74,14 +79,14 @@ export function problemOf(
   record: ImportedRecord,
   stored: Transaction | undefined,
   { state, patterns }: { readonly state: ReadableState; readonly patterns: Patterns },
-  terms: ImportTerms,
+  importContext: ImportContext,
 ): string | null {
   if (stored !== undefined && stored.definition.options.isImported !== true) return GID_TAKEN;
-  const made = convert(record, patterns, terms);
-  if (typeof made === 'string') return made;
+  const converted = convert(record, patterns, importContext);
+  if (typeof converted === 'string') return converted;
   if (stored === undefined) return null;
   const { skewMs = CLOCK_SKEW_MS_MIN } = migrationOf(state);
-  const difference = differenceOf(stored, made, { createMs: record.createMs, skewMs });
+  const difference = differenceOf(stored, converted, { createMs: record.createMs, skewMs });
   return difference === undefined
     ? null
     : `Assent has imported another transaction under this gid: its ${difference} differs`;
@@ -91,7 +96,7 @@ const GID_TAKEN = 'Assent has a transaction of its own under this gid';
 const MAY_BE_FORGOTTEN =
   'the import was interrupted more than 30 days ago, so Assent may have finished and forgotten it';
 
-export interface ImportInput extends Pick<ImportTerms, 'defaults' | 'hasLateResults'> {
+export interface ImportInput extends Pick<ImportContext, 'defaults' | 'hasLateResults'> {
   readonly records: readonly ImportedRecord[];
 }
 
@@ -108,23 +113,23 @@ export const importTransactions = adminCommand({
       MIGRATION.put(state, NAME, migration);
     };
     const isStale = timeMs - (migration.unsealedSinceMs ?? timeMs) >= RESUME_MS;
-    const terms = { ...input, nowMs: timeMs, aheadMs };
+    const importContext = { ...input, nowMs: timeMs, aheadMs };
     const importOne = (record: ImportedRecord): string | null => {
       const stored = table.load(record.gid);
       if (stored !== undefined)
-        return problemOf(record, stored, context, terms)?.slice(0, 100) ?? null;
-      const isOver = isFinal(record.status);
-      if (!isOver && isStale) return MAY_BE_FORGOTTEN;
-      const made = convert(record, patterns, terms);
-      if (typeof made === 'string') return made.slice(0, 100);
-      const skewMs = Math.abs(made.state.createTimeMs - record.createMs);
+        return problemOf(record, stored, context, importContext)?.slice(0, 100) ?? null;
+      const isFinished = isFinal(record.status);
+      if (!isFinished && isStale) return MAY_BE_FORGOTTEN;
+      const converted = convert(record, patterns, importContext);
+      if (typeof converted === 'string') return converted.slice(0, 100);
+      const skewMs = Math.abs(converted.state.createTimeMs - record.createMs);
       if (skewMs > (migration.skewMs ?? CLOCK_SKEW_MS_MIN)) change({ skewMs });
-      table.save(undefined, made, { isHistorical: isOver });
+      table.save(undefined, converted, { isHistorical: isFinished });
       return null;
     };
-    const answer: (string | null)[] = [];
+    const result: (string | null)[] = [];
     for (const record of input.records) {
-      answer.push(importOne(record));
+      result.push(importOne(record));
       if (table.hasReadEnough) break;
     }
     if (
@@ -133,7 +138,7 @@ export const importTransactions = adminCommand({
     ) {
       change({ unsealedSinceMs: timeMs });
     }
-    return { kind: 'done', answer };
+    return { kind: 'done', result };
   },
 });
 
@@ -151,7 +156,7 @@ export const importTopic = adminCommand({
     const others = present.filter(({ url }) => keepOthers && !given.some((one) => one.url === url));
     const subscribers = [...given, ...others];
     if (before !== undefined && JSON.stringify(subscribers) === JSON.stringify(present)) {
-      return { kind: 'done', answer: null };
+      return { kind: 'done', result: null };
     }
     const problem = subscribersProblem(name, subscribers);
     if (problem !== undefined) return refuse('BAD_REQUEST', problem);
@@ -162,7 +167,7 @@ export const importTopic = adminCommand({
       before: before && { subscribers: present.length },
       after: { subscribers: subscribers.length },
     };
-    return { kind: 'done', answer: null, auditEvent };
+    return { kind: 'done', result: null, auditEvent };
   },
 });
 
@@ -177,7 +182,7 @@ const SOURCES: Readonly<Record<Phase, readonly Phase[]>> = {
 };
 
 /** Why the migration cannot go on to this phase. */
-function objectionToPhase(migration: Migration, phase: Phase, nowMs: number): string | undefined {
+function phaseChangeError(migration: Migration, phase: Phase, nowMs: number): string | undefined {
   if (phase === migration.phase) return undefined;
   if (!SOURCES[phase].includes(migration.phase)) {
     return `the phase ${phase} cannot follow the phase ${migration.phase}`;
@@ -203,18 +208,18 @@ export const setMigrationPhase = adminCommand({
     { phase, isSealed }: { readonly phase: Phase; readonly isSealed: boolean },
   ): AdminOutcome<null> {
     const migration = migrationOf(state);
-    const objection = objectionToPhase(migration, phase, timeMs);
-    if (objection !== undefined) return refuse('NOT_POSSIBLE', objection);
+    const error = phaseChangeError(migration, phase, timeMs);
+    if (error !== undefined) return refuse('NOT_POSSIBLE', error);
     const unsealedSinceMs = isSealed ? null : migration.unsealedSinceMs;
     MIGRATION.put(state, NAME, { ...migration, phase, unsealedSinceMs });
-    if (phase === migration.phase) return { kind: 'done', answer: null };
+    if (phase === migration.phase) return { kind: 'done', result: null };
     const auditEvent = {
       action: 'migration.phase',
       subject: 'dtm',
       before: migration.phase,
       after: phase,
     };
-    return { kind: 'done', answer: null, auditEvent };
+    return { kind: 'done', result: null, auditEvent };
   },
 });
 
@@ -230,7 +235,7 @@ export const reportRouter = adminCommand({
       return refuse('NOT_POSSIBLE', `another router is running, ${other}; there can be only one`);
     }
     MIGRATION.put(state, NAME, { ...migration, router: { ...report, seenMs: timeMs } });
-    return { kind: 'done', answer: null };
+    return { kind: 'done', result: null };
   },
 });
 
@@ -249,13 +254,13 @@ export const setMigrationId = adminCommand({
       const router = isLive(migration, timeMs) ? migration.router : null;
       MIGRATION.put(state, NAME, { phase: 'dtm', router, unsealedSinceMs: null, skewMs });
     } else {
-      if (id === before) return { kind: 'done', answer: null };
+      if (id === before) return { kind: 'done', result: null };
       if (before !== null)
         return refuse('NOT_POSSIBLE', `this cluster has the migration ${before} already`);
       MIGRATION.put(state, NAME, { ...migration, id });
     }
     const auditEvent = { action: 'migration.id', subject: 'dtm', before, after: id };
-    return { kind: 'done', answer: null, auditEvent };
+    return { kind: 'done', result: null, auditEvent };
   },
 });
 

@@ -14,12 +14,12 @@ import {
 } from '../../engine/transaction/index.ts';
 import { checkAllowed } from '../../server/dtm/allowed-urls.ts';
 import { isOptionsHeader } from '../../server/dtm/extension-input.ts';
-import { type GivenOptions, shownValue, type TransactionInputs } from '../../server/dtm/index.ts';
+import { type RawOptions, shownValue, type TransactionInputs } from '../../server/dtm/index.ts';
 import { checkBranchId, checkBranchUrl, checkGid } from '../../server/dtm/validation.ts';
 import type { Egress } from '../../server/egress/index.ts';
 import { InvalidRequestError } from '../../server/listener/errors.ts';
 
-type Given = CheckedInputOf<'POST /v1/migration/transactions'>['records'][number];
+type DtmRecord = CheckedInputOf<'POST /v1/migration/transactions'>['records'][number];
 
 interface Rules {
   readonly inputs: TransactionInputs;
@@ -27,11 +27,11 @@ interface Rules {
 }
 
 /** @throws InvalidRequestError */
-export function checkedRecord(given: Given, rules: Rules): ImportedRecord {
+export function checkedRecord(given: DtmRecord, rules: Rules): ImportedRecord {
   const { queryPrepared, customData, rollbackReason, result, payloads } = given;
-  const type = wordOf(TRANSACTION_TYPES, given.type, 'trans_type');
-  const status = wordOf(TRANSACTION_STATUSES, given.status, 'status');
-  const protocol = wordOf(PROTOCOLS, given.protocol || 'http', 'protocol');
+  const type = enumValueOf(TRANSACTION_TYPES, given.type, 'trans_type');
+  const status = enumValueOf(TRANSACTION_STATUSES, given.status, 'status');
+  const protocol = enumValueOf(PROTOCOLS, given.protocol || 'http', 'protocol');
   if (!payloads.every(isBase64)) throw new InvalidRequestError('a payload is not base64');
   // Early versions of dtm kept a row for the try of a TCC, which only the client calls.
   const rows = given.rows
@@ -42,7 +42,7 @@ export function checkedRecord(given: Given, rules: Rules): ImportedRecord {
           `the payload of branch ${shownValue(row.branchId)} is missing`,
         );
       }
-      return { ...row, status: wordOf(BRANCH_STATUSES, row.status, 'the status of a branch') };
+      return { ...row, status: enumValueOf(BRANCH_STATUSES, row.status, 'the status of a branch') };
     });
   if (!isFinal(status)) {
     for (const { branchId, url } of rows) {
@@ -73,7 +73,11 @@ export function checkedRecord(given: Given, rules: Rules): ImportedRecord {
   };
 }
 
-function wordOf<Word extends string>(words: readonly Word[], text: string, field: string): Word {
+function enumValueOf<Word extends string>(
+  words: readonly Word[],
+  text: string,
+  field: string,
+): Word {
   const word = words.find((one) => one === text);
   if (word !== undefined) return word;
   throw new InvalidRequestError(
@@ -82,9 +86,9 @@ function wordOf<Word extends string>(words: readonly Word[], text: string, field
 }
 
 function optionsOf(
-  given: Given,
+  given: DtmRecord,
   inputs: TransactionInputs,
-  isOver: boolean,
+  isFinished: boolean,
 ): Partial<TransactionOptions> {
   const { gid, type, protocol, queryPrepared, customData } = given;
   const request = { gid, type, protocol, queryPrepared, customData, rollbackReason: '' };
@@ -98,7 +102,7 @@ function optionsOf(
       requestExtra: new Map(),
     }).options;
   } catch (error) {
-    if (isOver && error instanceof InvalidRequestError) return {};
+    if (isFinished && error instanceof InvalidRequestError) return {};
     throw error;
   }
 }
@@ -116,7 +120,7 @@ function parsed(text: string, field: string): Readonly<Record<string, unknown>> 
   }
 }
 
-function givenOptions(given: Given): GivenOptions {
+function givenOptions(given: DtmRecord): RawOptions {
   const options = parsed(given.options, 'options');
   // Before dtm 1.16.2, ext_data had the headers that were passed through.
   const headers = [

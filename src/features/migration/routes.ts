@@ -1,12 +1,12 @@
 // Serves the import of dtm's records, and the phase of a cutover.
 
-import type { AnswerOf, CheckedInputOf } from '../../contract/index.ts';
+import type { CheckedInputOf, ResponseOf } from '../../contract/index.ts';
 import { subscribersProblem } from '../../engine/execution/index.ts';
 import { createPatterns, type ImportedRecord } from '../../engine/patterns/index.ts';
 import type { Transaction } from '../../engine/transaction/index.ts';
 import { ApiError, type Call, type Handlers } from '../../server/admin/call.ts';
 import { checkAllowed } from '../../server/dtm/allowed-urls.ts';
-import { gidComplaint, TransactionInputs } from '../../server/dtm/index.ts';
+import { TransactionInputs, validateGid } from '../../server/dtm/index.ts';
 import { inputLimits, transactionDefaults } from '../../server/dtm/input-defaults.ts';
 import { InvalidRequestError } from '../../server/listener/errors.ts';
 import {
@@ -22,8 +22,8 @@ import {
 } from './commands.ts';
 import { checkedRecord } from './records.ts';
 
-type Found = AnswerOf<'POST /v1/migration/lookup'>['found'][number];
-type Imported = AnswerOf<'POST /v1/migration/transactions'>;
+type Found = ResponseOf<'POST /v1/migration/lookup'>['found'][number];
+type Imported = ResponseOf<'POST /v1/migration/transactions'>;
 
 const PATTERNS = createPatterns();
 /** Bounded, because each transaction is read in full. */
@@ -56,13 +56,13 @@ export const migrationHandlers = {
   'POST /v1/migration/topics': async ({ dryRun, ...topic }, call) => {
     const problem = subscribersProblem(topic.name, topic.subscribers);
     if (problem !== undefined) throw new ApiError('BAD_REQUEST', problem);
-    for (const { url } of topic.subscribers) checkAllowed(call.parts.egress, url, 'a subscriber');
+    for (const { url } of topic.subscribers) checkAllowed(call.deps.egress, url, 'a subscriber');
     if (!dryRun) await call.propose(importTopic, topic);
     return {};
   },
 } satisfies Partial<Handlers>;
 
-function migrationView({ replica }: Call): AnswerOf<'GET /v1/migration'> {
+function migrationView({ replica }: Call): ResponseOf<'GET /v1/migration'> {
   const migration = migrationOf(replica.admin.state);
   const { id = null, phase, router } = migration;
   const live = isLive(migration, replica.raft.logTimeNowMs());
@@ -84,13 +84,13 @@ function foundOf(stored: Transaction | undefined): Found {
 async function lookUp<T>(
   gids: readonly string[],
   { replica }: Call,
-  judge: (stored: Transaction | undefined, at: number) => T,
+  map: (stored: Transaction | undefined, at: number) => T,
 ): Promise<readonly T[]> {
   const find = async (gid: string, at: number): Promise<T> => {
-    if (gidComplaint(gid) !== undefined) return judge(undefined, at);
+    if (validateGid(gid) !== undefined) return map(undefined, at);
     const read = await replica.coordinator.query(gid);
     if (read.kind === 'refused') throw new ApiError(read.code, read.message);
-    return judge(read.kind === 'value' ? read.value : undefined, at);
+    return map(read.kind === 'value' ? read.value : undefined, at);
   };
   const found: T[] = [];
   for (let at = 0; at < gids.length; at += READS_AT_ONCE) {
@@ -104,12 +104,12 @@ async function importRecords(
   { records: given, settings, dryRun }: CheckedInputOf<'POST /v1/migration/transactions'>,
   call: Call,
 ): Promise<Imported> {
-  const { replica, parts } = call;
+  const { replica, deps } = call;
   if (replica.quarantine.isActive) {
     throw new ApiError('QUARANTINED', 'nothing is imported while the cluster is in quarantine');
   }
-  const config = parts.settings.current;
-  const rules = { inputs: new TransactionInputs(inputLimits(config)), egress: parts.egress };
+  const config = deps.settings.current;
+  const rules = { inputs: new TransactionInputs(inputLimits(config)), egress: deps.egress };
   const { hasLateResults, ...ofDtm } = settings;
   const defaults = { ...transactionDefaults(config), ...ofDtm };
   const problems: { gid: string; problem: string }[] = [];
@@ -130,22 +130,22 @@ async function importRecords(
   };
   if (dryRun) {
     const { raft } = replica;
-    const terms = {
+    const importContext = {
       defaults,
       hasLateResults,
       nowMs: raft.logTimeNowMs(),
       aheadMs: raft.timeAheadMs(),
     };
-    const judge = (stored: Transaction | undefined, at: number): string | null => {
+    const map = (stored: Transaction | undefined, at: number): string | null => {
       const record = records[at];
-      const basis = { state: replica.admin.state, patterns: PATTERNS };
-      return record === undefined ? null : problemOf(record, stored, basis, terms);
+      const context = { state: replica.admin.state, patterns: PATTERNS };
+      return record === undefined ? null : problemOf(record, stored, context, importContext);
     };
     const gids = records.map(({ gid }) => gid);
-    note(await lookUp(gids, call, judge));
+    note(await lookUp(gids, call, map));
   }
   while (records.length > 0) {
-    note((await call.propose(importTransactions, { records, defaults, hasLateResults })).answer);
+    note((await call.propose(importTransactions, { records, defaults, hasLateResults })).result);
   }
   return { problems };
 }

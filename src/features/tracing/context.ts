@@ -55,9 +55,9 @@ export function newSpanId(): string {
 export function traceFor(
   client: SpanContext | undefined,
   { followClients, sampleRatio }: Pick<Config['tracing'], 'followClients' | 'sampleRatio'>,
-  { lot, startMs }: { readonly lot: number; readonly startMs: number },
+  { roll, startMs }: { readonly roll: number; readonly startMs: number },
 ): TransactionTrace | undefined {
-  const isRecorded = client !== undefined && followClients ? isSampled(client) : lot < sampleRatio;
+  const isRecorded = client !== undefined && followClients ? isSampled(client) : roll < sampleRatio;
   if (!isRecorded) return client && { context: client, anchor: undefined };
   // A span that its client does not record would be a root that never arrives.
   const parent = isSampled(client) ? client : undefined;

@@ -20,7 +20,7 @@ import {
 import type { Attributes, Span } from './span.ts';
 import type { Collector, Delivery } from './span-queue.ts';
 
-const ANSWER_BYTES_MAX = 64 * 1_024;
+const RESPONSE_BYTES_MAX = 64 * 1_024;
 const TEXT_LENGTH_MAX = 512;
 /** The OTLP specification lists these statuses as retryable. */
 const RETRYABLE: ReadonlySet<number> = new Set([429, 502, 503, 504]);
@@ -60,7 +60,7 @@ export function otlpCollector(
     const body = isCompressed ? await compress(batch) : batch;
     client ??= new GuardedClient(egress, url, {
       timeoutMs: config.timeoutMs,
-      bytesMax: ANSWER_BYTES_MAX,
+      bytesMax: RESPONSE_BYTES_MAX,
       tls: url.protocol === 'https:' ? await readTls(config) : undefined,
     });
     const { signal } = closed;
@@ -127,7 +127,7 @@ function readable(span: Span, resource: Resource): ReadableSpan {
       error === undefined
         ? { code: SpanStatusCode.UNSET }
         : { code: SpanStatusCode.ERROR, message: bounded(error) },
-    attributes: givenOf(span.attributes),
+    attributes: definedAttributes(span.attributes),
     links:
       link === undefined
         ? []
@@ -143,7 +143,7 @@ function readable(span: Span, resource: Resource): ReadableSpan {
   };
 }
 
-function givenOf(attributes: Attributes): Attributes {
+function definedAttributes(attributes: Attributes): Attributes {
   const given: Record<string, Attributes[string]> = {};
   for (const [name, value] of Object.entries(attributes)) {
     if (value !== undefined) given[name] = typeof value === 'string' ? bounded(value) : value;

@@ -9,7 +9,7 @@ const QUEUED_MAX = 8_192;
 /** A batch is encoded in one piece, and nothing else runs meanwhile. */
 const BATCH_MAX = 512;
 /** Short, because a node that is killed loses the buffered spans. */
-const GATHER_MS = 200;
+const BATCH_DELAY_MS = 200;
 const PAUSE_MS_MAX = 10_000;
 const FLUSH_MS_MAX = 1_000;
 /** A pause is longer by up to this share, so that nodes do not all return at once. */
@@ -32,7 +32,7 @@ export interface Collector {
   close(): Promise<void>;
 }
 
-interface QueuePorts {
+interface SpanQueueDeps {
   readonly clock: Clock;
   readonly random: Pick<Random, 'next'>;
   readonly logger: Logger;
@@ -41,7 +41,7 @@ interface QueuePorts {
 
 export class SpanQueue {
   readonly #collector: Collector;
-  readonly #ports: QueuePorts;
+  readonly #deps: SpanQueueDeps;
   /** The queue, which begins with the batch in flight. */
   readonly #spans: Span[] = [];
   #cancelTimer: Cancel | undefined;
@@ -50,18 +50,18 @@ export class SpanQueue {
   #remarkedMs = Number.NEGATIVE_INFINITY;
   #isStopped = false;
 
-  constructor(collector: Collector, ports: QueuePorts) {
+  constructor(collector: Collector, deps: SpanQueueDeps) {
     this.#collector = collector;
-    this.#ports = ports;
+    this.#deps = deps;
   }
 
   add(span: Span): void {
     if (this.#isStopped || this.#spans.length >= QUEUED_MAX) {
-      this.#ports.count('dropped', 1);
+      this.#deps.count('dropped', 1);
       return;
     }
     this.#spans.push(span);
-    if (this.#sending === undefined) this.#sendAfter(GATHER_MS);
+    if (this.#sending === undefined) this.#sendAfter(BATCH_DELAY_MS);
   }
 
   /**
@@ -69,7 +69,7 @@ export class SpanQueue {
    * waited for.
    */
   async stop(): Promise<void> {
-    const { clock } = this.#ports;
+    const { clock } = this.#deps;
     this.#isStopped = true;
     this.#cancelTimer?.();
     const silentMs = this.#sending === undefined ? 0 : clock.monotonicMs() - this.#sending.sinceMs;
@@ -87,14 +87,14 @@ export class SpanQueue {
   }
 
   #sendAfter(delayMs: number): void {
-    this.#cancelTimer ??= this.#ports.clock.after(delayMs, () => {
+    this.#cancelTimer ??= this.#deps.clock.after(delayMs, () => {
       this.#cancelTimer = undefined;
       void this.#send();
     });
   }
 
   #send(): Promise<void> {
-    this.#sending ??= { sinceMs: this.#ports.clock.monotonicMs(), done: this.#sendBatch() };
+    this.#sending ??= { sinceMs: this.#deps.clock.monotonicMs(), done: this.#sendBatch() };
     return this.#sending.done;
   }
 
@@ -107,22 +107,22 @@ export class SpanQueue {
       const { length } = this.#spans.splice(0, batch.length);
       const rejected =
         delivery.kind === 'taken' ? Math.min(length, delivery.rejectedCount) : length;
-      this.#ports.count('exported', length - rejected);
-      this.#ports.count('rejected', rejected);
+      this.#deps.count('exported', length - rejected);
+      this.#deps.count('rejected', rejected);
     }
     if (this.#isStopped || this.#spans.length === 0) return;
     this.#sendAfter(this.#pauseMsAfter(delivery));
   }
 
   #pauseMsAfter(delivery: Delivery): number {
-    if (delivery.kind === 'taken') return this.#spans.length >= BATCH_MAX ? 0 : GATHER_MS;
-    const ownMs = backoffMs(this.#failureCount, GATHER_MS, PAUSE_MS_MAX);
-    const jitterMs = Math.floor(JITTER * ownMs * this.#ports.random.next());
+    if (delivery.kind === 'taken') return this.#spans.length >= BATCH_MAX ? 0 : BATCH_DELAY_MS;
+    const ownMs = backoffMs(this.#failureCount, BATCH_DELAY_MS, PAUSE_MS_MAX);
+    const jitterMs = Math.floor(JITTER * ownMs * this.#deps.random.next());
     return Math.max(ownMs, delivery.retryAfterMs ?? 0) + jitterMs;
   }
 
   #note(delivery: Delivery): void {
-    const { logger, clock } = this.#ports;
+    const { logger, clock } = this.#deps;
     if (delivery.kind === 'taken') {
       if (this.#failureCount > 0) logger.info({}, 'the collector accepts spans again');
       this.#failureCount = 0;

@@ -21,7 +21,7 @@ export interface Span {
   readonly error?: string | undefined;
 }
 
-export interface SpanPorts {
+export interface SpanDeps {
   readonly clock: Clock;
   readonly random: Random;
   readonly settings: LiveSettings;

@@ -14,9 +14,9 @@ import type {
 import type { SpanContext, TransactionTrace } from '../../engine/transaction/index.ts';
 import type { WrappedRequest } from '../../server/listener/request-wrapper.ts';
 import { isSampled, newSpanId, traceFor } from './context.ts';
-import type { Attributes, Span, SpanPorts } from './span.ts';
+import type { Attributes, Span, SpanDeps } from './span.ts';
 
-interface Executed {
+interface Execution {
   readonly gid: string;
   readonly kind: OperationRequest['kind'];
   readonly offered: TransactionTrace | undefined;
@@ -26,31 +26,31 @@ interface Executed {
   readonly toMs: number;
 }
 
-type Place = Pick<Span, 'traceId' | 'parentId' | 'link'>;
+type SpanParent = Pick<Span, 'traceId' | 'parentId' | 'link'>;
 
 export class TracedRequest implements WrappedRequest {
   readonly #engine: Coordinator;
-  readonly #ports: SpanPorts;
+  readonly #deps: SpanDeps;
   readonly #client: SpanContext | undefined;
   readonly #startMs: number;
   readonly #monotonicStartMs: number;
-  #executed: Executed | undefined;
+  #execution: Execution | undefined;
 
-  constructor(engine: Coordinator, ports: SpanPorts, client: SpanContext | undefined) {
+  constructor(engine: Coordinator, deps: SpanDeps, client: SpanContext | undefined) {
     this.#engine = engine;
-    this.#ports = ports;
+    this.#deps = deps;
     this.#client = client;
-    this.#startMs = ports.clock.wallMs();
-    this.#monotonicStartMs = ports.clock.monotonicMs();
+    this.#startMs = deps.clock.wallMs();
+    this.#monotonicStartMs = deps.clock.monotonicMs();
   }
 
   execute(request: OperationRequest, timeoutMs: number): Promise<OperationOutcome> {
     if ('gid' in request) return this.#execute(request, timeoutMs, request.gid);
     if (!('transaction' in request)) return this.#engine.execute(request, timeoutMs);
-    const { settings, random } = this.#ports;
+    const { settings, random } = this.#deps;
     const { transaction } = request;
     const trace = traceFor(this.#client, settings.current.tracing, {
-      lot: random.next(),
+      roll: random.next(),
       startMs: this.#startMs,
     });
     const traced =
@@ -58,24 +58,24 @@ export class TracedRequest implements WrappedRequest {
     return this.#execute(traced, timeoutMs, transaction.gid, trace);
   }
 
-  answeredByHttp(route: { readonly method: string; readonly path: string }, status: number): void {
-    const place = this.#place();
-    if (place === undefined) return;
+  onHttpResponse(route: { readonly method: string; readonly path: string }, status: number): void {
+    const parent = this.#parent();
+    if (parent === undefined) return;
     const { method, path } = route;
     const attributes = {
       'http.request.method': method,
       'http.route': path,
       'http.response.status_code': status,
     };
-    this.#emit(place, `${method} ${path}`, attributes, status >= 500 ? String(status) : undefined);
+    this.#emit(parent, `${method} ${path}`, attributes, status >= 500 ? String(status) : undefined);
   }
 
-  answeredByGrpc(
+  onGrpcResponse(
     method: string,
     reply: { readonly kind: string; readonly code?: string | undefined },
   ): void {
-    const place = this.#place();
-    if (place === undefined) return;
+    const parent = this.#parent();
+    if (parent === undefined) return;
     const name = `dtmgimp.Dtm/${method}`;
     const attributes = {
       'rpc.system.name': 'grpc',
@@ -83,7 +83,7 @@ export class TracedRequest implements WrappedRequest {
       'assent.result': reply.kind,
     };
     this.#emit(
-      place,
+      parent,
       name,
       attributes,
       reply.kind === 'error' ? (reply.code ?? 'error') : undefined,
@@ -117,39 +117,46 @@ export class TracedRequest implements WrappedRequest {
   ): Promise<OperationOutcome> {
     const fromMs = this.#elapsedMs();
     const outcome = await this.#engine.execute(request, timeoutMs);
-    this.#executed = { gid, kind: request.kind, offered, outcome, fromMs, toMs: this.#elapsedMs() };
+    this.#execution = {
+      gid,
+      kind: request.kind,
+      offered,
+      outcome,
+      fromMs,
+      toMs: this.#elapsedMs(),
+    };
     return outcome;
   }
 
   #elapsedMs(): number {
-    return this.#ports.clock.monotonicMs() - this.#monotonicStartMs;
+    return this.#deps.clock.monotonicMs() - this.#monotonicStartMs;
   }
 
   /** Returns undefined if the request is not recorded. */
-  #place(): Place | undefined {
-    if (this.#executed === undefined) return undefined;
-    const { gid, outcome, offered } = this.#executed;
+  #parent(): SpanParent | undefined {
+    if (this.#execution === undefined) return undefined;
+    const { gid, outcome, offered } = this.#execution;
     // An actor without access to a transaction does not write into its trace.
     if (errorOf(outcome) === 'FORBIDDEN') return undefined;
-    const stored = this.#ports.recordedTrace(gid)?.context;
-    if (stored !== undefined) return placeIn(stored, this.#client);
+    const stored = this.#deps.recordedTrace(gid)?.context;
+    if (stored !== undefined) return parentIn(stored, this.#client);
     if (offered?.anchor !== undefined && outcome.kind !== 'applied') {
       return { traceId: offered.context.traceId, parentId: offered.anchor.parentId };
     }
     const client = this.#client;
-    const follows = isSampled(client) && this.#ports.settings.current.tracing.followClients;
-    return follows && client !== undefined ? placeIn(client, client) : undefined;
+    const follows = isSampled(client) && this.#deps.settings.current.tracing.followClients;
+    return follows && client !== undefined ? parentIn(client, client) : undefined;
   }
 
   #emit(
-    { traceId, parentId, link }: Place,
+    { traceId, parentId, link }: SpanParent,
     name: string,
     attributes: Attributes,
     error: string | undefined,
   ): void {
-    if (this.#executed === undefined) return;
-    const { gid, kind, outcome, fromMs, toMs } = this.#executed;
-    const { emit, leadership } = this.#ports;
+    if (this.#execution === undefined) return;
+    const { gid, kind, outcome, fromMs, toMs } = this.#execution;
+    const { emit, leadership } = this.#deps;
     const now = leadership();
     const spanId = newSpanId();
     emit({
@@ -193,7 +200,7 @@ export class TracedRequest implements WrappedRequest {
  * A request is always in the trace of its transaction. If its client is in another one, a link
  * leads there.
  */
-function placeIn({ traceId, spanId }: SpanContext, client: SpanContext | undefined): Place {
+function parentIn({ traceId, spanId }: SpanContext, client: SpanContext | undefined): SpanParent {
   return client?.traceId === traceId && isSampled(client)
     ? { traceId, parentId: client.spanId }
     : { traceId, parentId: spanId, link: client };

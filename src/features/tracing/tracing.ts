@@ -13,35 +13,35 @@ import type { TransactionTrace } from '../../engine/transaction/index.ts';
 import { clusterVersionOf } from '../../raft/index.ts';
 import type { FeatureDeps } from '../../server/admin/feature.ts';
 import { readContext } from './context.ts';
-import type { SpanPorts } from './span.ts';
+import type { SpanDeps } from './span.ts';
 import { SpanQueue } from './span-queue.ts';
 import { TracedRequest } from './traced-request.ts';
 import { TransactionSpans } from './transaction-spans.ts';
 
 export class Tracing {
   readonly transactions: TransactionSpans;
-  readonly #parts: FeatureDeps;
+  readonly #deps: FeatureDeps;
   readonly #spans: Counter<'outcome'>;
-  readonly #ports: SpanPorts;
+  readonly #spanDeps: SpanDeps;
   #queue: SpanQueue | undefined;
 
-  constructor(parts: FeatureDeps, spans: Counter<'outcome'>) {
+  constructor(deps: FeatureDeps, spans: Counter<'outcome'>) {
     this.#spans = spans;
-    this.#parts = parts;
-    this.#ports = {
+    this.#deps = deps;
+    this.#spanDeps = {
       clock: systemClock,
       random: systemRandom,
-      settings: parts.settings,
+      settings: deps.settings,
       emit: (span) => this.#queue?.add(span),
       recordedTrace: (gid) => this.#recordedTrace(gid),
-      leadership: () => parts.replica()?.raft.leadership(),
+      leadership: () => deps.replica()?.raft.leadership(),
     };
-    parts.logger.traceIdOf = (gid) => this.#recordedTrace(gid)?.context.traceId;
-    this.transactions = new TransactionSpans(this.#ports);
+    deps.logger.traceIdOf = (gid) => this.#recordedTrace(gid)?.context.traceId;
+    this.transactions = new TransactionSpans(this.#spanDeps);
   }
 
   async start(): Promise<void> {
-    const { settings, egress, logger, version, replica } = this.#parts;
+    const { settings, egress, logger, version, replica } = this.#deps;
     const { otlpCollector } = await import('./otlp.ts');
     const collector = otlpCollector(settings.started.tracing, egress, () => ({
       'service.name': 'assent',
@@ -68,19 +68,19 @@ export class Tracing {
    * when it rewrites a transaction.
    */
   request(engine: Coordinator, header: (name: string) => unknown): TracedRequest | undefined {
-    const state = this.#parts.replica()?.store.apply;
+    const state = this.#deps.replica()?.store.apply;
     if (state === undefined || clusterVersionOf(state.configuration) < PLATFORM_VERSION)
       return undefined;
     return new TracedRequest(
       engine,
-      this.#ports,
+      this.#spanDeps,
       readContext(header('traceparent'), header('tracestate')),
     );
   }
 
   #recordedTrace(gid: string): TransactionTrace | undefined {
     try {
-      const state = this.#parts.replica()?.store.apply;
+      const state = this.#deps.replica()?.store.apply;
       return state && recordedTraceOf(state, gid);
     } catch {
       // The state is closed or damaged. Its other readers handle that, and no request may fail

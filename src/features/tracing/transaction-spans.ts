@@ -16,7 +16,7 @@ import {
   transportOf,
 } from '../../engine/transaction/index.ts';
 import { newSpanId, readContext, traceparentOf } from './context.ts';
-import type { Attributes, SpanPorts } from './span.ts';
+import type { Attributes, SpanDeps } from './span.ts';
 
 /** Beyond this, an anchor may be sent once more. */
 const REPEATED_ANCHORS_MAX = 50_000;
@@ -29,12 +29,12 @@ interface Attempt {
 }
 
 export class TransactionSpans implements TransactionObserver {
-  readonly #ports: SpanPorts;
+  readonly #deps: SpanDeps;
   readonly #attempts = new WeakMap<BranchCall, Attempt>();
   readonly #repeatedAnchors = new Set<string>();
 
-  constructor(ports: SpanPorts) {
-    this.#ports = ports;
+  constructor(deps: SpanDeps) {
+    this.#deps = deps;
   }
 
   /**
@@ -60,7 +60,7 @@ export class TransactionSpans implements TransactionObserver {
     const traced =
       own === undefined ? { ...call, headers: headersWith(call, context, spanId) } : call;
     if (anchor !== undefined) {
-      const term = this.#ports.leadership()?.term;
+      const term = this.#deps.leadership()?.term;
       this.#repeatAnchor(transaction, term);
       this.#attempts.set(traced, { context, spanId, link: readContext(own), term });
     }
@@ -73,7 +73,7 @@ export class TransactionSpans implements TransactionObserver {
     const { context, spanId, link, term } = begun;
     // A failure that leads to a rollback is a normal result. One that must be retried is an error.
     const isError = end.kind === 'unknown' || (end.kind === 'failure' && retryInMs !== undefined);
-    this.#ports.emit({
+    this.#deps.emit({
       // The op of a callback is a name that the client has chosen.
       name: `assent.branch ${call.type === 'workflow' ? 'callback' : call.op}`,
       kind: 'CLIENT',
@@ -82,7 +82,7 @@ export class TransactionSpans implements TransactionObserver {
       parentId: context.spanId,
       link,
       error: isError ? (end.reason ?? end.kind) : undefined,
-      startMs: this.#ports.clock.wallMs() - end.durationMs,
+      startMs: this.#deps.clock.wallMs() - end.durationMs,
       durationMs: end.durationMs,
       attributes: {
         'assent.gid': call.gid,
@@ -110,7 +110,7 @@ export class TransactionSpans implements TransactionObserver {
     if (trace?.anchor === undefined) return;
     const { traceId, spanId } = trace.context;
     const { parentId, startMs } = trace.anchor;
-    this.#ports.emit({
+    this.#deps.emit({
       name: `assent.transaction ${type}`,
       kind: 'INTERNAL',
       traceId,
@@ -124,14 +124,14 @@ export class TransactionSpans implements TransactionObserver {
 
   #emitEnd({ state }: Transaction, { traceId, spanId }: SpanContext): void {
     this.#repeatedAnchors.delete(spanId);
-    this.#ports.emit({
+    this.#deps.emit({
       name: 'assent.end',
       kind: 'INTERNAL',
       traceId,
       spanId: newSpanId(),
       parentId: spanId,
       error: state.status === 'failed' ? 'the transaction has failed' : undefined,
-      startMs: this.#ports.clock.wallMs(),
+      startMs: this.#deps.clock.wallMs(),
       durationMs: 0,
       attributes: {
         'assent.gid': state.gid,

@@ -25,11 +25,11 @@ export const ABANDONED_OUTBOXES = new Catalog<true>('abandonedOutboxes', 100);
 export const EVENTS_AT_ONCE_MAX = 1_000;
 
 /** Identifies a hook. The id distinguishes it from a later one of the same name. */
-type Named = Pick<Webhook, 'id' | 'name'>;
+type WebhookRef = Pick<Webhook, 'id' | 'name'>;
 
 const GONE = refuse('NO_SUCH_THING', 'the webhook was removed concurrently');
 
-function hookOf(state: ReadableState, { id, name }: Named): Webhook | undefined {
+function hookOf(state: ReadableState, { id, name }: WebhookRef): Webhook | undefined {
   const hook = WEBHOOKS.get(state, name);
   return hook?.id === id ? hook : undefined;
 }
@@ -63,7 +63,7 @@ export function shownWebhook(state: ReadableState, hook: Webhook) {
 }
 
 /** Says why no hook of this name can be added, or undefined. */
-export function objectionToWebhook(state: ReadableState, name: string): string | undefined {
+export function refusalToAddWebhook(state: ReadableState, name: string): string | undefined {
   const names = WEBHOOKS.names(state);
   if (names.includes(name)) return `there is a webhook ${name} already`;
   if (names.length >= WEBHOOKS.countMax)
@@ -79,15 +79,15 @@ export const addWebhook = adminCommand({
   needs: 'security:admin',
   since: PLATFORM_VERSION,
   run({ state }: AdminContext, hook: Webhook): AdminOutcome<null> {
-    const objection = objectionToWebhook(state, hook.name);
-    if (objection !== undefined) return refuse('NOT_POSSIBLE', objection);
+    const refusal = refusalToAddWebhook(state, hook.name);
+    if (refusal !== undefined) return refuse('NOT_POSSIBLE', refusal);
     WEBHOOKS.put(state, hook.name, hook);
     const auditEvent = {
       action: 'webhook.add',
       subject: hook.name,
       after: shownWebhook(state, hook),
     };
-    return { kind: 'done', answer: null, auditEvent };
+    return { kind: 'done', result: null, auditEvent };
   },
 });
 
@@ -96,7 +96,7 @@ export const rotateWebhook = adminCommand({
   needs: 'security:admin',
   run(
     { state }: AdminContext,
-    rotation: Named & { readonly secret: string; readonly previousExpiresAtMs: number | null },
+    rotation: WebhookRef & { readonly secret: string; readonly previousExpiresAtMs: number | null },
   ): AdminOutcome<null> {
     const hook = hookOf(state, rotation);
     if (hook === undefined) return GONE;
@@ -107,11 +107,11 @@ export const rotateWebhook = adminCommand({
         : { secret: hook.secret, expiresAtMs: previousExpiresAtMs };
     WEBHOOKS.put(state, name, { ...hook, secret, previous });
     const auditEvent = { action: 'webhook.rotate', subject: name, after: { previousExpiresAtMs } };
-    return { kind: 'done', answer: null, auditEvent };
+    return { kind: 'done', result: null, auditEvent };
   },
 });
 
-type Shown = ReturnType<typeof shownWebhook>;
+type WebhookView = ReturnType<typeof shownWebhook>;
 type Editable =
   | 'url'
   | 'statuses'
@@ -145,24 +145,24 @@ function replace(
   action: 'edit' | 'pause' | 'resume',
   hook: Webhook,
   changed: Webhook,
-): Extract<AdminOutcome<Shown>, { kind: 'done' }> {
+): Extract<AdminOutcome<WebhookView>, { kind: 'done' }> {
   const [before, after] = [shownWebhook(state, hook), shownWebhook(state, changed)];
   WEBHOOKS.put(state, hook.name, changed);
   const auditEvent = { action: `webhook.${action}`, subject: hook.name, before, after };
-  return { kind: 'done', answer: after, auditEvent };
+  return { kind: 'done', result: after, auditEvent };
 }
 
 export const editWebhook = adminCommand({
   name: 'editWebhook',
   needs: 'security:admin',
   since: MANAGEMENT_VERSION,
-  run(context: AdminContext, edit: Named & WebhookEdit): AdminOutcome<Shown> {
+  run(context: AdminContext, edit: WebhookRef & WebhookEdit): AdminOutcome<WebhookView> {
     const hook = hookOf(context.state, edit);
     if (hook === undefined) return GONE;
     const changed = edited(context.state, hook, edit);
     if (typeof changed === 'string') return refuse('NOT_POSSIBLE', changed);
-    const isSameWay = changed.url === hook.url && changed.inflightMax === hook.inflightMax;
-    return replace(context, 'edit', hook, isSameWay ? changed : restarted(context, changed));
+    const isSameDelivery = changed.url === hook.url && changed.inflightMax === hook.inflightMax;
+    return replace(context, 'edit', hook, isSameDelivery ? changed : restarted(context, changed));
   },
 });
 
@@ -175,11 +175,11 @@ export const pauseWebhook = adminCommand({
   name: 'pauseWebhook',
   needs: 'txn:operate',
   since: MANAGEMENT_VERSION,
-  run(context: AdminContext, named: Named): AdminOutcome<Shown> {
+  run(context: AdminContext, named: WebhookRef): AdminOutcome<WebhookView> {
     const hook = hookOf(context.state, named);
     if (hook === undefined) return GONE;
     if (hook.paused === undefined) return pause(context, hook, false);
-    return { kind: 'done', answer: shownWebhook(context.state, hook) };
+    return { kind: 'done', result: shownWebhook(context.state, hook) };
   },
 });
 
@@ -187,7 +187,7 @@ export const resumeWebhook = adminCommand({
   name: 'resumeWebhook',
   needs: 'txn:operate',
   since: MANAGEMENT_VERSION,
-  run(context: AdminContext, named: Named): AdminOutcome<Shown> {
+  run(context: AdminContext, named: WebhookRef): AdminOutcome<WebhookView> {
     const hook = hookOf(context.state, named);
     if (hook === undefined) return GONE;
     return replace(context, 'resume', hook, restarted(context, { ...hook, paused: undefined }));
@@ -197,14 +197,14 @@ export const resumeWebhook = adminCommand({
 export const removeWebhook = adminCommand({
   name: 'removeWebhook',
   needs: 'security:admin',
-  run({ state }: AdminContext, named: Named): AdminOutcome<Shown> {
+  run({ state }: AdminContext, named: WebhookRef): AdminOutcome<WebhookView> {
     const hook = hookOf(state, named);
     if (hook === undefined) return GONE;
     const before = shownWebhook(state, hook);
     WEBHOOKS.delete(state, hook.name);
     ABANDONED_OUTBOXES.put(state, hook.id, true);
     const auditEvent = { action: 'webhook.remove', subject: hook.name, before };
-    return { kind: 'done', answer: before, auditEvent };
+    return { kind: 'done', result: before, auditEvent };
   },
 });
 
@@ -215,14 +215,14 @@ export const sweepOutbox = adminCommand({
     const isAbandoned = ABANDONED_OUTBOXES.get(state, id) === true;
     if (isAbandoned && new Outbox(state, id).sweep(EVENTS_AT_ONCE_MAX))
       ABANDONED_OUTBOXES.delete(state, id);
-    return { kind: 'done', answer: null };
+    return { kind: 'done', result: null };
   },
 });
 
 /** Without a reason, the event was delivered. */
 export type DeliveryResult = readonly [queue: number, number: number, reason?: string];
 
-interface Progress extends Named {
+interface Progress extends WebhookRef {
   readonly results: readonly DeliveryResult[];
   /** Where queues begin when these results are recorded. */
   readonly firsts: readonly (readonly [queue: number, first: number])[];
@@ -233,12 +233,16 @@ interface Progress extends Named {
 }
 
 /** What a former leader reports is still true, so it counts as well. */
-function record(context: AdminContext, progress: Progress, saidGone: boolean): AdminOutcome<null> {
+function record(
+  context: AdminContext,
+  progress: Progress,
+  isReportedGone: boolean,
+): AdminOutcome<null> {
   const { state, timeMs } = context;
   const hook = hookOf(state, progress);
   if (hook === undefined) return GONE;
   const isCurrent = progress.restartedMs === hook.restartedMs;
-  const isGone = isCurrent && saidGone;
+  const isGone = isCurrent && isReportedGone;
   const outbox = new Outbox(state, hook.id);
   const { report } = outbox;
   let { deliveredCount, lastFailure } = report;
@@ -261,8 +265,8 @@ function record(context: AdminContext, progress: Progress, saidGone: boolean): A
   for (const [queue, first] of progress.firsts) outbox.beginAt(queue, first);
   const { isFailing, notBeforeMs } = isCurrent ? progress : report;
   outbox.save({ deliveredCount, lastFailure, isFailing, notBeforeMs });
-  if (isGone && hook.paused === undefined) return { ...pause(context, hook, true), answer: null };
-  return { kind: 'done', answer: null };
+  if (isGone && hook.paused === undefined) return { ...pause(context, hook, true), result: null };
+  return { kind: 'done', result: null };
 }
 
 export const recordDeliveries = adminCommand({
@@ -292,23 +296,23 @@ export function planDeadLetters(outbox: Outbox, hook: Webhook, choice: DeadLette
   const { first, last, count } = outbox.bounds(DEAD_QUEUE);
   const { action, numbers } = choice;
   const through = Math.min(choice.through ?? last, last);
-  const room = action === 'discard' ? EVENTS_AT_ONCE_MAX : hook.eventsMax - outbox.waitingCount;
-  const looksMax = Math.min(EVENTS_AT_ONCE_MAX, through + 1 - first);
+  const capacity = action === 'discard' ? EVENTS_AT_ONCE_MAX : hook.eventsMax - outbox.waitingCount;
+  const scannedMax = Math.min(EVENTS_AT_ONCE_MAX, through + 1 - first);
   const { letters, next } =
     numbers === undefined
-      ? outbox.page(DEAD_QUEUE, first, Math.max(1, room), looksMax)
+      ? outbox.page(DEAD_QUEUE, first, Math.max(1, capacity), scannedMax)
       : { letters: deadLettersOf(outbox, numbers, through), next: first };
   const left = count - letters.length;
   const more = numbers === undefined && left > 0 && next <= through;
-  const objection =
-    letters.length > room
-      ? `the webhook ${hook.name} has room for only ${room} more waiting events; try again when it has delivered some`
+  const refusal =
+    letters.length > capacity
+      ? `the webhook ${hook.name} has room for only ${capacity} more waiting events; try again when it has delivered some`
       : undefined;
   return {
     letters,
     first: next,
-    objection,
-    answer: { count: letters.length, left, through, more },
+    refusal,
+    result: { count: letters.length, left, through, more },
   };
 }
 
@@ -324,13 +328,13 @@ export const settleDeadLetters = adminCommand({
   needs: 'txn:operate',
   run(
     { state }: AdminContext,
-    choice: Named & DeadLetterChoice,
-  ): AdminOutcome<ReturnType<typeof planDeadLetters>['answer']> {
+    choice: WebhookRef & DeadLetterChoice,
+  ): AdminOutcome<ReturnType<typeof planDeadLetters>['result']> {
     const hook = hookOf(state, choice);
     if (hook === undefined) return GONE;
     const outbox = new Outbox(state, hook.id);
-    const { letters, first, objection, answer } = planDeadLetters(outbox, hook, choice);
-    if (objection !== undefined) return refuse('NOT_POSSIBLE', objection);
+    const { letters, first, refusal, result } = planDeadLetters(outbox, hook, choice);
+    if (refusal !== undefined) return refuse('NOT_POSSIBLE', refusal);
     for (const { number, event } of letters) {
       outbox.delete(DEAD_QUEUE, number);
       if (choice.action === 'redeliver') outbox.append(NEW_QUEUE, { event });
@@ -342,13 +346,13 @@ export const settleDeadLetters = adminCommand({
     const auditEvent = {
       action: `webhook.${choice.action}`,
       subject: hook.name,
-      before: { deadLetters: answer.left + answer.count },
+      before: { deadLetters: result.left + result.count },
       after: {
-        deadLetters: answer.left,
+        deadLetters: result.left,
         firstGids: letters.slice(0, 5).map(({ event }) => event.gid),
       },
     };
-    return { kind: 'done', answer, auditEvent };
+    return { kind: 'done', result, auditEvent };
   },
 });
 

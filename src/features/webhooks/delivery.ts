@@ -20,7 +20,7 @@ import {
   recordGoneReceiver,
 } from './commands.ts';
 import { DEAD_QUEUE, NEW_QUEUE, Outbox, type StatusEvent, type Webhook } from './outbox.ts';
-import { QueueReader, type Taken } from './queue-reader.ts';
+import { QueueReader, type TakenEvent } from './queue-reader.ts';
 
 /** The sender for the URL of one hook. */
 export interface WebhookReceiver {
@@ -36,7 +36,7 @@ export interface WebhookReceiver {
   close(): void;
 }
 
-export interface DeliveryPorts {
+export interface DeliveryDeps {
   readonly clock: Pick<Clock, 'after' | 'defer' | 'monotonicMs'>;
   /** The cluster's time. */
   readonly nowMs: () => number;
@@ -61,7 +61,7 @@ const GONE = 410;
 export class Delivery {
   /** An edit replaces the hook. A restart replaces the whole delivery instead. */
   hook: Webhook;
-  readonly #ports: DeliveryPorts;
+  readonly #deps: DeliveryDeps;
   readonly #receiver: WebhookReceiver;
   readonly #new = new QueueReader(NEW_QUEUE);
   readonly #retries: QueueReader[] = [];
@@ -81,11 +81,11 @@ export class Delivery {
   #cancelRecord: Cancel | undefined;
   #warned: { readonly atMs: number; readonly dead: number; readonly dropped: number };
 
-  constructor(ports: DeliveryPorts, hook: Webhook, receiver: WebhookReceiver) {
+  constructor(deps: DeliveryDeps, hook: Webhook, receiver: WebhookReceiver) {
     this.hook = hook;
-    this.#ports = ports;
+    this.#deps = deps;
     this.#receiver = receiver;
-    const outbox = new Outbox(ports.admin.state, hook.id);
+    const outbox = new Outbox(deps.admin.state, hook.id);
     this.#failureCount = outbox.report.isFailing ? FAILURES_MAX : 0;
     this.#notBeforeMs = outbox.report.notBeforeMs ?? 0;
     this.#warned = {
@@ -102,12 +102,12 @@ export class Delivery {
   wake(): void {
     if (this.#isWoken || this.#isStopped) return;
     this.#isWoken = true;
-    this.#ports.clock.defer(() => {
+    this.#deps.clock.defer(() => {
       this.#isWoken = false;
       try {
         if (!this.#isStopped) this.#work();
       } catch (error) {
-        this.#ports.fail(error);
+        this.#deps.fail(error);
       }
     });
   }
@@ -123,14 +123,14 @@ export class Delivery {
     return this.#failureCount >= FAILURES_MAX;
   }
 
-  get #hasRoom(): boolean {
+  get #hasCapacity(): boolean {
     if (this.hook.paused !== undefined || this.#gone !== undefined) return false;
     const inflightMax = this.#isFailing ? 1 : this.hook.inflightMax;
     return this.#inflightCount < inflightMax && this.#results.length < UNRECORDED_MAX;
   }
 
   #work(): void {
-    const { admin, clock, nowMs } = this.#ports;
+    const { admin, clock, nowMs } = this.#deps;
     const outbox = new Outbox(admin.state, this.hook.id);
     for (let queue = NEW_QUEUE + 1 + this.#retries.length; queue < outbox.queueCount; queue += 1)
       this.#retries.push(new QueueReader(queue, this.hook.restartedMs));
@@ -147,7 +147,7 @@ export class Delivery {
 
   /** Returns how soon more can be sent if nothing happens meanwhile. */
   #sendDue(outbox: Outbox, nowMs: number): number {
-    while (this.#hasRoom) {
+    while (this.#hasCapacity) {
       const readers = this.#readersInTurn();
       // The oldest events may be the very ones that the receiver cannot take.
       const triesNewest = this.#isFailing && this.#probeCount % 2 === 0;
@@ -167,7 +167,7 @@ export class Delivery {
       : [this.#new];
   }
 
-  #send({ queue, number, event }: Taken): void {
+  #send({ queue, number, event }: TakenEvent): void {
     const retryCount = queue === NEW_QUEUE ? 0 : 1;
     this.#inflightCount += 1;
     this.#retryingCount += retryCount;
@@ -179,15 +179,15 @@ export class Delivery {
       const result: DeliveryResult =
         reason === undefined ? [queue, number] : [queue, number, reason];
       this.#results.push(result);
-      if (rejection !== undefined) this.#obey(rejection, result);
-      this.#judgeReceiver(reason);
+      if (rejection !== undefined) this.#applyRejection(rejection, result);
+      this.#trackReceiverHealth(reason);
       this.#recordSoon();
       this.wake();
     });
   }
 
-  #obey({ status, retryAfterMs }: Rejection, result: DeliveryResult): void {
-    const { logger, nowMs } = this.#ports;
+  #applyRejection({ status, retryAfterMs }: Rejection, result: DeliveryResult): void {
+    const { logger, nowMs } = this.#deps;
     if (retryAfterMs > 0)
       this.#notBeforeMs = Math.max(this.#notBeforeMs, Math.ceil(nowMs() + retryAfterMs));
     if (status !== GONE) return;
@@ -199,8 +199,8 @@ export class Delivery {
     this.#gone = result;
   }
 
-  #judgeReceiver(reason: string | undefined): void {
-    const { logger, clock } = this.#ports;
+  #trackReceiverHealth(reason: string | undefined): void {
+    const { logger, clock } = this.#deps;
     const hook = this.hook.name;
     if (reason === undefined) {
       if (this.#probeCount > 1) logger.info({ hook }, 'a webhook accepts events again');
@@ -217,11 +217,11 @@ export class Delivery {
   #recordSoon(): void {
     if (this.#results.length === 0) return;
     const delayMs = this.#results.length < EVENTS_AT_ONCE_MAX ? RECORD_MS : 0;
-    this.#cancelRecord ??= this.#ports.clock.after(delayMs, () => this.#record());
+    this.#cancelRecord ??= this.#deps.clock.after(delayMs, () => this.#record());
   }
 
   #record(): void {
-    const { admin, clock, nowMs, fail } = this.#ports;
+    const { admin, clock, nowMs, fail } = this.#deps;
     const { id, name, restartedMs } = this.hook;
     const readers = [this.#new, ...this.#retries];
     // A batch that was not recorded is the beginning of the next one, so what is closed here is
@@ -239,11 +239,11 @@ export class Delivery {
       notBeforeMs: this.#notBeforeMs > nowMs() ? this.#notBeforeMs : undefined,
     };
     const command = this.#gone === undefined ? recordDeliveries : recordGoneReceiver;
-    admin.propose(command, progress, { actor: CLUSTER_ACTOR }).then((given) => {
+    admin.propose(command, progress, { actor: CLUSTER_ACTOR }).then((outcome) => {
       if (this.#isStopped) return;
-      if (given.kind !== 'done') {
+      if (outcome.kind !== 'done') {
         // Until the upgrade is finalized, 410 is a failure like any other.
-        if (given.code === 'NOT_POSSIBLE') this.#gone = undefined;
+        if (outcome.code === 'NOT_POSSIBLE') this.#gone = undefined;
         this.#cancelRecord = clock.after(10 * RECORD_MS, () => this.#record());
         return;
       }
@@ -257,7 +257,7 @@ export class Delivery {
 
   /** Returns the time until a postponed warning is due. */
   #warnOfLosses(outbox: Outbox): number {
-    const { logger, clock } = this.#ports;
+    const { logger, clock } = this.#deps;
     const [dead, dropped, before] = [
       outbox.bounds(DEAD_QUEUE).last,
       outbox.dropped.count,

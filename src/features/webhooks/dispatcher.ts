@@ -8,7 +8,7 @@ import type { Cancel } from '../../base/ports.ts';
 import { CLUSTER_ACTOR } from '../../engine/commands/index.ts';
 import type { Leader, RunningTask } from '../../engine/replica/index.ts';
 import { ABANDONED_OUTBOXES, sweepOutbox } from './commands.ts';
-import { Delivery, type DeliveryPorts, type WebhookReceiver } from './delivery.ts';
+import { Delivery, type DeliveryDeps, type WebhookReceiver } from './delivery.ts';
 import { WEBHOOKS, type Webhook } from './outbox.ts';
 
 export type ReceiverOf = (hook: Webhook) => WebhookReceiver;
@@ -16,7 +16,7 @@ export type ReceiverOf = (hook: Webhook) => WebhookReceiver;
 const SWEEP_MS = 100;
 
 export class WebhookDispatcher implements RunningTask {
-  readonly #ports: DeliveryPorts;
+  readonly #deps: DeliveryDeps;
   readonly #receiverOf: ReceiverOf;
   #deliveries: readonly Delivery[] = [];
   #mustReadHooks = false;
@@ -25,7 +25,7 @@ export class WebhookDispatcher implements RunningTask {
   constructor(leader: Leader, receiverOf: ReceiverOf) {
     const { clock, nowMs, admin, fatal } = leader;
     const fail = (error: unknown): void => fatal(asError(error), { component: 'webhooks' });
-    this.#ports = { clock, nowMs, admin, logger: leader.loggerOf('webhooks'), fail };
+    this.#deps = { clock, nowMs, admin, logger: leader.loggerOf('webhooks'), fail };
     this.#receiverOf = receiverOf;
     for (const catalog of [WEBHOOKS, ABANDONED_OUTBOXES]) {
       leader.watch(catalog, () => {
@@ -46,7 +46,7 @@ export class WebhookDispatcher implements RunningTask {
   }
 
   #readHooks(): void {
-    const { admin } = this.#ports;
+    const { admin } = this.#deps;
     this.#mustReadHooks = false;
     this.#sweep(ABANDONED_OUTBOXES.names(admin.state)[0]);
     const deliveries = WEBHOOKS.all(admin.state).map((hook) => {
@@ -54,7 +54,7 @@ export class WebhookDispatcher implements RunningTask {
         (one) => one.hook.id === hook.id && one.hook.restartedMs === hook.restartedMs,
       );
       if (known !== undefined) known.hook = hook;
-      return known ?? new Delivery(this.#ports, hook, this.#receiverOf(hook));
+      return known ?? new Delivery(this.#deps, hook, this.#receiverOf(hook));
     });
     this.#keepOnly(deliveries);
   }
@@ -66,7 +66,7 @@ export class WebhookDispatcher implements RunningTask {
 
   /** Keeps deleting from this outbox until the next call, which comes when the outbox is gone. */
   #sweep(id: string | undefined): void {
-    const { clock, admin, fail } = this.#ports;
+    const { clock, admin, fail } = this.#deps;
     this.#cancelSweep?.();
     this.#cancelSweep = undefined;
     if (id === undefined) return;

@@ -6,12 +6,12 @@ import type { LocalReplica } from '../../engine/replica/index.ts';
 import { shownWebhook } from './commands.ts';
 import { WEBHOOKS } from './outbox.ts';
 
-type Shown = ReturnType<typeof shownWebhook>;
+type WebhookView = ReturnType<typeof shownWebhook>;
 
 const GAUGES: readonly (readonly [
   name: string,
   help: string,
-  read: (hook: Shown, nowMs: number) => number,
+  read: (hook: WebhookView, nowMs: number) => number,
 ])[] = [
   ['assent_webhook_waiting_events', 'Pending events.', (hook) => hook.waiting],
   ['assent_webhook_paused', '1 while it is paused.', (hook) => Number(hook.paused !== null)],
@@ -66,7 +66,7 @@ export class WebhookMetrics {
     }
   }
 
-  #hooks(): readonly Shown[] {
+  #hooks(): readonly WebhookView[] {
     try {
       const state = this.#replica()?.admin.state;
       return state === undefined

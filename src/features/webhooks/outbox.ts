@@ -78,7 +78,7 @@ type Failure = {
   readonly reason: string;
 };
 
-export interface Letter {
+export interface OutboxEntry {
   readonly event: StatusEvent;
   /** The failure of the event's last attempt. */
   readonly failure?: Failure;
@@ -161,16 +161,18 @@ export class Outbox<State extends ReadableState = ReadableState> {
     return { first, last, count };
   }
 
-  get(queue: number, number: number): Letter | undefined {
-    return parsed(this.#state.get(outboxEventKey(this.#id, queue, number))) as Letter | undefined;
+  get(queue: number, number: number): OutboxEntry | undefined {
+    return parsed(this.#state.get(outboxEventKey(this.#id, queue, number))) as
+      | OutboxEntry
+      | undefined;
   }
 
   /** Scans at most `scannedMax` numbers. `next` is the first that was not scanned. */
-  page(queue: number, from: number, limit: number, looksMax: number) {
+  page(queue: number, from: number, limit: number, scannedMax: number) {
     const { first, last } = this.bounds(queue);
-    const letters: (Letter & { readonly number: number })[] = [];
+    const letters: (OutboxEntry & { readonly number: number })[] = [];
     let next = Math.max(from, first);
-    const end = Math.min(last + 1, next + looksMax);
+    const end = Math.min(last + 1, next + scannedMax);
     for (; next < end && letters.length < limit; next += 1) {
       const letter = this.get(queue, next);
       if (letter !== undefined) letters.push({ ...letter, number: next });
@@ -178,7 +180,7 @@ export class Outbox<State extends ReadableState = ReadableState> {
     return { letters, next };
   }
 
-  append(this: Outbox<MutableState>, queue: number, letter: Letter): void {
+  append(this: Outbox<MutableState>, queue: number, letter: OutboxEntry): void {
     const bounds = this.#queue(queue);
     bounds[1] += 1;
     bounds[2] += 1;

@@ -11,9 +11,9 @@ import { NEW_QUEUE, type Outbox, type StatusEvent } from './outbox.ts';
  */
 const PAUSES_SECONDS = [1, 5, 30, 120, 600, 1_800, 3_600, 4 * 3_600, 8 * 3_600];
 /** An earlier leader can have left a long gap, which is skipped in several steps. */
-const LOOKS_MAX = 256;
+const SCANNED_MAX = 256;
 
-export interface Taken {
+export interface TakenEvent {
   readonly queue: number;
   readonly number: number;
   readonly event: StatusEvent;
@@ -47,14 +47,14 @@ export class QueueReader {
     return Math.max(this.#next, first) > last ? Number.POSITIVE_INFINITY : this.#dueMs;
   }
 
-  take(outbox: Outbox, nowMs: number): Taken | undefined {
+  take(outbox: Outbox, nowMs: number): TakenEvent | undefined {
     if (nowMs < this.#dueMs) return undefined;
     const { first, last } = outbox.bounds(this.queue);
     if (first > this.#next) {
       this.#next = first;
       for (const number of this.#ahead) if (number < first) this.#ahead.delete(number);
     }
-    const end = Math.min(last + 1, this.#next + LOOKS_MAX);
+    const end = Math.min(last + 1, this.#next + SCANNED_MAX);
     for (; this.#next < end; this.#next += 1) {
       const number = this.#next;
       const letter = this.#ahead.delete(number) ? undefined : outbox.get(this.queue, number);
@@ -68,7 +68,7 @@ export class QueueReader {
     return undefined;
   }
 
-  takeNewest(outbox: Outbox): Taken | undefined {
+  takeNewest(outbox: Outbox): TakenEvent | undefined {
     const { last } = outbox.bounds(this.queue);
     const isTaken = last < this.#next || this.#ahead.has(last);
     const letter = isTaken ? undefined : outbox.get(this.queue, last);
@@ -82,7 +82,7 @@ export class QueueReader {
     this.#open.delete(number);
   }
 
-  #opened(number: number, event: StatusEvent): Taken {
+  #opened(number: number, event: StatusEvent): TakenEvent {
     this.#open.add(number);
     return { queue: this.queue, number, event };
   }

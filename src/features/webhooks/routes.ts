@@ -6,7 +6,7 @@ import type { CheckedInputOf } from '../../contract/index.ts';
 import { MANAGEMENT_VERSION, PLATFORM_VERSION } from '../../engine/commands/index.ts';
 import { clusterVersionOf } from '../../raft/index.ts';
 import { ApiError, type Call, type Handlers } from '../../server/admin/call.ts';
-import { noted } from '../../server/admin/noted.ts';
+import { withAudit } from '../../server/admin/noted.ts';
 import { isPostableUrl } from '../../server/config/index.ts';
 import { newSigningSecret } from '../../server/egress/signed-poster.ts';
 import {
@@ -14,9 +14,9 @@ import {
   EVENTS_AT_ONCE_MAX,
   edited,
   editWebhook,
-  objectionToWebhook,
   pauseWebhook,
   planDeadLetters,
+  refusalToAddWebhook,
   removeWebhook,
   resumeWebhook,
   rotateWebhook,
@@ -37,9 +37,9 @@ export const webhookHandlers = {
   'POST /v1/webhooks': async ({ reason, dryRun, ...given }, call) => {
     const { name, url, statuses = null, types = null, gidPrefix = null } = given;
     checkUrl(url, call);
-    const objection = await call.read((state) => objectionToWebhook(state, name));
+    const refusal = await call.read((state) => refusalToAddWebhook(state, name));
     requireVersion('webhooks need', PLATFORM_VERSION, call);
-    if (objection !== undefined) throw new ApiError('NOT_POSSIBLE', objection);
+    if (refusal !== undefined) throw new ApiError('NOT_POSSIBLE', refusal);
     const [id, secret] = [randomBytes(9).toString('base64url'), newSigningSecret()];
     const hook = { ...given, statuses, types, gidPrefix, id, secret, previous: null };
     const webhook = shown(hook, call);
@@ -56,16 +56,16 @@ export const webhookHandlers = {
     const changed = edited(call.replica.admin.state, hook, edit);
     if (typeof changed === 'string') throw new ApiError('NOT_POSSIBLE', changed);
     if (dryRun) return { webhook: shown(changed, call), index: null };
-    const { answer, index } = await call.propose(
+    const { result, index } = await call.propose(
       editWebhook,
       { ...edit, id: hook.id, name },
       reason,
     );
-    return { webhook: answer, index };
+    return { webhook: result, index };
   },
 
-  'POST /v1/webhooks/{name}/pause': (input, call) => switchOver(pauseWebhook, input, call),
-  'POST /v1/webhooks/{name}/resume': (input, call) => switchOver(resumeWebhook, input, call),
+  'POST /v1/webhooks/{name}/pause': (input, call) => pauseOrResume(pauseWebhook, input, call),
+  'POST /v1/webhooks/{name}/resume': (input, call) => pauseOrResume(resumeWebhook, input, call),
 
   'POST /v1/webhooks/{name}/rotate': async ({ name, graceMs, reason, dryRun }, call) => {
     const hook = await existing(name, call);
@@ -81,8 +81,8 @@ export const webhookHandlers = {
     const hook = await existing(name, call);
     if (call.replica.quarantine.isActive)
       throw new ApiError('NOT_POSSIBLE', 'the cluster is in quarantine, and sends nothing');
-    return noted(call, { action: 'webhook.test', subject: name }, reason, async () => {
-      const problem = (await sendTest(hook, call.parts.egress)) ?? null;
+    return withAudit(call, { action: 'webhook.test', subject: name }, reason, async () => {
+      const problem = (await sendTest(hook, call.deps.egress)) ?? null;
       return { delivered: problem === null, problem };
     });
   },
@@ -90,8 +90,8 @@ export const webhookHandlers = {
   'DELETE /v1/webhooks/{name}': async ({ name, reason, dryRun }, call) => {
     const hook = await existing(name, call);
     if (dryRun) return { webhook: shown(hook, call), index: null };
-    const { answer, index } = await call.propose(removeWebhook, { id: hook.id, name }, reason);
-    return { webhook: answer, index };
+    const { result, index } = await call.propose(removeWebhook, { id: hook.id, name }, reason);
+    return { webhook: result, index };
   },
 
   'GET /v1/webhooks/{name}/dead-letters': async ({ name, from, limit }, call) => {
@@ -112,10 +112,10 @@ export const webhookHandlers = {
 function checkUrl(url: string, call: Call): void {
   const isUsable =
     url.length <= URL_LENGTH_MAX && /^https?:\/\/[^\s\p{C}]+$/u.test(url) && isPostableUrl(url);
-  const complaint = isUsable
-    ? call.parts.egress.refusalOfText(url)
+  const validationError = isUsable
+    ? call.deps.egress.refusalOfText(url)
     : `must be an http or https URL of at most ${URL_LENGTH_MAX} characters; it is not shown here, because it may have a secret`;
-  if (complaint !== undefined) throw new ApiError('BAD_REQUEST', `url ${complaint}`);
+  if (validationError !== undefined) throw new ApiError('BAD_REQUEST', `url ${validationError}`);
 }
 
 async function existing(name: string, call: Call): Promise<Webhook> {
@@ -139,15 +139,15 @@ async function changeable(name: string, call: Call): Promise<Webhook> {
   return hook;
 }
 
-async function switchOver(
+async function pauseOrResume(
   command: typeof pauseWebhook,
   { name, reason, dryRun }: CheckedInputOf<'POST /v1/webhooks/{name}/pause'>,
   call: Call,
 ) {
   const hook = await changeable(name, call);
   if (dryRun) return { webhook: shown(hook, call), index: null };
-  const { answer, index } = await call.propose(command, { id: hook.id, name }, reason);
-  return { webhook: answer, index };
+  const { result, index } = await call.propose(command, { id: hook.id, name }, reason);
+  return { webhook: result, index };
 }
 
 function shown(hook: Webhook, call: Call) {
@@ -174,10 +174,10 @@ async function settle(
   }
   const choice = { ...chosen, action, id: hook.id };
   if (dryRun) {
-    const { objection, answer } = planDeadLetters(outbox, hook, choice);
-    if (objection !== undefined) throw new ApiError('NOT_POSSIBLE', objection);
-    return { ...answer, index: null };
+    const { refusal, result } = planDeadLetters(outbox, hook, choice);
+    if (refusal !== undefined) throw new ApiError('NOT_POSSIBLE', refusal);
+    return { ...result, index: null };
   }
-  const { answer, index } = await call.propose(settleDeadLetters, choice, reason);
-  return { ...answer, index };
+  const { result, index } = await call.propose(settleDeadLetters, choice, reason);
+  return { ...result, index };
 }

@@ -15,10 +15,10 @@ export class DivergedLogError extends Error {
 /** The leader has an entry of `term` at `index`. @throws {DivergedLogError} */
 export function checkAgainstCommitted(state: CoreState, index: LogIndex, term: Term): void {
   if (index === 0 || index > state.commitIndex) return;
-  const { trail } = state;
-  const own = trail.termAt(index);
+  const { termIndex } = state;
+  const own = termIndex.termAt(index);
   // The term of a compacted entry is unknown, but terms never decrease.
-  if (own === undefined ? term <= trail.baseTerm : term === own) return;
+  if (own === undefined ? term <= termIndex.baseTerm : term === own) return;
   throw new DivergedLogError(`the leader has another entry at the committed index ${index}`);
 }
 

@@ -106,7 +106,7 @@ function startPreVote(state: CoreState): void {
       term: state.term + 1,
       round: state.ballotRound,
       lastLogIndex: state.lastIndex,
-      lastLogTerm: state.trail.lastTerm,
+      lastLogTerm: state.termIndex.lastTerm,
     });
   }
   countBallot(state);
@@ -130,8 +130,8 @@ function startElection(state: CoreState, transferId: number): void {
   failForwardedReads(state);
   state.ballot = newBallot(0, []);
   // A split vote is retried soon. The timeout grows exponentially, for voters with slow disks.
-  const patience = 2 ** Math.min(state.failedElections, PATIENCE_DOUBLINGS_MAX);
-  const delayMs = Math.min(state.drawRetryDelay() * patience, state.electionTimeoutMs);
+  const backoffFactor = 2 ** Math.min(state.failedElections, BACKOFF_DOUBLINGS_MAX);
+  const delayMs = Math.min(state.drawRetryDelay() * backoffFactor, state.electionTimeoutMs);
   state.electionDeadlineMs = state.nowMs + delayMs;
   state.reportRole();
   for (const to of voterIds(state.configuration)) {
@@ -140,7 +140,7 @@ function startElection(state: CoreState, transferId: number): void {
       kind: 'requestVote',
       ...state.header(to),
       lastLogIndex: state.lastIndex,
-      lastLogTerm: state.trail.lastTerm,
+      lastLogTerm: state.termIndex.lastTerm,
       transferId,
     });
   }
@@ -229,18 +229,18 @@ export function onPreVote(state: CoreState, message: PreVote): void {
   };
   if (granted) state.send({ ...response, term: message.term });
   else state.reply(response);
-  if (message.term > state.term) settleRivalry(state, message, granted);
+  if (message.term > state.term) breakTie(state, message, granted);
 }
 
 /**
  * Breaks the tie between two pre-candidates: the longer log goes first, then the lower id.
  * Otherwise both could vote for themselves, or both wait.
  */
-function settleRivalry(state: CoreState, rival: PreVote, granted: boolean): void {
+function breakTie(state: CoreState, rival: PreVote, granted: boolean): void {
   if (state.role !== 'preCandidate') return;
   if (granted) {
     const isEqual =
-      rival.lastLogIndex === state.lastIndex && rival.lastLogTerm === state.trail.lastTerm;
+      rival.lastLogIndex === state.lastIndex && rival.lastLogTerm === state.termIndex.lastTerm;
     if (!isEqual || rival.from < state.nodeId) retryLater(state, state.term);
     return;
   }
@@ -277,10 +277,10 @@ export function refuseVote(state: CoreState, message: RequestVote): void {
 
 /** The later last term wins, and with equal terms the longer log (paper §5.4.1). */
 function isUpToDate(state: CoreState, lastLogIndex: LogIndex, lastLogTerm: Term): boolean {
-  const ownTerm = state.trail.lastTerm;
+  const ownTerm = state.termIndex.lastTerm;
   if (lastLogTerm !== ownTerm) return lastLogTerm > ownTerm;
   return lastLogIndex >= state.lastIndex;
 }
 
 /** After so many doublings, the election timeout is the limit anyway. */
-const PATIENCE_DOUBLINGS_MAX = 6;
+const BACKOFF_DOUBLINGS_MAX = 6;

@@ -19,7 +19,7 @@ import type { MonotonicMs, Unfitness } from './types.ts';
  * In election timeouts: how long a problem must last, and the pause between two attempts. A log may
  * briefly lack space while its next segment is created, and a wrong clock is not urgent.
  */
-const PATIENCE: Readonly<Record<Unfitness, { readonly lasts: number; readonly pause: number }>> = {
+const TIMING: Readonly<Record<Unfitness, { readonly lasts: number; readonly pause: number }>> = {
   diskHangs: { lasts: 1, pause: 3 },
   diskFull: { lasts: 2, pause: 5 },
   wrongClock: { lasts: 1, pause: 30 },
@@ -32,42 +32,43 @@ export function handOverIfUnfit(state: CoreState, leader: LeaderState): void {
   leader.commitIndexAtHeartbeat = state.commitIndex;
   if (state.transfer !== undefined) return;
   // Nothing is appended while a transfer waits for its target, so it must be one that keeps up.
-  const isFit = (peer: Progress): boolean => hasRoom(peer) && peer.matchIndex >= earlierCommitIndex;
+  const isFit = (peer: Progress): boolean =>
+    hasDiskSpace(peer) && peer.matchIndex >= earlierCommitIndex;
   const { configuration, nodeId, now, writes } = state;
-  const troubles: readonly Trouble[] = [
+  const problems: readonly Problem[] = [
     {
       reason: 'diskHangs',
-      sinceMs: leader.overtaken?.sinceMs,
-      isFreeOfIt: (peer) => peer.matchIndex > writes.durableIndex,
+      sinceMs: leader.diskStall?.sinceMs,
+      isUnaffected: (peer) => peer.matchIndex > writes.durableIndex,
     },
-    { reason: 'diskFull', sinceMs: state.lacksRoomSinceMs, isFreeOfIt: isFit },
+    { reason: 'diskFull', sinceMs: state.lowSpaceSinceMs, isUnaffected: isFit },
     {
       reason: 'wrongClock',
       sinceMs: leader.suspectSinceMs,
-      isFreeOfIt: (peer) =>
+      isUnaffected: (peer) =>
         isFit(peer) && leader.clock.agrees(peer.nodeId, now, configuration, nodeId),
     },
   ];
-  for (const trouble of troubles) {
-    const target = isDue(state, trouble)
-      ? mostCaughtUp(state, leader, trouble.isFreeOfIt)
+  for (const problem of problems) {
+    const target = isDue(state, problem)
+      ? mostCaughtUp(state, leader, problem.isUnaffected)
       : undefined;
     if (target === undefined) continue;
-    state.lastHandOverMs[trouble.reason] = state.nowMs;
-    state.outbox.emit({ kind: 'handOver', to: target.nodeId, reason: trouble.reason });
+    state.lastHandOverMs[problem.reason] = state.nowMs;
+    state.outbox.emit({ kind: 'handOver', to: target.nodeId, reason: problem.reason });
     return;
   }
 }
 
-interface Trouble {
+interface Problem {
   readonly reason: Unfitness;
   /** When the problem began; undefined if this node does not have it. */
   readonly sinceMs: MonotonicMs | undefined;
-  readonly isFreeOfIt: (peer: Progress) => boolean;
+  readonly isUnaffected: (peer: Progress) => boolean;
 }
 
-function isDue(state: CoreState, { reason, sinceMs }: Trouble): boolean {
-  const { lasts, pause } = PATIENCE[reason];
+function isDue(state: CoreState, { reason, sinceMs }: Problem): boolean {
+  const { lasts, pause } = TIMING[reason];
   const { electionTimeoutMs } = state.config;
   if (sinceMs === undefined || state.nowMs - sinceMs < lasts * electionTimeoutMs) return false;
   const triedAtMs = state.lastHandOverMs[reason];
@@ -75,15 +76,15 @@ function isDue(state: CoreState, { reason, sinceMs }: Trouble): boolean {
 }
 
 /** Only a heartbeat response reports a peer's disk space. */
-function hasRoom(peer: Progress): boolean {
+function hasDiskSpace(peer: Progress): boolean {
   return peer.ackedRound > 0 && !peer.isSpaceLow;
 }
 
 /** Times a disk stall from when the others committed an entry without this node. */
 function watchOwnDisk(state: CoreState, leader: LeaderState): void {
   const { durableIndex } = state.writes;
-  if (state.commitIndex <= durableIndex) leader.overtaken = undefined;
-  else if (leader.overtaken?.durableIndex !== durableIndex) {
-    leader.overtaken = { durableIndex, sinceMs: state.nowMs };
+  if (state.commitIndex <= durableIndex) leader.diskStall = undefined;
+  else if (leader.diskStall?.durableIndex !== durableIndex) {
+    leader.diskStall = { durableIndex, sinceMs: state.nowMs };
   }
 }

@@ -60,21 +60,21 @@ export function onHeartbeat(state: CoreState, message: Heartbeat): void {
   // not noticed this node's restart may announce more than this log still has (F2).
   const { commitIndex, commitTerm } = message;
   checkAgainstCommitted(state, commitIndex, commitTerm);
-  if (commitIndex > state.commitIndex && state.trail.termAt(commitIndex) === commitTerm) {
+  if (commitIndex > state.commitIndex && state.termIndex.termAt(commitIndex) === commitTerm) {
     state.commitTo(commitIndex);
   }
-  answerHeartbeat(state, message);
+  respondToHeartbeat(state, message);
   repeatForwardedReads(state);
-  heal(state);
+  continueRecovery(state);
 }
 
-function answerHeartbeat(state: CoreState, message: Heartbeat): void {
+function respondToHeartbeat(state: CoreState, message: Heartbeat): void {
   state.reply({
     kind: 'heartbeatResponse',
     ...state.header(message.from),
     round: message.round,
     wallMs: state.now.wallMs,
-    ...(state.lacksRoomSinceMs !== undefined && { lacksRoom: true }),
+    ...(state.lowSpaceSinceMs !== undefined && { lacksRoom: true }),
     ...(state.recovering &&
       clusterVersionOf(state.configuration) >= RECOVERING_FLAG_VERSION && { recovering: true }),
   });
@@ -95,21 +95,21 @@ export function onAppendEntries(state: CoreState, message: AppendEntries): void 
     return;
   }
   const isKnown = prevLogIndex <= state.commitIndex;
-  if (!isKnown && state.trail.termAt(prevLogIndex) !== prevLogTerm) {
+  if (!isKnown && state.termIndex.termAt(prevLogIndex) !== prevLogTerm) {
     rejectAppend(state, message);
     return;
   }
   appendMissing(state, entries);
   state.commitTo(Math.max(state.commitIndex, Math.min(message.commitIndex, coveredIndex)));
   acknowledge(state, message, coveredIndex);
-  heal(state);
+  continueRecovery(state);
 }
 
 /** Skips present entries, truncates at the first conflict, and appends the rest (F1). */
 function appendMissing(state: CoreState, entries: readonly Entry[]): void {
   let position = 0;
   for (const entry of entries) {
-    const isHere = state.trail.termAt(entry.index) === entry.term;
+    const isHere = state.termIndex.termAt(entry.index) === entry.term;
     const isCommitted = entry.index <= state.commitIndex;
     if (!isCommitted && !isHere) break;
     position += 1;
@@ -140,13 +140,13 @@ function acknowledge(state: CoreState, message: AppendEntries, matchIndex: LogIn
 function rejectAppend(state: CoreState, message: AppendEntries): void {
   // Up to the commit index the logs are the same, so the search never goes below it.
   const from = Math.min(message.prevLogIndex, state.lastIndex);
-  const agree = state.trail.lastWithTermAtMost(from, message.prevLogTerm) ?? 0;
+  const agree = state.termIndex.lastWithTermAtMost(from, message.prevLogTerm) ?? 0;
   const hintIndex = Math.max(agree, state.commitIndex);
   sendRejection(state, message, hintIndex);
 }
 
 function sendRejection(state: CoreState, message: AppendEntries, hintIndex: LogIndex): void {
-  const hintTerm = state.trail.termAt(hintIndex);
+  const hintTerm = state.termIndex.termAt(hintIndex);
   assertThat(hintTerm !== undefined, `hint ${hintIndex} is not in the log`);
   state.reply({
     kind: 'appendEntriesResponse',
@@ -157,8 +157,8 @@ function sendRejection(state: CoreState, message: AppendEntries, hintIndex: LogI
 }
 
 /** The response tells a leader of an earlier term that there is a newer one. */
-export function answerStaleLeader(state: CoreState, message: AppendEntries | Heartbeat): void {
-  if (message.kind === 'heartbeat') answerHeartbeat(state, message);
+export function respondToStaleLeader(state: CoreState, message: AppendEntries | Heartbeat): void {
+  if (message.kind === 'heartbeat') respondToHeartbeat(state, message);
   else sendRejection(state, message, state.commitIndex);
 }
 
@@ -174,7 +174,7 @@ function assertContiguous(entries: readonly Entry[], prevLogIndex: LogIndex): vo
 
 /** Installs or discards a snapshot that was received into a new generation, one at a time. */
 export function onSnapshotReceived(state: CoreState, from: NodeId, meta: SnapshotMeta): void {
-  const known = state.trail.termAt(meta.index);
+  const known = state.termIndex.termAt(meta.index);
   const isWrong =
     state.role === 'leader' ||
     state.installing !== undefined ||
@@ -206,12 +206,12 @@ export function onSnapshotInstalled(state: CoreState, meta: SnapshotMeta): void 
     `snapshot ${meta.index} was not being installed`,
   );
   state.installing = undefined;
-  if (state.trail.termAt(meta.index) === meta.term) {
-    state.trail.compactTo(meta.index);
+  if (state.termIndex.termAt(meta.index) === meta.term) {
+    state.termIndex.compactTo(meta.index);
     state.window.dropTo(meta.index);
     state.configurations.compactTo(meta.index);
   } else {
-    state.trail.resetTo(meta.index, meta.term);
+    state.termIndex.resetTo(meta.index, meta.term);
     state.window.resetTo(meta.index + 1);
     state.configurations.resetTo(meta.index, meta.configuration);
     state.writes.truncateFrom(meta.index + 1);
@@ -221,7 +221,7 @@ export function onSnapshotInstalled(state: CoreState, meta: SnapshotMeta): void 
   state.commitTo(meta.index);
   state.appliedIndex = meta.index;
   acknowledgeSnapshot(state, state.leaderId, meta.index);
-  heal(state);
+  continueRecovery(state);
 }
 
 function acknowledgeSnapshot(state: CoreState, to: NodeId | undefined, matchIndex: LogIndex): void {
@@ -239,12 +239,12 @@ function acknowledgeSnapshot(state: CoreState, to: NodeId | undefined, matchInde
 
 /** The log on disk now begins after `index`. */
 export function onCompacted(state: CoreState, index: LogIndex, term: Term): void {
-  if (index <= state.trail.baseIndex) return;
+  if (index <= state.termIndex.baseIndex) return;
   // The snapshot's record has already moved the log's start. Its event does the rest.
   if (state.installing !== undefined && index >= state.installing.index) return;
   assertThat(index <= state.commitIndex, `compaction to ${index} beyond the commit`);
-  assertThat(state.trail.termAt(index) === term, `compaction to ${index} at the wrong term`);
-  state.trail.compactTo(index);
+  assertThat(state.termIndex.termAt(index) === term, `compaction to ${index} at the wrong term`);
+  state.termIndex.compactTo(index);
   state.window.dropTo(index);
   state.configurations.compactTo(index);
 }
@@ -252,39 +252,39 @@ export function onCompacted(state: CoreState, index: LogIndex, term: Term): void
 // ---------------------------------------------------------------------------------------- recovery
 
 /** Requests and awaits proof that this node has all that it ever acknowledged (F4). */
-export function heal(state: CoreState): void {
+export function continueRecovery(state: CoreState): void {
   if (!state.recovering) return;
   if (state.writes.recovered) {
     state.recovering = false;
     return;
   }
-  const { healIndex } = state;
-  if (healIndex === undefined) {
-    askForHealIndex(state);
+  const { recoveryIndex } = state;
+  if (recoveryIndex === undefined) {
+    requestRecoveryIndex(state);
     return;
   }
-  if (state.isHealing) return;
-  if (state.commitIndex < healIndex || state.writes.durableIndex < healIndex) return;
-  state.isHealing = true;
+  if (state.isEndingRecovery) return;
+  if (state.commitIndex < recoveryIndex || state.writes.durableIndex < recoveryIndex) return;
+  state.isEndingRecovery = true;
   state.outbox.persistRecovered();
 }
 
-function askForHealIndex(state: CoreState): void {
+function requestRecoveryIndex(state: CoreState): void {
   if (state.leaderId === undefined || state.role !== 'follower') return;
-  const asked = state.healRequest;
+  const pending = state.recoveryRequest;
   const { electionTimeoutMs } = state.config;
-  if (asked !== undefined && state.nowMs - asked.sentAtMs < electionTimeoutMs) return;
+  if (pending !== undefined && state.nowMs - pending.sentAtMs < electionTimeoutMs) return;
   const requestId = state.nextRequestId();
-  state.healRequest = { requestId, sentAtMs: state.nowMs };
+  state.recoveryRequest = { requestId, sentAtMs: state.nowMs };
   state.send({ kind: 'readIndexRequest', ...state.header(state.leaderId), requestId });
 }
 
 /** Returns whether the response belongs to the ReadIndexRequest of a recovery. */
-export function onHealResponse(state: CoreState, message: ReadIndexResponse): boolean {
-  if (state.healRequest?.requestId !== message.requestId) return false;
-  state.healRequest = undefined;
+export function onRecoveryIndex(state: CoreState, message: ReadIndexResponse): boolean {
+  if (state.recoveryRequest?.requestId !== message.requestId) return false;
+  state.recoveryRequest = undefined;
   if (!state.recovering || message.index === undefined) return true;
-  state.healIndex = message.index;
-  heal(state);
+  state.recoveryIndex = message.index;
+  continueRecovery(state);
   return true;
 }

@@ -37,7 +37,7 @@ export function confirmRounds(state: CoreState, leader: LeaderState): void {
 
 function sendHeartbeat(state: CoreState, peer: Progress): void {
   const known = Math.min(peer.matchIndex, state.commitIndex);
-  const knownTerm = state.trail.termAt(known);
+  const knownTerm = state.termIndex.termAt(known);
   state.send({
     kind: 'heartbeat',
     ...state.header(peer.nodeId),

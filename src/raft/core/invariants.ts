@@ -8,20 +8,20 @@ import type { CoreState } from './state.ts';
 import type { LogIndex, Term } from './types.ts';
 
 /** Values that may never decrease, as they were after the last step. */
-export interface Marks {
+export interface HighWaterMarks {
   term: Term;
   commitIndex: LogIndex;
 }
 
-export function checkAlways(state: CoreState, marks: Marks): void {
-  const { trail, writes, commitIndex } = state;
+export function checkAlways(state: CoreState, marks: HighWaterMarks): void {
+  const { termIndex, writes, commitIndex } = state;
   assertThat(state.term >= marks.term, 'term never decreases');
   assertThat(commitIndex >= marks.commitIndex, 'commitIndex never decreases');
-  assertThat(commitIndex <= trail.lastIndex, 'commitIndex ≤ lastIndex');
-  assertThat(trail.baseIndex <= commitIndex, 'the base is committed');
-  assertThat(writes.durableIndex <= trail.lastIndex, 'durableIndex ≤ lastIndex');
+  assertThat(commitIndex <= termIndex.lastIndex, 'commitIndex ≤ lastIndex');
+  assertThat(termIndex.baseIndex <= commitIndex, 'the base is committed');
+  assertThat(writes.durableIndex <= termIndex.lastIndex, 'durableIndex ≤ lastIndex');
   assertThat(state.appliedIndex <= commitIndex, 'appliedIndex ≤ commitIndex');
-  assertThat(trail.lastTerm <= state.term, 'no entry is of a later term than this node');
+  assertThat(termIndex.lastTerm <= state.term, 'no entry is of a later term than this node');
   assertThat((state.role === 'leader') === (state.leader !== undefined), 'leaders lead');
   if (state.role === 'leader') {
     assertThat(state.leaderId === state.nodeId, 'a leader points at itself');
@@ -33,7 +33,7 @@ export function checkAlways(state: CoreState, marks: Marks): void {
 }
 
 export function checkAll(state: CoreState): void {
-  checkTrail(state);
+  checkTermIndex(state);
   checkWindow(state);
   checkProgress(state);
   const { configuration } = state;
@@ -46,26 +46,26 @@ export function checkAll(state: CoreState): void {
   assertThat(state.forwarded.count <= state.config.pendingReadsMax, 'forwarded reads are bounded');
 }
 
-function checkTrail(state: CoreState): void {
-  let term = state.trail.baseTerm;
-  let first = state.trail.baseIndex;
-  for (const run of state.trail.runs) {
+function checkTermIndex(state: CoreState): void {
+  let term = state.termIndex.baseTerm;
+  let first = state.termIndex.baseIndex;
+  for (const run of state.termIndex.runs) {
     assertThat(run.first > first, 'term runs ascend');
     assertThat(run.term >= term, 'terms never decrease');
-    assertThat(run.first <= state.trail.lastIndex, 'term runs lie within the log');
+    assertThat(run.first <= state.termIndex.lastIndex, 'term runs lie within the log');
     first = run.first;
     term = run.term;
   }
 }
 
 function checkWindow(state: CoreState): void {
-  const { window, trail } = state;
-  assertThat(window.nextIndex === trail.lastIndex + 1, 'the window ends where the log ends');
+  const { window, termIndex } = state;
+  assertThat(window.nextIndex === termIndex.lastIndex + 1, 'the window ends where the log ends');
   const entries = window.slice(window.firstIndex, window.nextIndex) ?? [];
   let bytes = 0;
   for (const [position, entry] of entries.entries()) {
     assertThat(entry.index === window.firstIndex + position, 'cached entries are contiguous');
-    assertThat(trail.termAt(entry.index) === entry.term, 'cached entries have the log’s terms');
+    assertThat(termIndex.termAt(entry.index) === entry.term, 'cached entries have the log’s terms');
     bytes += entryBytes(entry);
   }
   assertThat(bytes === window.bytes, 'the window counts its bytes');
@@ -78,7 +78,7 @@ function checkWindow(state: CoreState): void {
 function checkProgress(state: CoreState): void {
   const { leader, config } = state;
   if (leader === undefined) return;
-  const expected = [...memberIds(state.configuration), ...leader.farewells.keys()];
+  const expected = [...memberIds(state.configuration), ...leader.removedPeers.keys()];
   const others = expected.filter((id) => id !== state.nodeId);
   assertThat(
     others.length === leader.peers.length && others.every((id) => leader.progress.has(id)),

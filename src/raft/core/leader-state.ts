@@ -57,7 +57,7 @@ export interface LeaderState {
   peers: readonly Progress[];
   readonly progress: Map<NodeId, Progress>;
   /** Removed nodes that still get the log, and until when (members/peers.ts). */
-  readonly farewells: Map<NodeId, MonotonicMs>;
+  readonly removedPeers: Map<NodeId, MonotonicMs>;
   /**
    * When this leader steps down. Set once the loss of its vote is committed (members/departure.ts).
    */
@@ -78,7 +78,7 @@ export interface LeaderState {
   /**
    * Set while the commit index is past this node's durable index and no write ends (fitness.ts).
    */
-  overtaken: { readonly durableIndex: LogIndex; readonly sinceMs: MonotonicMs } | undefined;
+  diskStall: { readonly durableIndex: LogIndex; readonly sinceMs: MonotonicMs } | undefined;
   /** The commit index at the last heartbeat. A follower below it is lagging. */
   commitIndexAtHeartbeat: LogIndex;
   race: Race | undefined;

@@ -16,7 +16,7 @@ import { handOverIfUnfit } from './fitness.ts';
 import { broadcastRound, confirmRounds } from './heartbeat.ts';
 import { type LeaderState, PendingReads, RoundTimes, UncommittedBytes } from './leader-state.ts';
 import { entryBytes } from './log/window.ts';
-import { expireFarewells, trackMembers } from './members/peers.ts';
+import { expireRemovedPeers, trackMembers } from './members/peers.ts';
 import { isVoter } from './membership.ts';
 import { quorumValue } from './quorum.ts';
 import { addRead, failReads, wantsRound } from './read-index.ts';
@@ -30,8 +30,8 @@ import {
   sendEmptyAppend,
 } from './replication/replicate.ts';
 import {
+  decideRace,
   endSparing,
-  judgeRace,
   noteClients,
   replicateNewEntry,
   sparingDeadlineMs,
@@ -62,7 +62,7 @@ export function becomeLeader(state: CoreState): void {
   state.failedElections = 0;
   const leader = newLeaderState(state);
   trackMembers(state, leader);
-  learnVotersClocks(state, leader);
+  sampleVoterClocks(state, leader);
   state.ballot = undefined;
   state.leader = leader;
   state.endedTransfers = { term: state.term, transferId: state.lastTransferId };
@@ -82,7 +82,7 @@ function newLeaderState(state: CoreState): LeaderState {
   return {
     peers: [],
     progress: new Map(),
-    farewells: new Map(),
+    removedPeers: new Map(),
     resignsAtMs: undefined,
     ownTermIndex: state.lastIndex + 1,
     firstRound: state.round + 1,
@@ -97,7 +97,7 @@ function newLeaderState(state: CoreState): LeaderState {
     uncommitted: new UncommittedBytes(state.lastIndex + 1),
     clock: newClock(state),
     suspectSinceMs: undefined,
-    overtaken: undefined,
+    diskStall: undefined,
     commitIndexAtHeartbeat: state.commitIndex,
   };
 }
@@ -127,7 +127,7 @@ function firstTimeMs({ ballot, now }: CoreState): LogTimeMs {
  * Uses the wall clocks in the votes to make up for the leaderless time before the first command,
  * which would otherwise look old on commit.
  */
-function learnVotersClocks(state: CoreState, leader: LeaderState): void {
+function sampleVoterClocks(state: CoreState, leader: LeaderState): void {
   const { ballot } = state;
   if (ballot?.sentAtMs === undefined) return;
   for (const [nodeId, { wallMs, receivedAt }] of ballot.clocks) {
@@ -180,7 +180,7 @@ export function advanceCommit(state: CoreState, leader: LeaderState): void {
     id === state.nodeId ? state.writes.durableIndex : (leader.progress.get(id)?.matchIndex ?? 0),
   );
   if (index <= state.commitIndex) return;
-  if (state.trail.termAt(index) !== state.term) return;
+  if (state.termIndex.termAt(index) !== state.term) return;
   if (!state.commitTo(index)) return;
   leader.uncommitted.commitTo(index);
   if (wantsRound(state, leader)) broadcastRound(state, leader);
@@ -218,8 +218,8 @@ export function onAppendResponse(
   } else {
     // Backtracks in one step to the last index at which the two logs can agree (paper §5.3, end).
     const { rejectedIndex, hintIndex, hintTerm } = result;
-    const agree = state.trail.lastWithTermAtMost(hintIndex, hintTerm);
-    peer.reject(rejectedIndex, agree ?? state.trail.baseIndex - 1);
+    const agree = state.termIndex.lastWithTermAtMost(hintIndex, hintTerm);
+    peer.reject(rejectedIndex, agree ?? state.termIndex.baseIndex - 1);
   }
   replicateTo(state, peer);
   pushCommit(state, leader);
@@ -234,12 +234,12 @@ function onAccepted(
   // The node has committed entries that this log lacks, and stops when it sees that
   // (divergence.ts).
   if (matchIndex > state.lastIndex) return;
-  const news = peer.acknowledge(matchIndex);
+  const hasAdvanced = peer.acknowledge(matchIndex);
   // If the other node can continue from the log, it does not need the snapshot any more.
-  const canContinue = peer.state === 'probe' || peer.matchIndex >= state.trail.baseIndex;
+  const canContinue = peer.state === 'probe' || peer.matchIndex >= state.termIndex.baseIndex;
   if (peer.state !== 'replicate' && canContinue) peer.becomeReplicate();
-  if (!news) return;
-  judgeRace(state, leader);
+  if (!hasAdvanced) return;
+  decideRace(state, leader);
   advanceCommit(state, leader);
   continueTransfer(state, leader, peer);
 }
@@ -270,7 +270,7 @@ export function onHeartbeatResponse(
 
 function noteContact(state: CoreState, peer: Progress): void {
   peer.lastContactMs = state.nowMs;
-  peer.hasAnswered = true;
+  peer.hasResponded = true;
 }
 
 /** A peer has restarted, and may have lost entries that it had acknowledged. */
@@ -336,7 +336,7 @@ export function onLeaderTimeout(state: CoreState, leader: LeaderState): void {
   const interval = state.config.heartbeatIntervalMs;
   const missed = Math.floor((state.nowMs - leader.heartbeatDeadlineMs) / interval);
   leader.heartbeatDeadlineMs += (missed + 1) * interval;
-  expireFarewells(state, leader);
+  expireRemovedPeers(state, leader);
   evaluateClock(state, leader);
   broadcastRound(state, leader);
   handOverIfUnfit(state, leader);

@@ -19,8 +19,8 @@ export function hasQuorum(configuration: Configuration, has: (id: NodeId) => boo
 }
 
 /** How many of the healthy voters may fail, so that a majority is left. */
-export function toleranceOf(voters: readonly NodeId[], isWell: (id: NodeId) => boolean): number {
-  return voters.filter(isWell).length - majorityOf(voters.length);
+export function toleranceOf(voters: readonly NodeId[], isHealthy: (id: NodeId) => boolean): number {
+  return voters.filter(isHealthy).length - majorityOf(voters.length);
 }
 
 /** Whether an election is won, lost or undecided. Every node responds at most once. */

@@ -25,15 +25,15 @@ import {
   openElections,
 } from './election.ts';
 import {
-  heal,
+  continueRecovery,
   onAppendEntries,
   onCompacted,
-  onHealResponse,
   onHeartbeat,
+  onRecoveryIndex,
   onSnapshotInstalled,
   onSnapshotReceived,
 } from './follower.ts';
-import { checkAll, checkAlways, type Marks } from './invariants.ts';
+import { checkAll, checkAlways, type HighWaterMarks } from './invariants.ts';
 import {
   leaseUntilMs,
   onAppendResponse,
@@ -50,7 +50,7 @@ import {
 import type { LeaderState } from './leader-state.ts';
 import { amend, assessChange, beginChange, continueChange } from './members/change.ts';
 import { continueDeparture } from './members/departure.ts';
-import { bidFarewell } from './members/peers.ts';
+import { trackRemovedPeer } from './members/peers.ts';
 import {
   expireForwardedReads,
   forwardRead,
@@ -98,7 +98,7 @@ type LeaderEvent = Extract<
 
 export class RaftCore {
   readonly #state: CoreState;
-  readonly #marks: Marks;
+  readonly #marks: HighWaterMarks;
   #isOpen = false;
 
   /** `random` is uniform in [0, 1) and seeded differently on every node. */
@@ -285,7 +285,7 @@ export class RaftCore {
   /** Handles a change in the state of the local disk or of a connection. */
   #onCondition(event: ConditionEvent): void {
     const state = this.#state;
-    if (event.kind === 'room') state.lacksRoomSinceMs = event.hasRoom ? undefined : state.nowMs;
+    if (event.kind === 'room') state.lowSpaceSinceMs = event.hasSpace ? undefined : state.nowMs;
     else if (state.leader !== undefined) onPeerUnreachable(state.leader, event.peer);
     else if (event.kind === 'refused') onRefused(state, event.peer);
   }
@@ -330,7 +330,7 @@ export class RaftCore {
       case 'preVote':
         onPreVote(state, message);
         // A removed node that asks for votes has missed its removal.
-        if (leader !== undefined) bidFarewell(state, leader, message.from);
+        if (leader !== undefined) trackRemovedPeer(state, leader, message.from);
         return;
       case 'preVoteResponse':
         onPreVoteResponse(state, message);
@@ -361,7 +361,7 @@ export class RaftCore {
         else readOnLeader(state, leader, message);
         return;
       case 'readIndexResponse':
-        if (!onHealResponse(state, message)) onReadIndexResponse(state, message);
+        if (!onRecoveryIndex(state, message)) onReadIndexResponse(state, message);
         return;
     }
   }
@@ -385,7 +385,7 @@ export class RaftCore {
     state.writes.complete(writeId);
     if (state.leader !== undefined) onOwnWriteDurable(state, state.leader);
     else onOwnVoteDurable(state);
-    heal(state);
+    continueRecovery(state);
   }
 
   #onApplied(index: LogIndex): void {

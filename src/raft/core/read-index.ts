@@ -22,7 +22,7 @@ export function addRead(
 ): 'startRound' | 'wait' {
   const { reads } = leader;
   if (state.transfer !== undefined || reads.count >= state.config.pendingReadsMax) {
-    answerRead(state, read, undefined);
+    completeRead(state, read, undefined);
     return 'wait';
   }
   reads.count += 1;
@@ -82,7 +82,7 @@ export function failReads(state: CoreState, leader: LeaderState): void {
 }
 
 /** Completes one read at once, or fails it when `index` is undefined. */
-function answerRead(
+function completeRead(
   state: CoreState,
   read: number | RemoteRead,
   index: LogIndex | undefined,
@@ -114,8 +114,8 @@ export function forwardRead(state: CoreState, readId: number): void {
     state.outbox.emit({ kind: 'readFailed', readIds: [readId] });
     return;
   }
-  forwarded.gathered.push(readId);
-  if (forwarded.request === undefined) sendGathered(state);
+  forwarded.queued.push(readId);
+  if (forwarded.request === undefined) sendQueued(state);
 }
 
 export function onReadIndexResponse(state: CoreState, message: ReadIndexResponse): void {
@@ -126,7 +126,7 @@ export function onReadIndexResponse(state: CoreState, message: ReadIndexResponse
   const { readIds } = request;
   if (message.index === undefined) state.outbox.emit({ kind: 'readFailed', readIds });
   else state.outbox.emit({ kind: 'readReady', readIds, index: message.index });
-  if (forwarded.gathered.length > 0) sendGathered(state);
+  if (forwarded.queued.length > 0) sendQueued(state);
 }
 
 /**
@@ -146,22 +146,22 @@ export function expireForwardedReads(state: CoreState): void {
   if (request === undefined || state.nowMs < request.deadlineMs) return;
   state.forwarded.request = undefined;
   state.outbox.emit({ kind: 'readFailed', readIds: request.readIds });
-  if (state.forwarded.gathered.length > 0) sendGathered(state);
+  if (state.forwarded.queued.length > 0) sendQueued(state);
 }
 
 /** Fails all forwarded reads, because the leader has changed or is unknown. */
 export function failForwardedReads(state: CoreState): void {
   const { forwarded } = state;
   if (forwarded.count === 0) return;
-  const readIds = [...(forwarded.request?.readIds ?? []), ...forwarded.gathered];
+  const readIds = [...(forwarded.request?.readIds ?? []), ...forwarded.queued];
   forwarded.request = undefined;
-  forwarded.gathered = [];
+  forwarded.queued = [];
   state.outbox.emit({ kind: 'readFailed', readIds });
 }
 
-function sendGathered(state: CoreState): void {
-  const readIds = state.forwarded.gathered;
-  state.forwarded.gathered = [];
+function sendQueued(state: CoreState): void {
+  const readIds = state.forwarded.queued;
+  state.forwarded.queued = [];
   sendRequest(state, {
     requestId: state.nextRequestId(),
     readIds,

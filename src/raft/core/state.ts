@@ -10,7 +10,7 @@
 
 import { assertThat } from './assert.ts';
 import type { LeaderState } from './leader-state.ts';
-import { Trail } from './log/term-index.ts';
+import { TermIndex } from './log/term-index.ts';
 import { entryBytes, Window } from './log/window.ts';
 import { Writes } from './log/writes.ts';
 import { ConfigurationHistory } from './membership.ts';
@@ -73,7 +73,7 @@ export interface PendingChange {
   readonly deadlineMs: MonotonicMs;
   /** The entry that promotes, demotes and removes is still to be appended. */
   hasRolesToChange: boolean;
-  rollCall:
+  readinessCheck:
     | { readonly round: number; readonly index: LogIndex; readonly untilMs: MonotonicMs }
     | undefined;
 }
@@ -88,11 +88,11 @@ export interface ForwardedRequest {
 
 /** A follower's reads. One request is in flight at a time, and the rest wait for the next. */
 export class ForwardedReads {
-  gathered: number[] = [];
+  queued: number[] = [];
   request: ForwardedRequest | undefined;
 
   get count(): number {
-    return this.gathered.length + (this.request?.readIds.length ?? 0);
+    return this.queued.length + (this.request?.readIds.length ?? 0);
   }
 }
 
@@ -114,7 +114,7 @@ export class CoreState {
   role: Role = 'follower';
   leaderId: NodeId | undefined;
 
-  readonly trail: Trail;
+  readonly termIndex: TermIndex;
   readonly window: Window;
   readonly writes: Writes;
   readonly configurations: ConfigurationHistory;
@@ -150,10 +150,10 @@ export class CoreState {
   /** Cleared only when the end of the recovery is durable. Until then the node does not vote. */
   recovering: boolean;
   /** The write that ends `recovering` is in progress. */
-  isHealing = false;
+  isEndingRecovery = false;
   /** A leader's commit index since this boot. The node votes again once that much is durable. */
-  healIndex: LogIndex | undefined;
-  healRequest: { readonly requestId: number; readonly sentAtMs: MonotonicMs } | undefined;
+  recoveryIndex: LogIndex | undefined;
+  recoveryRequest: { readonly requestId: number; readonly sentAtMs: MonotonicMs } | undefined;
   /** A snapshot that is being installed. */
   installing: SnapshotMeta | undefined;
 
@@ -176,7 +176,7 @@ export class CoreState {
   /** When this node last requested a leadership transfer, for each reason. */
   readonly lastHandOverMs: Partial<Record<Unfitness, MonotonicMs>> = {};
   /** Since when this node's log has had no space for new work. */
-  lacksRoomSinceMs: MonotonicMs | undefined;
+  lowSpaceSinceMs: MonotonicMs | undefined;
   #reported: { role: Role; term: Term; leaderId: NodeId | undefined };
 
   constructor(recovered: RecoveredState, deps: CoreDeps) {
@@ -188,7 +188,7 @@ export class CoreState {
     this.term = hardState.term;
     this.vote = hardState.vote;
     this.recovering = recovered.recovering;
-    this.trail = Trail.recovered(base, recovered.termRuns, lastIndex);
+    this.termIndex = TermIndex.recovered(base, recovered.termRuns, lastIndex);
     this.window = new Window(deps.config.windowBytesMax, lastIndex - recovered.tail.length + 1);
     for (const entry of recovered.tail) this.window.append(entry, entryBytes(entry));
     assertThat(this.window.nextIndex === lastIndex + 1, 'the recovered tail ends the log');
@@ -210,7 +210,7 @@ export class CoreState {
   }
 
   get lastIndex(): LogIndex {
-    return this.trail.lastIndex;
+    return this.termIndex.lastIndex;
   }
 
   get nowMs(): MonotonicMs {
@@ -246,7 +246,7 @@ export class CoreState {
 
   append(entry: Entry, bytes: number): void {
     assertThat(entry.term <= this.term, () => `entry of term ${entry.term} in term ${this.term}`);
-    this.trail.append(entry.index, entry.term);
+    this.termIndex.append(entry.index, entry.term);
     this.window.append(entry, bytes);
     this.outbox.persistEntry(entry);
     if (entry.timeMs > this.lastTimeMs) this.lastTimeMs = entry.timeMs;
@@ -260,7 +260,7 @@ export class CoreState {
 
   truncateFrom(index: LogIndex): void {
     assertThat(index > this.commitIndex, `truncation from ${index} of committed entries`);
-    this.trail.truncateFrom(index);
+    this.termIndex.truncateFrom(index);
     this.window.truncateFrom(index);
     this.writes.truncateFrom(index);
     this.configurations.truncateFrom(index);

@@ -5,7 +5,7 @@ import type { CoreState } from './state.ts';
 import type { PeerStatus, RaftStatus } from './types.ts';
 
 export function statusOf(state: CoreState): RaftStatus {
-  const { leader, trail } = state;
+  const { leader, termIndex } = state;
   return {
     nodeId: state.nodeId,
     bootId: state.bootId,
@@ -14,10 +14,10 @@ export function statusOf(state: CoreState): RaftStatus {
     vote: state.vote,
     leaderId: state.leaderId,
     commitIndex: state.commitIndex,
-    lastIndex: trail.lastIndex,
-    lastTerm: state.trail.lastTerm,
+    lastIndex: termIndex.lastIndex,
+    lastTerm: state.termIndex.lastTerm,
     durableIndex: state.writes.durableIndex,
-    firstIndex: trail.baseIndex + 1,
+    firstIndex: termIndex.baseIndex + 1,
     appliedIndex: state.appliedIndex,
     recovering: state.recovering,
     configuration: state.configuration,
@@ -49,7 +49,7 @@ function peersOf(state: CoreState): readonly PeerStatus[] {
     nextIndex: peer.nextIndex,
     state: peer.state,
     inflightBytes: peer.inflights.bytes,
-    lastContactMs: peer.hasAnswered ? peer.lastContactMs : undefined,
+    lastContactMs: peer.hasResponded ? peer.lastContactMs : undefined,
     clockOffsetMs: leader.clock.offsetOf(peer.nodeId, state.now),
     roundTripMs: peer.roundTrip.ms,
   }));

@@ -12,7 +12,7 @@
 
 import { becomeFollower } from './become-follower.ts';
 import { isSticky, onPreVote, onPreVoteResponse, refuseVote, retryLater } from './election.ts';
-import { answerStaleLeader } from './follower.ts';
+import { respondToStaleLeader } from './follower.ts';
 import { onPeerReboot } from './leader.ts';
 import { refuseReadRequest } from './read-index.ts';
 import type { CoreState } from './state.ts';
@@ -24,7 +24,7 @@ export function admit(state: CoreState, message: Message): boolean {
   if (message.to !== state.nodeId || message.from === state.nodeId) return false;
   if (!noteBoot(state, message)) return false;
   if (message.term < state.term) {
-    answerOlder(state, message);
+    respondToOlderTerm(state, message);
     return false;
   }
   return message.term === state.term || adoptNewer(state, message);
@@ -71,11 +71,11 @@ function adoptNewer(state: CoreState, message: Message): boolean {
   }
 }
 
-function answerOlder(state: CoreState, message: Message): void {
+function respondToOlderTerm(state: CoreState, message: Message): void {
   switch (message.kind) {
     case 'appendEntries':
     case 'heartbeat':
-      answerStaleLeader(state, message);
+      respondToStaleLeader(state, message);
       return;
     case 'preVote':
       onPreVote(state, message);

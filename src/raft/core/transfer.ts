@@ -57,8 +57,8 @@ export function isElectionReleased(state: CoreState, request: RequestVote): bool
   const { endedTransfers } = state;
   // After a restart, this node does not know which heartbeats it has acknowledged.
   if (request.transferId === 0 || endedTransfers === undefined) return false;
-  const askedInTerm = request.term - 1;
-  return endedTransfers.term < askedInTerm || request.transferId > endedTransfers.transferId;
+  const transferTerm = request.term - 1;
+  return endedTransfers.term < transferTerm || request.transferId > endedTransfers.transferId;
 }
 
 /** Ends the transfer in progress, if any (T3). */
@@ -93,7 +93,7 @@ export function mostCaughtUp(
   let best: Progress | undefined;
   for (const peer of leader.peers) {
     if (!isVoter(state.configuration, peer.nodeId) || !accept(peer)) continue;
-    if (!peer.hasAnswered) continue;
+    if (!peer.hasResponded) continue;
     if (state.nowMs - peer.lastContactMs >= state.config.electionTimeoutMs) continue;
     if (best === undefined || isBetter(peer, best)) best = peer;
   }

@@ -237,7 +237,7 @@ export type RaftEvent =
   | { readonly kind: 'readIndex'; readonly readId: number }
   | { readonly kind: 'transferLeadership'; readonly to: NodeId | undefined }
   /** Whether this node's log has space for new work has changed. */
-  | { readonly kind: 'room'; readonly hasRoom: boolean }
+  | { readonly kind: 'room'; readonly hasSpace: boolean }
   /** The connection to another node broke, or a message to it was dropped. */
   | { readonly kind: 'unreachable'; readonly peer: NodeId }
   /** The process of `peer` is gone: its connections were closed, and its port refuses new ones. */

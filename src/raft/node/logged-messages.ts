@@ -3,7 +3,7 @@
 import type { Logger } from '../../base/ports.ts';
 import type { Message } from '../core/index.ts';
 
-export function tellMessage(logger: Logger, message: Message): void {
+export function logElectionMessage(logger: Logger, message: Message): void {
   const { kind: type, from, term } = message;
   if (message.kind === 'preVote' || message.kind === 'requestVote') {
     logger.debug({ type, from, term, lastIndex: message.lastLogIndex }, 'a node asks for a vote');

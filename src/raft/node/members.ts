@@ -21,11 +21,11 @@ export class RaftMembers {
   readonly #deps: RaftMembersDeps;
   readonly #viewListeners: ((view: MembersView) => void)[] = [];
   readonly #removedListeners: (() => void)[] = [];
-  #told: MembersView;
+  #notified: MembersView;
 
   constructor(deps: RaftMembersDeps) {
     this.#deps = deps;
-    this.#told = this.view();
+    this.#notified = this.view();
   }
 
   view(): MembersView {
@@ -65,8 +65,9 @@ export class RaftMembers {
   /** Called by the node when the core has handled events. */
   stepped(): void {
     const view = this.view();
-    if (view.current === this.#told.current && view.committed === this.#told.committed) return;
-    this.#told = view;
+    if (view.current === this.#notified.current && view.committed === this.#notified.committed)
+      return;
+    this.#notified = view;
     for (const listener of this.#viewListeners) listener(view);
   }
 

@@ -43,7 +43,7 @@ export interface LogStorage {
   /** False if space is low or the log may soon stall. New transactions are then refused. */
   admissionOpen(): boolean;
   /** True during preallocation: large new commands wait, to leave space for small ones. */
-  isPreparingRoom(): boolean;
+  isPreallocating(): boolean;
   /** True if too little space is free. Then no entries are kept for receivers of snapshots. */
   isSpaceLow(): boolean;
 }

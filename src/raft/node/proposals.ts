@@ -36,7 +36,7 @@ interface Proposal<Command> {
 }
 
 /** The outcome of appending an entry, which holds the first `count` commands, at least one. */
-export interface Appended {
+export interface AppendResult {
   readonly result: ProposeResult;
   readonly count: number;
 }
@@ -50,15 +50,15 @@ export interface ProposalsDeps<Command> {
   readonly wake: () => void;
   /** While this is false, everything waits until `schedule` is called. */
   readonly isReady: () => boolean;
-  readonly append: (commands: readonly Command[], bytes: number) => Appended;
+  readonly append: (commands: readonly Command[], bytes: number) => AppendResult;
   readonly refusal: (reason: DropReason) => ProposeResult;
   /** Only a leader checks load and space. Other nodes refuse with the leader's id. */
   readonly leads: () => boolean;
   readonly admissionOpen: () => boolean;
   /** Whether large commands wait for the next log segment. */
-  readonly isPreparingRoom: () => boolean;
+  readonly isPreallocating: () => boolean;
   /** Bytes that the admission queue may still append before commits must catch up. */
-  readonly admissionRoomBytes: () => number;
+  readonly admissionCapacityBytes: () => number;
   /** Whether an entry that this leader appended still waits for its commit. */
   readonly isUncommitted: (index: LogIndex) => boolean;
   /** The part of a commit that the network takes. */
@@ -82,7 +82,7 @@ interface Queue<Command> {
 }
 
 /** How often waiting large commands poll for space in the log. */
-const ROOM_CHECK_MS = 20;
+const SPACE_CHECK_MS = 20;
 /** The pause after a large command, as a multiple of the time that its commit took. */
 const REST_FACTOR = 3;
 /** Lets large transactions proceed when every commit is slow, as while a quorum is missing. */
@@ -131,7 +131,7 @@ export class Proposals<Command> {
   propose(command: Command, bytes: number, priority: Priority, done: ProposeDone): void {
     const { clock } = this.#deps;
     const queue = this.#queueOf({ priority, bytes });
-    const reason = this.#objectionTo(bytes, queue);
+    const reason = this.#refusalReason(bytes, queue);
     if (reason !== undefined) {
       const refusal = this.#deps.refusal(reason);
       clock.defer(() => done(refusal));
@@ -179,7 +179,7 @@ export class Proposals<Command> {
     while (waiting.length > 0) {
       const { result, count } = this.#append(this.#firstEntryOf(waiting));
       if (isOverloaded(result)) {
-        this.#waitForRoom(waiting, result);
+        this.#waitForCapacity(waiting, result);
         return;
       }
       waiting = waiting.slice(count);
@@ -205,7 +205,7 @@ export class Proposals<Command> {
     }
   }
 
-  #objectionTo(bytes: number, queue: Queue<Command>): DropReason | undefined {
+  #refusalReason(bytes: number, queue: Queue<Command>): DropReason | undefined {
     const { limits } = this.#deps;
     if (this.#stopped) return 'notLeader';
     if (bytes > limits.commandBytesMax) return this.#deps.leads() ? 'tooLarge' : 'notLeader';
@@ -218,10 +218,10 @@ export class Proposals<Command> {
     const isWaiting = this.#large.proposals.length > 0;
     if (!isWaiting || this.#deps.isUncommitted(this.#lastLargeIndex)) return;
     // If admission is closed, large commands are refused below instead of waiting.
-    const isPreparingRoom = this.#deps.isPreparingRoom() && this.#deps.admissionOpen();
+    const isPreallocating = this.#deps.isPreallocating() && this.#deps.admissionOpen();
     const restMs = this.#restUntilMs - this.#deps.clock.monotonicMs();
-    if (isPreparingRoom || restMs > 0) {
-      this.#tryLargeLater(isPreparingRoom ? ROOM_CHECK_MS : restMs);
+    if (isPreallocating || restMs > 0) {
+      this.#tryLargeLater(isPreallocating ? SPACE_CHECK_MS : restMs);
       return;
     }
     const { length } = this.#firstEntryOf(this.#large.proposals);
@@ -270,7 +270,7 @@ export class Proposals<Command> {
   }
 
   /** The core is at its limit. Progress commands wait until more is committed. */
-  #waitForRoom(proposals: readonly Proposal<Command>[], refusal: ProposeResult): void {
+  #waitForCapacity(proposals: readonly Proposal<Command>[], refusal: ProposeResult): void {
     this.#putBack(proposals.filter(({ priority }) => priority === 'progress'));
     for (const { priority, done } of proposals) if (priority === 'admission') done(refusal);
   }
@@ -288,11 +288,11 @@ export class Proposals<Command> {
       this.#refuse(waiting, 'admissionClosed');
       return [];
     }
-    const proposals = this.#withoutLate(waiting);
-    let roomBytes = this.#deps.admissionRoomBytes();
+    const proposals = this.#dropExpired(waiting);
+    let capacityBytes = this.#deps.admissionCapacityBytes();
     const fits = proposals.findIndex((proposal) => {
-      const without = roomBytes <= 0;
-      roomBytes -= proposal.bytes;
+      const without = capacityBytes <= 0;
+      capacityBytes -= proposal.bytes;
       return without;
     });
     if (fits === -1) return proposals;
@@ -301,7 +301,7 @@ export class Proposals<Command> {
   }
 
   /** Refuses the proposals that have waited too long. They must be in arrival order. */
-  #withoutLate(proposals: readonly Proposal<Command>[]): readonly Proposal<Command>[] {
+  #dropExpired(proposals: readonly Proposal<Command>[]): readonly Proposal<Command>[] {
     const { clock, limits } = this.#deps;
     const lateMs = clock.monotonicMs() - limits.admissionWaitMsMax;
     const inTime = proposals.findIndex(({ sinceMs }) => sinceMs >= lateMs);
@@ -317,7 +317,7 @@ export class Proposals<Command> {
   }
 
   /** If the core is at its limit, no callback runs yet. */
-  #append(entry: readonly Proposal<Command>[]): Appended {
+  #append(entry: readonly Proposal<Command>[]): AppendResult {
     const commands = entry.map(({ command }) => command);
     const appended = this.#deps.append(
       commands,

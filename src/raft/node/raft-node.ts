@@ -29,11 +29,11 @@ import {
 import { Applier } from './applier.ts';
 import type { RaftNodeConfig } from './config.ts';
 import { DispatchLease } from './lease.ts';
-import { tellMessage } from './logged-messages.ts';
+import { logElectionMessage } from './logged-messages.ts';
 import { RaftMembers } from './members.ts';
 import { Persister } from './persister.ts';
 import type { EntryBuilder, LogStorage, OpenedLog, StateMachine, Transport } from './ports.ts';
-import { type Appended, Proposals, type ProposeDone } from './proposals.ts';
+import { type AppendResult, Proposals, type ProposeDone } from './proposals.ts';
 import { Reads } from './reads.ts';
 import { HAND_OVER_MESSAGES, SelfCheck } from './self-check.ts';
 import { Snapshots } from './snapshots.ts';
@@ -77,7 +77,7 @@ export class RaftNode<Command = Uint8Array> {
   readonly #transfers: Transfers;
   readonly #timer: DeadlineTimer;
   readonly #lease: DispatchLease;
-  #toldLeaseUntilMs = 0;
+  #reportedLeaseUntilMs = 0;
   readonly #selfCheck: SelfCheck;
   #events: RaftEvent[] = [];
   #running = false;
@@ -119,9 +119,9 @@ export class RaftNode<Command = Uint8Array> {
     );
     this.#selfCheck = new SelfCheck(deps, (event) => this.#dispatch(event));
     this.#timer = new DeadlineTimer(clock, this.#observer, () => {
-      this.#selfCheck.lookAtRoom();
+      this.#selfCheck.checkSpace();
       this.#dispatch({ kind: 'timeout' });
-      this.#selfCheck.lookAtTime(this.#core.status(this.#instant()));
+      this.#selfCheck.checkTime(this.#core.status(this.#instant()));
     });
     this.#lease = new DispatchLease(this.#reading(), {
       divergenceMsMax: config.clockDivergenceMsMax,
@@ -140,8 +140,8 @@ export class RaftNode<Command = Uint8Array> {
   start(): void {
     this.#deps.transport.start({
       message: (message) => {
-        if (message.kind === 'heartbeat') this.#selfCheck.lookAtRoom();
-        if (this.#deps.logger.isDebugging?.()) tellMessage(this.#deps.logger, message);
+        if (message.kind === 'heartbeat') this.#selfCheck.checkSpace();
+        if (this.#deps.logger.isDebugging?.()) logElectionMessage(this.#deps.logger, message);
         this.#dispatch({ kind: 'receive', message });
       },
       unreachable: (peer) => this.#dispatch({ kind: 'unreachable', peer }),
@@ -157,7 +157,7 @@ export class RaftNode<Command = Uint8Array> {
   stop(): Promise<void> {
     if (this.#stopped) return Promise.resolve();
     this.#stopped = true;
-    this.#tellLease(0);
+    this.#reportLease(0);
     this.#events = [];
     this.#timer.stop();
     this.#snapshots.stop();
@@ -340,14 +340,14 @@ export class RaftNode<Command = Uint8Array> {
     return this.#flushWanted && !this.#persister.busy && !this.#stopped;
   }
 
-  #tellLease(untilMs: number): void {
-    if (untilMs === this.#toldLeaseUntilMs) return;
-    this.#toldLeaseUntilMs = untilMs;
+  #reportLease(untilMs: number): void {
+    if (untilMs === this.#reportedLeaseUntilMs) return;
+    this.#reportedLeaseUntilMs = untilMs;
     this.#observer.leaseChanged?.(untilMs);
   }
 
   #executeAll(): void {
-    this.#tellLease(this.#core.leaseUntilMs());
+    this.#reportLease(this.#core.leaseUntilMs());
     for (const effect of this.#core.drain()) this.#execute(effect);
   }
 
@@ -458,7 +458,7 @@ export class RaftNode<Command = Uint8Array> {
     for (const listener of this.#installListeners) listener(index);
   }
 
-  #append(commands: readonly Command[], bytes: number): Appended {
+  #append(commands: readonly Command[], bytes: number): AppendResult {
     const now = this.#instant();
     let count = commands.length;
     const build = (at: EntryPosition): readonly Uint8Array[] => {
@@ -558,8 +558,8 @@ export class RaftNode<Command = Uint8Array> {
       }),
       leads: () => this.#role.role === 'leader',
       admissionOpen: () => log.admissionOpen(),
-      isPreparingRoom: () => this.#role.role === 'leader' && log.isPreparingRoom(),
-      admissionRoomBytes: () =>
+      isPreallocating: () => this.#role.role === 'leader' && log.isPreallocating(),
+      admissionCapacityBytes: () =>
         config.uncommittedBytesMax - config.progressReserveBytes - this.#core.uncommittedBytes(),
       isUncommitted: (index) => this.#uncommitted.some((own) => own.index === index),
       roundTripMs: () => this.#core.quorumRoundTripMs(),
@@ -571,7 +571,7 @@ export class RaftNode<Command = Uint8Array> {
     const { clock, config } = this.#deps;
     return new Reads({
       clock,
-      ask: (readId) => this.#dispatch({ kind: 'readIndex', readId }),
+      requestReadIndex: (readId) => this.#dispatch({ kind: 'readIndex', readId }),
       waitApplied: (index, timeoutMs) => this.waitApplied(index, timeoutMs),
       retryMs: config.readRetryMs,
       roundMsMax: config.electionTimeoutMs,

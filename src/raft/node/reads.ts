@@ -22,7 +22,7 @@ interface Round {
 export interface ReadsDeps {
   readonly clock: Clock;
   /** Starts a round in the core. */
-  readonly ask: (readId: number) => void;
+  readonly requestReadIndex: (readId: number) => void;
   readonly waitApplied: (index: LogIndex, timeoutMs: number) => Promise<void>;
   readonly retryMs: number;
   /** A round whose request or response is lost is retried after this long. */
@@ -34,7 +34,7 @@ export class Reads {
   readonly #deps: ReadsDeps;
   readonly #open = new Set<Reader>();
   readonly #rounds = new Map<number, Round>();
-  #gathering: Reader[] = [];
+  #queued: Reader[] = [];
   #scheduled = false;
   #nextReadId = 1;
   #stopped = false;
@@ -64,7 +64,7 @@ export class Reads {
         }),
       };
       this.#open.add(reader);
-      this.#gather([reader]);
+      this.#enqueue([reader]);
     });
   }
 
@@ -75,14 +75,14 @@ export class Reads {
   }
 
   failed(readIds: readonly number[]): void {
-    for (const readId of readIds) this.#askAgain(this.#endRound(readId));
+    for (const readId of readIds) this.#retry(this.#endRound(readId));
   }
 
   stop(): void {
     this.#stopped = true;
     for (const round of this.#rounds.values()) round.cancel();
     this.#rounds.clear();
-    this.#gathering = [];
+    this.#queued = [];
     for (const reader of this.#open) {
       reader.cancel();
       reader.reject(new RaftNodeError('stopped', 'the node stops'));
@@ -90,8 +90,8 @@ export class Reads {
     this.#open.clear();
   }
 
-  #gather(readers: readonly Reader[]): void {
-    this.#gathering.push(...readers);
+  #enqueue(readers: readonly Reader[]): void {
+    this.#queued.push(...readers);
     if (this.#scheduled) return;
     this.#scheduled = true;
     this.#deps.clock.defer(() => {
@@ -101,15 +101,15 @@ export class Reads {
   }
 
   #startRound(): void {
-    const readers = this.#gathering.filter((reader) => this.#open.has(reader));
-    this.#gathering = [];
+    const readers = this.#queued.filter((reader) => this.#open.has(reader));
+    this.#queued = [];
     if (this.#stopped || readers.length === 0) return;
     const readId = this.#nextReadId++;
     const cancel = this.#deps.clock.after(this.#deps.roundMsMax, () => {
-      this.#gather(this.#endRound(readId));
+      this.#enqueue(this.#endRound(readId));
     });
     this.#rounds.set(readId, { readers, cancel });
-    this.#deps.ask(readId);
+    this.#deps.requestReadIndex(readId);
   }
 
   #endRound(readId: number): readonly Reader[] {
@@ -120,10 +120,10 @@ export class Reads {
     return round.readers.filter((reader) => this.#open.has(reader));
   }
 
-  #askAgain(readers: readonly Reader[]): void {
+  #retry(readers: readonly Reader[]): void {
     if (readers.length === 0 || this.#stopped) return;
     this.#deps.clock.after(this.#deps.retryMs, () => {
-      if (!this.#stopped) this.#gather(readers);
+      if (!this.#stopped) this.#enqueue(readers);
     });
   }
 

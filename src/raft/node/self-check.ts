@@ -12,29 +12,29 @@ export const HAND_OVER_MESSAGES: Readonly<Record<Unfitness, string>> = {
 };
 
 export class SelfCheck {
-  readonly #ports: { readonly log: LogStorage; readonly logger: Logger };
+  readonly #deps: { readonly log: LogStorage; readonly logger: Logger };
   readonly #dispatch: (event: RaftEvent) => void;
-  #hasRoom = true;
+  #hasSpace = true;
   #isTimeAdrift = false;
 
   constructor(
-    ports: { readonly log: LogStorage; readonly logger: Logger },
+    deps: { readonly log: LogStorage; readonly logger: Logger },
     dispatch: (event: RaftEvent) => void,
   ) {
-    this.#ports = ports;
+    this.#deps = deps;
     this.#dispatch = dispatch;
   }
 
-  lookAtRoom(): void {
-    const hasRoom = this.#ports.log.admissionOpen();
-    if (hasRoom === this.#hasRoom) return;
-    this.#hasRoom = hasRoom;
-    this.#dispatch({ kind: 'room', hasRoom });
+  checkSpace(): void {
+    const hasSpace = this.#deps.log.admissionOpen();
+    if (hasSpace === this.#hasSpace) return;
+    this.#hasSpace = hasSpace;
+    this.#dispatch({ kind: 'room', hasSpace });
   }
 
-  lookAtTime({ timeAdrift, term }: RaftStatus): void {
+  checkTime({ timeAdrift, term }: RaftStatus): void {
     if (timeAdrift && !this.#isTimeAdrift) {
-      this.#ports.logger.warn(
+      this.#deps.logger.warn(
         { term },
         'no majority of the nodes agrees on the time, or their clocks have jumped, so timeouts follow the last time in the log: check the clocks',
       );

@@ -37,14 +37,14 @@ export interface SnapshotsDeps {
   readonly limits: PinLimits & { readonly snapshotSendsMax: number };
 }
 
-interface Sending {
+interface OutgoingSnapshot {
   readonly toBoot: BootId;
   readonly pin: LogPin;
   /** Ends the wait for the stream; the transport ends it when its source is closed. */
-  giveUp: (reason: RaftNodeError) => void;
+  abort: (reason: RaftNodeError) => void;
 }
 
-interface Received {
+interface ReceivedSnapshot {
   readonly meta: SnapshotMeta;
   readonly generation: number;
   state: 'offered' | 'installing';
@@ -58,17 +58,17 @@ interface Failures {
 }
 
 /** Backoff starts after this many failures, so that a full disk is not flooded with snapshots. */
-const FAILURES_FORGIVEN = 2;
+const FAILURES_BEFORE_BACKOFF = 2;
 const BACKOFF_MS_MIN = 1_000;
 const BACKOFF_MS_MAX = 60_000;
 
 export class Snapshots {
   readonly #deps: SnapshotsDeps;
-  readonly #sending = new Map<NodeId, Sending>();
+  readonly #sending = new Map<NodeId, OutgoingSnapshot>();
   readonly #pins = new Map<NodeId, LogPin>();
   readonly #failures = new Map<NodeId, Failures>();
   #receiving = false;
-  #received: Received | undefined;
+  #received: ReceivedSnapshot | undefined;
   #stopped = false;
 
   constructor(deps: SnapshotsDeps) {
@@ -102,7 +102,7 @@ export class Snapshots {
     const earlier = this.#sending.get(to);
     if (earlier !== undefined && earlier.toBoot < toBoot) {
       this.#sending.delete(to);
-      earlier.giveUp(receiverRestarted());
+      earlier.abort(receiverRestarted());
     }
     const failures = this.#failures.get(to);
     const isBackingOff = failures?.toBoot === toBoot && clock.monotonicMs() < failures.untilMs;
@@ -111,10 +111,10 @@ export class Snapshots {
       clock.defer(() => dispatch({ kind: 'snapshotSent', to, toBoot, meta: undefined, ok: false }));
       return;
     }
-    const sending: Sending = {
+    const sending: OutgoingSnapshot = {
       toBoot,
       pin: new LogPin(this.#logReading(), limits),
-      giveUp: () => undefined,
+      abort: () => undefined,
     };
     this.#sending.set(to, sending);
     this.#pins.set(to, sending.pin);
@@ -203,7 +203,7 @@ export class Snapshots {
     this.#stopped = true;
   }
 
-  #forget(received: Received): void {
+  #forget(received: ReceivedSnapshot): void {
     if (this.#received === received) this.#received = undefined;
   }
 
@@ -216,7 +216,7 @@ export class Snapshots {
     };
   }
 
-  async #stream(to: NodeId, sending: Sending): Promise<SnapshotMeta> {
+  async #stream(to: NodeId, sending: OutgoingSnapshot): Promise<SnapshotMeta> {
     const { clock, limits, machine, transport } = this.#deps;
     const source = await machine.snapshot();
     sending.pin.index = source.meta.index;
@@ -229,7 +229,7 @@ export class Snapshots {
     const watchStall = (): void => {
       const leftMs = progressAtMs + limits.snapshotStallMsMax - clock.monotonicMs();
       if (leftMs >= 1) cancel = clock.after(leftMs, watchStall);
-      else sending.giveUp(new RaftNodeError('timeout', 'the snapshot makes no progress'));
+      else sending.abort(new RaftNodeError('timeout', 'the snapshot makes no progress'));
     };
     try {
       if (this.#sending.get(to) !== sending) throw receiverRestarted();
@@ -240,7 +240,7 @@ export class Snapshots {
       await Promise.race([
         transport.sendSnapshot(to, watched),
         new Promise<never>((_resolve, reject) => {
-          sending.giveUp = reject;
+          sending.abort = reject;
           watchStall();
         }),
       ]);
@@ -253,7 +253,7 @@ export class Snapshots {
 
   #sent(
     to: NodeId,
-    sending: Sending,
+    sending: OutgoingSnapshot,
     meta: SnapshotMeta | undefined,
     error: Error | undefined,
   ): void {
@@ -275,7 +275,7 @@ export class Snapshots {
   #noteFailure(to: NodeId, toBoot: BootId): void {
     const before = this.#failures.get(to);
     const count = before?.toBoot === toBoot ? before.count + 1 : 1;
-    const doublings = count - FAILURES_FORGIVEN - 1;
+    const doublings = count - FAILURES_BEFORE_BACKOFF - 1;
     const delayMs = doublings < 0 ? 0 : backoffMs(doublings, BACKOFF_MS_MIN, BACKOFF_MS_MAX);
     this.#failures.set(to, { toBoot, count, untilMs: this.#deps.clock.monotonicMs() + delayMs });
   }

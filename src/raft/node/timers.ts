@@ -49,15 +49,15 @@ export class DeadlineTimer {
     this.#cancel = undefined;
     const latenessMs = this.#clock.monotonicMs() - armedForMs;
     if (latenessMs <= LATE_MS) {
-      this.#look();
+      this.#checkDeadline();
       return;
     }
     this.#observer.timerLate(latenessMs);
     // The timer still counts as set, so that events handled meanwhile set no second one.
-    this.#clock.defer(() => this.#look());
+    this.#clock.defer(() => this.#checkDeadline());
   }
 
-  #look(): void {
+  #checkDeadline(): void {
     if (this.#stopped) return;
     this.#armedForMs = undefined;
     const deadlineMs = this.#deadlineMs;

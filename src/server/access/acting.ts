@@ -2,12 +2,12 @@
 // scope are hidden.
 
 import { newGid } from '../../base/gid.ts';
-import { objectionTo } from '../../engine/authorization/index.ts';
+import { denialOfOperation } from '../../engine/authorization/index.ts';
 import {
   type Actor,
-  type Asker,
   isOwnGid,
   type OperationRequest,
+  type Requester,
 } from '../../engine/commands/index.ts';
 import type { Coordinator } from '../../engine/operations/index.ts';
 import type { LocalReplica } from '../../engine/replica/index.ts';
@@ -23,19 +23,19 @@ export function newGidFor({ gidPrefix = '' }: Actor): string {
 export function actingAs(
   engine: Coordinator,
   replica: LocalReplica | undefined,
-  asker: Asker,
+  requester: Requester,
 ): Coordinator {
-  const { actor } = asker;
-  const signed = (request: OperationRequest): OperationRequest => {
+  const { actor } = requester;
+  const withRequester = (request: OperationRequest): OperationRequest => {
     // dtm's forceStop brings its own reason.
     const reason =
-      asker.reason === '' && request.kind === 'forceStop' ? request.reason : asker.reason;
-    return replica?.admin.signed(request, { actor, reason }) ?? request;
+      requester.reason === '' && request.kind === 'forceStop' ? request.reason : requester.reason;
+    return replica?.admin.withRequester(request, { actor, reason }) ?? request;
   };
   return {
     execute: (request, timeoutMs) => {
-      const message = objectionTo(request, actor);
-      if (message === undefined) return engine.execute(signed(request), timeoutMs);
+      const message = denialOfOperation(request, actor);
+      if (message === undefined) return engine.execute(withRequester(request), timeoutMs);
       return Promise.resolve({
         kind: 'applied',
         result: { kind: 'error', code: 'FORBIDDEN', message },

@@ -62,7 +62,7 @@ export function isSecure({ socket, headers }: Arrival): boolean {
   return socket instanceof TLSSocket || headers['x-forwarded-proto'] === 'https';
 }
 
-export function isOfBrowser({ headers }: Arrival): boolean {
+export function isFromBrowser({ headers }: Arrival): boolean {
   // No page can call gRPC, but a service may pass on the headers of its own client as metadata.
   if (headers[':path'] !== undefined) return false;
   if (headers.origin !== undefined || headers['sec-fetch-site'] !== undefined) return true;
@@ -77,7 +77,7 @@ export function isOfBrowser({ headers }: Arrival): boolean {
  * change something. For these, `mustProve` makes a page foreign unless its `Referer` shows
  * otherwise.
  */
-export function isOfForeignPage({ headers }: Arrival, mustProve: boolean): boolean {
+export function isCrossSite({ headers }: Arrival, mustProve: boolean): boolean {
   const { host, origin, referer = '', 'sec-fetch-site': site } = headers;
   // This also holds behind a proxy that changes the host.
   if (site === 'same-origin') return false;
@@ -87,7 +87,7 @@ export function isOfForeignPage({ headers }: Arrival, mustProve: boolean): boole
 }
 
 /** Why a request is not from a local process. Undefined does not prove that it is (locals.ts). */
-export function strangenessOf(arrival: Arrival): string | undefined {
+export function nonLocalReasonOf(arrival: Arrival): string | undefined {
   const { headers } = arrival;
   if (!isLoopback(peerOf(arrival))) return `it came from ${peerOf(arrival)}`;
   if (mayHideHeaders(arrival)) return 'it has too many headers to check them';

@@ -4,17 +4,17 @@
 
 import { networkOf } from '../../base/ip.ts';
 import type { Logger } from '../../base/ports.ts';
-import { Buckets } from '../../base/token-buckets.ts';
+import { TokenBuckets } from '../../base/token-buckets.ts';
 import type { Actor, AuditEvent } from '../../engine/commands/index.ts';
 
-export interface Sighting {
+export interface AccessEvent {
   readonly action: 'access.deny' | 'audit.omit' | 'login.begin' | 'login.end' | 'payload.read';
   readonly subject: string;
   /** The error code of a denial. */
   readonly code?: string;
 }
 
-interface AuditThrottlePorts {
+interface AuditThrottleDeps {
   /** Resolves to whether the event is in the audit log. */
   readonly record: (actor: Actor, auditEvent: AuditEvent) => Promise<boolean>;
   readonly nowMs: () => number;
@@ -24,40 +24,40 @@ interface AuditThrottlePorts {
 const PERIOD_MS = 12 * 3_600_000;
 
 export class AuditThrottle {
-  readonly #ports: AuditThrottlePorts;
-  readonly #repeats = new Buckets(1, 60_000);
-  readonly #ofClients = new Buckets(60, PERIOD_MS);
-  readonly #ofKinds = new Buckets(240, PERIOD_MS);
-  readonly #reveals = new Buckets(1_000, PERIOD_MS);
-  readonly #lines = new Buckets(60, 60_000);
+  readonly #deps: AuditThrottleDeps;
+  readonly #repeats = new TokenBuckets(1, 60_000);
+  readonly #perClient = new TokenBuckets(60, PERIOD_MS);
+  readonly #perKind = new TokenBuckets(240, PERIOD_MS);
+  readonly #payloadReads = new TokenBuckets(1_000, PERIOD_MS);
+  readonly #lines = new TokenBuckets(60, 60_000);
   readonly #omitted = new Map<string, number>();
 
-  constructor(ports: AuditThrottlePorts) {
-    this.#ports = ports;
+  constructor(deps: AuditThrottleDeps) {
+    this.#deps = deps;
   }
 
   /** The record is not awaited, so that a node without a quorum still responds. */
-  saw(actor: Actor, { action, subject, code }: Sighting): void {
-    const nowMs = this.#ports.nowMs();
+  audit(actor: Actor, { action, subject, code }: AccessEvent): void {
+    const nowMs = this.#deps.nowMs();
     const { method, name, address } = actor;
-    const isStranger = actor.roles.length === 0;
-    const kind = isStranger && action === 'access.deny' ? 'stranger' : action;
-    const client = `${kind} ${isStranger ? networkOf(address) : `${method} ${name}`}`;
+    const hasNoRole = actor.roles.length === 0;
+    const kind = hasNoRole && action === 'access.deny' ? 'stranger' : action;
+    const client = `${kind} ${hasNoRole ? networkOf(address) : `${method} ${name}`}`;
     const isNew = this.#repeats.take(`${client} ${address} ${code ?? ''} ${subject}`, nowMs) === 0;
     if (isNew && this.#lines.take(kind, nowMs) === 0) {
-      this.#ports.logger.info(
+      this.#deps.logger.info(
         { type: action, actor: name, address, subject, code },
         'an access was audited',
       );
     }
-    if (!isNew || this.#ofClients.take(client, nowMs) > 0 || this.#ofKinds.take(kind, nowMs) > 0) {
+    if (!isNew || this.#perClient.take(client, nowMs) > 0 || this.#perKind.take(kind, nowMs) > 0) {
       this.#omit(kind, 1);
       return;
     }
     const omitted = this.#omitted.get(kind) ?? 0;
     this.#omitted.delete(kind);
     const outcome = action === 'access.deny' ? ({ outcome: 'denied' } as const) : {};
-    void this.#ports
+    void this.#deps
       .record(actor, { action, subject, after: { code, omitted }, ...outcome })
       .catch(() => false)
       .then((isRecorded) => {
@@ -66,14 +66,14 @@ export class AuditThrottle {
   }
 
   /** Every payload read on /v1 is audited, so it is rate-limited. Returns the wait, or 0. */
-  takeReveal(): number {
-    return this.#reveals.take('', this.#ports.nowMs());
+  takePayloadRead(): number {
+    return this.#payloadReads.take('', this.#deps.nowMs());
   }
 
   /** Whether an anonymous change gets a record. If not, it is counted: dtm would not refuse it. */
   takeRecord(actor: Actor, operation: string): boolean {
-    if (this.#ofKinds.take(operation, this.#ports.nowMs()) === 0) return true;
-    this.saw(actor, { action: 'audit.omit', subject: operation });
+    if (this.#perKind.take(operation, this.#deps.nowMs()) === 0) return true;
+    this.audit(actor, { action: 'audit.omit', subject: operation });
     return false;
   }
 

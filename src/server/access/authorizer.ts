@@ -9,21 +9,21 @@
 
 import { networkOf } from '../../base/ip.ts';
 import { itemsOf } from '../../base/parse.ts';
-import { Buckets } from '../../base/token-buckets.ts';
+import { TokenBuckets } from '../../base/token-buckets.ts';
 import { recordNote } from '../../engine/admin/index.ts';
-import { type Actor, lackOf, may } from '../../engine/commands/index.ts';
+import { type Actor, hasPermission, permissionDenial } from '../../engine/commands/index.ts';
 import type { Coordinator } from '../../engine/operations/index.ts';
 import type { LocalReplica } from '../../engine/replica/index.ts';
 import type { Config, LiveSettings } from '../config/index.ts';
 import type { Arrival, Permit, Refusal, RouteRule, Verdict } from '../listener/access-control.ts';
 import { actingAs } from './acting.ts';
 import { AddressLists } from './address-lists.ts';
-import { hasTwoHosts, isKnownHost, isOfBrowser, isOfForeignPage } from './arrival.ts';
+import { hasTwoHosts, isCrossSite, isFromBrowser, isKnownHost } from './arrival.ts';
 import { AuditThrottle } from './audit-throttle.ts';
 import type { Identity } from './credentials.ts';
-import { ANONYMOUS, type Found, Identities } from './identities.ts';
-import { Locals } from './locals.ts';
-import type { ProviderPorts } from './provider.ts';
+import { ANONYMOUS, type Authentication, Identities } from './identities.ts';
+import { LocalAdmins } from './locals.ts';
+import type { ProviderDeps } from './provider.ts';
 import { derived, hashOf, secretOfCookie } from './secrets.ts';
 import type { OwnerCheck } from './socket-owners.ts';
 
@@ -38,34 +38,37 @@ function forbidden(message: string): Refusal {
 }
 
 function ratesOf({ security }: Config) {
-  const { actorRequestsPerSecond: ofActor, addressRequestsPerSecond: ofAddress } = security;
-  if (ofActor + ofAddress === 0) return undefined;
-  return { actors: new Buckets(ofActor, 1_000), addresses: new Buckets(ofAddress, 1_000) };
+  const { actorRequestsPerSecond: actorRate, addressRequestsPerSecond: addressRate } = security;
+  if (actorRate + addressRate === 0) return undefined;
+  return {
+    actors: new TokenBuckets(actorRate, 1_000),
+    addresses: new TokenBuckets(addressRate, 1_000),
+  };
 }
 
 export class Authorizer {
   readonly identities: Identities;
   readonly auditThrottle: AuditThrottle;
-  readonly #ports: ProviderPorts;
-  readonly #locals: Locals;
+  readonly #deps: ProviderDeps;
+  readonly #locals: LocalAdmins;
   readonly #isStrict: boolean;
   readonly #hosts: readonly string[];
   readonly #lists: () => AddressLists;
   readonly #rates: () => ReturnType<typeof ratesOf>;
   #replica: LocalReplica | undefined;
 
-  constructor(settings: LiveSettings, ports: ProviderPorts & { readonly checkOwner: OwnerCheck }) {
+  constructor(settings: LiveSettings, deps: ProviderDeps & { readonly checkOwner: OwnerCheck }) {
     const { profile, allowedHosts } = settings.started.security;
-    this.#ports = ports;
+    this.#deps = deps;
     this.#isStrict = profile === 'strict';
     this.#hosts = itemsOf(allowedHosts.toLowerCase());
     this.#lists = settings.derive((config) => new AddressLists(config));
     this.#rates = settings.derive(ratesOf);
-    this.#locals = new Locals(settings.started, ports.checkOwner);
-    this.identities = new Identities(settings, () => this.#replica, ports, this.#locals);
+    this.#locals = new LocalAdmins(settings.started, deps.checkOwner);
+    this.identities = new Identities(settings, () => this.#replica, deps, this.#locals);
     this.auditThrottle = new AuditThrottle({
-      logger: ports.logger,
-      nowMs: () => ports.clock.monotonicMs(),
+      logger: deps.logger,
+      nowMs: () => deps.clock.monotonicMs(),
       record: async (actor, auditEvent) =>
         (await this.#replica?.admin.propose(recordNote, auditEvent, { actor }))?.kind === 'done',
     });
@@ -82,19 +85,16 @@ export class Authorizer {
     const address = this.#lists().clientOf(arrival);
     if (rule.needs === 'probe') return actorAt(address, ANONYMOUS);
     if (rule.isV1 && this.#dependsOnOwner(rule, arrival, address)) {
-      const looking = this.#locals.lookUp(arrival);
-      if (looking !== undefined) return looking.then(() => this.decide(rule, arrival));
+      const lookup = this.#locals.lookUp(arrival);
+      if (lookup !== undefined) return lookup.then(() => this.decide(rule, arrival));
     }
     const found =
       this.#refusalOfSource(rule, arrival, address) ?? this.#identify(rule, arrival, address);
-    if (!(found instanceof Promise)) return this.#judge(rule, arrival, address, found);
+    if (!(found instanceof Promise)) return this.#authorize(rule, arrival, address, found);
     return found
-      .then((late) => this.#judge(rule, arrival, address, late))
+      .then((late) => this.#authorize(rule, arrival, address, late))
       .catch((error: unknown): Refusal => {
-        this.#ports.logger.error(
-          { err: error },
-          'an error occurred while credentials were checked',
-        );
+        this.#deps.logger.error({ err: error }, 'an error occurred while credentials were checked');
         return { code: 'INTERNAL', message: 'internal error' };
       });
   }
@@ -104,8 +104,8 @@ export class Authorizer {
     if (needs === undefined) return forbidden(`${name} has no rule of access`);
     if (needs === 'probe' || needs === 'nothing' || needs === 'credentials') return undefined;
     if (actor.method === 'anonymous' && isOpen && !this.#isStrict) return undefined;
-    const lack = lackOf(actor, needs);
-    return lack === undefined ? undefined : forbidden(lack);
+    const denial = permissionDenial(actor, needs);
+    return denial === undefined ? undefined : forbidden(denial);
   }
 
   /** Routine anonymous requests, and changes without an audit record, go to the leader unsigned. */
@@ -124,15 +124,15 @@ export class Authorizer {
   }
 
   /** Audits the response if it is a denial. Handlers and the leader deny, too. */
-  answered({ rule, actor }: Permit, code: string | undefined): void {
+  onResponse({ rule, actor }: Permit, code: string | undefined): void {
     if (code === 'FORBIDDEN' || code === 'UNAUTHENTICATED') {
-      this.auditThrottle.saw(actor, { action: 'access.deny', subject: rule.name, code });
+      this.auditThrottle.audit(actor, { action: 'access.deny', subject: rule.name, code });
     }
   }
 
   /** Whether the request that opened a stream of /v1 would still be accepted. */
-  stillStands(actor: Actor, arrival: Arrival): boolean {
-    if (!this.identities.credentials.stands(actor)) return false;
+  isStillAllowed(actor: Actor, arrival: Arrival): boolean {
+    if (!this.identities.credentials.isValid(actor)) return false;
     // A stream that a new list shuts out is ended, unless its owner turns out to be trusted.
     const lists = this.#lists();
     return this.#reachesV1(lists, arrival) || this.#locals.lookUp(arrival) !== undefined;
@@ -149,7 +149,7 @@ export class Authorizer {
   }
 
   #reachesV1(lists: AddressLists, arrival: Arrival): boolean {
-    return lists.admits(lists.clientOf(arrival)) || this.#locals.objectionTo(arrival) === undefined;
+    return lists.admits(lists.clientOf(arrival)) || this.#locals.denialOf(arrival) === undefined;
   }
 
   /** A local client is an admin, and is exempt from the address lists and the rates. */
@@ -180,7 +180,7 @@ export class Authorizer {
       };
     }
     const isHarmless = !rule.isChange && (rule.isOpen || rule.needs === 'nothing');
-    if (!isHarmless && isOfBrowser(arrival) && isOfForeignPage(arrival, rule.isChange)) {
+    if (!isHarmless && isFromBrowser(arrival) && isCrossSite(arrival, rule.isChange)) {
       return forbidden(
         'the request came from a foreign web page, or from a browser that does not name its page',
       );
@@ -188,23 +188,27 @@ export class Authorizer {
     return undefined;
   }
 
-  #identify(rule: RouteRule, arrival: Arrival, address: string): Found | Promise<Found> {
+  #identify(
+    rule: RouteRule,
+    arrival: Arrival,
+    address: string,
+  ): Authentication | Promise<Authentication> {
     if (rule.needs === 'nothing') return ANONYMOUS;
     return rule.isOpen && !this.#isStrict
       ? this.identities.optional(arrival, address)
       : this.identities.required(arrival, address, rule.isV1);
   }
 
-  #judge(rule: RouteRule, arrival: Arrival, address: string, found: Found): Verdict {
+  #authorize(rule: RouteRule, arrival: Arrival, address: string, found: Authentication): Verdict {
     const actor = actorAt(address, 'code' in found ? ANONYMOUS : found);
     const refusal =
       'code' in found
         ? found
         : (this.#refusalByRate(rule, arrival, actor) ??
           this.refusalByRole(rule, actor) ??
-          this.#refusalOfForgery(rule, arrival, actor));
-    if (refusal !== undefined) this.answered({ rule, actor }, refusal.code);
-    const { logger } = this.#ports;
+          this.#refusalOfCsrf(rule, arrival, actor));
+    if (refusal !== undefined) this.onResponse({ rule, actor }, refusal.code);
+    const { logger } = this.#deps;
     if (logger.isDebugging?.())
       logger.debug(
         { subject: rule.name, actor: actor.name, type: actor.method, address, code: refusal?.code },
@@ -220,10 +224,10 @@ export class Authorizer {
     const isAnonymous = method === 'anonymous';
     if (
       rule.isV1 &&
-      (isAnonymous ? this.identities.isLocal(arrival) : may(actor, 'security:admin'))
+      (isAnonymous ? this.identities.isLocal(arrival) : hasPermission(actor, 'security:admin'))
     )
       return undefined;
-    const nowMs = this.#ports.clock.monotonicMs();
+    const nowMs = this.#deps.clock.monotonicMs();
     // An actor that is over its own rate limit does not consume the limit of its address.
     const ownMs = isAnonymous ? 0 : rates.actors.take(`${method} ${name}`, nowMs);
     const retryAfterMs = ownMs > 0 ? ownMs : rates.addresses.take(networkOf(address), nowMs);
@@ -238,12 +242,12 @@ export class Authorizer {
   }
 
   /** A foreign page can get this far by DNS rebinding, or in an old browser. */
-  #refusalOfForgery(rule: RouteRule, arrival: Arrival, actor: Actor): Refusal | undefined {
+  #refusalOfCsrf(rule: RouteRule, arrival: Arrival, actor: Actor): Refusal | undefined {
     if (!rule.isChange) return undefined;
     if (
       actor.method === 'anonymous' &&
       rule.isOpen &&
-      isOfBrowser(arrival) &&
+      isFromBrowser(arrival) &&
       !isKnownHost(arrival, this.#hosts)
     ) {
       return forbidden(

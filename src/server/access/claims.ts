@@ -8,7 +8,7 @@ type Claims = Readonly<Record<string, unknown>>;
  * Claims that are space-separated lists: OAuth's and Entra's. Elsewhere, a group name may have
  * spaces.
  */
-const SPACED = ['scope', 'scp'];
+const SPACE_SEPARATED = ['scope', 'scp'];
 
 function claimAt(claims: Claims, path: string): unknown {
   // The name of a claim may be a URL, whose dots are not path separators.
@@ -20,26 +20,28 @@ function fieldOf(value: unknown, key: string): unknown {
 }
 
 /** Undefined if the provider omits the claim. Cognito sends it as a string. */
-function isVerified({ email_verified: said }: Claims): boolean | undefined {
-  return said === undefined ? undefined : said === true || said === 'true';
+function isVerified({ email_verified: claim }: Claims): boolean | undefined {
+  return claim === undefined ? undefined : claim === true || claim === 'true';
 }
 
 export function groupsOf(claims: Claims, path: string): readonly unknown[] {
   // At many providers, people can enter any address as their own.
   if (path === 'email' && isVerified(claims) !== true) return [];
   const values = claimAt(claims, path);
-  return SPACED.includes(path) && typeof values === 'string' ? values.split(' ') : [values].flat();
+  return SPACE_SEPARATED.includes(path) && typeof values === 'string'
+    ? values.split(' ')
+    : [values].flat();
 }
 
 export function nameOf(claims: Claims, path: string): string {
-  const isBelieved =
+  const isTrusted =
     path === '' ? isVerified(claims) === true : path !== 'email' || isVerified(claims) !== false;
-  const name = isBelieved ? claimAt(claims, path || 'email') : undefined;
+  const name = isTrusted ? claimAt(claims, path || 'email') : undefined;
   return typeof name === 'string' && name !== '' ? name : String(claims['sub']);
 }
 
 /** Which of the claims that a login needs are present. */
-export function suppliesOf(
+export function claimsPresent(
   claims: Claims,
   { jwtRolesClaim, jwtNameClaim }: Config['security'],
 ): { readonly hasRoles: boolean; readonly hasName: boolean } {

@@ -24,7 +24,7 @@ export class Credentials {
   readonly #jwtGrants: readonly Grant[];
   readonly #certified = new WeakMap<Socket, Identity | undefined>();
   /** These three maps are keyed by the hash of the secret. */
-  readonly #ofSettings = new Map<string, Identity>();
+  readonly #adminTokens = new Map<string, Identity>();
   readonly #tokens = new Map<string, Identity>();
   readonly #logins = new Map<string, Identity>();
 
@@ -34,7 +34,7 @@ export class Credentials {
     this.#grants = grantsOf(security.certificateRoles);
     this.#jwtGrants = grantsOf(security.jwtRoles);
     for (const secretHash of itemsOf(security.adminToken).map(hashOf)) {
-      this.#ofSettings.set(secretHash, {
+      this.#adminTokens.set(secretHash, {
         method: 'token',
         name: BOOTSTRAP_NAME,
         roles: ['admin'],
@@ -81,13 +81,13 @@ export class Credentials {
   }
 
   token(hash: string): Identity | undefined {
-    const found = this.#ofSettings.get(hash) ?? this.#tokens.get(hash);
+    const found = this.#adminTokens.get(hash) ?? this.#tokens.get(hash);
     return found === undefined || this.#hasExpired(found) ? undefined : found;
   }
 
   login(hash: string): Identity | undefined {
     const found = this.#logins.get(hash);
-    return found !== undefined && this.stands(found) ? found : undefined;
+    return found !== undefined && this.isValid(found) ? found : undefined;
   }
 
   /** Undefined: the connection has no verified certificate, or the settings give it no role. */
@@ -111,7 +111,7 @@ export class Credentials {
     return this.#certified.get(socket);
   }
 
-  stands(identity: Identity): boolean {
+  isValid(identity: Identity): boolean {
     const { secretHash, loginHash } = identity;
     return (
       !this.#hasExpired(identity) &&

@@ -2,18 +2,18 @@
 // Wrong credentials cause bounded work.
 
 import { networkOf } from '../../base/ip.ts';
-import { Buckets } from '../../base/token-buckets.ts';
+import { TokenBuckets } from '../../base/token-buckets.ts';
 import type { LocalReplica } from '../../engine/replica/index.ts';
 import type { LiveSettings } from '../config/index.ts';
 import type { Arrival, Refusal } from '../listener/access-control.ts';
 import { isCallOfNode } from '../participants/http/call-headers.ts';
 import { Credentials, type Identity } from './credentials.ts';
-import { type Invalid, invalid, Jwts, NOT_VALID } from './jwt.ts';
-import type { Locals } from './locals.ts';
-import type { ProviderPorts } from './provider.ts';
+import { type InvalidCredentials, invalid, Jwts, NOT_VALID } from './jwt.ts';
+import type { LocalAdmins } from './locals.ts';
+import type { ProviderDeps } from './provider.ts';
 import { hashOf, secretOfAuthorization, secretOfCookie, TOKEN_PREFIX } from './secrets.ts';
 
-export type Found = Identity | Refusal;
+export type Authentication = Identity | Refusal;
 
 export const ANONYMOUS: Identity = { method: 'anonymous', name: 'anonymous', roles: [] };
 const LOCAL: Identity = { method: 'local', name: 'local', roles: ['admin'] };
@@ -28,34 +28,34 @@ const LOGGED_PER_MINUTE_MAX = 600;
 export class Identities {
   readonly credentials: Credentials;
   readonly jwts: Jwts;
-  readonly #locals: Locals;
+  readonly #locals: LocalAdmins;
   /** Why no client is an admin without credentials. */
   readonly #noLocalAdmins: string | undefined;
-  readonly #clock: ProviderPorts['clock'];
-  readonly #logger: ProviderPorts['logger'];
-  readonly #logged = new Buckets(LOGGED_PER_MINUTE_MAX, 60_000);
+  readonly #clock: ProviderDeps['clock'];
+  readonly #logger: ProviderDeps['logger'];
+  readonly #logged = new TokenBuckets(LOGGED_PER_MINUTE_MAX, 60_000);
   readonly #replica: () => LocalReplica | undefined;
-  readonly #failures: () => Buckets;
+  readonly #failures: () => TokenBuckets;
   readonly #waiting = new Map<string, number>();
   #waitingCount = 0;
 
   constructor(
     settings: LiveSettings,
     replica: () => LocalReplica | undefined,
-    ports: ProviderPorts,
-    locals: Locals,
+    deps: ProviderDeps,
+    locals: LocalAdmins,
   ) {
-    this.credentials = new Credentials(settings.started, () => ports.clock.wallMs());
-    this.jwts = new Jwts(settings.started, ports);
+    this.credentials = new Credentials(settings.started, () => deps.clock.wallMs());
+    this.jwts = new Jwts(settings.started, deps);
     const { profile, localAdmins } = settings.started.security;
     if (profile === 'strict') this.#noLocalAdmins = 'security.profile is strict';
     else if (localAdmins === 'none') this.#noLocalAdmins = 'security.localAdmins is none';
     this.#locals = locals;
-    this.#clock = ports.clock;
-    this.#logger = ports.logger;
+    this.#clock = deps.clock;
+    this.#logger = deps.logger;
     this.#replica = replica;
     this.#failures = settings.derive(
-      ({ security }) => new Buckets(security.failedLoginsPerMinute, 60_000),
+      ({ security }) => new TokenBuckets(security.failedLoginsPerMinute, 60_000),
     );
   }
 
@@ -64,7 +64,7 @@ export class Identities {
   }
 
   isLocal(arrival: Arrival): boolean {
-    return this.hasLocalAdmins && this.#locals.objectionTo(arrival) === undefined;
+    return this.hasLocalAdmins && this.#locals.denialOf(arrival) === undefined;
   }
 
   /**
@@ -72,13 +72,13 @@ export class Identities {
    * proxy, are ignored. But one of our tokens must be valid, so that its owner learns of a mistake
    * before the routes are closed.
    */
-  optional(arrival: Arrival, address: string): Found | Promise<Found> {
+  optional(arrival: Arrival, address: string): Authentication | Promise<Authentication> {
     const { authorization } = arrival.headers;
     const otherwise = this.#certified(arrival) ?? ANONYMOUS;
     if (authorization === undefined) return otherwise;
     const secret = secretOfAuthorization(authorization);
     if (secret.startsWith(TOKEN_PREFIX)) return this.#bySecret(secret, address);
-    const orOtherwise = (found: Found): Identity =>
+    const orOtherwise = (found: Authentication): Identity =>
       'code' in found || found.roles.length === 0 ? otherwise : found;
     const known = this.#known(hashOf(secret));
     if (known !== undefined || !this.jwts.isPlausible(secret))
@@ -86,7 +86,11 @@ export class Identities {
     return this.attempt(address, () => this.jwts.verify(secret)).then(orOtherwise);
   }
 
-  required(arrival: Arrival, address: string, takesCookie: boolean): Found | Promise<Found> {
+  required(
+    arrival: Arrival,
+    address: string,
+    takesCookie: boolean,
+  ): Authentication | Promise<Authentication> {
     const { authorization } = arrival.headers;
     if (authorization !== undefined)
       return this.#bySecret(secretOfAuthorization(authorization), address);
@@ -95,8 +99,8 @@ export class Identities {
     const found =
       login() ?? this.#certified(arrival) ?? (this.isLocal(arrival) ? LOCAL : undefined);
     if (found !== undefined) return found;
-    if (cookie !== undefined) return this.attempt(address, () => this.#whenCurrent(login));
-    const because = this.#noLocalAdmins ?? this.#locals.objectionTo(arrival) ?? '';
+    if (cookie !== undefined) return this.attempt(address, () => this.#findAfterCatchUp(login));
+    const because = this.#noLocalAdmins ?? this.#locals.denialOf(arrival) ?? '';
     return {
       code: 'UNAUTHENTICATED',
       message: `this request needs a token or other credentials, because ${because}; use security.adminToken, or have an admin run "assent token create"`,
@@ -107,7 +111,10 @@ export class Identities {
    * Runs a costly check, unless the address has failed too often. Known credentials skip this, so a
    * client with an old token cannot lock out its neighbours.
    */
-  async attempt(address: string, check: () => Promise<Found | Invalid>): Promise<Found> {
+  async attempt(
+    address: string,
+    check: () => Promise<Authentication | InvalidCredentials>,
+  ): Promise<Authentication> {
     const client = networkOf(address);
     const retryAfterMs = this.#failures().waitMs(client, this.#clock.monotonicMs());
     if (retryAfterMs > 0) {
@@ -148,11 +155,11 @@ export class Identities {
     return this.credentials.token(hash) ?? this.jwts.known(hash);
   }
 
-  #bySecret(secret: string, address: string): Found | Promise<Found> {
+  #bySecret(secret: string, address: string): Authentication | Promise<Authentication> {
     const hash = hashOf(secret);
     const check = () =>
       secret.startsWith(TOKEN_PREFIX)
-        ? this.#whenCurrent(() => this.credentials.token(hash))
+        ? this.#findAfterCatchUp(() => this.credentials.token(hash))
         : this.jwts.verify(secret);
     return this.#known(hash) ?? this.attempt(address, check);
   }
@@ -166,7 +173,7 @@ export class Identities {
   }
 
   /** The token or the login may be so new that this node has not applied it yet. */
-  async #whenCurrent(find: () => Identity | undefined): Promise<Found> {
+  async #findAfterCatchUp(find: () => Identity | undefined): Promise<Authentication> {
     const read = await this.#replica()?.coordinator.readNewest(async () => find());
     if (read === undefined)
       return { code: 'STARTING', message: 'the node is starting', retryAfterMs: RETRY_MS };

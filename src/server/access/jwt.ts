@@ -10,16 +10,16 @@ import { decodeProtectedHeader } from 'jose/decode/protected_header';
 import { decodeJwt } from 'jose/jwt/decode';
 import { jwtVerify } from 'jose/jwt/verify';
 import { messageOf } from '../../base/errors.ts';
-import { Recent } from '../../base/token-buckets.ts';
+import { RecentCache } from '../../base/token-buckets.ts';
 import { type Grant, grantsOf } from '../config/access-lists.ts';
 import type { Config } from '../config/index.ts';
 import { shown } from '../config/values.ts';
 import { RESPONSE_BYTES_MAX } from '../egress/index.ts';
 import type { Refusal } from '../listener/access-control.ts';
 import { wellFormed } from '../listener/text.ts';
-import { groupsOf, mergedClaims, nameOf, suppliesOf } from './claims.ts';
+import { claimsPresent, groupsOf, mergedClaims, nameOf } from './claims.ts';
 import { type Identity, rolesOf } from './credentials.ts';
-import { documentOf, PROVIDER_DOWN, Provider, type ProviderPorts } from './provider.ts';
+import { documentOf, PROVIDER_DOWN, Provider, type ProviderDeps } from './provider.ts';
 import { derived, hashOf } from './secrets.ts';
 
 /** The refusal is the same for every cause, so that it gives a forger no oracle. */
@@ -29,11 +29,11 @@ export const NOT_VALID: Refusal = {
 };
 
 /** `Identities.attempt` logs the reason, and sends the client only `NOT_VALID`. */
-export interface Invalid extends Refusal {
+export interface InvalidCredentials extends Refusal {
   readonly reason: string;
 }
 
-export function invalid(reason: string): Invalid {
+export function invalid(reason: string): InvalidCredentials {
   return { ...NOT_VALID, reason };
 }
 
@@ -47,32 +47,34 @@ const CHECKED_MS = 60_000;
 
 export class Jwts {
   readonly #security: Config['security'];
-  readonly #ports: ProviderPorts;
+  readonly #deps: ProviderDeps;
   readonly #provider: Provider;
   readonly #grants: readonly Grant[];
-  readonly #checked = new Recent<{ readonly identity: Identity; readonly untilMs: number }>(2_000);
+  readonly #checked = new RecentCache<{ readonly identity: Identity; readonly untilMs: number }>(
+    2_000,
+  );
 
-  constructor(config: Config, ports: ProviderPorts) {
+  constructor(config: Config, deps: ProviderDeps) {
     this.#security = config.security;
-    this.#ports = ports;
-    this.#provider = new Provider(config, ports);
+    this.#deps = deps;
+    this.#provider = new Provider(config, deps);
     this.#grants = grantsOf(config.security.jwtRoles);
   }
 
   /** Looks up a JWT that `verify` has recently accepted. */
   known(jwtHash: string): Identity | undefined {
     const found = this.#checked.get(jwtHash);
-    return found !== undefined && this.#ports.clock.wallMs() < found.untilMs
+    return found !== undefined && this.#deps.clock.wallMs() < found.untilMs
       ? found.identity
       : undefined;
   }
 
   /** A cheap check of the claimed audience and the form. It proves nothing. */
   isPlausible(jwt: string): boolean {
-    return this.#flawOf(jwt, this.#security.jwtAudience, BEARER_LENGTH_MAX) === undefined;
+    return this.#precheck(jwt, this.#security.jwtAudience, BEARER_LENGTH_MAX) === undefined;
   }
 
-  #flawOf(jwt: string, audience: string, lengthMax: number): string | undefined {
+  #precheck(jwt: string, audience: string, lengthMax: number): string | undefined {
     if (audience === '') return 'it is no known token, and security.jwtAudience is not set';
     if (jwt.length > lengthMax) return `it is longer than ${lengthMax} bytes`;
     try {
@@ -86,7 +88,7 @@ export class Jwts {
         return `its issuer ${shown(iss)} is not security.jwtIssuer`;
       if (![aud].flat().includes(audience))
         return `its audience is ${shown(aud)}, and not ${shown(audience)}`;
-      return endOf(exp) > this.#ports.clock.wallMs() ? undefined : 'it has expired';
+      return endOf(exp) > this.#deps.clock.wallMs() ? undefined : 'it has expired';
     } catch {
       return 'it is neither a known token nor a JWT';
     }
@@ -97,7 +99,7 @@ export class Jwts {
     if ('code' in found) return found;
     const expiresAtMs = endOf(found.claims.exp ?? 0);
     const identity = { expiresAtMs, ...this.#identityOf(found.claims) };
-    const untilMs = Math.min(expiresAtMs, this.#ports.clock.wallMs() + CHECKED_MS);
+    const untilMs = Math.min(expiresAtMs, this.#deps.clock.wallMs() + CHECKED_MS);
     this.#checked.set(hashOf(jwt), { identity, untilMs });
     return identity;
   }
@@ -142,7 +144,7 @@ export class Jwts {
 
   /** Providers may keep the claims of scopes out of the ID token. */
   async #withUserInfo(claims: JWTPayload, accessToken: unknown): Promise<Identity | Refusal> {
-    const { hasRoles, hasName } = suppliesOf(claims, this.#security);
+    const { hasRoles, hasName } = claimsPresent(claims, this.#security);
     if (hasRoles && hasName) return this.#identityOf(claims);
     const info = await this.#provider.userInfo(accessToken);
     if (info === 'none') return this.#identityOf(claims);
@@ -158,7 +160,7 @@ export class Jwts {
     secret: string,
   ): Promise<{ readonly jwt: string; readonly accessToken: unknown } | Refusal> {
     const { oidcClientId, oidcClientSecret, oidcRedirectUrl } = this.#security;
-    const { request, logger } = this.#ports;
+    const { request, logger } = this.#deps;
     const url = await this.#provider.urlOf('token_endpoint');
     if (url === undefined) return PROVIDER_DOWN;
     const form = new URLSearchParams({
@@ -197,8 +199,8 @@ export class Jwts {
     audience: string,
     lengthMax: number,
   ): Promise<{ readonly claims: JWTPayload } | Refusal> {
-    const flaw = this.#flawOf(jwt, audience, lengthMax);
-    if (flaw !== undefined) return invalid(flaw);
+    const problem = this.#precheck(jwt, audience, lengthMax);
+    if (problem !== undefined) return invalid(problem);
     const keys = await this.#provider.keys(decodeProtectedHeader(jwt).kid);
     if (keys === undefined) return PROVIDER_DOWN;
     try {
@@ -208,7 +210,7 @@ export class Jwts {
         audience,
         requiredClaims: ['exp'],
         clockTolerance: TOLERANCE_S,
-        currentDate: new Date(this.#ports.clock.wallMs()),
+        currentDate: new Date(this.#deps.clock.wallMs()),
       });
       return typeof payload.sub === 'string' && payload.sub !== ''
         ? { claims: payload }

@@ -4,14 +4,14 @@
 import type { Socket } from 'node:net';
 import type { Config } from '../config/index.ts';
 import type { Arrival } from '../listener/access-control.ts';
-import { strangenessOf } from './arrival.ts';
+import { nonLocalReasonOf } from './arrival.ts';
 import type { OwnerCheck } from './socket-owners.ts';
 
-export class Locals {
+export class LocalAdmins {
   readonly #isEverybody: boolean;
   readonly #check: OwnerCheck;
   /** Why each connection's owner is not trusted, or null if it is. */
-  readonly #objections = new WeakMap<Socket, Promise<void> | string | null>();
+  readonly #denials = new WeakMap<Socket, Promise<void> | string | null>();
 
   constructor({ security }: Config, check: OwnerCheck) {
     this.#isEverybody = security.localAdmins === 'all';
@@ -21,21 +21,21 @@ export class Locals {
   /** Returns undefined if the result of `denialOf` is already final. */
   lookUp(arrival: Arrival): Promise<void> | undefined {
     const { socket } = arrival;
-    if (this.#isEverybody || strangenessOf(arrival) !== undefined) return undefined;
-    const known = this.#objections.get(socket);
+    if (this.#isEverybody || nonLocalReasonOf(arrival) !== undefined) return undefined;
+    const known = this.#denials.get(socket);
     if (known !== undefined) return known instanceof Promise ? known : undefined;
-    const looking = this.#check(socket).then((objection) => {
-      this.#objections.set(socket, objection ?? null);
+    const lookup = this.#check(socket).then((denial) => {
+      this.#denials.set(socket, denial ?? null);
     });
-    this.#objections.set(socket, looking);
-    return looking;
+    this.#denials.set(socket, lookup);
+    return lookup;
   }
 
   /** Says why the client is not local, or undefined if it is. */
-  objectionTo(arrival: Arrival): string | undefined {
-    const strangeness = strangenessOf(arrival);
-    if (strangeness !== undefined || this.#isEverybody) return strangeness;
-    const known = this.#objections.get(arrival.socket);
+  denialOf(arrival: Arrival): string | undefined {
+    const nonLocalReason = nonLocalReasonOf(arrival);
+    if (nonLocalReason !== undefined || this.#isEverybody) return nonLocalReason;
+    const known = this.#denials.get(arrival.socket);
     if (known === null) return undefined;
     return typeof known === 'string' ? known : 'the owner of its connection is not known';
   }

@@ -12,7 +12,7 @@ import type { Config } from '../config/index.ts';
 import type { GuardedRequest, GuardedResponse } from '../egress/index.ts';
 import type { Refusal } from '../listener/access-control.ts';
 
-export interface ProviderPorts {
+export interface ProviderDeps {
   /** Obeys the egress policy, follows no redirect, and bounds the response's time and size. */
   readonly request: (url: URL, request?: GuardedRequest) => Promise<GuardedResponse>;
   readonly clock: Pick<Clock, 'wallMs' | 'monotonicMs'>;
@@ -31,22 +31,22 @@ export const PROVIDER_DOWN: Refusal = {
   retryAfterMs: PAUSE_MS,
 };
 
-class Kept<T> {
-  readonly #ports: ProviderPorts;
+class CachedFetch<T> {
+  readonly #deps: ProviderDeps;
   readonly #fetch: () => Promise<T>;
   #value: T | undefined;
   #fetchedMs = Number.NEGATIVE_INFINITY;
   #triedMs = Number.NEGATIVE_INFINITY;
   #trying: Promise<void> | undefined;
 
-  constructor(ports: ProviderPorts, fetch: () => Promise<T>) {
-    this.#ports = ports;
+  constructor(deps: ProviderDeps, fetch: () => Promise<T>) {
+    this.#deps = deps;
     this.#fetch = fetch;
   }
 
   /** Waits for the provider only if no cached value `suffices`. Undefined: the provider is down. */
   async get(suffices: (value: T) => boolean = () => true): Promise<T | undefined> {
-    const nowMs = this.#ports.clock.monotonicMs();
+    const nowMs = this.#deps.clock.monotonicMs();
     const ageMs = nowMs - this.#fetchedMs;
     if (ageMs > STALE_MS_MAX) this.#value = undefined;
     const isNeeded = this.#value === undefined || !suffices(this.#value);
@@ -62,10 +62,7 @@ class Kept<T> {
       this.#value = await this.#fetch();
       this.#fetchedMs = nowMs;
     } catch (error) {
-      this.#ports.logger.warn(
-        { reason: String(error) },
-        'the identity provider could not be asked',
-      );
+      this.#deps.logger.warn({ reason: String(error) }, 'the identity provider could not be asked');
     }
   }
 }
@@ -84,13 +81,13 @@ export function documentOf(body: Uint8Array): Document {
 }
 
 export class Provider {
-  readonly #ports: ProviderPorts;
-  readonly #description: Kept<Document>;
-  readonly #keys: Kept<{ readonly ids: readonly unknown[]; readonly set: KeySet }>;
+  readonly #deps: ProviderDeps;
+  readonly #description: CachedFetch<Document>;
+  readonly #keys: CachedFetch<{ readonly ids: readonly unknown[]; readonly set: KeySet }>;
 
-  constructor({ security: { jwtIssuer, jwksUrl } }: Config, ports: ProviderPorts) {
-    this.#ports = ports;
-    this.#description = new Kept(ports, async () => {
+  constructor({ security: { jwtIssuer, jwksUrl } }: Config, deps: ProviderDeps) {
+    this.#deps = deps;
+    this.#description = new CachedFetch(deps, async () => {
       const found = await this.#get(
         `${jwtIssuer.replace(/\/$/, '')}/.well-known/openid-configuration`,
       );
@@ -99,7 +96,7 @@ export class Provider {
         `it calls itself ${JSON.stringify(found['issuer'])}, which is not security.jwtIssuer`,
       );
     });
-    this.#keys = new Kept(ports, async () => {
+    this.#keys = new CachedFetch(deps, async () => {
       const url = jwksUrl === '' ? await this.urlOf('jwks_uri') : jwksUrl;
       if (url === undefined) throw new Error('it has named no https URL for its keys');
       const found = (await this.#get(url)) as unknown as JSONWebKeySet;
@@ -130,13 +127,13 @@ export class Provider {
       if ('sub' in found) return found;
       throw new Error('its answer is no JSON object with a subject');
     } catch (error) {
-      this.#ports.logger.warn({ reason: String(error) }, 'the identity provider gave no UserInfo');
+      this.#deps.logger.warn({ reason: String(error) }, 'the identity provider gave no UserInfo');
       return 'failed';
     }
   }
 
   async #get(url: string, request?: GuardedRequest): Promise<Document> {
-    const { status, body } = await this.#ports.request(new URL(url), request);
+    const { status, body } = await this.#deps.request(new URL(url), request);
     if (status !== 200) throw new Error(`it returned ${status} for ${new URL(url).pathname}`);
     return documentOf(body);
   }

@@ -26,8 +26,8 @@ const BY_KEY: ReadonlyMap<string, RouteRule> = new Map(
 );
 
 /** `method` is an HTTP method, `gRPC` or `JSON-RPC`. */
-export function ruleOf(way: string, path: string): RouteRule {
-  const name = `${way} ${path}`;
+export function ruleOf(method: string, path: string): RouteRule {
+  const name = `${method} ${path}`;
   return (
     BY_KEY.get(keyOf(name)) ?? BY_KEY.get(`ANY ${path}`) ?? { ...NO_ROUTE, name, needs: undefined }
   );

@@ -19,17 +19,17 @@ const DESCRIPTORS_MAX = 50_000;
 const NOT_FOUND = 'this node could not find out which user has opened the connection';
 const IS_PROXY = 'it came from a program that serves other machines or users, as a proxy does';
 
-interface Waiting {
+interface PendingLookup {
   readonly socket: Socket;
-  readonly done: (objection: string | undefined) => void;
+  readonly done: (denial: string | undefined) => void;
   readonly reads: number;
 }
 
 export class SocketOwners {
   readonly #proc: string;
   readonly #ownUid: number | undefined;
-  #waiting: Waiting[] = [];
-  #isLooking = false;
+  #waiting: PendingLookup[] = [];
+  #isLookingUp = false;
 
   constructor(proc = '/proc', ownUid = process.geteuid?.()) {
     this.#proc = proc;
@@ -39,30 +39,30 @@ export class SocketOwners {
   readonly check: OwnerCheck = (socket) =>
     new Promise((done) => {
       this.#waiting.push({ socket, done, reads: 0 });
-      if (!this.#isLooking) void this.#serve();
+      if (!this.#isLookingUp) void this.#serve();
     });
 
   readonly #isTrusted = (uid: number): boolean => uid === 0 || uid === this.#ownUid;
 
   async #serve(): Promise<void> {
-    this.#isLooking = true;
+    this.#isLookingUp = true;
     while (this.#waiting.length > 0) {
       const batch = this.#waiting;
       this.#waiting = [];
-      await this.#look(batch).catch(() => {
-        const objection = `${NOT_FOUND}, for which it needs ${this.#proc}/net/tcp (see security.localAdmins)`;
-        for (const { done } of batch) done(objection);
+      await this.#lookUpBatch(batch).catch(() => {
+        const denial = `${NOT_FOUND}, for which it needs ${this.#proc}/net/tcp (see security.localAdmins)`;
+        for (const { done } of batch) done(denial);
       });
     }
-    this.#isLooking = false;
+    this.#isLookingUp = false;
   }
 
-  async #look(batch: readonly Waiting[]): Promise<void> {
+  async #lookUpBatch(batch: readonly PendingLookup[]): Promise<void> {
     const table = new SocketTable();
     await this.#read('tcp', table);
     // A kernel without IPv6 has no such file.
     await this.#read('tcp6', table).catch(() => undefined);
-    const trusted = new Map<number, Waiting['done']>();
+    const trusted = new Map<number, PendingLookup['done']>();
     for (const { socket, done, reads } of batch) {
       const row = clientOf(socket, table);
       if (row === undefined) {
@@ -72,8 +72,8 @@ export class SocketOwners {
       else done(`it came from the user ${row.uid}, who is neither root nor the user of this node`);
     }
     if (trusted.size === 0) return;
-    const ofStrangers = table.acceptedFromStrangers(this.#isTrusted);
-    if (ofStrangers.size > 0) await this.#refuseProxies(trusted, ofStrangers);
+    const untrustedInodes = table.acceptedFromUntrusted(this.#isTrusted);
+    if (untrustedInodes.size > 0) await this.#refuseProxies(trusted, untrustedInodes);
     for (const done of trusted.values()) done(undefined);
   }
 
@@ -90,8 +90,8 @@ export class SocketOwners {
    * its user counts.
    */
   async #refuseProxies(
-    clients: Map<number, Waiting['done']>,
-    ofStrangers: ReadonlySet<number>,
+    clients: Map<number, PendingLookup['done']>,
+    untrustedInodes: ReadonlySet<number>,
   ): Promise<void> {
     let left = DESCRIPTORS_MAX;
     for (const paths of await this.#descriptors()) {
@@ -106,7 +106,7 @@ export class SocketOwners {
         const target = await readlink(path).catch(() => '');
         if (target.startsWith('socket:[')) inodes.push(Number(target.slice('socket:['.length, -1)));
       }
-      const isProxy = inodes.some((inode) => ofStrangers.has(inode));
+      const isProxy = inodes.some((inode) => untrustedInodes.has(inode));
       for (const inode of inodes) {
         clients.get(inode)?.(isProxy ? IS_PROXY : undefined);
         clients.delete(inode);

@@ -64,7 +64,7 @@ export class SocketTable {
   }
 
   /** The inodes of connections accepted from other machines, or from untrusted users. */
-  acceptedFromStrangers(isTrusted: (uid: number) => boolean): ReadonlySet<number> {
+  acceptedFromUntrusted(isTrusted: (uid: number) => boolean): ReadonlySet<number> {
     const inodes = new Set<number>();
     for (const { local, remote, inode } of this.#connected.values()) {
       if (!this.#listeningPorts.has(portOf(local))) continue;

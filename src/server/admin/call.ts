@@ -3,15 +3,15 @@
 import type { HostPort } from '../../base/addresses.ts';
 import type { Logger } from '../../base/ports.ts';
 import type {
-  AnswerOf,
   CheckedInputOf,
   EndpointName,
   Permission,
+  ResponseOf,
   StreamName,
 } from '../../contract/index.ts';
 import { type AdminCommand, recordNote } from '../../engine/admin/index.ts';
 import type { Recovery } from '../../engine/backup/index.ts';
-import { type Actor, may } from '../../engine/commands/index.ts';
+import { type Actor, hasPermission } from '../../engine/commands/index.ts';
 import type { Coordinator } from '../../engine/operations/index.ts';
 import type { LocalReplica } from '../../engine/replica/index.ts';
 import type { ReadableState } from '../../engine/state/index.ts';
@@ -36,7 +36,7 @@ export interface Cluster {
 }
 
 /** The dependencies of the handlers. */
-export interface V1Parts {
+export interface V1Deps {
   readonly authorizer: Authorizer;
   readonly egress: Egress;
   readonly certificates: Certificates;
@@ -56,7 +56,7 @@ export type Handlers = {
   readonly [N in EndpointName]: (
     input: CheckedInputOf<N>,
     call: Call,
-  ) => N extends StreamName ? Stream | Promise<Stream> : AnswerOf<N> | Promise<AnswerOf<N>>;
+  ) => N extends StreamName ? Stream | Promise<Stream> : ResponseOf<N> | Promise<ResponseOf<N>>;
 };
 
 /** A handler throws this to respond with an error. */
@@ -82,26 +82,26 @@ export function opened<T>(part: T | undefined): T {
 }
 
 export class Call {
-  readonly parts: V1Parts;
+  readonly deps: V1Deps;
   readonly request: ApiRequest;
   readonly actor: Actor;
   /** Further headers of the response, also of an error. */
   readonly headers: Record<string, string> = {};
 
-  constructor(parts: V1Parts, request: ApiRequest) {
-    this.parts = parts;
+  constructor(deps: V1Deps, request: ApiRequest) {
+    this.deps = deps;
     this.request = request;
     this.actor = request.actor;
   }
 
   may(permission: Permission): boolean {
-    return may(this.actor, permission);
+    return hasPermission(this.actor, permission);
   }
 
   /** Await it before showing payloads. @throws ApiError if the read cannot be audited. */
-  async auditReveal(gid: string, reason: string | undefined): Promise<void> {
+  async auditPayloadRead(gid: string, reason: string | undefined): Promise<void> {
     if (!this.replica.admin.isAvailable) return;
-    const waitMs = this.parts.authorizer.auditThrottle.takeReveal();
+    const waitMs = this.deps.authorizer.auditThrottle.takePayloadRead();
     if (waitMs > 0) {
       throw new ApiError(
         'RATE_LIMITED',
@@ -116,13 +116,13 @@ export class Call {
   /**
    * False once the actor's credentials have ended, or its address is refused. The check is cheap.
    */
-  stillStands(): boolean {
-    return this.parts.authorizer.stillStands(this.actor, this.request.arrival);
+  isStillAllowed(): boolean {
+    return this.deps.authorizer.isStillAllowed(this.actor, this.request.arrival);
   }
 
   /** @throws ApiError */
   get replica(): LocalReplica {
-    return opened(this.parts.replica());
+    return opened(this.deps.replica());
   }
 
   /**
@@ -143,11 +143,11 @@ export class Call {
   }
 
   /** Proposes an admin command in the name of the actor. @throws ApiError */
-  async propose<Input, Answer>(
-    command: AdminCommand<Input, Answer>,
+  async propose<Input, Result>(
+    command: AdminCommand<Input, Result>,
     input: Input,
     reason?: string,
-  ): Promise<{ readonly index: number; readonly answer: Answer }> {
+  ): Promise<{ readonly index: number; readonly result: Result }> {
     const proposed = await this.replica.admin.propose(command, input, {
       actor: this.actor,
       reason,

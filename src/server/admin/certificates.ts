@@ -2,7 +2,7 @@
 // certificate may be why there is none.
 
 import type { X509Certificate } from 'node:crypto';
-import type { AnswerOf } from '../../contract/index.ts';
+import type { ResponseOf } from '../../contract/index.ts';
 import { recordNote } from '../../engine/admin/index.ts';
 import { INTEGRITY_VERSION } from '../../engine/commands/index.ts';
 import { clusterVersionOf } from '../../raft/index.ts';
@@ -10,28 +10,28 @@ import { isLoopback } from '../config/checks.ts';
 import { exposureWarnings } from '../config/index.ts';
 import { trustOf } from '../peer/index.ts';
 import { type Certificates, expiryMsOf, namesOf } from '../tls/index.ts';
-import type { Handlers, V1Parts } from './call.ts';
+import type { Handlers, V1Deps } from './call.ts';
 
-type Uses = AnswerOf<'GET /v1/certificates'>['uses'];
+type Uses = ResponseOf<'GET /v1/certificates'>['uses'];
 
 export const certificatesHandlers = {
-  'GET /v1/certificates': (_input, { parts }) => {
-    const uses = usesOf(parts.certificates);
-    const warnings = warningsOf(parts);
+  'GET /v1/certificates': (_input, { deps }) => {
+    const uses = usesOf(deps.certificates);
+    const warnings = warningsOf(deps);
     return warnings.length === 0 ? { uses } : { uses, warnings };
   },
 
-  'GET /v1/signing-keys': (_input, { parts }) => ({
-    keys: (parts.signingKeys?.published.keys ?? []).map(
+  'GET /v1/signing-keys': (_input, { deps }) => ({
+    keys: (deps.signingKeys?.published.keys ?? []).map(
       ({ kid, x = '' }) =>
         ({ kty: 'OKP', crv: 'Ed25519', alg: 'EdDSA', use: 'sig', kid, x }) as const,
     ),
   }),
 
-  'POST /v1/certificates/reload': async ({ reason }, { parts, replica, actor }) => {
-    const before = fingerprintsOf(usesOf(parts.certificates));
-    parts.certificates.reload();
-    const uses = usesOf(parts.certificates);
+  'POST /v1/certificates/reload': async ({ reason }, { deps, replica, actor }) => {
+    const before = fingerprintsOf(usesOf(deps.certificates));
+    deps.certificates.reload();
+    const uses = usesOf(deps.certificates);
     const auditEvent = {
       action: 'certificates.reload',
       subject: `node ${replica.identity.nodeId}`,
@@ -46,7 +46,7 @@ export const certificatesHandlers = {
   },
 } satisfies Partial<Handlers>;
 
-function warningsOf({ settings: { started }, status }: V1Parts): readonly string[] {
+function warningsOf({ settings: { started }, status }: V1Deps): readonly string[] {
   const warnings = exposureWarnings(started);
   const configuration = status.raft()?.configuration;
   const isOld = configuration !== undefined && clusterVersionOf(configuration) < INTEGRITY_VERSION;

@@ -1,12 +1,12 @@
 // The children that a durable workflow waits for, and whether any descendant is stuck.
 
-import type { AnswerOf } from '../../contract/index.ts';
-import { obstacleOf } from '../../engine/descriptions/index.ts';
-import type { Circumstances } from '../../engine/queries/index.ts';
+import type { ResponseOf } from '../../contract/index.ts';
+import { blockerOf } from '../../engine/descriptions/index.ts';
+import type { QueryContext } from '../../engine/queries/index.ts';
 import type { Transaction } from '../../engine/transaction/index.ts';
 import { activityOf } from './workflow-activity.ts';
 
-type Detail = AnswerOf<'GET /v1/transactions/{gid}'>;
+type Detail = ResponseOf<'GET /v1/transactions/{gid}'>;
 type Read = (gid: string) => Promise<Transaction | undefined>;
 
 const CHILDREN_MAX = 50;
@@ -29,12 +29,12 @@ function awaitedChildren({ definition, state }: Transaction, rows: Iterable<numb
 export async function childViews(
   parent: Transaction,
   rows: readonly number[],
-  { nowMs, isHeld }: Pick<Circumstances, 'nowMs' | 'isHeld'>,
+  { nowMs, isHeld }: Pick<QueryContext, 'nowMs' | 'isHeld'>,
   read: Read,
 ): Promise<Detail['awaitedChildren']> {
   let readsLeft = DESCENDANTS_MAX;
   const stuckIn = async (workflow: Transaction): Promise<string | undefined> => {
-    if (obstacleOf(workflow, nowMs, isHeld) !== undefined) return workflow.state.gid;
+    if (blockerOf(workflow, nowMs, isHeld) !== undefined) return workflow.state.gid;
     for (const gid of awaitedChildren(workflow, workflow.state.branches.keys())) {
       if (readsLeft === 0) break;
       readsLeft -= 1;

@@ -1,7 +1,7 @@
 // Shows the node and the members, and changes members, leader and cluster version (docs/api.md).
 
 import { addressText, type HostPort, parseAddress } from '../../base/addresses.ts';
-import type { AnswerOf } from '../../contract/index.ts';
+import type { ResponseOf } from '../../contract/index.ts';
 import {
   conflictOf,
   type MembershipOutcome,
@@ -15,17 +15,17 @@ import {
   membersOf,
   type NodeId,
 } from '../../raft/index.ts';
-import { objectionTo } from '../cluster/finding.ts';
+import { refusalToAdd } from '../cluster/finding.ts';
 import { shownValue } from '../dtm/index.ts';
-import { ApiError, type Call, type Handlers, opened, type V1Parts } from './call.ts';
-import { noted } from './noted.ts';
+import { ApiError, type Call, type Handlers, opened, type V1Deps } from './call.ts';
+import { withAudit } from './noted.ts';
 
 /** The limit applies per endpoint, because each request polls other nodes. */
 const REQUESTS_MAX = 16;
 const NO_LEADER = 'no majority of the voters follows a leader';
 
-type Changed = AnswerOf<'POST /v1/members'>;
-type Handler<Input, Answer> = (input: Input, call: Call) => Answer | Promise<Answer>;
+type ChangeResponse = ResponseOf<'POST /v1/members'>;
+type Handler<Input, Result> = (input: Input, call: Call) => Result | Promise<Result>;
 
 interface Change {
   readonly id?: number;
@@ -36,37 +36,40 @@ interface Change {
 
 export function clusterHandlers() {
   return {
-    'GET /v1/node': (_input, { parts }) => nodeView(parts),
-    'GET /v1/members': few((_input, call) => membersView(call)),
-    'POST /v1/members': changing('member.add', ({ address, learner }, call) =>
+    'GET /v1/node': (_input, { deps }) => nodeView(deps),
+    'GET /v1/members': withRequestLimit((_input, call) => membersView(call)),
+    'POST /v1/members': membershipChange('member.add', ({ address, learner }, call) =>
       admission(call, peerAddress(address), { asLearner: learner }),
     ),
-    'POST /v1/members/{id}/replace': changing('member.replace', ({ id, address }, call) =>
+    'POST /v1/members/{id}/replace': membershipChange('member.replace', ({ id, address }, call) =>
       replacement(call, id, address === undefined ? undefined : peerAddress(address)),
     ),
-    'POST /v1/members/{id}/promote': changing('member.promote', ({ id }) => ({
+    'POST /v1/members/{id}/promote': membershipChange('member.promote', ({ id }) => ({
       kind: 'promote',
       id,
     })),
-    'POST /v1/members/{id}/demote': changing('member.demote', ({ id, acceptNoTolerance }) => ({
-      kind: 'demote',
-      id,
-      acceptsNoTolerance: acceptNoTolerance,
-    })),
-    'DELETE /v1/members/{id}': changing('member.remove', ({ id, acceptNoTolerance }) => ({
+    'POST /v1/members/{id}/demote': membershipChange(
+      'member.demote',
+      ({ id, acceptNoTolerance }) => ({
+        kind: 'demote',
+        id,
+        acceptsNoTolerance: acceptNoTolerance,
+      }),
+    ),
+    'DELETE /v1/members/{id}': membershipChange('member.remove', ({ id, acceptNoTolerance }) => ({
       kind: 'remove',
       id,
       acceptsNoTolerance: acceptNoTolerance,
     })),
-    'POST /v1/members/{id}/address': changing('member.move', async (input, call) => {
+    'POST /v1/members/{id}/address': membershipChange('member.move', async (input, call) => {
       const at = peerAddress(input.address);
       if (!input.acceptUnreachable) await checkMove(call, input.id, at);
       return { kind: 'move', id: input.id, address: addressText(at) };
     }),
-    'POST /v1/raft/transfer-leader': changing('raft.transfer-leader', ({ to }, call) =>
+    'POST /v1/raft/transfer-leader': membershipChange('raft.transfer-leader', ({ to }, call) =>
       to === undefined ? resignation(call) : { kind: 'lead', id: to },
     ),
-    'POST /v1/upgrade/finalize': changing('upgrade.finalize', ({ acceptUnreachable }) => ({
+    'POST /v1/upgrade/finalize': membershipChange('upgrade.finalize', ({ acceptUnreachable }) => ({
       kind: 'finalize',
       clusterVersion: CLUSTER_VERSION_MAX,
       acceptsUnreachable: acceptUnreachable,
@@ -75,7 +78,7 @@ export function clusterHandlers() {
 }
 
 /** The node's own status. `cluster/status.sh` reads it. */
-function nodeView({ status, version }: V1Parts): AnswerOf<'GET /v1/node'> {
+function nodeView({ status, version }: V1Deps): ResponseOf<'GET /v1/node'> {
   const raft = status.raft();
   return {
     nodeId: status.nodeId,
@@ -99,20 +102,20 @@ function nodeView({ status, version }: V1Parts): AnswerOf<'GET /v1/node'> {
   };
 }
 
-async function membersView({ replica, parts }: Call): Promise<AnswerOf<'GET /v1/members'>> {
+async function membersView({ replica, deps }: Call): Promise<ResponseOf<'GET /v1/members'>> {
   const [description, leaderPreference] = await Promise.all([
     replica.members.describe(),
     replica.preference.status(),
   ]);
   const members = description.members.map((member) =>
-    member.state === 'unreachable' && parts.cluster()?.isEmpty(member.id) === true
+    member.state === 'unreachable' && deps.cluster()?.isEmpty(member.id) === true
       ? { ...member, empty: true as const }
       : member,
   );
   return { clusterId: replica.identity.clusterId, ...description, leaderPreference, members };
 }
 
-function few<Input, Answer>(handle: Handler<Input, Answer>): Handler<Input, Answer> {
+function withRequestLimit<Input, Result>(handle: Handler<Input, Result>): Handler<Input, Result> {
   let count = 0;
   return async (input, call) => {
     if (count >= REQUESTS_MAX) throw new ApiError('OVERLOADED', 'too many such requests are open');
@@ -125,12 +128,12 @@ function few<Input, Answer>(handle: Handler<Input, Answer>): Handler<Input, Answ
   };
 }
 
-function changing<Input extends Change>(
+function membershipChange<Input extends Change>(
   action: string,
   requestOf: Handler<Input, MembershipRequest>,
-): Handler<Input, Changed> {
-  return few(async (input, call) => {
-    const { replica, parts } = call;
+): Handler<Input, ChangeResponse> {
+  return withRequestLimit(async (input, call) => {
+    const { replica, deps } = call;
     const request = await requestOf(input, call);
     const conflict = conflictOf(request, replica.management.declaration.addresses);
     if (conflict !== undefined) {
@@ -149,21 +152,21 @@ function changing<Input extends Change>(
       address,
     };
     const subject = String(input.id ?? input.address ?? 'cluster');
-    return noted(call, { action, subject, before, after }, reason, async () => {
-      parts.logger.info({ wish: request }, 'an operator asks for a change of the cluster');
+    return withAudit(call, { action, subject, before, after }, reason, async () => {
+      deps.logger.info({ wish: request }, 'an operator asks for a change of the cluster');
       const outcome = await replica.members.change(request, timeoutMs);
-      parts.logger.info(
+      deps.logger.info(
         { wish: request, outcome },
         'the request for a change of the cluster has ended',
       );
       const isTransfer = request.kind === 'lead' || request.kind === 'resign';
       if (isTransfer && outcome.kind === 'done') await replica.preference.hold(outcome.leaderId);
-      return answerOf(outcome);
+      return responseOf(outcome);
     });
   });
 }
 
-function answerOf(outcome: MembershipOutcome): Changed {
+function responseOf(outcome: MembershipOutcome): ChangeResponse {
   const { tolerance } = outcome;
   switch (outcome.kind) {
     case 'done': {
@@ -186,16 +189,16 @@ export function peerAddress(text: string): HostPort {
   throw new ApiError('BAD_REQUEST', message);
 }
 
-async function confirmedConfiguration({ replica, parts }: Call): Promise<Configuration> {
-  const { operationTimeoutMs } = parts.settings.current.api;
+async function confirmedConfiguration({ replica, deps }: Call): Promise<Configuration> {
+  const { operationTimeoutMs } = deps.settings.current.api;
   const configuration = await replica.members.configuration(operationTimeoutMs);
   if (configuration === undefined) throw new ApiError('NO_LEADER', NO_LEADER);
   return configuration;
 }
 
 /** A connected member's wrong address would go unnoticed until its connections break. */
-async function checkMove({ replica, parts }: Call, id: NodeId, at: HostPort): Promise<void> {
-  const found = await opened(parts.cluster()).probe(at, id);
+async function checkMove({ replica, deps }: Call, id: NodeId, at: HostPort): Promise<void> {
+  const found = await opened(deps.cluster()).probe(at, id);
   if (found.kind === 'formatted' && found.isSought === true) return;
   const { members } = await replica.members.describe();
   if (!members.some((member) => member.id === id && member.state !== 'unreachable')) return;
@@ -203,8 +206,8 @@ async function checkMove({ replica, parts }: Call, id: NodeId, at: HostPort): Pr
   throw new ApiError('CHANGE_REFUSED', message);
 }
 
-async function resignation({ replica, parts }: Call): Promise<MembershipRequest> {
-  await replica.members.configuration(parts.settings.current.api.operationTimeoutMs);
+async function resignation({ replica, deps }: Call): Promise<MembershipRequest> {
+  await replica.members.configuration(deps.settings.current.api.operationTimeoutMs);
   const id = replica.raft.leadership().leaderId;
   if (id === undefined) throw new ApiError('NO_LEADER', NO_LEADER);
   return { kind: 'resign', id };
@@ -216,15 +219,15 @@ async function replacement(
   named: HostPort | undefined,
 ): Promise<MembershipRequest> {
   const configuration = await confirmedConfiguration(call);
-  const place = { asLearner: configuration.learners.includes(replaces), replaces };
-  if (named !== undefined) return admission(call, named, place);
+  const placement = { asLearner: configuration.learners.includes(replaces), replaces };
+  if (named !== undefined) return admission(call, named, placement);
   const old = membersOf(configuration).find(({ nodeId }) => nodeId === replaces);
   if (old === undefined) {
     const { code, message } = noSuchMember(configuration, replaces);
     throw new ApiError(code, message);
   }
   const address = parseAddress(old.address ?? '');
-  if (address !== undefined) return admission(call, address, place);
+  if (address !== undefined) return admission(call, address, placement);
   const message = `the cluster has not recorded the address of node ${old.nodeId}; it does so when its upgrade is finalized (POST /v1/upgrade/finalize)`;
   throw new ApiError('CHANGE_REFUSED', message);
 }
@@ -233,27 +236,27 @@ async function replacement(
 async function admission(
   call: Call,
   at: HostPort,
-  place: { readonly asLearner: boolean; readonly replaces?: NodeId },
+  placement: { readonly asLearner: boolean; readonly replaces?: NodeId },
 ): Promise<MembershipRequest> {
   const address = addressText(at);
-  const found = await opened(call.parts.cluster()).probe(at);
+  const found = await opened(call.deps.cluster()).probe(at);
   const configuration = await confirmedConfiguration(call);
   if (found.kind === 'waiting') {
-    const objection = objectionTo(found.newcomer, call.replica.identity.clusterId);
-    if (objection !== undefined) {
-      throw new ApiError('CHANGE_REFUSED', `the node at ${address} ${objection}`);
+    const refusal = refusalToAdd(found.newcomer, call.replica.identity.clusterId);
+    if (refusal !== undefined) {
+      throw new ApiError('CHANGE_REFUSED', `the node at ${address} ${refusal}`);
     }
     const { birthId, clusterVersionMax } = found.newcomer;
     const version = clusterVersionOf(configuration);
-    if (clusterVersionMax >= version) return { kind: 'add', address, birthId, ...place };
+    if (clusterVersionMax >= version) return { kind: 'add', address, birthId, ...placement };
     const message = `the node at ${address} does not know cluster version ${version}: upgrade it first`;
     throw new ApiError('CHANGE_REFUSED', message);
   }
   const added = membersOf(configuration).findLast((member) => member.address === address);
   // The address of a voter that is down must not get a response as if a node had been added there.
   const isDead = found.kind === 'unreachable' && configuration.voters.includes(added?.nodeId ?? 0);
-  if (added !== undefined && added.nodeId !== place.replaces && !isDead) {
-    return { kind: 'add', address, birthId: added.birthId, id: added.nodeId, ...place };
+  if (added !== undefined && added.nodeId !== placement.replaces && !isDead) {
+    return { kind: 'add', address, birthId: added.birthId, id: added.nodeId, ...placement };
   }
   const problem =
     found.kind === 'formatted'

@@ -1,28 +1,31 @@
 // Handles the debugging requests that a member, possibly this node, fans out (debugging.ts).
 
 import {
-  type AnswerOf,
   type CheckedInputOf,
   ENDPOINTS,
   type EndpointName,
+  type ResponseOf,
 } from '../../contract/index.ts';
 import type { LocalReplica } from '../../engine/replica/index.ts';
-import type { ReportParts } from './node-report.ts';
+import type { ReportDeps } from './node-report.ts';
 
 export type DebuggingName = Extract<EndpointName, `${string} /v1/${'log' | 'debug'}/${string}`>;
-type OwnAnswer<N extends DebuggingName> = {
-  [M in DebuggingName]: AnswerOf<M>['nodes'][number]['answer'];
+type LocalResponse<N extends DebuggingName> = {
+  [M in DebuggingName]: ResponseOf<M>['nodes'][number]['answer'];
 }[N];
 
-export function answerDebugging(replica: LocalReplica, parts: ReportParts): void {
-  const { logger } = parts;
+export function handleDebugging(replica: LocalReplica, deps: ReportDeps): void {
+  const { logger } = deps;
   const { levels, recent } = logger;
 
   function on<N extends DebuggingName>(
     name: N,
-    answer: (input: CheckedInputOf<N>, actor: unknown) => OwnAnswer<N> | Promise<OwnAnswer<N>>,
+    answer: (
+      input: CheckedInputOf<N>,
+      actor: unknown,
+    ) => LocalResponse<N> | Promise<LocalResponse<N>>,
   ): void {
-    replica.questions.answer(name, async ({ input, actor }) => {
+    replica.rpc.handle(name, async ({ input, actor }) => {
       const { data } = ENDPOINTS[name].input.safeParse(input);
       if (data === undefined) return undefined;
       try {
@@ -45,14 +48,14 @@ export function answerDebugging(replica: LocalReplica, parts: ReportParts): void
       { actor, to, gid: input.gid, durationMs: input.forMs },
       'an operator has changed the log level',
     );
-    levels.except(input);
+    levels.setOverride(input);
     return levels.describe();
   });
   on('POST /v1/log/levels/reset', (_input, actor) => {
     logger.write(
       'node',
       'info',
-      { actor, to: levels.usual },
+      { actor, to: levels.configured },
       'an operator has reset the log level',
     );
     levels.reset();
@@ -67,6 +70,6 @@ export function answerDebugging(replica: LocalReplica, parts: ReportParts): void
       'an operator takes a debug bundle',
     );
     const { nodeReport } = await import('./node-report.ts');
-    return nodeReport(replica, parts, profileMs);
+    return nodeReport(replica, deps, profileMs);
   });
 }

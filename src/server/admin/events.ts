@@ -11,7 +11,7 @@
 //   EV4. While nobody listens, there is no timer, and nothing is read.
 
 import { setTimeout as delay } from 'node:timers/promises';
-import type { AnswerOf } from '../../contract/index.ts';
+import type { ResponseOf } from '../../contract/index.ts';
 import { changesOf, type LocalReplica } from '../../engine/replica/index.ts';
 import { shownValue } from '../dtm/index.ts';
 import { jsonTextWithoutReservedWords } from '../http/json-text.ts';
@@ -30,7 +30,7 @@ const ENTRY_BYTES_MAX = 512 * 1024;
 const LAG_ENTRIES_MAX = 100_000;
 
 /** A server-sent event. Its text is empty if nothing of interest has happened up to the index. */
-interface Told {
+interface EncodedEvent {
   readonly index: number;
   readonly text: string;
 }
@@ -41,7 +41,7 @@ export function eventHandlers() {
   return {
     'GET /v1/events': (input, call) => {
       const after = lastEventId(call) ?? input.after ?? call.replica.store.appliedIndex;
-      if (call.parts.health.draining) throw new ApiError('DRAINING', 'the node is stopping');
+      if (call.deps.health.draining) throw new ApiError('DRAINING', 'the node is stopping');
       if (clients.size >= CLIENTS_MAX) {
         throw new ApiError('OVERLOADED', `a node sends events to at most ${CLIENTS_MAX} clients`);
       }
@@ -77,32 +77,32 @@ function lastEventId({ request }: Call): number | undefined {
 
 async function* events(rounds: Rounds, call: Call, after: number): AsyncGenerator<string, void> {
   const { replica, request } = call;
-  const { health } = call.parts;
-  const goesOn = (): boolean => !health.draining && !request.isGone() && call.stillStands();
+  const { health } = call.deps;
+  const isActive = (): boolean => !health.draining && !request.isGone() && call.isStillAllowed();
   let index = after;
-  let toldCluster = '';
+  let sentCluster = '';
   let beatMs = performance.now();
-  while (goesOn()) {
+  while (isActive()) {
     const { leaderId = null, term } = replica.raft.leadership();
     const { voters, learners } = replica.store.apply.configuration;
     const cluster = { leaderId, term, voters, learners };
-    if (JSON.stringify(cluster) !== toldCluster)
-      yield tell({ kind: 'cluster', index, ...cluster }).text;
-    toldCluster = JSON.stringify(cluster);
+    if (JSON.stringify(cluster) !== sentCluster)
+      yield encodeEvent({ kind: 'cluster', index, ...cluster }).text;
+    sentCluster = JSON.stringify(cluster);
     const round = await rounds.next(replica, health.drainSignal);
-    while (goesOn()) {
-      const told = await round.after(index);
-      if (told === undefined) break;
-      index = told.index;
-      if (told.text !== '') yield told.text;
+    while (isActive()) {
+      const encoded = await round.after(index);
+      if (encoded === undefined) break;
+      index = encoded.index;
+      if (encoded.text !== '') yield encoded.text;
     }
     if (performance.now() - beatMs < HEARTBEAT_MS) continue;
     beatMs = performance.now();
-    yield tell({ kind: 'heartbeat', index }).text;
+    yield encodeEvent({ kind: 'heartbeat', index }).text;
   }
 }
 
-function tell(event: AnswerOf<'GET /v1/events'>): Told {
+function encodeEvent(event: ResponseOf<'GET /v1/events'>): EncodedEvent {
   const { index, kind } = event;
   return {
     index,
@@ -128,7 +128,7 @@ class Rounds {
 class Round {
   readonly #replica: LocalReplica;
   readonly #endIndex: number;
-  readonly #reading = new Map<number, Promise<Told>>();
+  readonly #reading = new Map<number, Promise<EncodedEvent>>();
   readonly #timeSlice = requestSlice();
   #lastRead: Promise<unknown> = Promise.resolve();
 
@@ -139,7 +139,7 @@ class Round {
   }
 
   /** Returns undefined if this round has no more events. */
-  async after(index: number): Promise<Told | undefined> {
+  async after(index: number): Promise<EncodedEvent | undefined> {
     if (index >= this.#endIndex) return (await this.#isForeign(index)) ? this.#resync() : undefined;
     let reading = this.#reading.get(index);
     if (reading === undefined) {
@@ -161,7 +161,7 @@ class Round {
     return read.kind === 'value' && read.value;
   }
 
-  async #read(after: number): Promise<Told> {
+  async #read(after: number): Promise<EncodedEvent> {
     const { log, store } = this.#replica;
     if (store.appliedIndex - after > LAG_ENTRIES_MAX) return this.#resync();
     const to = Math.min(this.#endIndex, after + ENTRIES_MAX);
@@ -172,10 +172,10 @@ class Round {
     const { index, timeMs } = last;
     const { transactions, collections } = changesOf(entries);
     if (transactions.length + collections.length === 0) return { index, text: '' };
-    return tell({ kind: 'change', index, timeMs, transactions, collections });
+    return encodeEvent({ kind: 'change', index, timeMs, transactions, collections });
   }
 
-  #resync(): Told {
-    return tell({ kind: 'resync', index: this.#replica.store.appliedIndex });
+  #resync(): EncodedEvent {
+    return encodeEvent({ kind: 'resync', index: this.#replica.store.appliedIndex });
   }
 }

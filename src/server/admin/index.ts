@@ -3,12 +3,17 @@
 import { ENDPOINTS, type Endpoint, type EndpointName } from '../../contract/index.ts';
 import type { TopicRequests } from '../dtm/index.ts';
 import { PartedText } from '../http/long-json.ts';
-import { type Answer, errorAnswer, streamAnswer, valueAnswer } from '../http/response.ts';
+import {
+  type ApiResponse,
+  errorResponse,
+  streamResponse,
+  valueResponse,
+} from '../http/response.ts';
 import type { Method, Route } from '../http/route.ts';
 import type { Stream } from '../http/stream.ts';
 import { ERROR_CODES, InvalidRequestError } from '../listener/errors.ts';
 import { auditHandlers } from './audit.ts';
-import { ApiError, Call, type Handlers, type V1Parts } from './call.ts';
+import { ApiError, Call, type Handlers, type V1Deps } from './call.ts';
 import { certificatesHandlers } from './certificates.ts';
 import { clusterHandlers } from './cluster.ts';
 import { debuggingHandlers } from './debugging.ts';
@@ -28,18 +33,18 @@ import { tokenHandlers } from './tokens.ts';
 import { topicHandlers } from './topics.ts';
 import { transactionHandlers } from './transactions.ts';
 
-export type { V1Parts } from './call.ts';
+export type { V1Deps } from './call.ts';
 
 type Handler = (input: never, call: Call) => unknown;
 
-const HELD_LENGTH_MIN = 65_536;
+const CHUNKED_LENGTH_MIN = 65_536;
 const RETRY_MS = 1_000;
 
 /** @throws unless each endpoint has one handler, or is below one of `removedPaths`. */
 export function v1Routes(
-  parts: V1Parts,
+  deps: V1Deps,
   topics: TopicRequests,
-  ofFeatures: readonly Partial<Handlers>[],
+  featureHandlers: readonly Partial<Handlers>[],
   removedPaths: readonly string[],
 ): readonly Route[] {
   const groups: readonly Partial<Handlers>[] = [
@@ -61,7 +66,7 @@ export function v1Routes(
     signalHandlers,
     settingsHandlers,
     targetHandlers,
-    ...ofFeatures,
+    ...featureHandlers,
   ];
   return (Object.keys(ENDPOINTS) as EndpointName[]).flatMap((name): Route | [] => {
     const [, path = ''] = name.split(' ');
@@ -69,12 +74,12 @@ export function v1Routes(
     const [handle, second] = groups.flatMap<Handler>((group) => group[name] ?? []);
     if (handle === undefined) throw new Error(`${name} has no handler`);
     if (second !== undefined) throw new Error(`${name} has two handlers`);
-    return v1Route(parts, name, ENDPOINTS[name], handle);
+    return v1Route(deps, name, ENDPOINTS[name], handle);
   });
 }
 
 /** `name`: the method and the path. */
-export function v1Route(parts: V1Parts, name: string, endpoint: Endpoint, handle: Handler): Route {
+export function v1Route(deps: V1Deps, name: string, endpoint: Endpoint, handle: Handler): Route {
   const [method, path] = name.split(' ') as [Method, string];
   const { stream, isProbe = false } = endpoint;
   return {
@@ -86,16 +91,17 @@ export function v1Route(parts: V1Parts, name: string, endpoint: Endpoint, handle
     standalone: isProbe,
     isProbe,
     handle: async (request) => {
-      const call = new Call(parts, request);
+      const call = new Call(deps, request);
       const { headers } = call;
       try {
         const input = checkedInput(name, endpoint, request);
         const value = await handle(input as never, call);
         return stream === undefined
-          ? { ...heldAnswer(value), headers }
-          : streamAnswer(stream, value as Stream);
+          ? { ...chunkedIfLong(value), headers }
+          : streamResponse(stream, value as Stream);
       } catch (error) {
-        if (error instanceof InvalidRequestError) return errorAnswer('BAD_REQUEST', error.message);
+        if (error instanceof InvalidRequestError)
+          return errorResponse('BAD_REQUEST', error.message);
         if (error instanceof ApiError) return { ...refusal(error), headers };
         throw error;
       }
@@ -103,16 +109,17 @@ export function v1Route(parts: V1Parts, name: string, endpoint: Endpoint, handle
   };
 }
 
-function refusal({ code, message, details, retryAfterMs: wantedMs }: ApiError): Answer {
+function refusal({ code, message, details, retryAfterMs: wantedMs }: ApiError): ApiResponse {
   const retryAfterMs = wantedMs ?? (ERROR_CODES[code].http === 503 ? RETRY_MS : undefined);
-  return errorAnswer(code, message, { details, retryAfterMs });
+  return errorResponse(code, message, { details, retryAfterMs });
 }
 
 /** A long response is sent in parts, so that it counts as in flight until it is read. */
-function heldAnswer(value: unknown): Answer {
-  const answer = valueAnswer(value);
-  if (typeof answer.body !== 'string' || answer.body.length < HELD_LENGTH_MIN) return answer;
+function chunkedIfLong(value: unknown): ApiResponse {
+  const response = valueResponse(value);
+  if (typeof response.body !== 'string' || response.body.length < CHUNKED_LENGTH_MIN)
+    return response;
   const body = new PartedText();
-  body.add(answer.body);
-  return { ...answer, body };
+  body.add(response.body);
+  return { ...response, body };
 }

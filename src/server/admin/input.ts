@@ -41,7 +41,7 @@ export function checkedInput(
   };
   const { data, error } = input.safeParse(given, { reportInput: true });
   const issue = error?.issues[0];
-  if (issue !== undefined) throw new ApiError('BAD_REQUEST', complaint(issue, input));
+  if (issue !== undefined) throw new ApiError('BAD_REQUEST', validationError(issue, input));
   return data;
 }
 
@@ -89,7 +89,7 @@ function typed(text: string, schema: unknown): unknown {
   return text;
 }
 
-function complaint(issue: z.core.$ZodIssue, input: z.ZodObject): string {
+function validationError(issue: z.core.$ZodIssue, input: z.ZodObject): string {
   const field = issue.path.join('.').slice(0, 120);
   if (issue.code === 'unrecognized_keys') {
     const unknown = `there is no field ${shownValue(issue.keys[0])}`;
@@ -97,8 +97,8 @@ function complaint(issue: z.core.$ZodIssue, input: z.ZodObject): string {
     return `${unknown}; this endpoint takes ${Object.keys(input.shape).join(', ') || 'none'}`;
   }
   if (field === '') return issue.message;
-  if (issue.input === undefined) return `${field} is missing, and ${demand(issue)}`;
-  return `${field} ${demand(issue)}, got ${shownValue(issue.input)}`;
+  if (issue.input === undefined) return `${field} is missing, and ${requirementOf(issue)}`;
+  return `${field} ${requirementOf(issue)}, got ${shownValue(issue.input)}`;
 }
 
 const UNITS: Readonly<Record<string, string>> = {
@@ -114,7 +114,7 @@ const TYPES: Readonly<Record<string, string>> = {
 };
 
 /** A refinement has its own message, which begins with "must". */
-function demand(issue: z.core.$ZodIssue): string {
+function requirementOf(issue: z.core.$ZodIssue): string {
   if (issue.message.startsWith('must')) return issue.message;
   if (issue.code === 'invalid_type')
     return `must be ${TYPES[issue.expected] ?? `a ${issue.expected}`}`;

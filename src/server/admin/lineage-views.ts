@@ -1,9 +1,9 @@
 // The parent, the children and the earlier runs of a durable workflow, as /v1 shows them. Pure.
 
-import type { AnswerOf } from '../../contract/index.ts';
+import type { ResponseOf } from '../../contract/index.ts';
 import { gidOfRun, type Transaction } from '../../engine/transaction/index.ts';
 
-type Detail = AnswerOf<'GET /v1/transactions/{gid}'>;
+type Detail = ResponseOf<'GET /v1/transactions/{gid}'>;
 type Row = Detail['rows'][number];
 
 const EARLIER_RUNS_MAX = 10;
@@ -41,7 +41,7 @@ export function rowDetailsView({
 }
 
 /** The engine explains a transaction by itself, so it cannot know of a stuck child. */
-export function amongRelatives(
+export function withLineage(
   explanation: Detail['explanation'],
   { state: { lineage } }: Transaction,
   children: Detail['awaitedChildren'],

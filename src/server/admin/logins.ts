@@ -1,8 +1,8 @@
 // Logs browsers in and out, and returns a client's identity (docs/security.md).
 
 import { networkOf } from '../../base/ip.ts';
-import { Buckets } from '../../base/token-buckets.ts';
-import type { AnswerOf } from '../../contract/index.ts';
+import { TokenBuckets } from '../../base/token-buckets.ts';
+import type { ResponseOf } from '../../contract/index.ts';
 import {
   LOGINS,
   type Login,
@@ -10,7 +10,7 @@ import {
   logOut,
   revokeLogin,
 } from '../../engine/authorization/index.ts';
-import { type Actor, may, PERMISSIONS } from '../../engine/commands/index.ts';
+import { type Actor, hasPermission, PERMISSIONS } from '../../engine/commands/index.ts';
 import { actorAt, cookieOf, derived, hashOf, newSecret, secretOfCookie } from '../access/index.ts';
 import type { Refusal } from '../listener/access-control.ts';
 import { ApiError, type Call, type Handlers } from './call.ts';
@@ -24,7 +24,7 @@ const OIDC_MS = 10 * 60_000;
 const LOGINS_PER_MINUTE = 60;
 
 export function loginHandlers() {
-  const rate = new Buckets(LOGINS_PER_MINUTE, 60_000);
+  const rate = new TokenBuckets(LOGINS_PER_MINUTE, 60_000);
   return {
     'GET /v1/whoami': (_input, { actor, request }) =>
       shown(
@@ -35,7 +35,7 @@ export function loginHandlers() {
     'GET /v1/login': (_input, call) => loginWays(call),
 
     'POST /v1/login': async (_input, call) => {
-      const { actor, parts, request } = call;
+      const { actor, deps, request } = call;
       // A cookie must not renew itself, and nothing would end the login of a machine or a
       // certificate.
       if (request.arrival.headers.authorization === undefined) {
@@ -44,7 +44,7 @@ export function loginHandlers() {
           'a login needs a token or a JWT in the header Authorization',
         );
       }
-      const found = await parts.authorizer.identities.required(
+      const found = await deps.authorizer.identities.required(
         request.arrival,
         actor.address,
         false,
@@ -78,12 +78,12 @@ export function loginHandlers() {
     },
 
     'POST /v1/logout': async (_input, call) => {
-      const { actor, parts, request } = call;
+      const { actor, deps, request } = call;
       // The browser drops its cookie even if the logout cannot be committed.
       call.headers['set-cookie'] = cookieOf(request.arrival, 'login', '', 0);
       if (actor.loginHash === undefined) return { index: null };
       const { index } = await call.propose(logOut, null);
-      parts.authorizer.auditThrottle.saw(actor, { action: 'login.end', subject: actor.name });
+      deps.authorizer.auditThrottle.audit(actor, { action: 'login.end', subject: actor.name });
       return { index };
     },
 
@@ -104,10 +104,10 @@ export function loginHandlers() {
   } satisfies Partial<Handlers>;
 }
 
-function loginWays({ parts, request }: Call): AnswerOf<'GET /v1/login'> {
-  const { profile, oidcClientId } = parts.settings.current.security;
+function loginWays({ deps, request }: Call): ResponseOf<'GET /v1/login'> {
+  const { profile, oidcClientId } = deps.settings.current.security;
   const has = {
-    local: parts.authorizer.identities.isLocal(request.arrival),
+    local: deps.authorizer.identities.isLocal(request.arrival),
     token: true,
     oidc: oidcClientId !== '',
   };
@@ -118,9 +118,9 @@ function idOf({ loginHash }: Login): string {
   return hashOf(loginHash).slice(0, 16);
 }
 
-function shownLogin(login: Login, { parts }: Call): AnswerOf<'GET /v1/logins'>['logins'][number] {
+function shownLogin(login: Login, { deps }: Call): ResponseOf<'GET /v1/logins'>['logins'][number] {
   const { method, name, address, expiresAtMs } = login;
-  const roles = parts.authorizer.identities.credentials.rolesOfLogin(login);
+  const roles = deps.authorizer.identities.credentials.rolesOfLogin(login);
   return { id: idOf(login), method, name, roles, address, expiresAtMs };
 }
 
@@ -128,7 +128,7 @@ function errorOf({ code, message, retryAfterMs }: Refusal): ApiError {
   return new ApiError(code, message, {}, retryAfterMs);
 }
 
-function count(rate: Buckets, client: string): void {
+function count(rate: TokenBuckets, client: string): void {
   const waitMs = rate.take(client, performance.now());
   if (waitMs > 0)
     throw new ApiError(
@@ -139,8 +139,8 @@ function count(rate: Buckets, client: string): void {
     );
 }
 
-function withOidc({ parts }: Call) {
-  if (parts.settings.current.security.oidcClientId !== '') return parts.authorizer.identities;
+function withOidc({ deps }: Call) {
+  if (deps.settings.current.security.oidcClientId !== '') return deps.authorizer.identities;
   throw new ApiError(
     'NOT_POSSIBLE',
     'there is no login by OIDC, because security.oidcClientId is not set',
@@ -151,33 +151,33 @@ async function startLogin(
   actor: Actor,
   grounds: Login['grounds'],
   call: Call,
-  rate: Buckets,
-): Promise<AnswerOf<'POST /v1/login'>> {
+  rate: TokenBuckets,
+): Promise<ResponseOf<'POST /v1/login'>> {
   const { method, name, roles, expiresAtMs: endMs = Number.POSITIVE_INFINITY } = actor;
   if (roles.length === 0) {
     const message = `security.jwtRoles gives ${name} no role`;
     const reason = `${message}: the claim ${grounds?.claim ?? ''} is missing, or has no listed value`;
-    call.parts.authorizer.identities.logRefusal(actor.address, reason);
+    call.deps.authorizer.identities.logRefusal(actor.address, reason);
     throw new ApiError('FORBIDDEN', message);
   }
   count(rate, `${method} ${name}`);
   const secret = newSecret();
   const nowMs = Date.now();
-  const expiresAtMs = Math.min(endMs, nowMs + call.parts.settings.current.security.loginMs);
+  const expiresAtMs = Math.min(endMs, nowMs + call.deps.settings.current.security.loginMs);
   const given = await call.replica.admin.propose(
     logIn,
     { loginHash: hashOf(secret), expiresAtMs, grounds },
     { actor },
   );
   if (given.kind === 'failed') throw errorOf(given);
-  call.parts.authorizer.auditThrottle.saw(actor, { action: 'login.begin', subject: name });
+  call.deps.authorizer.auditThrottle.audit(actor, { action: 'login.begin', subject: name });
   call.headers['set-cookie'] = cookieOf(call.request.arrival, 'login', secret, expiresAtMs - nowMs);
   return shown({ ...actor, expiresAtMs }, secret);
 }
 
-function shown(actor: Actor, cookie: string | undefined): AnswerOf<'GET /v1/whoami'> {
+function shown(actor: Actor, cookie: string | undefined): ResponseOf<'GET /v1/whoami'> {
   const { method, name, roles, address, gidPrefix = null, expiresAtMs = null } = actor;
-  const permissions = PERMISSIONS.filter((permission) => may(actor, permission));
+  const permissions = PERMISSIONS.filter((permission) => hasPermission(actor, permission));
   const csrf = cookie === undefined ? null : derived(cookie, 'csrf');
   return { actor: { method, name, roles, address }, permissions, gidPrefix, expiresAtMs, csrf };
 }

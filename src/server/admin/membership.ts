@@ -1,13 +1,13 @@
 // Shows and sets the declared members (docs/operations/members.md).
 
 import { addressText } from '../../base/addresses.ts';
-import type { AnswerOf } from '../../contract/index.ts';
+import type { ResponseOf } from '../../contract/index.ts';
 import { declareMembers } from '../../engine/admin/index.ts';
 import { problemOfList } from '../../engine/members/index.ts';
 import { ApiError, type Call, type Handlers } from './call.ts';
 import { peerAddress } from './cluster.ts';
 
-type Membership = AnswerOf<'GET /v1/membership'>;
+type Membership = ResponseOf<'GET /v1/membership'>;
 
 export const membershipHandlers = {
   'GET /v1/membership': (_input, call) => membershipOf(call),

@@ -14,10 +14,10 @@ import type { LoadedConfig } from '../config/index.ts';
 import { processLimits } from '../listener/open-files.ts';
 import { type NodeLog, withBareUrls } from '../logging/logger.ts';
 import type { Metrics } from '../metrics/index.ts';
-import type { V1Parts } from './call.ts';
+import type { V1Deps } from './call.ts';
 import { settingsView } from './settings.ts';
 
-export interface ReportParts extends Pick<V1Parts, 'status' | 'health' | 'settings' | 'version'> {
+export interface ReportDeps extends Pick<V1Deps, 'status' | 'health' | 'settings' | 'version'> {
   readonly logger: NodeLog;
   readonly metrics: Metrics;
   readonly origins: LoadedConfig['origins'] | undefined;
@@ -32,37 +32,37 @@ const profiled = new WeakSet<LocalReplica>();
 
 export async function nodeReport(
   replica: LocalReplica,
-  parts: ReportParts,
+  deps: ReportDeps,
   profileMs: number | undefined,
 ) {
-  const { health, logger, version } = parts;
+  const { health, logger, version } = deps;
   const missing: { part: string; problem: string }[] = [];
-  const lacking = (part: string) => (error: unknown) => {
+  const recordMissing = (part: string) => (error: unknown) => {
     missing.push({ part, problem: messageOf(error) });
     return null;
   };
   const [disk, metrics] = await Promise.all([
-    diskFacts(parts.settings.started.node.dataDir).catch(lacking('disk')),
-    parts.metrics.text().catch(lacking('metrics')),
+    diskReport(deps.settings.started.node.dataDir).catch(recordMissing('disk')),
+    deps.metrics.text().catch(recordMissing('metrics')),
   ]);
   return {
     version,
-    status: statusFacts(parts),
+    status: statusReport(deps),
     health: Object.fromEntries(health.readiness().map(({ name, ok }) => [name, ok])),
-    settings: settingsFacts(replica, parts),
-    process: processFacts(),
+    settings: settingsReport(replica, deps),
+    process: processReport(),
     disk,
     metrics,
     lines: logger.recent.last(),
     profile:
       profileMs === undefined
         ? null
-        : await cpuProfile(replica, profileMs, health.drainSignal).catch(lacking('profile')),
+        : await cpuProfile(replica, profileMs, health.drainSignal).catch(recordMissing('profile')),
     missing,
   };
 }
 
-function statusFacts({ status, logger }: ReportParts) {
+function statusReport({ status, logger }: ReportDeps) {
   return {
     raft: status.raft(),
     leaderMissingMs: status.leaderMissingMs(),
@@ -76,19 +76,19 @@ function statusFacts({ status, logger }: ReportParts) {
   };
 }
 
-function settingsFacts(replica: LocalReplica, parts: ReportParts) {
+function settingsReport(replica: LocalReplica, deps: ReportDeps) {
   return Object.fromEntries(
-    settingsView(replica, parts.settings.current).settings.map(({ name, value, source }) => [
+    settingsView(replica, deps.settings.current).settings.map(({ name, value, source }) => [
       name,
       {
         value: typeof value === 'string' ? withBareUrls(value) : value,
-        source: source === 'cluster' ? source : (parts.origins?.get(name) ?? source),
+        source: source === 'cluster' ? source : (deps.origins?.get(name) ?? source),
       },
     ]),
   );
 }
 
-function processFacts() {
+function processReport() {
   return {
     time: new Date().toISOString(),
     pid: process.pid,
@@ -110,7 +110,7 @@ function processFacts() {
   };
 }
 
-async function diskFacts(directory: string) {
+async function diskReport(directory: string) {
   const found = await Promise.race([
     statfs(directory),
     delay(DISK_MS_MAX, undefined, { ref: false }),

@@ -8,12 +8,12 @@ import { ApiError, type Call } from './call.ts';
 const WAIT_MS_MAX = 2_000;
 
 /** @throws ApiError if the leader does not let the actor begin. */
-export async function note(
+export async function auditAction(
   call: Call,
   auditEvent: AuditEvent,
   reason: string | undefined,
 ): Promise<void> {
-  const { actor, replica, parts } = call;
+  const { actor, replica, deps } = call;
   const given = replica.admin
     .propose(recordNote, auditEvent, { actor, reason })
     .then((proposed) => {
@@ -24,7 +24,7 @@ export async function note(
       )
         throw new ApiError(proposed.code, proposed.message);
       const what = `${auditEvent.action} ${auditEvent.subject} by ${actor.name}`;
-      parts.logger.warn(
+      deps.logger.warn(
         { reason: what, outcome: auditEvent.outcome ?? 'done', code: proposed.code },
         'a record may be missing in the audit log',
       );
@@ -37,18 +37,18 @@ export async function note(
 }
 
 /** `auditEvent.after` is the intent. The second record has the result of `work` instead. */
-export async function noted<T>(
+export async function withAudit<T>(
   call: Call,
   auditEvent: AuditEvent,
   reason: string | undefined,
   work: () => Promise<T>,
 ): Promise<T> {
-  await note(call, { ...auditEvent, outcome: 'begun' }, reason);
+  await auditAction(call, { ...auditEvent, outcome: 'begun' }, reason);
   const after = await work().catch(async (error: unknown) => {
     const code = error instanceof ApiError ? error.code : 'INTERNAL';
-    await note(call, { ...auditEvent, outcome: 'failed', after: { code } }, reason);
+    await auditAction(call, { ...auditEvent, outcome: 'failed', after: { code } }, reason);
     throw error;
   });
-  await note(call, { ...auditEvent, after }, reason);
+  await auditAction(call, { ...auditEvent, after }, reason);
   return after;
 }

@@ -1,35 +1,35 @@
 // Serves what is stuck, and the state of the whole cluster at a glance.
 
-import type { AnswerOf } from '../../contract/index.ts';
+import type { ResponseOf } from '../../contract/index.ts';
 import { differencesOf } from '../../engine/members/index.ts';
-import type { Circumstances, Count } from '../../engine/queries/index.ts';
+import type { Count, QueryContext } from '../../engine/queries/index.ts';
 import type { LocalReplica } from '../../engine/replica/index.ts';
 import { readListed } from '../../engine/store/index.ts';
 import { requestSlice } from '../http/pacing.ts';
 import { ApiError, type Handlers } from './call.ts';
 import { exampleView } from './transaction-views.ts';
 
-type Overview = AnswerOf<'GET /v1/overview'>;
+type Overview = ResponseOf<'GET /v1/overview'>;
 
 const OVERVIEW_GROUPS = 10;
 const MEAN_SECONDS = 5;
 
 export function overviewHandlers() {
   // An overview queries all members, so concurrent requests share one.
-  let making: Promise<Overview> | undefined;
+  let pending: Promise<Overview> | undefined;
   return {
     'GET /v1/stuck': async ({ limit }, call) => {
       const { monitor, store } = call.replica;
       const count = await call.read(() => monitor.count());
-      const now = monitor.circumstances();
+      const now = monitor.queryContext();
       const stuck = stuckView(count, now, limit);
       const timeSlice = requestSlice();
       const groups = [];
       for (const [at, group] of stuck.groups.entries()) {
         await timeSlice.yieldIfOver();
         const oldest = await readListed(store.reader, group.sampleGids[0] ?? '');
-        const place = { ...group, thrownAt: count.groups[at]?.thrownAt };
-        groups.push({ ...group, ...exampleView(oldest, place, now, call.may('payload:read')) });
+        const groupKey = { ...group, thrownAt: count.groups[at]?.thrownAt };
+        groups.push({ ...group, ...exampleView(oldest, groupKey, now, call.may('payload:read')) });
       }
       return {
         ...stuck,
@@ -45,11 +45,11 @@ export function overviewHandlers() {
       return { nodeId: identity.nodeId, nowMs, ...monitor.longHistory.read(nowMs, spanMs) };
     },
 
-    'GET /v1/overview': (_input, { replica, parts }) => {
-      making ??= overview(replica, parts.settings.current.raft.electionTimeoutMs).finally(() => {
-        making = undefined;
+    'GET /v1/overview': (_input, { replica, deps }) => {
+      pending ??= overview(replica, deps.settings.current.raft.electionTimeoutMs).finally(() => {
+        pending = undefined;
       });
-      return making;
+      return pending;
     },
   } satisfies Partial<Handlers>;
 }
@@ -64,7 +64,7 @@ async function overview(replica: LocalReplica, timeoutMs: number): Promise<Overv
   const read = await coordinator.readHere(() => monitor.count());
   if (read.kind === 'refused') throw new ApiError(read.code, read.message);
   const count = read.value;
-  const now = monitor.circumstances();
+  const now = monitor.queryContext();
   const { nowMs } = now;
   const { prepared, submitted, aborting } = count.byStatus;
   const history = monitor.history(nowMs);
@@ -93,7 +93,12 @@ async function overview(replica: LocalReplica, timeoutMs: number): Promise<Overv
 
 function clusterView(
   { raft, quarantine, log, identity, management }: LocalReplica,
-  { members, leaderId, clusterVersion, tolerance }: Omit<AnswerOf<'GET /v1/members'>, 'clusterId'>,
+  {
+    members,
+    leaderId,
+    clusterVersion,
+    tolerance,
+  }: Omit<ResponseOf<'GET /v1/members'>, 'clusterId'>,
   isStale: boolean,
 ): Overview['cluster'] {
   const { term, clockSuspect } = raft.status();
@@ -133,7 +138,7 @@ function clusterView(
 
 function stuckView(
   count: Count,
-  { nowMs, holdOf }: Circumstances,
+  { nowMs, holdOf }: QueryContext,
   limit: number,
 ): Overview['stuck'] {
   return {

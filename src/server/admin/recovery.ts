@@ -8,20 +8,24 @@ import { requestsOptionsOf } from '../dtm/input-defaults.ts';
 import { requestSlice } from '../http/pacing.ts';
 import type { Stream } from '../http/stream.ts';
 import { ApiError, type Call, type Handlers, opened } from './call.ts';
-import { note } from './noted.ts';
+import { auditAction } from './noted.ts';
 
 const PROGRESS_MS = 5_000;
 const SAVING = { action: 'backup.save', subject: 'cluster' };
 
 export const recoveryHandlers = {
   'GET /v1/backup': async ({ reason, plain }, call) => {
-    const begun = await opened(call.parts.recovery()).backup();
+    const begun = await opened(call.deps.recovery()).backup();
     if (begun.kind === 'refused') throw new ApiError(begun.code, begun.message);
     const backup = begun.value;
     try {
       // The snapshot is taken before this record is written, because a full disk might have no
       // space for a newer one.
-      await note(call, { ...SAVING, outcome: 'begun', after: { index: backup.index } }, reason);
+      await auditAction(
+        call,
+        { ...SAVING, outcome: 'begun', after: { index: backup.index } },
+        reason,
+      );
     } catch (error) {
       await backup.close();
       throw error;
@@ -29,9 +33,9 @@ export const recoveryHandlers = {
     return backupStream(backup, call, reason, plain);
   },
 
-  'GET /v1/quarantine': async ({ position, limit }, { parts }) => {
+  'GET /v1/quarantine': async ({ position, limit }, { deps }) => {
     const timeSlice = requestSlice();
-    const read = await opened(parts.recovery()).report(position, limit, timeSlice);
+    const read = await opened(deps.recovery()).report(position, limit, timeSlice);
     if (read.kind === 'refused') throw new ApiError(read.code, read.message);
     const { origin, nowMs, unfinished, nextPosition } = read.value;
     return {
@@ -50,15 +54,15 @@ export const recoveryHandlers = {
   },
 
   'POST /v1/quarantine/submit': async ({ gid, reason = '' }, call) => {
-    const { defaults } = requestsOptionsOf(call.parts.settings.current);
-    await carryOut(call, (recovery, timeoutMs) =>
+    const { defaults } = requestsOptionsOf(call.deps.settings.current);
+    await runOperation(call, (recovery, timeoutMs) =>
       recovery.submit(gid, defaults, timeoutMs, { actor: call.actor, reason }),
     );
     return { gid, status: 'submitted' };
   },
 
   'POST /v1/quarantine/abort': async ({ gid, reason = '' }, call) => {
-    await carryOut(call, (recovery, timeoutMs) =>
+    await runOperation(call, (recovery, timeoutMs) =>
       recovery.abort(gid, timeoutMs, { actor: call.actor, reason }),
     );
     return { gid, status: 'aborting' };
@@ -69,19 +73,19 @@ export const recoveryHandlers = {
       await call.propose(releaseMoved, null, reason);
       return { quarantined: false };
     }
-    await carryOut(call, (recovery, timeoutMs) =>
+    await runOperation(call, (recovery, timeoutMs) =>
       recovery.release(timeoutMs, { actor: call.actor, reason }),
     );
     return { quarantined: false };
   },
 } satisfies Partial<Handlers>;
 
-async function carryOut(
-  { parts }: Call,
+async function runOperation(
+  { deps }: Call,
   operation: (recovery: Recovery, timeoutMs: number) => Promise<OperationOutcome | undefined>,
 ): Promise<void> {
-  const { operationTimeoutMs } = parts.settings.current.api;
-  const outcome = await operation(opened(parts.recovery()), operationTimeoutMs);
+  const { operationTimeoutMs } = deps.settings.current.api;
+  const outcome = await operation(opened(deps.recovery()), operationTimeoutMs);
   if (outcome === undefined) return;
   if (outcome.kind === 'refused') throw new ApiError(outcome.code, outcome.message);
   if (outcome.kind === 'unknown') throw new ApiError('OUTCOME_UNKNOWN', outcome.message);
@@ -100,7 +104,7 @@ function backupStream(
   reason: string | undefined,
   isPlain: boolean,
 ): Stream {
-  const { logger, settings } = call.parts;
+  const { logger, settings } = call.deps;
   // This node has caught up by now, so these are the newest settings.
   const { compression } = settings.current.backup;
   const recipients = itemsOf(settings.current.backup.recipients);
@@ -132,7 +136,7 @@ function backupStream(
       const after = { index, bytes };
       if (wasSent) logger.info(after, 'a backup was sent');
       else logger.warn(after, 'a backup was aborted');
-      await note(
+      await auditAction(
         call,
         wasSent ? { ...SAVING, after } : { ...SAVING, after, outcome: 'failed' },
         reason,

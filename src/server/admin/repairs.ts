@@ -1,17 +1,17 @@
 // Repairs of one transaction. A dry run plans the repair on this node's newest state, and the
 // leader plans it again for the real request.
 
-import type { AnswerOf, CheckedInputOf } from '../../contract/index.ts';
+import type { CheckedInputOf, ResponseOf } from '../../contract/index.ts';
 import {
   denialOfPlan,
   discardTransaction,
-  objectionToDiscard,
+  refusalOfDiscard,
   repairTransaction,
 } from '../../engine/admin/index.ts';
 import {
   INTEGRITY_VERSION,
-  type Occasion,
   PROVIDERS_VERSION,
+  type RepairContext,
   type RepairRequest,
 } from '../../engine/commands/index.ts';
 import { findRemains } from '../../engine/queries/index.ts';
@@ -31,14 +31,14 @@ import { Previews, previewKey } from './previews.ts';
 
 const PREVIEWS_MAX = 1_000;
 
-export const repairHandlers = (repair = repairing(new Previews<string>(PREVIEWS_MAX))) =>
+export const repairHandlers = (repair = repairHandler(new Previews<string>(PREVIEWS_MAX))) =>
   ({
     'GET /v1/transactions/{gid}/repairs': async ({ gid }, call) => {
       const stored = await find(gid, call);
       const editsHeaders = call.replica.admin.isAtLeast(PROVIDERS_VERSION);
       return {
         gid,
-        actions: possibleRepairs(stored, occasionOf(call)).filter(
+        actions: possibleRepairs(stored, repairContextOf(call)).filter(
           ({ action }) => editsHeaders || action !== 'edit-headers',
         ),
         repairs: shownRepairs(stored),
@@ -52,7 +52,7 @@ export const repairHandlers = (repair = repairing(new Previews<string>(PREVIEWS_
     'POST /v1/transactions/{gid}/force-stop': (input, call) =>
       repair({ ...input, action: 'force-stop' }, call),
     'POST /v1/transactions/{gid}/resolve-branch': (input, call) => {
-      const { credentialsFile, signingKeysFile } = call.parts.settings.current.participants;
+      const { credentialsFile, signingKeysFile } = call.deps.settings.current.participants;
       const secrets =
         credentialsFile === '' && signingKeysFile === '' ? {} : { hasCallSecrets: true };
       return repair({ ...input, ...secrets, action: 'resolve-branch' }, call);
@@ -65,8 +65,8 @@ export const repairHandlers = (repair = repairing(new Previews<string>(PREVIEWS_
       const registration = checked(() =>
         lostRegistration(
           { ...input, confirm, cancel, url },
-          call.parts.egress,
-          inputLimits(call.parts.settings.current),
+          call.deps.egress,
+          inputLimits(call.deps.settings.current),
         ),
       );
       return repair({ ...input, registration, action: 'add-branch' }, call);
@@ -83,19 +83,19 @@ export const repairHandlers = (repair = repairing(new Previews<string>(PREVIEWS_
     },
     'POST /v1/transactions/{gid}/edit-branch': async (input, call) => {
       const stored = await find(input.gid, call);
-      checked(() => checkCorrection(input, stored, inputLimits(call.parts.settings.current)));
+      checked(() => checkCorrection(input, stored, inputLimits(call.deps.settings.current)));
       const refusal =
-        input.url === undefined ? undefined : call.parts.egress.refusalOfText(input.url);
+        input.url === undefined ? undefined : call.deps.egress.refusalOfText(input.url);
       if (refusal !== undefined) throw new ApiError('BAD_REQUEST', `url ${refusal}`);
-      const answer = await repair({ ...input, action: 'edit-branch' }, call);
+      const result = await repair({ ...input, action: 'edit-branch' }, call);
       const old =
         stored.definition.branches.find(
           ({ branchId, op }) => branchId === input.branchId && op === input.op,
         )?.url ?? '';
       // The admin command's report has no URL. An actor who may correct one may also read it.
       const [from, to] = [shownUrl(old), shownUrl(input.url ?? old)];
-      if (!answer.changed || from === to) return answer;
-      return { ...answer, summary: `${answer.summary} It calls ${to} in the place of ${from}.` };
+      if (!result.changed || from === to) return result;
+      return { ...result, summary: `${result.summary} It calls ${to} in the place of ${from}.` };
     },
   }) satisfies Partial<Handlers>;
 
@@ -107,24 +107,24 @@ export function checked<T>(check: () => T): T {
   }
 }
 
-type Asked = RepairRequest & {
+type RepairInput = RepairRequest & {
   readonly gid: string;
   readonly reason?: string | undefined;
   readonly planHash?: string | undefined;
   readonly dryRun: boolean;
 };
 
-const OF_RESTORED: ReadonlySet<string> = new Set(['add-branch', 'reverse', 'release']);
+const RESTORE_ACTIONS: ReadonlySet<string> = new Set(['add-branch', 'reverse', 'release']);
 
-function repairing(previews: Previews<string>) {
+function repairHandler(previews: Previews<string>) {
   return async (
-    { reason, dryRun, planHash: given, ...request }: Asked,
+    { reason, dryRun, planHash: given, ...request }: RepairInput,
     call: Call,
-  ): Promise<AnswerOf<'POST /v1/transactions/{gid}/retry'>> => {
+  ): Promise<ResponseOf<'POST /v1/transactions/{gid}/retry'>> => {
     const { gid, action } = request;
     const hasVersion = () => call.replica.admin.isAtLeast(INTEGRITY_VERSION);
     const isUpgraded = hasVersion() || (await call.read(hasVersion));
-    if (!isUpgraded && OF_RESTORED.has(action))
+    if (!isUpgraded && RESTORE_ACTIONS.has(action))
       throw new ApiError(
         'NOT_POSSIBLE',
         `this needs cluster version ${INTEGRITY_VERSION}; finalize the upgrade first`,
@@ -149,34 +149,34 @@ function repairing(previews: Previews<string>) {
         ? undefined
         : planMismatch(await reportOf(request, call), planHash);
     if (mismatch !== undefined) throw new ApiError(mismatch.code, mismatch.message);
-    const { answer, index } = await call.propose(
+    const { result, index } = await call.propose(
       repairTransaction,
       { ...request, planHash },
       reason,
     );
     previews.delete(key);
-    return { gid, action, ...answer, index };
+    return { gid, action, ...result, index };
   };
 }
 
 async function reportOf(request: RepairRequest & { readonly gid: string }, call: Call) {
   const stored = await find(request.gid, call);
-  const occasion = occasionOf(call);
-  const plan = planRepair(stored, request, occasion);
+  const context = repairContextOf(call);
+  const plan = planRepair(stored, request, context);
   if (plan.kind === 'refused') throw new ApiError(plan.code, plan.message);
   const denial = denialOfPlan(call.actor, plan);
   if (denial !== undefined) throw new ApiError('FORBIDDEN', denial);
-  return repairReport(stored, request, plan, occasion);
+  return repairReport(stored, request, plan, context);
 }
 
 async function discard(
   { gid, reason, dryRun }: CheckedInputOf<'POST /v1/transactions/{gid}/discard'>,
   call: Call,
-): Promise<AnswerOf<'POST /v1/transactions/{gid}/discard'>> {
+): Promise<ResponseOf<'POST /v1/transactions/{gid}/discard'>> {
   const { store, admin } = call.replica;
   const remains = { gid, keys: await call.read(() => findRemains(store.reader, gid)) };
-  const objection = objectionToDiscard(admin.state, remains);
-  if (objection?.kind === 'refused') throw new ApiError(objection.code, objection.message);
+  const refusal = refusalOfDiscard(admin.state, remains);
+  if (refusal?.kind === 'refused') throw new ApiError(refusal.code, refusal.message);
   const index = dryRun ? null : (await call.propose(discardTransaction, remains, reason)).index;
   return { gid, keyCount: remains.keys.length, index };
 }
@@ -191,7 +191,7 @@ async function find(gid: string, call: Call): Promise<Transaction> {
 }
 
 /** The context in which a dry run is planned. */
-export function occasionOf({ replica, actor }: Call): Occasion {
+export function repairContextOf({ replica, actor }: Call): RepairContext {
   return {
     state: { get: (key) => replica.admin.state.get(key) },
     timeMs: replica.raft.logTimeNowMs(),

@@ -2,7 +2,7 @@
 
 import { addressText } from '../../base/addresses.ts';
 import { itemsOf } from '../../base/parse.ts';
-import type { AnswerOf, CheckedInputOf } from '../../contract/index.ts';
+import type { CheckedInputOf, ResponseOf } from '../../contract/index.ts';
 import {
   changeSettings,
   SETTINGS_HISTORY,
@@ -11,10 +11,10 @@ import {
 } from '../../engine/admin/index.ts';
 import { isWrongRecipient } from '../../engine/backup/index.ts';
 import {
-  lackForSettings,
   MANAGEMENT_VERSION,
   PLATFORM_VERSION,
   ROUTES_VERSION,
+  settingsDenial,
 } from '../../engine/commands/index.ts';
 import type { LocalReplica } from '../../engine/replica/index.ts';
 import type { ReadableState } from '../../engine/state/index.ts';
@@ -31,7 +31,7 @@ const NOTHING_SET: { readonly version: number; readonly values: SettingValues } 
 };
 
 export const settingsHandlers = {
-  'GET /v1/settings': (_input, { replica, parts }) => settingsView(replica, parts.settings.current),
+  'GET /v1/settings': (_input, { replica, deps }) => settingsView(replica, deps.settings.current),
 
   'POST /v1/settings': (input, call) =>
     change(input, call, (_state, before) => {
@@ -43,7 +43,7 @@ export const settingsHandlers = {
           continue;
         }
         const parsed = parseSetting(given, setting);
-        if (!parsed.ok) throw new ApiError('BAD_REQUEST', `${name} ${parsed.complaint}`);
+        if (!parsed.ok) throw new ApiError('BAD_REQUEST', `${name} ${parsed.problem}`);
         values.set(name, plain(parsed.value));
       }
       return Object.fromEntries(values);
@@ -79,7 +79,10 @@ export const settingsHandlers = {
     }),
 } satisfies Partial<Handlers>;
 
-export function settingsView(replica: LocalReplica, config: Config): AnswerOf<'GET /v1/settings'> {
+export function settingsView(
+  replica: LocalReplica,
+  config: Config,
+): ResponseOf<'GET /v1/settings'> {
   const { version, values } = SETTINGS_HISTORY.newest(replica.admin.state) ?? NOTHING_SET;
   const settings = [...SETTINGS].map(([name, setting]) => {
     const value = shown(valueAt(config, name), setting);
@@ -96,7 +99,7 @@ async function change(
   { basedOn, reason, dryRun }: Omit<CheckedInputOf<'POST /v1/settings'>, 'values'>,
   call: Call,
   wanted: (state: ReadableState, before: SettingValues) => SettingValues,
-): Promise<AnswerOf<'POST /v1/settings'>> {
+): Promise<ResponseOf<'POST /v1/settings'>> {
   const { before, values } = await call.read((state) => {
     const newest = SETTINGS_HISTORY.newest(state) ?? NOTHING_SET;
     return { before: newest, values: wanted(state, newest.values) };
@@ -108,28 +111,28 @@ async function change(
       `basedOn is ${basedOn}, but the settings have version ${version} by now`,
     );
   }
-  const problems = configProblems(call.parts.settings.with(values));
+  const problems = configProblems(call.deps.settings.with(values));
   if (problems.length > 0) throw new ApiError('BAD_REQUEST', problems.join('; '));
   const changes = settingChanges(before.values, values);
-  const lack = lackForSettings(call.actor, changes);
-  if (lack !== undefined) throw new ApiError('FORBIDDEN', lack);
+  const denial = settingsDenial(call.actor, changes);
+  if (denial !== undefined) throw new ApiError('FORBIDDEN', denial);
   requireKnownToAll(call.replica, changes);
   for (const recipient of itemsOf(String(values['backup.recipients'] ?? ''))) {
     if (await isWrongRecipient(recipient))
       throw new ApiError('BAD_REQUEST', `backup.recipients: ${recipient} has a typo`);
   }
-  const lockOut = await call.parts.authorizer.lockOutBy(
-    call.parts.settings.with(values),
+  const lockOut = await call.deps.authorizer.lockOutBy(
+    call.deps.settings.with(values),
     call.request.arrival,
   );
   if (lockOut !== undefined) throw new ApiError('NOT_POSSIBLE', lockOut);
   if (dryRun) return { version, changes, index: null };
-  const { answer, index } = await call.propose(
+  const { result, index } = await call.propose(
     changeSettings,
     { basedOn: version, values },
     reason,
   );
-  return { version: answer, changes, index };
+  return { version: result, changes, index };
 }
 
 /**

@@ -8,10 +8,10 @@ import { checked } from './repairs.ts';
 
 export const signalHandlers = {
   'POST /v1/transactions/{gid}/signal': async ({ gid, reason, ...given }, call) => {
-    const limits = inputLimits(call.parts.settings.current);
+    const limits = inputLimits(call.deps.settings.current);
     const { name, data } = checked(() => signalOf(given.name, given.data, limits));
     const input = { gid, name, data, rowsMax: limits.rowsMax };
-    const { answer, index } = await call.propose(signalWorkflow, input, reason);
-    return { gid, name, ...answer, index };
+    const { result, index } = await call.propose(signalWorkflow, input, reason);
+    return { gid, name, ...result, index };
   },
 } satisfies Partial<Handlers>;

@@ -1,7 +1,7 @@
 // Serves targets and alerts: replicated data from this node's state, and live statistics from the
 // leader.
 
-import type { AnswerOf } from '../../contract/index.ts';
+import type { ResponseOf } from '../../contract/index.ts';
 import {
   type Alert,
   changedTarget,
@@ -27,7 +27,7 @@ interface Survey {
   readonly alerts: readonly Alert[];
 }
 
-interface Changing {
+interface TargetChangeInput {
   readonly target: string;
   readonly path?: string | undefined;
   readonly reason?: string | undefined;
@@ -161,9 +161,9 @@ function nameOf(text: string, known: readonly string[], force?: boolean): string
 
 async function change(
   call: Call,
-  { target: text, path: prefix, reason = '', dryRun, force }: Changing,
+  { target: text, path: prefix, reason = '', dryRun, force }: TargetChangeInput,
   wanted: TargetChange,
-): Promise<AnswerOf<'POST /v1/targets/{target}/pause'>> {
+): Promise<ResponseOf<'POST /v1/targets/{target}/pause'>> {
   const path = prefix === undefined ? undefined : checkedPrefix(prefix);
   const { names, stats, alerts } = await survey(call);
   const { targets, raft } = call.replica;
@@ -176,7 +176,7 @@ async function change(
     return { target: viewOfTarget(after, stats, alerts), changed: after !== before, index: null };
   }
   const command = path === undefined ? changeTarget : changeTargetPath;
-  const { index, answer } = await call.propose(command, { target, path, change: wanted }, reason);
+  const { index, result } = await call.propose(command, { target, path, change: wanted }, reason);
   // This node can have applied a pause before the leader, which would then still start calls.
   const confirmed = await targets.live(target);
   if (confirmed === undefined && wanted.kind === 'pause') {
@@ -185,11 +185,11 @@ async function change(
       'the pause is recorded, but no leader has confirmed that it starts no more calls; repeat the request',
     );
   }
-  return { target: viewOfTarget(answer.record, confirmed, alerts), changed: answer.changed, index };
+  return { target: viewOfTarget(result.record, confirmed, alerts), changed: result.changed, index };
 }
 
 /** Omits the alert's example, whose URL and error not every reader may see. */
-function shownAlert(alert: Alert): AnswerOf<'GET /v1/alerts'>['alerts'][number] {
+function shownAlert(alert: Alert): ResponseOf<'GET /v1/alerts'>['alerts'][number] {
   const { id, target, errorKind, summary, count, countMax, oldestMs, gids } = alert;
   const { openedMs, updatedMs, endedMs, delivery } = alert;
   const state = endedMs === null ? 'open' : 'ended';

@@ -2,7 +2,7 @@
 // response.
 
 import { newGid } from '../../base/gid.ts';
-import type { AnswerOf } from '../../contract/index.ts';
+import type { ResponseOf } from '../../contract/index.ts';
 import {
   BOOTSTRAP_NAME,
   changeToken,
@@ -11,7 +11,7 @@ import {
   type Token,
 } from '../../engine/authorization/index.ts';
 import { hashOf, newSecret, TOKEN_PREFIX } from '../access/index.ts';
-import { gidComplaint, shownValue } from '../dtm/index.ts';
+import { shownValue, validateGid } from '../dtm/index.ts';
 import { ApiError, type Call, type Handlers } from './call.ts';
 
 /** In the audit log, these names stand for others. */
@@ -34,7 +34,7 @@ export const tokenHandlers = {
         `gidPrefix is only for the role service, but role is ${role}`,
       );
     }
-    if (gidPrefix !== null && gidComplaint(gidPrefix + newGid()) !== undefined) {
+    if (gidPrefix !== null && validateGid(gidPrefix + newGid()) !== undefined) {
       throw new ApiError(
         'BAD_REQUEST',
         `gidPrefix must be the beginning of a valid gid, got ${shownValue(gidPrefix)}`,
@@ -100,7 +100,7 @@ async function issue(
     readonly dryRun: boolean;
   },
   make: (hash: string) => Token,
-): Promise<AnswerOf<'POST /v1/tokens'>> {
+): Promise<ResponseOf<'POST /v1/tokens'>> {
   const secret = TOKEN_PREFIX + newSecret();
   const token = make(hashOf(secret));
   if (how.dryRun) return { token: shownToken(token), secret: null, index: null };

@@ -1,7 +1,7 @@
 // Shows and changes topics. The checks and the operations are those of dtm's routes, and the leader
 // audits them.
 
-import type { AnswerOf } from '../../contract/index.ts';
+import type { ResponseOf } from '../../contract/index.ts';
 import type { Coordinator } from '../../engine/operations/index.ts';
 import type { Topic } from '../../engine/state/index.ts';
 import { shownUrl } from '../../engine/transaction/index.ts';
@@ -76,7 +76,7 @@ async function change(
   call: Call,
   [subscribersBefore, subscribersAfter]: readonly [number, number],
   operation: (coordinator: Coordinator) => Promise<Reply>,
-): Promise<AnswerOf<'DELETE /v1/topics/{name}'>> {
+): Promise<ResponseOf<'DELETE /v1/topics/{name}'>> {
   if (!dryRun) successOf(await operation(call.coordinator(reason)));
   return {
     name,
@@ -103,7 +103,7 @@ function urlFor(call: Call, url: string): string {
   return call.may('payload:read') ? url : shownUrl(url);
 }
 
-function view(topic: Topic, call: Call): AnswerOf<'GET /v1/topics/{name}'> {
+function view(topic: Topic, call: Call): ResponseOf<'GET /v1/topics/{name}'> {
   return {
     name: topic.name,
     version: topic.version,

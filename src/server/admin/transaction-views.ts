@@ -6,15 +6,15 @@
 //       the query and the user of a URL.
 
 import { isUtf8 } from 'node:buffer';
-import type { AnswerOf } from '../../contract/index.ts';
+import type { ResponseOf } from '../../contract/index.ts';
 import {
   awaitedRows,
+  blockerOf,
+  blockersOf,
   describeTransaction,
   errorKindOf,
   isFailing,
-  isRunByProgram,
-  obstacleOf,
-  obstaclesOf,
+  isRunByWorker,
   targetOfRow,
 } from '../../engine/descriptions/index.ts';
 import { isHeld as awaitsRelease } from '../../engine/execution/index.ts';
@@ -25,7 +25,7 @@ import {
   timerEndMs,
   valuesIn,
 } from '../../engine/patterns/index.ts';
-import { type Circumstances, explain, holdOn, rollbackWords } from '../../engine/queries/index.ts';
+import { explain, holdOn, type QueryContext, rollbackWords } from '../../engine/queries/index.ts';
 import {
   awaitsOperator,
   awaitsPermit,
@@ -43,13 +43,13 @@ import {
 import { earlierRunsView, lineageView, rowDetailsView } from './lineage-views.ts';
 import { activityOf } from './workflow-activity.ts';
 
-type Summary = AnswerOf<'GET /v1/transactions'>['transactions'][number];
-type Detail = AnswerOf<'GET /v1/transactions/{gid}'>;
-type StuckGroup = AnswerOf<'GET /v1/stuck'>['groups'][number];
+type Summary = ResponseOf<'GET /v1/transactions'>['transactions'][number];
+type Detail = ResponseOf<'GET /v1/transactions/{gid}'>;
+type StuckGroup = ResponseOf<'GET /v1/stuck'>['groups'][number];
 type Row = Detail['rows'][number];
 type Progress = Transaction['state']['branches'][number];
 
-interface Shown {
+interface Visibility {
   /** Whether responses, reasons and whole URLs are shown. */
   readonly texts: boolean;
   readonly payloads: boolean;
@@ -60,7 +60,7 @@ interface Shown {
 const ROWS_LENGTH_MAX = 1_024 * 1_024;
 const HIDDEN = '[redacted]';
 
-export function summaryView(transaction: Transaction, circumstances: Circumstances): Summary {
+export function summaryView(transaction: Transaction, queryContext: QueryContext): Summary {
   const { definition, state } = transaction;
   const { gid, type, status } = state;
   // A durable workflow is counted by its steps.
@@ -81,8 +81,8 @@ export function summaryView(transaction: Transaction, circumstances: Circumstanc
     finishedMs: state.finishTimeMs ?? state.rollbackTimeMs ?? null,
     rowCounts: { all: branches.length, succeeded: countOf('succeed'), failed: countOf('failed') },
     attemptCount: branches.reduce((most, row) => Math.max(most, row.attemptCount), 0),
-    obstacle: obstacleView(transaction, circumstances),
-    ...activityOf(transaction, circumstances.nowMs),
+    obstacle: blockerView(transaction, queryContext),
+    ...activityOf(transaction, queryContext.nowMs),
     ...lineageView(transaction),
   };
 }
@@ -94,11 +94,11 @@ function isStep(transaction: Transaction, row: number): boolean {
     : op !== 'result' && op !== 'signal' && op !== 'join';
 }
 
-function obstacleView(
+function blockerView(
   transaction: Transaction,
-  { nowMs, isHeld, holdOf }: Circumstances,
+  { nowMs, isHeld, holdOf }: QueryContext,
 ): Summary['obstacle'] {
-  const obstacle = obstacleOf(transaction, nowMs, isHeld);
+  const obstacle = blockerOf(transaction, nowMs, isHeld);
   if (obstacle === undefined) return null;
   const { row = null, target, errorKind, attemptCount, nextTryMs = null } = obstacle;
   const { branchId = null, op = null } = transaction.definition.branches[row ?? -1] ?? {};
@@ -132,11 +132,11 @@ function nameOfStep(transaction: Transaction, row: number): string | undefined {
 export function exampleView(
   transaction: Transaction | undefined,
   group: Pick<StuckGroup, 'target' | 'route' | 'errorKind' | 'thrownAt'>,
-  { nowMs, isHeld }: Circumstances,
+  { nowMs, isHeld }: QueryContext,
   showsTexts: boolean,
 ): Pick<StuckGroup, 'step' | 'answer' | 'thrownAt'> {
   const { row, thrownAt } =
-    (transaction && obstaclesOf(transaction, nowMs, isHeld))?.find(
+    (transaction && blockersOf(transaction, nowMs, isHeld))?.find(
       ({ target, path, errorKind, thrownAt: frame }) =>
         frame === group.thrownAt &&
         target === (group.target ?? '') &&
@@ -156,7 +156,7 @@ export function exampleView(
 
 export function explanationView(
   transaction: Transaction,
-  circumstances: Circumstances,
+  queryContext: QueryContext,
 ): Detail['explanation'] {
   const {
     sentence,
@@ -164,24 +164,24 @@ export function explanationView(
     waitsFor = null,
     untilMs = null,
     unblock = null,
-  } = explain(transaction, circumstances);
+  } = explain(transaction, queryContext);
   return { sentence, cause, waitsFor, untilMs, unblock };
 }
 
 export function detailView(
   transaction: Transaction,
-  circumstances: Circumstances,
-  shown: Shown,
+  queryContext: QueryContext,
+  shown: Visibility,
 ): Omit<Detail, 'index'> {
   const { definition, state } = transaction;
   const { options, customData } = definition;
   const { rollbackReason, forced, result } = state;
-  const { nowMs } = circumstances;
+  const { nowMs } = queryContext;
   const reasonOf = (text: string): string =>
     shown.texts || text === '' ? text : (rollbackWords(text) ?? HIDDEN);
   return {
-    ...summaryView(transaction, circumstances),
-    explanation: explanationView(transaction, circumstances),
+    ...summaryView(transaction, queryContext),
+    explanation: explanationView(transaction, queryContext),
     concurrent: definition.concurrent,
     timeoutMs: definition.timeoutMs ?? null,
     requestTimeoutMs: definition.requestTimeoutMs,
@@ -208,7 +208,7 @@ export function detailView(
 function rowsView(
   transaction: Transaction,
   nowMs: number,
-  shown: Shown,
+  shown: Visibility,
 ): Pick<Detail, 'rows' | 'nextRow'> {
   const { definition, state } = transaction;
   const orderOf = rowOrderOf(definition);
@@ -222,7 +222,7 @@ function rowsView(
     if (length >= ROWS_LENGTH_MAX) return { rows, nextRow: row };
     const { after, compensates = null } = orderOf(row);
     // The worker keeps the payload of its call. The row has only a fingerprint.
-    const payload = isRunByProgram(transaction, row)
+    const payload = isRunByWorker(transaction, row)
       ? undefined
       : definition.payloads[branch.payload ?? -1];
     const view = {
@@ -260,7 +260,7 @@ function openSteps(transaction: Transaction): readonly number[] {
 function stepView(
   { definition, state }: Transaction,
   row: number,
-  shown: Shown,
+  shown: Visibility,
 ): Pick<Row, 'stepName' | 'headers' | 'inputs' | 'idempotencyKey' | 'needsResponse' | 'values'> {
   const { headers, inputs, compensateInputs } = stepOptionsOf(definition, row) ?? {};
   const more = definition.branches[row]?.op === 'compensate' ? compensateInputs : undefined;
@@ -278,7 +278,7 @@ function stepView(
   };
 }
 
-function progressView(progress: Progress, awaited: boolean, shown: Shown) {
+function progressView(progress: Progress, awaited: boolean, shown: Visibility) {
   return {
     status: progress.status,
     awaited,

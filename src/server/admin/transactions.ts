@@ -2,35 +2,35 @@
 
 import { awaitedRows, targetOfRow } from '../../engine/descriptions/index.ts';
 import {
-  type Circumstances,
   countTransactions,
+  type QueryContext,
   searchTransactions,
 } from '../../engine/queries/index.ts';
 import { readTransaction } from '../../engine/store/index.ts';
 import { shownUrl, type Transaction } from '../../engine/transaction/index.ts';
 import { shownValue } from '../dtm/index.ts';
-import { FewAtATime, requestSlice } from '../http/pacing.ts';
+import { ConcurrencyLimit, requestSlice } from '../http/pacing.ts';
 import { ApiError, type Call, type Handlers } from './call.ts';
 import { childViews } from './child-views.ts';
-import { amongRelatives } from './lineage-views.ts';
+import { withLineage } from './lineage-views.ts';
 import { withTargetName } from './targets.ts';
 import { detailView, explanationView, summaryView } from './transaction-views.ts';
 
 export function transactionHandlers() {
-  const lists = new FewAtATime({ atOnceMax: 2, waitingMax: 64 });
-  const counts = new FewAtATime({ atOnceMax: 2, waitingMax: 16 });
-  const details = new FewAtATime({ atOnceMax: 4, waitingMax: 256 });
+  const lists = new ConcurrencyLimit({ atOnceMax: 2, waitingMax: 64 });
+  const counts = new ConcurrencyLimit({ atOnceMax: 2, waitingMax: 16 });
+  const details = new ConcurrencyLimit({ atOnceMax: 4, waitingMax: 256 });
   // The quorum is consulted first, so that requests waiting for it do not block the queue.
-  const inLine = <T>(line: FewAtATime, call: Call, work: () => Promise<T>): Promise<T> =>
-    call.read(() => line.serve(call.request, work));
+  const enqueue = <T>(queue: ConcurrencyLimit, call: Call, work: () => Promise<T>): Promise<T> =>
+    call.read(() => queue.serve(call.request, work));
   return {
     'GET /v1/transactions': async ({ cursor, limit, ...given }, call) => {
       const filter = await withTargetName(given, call);
-      return inLine(lists, call, async () => {
+      return enqueue(lists, call, async () => {
         const { store, monitor } = call.replica;
         const index = store.appliedIndex;
-        const circumstances = monitor.circumstances();
-        const { nowMs, isHeld } = circumstances;
+        const queryContext = monitor.queryContext();
+        const { nowMs, isHeld } = queryContext;
         const timeSlice = requestSlice();
         const page = await searchTransactions(() => store.reader, {
           filter,
@@ -49,7 +49,7 @@ export function transactionHandlers() {
         const transactions = [];
         for (const transaction of page.transactions) {
           await timeSlice.yieldIfOver();
-          transactions.push(summaryView(transaction, circumstances));
+          transactions.push(summaryView(transaction, queryContext));
         }
         return { transactions, next: page.cursor ?? null, scanned: page.scanned, nowMs, index };
       });
@@ -57,9 +57,9 @@ export function transactionHandlers() {
 
     'GET /v1/count': async (given, call) => {
       const filter = await withTargetName(given, call);
-      return inLine(counts, call, async () => {
+      return enqueue(counts, call, async () => {
         const { store, monitor } = call.replica;
-        const { nowMs, isHeld } = monitor.circumstances();
+        const { nowMs, isHeld } = monitor.queryContext();
         const search = { filter, nowMs, isHeld, timeSlice: requestSlice() };
         const { count, isComplete } = await countTransactions(() => store.reader, search);
         return { count, complete: isComplete };
@@ -71,27 +71,27 @@ export function transactionHandlers() {
       const texts = call.may('payload:read');
       if (payloads && !texts)
         throw new ApiError('FORBIDDEN', 'payloads are shown only with the permission payload:read');
-      return inLine(details, call, async () => {
+      return enqueue(details, call, async () => {
         const index = store.appliedIndex;
         const transaction = await load(call, gid, payloads);
-        if (payloads) await call.auditReveal(gid, reason);
-        const now = await circumstancesOf(transaction, call);
+        if (payloads) await call.auditPayloadRead(gid, reason);
+        const now = await queryContextOf(transaction, call);
         const detail = detailView(transaction, now, { texts, payloads, fromRow });
         const rows = detail.rows.map(({ row }) => row);
         const awaitedChildren = await childrenOf(call, transaction, rows, now);
-        const explanation = amongRelatives(detail.explanation, transaction, awaitedChildren);
+        const explanation = withLineage(detail.explanation, transaction, awaitedChildren);
         return { ...detail, explanation, awaitedChildren, index };
       });
     },
 
     'GET /v1/transactions/{gid}/explanation': ({ gid }, call) =>
-      inLine(details, call, () => explained(call, gid)),
+      enqueue(details, call, () => explained(call, gid)),
   } satisfies Partial<Handlers>;
 }
 
 async function explained(call: Call, gid: string) {
   const transaction = await load(call, gid, false);
-  const now = await circumstancesOf(transaction, call);
+  const now = await queryContextOf(transaction, call);
   const { name, labels, type, status, activity, waitingOn, obstacle } = summaryView(
     transaction,
     now,
@@ -107,7 +107,7 @@ async function explained(call: Call, gid: string) {
     status,
     activity,
     waitingOn,
-    ...amongRelatives(explanationView(transaction, now), transaction, children),
+    ...withLineage(explanationView(transaction, now), transaction, children),
     obstacle,
     url,
     nowMs: now.nowMs,
@@ -118,7 +118,7 @@ function childrenOf(
   { replica }: Call,
   parent: Transaction,
   rows: readonly number[],
-  now: Circumstances,
+  now: QueryContext,
 ) {
   const timeSlice = requestSlice();
   return childViews(parent, rows, now, async (gid) => {
@@ -127,9 +127,9 @@ function childrenOf(
   });
 }
 
-async function circumstancesOf(transaction: Transaction, call: Call): Promise<Circumstances> {
+async function queryContextOf(transaction: Transaction, call: Call): Promise<QueryContext> {
   const { monitor, targets } = call.replica;
-  const now = monitor.circumstances();
+  const now = monitor.queryContext();
   const called = awaitedRows(transaction, now.nowMs).map((row) => targetOfRow(transaction, row));
   if (called.length === 0) return now;
   return { ...now, waits: await targets.waitsOf(transaction.definition.gid, called) };

@@ -1,16 +1,16 @@
 // What a durable workflow is doing. Its status is `prepared` from its start to its end. Pure.
 
-import type { AnswerOf } from '../../contract/index.ts';
+import type { ResponseOf } from '../../contract/index.ts';
 import {
   isDurable,
-  isProgramFailing,
+  isWorkerFailing,
   openTimers,
   pendingSignals,
 } from '../../engine/patterns/index.ts';
 import type { Transaction } from '../../engine/transaction/index.ts';
 
 type Activity = Pick<
-  AnswerOf<'GET /v1/transactions'>['transactions'][number],
+  ResponseOf<'GET /v1/transactions'>['transactions'][number],
   'activity' | 'waitingOn'
 >;
 
@@ -22,7 +22,7 @@ export function activityOf(transaction: Transaction, nowMs: number): Activity {
   if (!isDurable(transaction) || (status !== 'prepared' && status !== 'submitted')) return {};
   if (status === 'submitted') return RUNNING;
   if (lineage?.hasReturned) return { activity: 'waiting', waitingOn: 'parent' };
-  if (nowMs < (lease?.untilMs ?? 0) || isProgramFailing(transaction)) return RUNNING;
+  if (nowMs < (lease?.untilMs ?? 0) || isWorkerFailing(transaction)) return RUNNING;
   return suspendedActivity(transaction, nowMs);
 }
 

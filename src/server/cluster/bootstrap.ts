@@ -13,9 +13,9 @@
 
 import { addressText, type HostPort } from '../../base/addresses.ts';
 import type { Member } from '../../raft/index.ts';
-import type { Newcomer, Probe } from '../peer/index.ts';
+import type { JoiningNode, Probe } from '../peer/index.ts';
 
-export interface BootstrapPorts {
+export interface BootstrapDeps {
   /** The IP addresses of a name, or none if it does not resolve at the moment. */
   readonly resolve: (host: string) => Promise<readonly string[]>;
   readonly probe: (address: HostPort) => Promise<Probe>;
@@ -31,35 +31,35 @@ export type Round =
 const PROBES_MAX = 32;
 
 export class BootstrapRounds {
-  readonly #ports: BootstrapPorts;
+  readonly #deps: BootstrapDeps;
   readonly #seeds: readonly HostPort[];
-  readonly #self: Newcomer;
+  readonly #self: JoiningNode;
   #previous = '';
 
-  constructor(ports: BootstrapPorts, seeds: readonly HostPort[], self: Newcomer) {
-    this.#ports = ports;
+  constructor(deps: BootstrapDeps, seeds: readonly HostPort[], self: JoiningNode) {
+    this.#deps = deps;
     this.#seeds = seeds;
     this.#self = self;
   }
 
   async next(): Promise<Round> {
-    const round = await this.#ask();
+    const round = await this.#probeSeeds();
     const previous = this.#previous;
     this.#previous = JSON.stringify(round);
     if (round.kind !== 'found' || previous === this.#previous) return round;
     return wait('all seeds have answered, and are asked once more');
   }
 
-  async #ask(): Promise<Round> {
+  async #probeSeeds(): Promise<Round> {
     const { expect } = this.#self;
     const addresses = (await Promise.all(this.#seeds.map((seed) => this.#expand(seed)))).flat();
-    const answers = await Promise.all(
+    const results = await Promise.all(
       addresses.slice(0, PROBES_MAX).map(async (one) => ({
         address: addressText(one),
-        ...(await this.#ports.probe(one)),
+        ...(await this.#deps.probe(one)),
       })),
     );
-    const member = answers.find(({ kind }) => kind === 'formatted');
+    const member = results.find(({ kind }) => kind === 'formatted');
     if (member !== undefined) {
       const reason = `${member.address} belongs to a cluster already, which must admit this node`;
       return { kind: 'exists', reason };
@@ -67,33 +67,33 @@ export class BootstrapRounds {
     if (addresses.length !== expect) {
       return wait(`cluster.expect is ${expect}, but cluster.seeds stands for ${addresses.length}`);
     }
-    return this.#decide(answers.filter((one) => one.kind !== 'formatted'));
+    return this.#decide(results.filter((one) => one.kind !== 'formatted'));
   }
 
   #decide(
-    answers: readonly (Exclude<Probe, { kind: 'formatted' }> & { readonly address: string })[],
+    results: readonly (Exclude<Probe, { kind: 'formatted' }> & { readonly address: string })[],
   ): Round {
     const { expect, birthId } = this.#self;
     const voters: Member[] = [];
     let version = this.#self.clusterVersionMax;
-    for (const answer of answers) {
-      const { address } = answer;
-      if (answer.kind === 'unreachable')
-        return wait(`${address} does not answer: ${answer.reason}`);
-      if (answer.newcomer.expect === 0) {
+    for (const result of results) {
+      const { address } = result;
+      if (result.kind === 'unreachable')
+        return wait(`${address} does not answer: ${result.reason}`);
+      if (result.newcomer.expect === 0) {
         return wait(`${address} may not bootstrap a cluster, and waits to be added to one`);
       }
-      if (answer.newcomer.expect !== expect) {
+      if (result.newcomer.expect !== expect) {
         return wait(
-          `cluster.expect is ${expect} here, and ${answer.newcomer.expect} at ${address}`,
+          `cluster.expect is ${expect} here, and ${result.newcomer.expect} at ${address}`,
         );
       }
       voters.push({
         nodeId: voters.length + 1,
-        birthId: answer.newcomer.birthId,
-        address: answer.newcomer.address ?? address,
+        birthId: result.newcomer.birthId,
+        address: result.newcomer.address ?? address,
       });
-      version = Math.min(version, answer.newcomer.clusterVersionMax);
+      version = Math.min(version, result.newcomer.clusterVersionMax);
     }
     const births = [...new Set(voters.map((voter) => voter.birthId))].sort();
     if (births.length < expect) return wait('two of cluster.seeds lead to the same node');
@@ -108,7 +108,7 @@ export class BootstrapRounds {
 
   /** The name of a single node is kept, so that the node may get another IP address later. */
   async #expand(seed: HostPort): Promise<readonly HostPort[]> {
-    const all = [...new Set(await this.#ports.resolve(seed.host))].sort();
+    const all = [...new Set(await this.#deps.resolve(seed.host))].sort();
     // A machine that has addresses of both families must not count twice.
     const version4 = all.filter((host) => !host.includes(':'));
     const hosts = version4.length > 0 ? version4 : all;

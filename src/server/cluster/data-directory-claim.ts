@@ -25,12 +25,12 @@ class DataInUseError extends Error {
 export class DataDirectoryClaim {
   readonly #releases: (() => Promise<void>)[] = [];
 
-  /** `asVisitor`: no file is created. @throws DataInUseError */
-  static async take(directory: string, asVisitor = false): Promise<DataDirectoryClaim> {
+  /** `createsNoFile`: no file is created. @throws DataInUseError */
+  static async take(directory: string, createsNoFile = false): Promise<DataDirectoryClaim> {
     const claim = new DataDirectoryClaim();
     try {
       if (process.platform === 'linux') await claim.#takeName(directory);
-      await claim.#takeLock(directory, asVisitor);
+      await claim.#takeLock(directory, createsNoFile);
     } catch (error) {
       await claim.release();
       throw error;
@@ -51,14 +51,14 @@ export class DataDirectoryClaim {
     this.#releases.push(() => new Promise((resolve) => server.close(() => resolve())));
   }
 
-  async #takeLock(directory: string, asVisitor: boolean): Promise<void> {
+  async #takeLock(directory: string, createsNoFile: boolean): Promise<void> {
     const names = await readdir(directory);
-    if (!asVisitor || names.includes(LOCK_NAME)) {
+    if (!createsNoFile || names.includes(LOCK_NAME)) {
       const lock = await lockFile(join(directory, LOCK_NAME));
       if (lock.kind === 'taken') throw new DataInUseError(directory);
       if (lock.kind === 'held') this.#releases.push(() => lock.release());
     }
-    if (asVisitor) return;
+    if (createsNoFile) return;
     // A node of 0.8 holds only the lock of its state.
     for (const name of names.filter((one) => /^state-\d+$/.test(one))) {
       const lock = await lockFile(join(directory, name, 'LOCK'));

@@ -4,21 +4,24 @@
 // certificate. Otherwise whoever could listen at the address of a dead member would get all data.
 
 import { parseAddress } from '../../base/addresses.ts';
-import type { Finding } from '../../engine/members/index.ts';
+import type { ProbeResult } from '../../engine/members/index.ts';
 import {
   type DialDeps,
-  type Newcomer,
+  type JoiningNode,
   type PeerTrust,
   probe,
   probeSecrets,
 } from '../peer/index.ts';
 
-function other(reason: string): Finding {
+function other(reason: string): ProbeResult {
   return { kind: 'other', reason };
 }
 
 /** Why this cluster cannot add the joining node, or undefined. */
-export function objectionTo({ formerClusterId }: Newcomer, clusterId: string): string | undefined {
+export function refusalToAdd(
+  { formerClusterId }: JoiningNode,
+  clusterId: string,
+): string | undefined {
   if (formerClusterId === undefined || formerClusterId === clusterId) return undefined;
   return 'was removed from another cluster, and still has its data; empty its directory';
 }
@@ -28,7 +31,7 @@ export async function findAt(
   dialing: DialDeps,
   trust: PeerTrust,
   clusterId: string,
-): Promise<Finding> {
+): Promise<ProbeResult> {
   const at = parseAddress(address);
   if (at === undefined) return other('the address is not host:port');
   if (!trust.isCertified && trust.secrets.length === 0) {
@@ -43,8 +46,8 @@ export async function findAt(
   if (found.kind === 'formatted') {
     return other('the node there has data, or does not share cluster.secret');
   }
-  const objection = objectionTo(found.newcomer, clusterId);
-  if (objection !== undefined) return other(`the node there ${objection}`);
+  const refusal = refusalToAdd(found.newcomer, clusterId);
+  if (refusal !== undefined) return other(`the node there ${refusal}`);
   const { birthId, clusterVersionMax } = found.newcomer;
   return { kind: 'empty', birthId, clusterVersionMax };
 }

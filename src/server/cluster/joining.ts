@@ -23,11 +23,11 @@ import type { Config } from '../config/index.ts';
 import { listening } from '../listener/listening.ts';
 import {
   type DialDeps,
-  type Newcomer,
+  type JoiningNode,
+  JoinListener,
   probe,
   probeSecrets,
   trustOf,
-  WaitingRoom,
   waitingSecrets,
 } from '../peer/index.ts';
 import { BootstrapRounds } from './bootstrap.ts';
@@ -51,7 +51,7 @@ const HAS_MET_CLUSTER =
 
 export const PEER_KEYS = { host: 'listen.peerHost', port: 'listen.peerPort' } as const;
 
-export interface JoiningPorts {
+export interface JoiningDeps {
   readonly config: Config;
   readonly logger: Logger;
   readonly dialing: DialDeps;
@@ -62,33 +62,33 @@ export interface JoiningPorts {
 }
 
 export class Joining {
-  readonly #ports: JoiningPorts;
+  readonly #deps: JoiningDeps;
   /** The IP addresses of each host in `cluster.seeds`, as they were last found. */
   readonly #seeds = new Map<string, readonly string[]>();
-  #room: WaitingRoom | undefined;
+  #listener: JoinListener | undefined;
   #cancelPause: Cancel | undefined;
   #isOver = false;
   /** Present once this node has met a cluster. Resolves when that is on disk. */
   #metCluster: Promise<void> | undefined;
 
-  constructor(ports: JoiningPorts) {
-    this.#ports = ports;
+  constructor(deps: JoiningDeps) {
+    this.#deps = deps;
   }
 
   /** Resolves when the directory is formatted, and never if the node stops before. */
   async run(): Promise<Identity> {
-    const { config, former } = this.#ports;
+    const { config, former } = this.#deps;
     const { dataDir } = config.node;
     const birthId = await (former === undefined
       ? birthIdOf(dataDir, config.cluster.bootstrapFile)
       : keptBirthId(dataDir));
     if (former !== undefined || (await hasMetCluster(dataDir)))
       this.#metCluster = Promise.resolve();
-    const isFounder = this.#metCluster === undefined && (await mayBootstrap(config.cluster));
+    const canBootstrap = this.#metCluster === undefined && (await mayBootstrap(config.cluster));
     const self = {
       birthId,
       clusterVersionMax: CLUSTER_VERSION_MAX,
-      expect: isFounder ? config.cluster.expect : 0,
+      expect: canBootstrap ? config.cluster.expect : 0,
       address: config.listen.advertisedAddress,
       formerClusterId: former?.clusterId,
     };
@@ -110,36 +110,36 @@ export class Joining {
   stop(): void {
     this.#isOver = true;
     this.#cancelPause?.();
-    this.#room?.close();
+    this.#listener?.close();
   }
 
   async #wait(
-    self: Newcomer,
+    self: JoiningNode,
     take: (identity: Identity) => void,
     fail: (error: unknown) => void,
   ): Promise<void> {
-    const { config, logger, dialing } = this.#ports;
+    const { config, logger, dialing } = this.#deps;
     const trust = trustOf(config);
-    const room = new WaitingRoom(dialing, self, {
+    const listener = new JoinListener(dialing, self, {
       secretsFor: (address) => waitingSecrets(trust, self.birthId, this.#isNear(address)),
       admitted: take,
       metCluster: () => void this.#giveUpBootstrap().catch(fail),
     });
     const { peerHost: host, peerPort: port } = config.listen;
-    await listening({ host, port, keys: PEER_KEYS }, (address) => room.listen(address), logger);
-    this.#room = room;
-    if (this.#isOver) room.close();
-    else if (self.expect > 0) await this.#found(self, take);
+    await listening({ host, port, keys: PEER_KEYS }, (address) => listener.listen(address), logger);
+    this.#listener = listener;
+    if (this.#isOver) listener.close();
+    else if (self.expect > 0) await this.#bootstrap(self, take);
     else {
-      this.#tell(this.#howToAdd());
+      this.#report(this.#howToAdd());
       if (config.cluster.expect > 0 && this.#metCluster !== undefined) await this.#followSeeds();
     }
   }
 
   /** Records that this node must never bootstrap a cluster (bootstrap.ts BT3). */
   #giveUpBootstrap(): Promise<void> {
-    const { config, logger } = this.#ports;
-    this.#room?.stopExpecting();
+    const { config, logger } = this.#deps;
+    this.#listener?.stopExpecting();
     this.#metCluster ??= markMetCluster(config.node.dataDir).then(() =>
       deleteBootstrapFile(config, logger),
     );
@@ -147,11 +147,11 @@ export class Joining {
   }
 
   #howToAdd(): string {
-    const { manage, expect, bootstrapFile } = this.#ports.config.cluster;
+    const { manage, expect, bootstrapFile } = this.#deps.config.cluster;
     const how = manage
       ? 'a cluster adds it once its address is declared (assent member apply)'
       : 'it must be added to a cluster (assent member add)';
-    const { former } = this.#ports;
+    const { former } = this.#deps;
     if (former !== undefined) return `it was removed as node ${former.nodeId}; ${how}`;
     if (expect === 0) return how;
     return this.#metCluster === undefined
@@ -159,8 +159,8 @@ export class Joining {
       : `${how}; ${HAS_MET_CLUSTER}`;
   }
 
-  async #found(self: Newcomer, take: (identity: Identity) => void): Promise<void> {
-    const { config, dialing } = this.#ports;
+  async #bootstrap(self: JoiningNode, take: (identity: Identity) => void): Promise<void> {
+    const { config, dialing } = this.#deps;
     const seeds = seedsOf(config);
     const secrets = probeSecrets(trustOf(config));
     const rounds = new BootstrapRounds(
@@ -168,12 +168,12 @@ export class Joining {
       seeds,
       self,
     );
-    let told = '';
+    let lastReason = '';
     let pauseMs = ROUND_PAUSE_MS_MIN;
     for (let round = await rounds.next(); !this.#isOver; round = await rounds.next()) {
       if (round.kind === 'exists' || this.#metCluster !== undefined) {
         await this.#giveUpBootstrap();
-        this.#tell(
+        this.#report(
           round.kind === 'exists' ? `${round.reason}; ${HAS_MET_CLUSTER}` : this.#howToAdd(),
         );
         return this.#followSeeds();
@@ -185,10 +185,10 @@ export class Joining {
         take({ clusterId: randomId(), nodeId, birthId, voters, version, isIdAssigned: true });
         return;
       }
-      const isNews = round.reason !== told;
-      if (isNews) this.#tell(round.reason);
-      told = round.reason;
-      pauseMs = isNews ? ROUND_PAUSE_MS_MIN : Math.min(1.3 * pauseMs, ROUND_PAUSE_MS_MAX);
+      const hasChanged = round.reason !== lastReason;
+      if (hasChanged) this.#report(round.reason);
+      lastReason = round.reason;
+      pauseMs = hasChanged ? ROUND_PAUSE_MS_MIN : Math.min(1.3 * pauseMs, ROUND_PAUSE_MS_MAX);
       await this.#pause(pauseMs);
     }
   }
@@ -196,7 +196,7 @@ export class Joining {
   /** Without a secret, only a seed may admit this node, and its address can change. */
   async #followSeeds(): Promise<void> {
     while (!this.#isOver) {
-      await Promise.all(seedsOf(this.#ports.config).map(({ host }) => this.#resolve(host)));
+      await Promise.all(seedsOf(this.#deps.config).map(({ host }) => this.#resolve(host)));
       await this.#pause(SEEDS_PAUSE_MS);
     }
   }
@@ -204,7 +204,7 @@ export class Joining {
   #pause(ms: number): Promise<void> {
     return new Promise((wake) => {
       if (this.#isOver) wake();
-      else this.#cancelPause = this.#ports.dialing.clock.after(ms, wake);
+      else this.#cancelPause = this.#deps.dialing.clock.after(ms, wake);
     });
   }
 
@@ -218,15 +218,15 @@ export class Joining {
 
   #isNear(remoteAddress: string): boolean {
     // Admitting a removed node makes it give up its data, so a source address is not enough proof.
-    if (this.#ports.former !== undefined) return false;
+    if (this.#deps.former !== undefined) return false;
     const address = remoteAddress.replace(/^::ffff:/, '');
     return isLoopback(address) || [...this.#seeds.values()].flat().includes(address);
   }
 
-  #tell(reason: string): void {
-    this.#ports.waitsFor(reason);
-    const state = this.#ports.former === undefined ? 'has no data' : 'is no member';
-    this.#ports.logger.info({ reason }, `this node ${state}, and waits`);
+  #report(reason: string): void {
+    this.#deps.waitsFor(reason);
+    const state = this.#deps.former === undefined ? 'has no data' : 'is no member';
+    this.#deps.logger.info({ reason }, `this node ${state}, and waits`);
   }
 }
 

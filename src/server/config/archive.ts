@@ -14,7 +14,7 @@ export type Schedule = (timeMs: number) => number;
 
 const INTERVAL = ms(0, 1_000, YEAR_MS, '');
 /** These characters mean the same in a URL and in XML. */
-const S3_PLACE = /^s3:\/\/[a-z\d][a-z\d.-]{1,61}[a-z\d](\/\w[\w.=-]*)*\/?$/;
+const S3_DESTINATION = /^s3:\/\/[a-z\d][a-z\d.-]{1,61}[a-z\d](\/\w[\w.=-]*)*\/?$/;
 const DESTINATION_LENGTH_MAX = 512;
 const RECIPIENT = /^age1[a-z\d]{58}$/;
 const RECIPIENTS_MAX = 16;
@@ -69,7 +69,7 @@ export function archiveProblems({ archive, backup, s3 }: Config): readonly strin
   const problems = Object.entries({ archive, backup }).flatMap(([use, { destination }]) => {
     if (destination.length <= DESTINATION_LENGTH_MAX) {
       if (destination === '' || isAbsolute(destination)) return [];
-      if (S3_PLACE.test(destination)) return s3Problems(s3);
+      if (S3_DESTINATION.test(destination)) return s3Problems(s3);
     }
     const shown = destination
       .replace(/\/\/.*@/s, '//…@')
@@ -108,11 +108,11 @@ export function ownArchiveProblems({ archive, backup }: Config): readonly string
   ].filter((problem) => problem !== false);
 }
 
-const OF_PLACE = {
+const ENDPOINT_VARIABLES = {
   's3.endpoint': ['AWS_ENDPOINT_URL_S3', 'AWS_ENDPOINT_URL'],
   's3.region': ['AWS_REGION', 'AWS_DEFAULT_REGION'],
 };
-const OF_KEY = {
+const KEY_VARIABLES = {
   's3.accessKeyId': ['AWS_ACCESS_KEY_ID'],
   's3.secretAccessKey': ['AWS_SECRET_ACCESS_KEY'],
   's3.sessionToken': ['AWS_SESSION_TOKEN'],
@@ -124,7 +124,9 @@ export function readAwsEnvironment(
   { assignments }: Findings,
 ): void {
   const isSet = (path: string) => assignments.some((one) => one.path === path);
-  const variables = Object.keys(OF_KEY).some(isSet) ? OF_PLACE : { ...OF_PLACE, ...OF_KEY };
+  const variables = Object.keys(KEY_VARIABLES).some(isSet)
+    ? ENDPOINT_VARIABLES
+    : { ...ENDPOINT_VARIABLES, ...KEY_VARIABLES };
   for (const [path, names] of Object.entries(variables)) {
     for (const name of names) {
       const value = environment[name]?.trim() ?? '';

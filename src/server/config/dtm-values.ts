@@ -5,9 +5,9 @@ import type { DtmKey } from './dtm-keys.ts';
 import { SETTINGS } from './schema.ts';
 import { shown } from './values.ts';
 
-export type Converted =
+export type Conversion =
   | { readonly value: unknown; readonly warning?: string }
-  | { readonly complaint: string };
+  | { readonly problem: string };
 
 /** The levels of dtm's logger that ours lacks. */
 const LOG_LEVELS: ReadonlyMap<string, string> = new Map([
@@ -17,7 +17,7 @@ const LOG_LEVELS: ReadonlyMap<string, string> = new Map([
   ['fatal', 'error'],
 ]);
 
-export function convertDtmValue(given: unknown, key: DtmKey & { kind: 'sets' }): Converted {
+export function convertDtmValue(given: unknown, key: DtmKey & { kind: 'sets' }): Conversion {
   const { form, path } = key;
   if (form === 'same') return { value: given };
   if (form === 'logLevel') {
@@ -30,18 +30,18 @@ export function convertDtmValue(given: unknown, key: DtmKey & { kind: 'sets' }):
     return { value: typeof given === 'string' ? given.replace(/^([+-]?)0+(?=\d)/, '$1') : given };
   if (typeof number !== 'number' || !Number.isInteger(number)) {
     const unit = form === 'count' || form === 'switch' ? '' : ' (seconds)';
-    return { complaint: `must be an integer${unit}, not ${shown(given)}` };
+    return { problem: `must be an integer${unit}, not ${shown(given)}` };
   }
   if (form === 'switch') return { value: number !== 0 };
   if (form === 'secondsFromTen' && number < 10) {
     // dtm's own message, which its users search for.
     const least = key.key === 'RetryInterval' ? '10' : 'RetryInterval';
-    return { complaint: `is ${number}: ${key.key} should not be less than ${least}` };
+    return { problem: `is ${number}: ${key.key} should not be less than ${least}` };
   }
   return clamped(number, form, path);
 }
 
-function clamped(given: number, form: string, path: string): Converted {
+function clamped(given: number, form: string, path: string): Conversion {
   const [factor, unit] = form === 'count' ? [1, ''] : [1_000, ' s'];
   const wanted = form === 'secondsOrNever' && given <= 0 ? Infinity : given * factor;
   const setting = SETTINGS.get(path);

@@ -29,22 +29,22 @@ export function isIn(address: Address, [base, bits]: Range): boolean {
 
 const LAST_FOUR = [12, 13, 14, 15];
 /** IPv6 ranges that lead to an IPv4 address, and the bytes that hold it. */
-const CARRIERS: readonly (readonly [Range, readonly number[]])[] = [
+const IPV4_EMBEDDINGS: readonly (readonly [Range, readonly number[]])[] = [
   [ipaddr.parseCIDR('::/96'), LAST_FOUR],
   [ipaddr.parseCIDR('::ffff:0:0:0/96'), LAST_FOUR],
   [ipaddr.parseCIDR('64:ff9b::/96'), LAST_FOUR],
   [ipaddr.parseCIDR('2002::/16'), [2, 3, 4, 5]],
   // Each network chooses the length of its own prefix for NAT64 (RFC 6052 §2.2), so all are tried.
   ...[LAST_FOUR, [9, 10, 11, 12], [7, 9, 10, 11], [6, 7, 9, 10]].map(
-    (places) => [ipaddr.parseCIDR('64:ff9b:1::/48'), places] as const,
+    (offsets) => [ipaddr.parseCIDR('64:ff9b:1::/48'), offsets] as const,
   ),
 ];
 
 /** The address, and every IPv4 address to which a gateway could take a connection to it. */
-export function meaningsOf(address: Address): readonly Address[] {
+export function equivalentAddresses(address: Address): readonly Address[] {
   const bytes = address.toByteArray();
-  const carried = CARRIERS.filter(([range]) => isIn(address, range))
-    .map(([, places]) => places.map((place) => bytes[place] ?? 0))
+  const carried = IPV4_EMBEDDINGS.filter(([range]) => isIn(address, range))
+    .map(([, offsets]) => offsets.map((offset) => bytes[offset] ?? 0))
     // These are the zeros of a prefix, as in ::1. No gateway sends anything there.
     .filter(([first]) => first !== 0);
   return [address, ...carried.map((octets) => new ipaddr.IPv4(octets))];

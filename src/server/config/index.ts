@@ -148,7 +148,7 @@ export function loadConfig(sources: ConfigSources): LoadedConfig {
       origins.set(path, assignment.origin);
     } else {
       unread.push(path);
-      findings.problems.push(`${assignment.origin}: ${assignment.name} ${parsed.complaint}`);
+      findings.problems.push(`${assignment.origin}: ${assignment.name} ${parsed.problem}`);
     }
   }
   imply(values, chosen, findings.assignments);

@@ -26,12 +26,12 @@ export interface Findings {
   dtmStore?: unknown;
 }
 
-type Place = Pick<Assignment, 'rank' | 'name' | 'origin'>;
+type SourceLocation = Pick<Assignment, 'rank' | 'name' | 'origin'>;
 
 const DTM_BY_KEY = new Map(DTM_KEYS.map((entry) => [entry.key, entry]));
 
 /** Returns false if the name is unknown. */
-export function record(findings: Findings, at: Place, value: unknown): boolean {
+export function record(findings: Findings, at: SourceLocation, value: unknown): boolean {
   const dtmKey = DTM_BY_KEY.get(at.name);
   const deprecated = DEPRECATED_KEYS.get(at.name);
   if (SETTINGS.has(at.name)) findings.assignments.push({ ...at, path: at.name, value });
@@ -46,7 +46,7 @@ export function record(findings: Findings, at: Place, value: unknown): boolean {
   return true;
 }
 
-function recordDtmKey(findings: Findings, at: Place, key: DtmKey, given: unknown): void {
+function recordDtmKey(findings: Findings, at: SourceLocation, key: DtmKey, given: unknown): void {
   // A blank key leaves the default.
   if (given === null || given === '') return;
   const subject = `${at.origin}: ${at.name}`;
@@ -56,8 +56,8 @@ function recordDtmKey(findings: Findings, at: Place, key: DtmKey, given: unknown
     return;
   }
   const converted = convertDtmValue(given, key);
-  if ('complaint' in converted) {
-    findings.problems.push(`${subject} ${converted.complaint}`);
+  if ('problem' in converted) {
+    findings.problems.push(`${subject} ${converted.problem}`);
     return;
   }
   if (converted.warning !== undefined) findings.warnings.push(`${subject} ${converted.warning}`);

@@ -8,11 +8,11 @@ import { parseSetting, shown } from './values.ts';
 
 type Key = keyof Config['tracing'];
 type Environment = Readonly<Record<string, string | undefined>>;
-interface Given {
+interface EnvironmentValue {
   readonly name: string;
   readonly value: string;
 }
-type Givens = Partial<Record<Key, Given | undefined>>;
+type EnvironmentValues = Partial<Record<Key, EnvironmentValue | undefined>>;
 type Convert = (value: string) => string;
 
 const OTHER_EXPORTERS = ['zipkin', 'jaeger', 'console', 'logging', 'otlp/stdout'];
@@ -40,7 +40,7 @@ function isEndpoint(text: string): boolean {
   return /^https?:$/.test(protocol) && username + password === '';
 }
 
-function complaintOf(key: Key, value: string): string | undefined {
+function problemOf(key: Key, value: string): string | undefined {
   const hidden = 'it is not shown here, because it may have a secret';
   if (key === 'endpoint' && value !== '' && !isEndpoint(value)) {
     return `must be an http or https URL without a user or a password; ${hidden}`;
@@ -52,13 +52,13 @@ function complaintOf(key: Key, value: string): string | undefined {
       return `must be like "name=value,name=value"; ${hidden}`;
   }
   const parsed = parseSetting(value, SCHEMA.tracing[key]);
-  return parsed.ok ? undefined : parsed.complaint;
+  return parsed.ok ? undefined : parsed.problem;
 }
 
 export function tracingProblems({ tracing }: Config): readonly string[] {
   return (['endpoint', 'headers', 'resourceAttributes'] as const).flatMap((key) => {
-    const complaint = complaintOf(key, tracing[key]);
-    return complaint === undefined ? [] : [`tracing.${key} ${complaint}`];
+    const problem = problemOf(key, tracing[key]);
+    return problem === undefined ? [] : [`tracing.${key} ${problem}`];
   });
 }
 
@@ -97,17 +97,26 @@ class Variables {
     this.#findings.warnings.push(`environment ${name} ${words}`);
   }
 
-  setting(key: Key, name: string, convert: Convert = (value) => value): Given | undefined {
+  setting(
+    key: Key,
+    name: string,
+    convert: Convert = (value) => value,
+  ): EnvironmentValue | undefined {
     if (this.text(name) === '') return undefined;
     const value = convert(this.text(name));
-    const complaint = complaintOf(key, value);
-    if (complaint === undefined) return { name, value };
-    this.warn(name, `is ignored: it ${complaint}`);
+    const problem = problemOf(key, value);
+    if (problem === undefined) return { name, value };
+    this.warn(name, `is ignored: it ${problem}`);
     return undefined;
   }
 
   /** The variable for traces, or else the one for all signals. */
-  ofExporter(key: Key, end: string, convert?: Convert, general = convert): Given | undefined {
+  ofExporter(
+    key: Key,
+    end: string,
+    convert?: Convert,
+    general = convert,
+  ): EnvironmentValue | undefined {
     return (
       this.setting(key, `OTEL_EXPORTER_OTLP_TRACES_${end}`, convert) ??
       this.setting(key, `OTEL_EXPORTER_OTLP_${end}`, general)
@@ -137,7 +146,7 @@ function originOf(url: unknown): string | undefined {
   return typeof url === 'string' && URL.canParse(url) ? new URL(url).origin : undefined;
 }
 
-function collectorOf(variables: Variables, { assignments }: Findings): Givens {
+function collectorOf(variables: Variables, { assignments }: Findings): EnvironmentValues {
   const withPath: Convert = (base) => `${base.replace(/\/$/, '')}/v1/traces`;
   const endpoint = variables.ofExporter('endpoint', 'ENDPOINT', undefined, withPath);
   const own = (key: Key) => assignments.findLast(({ path }) => path === `tracing.${key}`);
@@ -169,7 +178,7 @@ function lower(text: string): string {
   return text.toLowerCase();
 }
 
-function attributesOf(variables: Variables): Given | undefined {
+function attributesOf(variables: Variables): EnvironmentValue | undefined {
   const attributes = variables.setting('resourceAttributes', 'OTEL_RESOURCE_ATTRIBUTES');
   const service = variables.setting(
     'resourceAttributes',
@@ -181,7 +190,7 @@ function attributesOf(variables: Variables): Given | undefined {
     : (attributes ?? service);
 }
 
-function samplingOf(variables: Variables): Givens {
+function samplingOf(variables: Variables): EnvironmentValues {
   const name = 'OTEL_TRACES_SAMPLER';
   const value = variables.text(name);
   if (value === '') return {};

@@ -126,7 +126,7 @@ export function choice<const C extends string>(
 
 export type Parsed<T> =
   | { readonly ok: true; readonly value: T }
-  | { readonly ok: false; readonly complaint: string };
+  | { readonly ok: false; readonly problem: string };
 
 const UNITS = {
   ms: new Map([
@@ -156,8 +156,8 @@ export function shown(value: unknown): string {
 function ok<T>(value: T): Parsed<T> {
   return { ok: true, value };
 }
-function bad(complaint: string): { readonly ok: false; readonly complaint: string } {
-  return { ok: false, complaint };
+function bad(problem: string): { readonly ok: false; readonly problem: string } {
+  return { ok: false, problem };
 }
 
 function toNumber(value: unknown, unit: IntegerSetting['unit']): number {

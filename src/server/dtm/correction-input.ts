@@ -53,10 +53,10 @@ export function checkHeaderChanges(
   if (new Set(names.map((name) => name.toLowerCase())).size < names.length)
     throw new InvalidRequestError('headers must not have a name twice');
   // An empty Host is invalid, also where only the name counts.
-  const given = new Map(names.map((name) => [name, changes[name] ?? 'none']));
+  const raw = new Map(names.map((name) => [name, changes[name] ?? 'none']));
   let kept: Readonly<Record<string, string>>;
   try {
-    kept = checkBranchHeaders(given, protocol, 'headers');
+    kept = checkBranchHeaders(raw, protocol, 'headers');
   } catch (error) {
     if (!(error instanceof InvalidRequestError)) throw error;
     throw new InvalidRequestError(error.message.replace(/, got (?!\d+$).*/s, ''));
@@ -83,13 +83,13 @@ type Texts<Name extends string> = Readonly<Partial<Record<Name, string | undefin
 
 /** @throws InvalidRequestError */
 export function lostRegistration(
-  given: { readonly gid: string; readonly branchId: string } & Texts<
+  raw: { readonly gid: string; readonly branchId: string } & Texts<
     'confirm' | 'cancel' | 'url' | 'payloadBase64'
   >,
   egress: Egress,
   limits: InputLimits,
 ): Registration {
-  const { gid, branchId, confirm = '', cancel = '', url = '', payloadBase64 = '' } = given;
+  const { gid, branchId, confirm = '', cancel = '', url = '', payloadBase64 = '' } = raw;
   if (url === '' ? confirm === '' || cancel === '' : confirm + cancel !== '')
     throw new InvalidRequestError(
       'give confirm and cancel for a TCC, or url for an XA transaction',

@@ -15,10 +15,10 @@ import {
 import { InvalidRequestError } from '../listener/errors.ts';
 import { checkBytes } from './input-limits.ts';
 import {
-  type GivenStep,
   type JsonObject,
   objectOf,
   parseJson,
+  type RawStep,
   readTexts,
   STEP_FIELDS,
   wrongType,
@@ -38,13 +38,13 @@ const LABEL_VALUE_LENGTH_MAX = 128;
 const REFERENCE_LENGTH_MAX = 256;
 
 /** The parts of a request that can have extensions. */
-interface GivenTransaction {
+interface RawTransaction {
   readonly extensions?: JsonObject | undefined;
-  readonly steps: readonly GivenStep[];
+  readonly steps: readonly RawStep[];
   readonly options: { readonly branchHeaders: ReadonlyMap<string, string> };
 }
 
-interface Setting {
+interface ValidationContext {
   readonly type: TransactionType;
   readonly protocol: Protocol;
   readonly limits: JsonLimits;
@@ -56,22 +56,22 @@ export function isOptionsHeader(name: string): boolean {
 
 /** Undefined: the transaction has no extensions. @throws InvalidRequestError */
 export function extensionsOf(
-  given: GivenTransaction,
+  raw: RawTransaction,
   type: TransactionType,
   protocol: Protocol,
   limits: JsonLimits,
 ): Extensions | undefined {
-  const header = optionsHeaderIn(given.options.branchHeaders);
-  const hasFields = given.extensions !== undefined || given.steps.some(hasOptions);
+  const header = optionsHeaderIn(raw.options.branchHeaders);
+  const hasFields = raw.extensions !== undefined || raw.steps.some(hasOptions);
   if (header === undefined && !hasFields) return undefined;
-  const setting = { type, protocol, limits };
+  const context = { type, protocol, limits };
   const inHeader = objectIn(header, OPTIONS_HEADER, limits, OPTION_FIELDS) ?? {};
-  const field = (name: string): unknown => given.extensions?.[name] ?? inHeader[name] ?? undefined;
+  const field = (name: string): unknown => raw.extensions?.[name] ?? inHeader[name] ?? undefined;
   const outcome = objectIn(field('outcome'), 'outcome', limits);
   if (outcome !== undefined && type === 'workflow') {
     throw new InvalidRequestError('outcome is not for a workflow, whose client calls the steps');
   }
-  const steps = stepsOf(given, inHeader['steps'] ?? [], setting);
+  const steps = stepsOf(raw, inHeader['steps'] ?? [], context);
   const extensions = present<Extensions>({
     name: nameOf(field('name'), 'name', NAME_LENGTH_MAX),
     labels: labelsOf(textsIn(field('labels'), 'labels', limits)),
@@ -86,7 +86,7 @@ export function extensionsOf(
   return extensions;
 }
 
-function hasOptions({ options }: GivenStep): boolean {
+function hasOptions({ options }: RawStep): boolean {
   return options !== undefined;
 }
 
@@ -147,13 +147,13 @@ function labelsOf(labels: ReadonlyMap<string, string>): Extensions['labels'] {
 }
 
 function stepsOf(
-  { steps }: GivenTransaction,
+  { steps }: RawTransaction,
   inHeader: unknown,
-  setting: Setting,
+  context: ValidationContext,
 ): Extensions['steps'] {
   const field = `${OPTIONS_HEADER}.steps`;
   if (!Array.isArray(inHeader)) throw wrongType(field, 'an array', inHeader);
-  const hasSteps = setting.type === 'saga' || setting.type === 'msg';
+  const hasSteps = context.type === 'saga' || context.type === 'msg';
   // After a prepare, some clients submit the headers again, but not the steps.
   if (inHeader.length > steps.length && (steps.length > 0 || !hasSteps)) {
     throw new InvalidRequestError(
@@ -161,17 +161,17 @@ function stepsOf(
     );
   }
   const all = steps.map(({ options, ...urls }, at) => {
-    const more = objectIn(inHeader[at], `${field}[${at}]`, setting.limits, STEP_FIELDS);
-    const [given, place] = [mergedOptions(more, options), `steps[${at}]`];
-    const own = stepOf(given, place, setting);
-    const fields = withProviderFieldsParsed(given, place, setting.limits);
-    const step = { ...urls, fields, options: own, isOfSaga: setting.type === 'saga' };
-    return { ...own, ...providerOptionsOf(step, place) };
+    const more = objectIn(inHeader[at], `${field}[${at}]`, context.limits, STEP_FIELDS);
+    const [raw, path] = [mergedOptions(more, options), `steps[${at}]`];
+    const own = stepOf(raw, path, context);
+    const fields = withProviderFieldsParsed(raw, path, context.limits);
+    const step = { ...urls, fields, options: own, isOfSaga: context.type === 'saga' };
+    return { ...own, ...providerOptionsOf(step, path) };
   });
   if (all.every((step) => Object.keys(step).length === 0)) return undefined;
   if (hasSteps) return all;
   throw new InvalidRequestError(
-    `steps have no effect in a ${setting.type}, nor have their options`,
+    `steps have no effect in a ${context.type}, nor have their options`,
   );
 }
 
@@ -183,29 +183,33 @@ function mergedOptions(inHeader: JsonObject | undefined, inStep: JsonObject = {}
 }
 
 /** As `objectIn`, and `idempotency` may be the word `key`. */
-function withProviderFieldsParsed(given: JsonObject, step: string, limits: JsonLimits): JsonObject {
-  const { idempotency, refused_by: statuses } = given;
+function withProviderFieldsParsed(raw: JsonObject, step: string, limits: JsonLimits): JsonObject {
+  const { idempotency, refused_by: statuses } = raw;
   const isWord = typeof idempotency === 'string' && !idempotency.includes('{');
   if (isWord && idempotency !== 'key')
     throw wrongType(`${step}.idempotency`, '"key" or an object', idempotency);
   return present<JsonObject>({
-    ...given,
+    ...raw,
     idempotency: idempotency === 'key' ? {} : objectIn(idempotency, `${step}.idempotency`, limits),
     refused_by:
       typeof statuses === 'string' ? parseJson(statuses, limits, `${step}.refused_by`) : statuses,
   });
 }
 
-function stepOf(given: JsonObject, step: string, { type, protocol, limits }: Setting): StepOptions {
+function stepOf(
+  raw: JsonObject,
+  step: string,
+  { type, protocol, limits }: ValidationContext,
+): StepOptions {
   const rule = (name: string) => {
-    const object = objectIn(given[name], `${step}.${name}`, limits);
+    const object = objectIn(raw[name], `${step}.${name}`, limits);
     return object && outcomeRuleOf(object, `${step}.${name}`);
   };
-  const texts = (name: string) => textsIn(given[name], `${step}.${name}`, limits);
+  const texts = (name: string) => textsIn(raw[name], `${step}.${name}`, limits);
   const options = present<
     Omit<StepOptions, 'provider' | 'compensateProvider' | 'compensatePayload'>
   >({
-    name: nameOf(given['name'] ?? undefined, `${step}.name`, STEP_NAME_LENGTH_MAX),
+    name: nameOf(raw['name'] ?? undefined, `${step}.name`, STEP_NAME_LENGTH_MAX),
     headers: headersOf(texts('headers'), `${step}.headers`, protocol),
     outcome: rule('outcome'),
     compensateOutcome: rule('compensate_outcome'),
@@ -221,12 +225,12 @@ function stepOf(given: JsonObject, step: string, { type, protocol, limits }: Set
 }
 
 function headersOf(
-  given: ReadonlyMap<string, string>,
+  raw: ReadonlyMap<string, string>,
   field: string,
   protocol: Protocol,
 ): StepOptions['headers'] {
-  if (given.size === 0) return undefined;
-  const headers = checkBranchHeaders(given, protocol, field);
+  if (raw.size === 0) return undefined;
+  const headers = checkBranchHeaders(raw, protocol, field);
   if (headerOptionsOf(headers).isUsed !== true && !Object.keys(headers).some(isOptionsHeader))
     return headers;
   throw new InvalidRequestError(`${field} must not have options of Assent; use branch_headers`);

@@ -5,17 +5,17 @@
 export { checkCorrection, checkHeaderChanges, lostRegistration } from './correction-input.ts';
 export type { InputLimits } from './input-limits.ts';
 export {
-  type GivenRegistration,
+  type RawRegistration,
   type RegistrationInput,
   registrationInput,
 } from './registration-input.ts';
 export { isShownRow, shownLease, workflowProgresses } from './shown-rows.ts';
 export { TopicRequests } from './topic-requests.ts';
 export {
-  type GivenOptions,
-  type GivenTransaction,
   isTransactionType,
   type NamedTransaction,
+  type RawOptions,
+  type RawTransaction,
   TransactionInputs,
 } from './transaction-input.ts';
 export {
@@ -23,6 +23,6 @@ export {
   type RequestsOptions,
   TransactionRequests,
 } from './transaction-requests.ts';
-export { cleanGid, gidComplaint, shownValue } from './validation.ts';
+export { cleanGid, shownValue, validateGid } from './validation.ts';
 export { RESULT_HINT } from './wait-reply.ts';
 export { signalOf } from './workflow-input.ts';

@@ -155,7 +155,7 @@ export function readList<Name extends string>(
 // ------------------------------------------------------------------------------------------------
 // The `steps` of a saga or a message, as JSON has them: in an HTTP body, and as text in a gRPC request.
 
-export interface GivenStep {
+export interface RawStep {
   readonly action: string;
   readonly compensate: string;
   /** The legacy form of a payload; empty: none. */
@@ -187,7 +187,7 @@ export const STEP_FIELDS: readonly string[] = [
 ];
 
 /** @throws InvalidRequestError */
-export function givenSteps(list: readonly unknown[]): readonly GivenStep[] {
+export function rawSteps(list: readonly unknown[]): readonly RawStep[] {
   return list.map((item, position) => {
     if (!hasStepOptions(item)) return plainStep(item, position);
     const fields = Object.entries(item).filter(([, value]) => value !== null);
@@ -205,7 +205,7 @@ function hasStepOptions(item: unknown): item is JsonObject {
   return false;
 }
 
-function plainStep(item: unknown, position: number): GivenStep {
+function plainStep(item: unknown, position: number): RawStep {
   const { action, compensate, data } = objectOfTexts(item ?? {}, `steps[${position}]`);
   return {
     action: wellFormed(action ?? ''),
@@ -215,9 +215,9 @@ function plainStep(item: unknown, position: number): GivenStep {
 }
 
 /** '' and `null` mean no steps (docs/protocol.md §3.2). @throws InvalidRequestError */
-export function givenStepsOfText(text: string, limits: JsonLimits): readonly GivenStep[] {
+export function rawStepsOfText(text: string, limits: JsonLimits): readonly RawStep[] {
   const parsed = text === '' ? null : parseJson(text, limits, 'Steps');
   if (parsed === null) return [];
   if (!Array.isArray(parsed)) throw wrongType('Steps', 'a JSON array', parsed);
-  return givenSteps(parsed as readonly unknown[]);
+  return rawSteps(parsed as readonly unknown[]);
 }

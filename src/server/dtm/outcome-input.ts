@@ -38,8 +38,8 @@ const VALUE: Item<FieldValue> = {
 };
 
 /** @throws InvalidRequestError */
-export function outcomeRuleOf(given: JsonObject, name: string): OutcomeRule {
-  const rule = objectOf(given, name, [...VERDICTS, 'ignore_words', 'field']);
+export function outcomeRuleOf(raw: JsonObject, name: string): OutcomeRule {
+  const rule = objectOf(raw, name, [...VERDICTS, 'ignore_words', 'field']);
   const ignoresWords = rule['ignore_words'] ?? false;
   if (typeof ignoresWords !== 'boolean')
     throw wrongType(`${name}.ignore_words`, 'true or false', ignoresWords);
@@ -51,8 +51,8 @@ export function outcomeRuleOf(given: JsonObject, name: string): OutcomeRule {
   };
 }
 
-function fieldOf(given: unknown, name: string): NonNullable<OutcomeRule['field']> {
-  const field = objectOf(given, name, ['path', ...VERDICTS]);
+function fieldOf(raw: unknown, name: string): NonNullable<OutcomeRule['field']> {
+  const field = objectOf(raw, name, ['path', ...VERDICTS]);
   const path = pointerOf(field['path'], `${name}.path`);
   const lists = listsOf(field, name, VALUE);
   if (lists.success !== undefined) return { path, ...lists };
@@ -67,18 +67,18 @@ export function pointerOf(path: unknown, name: string): string {
 }
 
 /** @throws InvalidRequestError */
-export function fieldValuesOf(given: unknown, name: string): readonly FieldValue[] {
-  const list: readonly unknown[] = Array.isArray(given) ? given : [];
+export function fieldValuesOf(raw: unknown, name: string): readonly FieldValue[] {
+  const list: readonly unknown[] = Array.isArray(raw) ? raw : [];
   const fits = (item: unknown): item is FieldValue => VALUE.fits(item, 'failure');
   if (list.length > 0 && list.length <= LISTED_MAX && list.every(fits)) return list;
-  throw wrongType(name, `an array of 1 to ${LISTED_MAX} ${VALUE.wanted('failure')}`, given);
+  throw wrongType(name, `an array of 1 to ${LISTED_MAX} ${VALUE.wanted('failure')}`, raw);
 }
 
-function listsOf<T>(given: JsonObject, name: string, { wanted, fits }: Item<T>): Lists<T> {
+function listsOf<T>(raw: JsonObject, name: string, { wanted, fits }: Item<T>): Lists<T> {
   const lists: Lists<T> = {};
   const seen = new Set<T>();
   for (const verdict of VERDICTS) {
-    const value = given[verdict] ?? [];
+    const value = raw[verdict] ?? [];
     const list: readonly unknown[] | undefined = Array.isArray(value) ? value : undefined;
     if (!list?.every((item) => fits(item, verdict)) || list.length > LISTED_MAX) {
       const allowed = `an array of at most ${LISTED_MAX} ${wanted(verdict)}`;

@@ -30,44 +30,49 @@ export function newKeySeed(): string {
   return randomUUID();
 }
 
-interface Given {
+interface RawProviderOptions {
   readonly idempotency: JsonObject;
   /** Has `method` and `encoding`, whose names begin with `prefix`. */
   readonly holder: JsonObject;
-  readonly place: string;
+  readonly path: string;
   readonly prefix?: string;
 }
 
 /** Reads the options that actions and compensations share. @throws InvalidRequestError */
-function providerCallOf({ idempotency, holder, place, prefix = '' }: Given): ProviderCall {
-  const field = `${place}.idempotency`;
-  const given = objectOf(idempotency, field, ['header', 'lifetime_ms', 'lookup']);
-  const header = given['header'] ?? undefined;
+function providerCallOf({
+  idempotency,
+  holder,
+  path,
+  prefix = '',
+}: RawProviderOptions): ProviderCall {
+  const field = `${path}.idempotency`;
+  const raw = objectOf(idempotency, field, ['header', 'lifetime_ms', 'lookup']);
+  const header = raw['header'] ?? undefined;
   if (header !== undefined && !isKeyHeader(header))
     throw wrongType(`${field}.header`, 'the name of a header that has no other meaning', header);
   const word = <Word extends string>(name: string, words: readonly Word[]): Word | undefined => {
     const value = holder[prefix + name] ?? undefined;
     const known = words.find((one) => one === value);
     if (known === value) return known;
-    throw wrongType(`${place}.${prefix}${name}`, `one of ${words.join(', ')}`, value);
+    throw wrongType(`${path}.${prefix}${name}`, `one of ${words.join(', ')}`, value);
   };
   return {
     header,
-    lifetimeMs: durationOf(given['lifetime_ms'], `${field}.lifetime_ms`),
+    lifetimeMs: durationOf(raw['lifetime_ms'], `${field}.lifetime_ms`),
     method: word('method', METHODS),
     encoding: word('encoding', ['json', 'form']) === 'form' ? 'form' : undefined,
   };
 }
 
 /** `url`: that of the action. @throws InvalidRequestError */
-function providerActionOf(given: Given, url: string): ProviderCall {
-  const { idempotency, holder, place } = given;
+function providerActionOf(raw: RawProviderOptions, url: string): ProviderCall {
+  const { idempotency, holder, path } = raw;
   const refusedBy: unknown = holder['refused_by'] ?? undefined;
   const lookup = idempotency['lookup'] ?? undefined;
   return {
-    ...providerCallOf(given),
-    refusedBy: refusedBy === undefined ? undefined : refusalsOf(refusedBy, `${place}.refused_by`),
-    lookup: lookup === undefined ? undefined : lookupOf(lookup, url, `${place}.idempotency.lookup`),
+    ...providerCallOf(raw),
+    refusedBy: refusedBy === undefined ? undefined : refusalsOf(refusedBy, `${path}.refused_by`),
+    lookup: lookup === undefined ? undefined : lookupOf(lookup, url, `${path}.idempotency.lookup`),
   };
 }
 
@@ -90,8 +95,8 @@ function durationOf(value: unknown, field: string): number | undefined {
   throw wrongType(field, `an integer from ${DURATION_MS_MIN} to ${DURATION_MS_MAX}`, value);
 }
 
-function lookupOf(given: unknown, actionUrl: string, field: string): ProviderCall['lookup'] {
-  const { url, settle_ms: settleMs } = objectOf(given, field, ['url', 'settle_ms']);
+function lookupOf(raw: unknown, actionUrl: string, field: string): ProviderCall['lookup'] {
+  const { url, settle_ms: settleMs } = objectOf(raw, field, ['url', 'settle_ms']);
   if (typeof url !== 'string') throw wrongType(`${field}.url`, 'a URL', url);
   checkBranchUrl(url, 'http', `${field}.url`);
   checkProviderUrl(url, [KEY_PLACEHOLDER], `${field}.url`);
@@ -128,7 +133,7 @@ export function checkObjectPayload(json: string, field: string): void {
 // ------------------------------------------------------------------------------------------------
 // The steps of sagas and messages.
 
-interface GivenProviderStep {
+interface RawProviderStep {
   readonly action: string;
   readonly compensate: string;
   /** The step's fields, with objects and arrays parsed. */
@@ -138,13 +143,13 @@ interface GivenProviderStep {
 }
 
 /** @throws InvalidRequestError */
-export function providerOptionsOf(step: GivenProviderStep, place: string): StepOptions {
+export function providerOptionsOf(step: RawProviderStep, path: string): StepOptions {
   const { action, compensate, fields, options, isOfSaga } = step;
   const has = (name: string): boolean => fields[name] !== undefined;
   if (!has('idempotency')) {
     const stray = PROVIDER_FIELDS.find(has);
     if (stray === undefined) return {};
-    throw new InvalidRequestError(`${place}.${stray} is only for a step with idempotency`);
+    throw new InvalidRequestError(`${path}.${stray} is only for a step with idempotency`);
   }
   const undoes = isOfSaga && compensate !== '';
   const idle = PROVIDER_FIELDS.filter(has).find((name) =>
@@ -152,31 +157,31 @@ export function providerOptionsOf(step: GivenProviderStep, place: string): StepO
   );
   if (idle !== undefined) {
     const why = isOfSaga ? 'the step has no compensation' : 'a message cannot be rolled back';
-    throw new InvalidRequestError(`${place}.${idle} has no effect, because ${why}`);
+    throw new InvalidRequestError(`${path}.${idle} has no effect, because ${why}`);
   }
   const { outcome, compensateOutcome, inputs = {}, compensateInputs = {} } = options;
-  checkOnlyField(outcome, `${place}.outcome`);
-  checkOnlyField(compensateOutcome, `${place}.compensate_outcome`);
-  checkProviderUrl(action, Object.keys(inputs), `${place}.action`);
-  const idempotency = objectOf(fields['idempotency'], `${place}.idempotency`);
-  const given = { idempotency, holder: fields, place };
-  const provider = bounded(providerActionOf(given, action), place);
+  checkOnlyField(outcome, `${path}.outcome`);
+  checkOnlyField(compensateOutcome, `${path}.compensate_outcome`);
+  checkProviderUrl(action, Object.keys(inputs), `${path}.action`);
+  const idempotency = objectOf(fields['idempotency'], `${path}.idempotency`);
+  const raw = { idempotency, holder: fields, path };
+  const provider = bounded(providerActionOf(raw, action), path);
   if (!undoes) return { provider };
   checkProviderUrl(
     compensate,
     Object.keys({ ...inputs, ...compensateInputs }),
-    `${place}.compensate`,
+    `${path}.compensate`,
   );
   const compensateProvider = providerCallOf({
-    ...given,
+    ...raw,
     holder: { compensate_encoding: fields['encoding'], ...fields },
     prefix: 'compensate_',
   });
   const compensatePayload = fields['compensate_payload'];
   if (compensatePayload === undefined) return { provider, compensateProvider };
   if (typeof compensatePayload !== 'string')
-    throw wrongType(`${place}.compensate_payload`, 'JSON text', compensatePayload);
-  checkObjectPayload(compensatePayload, `${place}.compensate_payload`);
+    throw wrongType(`${path}.compensate_payload`, 'JSON text', compensatePayload);
+  checkObjectPayload(compensatePayload, `${path}.compensate_payload`);
   return { provider, compensateProvider, compensatePayload };
 }
 
@@ -196,67 +201,67 @@ export function checkFormPayloads(
 // The steps of durable workflows.
 
 /** @throws InvalidRequestError */
-export function workflowActionOf(event: JsonObject, place: string, url: string): ProviderCall {
-  const given = {
-    idempotency: objectOf(event['idempotency'], `${place}.idempotency`),
+export function workflowActionOf(event: JsonObject, path: string, url: string): ProviderCall {
+  const raw = {
+    idempotency: objectOf(event['idempotency'], `${path}.idempotency`),
     holder: event,
-    place,
+    path,
   };
-  if (url === '') return codeOf(given);
-  checkProviderUrl(url, [], `${place}.url`);
-  const own = { headers: headersOf(event, place), field: fieldRuleOf(event, place) };
-  return bounded({ ...providerActionOf(given, url), ...own }, place);
+  if (url === '') return codeOf(raw);
+  checkProviderUrl(url, [], `${path}.url`);
+  const own = { headers: headersOf(event, path), field: fieldRuleOf(event, path) };
+  return bounded({ ...providerActionOf(raw, url), ...own }, path);
 }
 
 /** @throws InvalidRequestError */
-export function workflowCompensationOf(undo: JsonObject, place: string, url: string): ProviderCall {
-  const given = {
-    idempotency: objectOf(undo['idempotency'], `${place}.idempotency`),
+export function workflowCompensationOf(undo: JsonObject, path: string, url: string): ProviderCall {
+  const raw = {
+    idempotency: objectOf(undo['idempotency'], `${path}.idempotency`),
     holder: undo,
-    place,
+    path,
   };
-  if (url === '') return codeOf(given);
-  const inputs = textsOf(undo, 'inputs', place);
+  if (url === '') return codeOf(raw);
+  const inputs = textsOf(undo, 'inputs', path);
   for (const [name, pointer] of inputs) {
     if (!isJsonPointer(pointer))
-      throw wrongType(`${place}.inputs.${name}`, 'a JSON Pointer such as "/id"', pointer);
+      throw wrongType(`${path}.inputs.${name}`, 'a JSON Pointer such as "/id"', pointer);
   }
-  checkProviderUrl(url, [...inputs.keys()], `${place}.url`);
+  checkProviderUrl(url, [...inputs.keys()], `${path}.url`);
   const call = {
-    ...providerCallOf(given),
-    headers: headersOf(undo, place),
-    field: fieldRuleOf(undo, place),
+    ...providerCallOf(raw),
+    headers: headersOf(undo, path),
+    field: fieldRuleOf(undo, path),
     inputs: inputs.size === 0 ? undefined : Object.fromEntries(inputs),
   };
-  return bounded(call, place);
+  return bounded(call, path);
 }
 
-function codeOf({ idempotency, place }: Given): ProviderCall {
-  const field = `${place}.idempotency`;
+function codeOf({ idempotency, path }: RawProviderOptions): ProviderCall {
+  const field = `${path}.idempotency`;
   const { lifetime_ms: lifetimeMs } = objectOf(idempotency, field, ['lifetime_ms']);
   return { isCode: true, lifetimeMs: durationOf(lifetimeMs, `${field}.lifetime_ms`) };
 }
 
-function fieldRuleOf(holder: JsonObject, place: string): ProviderCall['field'] {
-  const [given, field] = [holder['outcome'] ?? {}, `${place}.outcome`];
-  const rule = outcomeRuleOf(objectOf(given, field), field);
+function fieldRuleOf(holder: JsonObject, path: string): ProviderCall['field'] {
+  const [raw, field] = [holder['outcome'] ?? {}, `${path}.outcome`];
+  const rule = outcomeRuleOf(objectOf(raw, field), field);
   checkOnlyField(rule, field);
   return rule.field;
 }
 
-function textsOf(holder: JsonObject, name: string, place: string): ReadonlyMap<string, string> {
-  const field = `${place}.${name}`;
+function textsOf(holder: JsonObject, name: string, path: string): ReadonlyMap<string, string> {
+  const field = `${path}.${name}`;
   return readTexts(new Map([[field, holder[name] ?? undefined]]), field);
 }
 
-function headersOf(holder: JsonObject, place: string): ProviderCall['headers'] {
-  const given = textsOf(holder, 'headers', place);
-  return given.size === 0 ? undefined : checkBranchHeaders(given, 'http', `${place}.headers`);
+function headersOf(holder: JsonObject, path: string): ProviderCall['headers'] {
+  const raw = textsOf(holder, 'headers', path);
+  return raw.size === 0 ? undefined : checkBranchHeaders(raw, 'http', `${path}.headers`);
 }
 
 /** Bounds a call's size, because it is part of the row's state, which every attempt rewrites. */
-function bounded(call: ProviderCall, place: string): ProviderCall {
+function bounded(call: ProviderCall, path: string): ProviderCall {
   const bytes = Buffer.byteLength(JSON.stringify(call));
-  checkBytes(`the headers, inputs, rules and lookup of ${place}`, bytes, CALL_BYTES_MAX);
+  checkBytes(`the headers, inputs, rules and lookup of ${path}`, bytes, CALL_BYTES_MAX);
   return call;
 }

@@ -12,12 +12,12 @@ const NO_REFUSALS: readonly unknown[] = [401, 407, 408, 409, 425, 429];
 const RULE = `a list of at most ${REFUSALS_MAX} statuses from 400 to 499, except ${NO_REFUSALS.join(', ')}, which say nothing about an earlier attempt`;
 
 /** @throws InvalidRequestError */
-export function refusalsOf(given: unknown, field: string): readonly ProviderRefusal[] {
-  if (!Array.isArray(given) || given.length > REFUSALS_MAX) throw wrongType(field, RULE, given);
-  return given.map((entry: unknown, at) => {
+export function refusalsOf(raw: unknown, field: string): readonly ProviderRefusal[] {
+  if (!Array.isArray(raw) || raw.length > REFUSALS_MAX) throw wrongType(field, RULE, raw);
+  return raw.map((entry: unknown, at) => {
     const isObject = typeof entry === 'object' && entry !== null;
     const status: unknown = isObject ? Reflect.get(entry, 'status') : entry;
-    if (!isRefusing(status)) throw wrongType(field, RULE, given);
+    if (!isRefusing(status)) throw wrongType(field, RULE, raw);
     return isObject ? conditionOf(entry, status, `${field}[${at}]`) : status;
   });
 }
@@ -29,11 +29,11 @@ function isRefusing(status: unknown): status is number {
 }
 
 function conditionOf(entry: object, status: number, field: string): ProviderRefusal {
-  const given = objectOf(entry, field, ['status', 'path', 'values', 'except']);
-  const [list, another] = (['values', 'except'] as const).filter((name) => name in given);
-  if (list === undefined && !('path' in given)) return { status };
+  const raw = objectOf(entry, field, ['status', 'path', 'values', 'except']);
+  const [list, another] = (['values', 'except'] as const).filter((name) => name in raw);
+  if (list === undefined && !('path' in raw)) return { status };
   if (list === undefined || another !== undefined)
     throw new InvalidRequestError(`${field} must have either values or except`);
-  const path = pointerOf(given['path'], `${field}.path`);
-  return { status, path, [list]: fieldValuesOf(given[list], `${field}.${list}`) };
+  const path = pointerOf(raw['path'], `${field}.path`);
+  return { status, path, [list]: fieldValuesOf(raw[list], `${field}.${list}`) };
 }

@@ -20,7 +20,7 @@ import {
   shownValue,
 } from './validation.ts';
 
-export interface GivenRegistration {
+export interface RawRegistration {
   readonly gid: string;
   /** Selects the fields to read, and must match the stored type (docs/protocol.md §12.12). */
   readonly type: string;
@@ -40,14 +40,11 @@ export interface RegistrationInput {
 const WORKFLOW_OPS: ReadonlySet<string> = new Set(['action', 'commit', 'rollback', 'business']);
 
 /** @throws InvalidRequestError */
-export function registrationInput(
-  given: GivenRegistration,
-  limits: InputLimits,
-): RegistrationInput {
-  const gid = checkGid(given.gid);
-  const registration = registrationOf(given.type, given.texts);
-  const branchId = checkBranchId(given.branchId);
-  checkBytes('data', given.payload.length, limits.transactionBytesMax);
+export function registrationInput(raw: RawRegistration, limits: InputLimits): RegistrationInput {
+  const gid = checkGid(raw.gid);
+  const registration = registrationOf(raw.type, raw.texts);
+  const branchId = checkBranchId(raw.branchId);
+  checkBytes('data', raw.payload.length, limits.transactionBytesMax);
   const urls = urlsOf(registration);
   for (const url of urls) {
     if (url === '' || isOnlyHttp(url)) continue;
@@ -55,8 +52,8 @@ export function registrationInput(
     checkPrintable(branchId, 'branch_id');
   }
   // The protocol of the transaction is not known here: what could be parsed later is bounded.
-  if (urls.some(mayBeJsonRpc)) checkJsonBounds('data', textOf(given.payload), limits);
-  return { gid, branchId, registration, payload: given.payload };
+  if (urls.some(mayBeJsonRpc)) checkJsonBounds('data', textOf(raw.payload), limits);
+  return { gid, branchId, registration, payload: raw.payload };
 }
 
 function urlsOf(registration: Registration): readonly string[] {

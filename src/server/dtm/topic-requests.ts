@@ -38,10 +38,10 @@ export class TopicRequests {
   /** @throws InvalidRequestError */
   subscribe(
     coordinator: Coordinator,
-    given: { readonly topic: string; readonly url: string; readonly remark: string },
+    raw: { readonly topic: string; readonly url: string; readonly remark: string },
   ): Promise<Reply> {
-    this.checkSubscription(given);
-    const { topic, url, remark } = given;
+    this.checkSubscription(raw);
+    const { topic, url, remark } = raw;
     return this.#execute(coordinator, { kind: 'subscribe', topic, url, remark });
   }
 
@@ -58,9 +58,9 @@ export class TopicRequests {
   /** @throws InvalidRequestError */
   unsubscribe(
     coordinator: Coordinator,
-    given: { readonly topic: string; readonly url: string },
+    raw: { readonly topic: string; readonly url: string },
   ): Promise<Reply> {
-    const { topic, url } = given;
+    const { topic, url } = raw;
     checkTopicAndUrl(topic, url);
     checkName(topic);
     return this.#execute(coordinator, { kind: 'unsubscribe', topic, url });

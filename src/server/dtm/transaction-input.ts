@@ -17,7 +17,7 @@ import {
 import { InvalidRequestError } from '../listener/errors.ts';
 import { extensionsOf, isOptionsHeader } from './extension-input.ts';
 import { checkBytes, checkParsedLater, type InputLimits } from './input-limits.ts';
-import type { GivenStep, JsonObject } from './json-body.ts';
+import type { JsonObject, RawStep } from './json-body.ts';
 import { checkFormPayloads } from './provider-input.ts';
 import {
   checkBranchHeaders,
@@ -29,22 +29,22 @@ import {
 } from './validation.ts';
 
 /** What a codec reads; absent fields are empty. */
-export interface GivenTransaction {
+export interface RawTransaction {
   readonly gid: string;
   readonly type: string;
-  readonly steps: readonly GivenStep[];
+  readonly steps: readonly RawStep[];
   readonly payloads: readonly Uint8Array[];
   readonly queryPrepared: string;
   readonly protocol: string;
   readonly customData: string;
   readonly rollbackReason: string;
-  readonly options: GivenOptions;
+  readonly options: RawOptions;
   readonly requestExtra: ReadonlyMap<string, string>;
   /** `name`, `labels` and `outcome` as they came, if there are any. */
   readonly extensions?: JsonObject | undefined;
 }
 /** The numbers are not yet validated, so that an error can name the option. */
-export interface GivenOptions {
+export interface RawOptions {
   readonly waitResult: boolean;
   readonly concurrent: boolean;
   readonly timeoutToFailS: unknown;
@@ -98,28 +98,28 @@ export class TransactionInputs {
   }
 
   /** @throws InvalidRequestError */
-  named(given: NamedTransaction): NamedTransaction {
-    checkGid(given.gid);
-    if (given.type.length > TYPE_LENGTH_MAX) throw wrongTransactionType(given.type);
-    return { ...given, rollbackReason: shortReason(given.rollbackReason) };
+  named(raw: NamedTransaction): NamedTransaction {
+    checkGid(raw.gid);
+    if (raw.type.length > TYPE_LENGTH_MAX) throw wrongTransactionType(raw.type);
+    return { ...raw, rollbackReason: shortReason(raw.rollbackReason) };
   }
 
   /** @throws InvalidRequestError */
-  transaction(given: GivenTransaction): TransactionInput {
-    const gid = checkGid(given.gid);
-    const { type } = given;
+  transaction(raw: RawTransaction): TransactionInput {
+    const gid = checkGid(raw.gid);
+    const { type } = raw;
     if (!isTransactionType(type)) throw wrongTransactionType(type);
-    const protocol = protocolOf(given.protocol);
-    if (protocol === 'grpc' || (protocol === 'json-rpc' && namesGrpc(given))) {
+    const protocol = protocolOf(raw.protocol);
+    if (protocol === 'grpc' || (protocol === 'json-rpc' && namesGrpc(raw))) {
       checkPrintable(gid, 'gid');
     }
-    const steps = this.#steps(given, type, protocol ?? 'http');
-    const payloads = this.#payloads(given, type);
+    const steps = this.#steps(raw, type, protocol ?? 'http');
+    const payloads = this.#payloads(raw, type);
     if (type === 'msg' || type === 'workflow') {
-      checkBranchUrl(given.queryPrepared, protocol ?? 'http', 'query_prepared');
+      checkBranchUrl(raw.queryPrepared, protocol ?? 'http', 'query_prepared');
     }
-    const options = optionsOf(given.options, protocol ?? 'http');
-    const extensions = extensionsOf(given, type, protocol ?? 'http', this.#limits);
+    const options = optionsOf(raw.options, protocol ?? 'http');
+    const extensions = extensionsOf(raw, type, protocol ?? 'http', this.#limits);
     if (extensions !== undefined) options.extensions = extensions;
     if (extensions?.steps !== undefined) checkFormPayloads(extensions.steps, payloads);
     const input: TransactionInput = {
@@ -127,11 +127,11 @@ export class TransactionInputs {
       type,
       steps: steps.length === 0 ? undefined : steps,
       payloads: payloads.length === 0 ? undefined : payloads,
-      queryPrepared: nonEmpty(given.queryPrepared),
+      queryPrepared: nonEmpty(raw.queryPrepared),
       protocol,
-      customData: nonEmpty(given.customData),
-      rollbackReason: nonEmpty(shortReason(given.rollbackReason)),
-      ...(type === 'workflow' ? workflowFieldsOf(given.requestExtra) : {}),
+      customData: nonEmpty(raw.customData),
+      rollbackReason: nonEmpty(shortReason(raw.rollbackReason)),
+      ...(type === 'workflow' ? workflowFieldsOf(raw.requestExtra) : {}),
       options,
     };
     this.#checkSize(input);
@@ -147,7 +147,7 @@ export class TransactionInputs {
   }
 
   #steps(
-    { steps }: GivenTransaction,
+    { steps }: RawTransaction,
     type: TransactionType,
     protocol: Protocol,
   ): readonly StepInput[] {
@@ -167,7 +167,7 @@ export class TransactionInputs {
   }
 
   /** Older clients' payloads in the steps follow `payloads` (docs/protocol.md §1.3, §11.33). */
-  #payloads({ steps, payloads }: GivenTransaction, type: TransactionType): readonly Uint8Array[] {
+  #payloads({ steps, payloads }: RawTransaction, type: TransactionType): readonly Uint8Array[] {
     this.#checkCount('payloads', payloads.length, type);
     const all = [...payloads];
     for (const { data } of steps) if (data !== '') all.push(Buffer.from(data));
@@ -200,7 +200,7 @@ export class TransactionInputs {
 }
 
 /** Whether a URL will be called by gRPC, unless the protocol is `http`. */
-function namesGrpc({ steps, queryPrepared }: GivenTransaction): boolean {
+function namesGrpc({ steps, queryPrepared }: RawTransaction): boolean {
   const isGrpc = (url: string) => url !== '' && !url.startsWith(TOPIC) && !isOnlyHttp(url);
   return (
     isGrpc(queryPrepared) || steps.some((step) => isGrpc(step.action) || isGrpc(step.compensate))
@@ -268,27 +268,27 @@ function integerOf(value: unknown, name: string, max: number, ifNegative?: numbe
 }
 
 /** Zero and false mean "not given", as for Go's zero values: they override nothing. */
-function optionsOf(given: GivenOptions, protocol: Protocol): Writable<Partial<TransactionOptions>> {
+function optionsOf(raw: RawOptions, protocol: Protocol): Writable<Partial<TransactionOptions>> {
   const options: Writable<Partial<TransactionOptions>> = {};
-  if (given.waitResult) options.waitResult = true;
-  if (given.concurrent) options.concurrent = true;
-  const timeoutToFailS = integerOf(given.timeoutToFailS, 'timeout_to_fail', TEN_YEARS_S);
+  if (raw.waitResult) options.waitResult = true;
+  if (raw.concurrent) options.concurrent = true;
+  const timeoutToFailS = integerOf(raw.timeoutToFailS, 'timeout_to_fail', TEN_YEARS_S);
   if (timeoutToFailS > 0) options.timeoutToFailS = timeoutToFailS;
   const requestTimeoutS = integerOf(
-    given.requestTimeoutS,
+    raw.requestTimeoutS,
     'request_timeout',
     TEN_YEARS_S,
     TEN_YEARS_S,
   );
   if (requestTimeoutS > 0) options.requestTimeoutS = requestTimeoutS;
-  const retryIntervalS = integerOf(given.retryIntervalS, 'retry_interval', TEN_YEARS_S);
+  const retryIntervalS = integerOf(raw.retryIntervalS, 'retry_interval', TEN_YEARS_S);
   if (retryIntervalS > 0) options.retryIntervalS = retryIntervalS;
-  const retryLimit = integerOf(given.retryLimit, 'retry_limit', RETRIES_MAX, 0);
+  const retryLimit = integerOf(raw.retryLimit, 'retry_limit', RETRIES_MAX, 0);
   if (retryLimit > 0) options.retryLimit = retryLimit;
-  const retryCount = integerOf(given.retryCount, 'retry_count', RETRIES_MAX);
+  const retryCount = integerOf(raw.retryCount, 'retry_count', RETRIES_MAX);
   if (retryCount > 0) options.retryCount = retryCount;
-  if (given.branchHeaders.size > 0) {
-    const headers = new Map([...given.branchHeaders].filter(([name]) => !isOptionsHeader(name)));
+  if (raw.branchHeaders.size > 0) {
+    const headers = new Map([...raw.branchHeaders].filter(([name]) => !isOptionsHeader(name)));
     options.branchHeaders = checkBranchHeaders(headers, protocol);
   }
   return options;

@@ -31,7 +31,7 @@ export function cleanGid(gid: string): string {
   return gid.length > CLEANED_LENGTH_MAX ? gid : gid.replace(DROPPED_FROM_A_GID, '');
 }
 
-function idComplaint(name: string, field: string, lengthMax = ID_CHARS_MAX): string | undefined {
+function validateId(name: string, field: string, lengthMax = ID_CHARS_MAX): string | undefined {
   if (name.length > lengthMax) {
     return `${field} must be at most ${lengthMax} characters, got ${shownValue(name)}`;
   }
@@ -44,28 +44,28 @@ function idComplaint(name: string, field: string, lengthMax = ID_CHARS_MAX): str
   return undefined;
 }
 
-export function gidComplaint(gid: string): string | undefined {
+export function validateGid(gid: string): string | undefined {
   if (gid === '') return 'gid must not be empty';
-  return idComplaint(gid, 'gid');
+  return validateId(gid, 'gid');
 }
 
 export function checkGid(gid: string): string {
-  const complaint = gidComplaint(gid);
-  if (complaint !== undefined) throw new InvalidRequestError(complaint);
+  const problem = validateGid(gid);
+  if (problem !== undefined) throw new InvalidRequestError(problem);
   return gid;
 }
 
 /** Branch ids are chosen by clients, and are opaque (docs/protocol.md §11.32). */
 export function checkBranchId(branchId: string): string {
-  const complaint = idComplaint(branchId, 'branch_id');
-  if (complaint !== undefined) throw new InvalidRequestError(complaint);
+  const problem = validateId(branchId, 'branch_id');
+  if (problem !== undefined) throw new InvalidRequestError(problem);
   return branchId;
 }
 
 /** A name or a label, which lists and terminals show. */
 export function checkShownText(text: string, field: string, lengthMax: number): string {
-  const complaint = idComplaint(text, field, lengthMax);
-  if (complaint !== undefined) throw new InvalidRequestError(complaint);
+  const problem = validateId(text, field, lengthMax);
+  if (problem !== undefined) throw new InvalidRequestError(problem);
   return text;
 }
 
@@ -206,7 +206,7 @@ const LENGTH_MAX = 60;
 
 /** A short, one-line form of a value. */
 export function shownValue(value: unknown): string {
-  const text = beginning(value, LENGTH_MAX + 1);
+  const text = jsonPrefix(value, LENGTH_MAX + 1);
   return text.length > LENGTH_MAX ? `${text.slice(0, LENGTH_MAX - 3)}...` : text;
 }
 
@@ -219,7 +219,7 @@ export function printable(text: string): string {
 }
 
 /** The JSON text of a parsed value, or a prefix of it with `length` characters. */
-function beginning(value: unknown, length: number): string {
+function jsonPrefix(value: unknown, length: number): string {
   if (typeof value === 'string') return JSON.stringify(value.slice(0, length));
   // JSON text may hold 1e400, which is read as infinite and would be shown as null.
   if (typeof value === 'number' && !Number.isFinite(value)) return 'a number out of range';
@@ -230,8 +230,8 @@ function beginning(value: unknown, length: number): string {
   for (const key in value) {
     if (text.length >= length) return text;
     if (text.length > 1) text += ',';
-    if (!isList) text += `${beginning(key, length - text.length)}:`;
-    text += beginning((value as Readonly<Record<string, unknown>>)[key], length - text.length);
+    if (!isList) text += `${jsonPrefix(key, length - text.length)}:`;
+    text += jsonPrefix((value as Readonly<Record<string, unknown>>)[key], length - text.length);
   }
   return `${text}${isList ? ']' : '}'}`;
 }

@@ -27,15 +27,15 @@ export function waitReply(outcome: WaitOutcome, gid: string, waited: 'submit' | 
       return unknownReply(gid, outcome.message);
     case 'final': {
       const { status, forced, rollbackReason } = outcome.transaction.state;
-      const asAsked = waited === 'submit' ? status === 'succeed' : forced === undefined;
-      return asAsked
+      const asRequested = waited === 'submit' ? status === 'succeed' : forced === undefined;
+      return asRequested
         ? SUCCESS
         : explained(reasonReply(rollbackReason), lastError(outcome.transaction)?.text);
     }
     case 'notFinished':
     case 'timedOut': {
       const reply = unfinishedReply(outcome, waited) ?? unknownReply(gid, STILL_RUNNING);
-      return explained(reply, whatGoesOn(outcome.transaction));
+      return explained(reply, progressDetail(outcome.transaction));
     }
   }
 }
@@ -45,20 +45,20 @@ function explained(reply: Reply, detail: string | undefined): Reply {
 }
 
 /** The errors so far, and that the transaction continues although the status sounds final. */
-function whatGoesOn(transaction: Transaction): string | undefined {
+function progressDetail(transaction: Transaction): string | undefined {
   const isAborting = transaction.state.status === 'aborting';
-  const goesOn = isAborting
+  const progress = isAborting
     ? 'the rollback goes on'
     : 'the transaction goes on and may still succeed';
   const error = lastError(transaction);
   // The response itself says why it is rolled back.
-  if (error === undefined) return isAborting ? undefined : goesOn;
+  if (error === undefined) return isAborting ? undefined : progress;
   const { text, retryAtMs } = error;
   const next =
     retryAtMs === undefined
       ? ''
       : `; the next call is made by ${new Date(retryAtMs).toISOString()}`;
-  return `${text}; ${goesOn}${next}`;
+  return `${text}; ${progress}${next}`;
 }
 
 /**

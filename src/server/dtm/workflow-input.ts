@@ -46,11 +46,11 @@ export class Members {
   readonly #object: Readonly<Record<string, unknown>>;
   readonly #prefix: string;
 
-  constructor(value: unknown, place = '') {
+  constructor(value: unknown, path = '') {
     if (typeof value !== 'object' || value === null || Array.isArray(value))
-      throw wrongType(place || 'the body', 'a JSON object', value);
+      throw wrongType(path || 'the body', 'a JSON object', value);
     this.#object = value as Readonly<Record<string, unknown>>;
-    this.#prefix = place && `${place}.`;
+    this.#prefix = path && `${path}.`;
   }
 
   has(key: string): boolean {
@@ -60,47 +60,47 @@ export class Members {
   isTrue(key: string): boolean {
     const value = this.#object[key] ?? false;
     if (typeof value === 'boolean') return value;
-    throw wrongType(this.placeOf(key), 'true or false', value);
+    throw wrongType(this.pathOf(key), 'true or false', value);
   }
 
-  placeOf(key: string): string {
+  pathOf(key: string): string {
     return this.#prefix + key;
   }
 
   text(key: string, bytesMax?: number): string {
     const value = this.#object[key] ?? '';
-    if (typeof value !== 'string') throw wrongType(this.placeOf(key), 'a string', value);
+    if (typeof value !== 'string') throw wrongType(this.pathOf(key), 'a string', value);
     if (bytesMax !== undefined && 3 * value.length > bytesMax)
-      checkBytes(this.placeOf(key), Buffer.byteLength(value), bytesMax);
+      checkBytes(this.pathOf(key), Buffer.byteLength(value), bytesMax);
     return wellFormed(value);
   }
 
   word<Word extends string>(key: string, ...words: readonly Word[]): Word {
     const word = words.find((one) => one === this.#object[key]);
     if (word !== undefined) return word;
-    throw wrongType(this.placeOf(key), `one of ${words.join(', ')}`, this.#object[key]);
+    throw wrongType(this.pathOf(key), `one of ${words.join(', ')}`, this.#object[key]);
   }
 
   count(key: string, max: number, min = 0): number {
     const value = this.#object[key] ?? 0;
     if (typeof value === 'number' && Number.isInteger(value) && value >= min && value <= max)
       return value;
-    throw wrongType(this.placeOf(key), `an integer from ${min} to ${max}`, value);
+    throw wrongType(this.pathOf(key), `an integer from ${min} to ${max}`, value);
   }
 
   list(key: string, lengthMax = EVENTS_MAX): readonly unknown[] {
     const value = this.#object[key] ?? [];
     if (Array.isArray(value) && value.length <= lengthMax) return value as readonly unknown[];
-    throw wrongType(this.placeOf(key), `an array of at most ${lengthMax}`, value);
+    throw wrongType(this.pathOf(key), `an array of at most ${lengthMax}`, value);
   }
 
   /** Lets a reader of plain JSON look at the members. */
-  read<T>(reader: (object: Readonly<Record<string, unknown>>, place: string) => T): T {
+  read<T>(reader: (object: Readonly<Record<string, unknown>>, path: string) => T): T {
     return reader(this.#object, this.#prefix.slice(0, -1));
   }
 
   nested(key: string): Members {
-    return new Members(this.#object[key], this.placeOf(key));
+    return new Members(this.#object[key], this.pathOf(key));
   }
 }
 
@@ -151,7 +151,7 @@ function callbacksOf(list: readonly unknown[]): readonly string[] {
 }
 
 /** Variants of an event have types of their own, because an older node would ignore a field. */
-const BEGINNINGS = [
+const START_EVENTS = [
   'step',
   'keyed_step',
   'compensation',
@@ -162,7 +162,7 @@ const BEGINNINGS = [
   'sleep_until',
   'wait_until',
 ] as const;
-const REPORTS = [
+const REPORT_EVENTS = [
   ...([
     'result',
     'timed_result',
@@ -176,24 +176,24 @@ const REPORTS = [
 ] as const;
 
 function nameOf(event: Members): string {
-  return checkName(event.text('name'), event.placeOf('name'));
+  return checkName(event.text('name'), event.pathOf('name'));
 }
 
 function nameOrSlotOf(event: Members): string {
-  checkName(event.text('name').replace(SLOT, ''), event.placeOf('name'));
+  checkName(event.text('name').replace(SLOT, ''), event.pathOf('name'));
   return event.text('name');
 }
 
 function eventOf(event: Members, reader: WorkflowReader, parent: ParentRun): WorkflowEvent {
-  const type = event.word('type', ...BEGINNINGS, ...REPORTS);
-  const beginning = BEGINNINGS.find((one) => one === type);
-  return beginning === undefined
-    ? reportOf(event, reader.limits)
-    : beginningOf(beginning, event, reader, parent);
+  const type = event.word('type', ...START_EVENTS, ...REPORT_EVENTS);
+  const startType = START_EVENTS.find((one) => one === type);
+  return startType === undefined
+    ? reportEventOf(event, reader.limits)
+    : startEventOf(startType, event, reader, parent);
 }
 
-function beginningOf(
-  type: (typeof BEGINNINGS)[number],
+function startEventOf(
+  type: (typeof START_EVENTS)[number],
   event: Members,
   reader: WorkflowReader,
   parent: ParentRun,
@@ -239,8 +239,8 @@ function beginningOf(
   }
 }
 
-function reportOf(event: Members, limits: InputLimits): WorkflowEvent {
-  const type = event.word('type', ...REPORTS);
+function reportEventOf(event: Members, limits: InputLimits): WorkflowEvent {
+  const type = event.word('type', ...REPORT_EVENTS);
   const data = (key: string): string => event.text(key, limits.transactionBytesMax);
   const detail = (): string => truncateText(event.text('detail'), DETAIL_BYTES_MAX);
   const trace = () => traceOf(event.text('stack'), event.text('thrown_at'));
@@ -281,7 +281,7 @@ function reportOf(event: Members, limits: InputLimits): WorkflowEvent {
         type,
         steps: event
           .list('steps', limits.rowsMax)
-          .map((one) => checkName(one, event.placeOf('steps'))),
+          .map((one) => checkName(one, event.pathOf('steps'))),
       };
     case 'complete':
       return { type, result: Buffer.from(data('result')).toString('base64') };
@@ -294,7 +294,7 @@ function reportOf(event: Members, limits: InputLimits): WorkflowEvent {
         type,
         force: event.isTrue('force'),
         ...(event.isTrue('unchecked') ? { unchecked: true } : {}),
-        retries: event.list('retries').map((one) => checkName(one, event.placeOf('retries'))),
+        retries: event.list('retries').map((one) => checkName(one, event.pathOf('retries'))),
       };
   }
 }
@@ -303,13 +303,13 @@ type StepEvent = Extract<WorkflowEvent, { readonly type: 'step' }>;
 
 function urlOf(holder: Members): string {
   const url = holder.text('url');
-  checkBranchUrl(url, 'http', holder.placeOf('url'));
+  checkBranchUrl(url, 'http', holder.pathOf('url'));
   return url;
 }
 
 function stepOf(event: Members, name: string, limits: InputLimits): StepEvent {
   const url = urlOf(event);
-  if (url !== '' && !isHttpUrl(url)) throw wrongType(event.placeOf('url'), 'an HTTP URL', url);
+  if (url !== '' && !isHttpUrl(url)) throw wrongType(event.pathOf('url'), 'an HTTP URL', url);
   return {
     type: 'step',
     name,
@@ -324,19 +324,19 @@ function stepOf(event: Members, name: string, limits: InputLimits): StepEvent {
 function serviceOf(event: Members): { readonly service?: string } {
   if (!event.has('service')) return {};
   const service = event.text('service');
-  checkBranchUrl(service, 'http', event.placeOf('service'));
-  if (!isHttpUrl(service)) throw wrongType(event.placeOf('service'), 'an HTTP URL', service);
+  checkBranchUrl(service, 'http', event.pathOf('service'));
+  if (!isHttpUrl(service)) throw wrongType(event.pathOf('service'), 'an HTTP URL', service);
   return { service };
 }
 
 function keyedStepOf(event: Members, name: string, limits: InputLimits): StepEvent {
   // The action comes first, because a client copies its options to the compensation.
-  const provider = event.read((given, place) => workflowActionOf(given, place, urlOf(event)));
+  const provider = event.read((raw, path) => workflowActionOf(raw, path, urlOf(event)));
   const body = event.text('payload', limits.transactionBytesMax);
-  if (provider.encoding === 'form') checkObjectPayload(body, event.placeOf('payload'));
+  if (provider.encoding === 'form') checkObjectPayload(body, event.pathOf('payload'));
   const step = stepOf(event, name, limits);
   if (step.fingerprint.includes('\n'))
-    throw wrongType(event.placeOf('fingerprint'), 'one line', step.fingerprint);
+    throw wrongType(event.pathOf('fingerprint'), 'one line', step.fingerprint);
   return { ...step, provider, body };
 }
 
@@ -358,7 +358,7 @@ function childOf(
     : undefined;
   const start = event.nested('start');
   const ownGid = start.has('gid') ? undefined : { gid: childGidOf(parent, name) };
-  const text = start.read((given) => JSON.stringify({ ...given, ...ownGid }));
+  const text = start.read((raw) => JSON.stringify({ ...raw, ...ownGid }));
   try {
     const { gid, queryPrepared, customData, options } = reader.readTransaction(text);
     return {
@@ -370,7 +370,7 @@ function childOf(
     };
   } catch (error) {
     if (!(error instanceof InvalidRequestError)) throw error;
-    throw new InvalidRequestError(`${event.placeOf('start')}: ${error.message}`);
+    throw new InvalidRequestError(`${event.pathOf('start')}: ${error.message}`);
   }
 }
 
@@ -378,15 +378,15 @@ function compensationOf(event: Members, limits: InputLimits): Compensation {
   const undo = event.nested('compensation');
   const [url, payload] = [urlOf(undo), undo.text('payload', limits.transactionBytesMax)];
   if (!undo.has('idempotency')) return { url, payload };
-  const provider = undo.read((given, place) => workflowCompensationOf(given, place, url));
+  const provider = undo.read((raw, path) => workflowCompensationOf(raw, path, url));
   if (provider.encoding === 'form' || provider.inputs !== undefined)
-    checkObjectPayload(payload, undo.placeOf('payload'));
+    checkObjectPayload(payload, undo.pathOf('payload'));
   const inUrl = placeholdersIn(url);
   const inBody = Object.keys(provider.inputs ?? {}).filter((name) => !inUrl.includes(name));
   const shadowed = inBody.length === 0 ? undefined : shadowedInput(Buffer.from(payload), inBody);
   if (shadowed === undefined) return { url, payload, provider };
   throw new InvalidRequestError(
-    `${undo.placeOf('inputs')}.${shadowed} is a field that the payload has already; give the compensation a payload without it`,
+    `${undo.pathOf('inputs')}.${shadowed} is a field that the payload has already; give the compensation a payload without it`,
   );
 }
 

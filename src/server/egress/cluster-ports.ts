@@ -5,11 +5,11 @@ import { hostname, networkInterfaces } from 'node:os';
 import { parseAddress } from '../../base/addresses.ts';
 import { addressOf, isLoopbackAddress, isLoopbackName, plainHost } from '../config/egress-hosts.ts';
 import type { Config } from '../config/index.ts';
-import type { Listeners, Whereabouts } from '../network/members.ts';
+import type { Listeners, MemberAddresses } from '../network/members.ts';
 import type { MemberPorts } from './decision.ts';
 
 /** The addresses must fit into a hello. */
-const TOLD_HOSTS_MAX = 12;
+const ANNOUNCED_HOSTS_MAX = 12;
 
 /** Leaves out loopback and link-local addresses, which mean something else on every machine. */
 function interfaceAddresses(): readonly string[] {
@@ -30,17 +30,22 @@ function isLoopbackHost(host: string): boolean {
 
 /** What this node announces to its peers. */
 export function listenersOf({ httpPort, grpcPort, peerPort }: Config['listen']): Listeners {
-  return { hosts: interfaceAddresses().slice(0, TOLD_HOSTS_MAX), httpPort, grpcPort, peerPort };
+  return {
+    hosts: interfaceAddresses().slice(0, ANNOUNCED_HOSTS_MAX),
+    httpPort,
+    grpcPort,
+    peerPort,
+  };
 }
 
 /** `found`: the addresses of the names of members. */
 export function clusterPorts(
   listen: Config['listen'],
-  members: readonly Whereabouts[],
+  members: readonly MemberAddresses[],
   found: ReadonlyMap<string, readonly string[]>,
 ): readonly MemberPorts[] {
   const machine = [hostname(), ...interfaceAddresses()].map(plainHost);
-  const self: Whereabouts = {
+  const self: MemberAddresses = {
     addresses: [
       { host: 'localhost', port: listen.peerPort },
       ...[parseAddress(listen.advertisedAddress) ?? []].flat(),
@@ -55,9 +60,9 @@ export function clusterPorts(
       .map(plainHost);
     const isHere = known.some((host) => isLoopbackHost(host) || machine.includes(host));
     const { httpPort, grpcPort, peerPort } = listeners ?? listen;
-    const told = (listeners?.hosts ?? []).map(plainHost);
+    const announced = (listeners?.hosts ?? []).map(plainHost);
     return {
-      hosts: new Set([...known, ...told, ...(isHere ? machine : [])]),
+      hosts: new Set([...known, ...announced, ...(isHere ? machine : [])]),
       isHere,
       httpPort,
       otherPorts: [grpcPort, peerPort, ...monitoring, ...addresses.map(({ port }) => port)],

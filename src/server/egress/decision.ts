@@ -7,9 +7,9 @@ import { addressText } from '../../base/addresses.ts';
 import {
   type Address,
   dangerOf,
+  equivalentAddresses,
   isLoopbackAddress,
   isLoopbackName,
-  meaningsOf,
 } from '../config/egress-hosts.ts';
 import { findRule, hasAllPorts, hasPort, type Rule } from '../config/egress-rules.ts';
 
@@ -32,7 +32,7 @@ export interface Policy {
   readonly members: readonly MemberPorts[];
 }
 
-export interface Place {
+export interface Destination {
   /** The host, normalized by `plainHost`. */
   readonly host: string;
   readonly port: number;
@@ -52,19 +52,19 @@ export interface Step {
 
 /** The text continues a sentence that begins with the destination. */
 type Finding = readonly [passes: boolean, words: string];
-type Check = (policy: Policy, place: Place, meanings: readonly Address[]) => Finding;
+type Check = (policy: Policy, destination: Destination, meanings: readonly Address[]) => Finding;
 
-function isLoopback({ host }: Place, meanings: readonly Address[]): boolean {
+function isLoopback({ host }: Destination, meanings: readonly Address[]): boolean {
   return isLoopbackName(host) || meanings.some(isLoopbackAddress);
 }
 
-const cluster: Check = ({ members }, place, meanings) => {
-  const { host, port, isPing } = place;
+const cluster: Check = ({ members }, destination, meanings) => {
+  const { host, port, isPing } = destination;
   const there = members
     .filter(({ httpPort, otherPorts }) => httpPort === port || otherPorts.includes(port))
     .filter(
       ({ hosts, isHere }) =>
-        (isHere && isLoopback(place, meanings)) ||
+        (isHere && isLoopback(destination, meanings)) ||
         [host, ...meanings].some((one) => hosts.has(one.toString())),
     );
   const isHttp = there.some(({ httpPort }) => httpPort === port);
@@ -74,17 +74,17 @@ const cluster: Check = ({ members }, place, meanings) => {
     : [true, 'is no port of this cluster'];
 };
 
-const dangerous: Check = ({ dangerousAllow }, place, meanings) => {
+const dangerous: Check = ({ dangerousAllow }, destination, meanings) => {
   const danger = meanings.map(dangerOf).find((what) => what !== undefined);
   if (danger === undefined) return [true, 'is in no dangerous range'];
-  const rule = findRule(dangerousAllow, place, meanings.slice(0, 1));
+  const rule = findRule(dangerousAllow, destination, meanings.slice(0, 1));
   return rule === undefined
     ? [false, `is ${danger}; only egress.dangerousAllow can open it`]
     : [true, `is ${danger}, but matches ${rule.text} in egress.dangerousAllow`];
 };
 
-const deny: Check = (policy, place, meanings) => {
-  const rule = findRule(policy.deny, place, meanings);
+const deny: Check = (policy, destination, meanings) => {
+  const rule = findRule(policy.deny, destination, meanings);
   return rule === undefined
     ? [true, 'matches nothing in egress.deny']
     : [false, `matches ${rule.text} in egress.deny`];
@@ -95,26 +95,26 @@ function namesLoopback({ host }: Rule): boolean {
   return typeof host === 'string' ? isLoopbackName(host) : host[0].range() === 'loopback';
 }
 
-const loopback: Check = ({ isStrict, allow }, place, meanings) => {
-  if (!isLoopback(place, meanings)) return [true, 'is not loopback'];
+const loopback: Check = ({ isStrict, allow }, destination, meanings) => {
+  if (!isLoopback(destination, meanings)) return [true, 'is not loopback'];
   if (!isStrict) return [true, 'is loopback, which is open unless security.profile is strict'];
   return (
-    listed(allow.filter(namesLoopback), place) ?? [
+    listed(allow.filter(namesLoopback), destination) ?? [
       false,
       'is loopback, which security.profile strict closes unless egress.allow names it',
     ]
   );
 };
 
-const allow: Check = (policy, place) =>
+const allow: Check = (policy, destination) =>
   policy.allow.length === 0
     ? [true, 'needs no entry, because egress.allow is empty']
-    : (listed(policy.allow, place) ?? [false, 'matches nothing in egress.allow']);
+    : (listed(policy.allow, destination) ?? [false, 'matches nothing in egress.allow']);
 
 /** Only the dialled address counts: anyone can embed an allowed one in an IPv6 address. */
-function listed(rules: readonly Rule[], place: Place): Finding | undefined {
-  const { address, port } = place;
-  const rule = findRule(rules, place, address === undefined ? [] : [address]);
+function listed(rules: readonly Rule[], destination: Destination): Finding | undefined {
+  const { address, port } = destination;
+  const rule = findRule(rules, destination, address === undefined ? [] : [address]);
   if (rule !== undefined) return [true, `matches ${rule.text} in egress.allow`];
   const mayMatch =
     address === undefined &&
@@ -135,16 +135,16 @@ function forAnyPort(policy: Policy, port: number): Policy {
 }
 
 /** Runs the checks in order, and stops at the first denial. */
-export function stepsFor(whole: Policy, place: Place): readonly Step[] {
-  const { host, port, address, hasAnyPort = false } = place;
+export function stepsFor(whole: Policy, destination: Destination): readonly Step[] {
+  const { host, port, address, hasAnyPort = false } = destination;
   const policy = hasAnyPort ? forAnyPort(whole, port) : whole;
-  const meanings = address === undefined ? [] : meaningsOf(address);
+  const meanings = address === undefined ? [] : equivalentAddresses(address);
   const dialled = address?.toString() ?? host;
   const subject = hasAnyPort ? host : addressText({ host: dialled, port });
   const named = dialled === host ? subject : `${host} at ${subject}`;
   const steps: Step[] = [];
   for (const check of Object.keys(CHECKS) as (keyof typeof CHECKS)[]) {
-    const [passes, words] = CHECKS[check](policy, place, meanings);
+    const [passes, words] = CHECKS[check](policy, destination, meanings);
     const isAudited = policy.isAudit && check !== 'cluster' && check !== 'dangerous';
     const otherwise = isAudited ? 'audited' : 'denied';
     const result = passes ? 'passed' : otherwise;

@@ -19,17 +19,17 @@ import { addressOf, plainHost } from '../config/egress-hosts.ts';
 import { rulesOf } from '../config/egress-rules.ts';
 import { type LiveSettings, ownHostsOf, proxyChoiceOf } from '../config/index.ts';
 import type { Metrics } from '../metrics/index.ts';
-import type { Whereabouts } from '../network/members.ts';
+import type { MemberAddresses } from '../network/members.ts';
 import { serviceNames, srvServiceOf } from '../participants/discovery/dns.ts';
-import { findPlaces, type NamePorts } from '../participants/discovery/places.ts';
+import { type ResolverDeps, resolveTarget } from '../participants/discovery/places.ts';
 import { parseGrpcUrl } from '../participants/grpc/request.ts';
 import { LISTED_PROTOCOL, outsideContainer, parseCallUrl } from '../participants/http/call-url.ts';
 import { PacedReading } from '../participants/index.ts';
 import { clusterPorts } from './cluster-ports.ts';
-import { type Place, type Policy, type Step, stepsFor } from './decision.ts';
-import { readAuthorities } from './trusted-cas.ts';
+import { type Destination, type Policy, type Step, stepsFor } from './decision.ts';
+import { readTrustedCas } from './trusted-cas.ts';
 
-export interface EgressParts {
+export interface EgressDeps {
   readonly settings: LiveSettings;
   readonly lookup: LookupFunction;
   /** Loopback names in URLs mean the host of the container, as they do for the callers. */
@@ -49,16 +49,16 @@ export interface Explanation {
 }
 
 /** The check that a destination has failed, or null. */
-type Objection = Step | null;
+type Violation = Step | null;
 
 const PING_PATH = '/api/ping';
 /** Further addresses of a name are not used, so they need no check (P8). */
 const ADDRESSES_MAX = 16;
-const REMEMBERED_MAX = 2_048;
+const CACHED_MAX = 2_048;
 /**
  * Longer keys are not cached. No URL is longer, but a step that names a topic can fill a request.
  */
-const REMEMBERED_LENGTH_MAX = 4_096;
+const CACHED_LENGTH_MAX = 4_096;
 /** Machines and the names of members can get other addresses. */
 const REFRESH_MS = 30_000;
 const WARN_EVERY_MS = 1_000;
@@ -76,47 +76,47 @@ export class Egress implements EgressPolicy {
    */
   readonly lookup: LookupFunction;
   /** Service discovery for branch calls. */
-  readonly services: Required<NamePorts>;
+  readonly services: Required<ResolverDeps>;
   /** The node's own requests share this time budget for reading responses (guarded-http.ts). */
   readonly reading: PacedReading;
   /** The CAs of outgoing TLS, as PEM. Undefined: Node's defaults. */
   readonly authorities: string | undefined;
-  readonly #parts: EgressParts;
+  readonly #deps: EgressDeps;
   #secureContext: SecureContext | undefined;
   #policy: Policy;
-  #members: readonly Whereabouts[] = [];
+  #members: readonly MemberAddresses[] = [];
   #memberAddresses = new Map<string, readonly string[]>();
   #cancelRefresh: Cancel | undefined;
   /** Caches by URL and by destination. URLs repeat often, and different ones often share a host. */
-  readonly #byText = new Map<string, Objection>();
-  readonly #byPlace = new Map<string, Objection>();
+  readonly #byText = new Map<string, Violation>();
+  readonly #byDestination = new Map<string, Violation>();
   /** The address with which a URL has last passed. Callers keep their parsed URLs. */
   #passed = new WeakMap<URL, string>();
   #warnedAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(parts: EgressParts) {
-    this.#parts = parts;
-    this.lookup = parts.lookup;
-    this.reading = new PacedReading(parts.clock);
-    const { nameServers, addressRefreshMs } = parts.settings.current.participants;
-    const { egress } = parts.settings.current;
+  constructor(deps: EgressDeps) {
+    this.#deps = deps;
+    this.lookup = deps.lookup;
+    this.reading = new PacedReading(deps.clock);
+    const { nameServers, addressRefreshMs } = deps.settings.current.participants;
+    const { egress } = deps.settings.current;
     this.services = {
-      ...serviceNames(itemsOf(nameServers), parts.lookup, addressRefreshMs),
+      ...serviceNames(itemsOf(nameServers), deps.lookup, addressRefreshMs),
       proxyFor: proxyChoiceOf(egress),
     };
-    this.authorities = readAuthorities(egress, parts.logger);
+    this.authorities = readTrustedCas(egress, deps.logger);
     this.#policy = this.#currentPolicy();
-    parts.settings.follow(() => this.#renew());
+    deps.settings.follow(() => this.#renew());
   }
 
   /** For a client's URL, without a DNS lookup. The text follows the field's name. */
   refusalOfText(text: string): string | undefined {
-    let objection = this.#byText.get(text);
-    if (objection === undefined) {
-      objection = this.#objectionToText(text);
-      remember(this.#byText, text, objection);
+    let violation = this.#byText.get(text);
+    if (violation === undefined) {
+      violation = this.#violationOfText(text);
+      remember(this.#byText, text, violation);
     }
-    const refusal = this.#tell(objection, 'registration');
+    const refusal = this.#report(violation, 'registration');
     return refusal === undefined ? this.refusalUntilUpgrade(text) : `is ${refusal}`;
   }
 
@@ -124,7 +124,7 @@ export class Egress implements EgressPolicy {
   refusalUntilUpgrade(text: string): string | undefined {
     if (isHttpUrl(text) || !(text.startsWith('_') || text.includes('://'))) return undefined;
     const isOlderForm = isReadBy012(text);
-    if (this.#parts.awaitsUpgrade?.(isOlderForm ? PLATFORM_VERSION : IMPORT_VERSION) !== true)
+    if (this.#deps.awaitsUpgrade?.(isOlderForm ? PLATFORM_VERSION : IMPORT_VERSION) !== true)
       return undefined;
     const isUrl =
       typeof parseGrpcUrl(text, false) !== 'string' || parseServiceUrl(text) !== undefined;
@@ -136,7 +136,7 @@ export class Egress implements EgressPolicy {
 
   /** An older leader would not send it. The text follows the name of the header. */
   refusalOfHost(): string | undefined {
-    return this.#parts.awaitsUpgrade?.(IMPORT_VERSION) === true
+    return this.#deps.awaitsUpgrade?.(IMPORT_VERSION) === true
       ? 'must not be set until the upgrade of the cluster is finalized'
       : undefined;
   }
@@ -153,18 +153,18 @@ export class Egress implements EgressPolicy {
     if (passed === address || (passed !== undefined && address === '')) return undefined;
     // Such a URL has no host. The registry and each instance are checked when they are dialled.
     if (address === '' && url.protocol === LISTED_PROTOCOL) return undefined;
-    const objection = this.#objectionTo(url, address);
-    if (objection === null) this.#passed.set(url, address);
+    const violation = this.#violationOf(url, address);
+    if (violation === null) this.#passed.set(url, address);
     // An audited call is checked again with its address, and is counted then.
-    return address === '' && objection?.result === 'audited'
+    return address === '' && violation?.result === 'audited'
       ? undefined
-      : this.#tell(objection, 'call');
+      : this.#report(violation, 'call');
   }
 
   refusalToDial(origin: URL, address: string): string | undefined {
     // The connection may be for a ping. Each request on it is checked with its own path.
-    const objection = this.#objectionTo(new URL(PING_PATH, origin), address);
-    return objection?.result === 'denied' ? this.#tell(objection, 'call') : undefined;
+    const violation = this.#violationOf(new URL(PING_PATH, origin), address);
+    return violation?.result === 'denied' ? this.#report(violation, 'call') : undefined;
   }
 
   /** A lookup for connections to `origin`. It fails unless every address is allowed. */
@@ -172,13 +172,13 @@ export class Egress implements EgressPolicy {
     const url = new URL(origin);
     return (name, options, done) => {
       lookup(name, { ...options, all: true }, (error, found) => {
-        const answers = Array.isArray(found) ? found.slice(0, ADDRESSES_MAX) : [];
+        const records = Array.isArray(found) ? found.slice(0, ADDRESSES_MAX) : [];
         let denial: string | undefined;
-        for (const { address } of answers) denial ??= this.refusalToDial(url, address);
-        const [first] = answers;
+        for (const { address } of records) denial ??= this.refusalToDial(url, address);
+        const [first] = records;
         if (first === undefined) done(error ?? new Error(`getaddrinfo ENOTFOUND ${name}`), '');
         else if (denial !== undefined) done(new Error(denial), '');
-        else if (options.all === true) done(null, answers);
+        else if (options.all === true) done(null, records);
         else done(null, first.address, first.family);
       });
     };
@@ -190,8 +190,10 @@ export class Egress implements EgressPolicy {
     if (hosts === undefined) {
       const url = this.#urlOf(text);
       if (typeof url === 'string') return { addresses: [], steps: [wrongForm(url)] };
-      const flaw = this.#flawOf(text, url);
-      return flaw === undefined ? this.#explainUrl(url) : { addresses: [], steps: [flaw] };
+      const malformed = this.#validateForm(text, url);
+      return malformed === undefined
+        ? this.#explainUrl(url)
+        : { addresses: [], steps: [malformed] };
     }
     if (!Array.isArray(hosts)) return { addresses: [], steps: [hosts] };
     const all = await Promise.all(hosts.map((host) => this.#explainUrl(host)));
@@ -202,36 +204,36 @@ export class Egress implements EgressPolicy {
   }
 
   async #explainUrl(url: URL): Promise<Explanation> {
-    const place = placeOf(url, '');
-    const subject = place.hasAnyPort === true ? place.host : addressText(place);
+    const destination = destinationOf(url, '');
+    const subject = destination.hasAnyPort === true ? destination.host : addressText(destination);
     const message = `the URL leads to ${subject} by ${url.protocol.slice(0, -1)}`;
     const form: Step = { check: 'form', subject, result: 'passed', message };
-    const unresolved = stepsFor(this.#policy, place);
-    if (place.address !== undefined || unresolved.at(-1)?.result === 'denied') {
+    const unresolved = stepsFor(this.#policy, destination);
+    if (destination.address !== undefined || unresolved.at(-1)?.result === 'denied') {
       return { addresses: [], steps: [form, ...unresolved] };
     }
-    const { places } = await findPlaces(this.services, targetOf(url), []);
-    const addresses = [...new Set(places.map(({ address }) => address))];
+    const { resolvedAddresses } = await resolveTarget(this.services, targetOf(url), []);
+    const addresses = [...new Set(resolvedAddresses.map(({ address }) => address))];
     const isFound = addresses.length > 0;
     const lookup: Step = {
       check: 'lookup',
       subject,
       result: isFound ? 'passed' : 'denied',
-      message: `${place.host} ${isFound ? `stands for ${addresses.join(', ')}` : 'was not found, so it cannot be called now'}`,
+      message: `${destination.host} ${isFound ? `stands for ${addresses.join(', ')}` : 'was not found, so it cannot be called now'}`,
     };
-    const each = places.flatMap(({ address, port }) =>
+    const each = resolvedAddresses.flatMap(({ address, port }) =>
       stepsFor(this.#policy, {
-        host: place.host,
+        host: destination.host,
         port,
         address: addressOf(address),
-        isPing: place.isPing,
+        isPing: destination.isPing,
       }),
     );
     return { addresses, steps: [form, lookup, ...each] };
   }
 
   /** The caller must call `close` when done. */
-  followMembers(members: readonly Whereabouts[]): void {
+  followMembers(members: readonly MemberAddresses[]): void {
     if (JSON.stringify(members) === JSON.stringify(this.#members)) return;
     this.#members = members;
     this.#refresh();
@@ -243,7 +245,7 @@ export class Egress implements EgressPolicy {
 
   #refresh(): void {
     this.#cancelRefresh?.();
-    this.#cancelRefresh = this.#parts.clock.after(REFRESH_MS, () => this.#refresh());
+    this.#cancelRefresh = this.#deps.clock.after(REFRESH_MS, () => this.#refresh());
     const names = this.#members
       .flatMap(({ addresses }) => addresses.map(({ host }) => host))
       .filter((host) => isIP(host) === 0);
@@ -263,14 +265,14 @@ export class Egress implements EgressPolicy {
   #renew(): void {
     const before = this.#policy;
     this.#policy = this.#currentPolicy();
-    if (!isDeepStrictEqual(before, this.#policy)) this.#parts.changed?.();
+    if (!isDeepStrictEqual(before, this.#policy)) this.#deps.changed?.();
     this.#byText.clear();
-    this.#byPlace.clear();
+    this.#byDestination.clear();
     this.#passed = new WeakMap();
   }
 
   #currentPolicy(): Policy {
-    const { egress, security, listen } = this.#parts.settings.current;
+    const { egress, security, listen } = this.#deps.settings.current;
     return {
       allow: rulesOf(egress.allow),
       deny: rulesOf(egress.deny),
@@ -284,22 +286,24 @@ export class Egress implements EgressPolicy {
   #addressesOf(name: string): Promise<readonly string[]> {
     return new Promise((resolve) => {
       this.lookup(name, { all: true }, (_error, found) => {
-        const answers = Array.isArray(found) ? found : [];
-        resolve(answers.slice(0, ADDRESSES_MAX).map(({ address }) => address));
+        const records = Array.isArray(found) ? found : [];
+        resolve(records.slice(0, ADDRESSES_MAX).map(({ address }) => address));
       });
     });
   }
 
-  #objectionToText(text: string): Objection {
+  #violationOfText(text: string): Violation {
     const hosts = this.#hostsOf(text);
     if (Array.isArray(hosts)) {
-      const all = hosts.map((host) => this.#objectionTo(host, ''));
+      const all = hosts.map((host) => this.#violationOf(host, ''));
       return all.find((one) => one?.result === 'denied') ?? all.find(Boolean) ?? null;
     }
     if (hosts !== undefined) return hosts;
     const url = this.#urlOf(text);
     // What is no URL, such as an empty action or a topic, is never dialled.
-    return typeof url === 'string' ? null : (this.#flawOf(text, url) ?? this.#objectionTo(url, ''));
+    return typeof url === 'string'
+      ? null
+      : (this.#validateForm(text, url) ?? this.#violationOf(url, ''));
   }
 
   /**
@@ -310,7 +314,7 @@ export class Egress implements EgressPolicy {
     const url = parseServiceUrl(withoutPlainScheme(text));
     if (url === undefined) return undefined;
     if (this.#policy.isStrict && SERVICE_CREDENTIALS.test(text)) return NO_CREDENTIALS;
-    const { dockerHost, settings } = this.#parts;
+    const { dockerHost, settings } = this.#deps;
     const named = dockerHost ? url.members.map(outsideContainer) : url.members;
     const hosts = named.length > 0 ? named : ownHostsOf(url, settings.current);
     if (typeof hosts === 'string') return wrongForm(hosts);
@@ -323,12 +327,12 @@ export class Egress implements EgressPolicy {
 
   /** Parses the URL as the callers will. Returns it, or why it is invalid. */
   #urlOf(text: string): URL | string {
-    const { dockerHost } = this.#parts;
+    const { dockerHost } = this.#deps;
     const parsed = (isHttpUrl(text) ? parseCallUrl : parseGrpcUrl)(text, dockerHost);
     return typeof parsed === 'string' ? parsed : parsed.url;
   }
 
-  #flawOf(text: string, url: URL): Step | undefined {
+  #validateForm(text: string, url: URL): Step | undefined {
     if (AMBIGUOUS_HOST.test(text))
       return wrongForm('its host must not have a backslash or a blank');
     if (url.port === '0') return wrongForm('its port must be from 1 to 65535, not 0');
@@ -336,26 +340,26 @@ export class Egress implements EgressPolicy {
     return NO_CREDENTIALS;
   }
 
-  #objectionTo(url: URL, address: string): Objection {
+  #violationOf(url: URL, address: string): Violation {
     const key = `${url.protocol}${url.host} ${address} ${url.pathname === PING_PATH}`;
-    let objection = this.#byPlace.get(key);
-    if (objection === undefined) {
-      const steps = stepsFor(this.#policy, placeOf(url, address));
-      objection = steps.find(({ result }) => result !== 'passed') ?? null;
-      remember(this.#byPlace, key, objection);
-      this.#parts.logger.debug(
-        { target: url.host, address, outcome: objection?.result ?? 'passed' },
+    let violation = this.#byDestination.get(key);
+    if (violation === undefined) {
+      const steps = stepsFor(this.#policy, destinationOf(url, address));
+      violation = steps.find(({ result }) => result !== 'passed') ?? null;
+      remember(this.#byDestination, key, violation);
+      this.#deps.logger.debug(
+        { target: url.host, address, outcome: violation?.result ?? 'passed' },
         'the egress policy has checked a new destination',
       );
     }
-    return objection;
+    return violation;
   }
 
   /** Counts and logs a violation. Returns the refusal, unless the violation is only audited. */
-  #tell(objection: Objection, stage: 'registration' | 'call'): string | undefined {
-    if (objection === null) return undefined;
-    const { clock, logger, metrics } = this.#parts;
-    const { check, result, message } = objection;
+  #report(violation: Violation, stage: 'registration' | 'call'): string | undefined {
+    if (violation === null) return undefined;
+    const { clock, logger, metrics } = this.#deps;
+    const { check, result, message } = violation;
     metrics.egressRefused(stage, check, result);
     if (logger.isDebugging?.())
       logger.debug({ phase: stage, outcome: result, reason: message }, 'the egress policy objects');
@@ -375,7 +379,7 @@ function targetOf(url: URL): string {
 }
 
 /** `address`: empty if there is none but the host of the URL. */
-function placeOf(url: URL, address: string): Place {
+function destinationOf(url: URL, address: string): Destination {
   const service = address === '' ? srvServiceOf(targetOf(url)) : undefined;
   const hasAnyPort = service !== undefined;
   const host = plainHost(service ?? url.hostname);
@@ -393,8 +397,8 @@ function wrongForm(message: string): Step {
   return { check: 'form', subject: '', result: 'denied', message };
 }
 
-function remember(memory: Map<string, Objection>, key: string, objection: Objection): void {
-  if (key.length > REMEMBERED_LENGTH_MAX) return;
-  if (memory.size >= REMEMBERED_MAX) memory.clear();
-  memory.set(key, objection);
+function remember(cache: Map<string, Violation>, key: string, violation: Violation): void {
+  if (key.length > CACHED_LENGTH_MAX) return;
+  if (cache.size >= CACHED_MAX) cache.clear();
+  cache.set(key, violation);
 }

@@ -7,7 +7,7 @@ import { instanceOf, resolvedOrUnknown } from '../participants/discovery/places.
 import { Tunnel } from '../threads/index.ts';
 import type { Network } from './network.ts';
 
-interface Way {
+interface ProxyRoute {
   readonly egress: Network;
   readonly url: URL;
   readonly proxy: HttpProxy;
@@ -18,7 +18,7 @@ interface Way {
 
 /** `checked` receives the address for which the policy has allowed the destination. */
 export function proxiedConnector(
-  { egress, url, proxy, timeoutMs, dial }: Way,
+  { egress, url, proxy, timeoutMs, dial }: ProxyRoute,
   checked: (socket: Socket, address: string) => void,
 ): buildConnector.connector {
   const { lookup } = egress;

@@ -10,7 +10,7 @@ import type { Egress } from './egress.ts';
 import { type GuardedConnections, guardedConnections, USER_AGENT } from './guarded-http.ts';
 
 const SECRET_PREFIX = 'whsec_';
-const ANSWER_BYTES_MAX = 64 * 1024;
+const RESPONSE_BYTES_MAX = 64 * 1024;
 const REASON_LENGTH_MAX = 200;
 
 export interface PosterOptions {
@@ -72,7 +72,7 @@ export class SignedPoster {
     this.#connections = guardedConnections(egress, this.#url, timeoutMs);
     this.#pool = new Pool(origin, {
       connections: connectionsMax,
-      maxResponseSize: ANSWER_BYTES_MAX,
+      maxResponseSize: RESPONSE_BYTES_MAX,
       connect: this.#connections.connect,
     });
     this.#headers.push(...Object.entries(this.#connections.proxyHeaders).flat());
@@ -139,12 +139,12 @@ class Attempt implements Dispatcher.DispatchHandler {
   }
 
   /** `problem` is reported only if no status has arrived. */
-  #end(trouble: string): void {
+  #end(problem: string): void {
     const [done, status] = [this.#done, this.#status];
     if (done === undefined) return;
     this.#done = undefined;
     clearTimeout(this.#timer);
-    const reason = status === undefined ? trouble.slice(0, REASON_LENGTH_MAX) : `status ${status}`;
+    const reason = status === undefined ? problem.slice(0, REASON_LENGTH_MAX) : `status ${status}`;
     const isDelivered = status !== undefined && status < 300;
     process.nextTick(done, isDelivered ? undefined : reason, this.#rejection);
   }

@@ -12,7 +12,7 @@ const FILE_BYTES_MAX = 4 * 1_024 * 1_024;
 const CERTIFICATE = /-----BEGIN CERTIFICATE-----[A-Za-z0-9+/=\s]+-----END CERTIFICATE-----/g;
 
 /** Node's CAs and the configured ones, as PEM. Undefined: none is configured. */
-export function readAuthorities(egress: Config['egress'], logger: Logger): string | undefined {
+export function readTrustedCas(egress: Config['egress'], logger: Logger): string | undefined {
   const { authoritiesFile, authoritiesDirs } = egress;
   const own = [authoritiesFile, ...authoritiesDirs.split(':')].filter(Boolean).flatMap((file) => {
     // As in Go, this does not stop the start: the variables may be meant for other programs.

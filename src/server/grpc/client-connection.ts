@@ -20,7 +20,7 @@ export interface ClientConnectionLimits extends TransferLimits {
   readonly headerBytesMax: number;
 }
 
-export interface PortParts {
+export interface PortDeps {
   readonly clock: Clock;
   readonly random: Random;
   readonly limits: ClientConnectionLimits;
@@ -56,14 +56,14 @@ const REPEATED_HEADERS: ReadonlySet<string> = new Set([
   ...['grpc-status', 'assent-code'],
 ]);
 
-export const openBuiltInSession: OpenSession = (socket, parts) =>
-  new ServerSession(socket, { ...parts, repeatedHeaders: REPEATED_HEADERS });
+export const openBuiltInSession: OpenSession = (socket, deps) =>
+  new ServerSession(socket, { ...deps, repeatedHeaders: REPEATED_HEADERS });
 
 export class ClientConnection implements TransferHost, WaitObserver {
   readonly limits: ClientConnectionLimits;
   readonly admission: Admission;
   readonly #socket: Socket;
-  readonly #parts: PortParts;
+  readonly #deps: PortDeps;
   readonly #session: CallSession;
   #addedStreams = 0;
   #waitingCount = 0;
@@ -73,13 +73,13 @@ export class ClientConnection implements TransferHost, WaitObserver {
   readonly #timers: Cancel[] = [];
 
   /** `wire`: the socket below TLS. */
-  constructor(socket: Socket, wire: Socket, parts: PortParts) {
-    const { clock, limits, connections, callTurns } = parts;
+  constructor(socket: Socket, wire: Socket, deps: PortDeps) {
+    const { clock, limits, connections, callTurns } = deps;
     this.limits = limits;
-    this.admission = parts.admission;
+    this.admission = deps.admission;
     this.#socket = socket;
-    this.#parts = parts;
-    const session: CallSession = parts.openSession(socket, {
+    this.#deps = deps;
+    const session: CallSession = deps.openSession(socket, {
       clock,
       streamsMax: STREAMS_MAX,
       headersMax: HEADERS_MAX,
@@ -87,24 +87,24 @@ export class ClientConnection implements TransferHost, WaitObserver {
       opened: (stream, headers) => this.#opened(stream, headers),
       oversized: (stream) => {
         this.cutShort();
-        parts.oversized(stream);
+        deps.oversized(stream);
       },
       streamClosed: (stream) => connections.requestEnded(socket, stream),
       closed: () => {
         this.#isClosed = true;
-        parts.unfinished.streamsAdded(-this.#addedStreams);
+        deps.unfinished.streamsAdded(-this.#addedStreams);
         callTurns.forget(session);
         this.#cancelKeepalive?.();
         for (const cancel of this.#timers) cancel();
       },
     });
     this.#session = session;
-    parts.emptyFrames.watch(socket, wire);
+    deps.emptyFrames.watch(socket, wire);
     callTurns.watch(session);
     this.#pingLater();
     if (limits.grpcConnectionAgeMs === 0) return;
-    const ageMs = limits.grpcConnectionAgeMs * (1 + AGE_JITTER * (2 * parts.random.next() - 1));
-    this.#timers.push(clock.after(ageMs, () => this.sendAway(AGE_GRACE_MS)));
+    const ageMs = limits.grpcConnectionAgeMs * (1 + AGE_JITTER * (2 * deps.random.next() - 1));
+    this.#timers.push(clock.after(ageMs, () => this.goAway(AGE_GRACE_MS)));
   }
 
   /** Moves the client to a new connection. Its calls complete. Idempotent. */
@@ -117,7 +117,7 @@ export class ClientConnection implements TransferHost, WaitObserver {
    * Like `retire`, but aborts the calls after `graceMs`. A call that races with the GOAWAY is
    * served, since grpc-go does not resend a long message that was refused.
    */
-  sendAway(graceMs: number): void {
+  goAway(graceMs: number): void {
     this.#session.closeGracefully(graceMs / 2);
     this.#destroyAfter(graceMs);
   }
@@ -126,7 +126,7 @@ export class ClientConnection implements TransferHost, WaitObserver {
     this.#waitingCount += 1;
     if (this.#isClosed || this.#waitingCount <= this.#addedStreams + STREAMS_MAX / 2) return;
     this.#addedStreams += STREAMS_MAX;
-    this.#parts.unfinished.streamsAdded(STREAMS_MAX);
+    this.#deps.unfinished.streamsAdded(STREAMS_MAX);
     this.#session.allowStreams(STREAMS_MAX + this.#addedStreams);
   }
 
@@ -135,19 +135,19 @@ export class ClientConnection implements TransferHost, WaitObserver {
   }
 
   messageBegan(): () => void {
-    return this.#parts.unfinished.began(this.#session);
+    return this.#deps.unfinished.began(this.#session);
   }
 
   contentArrived(bytes: number): void {
-    this.#parts.emptyFrames.contentArrived(this.#socket, bytes);
+    this.#deps.emptyFrames.contentArrived(this.#socket, bytes);
   }
 
   cutShort(): void {
-    this.#parts.emptyFrames.callCutShort(this.#socket);
+    this.#deps.emptyFrames.callCutShort(this.#socket);
   }
 
   #opened(stream: CallStream, headers: Headers): void {
-    const { emptyFrames, connections, callTurns, arrived } = this.#parts;
+    const { emptyFrames, connections, callTurns, arrived } = this.#deps;
     const socket = this.#socket;
     emptyFrames.callBegan(socket);
     if (stream.isClosed) return;
@@ -160,11 +160,11 @@ export class ClientConnection implements TransferHost, WaitObserver {
   #destroyAfter(delayMs: number): void {
     const session = this.#session;
     if (!session.isClosed)
-      this.#timers.push(this.#parts.clock.after(delayMs, () => session.destroy()));
+      this.#timers.push(this.#deps.clock.after(delayMs, () => session.destroy()));
   }
 
   #pingLater(): void {
-    const { clock } = this.#parts;
+    const { clock } = this.#deps;
     this.#cancelKeepalive?.();
     this.#cancelKeepalive = clock.after(KEEPALIVE_MS, () => {
       this.#cancelKeepalive = clock.after(KEEPALIVE_TIMEOUT_MS, () => this.#session.destroy());

@@ -48,7 +48,7 @@ export interface Responder {
 }
 
 /** A call whose message has arrived. */
-interface Served {
+interface ActiveCall {
   readonly route: Route;
   readonly call: Responder;
   readonly connection: WaitObserver;
@@ -75,7 +75,7 @@ const TOO_MANY_CALLS = errorReply(
 );
 const UNDECODABLE = { code: Status.INTERNAL, message: 'Error deserializing request' };
 
-function servedNow(route: Route, call: Responder, connection: WaitObserver): Served {
+function activeCallOf(route: Route, call: Responder, connection: WaitObserver): ActiveCall {
   return { route, call, connection, startedMs: systemClock.monotonicMs() };
 }
 
@@ -119,7 +119,7 @@ export class DtmService {
     const route = this.#routes.get(headers[':path']);
     if (route === undefined) return false;
     new UnaryCall({ stream, headers }, connection, route, (call, bytes) =>
-      this.#received(servedNow(route, call, connection), bytes, headers, permit),
+      this.#received(activeCallOf(route, call, connection), bytes, headers, permit),
     ).begin();
     return true;
   }
@@ -129,74 +129,79 @@ export class DtmService {
     const { headers, connection } = head;
     const route = this.#routes.get(headers[':path']);
     assert(route !== undefined, "it is no method of dtm's service");
-    this.#received(servedNow(route, call, connection), bytes, headers, permit);
+    this.#received(activeCallOf(route, call, connection), bytes, headers, permit);
   }
 
-  #received(served: Served, bytes: Buffer, headers: Headers, permit: Permit): void {
-    const { method, codec, fieldLimits } = served.route;
+  #received(active: ActiveCall, bytes: Buffer, headers: Headers, permit: Permit): void {
+    const { method, codec, fieldLimits } = active.route;
     const isTooLarge = hasTooManyFields(bytes, fieldLimits);
     let message: never;
     try {
       // Only the method of this call knows its type.
       message = codec.requestDeserialize(isTooLarge ? NO_BYTES : bytes) as never;
     } catch {
-      served.call.fail(UNDECODABLE);
+      active.call.fail(UNDECODABLE);
       return;
     }
     if ('priority' in method) {
       const problem = isTooLarge
         ? `the message has more than ${fieldLimits.fieldsMax} fields`
         : undefined;
-      this.#admit(served, { method, message, headers, permit }, bytes.length, problem);
-    } else this.#succeed(served, method.handle(permit.actor));
+      this.#admit(active, { method, message, headers, permit }, bytes.length, problem);
+    } else this.#succeed(active, method.handle(permit.actor));
   }
 
-  #admit(served: Served, request: Unadmitted, length: number, problem: string | undefined): void {
+  #admit(
+    active: ActiveCall,
+    request: Unadmitted,
+    length: number,
+    problem: string | undefined,
+  ): void {
     const { admission } = this.#pipeline;
     const { method, message, headers, permit } = request;
     const { priority } = method;
     // A service that forwards its metadata cannot forward the user agent: its library overwrites
     // it.
     if (isCallOfNode({ 'user-agent': headers['user-agent'] })) {
-      this.#answer(served, request, OWN_CALL);
+      this.#respond(active, request, OWN_CALL);
       return;
     }
     const hasSlot = admission.enter(priority);
     if (!hasSlot && !(method.mayWait === true && admission.enterOverflow(length))) {
-      this.#answer(served, request, TOO_MANY_CALLS);
+      this.#respond(active, request, TOO_MANY_CALLS);
       return;
     }
     const ticket = new AdmissionTicket(
       admission,
       hasSlot ? 'slot' : { bodyBytes: length },
-      served.connection,
+      active.connection,
     );
-    const hasRoom = admission.takeBytes(length, priority);
+    const hasCapacity = admission.takeBytes(length, priority);
     const finish = (reply: Reply<object>): void => {
-      this.#pipeline.leave(ticket, hasRoom ? length : 0);
-      this.#answer(served, request, reply);
+      this.#pipeline.leave(ticket, hasCapacity ? length : 0);
+      this.#respond(active, request, reply);
     };
-    if (!hasRoom) finish(TOO_MANY_BYTES);
+    if (!hasCapacity) finish(TOO_MANY_BYTES);
     else if (problem !== undefined) finish(invalidReply(problem));
     else this.#pipeline.enqueue({ method, message, headers, permit, ticket }, finish);
   }
 
-  #answer(served: Served, { method, message }: Unadmitted, reply: Reply<object>): void {
+  #respond(active: ActiveCall, { method, message }: Unadmitted, reply: Reply<object>): void {
     if (reply.kind === 'success') {
-      this.#succeed(served, reply.value);
+      this.#succeed(active, reply.value);
       return;
     }
     const status = errorStatus(reply, method.invalid(message));
-    served.call.fail(status);
-    this.#count(served, status.code, status.errorCode);
+    active.call.fail(status);
+    this.#count(active, status.code, status.errorCode);
   }
 
-  #succeed(served: Served, value: object): void {
-    served.call.succeed(served.route.codec.responseSerialize(value));
-    this.#count(served, Status.OK, undefined);
+  #succeed(active: ActiveCall, value: object): void {
+    active.call.succeed(active.route.codec.responseSerialize(value));
+    this.#count(active, Status.OK, undefined);
   }
 
-  #count({ route, startedMs }: Served, status: Status, code: string | undefined): void {
+  #count({ route, startedMs }: ActiveCall, status: Status, code: string | undefined): void {
     const { logger, metrics } = this.#deps;
     const durationMs = systemClock.monotonicMs() - startedMs;
     if (logger.isDebugging?.()) {
@@ -204,6 +209,6 @@ export class DtmService {
       logger.debug(fields, 'a gRPC response was sent');
     }
     const ok = status === Status.OK;
-    metrics.callAnswered({ api: route.api, status: Status[status], ok, durationMs, code });
+    metrics.callCompleted({ api: route.api, status: Status[status], ok, durationMs, code });
   }
 }

@@ -7,15 +7,15 @@
 import { clientOf, FairShare } from '../listener/fair-share.ts';
 
 /** Twenty flooding connections are closed at the first check. Rarer checks let more frames in. */
-const LOOK_MS = 100;
+const CHECK_MS = 100;
 /** Twice what a client sends that reads 100 MB/s and acknowledges every frame. */
-const EMPTY_BYTES_PER_LOOK = 32 * 1024;
+const EMPTY_BYTES_PER_CHECK = 32 * 1024;
 /** The burst allowed beyond that rate. */
 const EMPTY_BYTES_MAX = 256 * 1024;
 /** The limits of one address and of the port, as multiples of the two above. */
 const ADDRESS_FACTOR = 8;
 const PORT_FACTOR = 32;
-const SUSPECT_LOOKS = 100;
+const SUSPECT_CHECKS = 100;
 /** What a client may have sent of a call before it learns that the call was refused. */
 const WINDOW_BYTES = 64 * 1024;
 
@@ -76,7 +76,7 @@ export class EmptyFrames {
       emptyBytes: 0,
     });
     socket.once('close', () => this.#all.delete(socket));
-    this.#timer ??= setInterval(() => this.look(), LOOK_MS).unref();
+    this.#timer ??= setInterval(() => this.check(), CHECK_MS).unref();
   }
 
   /**
@@ -99,7 +99,7 @@ export class EmptyFrames {
   }
 
   /** Closes the connections that have exceeded a budget. The timer calls this. */
-  look(): void {
+  check(): void {
     this.#admitDelayed();
     const groups = new Map<string | undefined, Senders>();
     for (const [socket, traffic] of this.#all) {
@@ -109,7 +109,7 @@ export class EmptyFrames {
       traffic.callBytes = 0;
       traffic.emptyBytes = Math.max(
         0,
-        traffic.emptyBytes + newBytes - callBytes - EMPTY_BYTES_PER_LOOK,
+        traffic.emptyBytes + newBytes - callBytes - EMPTY_BYTES_PER_CHECK,
       );
       if (traffic.emptyBytes > EMPTY_BYTES_MAX) this.#close(socket);
       else if (newBytes > 0 && callBytes === 0) {
@@ -118,19 +118,19 @@ export class EmptyFrames {
         }
       }
     }
-    this.#judgeTogether(groups);
+    this.#checkGroups(groups);
     if (this.#all.size + this.#suspects.size > 0) return;
     clearInterval(this.#timer);
     this.#timer = undefined;
   }
 
-  #judgeTogether(groups: ReadonlyMap<string | undefined, Senders>): void {
+  #checkGroups(groups: ReadonlyMap<string | undefined, Senders>): void {
     const before = this.#shared;
     this.#shared = new Map();
     for (const key of new Set([...before.keys(), ...groups.keys()])) {
       const senders = groups.get(key) ?? new Map<Watched, number>();
       const factor = key === undefined ? PORT_FACTOR : ADDRESS_FACTOR;
-      const allowedBytes = factor * EMPTY_BYTES_PER_LOOK;
+      const allowedBytes = factor * EMPTY_BYTES_PER_CHECK;
       let emptyBytes = (before.get(key) ?? 0) - allowedBytes;
       for (const bytes of senders.values()) emptyBytes += bytes;
       if (emptyBytes > 0) this.#shared.set(key, Math.min(emptyBytes, factor * EMPTY_BYTES_MAX));
@@ -143,17 +143,17 @@ export class EmptyFrames {
 
   #close(socket: Watched): void {
     const client = this.#all.get(socket)?.client;
-    if (client !== undefined) this.#suspects.set(client, SUSPECT_LOOKS);
+    if (client !== undefined) this.#suspects.set(client, SUSPECT_CHECKS);
     socket.destroy();
   }
 
   #admitDelayed(): void {
-    for (const [client, looks] of this.#suspects) {
+    for (const [client, checks] of this.#suspects) {
       const [begin] = this.#delayed.of(client);
       if (begin !== undefined) {
         this.#delayed.delete(begin);
         begin();
-      } else if (looks > 1) this.#suspects.set(client, looks - 1);
+      } else if (checks > 1) this.#suspects.set(client, checks - 1);
       else this.#suspects.delete(client);
     }
   }

@@ -21,7 +21,7 @@ export function readFirstBytes(socket: Socket, options: FirstBytesOptions): void
   socket.once('data', (bytes: Buffer) => {
     clearTimeout(timer);
     if (HTTP_1.test(bytes.toString('latin1', 0, 8))) {
-      answer(socket, `This port speaks gRPC. HTTP is on port ${httpPort}.`);
+      respond(socket, `This port speaks gRPC. HTTP is on port ${httpPort}.`);
       return;
     }
     socket.pause();
@@ -30,7 +30,7 @@ export function readFirstBytes(socket: Socket, options: FirstBytesOptions): void
   });
 }
 
-function answer(socket: Socket, message: string): void {
+function respond(socket: Socket, message: string): void {
   const body = JSON.stringify({ message });
   socket.end(
     'HTTP/1.1 400 Bad Request\r\ncontent-type: application/json; charset=utf-8\r\n' +

@@ -20,7 +20,7 @@ import {
   type ClientConnectionLimits,
   HEADERS_MAX,
   openBuiltInSession,
-  type PortParts,
+  type PortDeps,
 } from './client-connection.ts';
 import { DtmService, type DtmServiceDeps, type DtmServiceLimits } from './dtm-service.ts';
 import { EmptyFrames } from './empty-frames.ts';
@@ -65,7 +65,7 @@ export class GrpcServer {
   readonly #listener: NetServer;
   readonly #connections: Connections<CallStream>;
   readonly #emptyFrames: EmptyFrames;
-  readonly #parts: PortParts;
+  readonly #portDeps: PortDeps;
   /** The value is undefined until the socket's HTTP/2 session begins. */
   readonly #sockets = new Map<Socket, ClientConnection | undefined>();
   readonly #handshakes: Handshakes | undefined;
@@ -82,7 +82,7 @@ export class GrpcServer {
     const paths = [...this.#dtm.paths, ...others.map(({ path }) => path)];
     this.#rules = new Map(paths.map((path) => [path, ruleOf('gRPC', path)]));
     this.#library = new LibraryServices(this.#dtm, deps.others, limits.bodyBytesMax);
-    this.#parts = {
+    this.#portDeps = {
       clock: systemClock,
       random: systemRandom,
       limits,
@@ -93,7 +93,7 @@ export class GrpcServer {
       unfinished: new UnfinishedCalls(systemClock, admission.waitingMax),
       openSession:
         limits.stack === 'libraries'
-          ? (socket, parts) => this.#library.openSession(socket, parts)
+          ? (socket, sessionDeps) => this.#library.openSession(socket, sessionDeps)
           : openBuiltInSession,
       oversized: (stream) => this.#refuseHeaders(stream, limits.headerBytesMax),
       arrived: (head) => this.#arrived(head),
@@ -134,19 +134,19 @@ export class GrpcServer {
 
   /** Sends GOAWAY, and waits up to `waitMs` for clients to leave. Calls get `moreMs` more. */
   async dismiss(waitMs: number, moreMs: number): Promise<void> {
-    this.#sendAway(waitMs + moreMs);
+    this.#goAway(waitMs + moreMs);
     await this.#connectionsClosed(waitMs);
   }
 
   /** Sends GOAWAY, and waits up to `timeoutMs` for calls to end. Returns how many remain. */
   drain(timeoutMs: number): Promise<number> {
-    this.#sendAway(timeoutMs);
+    this.#goAway(timeoutMs);
     return this.#pipeline.drain(timeoutMs);
   }
 
   async close(): Promise<void> {
     this.#deps.closing();
-    this.#sendAway(CLOSE_GRACE_MS);
+    this.#goAway(CLOSE_GRACE_MS);
     await this.#connectionsClosed(CLOSE_GRACE_MS);
     this.#library.close();
     for (const socket of this.#sockets.keys()) socket.destroy();
@@ -154,10 +154,10 @@ export class GrpcServer {
   }
 
   /** Stops accepting, sends GOAWAY, and closes the connections after `graceMs`. */
-  #sendAway(graceMs: number): void {
+  #goAway(graceMs: number): void {
     this.#listener.close();
     this.#handshakes?.close();
-    for (const connection of this.#sockets.values()) connection?.sendAway(graceMs);
+    for (const connection of this.#sockets.values()) connection?.goAway(graceMs);
   }
 
   #accept(socket: Socket, timeoutMs: number): void {
@@ -187,7 +187,7 @@ export class GrpcServer {
 
   #begin(socket: Socket, wire: Socket): void {
     if (!socket.destroyed)
-      this.#sockets.set(socket, new ClientConnection(socket, wire, this.#parts));
+      this.#sockets.set(socket, new ClientConnection(socket, wire, this.#portDeps));
   }
 
   #arrived(head: CallHead): void {

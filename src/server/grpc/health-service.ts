@@ -22,10 +22,10 @@ type Watch = ServerWritableStream<HealthCheckRequest, HealthCheckResponse>;
 interface Watcher {
   /** The peer address, which a call no longer provides once its connection has ended. */
   readonly client: string;
-  told: ServingStatus;
+  lastStatus: ServingStatus;
 }
 
-const LOOK_MS = 500;
+const CHECK_MS = 500;
 const WATCHERS_MAX = 1_000;
 
 export const healthProto = loadService('health.proto', 'grpc.health.v1.Health');
@@ -47,13 +47,13 @@ export class HealthService {
     return {
       Check: (
         call: ServerUnaryCall<HealthCheckRequest, HealthCheckResponse>,
-        answer: sendUnaryData<HealthCheckResponse>,
+        respond: sendUnaryData<HealthCheckResponse>,
       ) => {
         const status = this.#statusOf(call.request.service);
         if (status === 'SERVICE_UNKNOWN') {
-          answer({ code: Status.NOT_FOUND, details: 'unknown service' });
+          respond({ code: Status.NOT_FOUND, details: 'unknown service' });
         } else {
-          answer(null, { status });
+          respond(null, { status });
         }
       },
       Watch: (call: Watch) => this.#watch(call),
@@ -75,10 +75,10 @@ export class HealthService {
   }
 
   #watch(call: Watch): void {
-    if (this.#watchers.size >= WATCHERS_MAX) this.#makeRoom();
+    if (this.#watchers.size >= WATCHERS_MAX) this.#evictOne();
     const status = this.#statusOf(call.request.service);
     const client = call.getPeer();
-    this.#watchers.set(call, { client, told: status });
+    this.#watchers.set(call, { client, lastStatus: status });
     const ofClient = this.#byClient.get(client);
     if (ofClient === undefined) this.#byClient.set(client, new Set([call]));
     else ofClient.add(call);
@@ -87,11 +87,11 @@ export class HealthService {
       this.#forget(call);
       call.end();
     });
-    this.#timer ??= setInterval(() => this.#look(), LOOK_MS);
+    this.#timer ??= setInterval(() => this.#poll(), CHECK_MS);
   }
 
   /** Evicts the oldest watcher of the connection that has the most. */
-  #makeRoom(): void {
+  #evictOne(): void {
     let most: ReadonlySet<Watch> = new Set();
     for (const watchers of this.#byClient.values()) {
       if (watchers.size > most.size) most = watchers;
@@ -109,19 +109,19 @@ export class HealthService {
     const ofClient = this.#byClient.get(client);
     ofClient?.delete(call);
     if (ofClient?.size === 0) this.#byClient.delete(client);
-    if (this.#watchers.size === 0) this.#stopLooking();
+    if (this.#watchers.size === 0) this.#stopPolling();
   }
 
-  #look(): void {
+  #poll(): void {
     for (const [call, watcher] of this.#watchers) {
       const status = this.#statusOf(call.request.service);
-      if (status === watcher.told) continue;
-      watcher.told = status;
+      if (status === watcher.lastStatus) continue;
+      watcher.lastStatus = status;
       call.write({ status });
     }
   }
 
-  #stopLooking(): void {
+  #stopPolling(): void {
     clearInterval(this.#timer);
     this.#timer = undefined;
   }

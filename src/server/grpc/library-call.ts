@@ -66,7 +66,7 @@ export class LibraryCall extends ServerInterceptingCall {
       },
       sendMessage: (message, pass) => {
         pass(message);
-        if (head.stream instanceof NodeStream) this.#transfer.answered(duplex.writableLength);
+        if (head.stream instanceof NodeStream) this.#transfer.responded(duplex.writableLength);
       },
     });
     this.head = head;

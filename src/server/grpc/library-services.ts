@@ -24,7 +24,7 @@ import type { CallHead } from './protocol.ts';
 import type { LoadedService } from './protos.ts';
 import { timeoutMsOf } from './request-checks.ts';
 import { libraryStatus } from './status.ts';
-import type { CallSession, CallSessionParts } from './transport.ts';
+import type { CallSession, CallSessionDeps } from './transport.ts';
 
 export interface LibraryService {
   readonly service: LoadedService;
@@ -59,15 +59,15 @@ export class LibraryServices {
   }
 
   /** All connections must have the same limits. */
-  openSession(socket: Socket, parts: CallSessionParts): CallSession {
+  openSession(socket: Socket, deps: CallSessionDeps): CallSession {
     this.#inject ??= connectionInjector(this.#server, {
       maxHeaderListPairs: NODE_HEADERS_MAX,
       settings: {
-        maxConcurrentStreams: parts.streamsMax,
-        maxHeaderListSize: Math.max(NODE_HEADER_BYTES_MIN, 2 * parts.headerBytesMax),
+        maxConcurrentStreams: deps.streamsMax,
+        maxHeaderListSize: Math.max(NODE_HEADER_BYTES_MIN, 2 * deps.headerBytesMax),
       },
     });
-    return new LibrarySession(socket, parts, this.#inject);
+    return new LibrarySession(socket, deps, this.#inject);
   }
 
   /** `head` has passed `checkHeaders`, and its stream is open. */

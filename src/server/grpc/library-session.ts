@@ -12,7 +12,7 @@ import {
   SHUTDOWN_NOTICE,
   sizeOf,
 } from '../http2/index.ts';
-import type { CallSession, CallSessionParts, CallStream } from './transport.ts';
+import type { CallSession, CallSessionDeps, CallStream } from './transport.ts';
 
 /**
  * nghttp2 fails a connection at its 1,000th reset in a burst, unless it has sent GOAWAY. So the
@@ -25,7 +25,7 @@ const RESETS_WAIT_MS_MAX = 1_000;
 const LINGER_MS = 1_000;
 
 export class LibrarySession implements CallSession {
-  readonly #parts: CallSessionParts;
+  readonly #deps: CallSessionDeps;
   readonly #relay: Relay;
   readonly #session: ServerHttp2Session;
   readonly #resets: ResetBudget;
@@ -34,12 +34,12 @@ export class LibrarySession implements CallSession {
   /** `inject` hands the connection to the library. */
   constructor(
     socket: Socket,
-    parts: CallSessionParts,
+    deps: CallSessionDeps,
     inject: (connection: Duplex) => ServerHttp2Session,
   ) {
-    this.#parts = parts;
-    this.#resets = new ResetBudget(parts.clock);
-    this.#relay = new Relay(socket, parts.clock);
+    this.#deps = deps;
+    this.#resets = new ResetBudget(deps.clock);
+    this.#relay = new Relay(socket, deps.clock);
     const session = inject(this.#relay);
     this.#session = session;
     session.on('stream', (stream, headers, _flags, fields?: readonly string[]) =>
@@ -48,7 +48,7 @@ export class LibrarySession implements CallSession {
     socket.once('close', () => {
       session.destroy();
       for (const cancel of this.#timers) cancel();
-      parts.closed();
+      deps.closed();
     });
   }
 
@@ -72,7 +72,7 @@ export class LibrarySession implements CallSession {
   ping(acknowledged: () => void): void {
     if (this.#session.destroyed) return;
     // Node sends no ping after the final GOAWAY, which must not end the calls that still run.
-    if (this.#session.closed) this.#parts.clock.defer(() => this.isClosed || acknowledged());
+    if (this.#session.closed) this.#deps.clock.defer(() => this.isClosed || acknowledged());
     else this.#session.ping((error) => error === null && acknowledged());
   }
 
@@ -80,7 +80,7 @@ export class LibrarySession implements CallSession {
     const session = this.#session;
     if (session.closed || session.destroyed) return;
     const close = (): void => session.close();
-    if (this.#timers.push(this.#parts.clock.after(waitMsMax, close)) > 1) return;
+    if (this.#timers.push(this.#deps.clock.after(waitMsMax, close)) > 1) return;
     // Node has no API for this notice: after `goaway()`, nghttp2 ignores all new streams.
     this.#relay.insert(SHUTDOWN_NOTICE);
     this.ping(close);
@@ -91,7 +91,7 @@ export class LibrarySession implements CallSession {
   }
 
   #opened(raw: ServerHttp2Stream, headers: IncomingHttpHeaders, fields: readonly string[]): void {
-    const { opened, oversized, streamClosed } = this.#parts;
+    const { opened, oversized, streamClosed } = this.#deps;
     const stream = new NodeStream(raw);
     raw.once('close', () => {
       streamClosed(stream);
@@ -112,7 +112,7 @@ export class LibrarySession implements CallSession {
     for (let at = 0; at < fields.length; at += 2) {
       bytes += sizeOf(fields[at] ?? '', fields[at + 1] ?? '');
     }
-    return fields.length / 2 <= this.#parts.headersMax && bytes <= this.#parts.headerBytesMax;
+    return fields.length / 2 <= this.#deps.headersMax && bytes <= this.#deps.headerBytesMax;
   }
 }
 

@@ -61,7 +61,7 @@ export class LibraryStream extends Duplex {
   override _write(bytes: Buffer, _encoding: string, written: () => void): void {
     this.#written = written;
     this.#stream.write(bytes);
-    this.#transfer?.answered(bytes.length);
+    this.#transfer?.responded(bytes.length);
   }
 
   override _final(done: () => void): void {

@@ -38,7 +38,7 @@ export function grpcProtocol(logger: Logger): Protocol<CallHead, GrpcRequest, Re
     isStandalone: () => false,
     header: ({ headers }, name) => headers[name] ?? '',
     handle: ({ method, message, ticket }, engine) => method.handle(engine, message, ticket),
-    report: (wrapped, { method }, reply) => wrapped.answeredByGrpc(method.name, reply),
+    report: (wrapped, { method }, reply) => wrapped.onGrpcResponse(method.name, reply),
     logFailure: ({ method }, err) =>
       logger.error({ err, type: method.name }, 'an error occurred while a gRPC call was served'),
     fromError: (reply) => reply,

@@ -78,7 +78,7 @@ export class ReflectionService {
           const wantsMore = call.write({
             valid_host: request.host,
             original_request: request,
-            ...this.#answer(request),
+            ...this.#respond(request),
           });
           if (wantsMore) return;
           // Backpressure: responses that the client does not read would pile up here.
@@ -91,7 +91,7 @@ export class ReflectionService {
     };
   }
 
-  #answer(request: ReflectionRequest): object {
+  #respond(request: ReflectionRequest): object {
     switch (request.message_request ?? '') {
       case 'list_services':
         return {

@@ -30,7 +30,7 @@ export interface TransferHost {
 }
 
 /** Shorter responses are bounded by their number, those of the engine after `SEND_GRACE_MS`. */
-const LONG_ANSWER_BYTES = 16 * 1024;
+const LONG_RESPONSE_BYTES = 16 * 1024;
 /** Anyone may call the health service, and could otherwise use up the budget of all others. */
 const UNPRIORITIZED_BYTES_MAX = 8 * 1024;
 /** node:http2 buffers every response for a moment, so one counts as unread only after this long. */
@@ -44,7 +44,7 @@ export class Transfer {
   readonly #bytesMax: number;
   readonly #finished: () => void;
   #requestBytes = 0;
-  #answerBytes = 0;
+  #responseBytes = 0;
   readonly #receiveTimer: NodeJS.Timeout | undefined;
   #sendTimer: NodeJS.Timeout | undefined;
   /** While the client does not read a response, the call counts as unfinished again. */
@@ -95,15 +95,15 @@ export class Transfer {
   }
 
   /** To be called after a response message of this length was written to the stream. */
-  answered(bytes: number): void {
+  responded(bytes: number): void {
     const stream = this.#stream;
     if (!stream.hasData) return;
-    if (bytes >= LONG_ANSWER_BYTES) {
+    if (bytes >= LONG_RESPONSE_BYTES) {
       if (!this.#host.admission.takeBytes(bytes, this.#priority)) {
         stream.reset(ERROR.ENHANCE_YOUR_CALM);
         return;
       }
-      this.#answerBytes += bytes;
+      this.#responseBytes += bytes;
     }
     if (this.#sendTimer !== undefined) return;
     // Thousands of waiters may wake together, so the engine's responses count only after the grace.
@@ -136,7 +136,7 @@ export class Transfer {
   closed(): void {
     this.arrived();
     this.#stopSending();
-    this.#host.admission.giveBytes(this.#answerBytes);
+    this.#host.admission.giveBytes(this.#responseBytes);
     if (!this.#stream.hasArrived) this.#host.cutShort();
   }
 }

@@ -28,7 +28,7 @@ export interface CallSession {
   destroy(): void;
 }
 
-export interface CallSessionParts {
+export interface CallSessionDeps {
   readonly clock: Clock;
   readonly streamsMax: number;
   readonly headersMax: number;
@@ -40,4 +40,4 @@ export interface CallSessionParts {
   readonly closed: () => void;
 }
 
-export type OpenSession = (socket: Socket, parts: CallSessionParts) => CallSession;
+export type OpenSession = (socket: Socket, deps: CallSessionDeps) => CallSession;

@@ -67,7 +67,7 @@ export class UnaryCall implements StreamReader {
     clearTimeout(this.#deadline);
     this.#stream.respond(HEAD);
     sendMessage(this.#stream, message, OK);
-    this.#transfer.answered(message.length);
+    this.#transfer.responded(message.length);
   }
 
   fail(status: CallStatus): void {

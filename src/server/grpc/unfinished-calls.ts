@@ -8,7 +8,7 @@ import type { Clock } from '../../base/ports.ts';
  * closed.
  */
 const UNFINISHED_MAX = 4_096;
-const STILL_MS = 1_000;
+const STALLED_MS = 1_000;
 
 interface Connection {
   destroy(): void;
@@ -65,7 +65,7 @@ export class UnfinishedCalls {
   }
 
   #endWorst(): void {
-    const worst = worstOf(this.#connections.values(), this.#clock.monotonicMs() - STILL_MS);
+    const worst = worstOf(this.#connections.values(), this.#clock.monotonicMs() - STALLED_MS);
     if (worst === undefined) return;
     // The connection's calls report their ends later, one by one.
     this.#connections.delete(worst.connection);
@@ -79,15 +79,15 @@ export class UnfinishedCalls {
  * Chooses the stalled connection with the most calls. But if all stalled ones together have fewer
  * than one other connection, they are not the cause, and that one is chosen.
  */
-function worstOf(all: Iterable<Unfinished>, stillSinceMs: number): Unfinished | undefined {
+function worstOf(all: Iterable<Unfinished>, stalledSinceMs: number): Unfinished | undefined {
   let largest: Unfinished | undefined;
-  let largestStill: Unfinished | undefined;
-  let stillCount = 0;
+  let largestStalled: Unfinished | undefined;
+  let stalledCount = 0;
   for (const one of all) {
     if (one.count > (largest?.count ?? 0)) largest = one;
-    if (one.movedAtMs > stillSinceMs) continue;
-    stillCount += one.count;
-    if (one.count > (largestStill?.count ?? 0)) largestStill = one;
+    if (one.movedAtMs > stalledSinceMs) continue;
+    stalledCount += one.count;
+    if (one.count > (largestStalled?.count ?? 0)) largestStalled = one;
   }
-  return stillCount >= (largest?.count ?? 0) ? largestStill : largest;
+  return stalledCount >= (largest?.count ?? 0) ? largestStalled : largest;
 }

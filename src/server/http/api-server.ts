@@ -17,18 +17,18 @@ import { ERROR_CODES } from '../listener/errors.ts';
 import { BACKLOG, Connections } from '../listener/listening.ts';
 import { type PipelineDeps, RequestPipeline, TOO_MANY_BYTES } from '../listener/pipeline.ts';
 import { TOO_MANY_REQUESTS, UNLIMITED } from '../listener/ticket.ts';
-import { hasComeBack } from '../participants/index.ts';
+import { isCallLoop } from '../participants/index.ts';
 import type { IoThreads } from '../threads/index.ts';
 import type { PortTls } from '../tls/index.ts';
 import { closeCheaply, endInTurn } from './connection-ends.ts';
 import { DirectExchange, type Exchange, type Incoming, RoutedExchange } from './exchange.ts';
 import { FastPath } from './fast-path.ts';
 import { type Https, serveHttps } from './https.ts';
-import { answerClientError, clientErrorCode, registerUnknownRoutes } from './not-served.ts';
+import { clientErrorCode, registerUnknownRoutes, respondToClientError } from './not-served.ts';
 import { type OperatorRoutesOptions, registerOperatorRoutes } from './operator-routes.ts';
 import { FedMessage, takeParser } from './parser-feed.ts';
 import { type HttpRequest, httpProtocol } from './protocol.ts';
-import { type Answer, errorAnswer, overloadedAnswer, replyAnswer } from './response.ts';
+import { type ApiResponse, errorResponse, overloadedResponse, replyResponse } from './response.ts';
 import type { Route } from './route.ts';
 import { sendStream } from './stream.ts';
 import { Uploads } from './uploads.ts';
@@ -56,7 +56,7 @@ export interface ApiServerDeps extends PipelineDeps {
 /** How late Node may notice that a request does not arrive. */
 const CONNECTIONS_CHECK_MS_MAX = 2_000;
 /** Connections beyond the limit that an I/O thread may hold. */
-const UNHEARD_MAX = 1_024;
+const UNREPORTED_MAX = 1_024;
 /** Idle connections are closed at once. The last responses have this long to be sent. */
 const CLOSE_GRACE_MS = 200;
 const JSON_TYPE = 'application/json; charset=utf-8';
@@ -72,17 +72,17 @@ const SEGMENT_LENGTH_MAX = 1_024;
 /** Pipelined requests per connection, so that one client cannot take all slots. */
 const PIPELINED_MAX = 32;
 /** Enough for the request that completes a login. */
-const STRANGER_BODY_BYTES_MAX = 16 * 1_024;
+const UNAUTHENTICATED_BODY_BYTES_MAX = 16 * 1_024;
 
 export class ApiServer {
   readonly #limits: ApiServerLimits;
   readonly #deps: ApiServerDeps;
-  readonly #pipeline: RequestPipeline<Exchange, HttpRequest, Answer>;
+  readonly #pipeline: RequestPipeline<Exchange, HttpRequest, ApiResponse>;
   readonly #admission: Admission;
   readonly #permits = new WeakMap<FastifyRequest, Permit>();
   readonly #uploads: Uploads;
   /** Anyone can start a login and withhold its body, which must not starve authorized clients. */
-  readonly #ofStrangers: Uploads;
+  readonly #unauthenticatedUploads: Uploads;
   readonly #app: FastifyInstance;
   readonly #connections: Connections<Incoming>;
   readonly #https: Https | undefined;
@@ -100,7 +100,7 @@ export class ApiServer {
     this.#pipeline = new RequestPipeline(limits, deps, protocol);
     this.#admission = this.#pipeline.admission;
     this.#uploads = new Uploads(this.#admission);
-    this.#ofStrangers = new Uploads(new Admission(limits));
+    this.#unauthenticatedUploads = new Uploads(new Admission(limits));
     this.#connections = new Connections(limits);
     this.#direct = new Map(
       (limits.stack === 'libraries' ? [] : deps.routes)
@@ -147,7 +147,7 @@ export class ApiServer {
       port,
       backlog: BACKLOG,
       // The main thread chooses which connections to evict, but must learn of the new ones first.
-      connectionsMax: connectionsMax + UNHEARD_MAX,
+      connectionsMax: connectionsMax + UNREPORTED_MAX,
       sendTimeoutMs,
       accepted: (socket) => server.emit('connection', socket),
     });
@@ -199,7 +199,7 @@ export class ApiServer {
       frameworkErrors: (_error, request, reply) => {
         this.#send(
           new RoutedExchange(request, reply),
-          errorAnswer('MALFORMED_HTTP', 'the path is malformed'),
+          errorResponse('MALFORMED_HTTP', 'the path is malformed'),
         );
       },
     });
@@ -223,7 +223,7 @@ export class ApiServer {
     registerUnknownRoutes(app, this.#deps.metrics);
     app.setErrorHandler((error, request, reply) => {
       this.#deps.logger.error({ err: error }, 'an error occurred in the HTTP framework');
-      this.#send(new RoutedExchange(request, reply), errorAnswer('INTERNAL', 'internal error'));
+      this.#send(new RoutedExchange(request, reply), errorResponse('INTERNAL', 'internal error'));
     });
     return app;
   }
@@ -250,10 +250,10 @@ export class ApiServer {
       socket.destroy();
       return;
     }
-    const answered = this.#connections.requestsOf(socket).findLast(({ complete }) => complete);
-    if (answered === undefined || !socket.writable) {
-      this.#deps.metrics.requestRejected(answerClientError(error, socket));
-    } else if (this.#connections.closeAfter(socket, answered)) {
+    const lastComplete = this.#connections.requestsOf(socket).findLast(({ complete }) => complete);
+    if (lastComplete === undefined || !socket.writable) {
+      this.#deps.metrics.requestRejected(respondToClientError(error, socket));
+    } else if (this.#connections.closeAfter(socket, lastComplete)) {
       this.#deps.metrics.requestRejected(clientErrorCode(error));
     }
   }
@@ -298,7 +298,7 @@ export class ApiServer {
     const request = { route, exchange, permit, body: undefined, hold, isCrowded: false };
     void this.#pipeline
       .execute({ ...request, ticket: UNLIMITED })
-      .then((answer) => this.#send(exchange, answer));
+      .then((apiResponse) => this.#send(exchange, apiResponse));
   }
 
   /** Sees every request first. Serves exact-path routes, and leaves the rest to Fastify. */
@@ -320,8 +320,8 @@ export class ApiServer {
       if (!isDtmPath(url)) response.setHeaders(BROWSER_HEADERS);
       if (this.#connections.countOf(socket) > PIPELINED_MAX) {
         this.#connections.closeAfter(socket, request);
-        const answer = overloadedAnswer('too many requests at once on this connection');
-        this.#send(new DirectExchange(request, response), answer, true);
+        const apiResponse = overloadedResponse('too many requests at once on this connection');
+        this.#send(new DirectExchange(request, response), apiResponse, true);
         this.#deps.metrics.requestRejected('OVERLOADED');
       } else if (serve !== undefined) {
         const exchange = new DirectExchange(request, response);
@@ -345,26 +345,26 @@ export class ApiServer {
   }
 
   #refuseOwnCall(exchange: Exchange): void {
-    this.#send(exchange, errorAnswer('OWN_CALL', ERROR_CODES.OWN_CALL.meaning));
+    this.#send(exchange, errorResponse('OWN_CALL', ERROR_CODES.OWN_CALL.meaning));
     this.#deps.metrics.requestRejected('OWN_CALL');
   }
 
   #serve(route: Route, exchange: Exchange, permit: Permit): void {
     const startedMs = performance.now();
-    const isStranger = !permit.rule.isOpen && permit.actor.roles.length === 0;
-    const uploads = isStranger ? this.#ofStrangers : this.#uploads;
+    const isUnauthenticated = !permit.rule.isOpen && permit.actor.roles.length === 0;
+    const uploads = isUnauthenticated ? this.#unauthenticatedUploads : this.#uploads;
     const { admission } = uploads;
     const ticket = uploads.enter(route, exchange.request, permit.actor.address);
     if (ticket === undefined) {
-      this.#send(exchange, overloadedAnswer(TOO_MANY_REQUESTS), true);
+      this.#send(exchange, overloadedResponse(TOO_MANY_REQUESTS), true);
       this.#count(route, startedMs, 503, 'OVERLOADED');
       return;
     }
     let bytes = 0;
-    const finish = (answer: Answer | undefined, closes = false): void => {
+    const finish = (apiResponse: ApiResponse | undefined, closes = false): void => {
       this.#pipeline.leave(ticket, bytes);
-      if (answer === undefined) return;
-      const sent = this.#holdUntilTaken(exchange.request, answer, route.priority);
+      if (apiResponse === undefined) return;
+      const sent = this.#holdUntilTaken(exchange.request, apiResponse, route.priority);
       this.#send(exchange, sent, closes);
       this.#count(route, startedMs, sent.status, sent.code);
     };
@@ -381,7 +381,7 @@ export class ApiServer {
       enqueue(undefined);
       return;
     }
-    const bytesMax = isStranger ? STRANGER_BODY_BYTES_MAX : this.#limits.bodyBytesMax;
+    const bytesMax = isUnauthenticated ? UNAUTHENTICATED_BODY_BYTES_MAX : this.#limits.bodyBytesMax;
     exchange.readBody({
       bytesMax,
       priority: route.priority,
@@ -396,12 +396,12 @@ export class ApiServer {
           case 'tooLarge':
             exchange.discardBody(this.#limits);
             finish(
-              errorAnswer('BODY_TOO_LARGE', `the body must be at most ${bytesMax} bytes`),
+              errorResponse('BODY_TOO_LARGE', `the body must be at most ${bytesMax} bytes`),
               true,
             );
             return;
           case 'overloaded':
-            finish(replyAnswer(TOO_MANY_BYTES), true);
+            finish(replyResponse(TOO_MANY_BYTES), true);
             return;
           case 'gone':
             finish(undefined);
@@ -411,38 +411,40 @@ export class ApiServer {
   }
 
   /** A long response counts as in flight until its client has taken it, or is gone. */
-  #holdUntilTaken(request: Incoming, answer: Answer, priority: Priority): Answer {
-    if (typeof answer.body === 'string') return answer;
-    const { length } = answer.body;
+  #holdUntilTaken(request: Incoming, apiResponse: ApiResponse, priority: Priority): ApiResponse {
+    if (typeof apiResponse.body === 'string') return apiResponse;
+    const { length } = apiResponse.body;
     if (!this.#admission.takeBytes(length, priority)) {
-      return overloadedAnswer('too many responses in flight');
+      return overloadedResponse('too many responses in flight');
     }
     const give = () => this.#admission.giveBytes(length);
     this.#connections.onceEnded(request.socket, request, give);
-    return answer;
+    return apiResponse;
   }
 
-  #send(exchange: Exchange, answer: Answer, closes = false): void {
-    const headers: Record<string, string> = { 'content-type': answer.contentType ?? JSON_TYPE };
+  #send(exchange: Exchange, apiResponse: ApiResponse, closes = false): void {
+    const headers: Record<string, string> = {
+      'content-type': apiResponse.contentType ?? JSON_TYPE,
+    };
     // Only this header distinguishes an invalid request from a failed call: both are dtm's 500.
-    if (answer.code !== undefined) headers['assent-code'] = answer.code;
-    if (answer.headers !== undefined) Object.assign(headers, answer.headers);
+    if (apiResponse.code !== undefined) headers['assent-code'] = apiResponse.code;
+    if (apiResponse.headers !== undefined) Object.assign(headers, apiResponse.headers);
     // A Basic challenge would make a browser prompt, and then send the token with every request.
-    if (answer.status === 401) headers['www-authenticate'] = 'Bearer';
-    if (answer.retryAfterMs !== undefined) {
-      headers['retry-after'] = String(Math.max(1, Math.ceil(answer.retryAfterMs / 1_000)));
+    if (apiResponse.status === 401) headers['www-authenticate'] = 'Bearer';
+    if (apiResponse.retryAfterMs !== undefined) {
+      headers['retry-after'] = String(Math.max(1, Math.ceil(apiResponse.retryAfterMs / 1_000)));
     }
     const { health } = this.#deps;
     if (closes || health.draining || health.isStandby) {
       headers['connection'] = 'close';
       this.#connections.closeAfter(exchange.request.socket, exchange.request);
     }
-    if (answer.stream === undefined) {
-      exchange.send(answer.status, headers, answer.body);
+    if (apiResponse.stream === undefined) {
+      exchange.send(apiResponse.status, headers, apiResponse.body);
       return;
     }
     const taken = (): void => this.#connections.pieceTaken(exchange.request.socket);
-    sendStream(answer.stream, exchange.takeOver(), headers, taken).catch((error: unknown) => {
+    sendStream(apiResponse.stream, exchange.takeOver(), headers, taken).catch((error: unknown) => {
       this.#deps.logger.warn({ error: String(error) }, 'a large response was aborted');
     });
   }
@@ -455,7 +457,7 @@ export class ApiServer {
         { op: route.method, path: route.path, status, code, durationMs: Math.round(durationMs) },
         'an HTTP response was sent',
       );
-    this.#deps.metrics.requestAnswered({ api: route.api, status, durationMs, code });
+    this.#deps.metrics.requestCompleted({ api: route.api, status, durationMs, code });
   }
 }
 
@@ -464,5 +466,5 @@ function isDtmPath(url: string): boolean {
 }
 
 function isOwnCall({ headers, url = '' }: Incoming): boolean {
-  return hasComeBack(headers, url) || hasQueryOfCall(url);
+  return isCallLoop(headers, url) || hasQueryOfCall(url);
 }

@@ -19,7 +19,7 @@ export const CASES = [
 export type Case = (typeof CASES)[number];
 export type CaseOf = (reply: FailureReply | ErrorReply) => Case | undefined;
 
-const OF_WORKFLOWS: readonly (readonly [RegExp, Case])[] = [
+const WORKFLOW_CASES: readonly (readonly [RegExp, Case])[] = [
   [
     /^this (?:workflow is |is not a workflow named |transaction is not a durable)/,
     'OTHER_WORKFLOW',
@@ -42,5 +42,5 @@ export function caseOfTransaction(reply: FailureReply | ErrorReply): Case | unde
 
 /** On the routes of durable workflows, every message begins with the cluster's own words. */
 export function caseOfWorkflow(reply: FailureReply | ErrorReply): Case | undefined {
-  return caseOfTransaction(reply) ?? OF_WORKFLOWS.find(([form]) => form.test(reply.message))?.[1];
+  return caseOfTransaction(reply) ?? WORKFLOW_CASES.find(([form]) => form.test(reply.message))?.[1];
 }

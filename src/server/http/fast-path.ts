@@ -18,7 +18,7 @@ import type { Feed } from './parser-feed.ts';
 import { type BodyReader, takeWholeBody } from './request-body.ts';
 import { type SimpleHead, SimpleHeads } from './simple-head.ts';
 
-export interface FastPathParts {
+export interface FastPathDeps {
   readonly server: Server;
   readonly connections: Connections<Incoming>;
   /**
@@ -31,12 +31,12 @@ export interface FastPathParts {
 const BODY_BYTES_MAX = 16 * 1_024;
 
 export class FastPath {
-  readonly #parts: FastPathParts;
+  readonly #deps: FastPathDeps;
   readonly #heads = new SimpleHeads();
 
-  constructor(parts: FastPathParts) {
-    this.#parts = parts;
-    const { server, connections } = parts;
+  constructor(deps: FastPathDeps) {
+    this.#deps = deps;
+    const { server, connections } = deps;
     // To Node, a connection looks idle while a taken request is served.
     server.closeIdleConnections = () => connections.closeIdle();
     server.on('timeout', (socket: Socket) => {
@@ -46,17 +46,17 @@ export class FastPath {
 
   /** The listener for a new connection's `data`. */
   readerOf(socket: Socket, parse: Feed): (bytes: Buffer) => void {
-    const lane = new Lane(socket, parse, this.#heads, this.#parts);
-    return (bytes) => lane.read(bytes);
+    const connection = new FastConnection(socket, parse, this.#heads, this.#deps);
+    return (bytes) => connection.read(bytes);
   }
 }
 
 /** One connection. */
-class Lane {
+class FastConnection {
   readonly socket: Socket;
   readonly #parse: Feed;
   readonly #heads: SimpleHeads;
-  readonly #parts: FastPathParts;
+  readonly #deps: FastPathDeps;
   /** The bytes that Node's parser still lacks of its request. Negative: no longer known (FP2). */
   #owedBytes = 0;
   /** Only after its first request does Node replace the headers' timeout with that of idleness. */
@@ -64,15 +64,15 @@ class Lane {
   #isTaken = false;
   #isHeld = false;
 
-  constructor(socket: Socket, parse: Feed, heads: SimpleHeads, parts: FastPathParts) {
+  constructor(socket: Socket, parse: Feed, heads: SimpleHeads, deps: FastPathDeps) {
     this.socket = socket;
     this.#parse = parse;
     this.#heads = heads;
-    this.#parts = parts;
+    this.#deps = deps;
   }
 
   get keepAliveS(): number {
-    return Math.floor(this.#parts.server.keepAliveTimeout / 1_000);
+    return Math.floor(this.#deps.server.keepAliveTimeout / 1_000);
   }
 
   read(bytes: Buffer): void {
@@ -95,7 +95,7 @@ class Lane {
 
   /** The response has left this process, or never will. */
   ended(request: Incoming): void {
-    this.#parts.connections.requestEnded(this.socket, request);
+    this.#deps.connections.requestEnded(this.socket, request);
     this.#isTaken = false;
     if (!this.#isHeld) return;
     this.#isHeld = false;
@@ -104,7 +104,7 @@ class Lane {
 
   #take(head: SimpleHead, bytes: Buffer): boolean {
     const { socket } = this;
-    const { connections, handlerOf } = this.#parts;
+    const { connections, handlerOf } = this.#deps;
     const { method, url, headBytes, bodyBytes } = head;
     if (this.#isNew || method !== 'POST' || !socket.writable) return false;
     if (bytes.length !== headBytes + bodyBytes || bodyBytes > BODY_BYTES_MAX) return false;
@@ -131,15 +131,15 @@ class FastExchange implements Exchange, Incoming {
   readonly url: string;
   readonly headers: IncomingHttpHeaders;
   readonly rawHeaders: readonly string[];
-  readonly #lane: Lane;
+  readonly #connection: FastConnection;
   readonly #body: Buffer;
 
-  constructor(lane: Lane, head: SimpleHead, body: Buffer) {
-    this.socket = lane.socket;
+  constructor(connection: FastConnection, head: SimpleHead, body: Buffer) {
+    this.socket = connection.socket;
     this.url = head.url;
     this.headers = head.headers;
     this.rawHeaders = head.rawHeaders;
-    this.#lane = lane;
+    this.#connection = connection;
     this.#body = body;
   }
 
@@ -160,7 +160,7 @@ class FastExchange implements Exchange, Incoming {
     for (const name in headers) head += `${name}: ${headers[name] ?? ''}\r\n`;
     head += `content-length: ${lengthOf(body)}\r\nDate: ${httpDate()}\r\n`;
     if (headers['connection'] === undefined) {
-      head += `Connection: keep-alive\r\nKeep-Alive: timeout=${this.#lane.keepAliveS}\r\n`;
+      head += `Connection: keep-alive\r\nKeep-Alive: timeout=${this.#connection.keepAliveS}\r\n`;
     }
     const whole = wholeText(body);
     const pieces = typeof body === 'string' || whole !== undefined ? [] : body.parts;
@@ -173,7 +173,7 @@ class FastExchange implements Exchange, Incoming {
     if (!this.socket.writable) return;
     this.socket.write(text, () => {
       const part = pieces[next];
-      if (part === undefined) this.#lane.ended(this);
+      if (part === undefined) this.#connection.ended(this);
       else this.#write(part, pieces, next + 1);
     });
   }

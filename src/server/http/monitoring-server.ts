@@ -28,14 +28,14 @@ export function createMonitoringServer(options: OperatorRoutesOptions): Monitori
   app.server.on('connection', (socket: Socket) => connections.accept(socket));
   // Node's maxRequestsPerSocket ignores HTTP/1.0, where a packet can hold 1,000 scrapes.
   const used = new WeakSet<Socket>();
-  app.addHook('onRequest', ({ socket }, reply, goOn) => {
+  app.addHook('onRequest', ({ socket }, reply, next) => {
     if (used.has(socket)) {
       socket.destroy();
       return;
     }
     used.add(socket);
     void reply.header('connection', 'close');
-    goOn();
+    next();
   });
   app.removeAllContentTypeParsers();
   registerMonitoringRoutes(app, options);

@@ -5,7 +5,7 @@ import type { Socket } from 'node:net';
 import type { FastifyInstance, HTTPMethods } from 'fastify';
 import { ERROR_CODES, type ErrorCode } from '../listener/errors.ts';
 import type { Metrics } from '../metrics/index.ts';
-import { errorAnswer } from './response.ts';
+import { errorResponse } from './response.ts';
 
 const REASON_PHRASES: Readonly<Record<number, string>> = {
   400: 'Bad Request',
@@ -19,7 +19,7 @@ export function clientErrorCode(error: { readonly code?: string }): ErrorCode {
 }
 
 /** Writes the response and closes the connection. */
-export function answerClientError(error: { readonly code?: string }, socket: Socket): ErrorCode {
+export function respondToClientError(error: { readonly code?: string }, socket: Socket): ErrorCode {
   const code = clientErrorCode(error);
   if (!socket.writable || error.code === 'ECONNRESET') {
     socket.destroy();
@@ -30,7 +30,7 @@ export function answerClientError(error: { readonly code?: string }, socket: Soc
     error.code === 'HPE_INVALID_URL'
       ? 'The URL has a space or a character that is not ASCII; percent-encode it.'
       : ERROR_CODES[code].meaning;
-  const { body } = errorAnswer(code, message);
+  const { body } = errorResponse(code, message);
   socket.end(
     `HTTP/1.1 ${http} ${REASON_PHRASES[http] ?? 'Error'}\r\n` +
       `content-type: application/json; charset=utf-8\r\nassent-code: ${code}\r\n` +
@@ -54,8 +54,8 @@ export function registerUnknownRoutes(app: FastifyInstance, metrics: Metrics): v
     const allowed = path.startsWith('/v1/') ? methodsAt(app, path) : '';
     if (allowed !== '') {
       const code = 'METHOD_NOT_ALLOWED';
-      const { status, body } = errorAnswer(code, `this path takes ${allowed}, got ${method}`);
-      metrics.requestAnswered({ api: 'other', status, durationMs: 0, code });
+      const { status, body } = errorResponse(code, `this path takes ${allowed}, got ${method}`);
+      metrics.requestCompleted({ api: 'other', status, durationMs: 0, code });
       const headers = { allow: allowed, 'assent-code': code };
       return reply.code(status).headers(headers).type('application/json').send(body);
     }
@@ -63,7 +63,7 @@ export function registerUnknownRoutes(app: FastifyInstance, metrics: Metrics): v
     // Only to existing routes, so that this is no open redirect.
     const isRoute = path.endsWith('/') && hasRoute(app, method, target);
     const status = isRoute ? (method === 'GET' ? 301 : 307) : 404;
-    metrics.requestAnswered({
+    metrics.requestCompleted({
       api: 'other',
       status,
       durationMs: 0,

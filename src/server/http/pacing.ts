@@ -14,7 +14,7 @@ export function requestSlice(): TimeSlice {
  * A concurrency limit that refuses only if its queue is long (P8). Waiting is free, while refused
  * clients retry at once, and a thousand refusals cost as much as a list.
  */
-export class FewAtATime {
+export class ConcurrencyLimit {
   readonly #limits: { readonly atOnceMax: number; readonly waitingMax: number };
   readonly #waiting: (() => void)[] = [];
   #atOnce = 0;

@@ -5,7 +5,7 @@ import type { PermittedRequest, Protocol } from '../listener/pipeline.ts';
 import { bodyText } from '../listener/text.ts';
 import type { Exchange } from './exchange.ts';
 import { type DiscardLimits, Parameters } from './request-body.ts';
-import { type Answer, errorAnswer, replyAnswer } from './response.ts';
+import { type ApiResponse, errorResponse, replyResponse } from './response.ts';
 import type { ApiRequest, Route } from './route.ts';
 
 /** A complete request, with the load at the time of its arrival. */
@@ -23,8 +23,8 @@ const SKIPPED_BYTES_MAX = 64 * 1_024;
 export function httpProtocol(
   limits: DiscardLimits,
   logger: Logger,
-  send: (exchange: Exchange, answer: Answer, closes: boolean) => void,
-): Protocol<Exchange, HttpRequest, Answer> {
+  send: (exchange: Exchange, response: ApiResponse, closes: boolean) => void,
+): Protocol<Exchange, HttpRequest, ApiResponse> {
   return {
     arrivalOf: (exchange) => exchange.request,
     // The body of a client that has left would never end, and would keep its slot forever.
@@ -35,7 +35,7 @@ export function httpProtocol(
         headers['transfer-encoding'] !== undefined ||
         Number(headers['content-length']) > SKIPPED_BYTES_MAX;
       if (closes) exchange.discardBody(limits);
-      send(exchange, errorAnswer(refusal.code, refusal.message, refusal), closes);
+      send(exchange, errorResponse(refusal.code, refusal.message, refusal), closes);
     },
     isStandalone: ({ route }) => route.standalone,
     header: ({ exchange }, name) => exchange.request.headers[name],
@@ -52,10 +52,10 @@ export function httpProtocol(
         isGone: () => exchange.request.socket.destroyed,
         hold,
       }),
-    report: (wrapped, { route }, { status }) => wrapped.answeredByHttp(route, status),
+    report: (wrapped, { route }, { status }) => wrapped.onHttpResponse(route, status),
     logFailure: ({ route }, err) =>
       logger.error({ err, type: route.api }, 'an error occurred while a request was served'),
-    fromError: replyAnswer,
+    fromError: replyResponse,
     codeOf: ({ code }) => code,
   };
 }

@@ -60,7 +60,7 @@ export function readRequestBody(
   }
   const chunks: Buffer[] = [];
   let taken = 0;
-  let restAt = TURN_BYTES;
+  let pauseAt = TURN_BYTES;
   let ended = false;
   const end = (outcome: BodyOutcome): void => {
     if (ended) return;
@@ -78,9 +78,9 @@ export function readRequestBody(
     else {
       taken += chunk.length;
       addPiece(chunks, chunk);
-      if (taken >= restAt) {
-        restAt = taken + TURN_BYTES;
-        readOnInTurn(request);
+      if (taken >= pauseAt) {
+        pauseAt = taken + TURN_BYTES;
+        pauseUntilTurn(request);
       }
     }
   };
@@ -105,24 +105,24 @@ export function discardBeforeClosing(request: IncomingMessage, limits: DiscardLi
   const { socket } = request;
   // A request that was injected has no real connection.
   if (request.complete || !Reflect.has(socket, 'destroySoon') || socket.destroyed) return;
-  const closeAfterAnswer = socket.destroySoon.bind(socket);
+  const closeAfterResponse = socket.destroySoon.bind(socket);
   // Node calls this behind a response with "Connection: close", and has no setting for it.
-  socket.destroySoon = () => (request.complete ? closeAfterAnswer() : void socket.end());
+  socket.destroySoon = () => (request.complete ? closeAfterResponse() : void socket.end());
   const timeoutMs = Math.min(DISCARDING_MS_MAX, limits.sendTimeoutMs);
   const timer = setTimeout(() => socket.destroy(), timeoutMs);
   socket.once('close', () => clearTimeout(timer));
   const endAt = socket.bytesRead + limits.bodyBytesMax + DISCARDED_BYTES_MAX;
-  let restAt = socket.bytesRead + TURN_BYTES;
+  let pauseAt = socket.bytesRead + TURN_BYTES;
   request.on('data', () => {
     const { bytesRead } = socket;
     if (bytesRead > endAt) socket.destroy();
-    else if (bytesRead >= restAt) {
-      restAt = bytesRead + TURN_BYTES;
-      readOnInTurn(request);
+    else if (bytesRead >= pauseAt) {
+      pauseAt = bytesRead + TURN_BYTES;
+      pauseUntilTurn(request);
     }
   });
   request.on('end', () => {
-    if (socket.writableEnded) closeAfterAnswer();
+    if (socket.writableEnded) closeAfterResponse();
   });
 }
 
@@ -130,17 +130,17 @@ export function discardBeforeClosing(request: IncomingMessage, limits: DiscardLi
 // Long bodies are read in turn. Otherwise Node would read 2 MB of each in one event loop iteration,
 // and two hundred of them would stall everything else.
 
-const resting: IncomingMessage[] = [];
+const paused: IncomingMessage[] = [];
 
-function readOnInTurn(request: IncomingMessage): void {
+function pauseUntilTurn(request: IncomingMessage): void {
   request.pause();
-  if (resting.length === 0) setImmediate(readOn);
-  resting.push(request);
+  if (paused.length === 0) setImmediate(resumePaused);
+  paused.push(request);
 }
 
-function readOn(): void {
-  for (const request of resting.splice(0, BODIES_PER_TURN)) request.resume();
-  if (resting.length > 0) setImmediate(readOn);
+function resumePaused(): void {
+  for (const request of paused.splice(0, BODIES_PER_TURN)) request.resume();
+  if (paused.length > 0) setImmediate(resumePaused);
 }
 
 // ------------------------------------------------------------------------------------------------
@@ -179,8 +179,8 @@ export class Parameters {
 
   /** The page size, capped at `most`. */
   limit(most: number): number {
-    const asked = this.integer('limit') ?? DEFAULT_LIMIT;
-    if (asked < 1) throw new InvalidRequestError(`limit must be at least 1, is ${asked}`);
-    return Math.min(most, asked);
+    const requested = this.integer('limit') ?? DEFAULT_LIMIT;
+    if (requested < 1) throw new InvalidRequestError(`limit must be at least 1, is ${requested}`);
+    return Math.min(most, requested);
   }
 }

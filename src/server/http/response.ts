@@ -9,7 +9,7 @@ import { jsonText, jsonTextWithoutReservedWords } from './json-text.ts';
 import type { PartedText } from './long-json.ts';
 import type { Stream } from './stream.ts';
 
-export interface Answer {
+export interface ApiResponse {
   readonly status: number;
   /** JSON text; in parts where it may be long. */
   readonly body: string | PartedText;
@@ -23,7 +23,7 @@ export interface Answer {
   readonly retryAfterMs: number | undefined;
 }
 
-const SUCCESS: Answer = {
+const SUCCESS: ApiResponse = {
   status: 200,
   body: '{"dtm_result":"SUCCESS"}',
   code: undefined,
@@ -31,29 +31,29 @@ const SUCCESS: Answer = {
 };
 
 /** Escapes the words that make clients read a 200 as an error (docs/protocol.md §1.2, §10.6). */
-export function valueAnswer(value: unknown): Answer {
+export function valueResponse(value: unknown): ApiResponse {
   const body = jsonTextWithoutReservedWords(value);
   return { status: 200, body, code: undefined, retryAfterMs: undefined };
 }
 
 /** `body`: JSON text, already without those words. */
-export function textAnswer(body: PartedText): Answer {
+export function textResponse(body: PartedText): ApiResponse {
   return { status: 200, body, code: undefined, retryAfterMs: undefined };
 }
 
-export function streamAnswer(contentType: string, stream: Stream): Answer {
+export function streamResponse(contentType: string, stream: Stream): ApiResponse {
   return { status: 200, body: '', stream, contentType, code: undefined, retryAfterMs: undefined };
 }
 
 /**
  * A transaction's outcome. Clients search the text for `word`, so `detail` must not contradict it.
  */
-function businessAnswer(
+function outcomeResponse(
   status: 409 | 425,
   word: 'FAILURE' | 'ONGOING',
   { message, detail }: { readonly message: string; readonly detail?: string },
   code?: Case,
-): Answer {
+): ApiResponse {
   const fields = jsonText({ dtm_result: word, message, code });
   const body =
     detail === undefined
@@ -63,26 +63,26 @@ function businessAnswer(
 }
 
 /** dtm's plain error: 500 and a message. */
-function plainErrorAnswer(
+function plainErrorResponse(
   message: string,
   code: ErrorCode | undefined,
   more: { readonly detail?: string | undefined; readonly code?: Case | undefined } = {},
-): Answer {
+): ApiResponse {
   const body = jsonTextWithoutReservedWords({ message, code: more.code, detail: more.detail });
   return { status: ERROR_CODES.INVALID_REQUEST.http, body, code, retryAfterMs: undefined };
 }
 
-export function invalidAnswer(message: string): Answer {
-  return plainErrorAnswer(message, 'INVALID_REQUEST');
+export function invalidResponse(message: string): ApiResponse {
+  return plainErrorResponse(message, 'INVALID_REQUEST');
 }
 
 /** For a non-flat registerBranch: JSON as text/plain, like dtm (docs/protocol.md §1.2). */
-export function unreadableAnswer(message: string): Answer {
-  const answer = invalidAnswer(message);
-  return { ...answer, status: 400, contentType: 'text/plain; charset=utf-8' };
+export function unreadableBodyResponse(message: string): ApiResponse {
+  const response = invalidResponse(message);
+  return { ...response, status: 400, contentType: 'text/plain; charset=utf-8' };
 }
 
-export function errorAnswer(
+export function errorResponse(
   code: ErrorCode,
   message: string,
   more: {
@@ -91,7 +91,7 @@ export function errorAnswer(
     /** Further fields of the body. */
     readonly details?: object;
   } = {},
-): Answer & { readonly body: string } {
+): ApiResponse & { readonly body: string } {
   const fields = {
     code,
     ...(more.gid === undefined ? {} : { gid: more.gid }),
@@ -106,29 +106,29 @@ export function errorAnswer(
   };
 }
 
-export function overloadedAnswer(message: string): Answer {
-  return errorAnswer('OVERLOADED', message, RETRY_LATER);
+export function overloadedResponse(message: string): ApiResponse {
+  return errorResponse('OVERLOADED', message, RETRY_LATER);
 }
 
 /** `view` builds the response to a success. The default has no data. */
-export function replyAnswer<T>(
+export function replyResponse<T>(
   reply: Reply<T>,
-  view?: (value: T) => Answer,
+  view?: (value: T) => ApiResponse,
   caseOf: CaseOf = caseOfTransaction,
-): Answer {
+): ApiResponse {
   switch (reply.kind) {
     case 'success':
       return view === undefined ? SUCCESS : view(reply.value);
     case 'failure':
-      return businessAnswer(409, 'FAILURE', reply, caseOf(reply));
+      return outcomeResponse(409, 'FAILURE', reply, caseOf(reply));
     case 'ongoing':
-      return businessAnswer(425, 'ONGOING', reply);
+      return outcomeResponse(425, 'ONGOING', reply);
     case 'error': {
       const { code, message, detail } = reply;
       if (code === undefined || code === 'INVALID_REQUEST') {
-        return plainErrorAnswer(message, code, { detail, code: caseOf(reply) });
+        return plainErrorResponse(message, code, { detail, code: caseOf(reply) });
       }
-      return errorAnswer(code, message, reply);
+      return errorResponse(code, message, reply);
     }
   }
 }

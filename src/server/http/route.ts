@@ -7,7 +7,7 @@ import type { Coordinator } from '../../engine/operations/index.ts';
 import type { Arrival } from '../listener/access-control.ts';
 import type { Ticket } from '../listener/ticket.ts';
 import type { Parameters } from './request-body.ts';
-import type { Answer } from './response.ts';
+import type { ApiResponse } from './response.ts';
 
 export interface ApiRequest {
   /** The engine, acting on behalf of the actor. */
@@ -29,7 +29,7 @@ export interface ApiRequest {
 }
 
 export type Method = 'GET' | 'POST' | 'DELETE';
-type Handle = (request: ApiRequest) => Promise<Answer> | Answer;
+type Handle = (request: ApiRequest) => Promise<ApiResponse> | ApiResponse;
 
 export interface Route {
   readonly method: Method;

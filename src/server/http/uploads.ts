@@ -21,7 +21,7 @@ export class Uploads {
   enter(route: Route, request: Incoming, address: string): AdmissionTicket | undefined {
     const { admission } = this;
     if (!admission.enter(route.priority)) {
-      const [displaced] = this.#arriving.richerThan(networkOf(address));
+      const [displaced] = this.#arriving.evictableFor(networkOf(address));
       if (displaced === undefined) {
         const bodyBytes = bodyBytesOf(request);
         const overflows = route.mayWait === true && admission.enterOverflow(bodyBytes);

@@ -4,10 +4,10 @@
 import type { Duplex } from 'node:stream';
 import { type Field, type Headers, sizeOf } from './fields.ts';
 import { ERROR, FRAME, LOW_31_BITS, PREFACE, SETTING } from './frames.ts';
-import { Http2Session, type SessionParts } from './session.ts';
+import { Http2Session, type SessionDeps } from './session.ts';
 import { Http2Stream, type StreamReader } from './stream.ts';
 
-export interface ClientSessionParts extends SessionParts {
+export interface ClientSessionDeps extends SessionDeps {
   /** The server has sent settings. `streamsMax` may have changed, also to 0. */
   readonly settled: () => void;
   /** The session takes no more requests. Called before the refused streams are closed. */
@@ -21,15 +21,15 @@ const SENT_HEADER_BYTES_MAX = 64 * 1024;
 export class ClientSession extends Http2Session {
   /** 0 until the server's SETTINGS arrive. */
   streamsMax = 0;
-  readonly #parts: ClientSessionParts;
+  readonly #deps: ClientSessionDeps;
   #hasSettings = false;
   #isEnding = false;
 
-  constructor(socket: Duplex, parts: ClientSessionParts) {
-    super(socket, false, parts);
-    this.#parts = parts;
+  constructor(socket: Duplex, deps: ClientSessionDeps) {
+    super(socket, false, deps);
+    this.#deps = deps;
     this.host.writer.raw(PREFACE);
-    this.greet([[SETTING.enablePush, 0]]);
+    this.sendSettings([[SETTING.enablePush, 0]]);
   }
 
   /** The session takes no more requests. */
@@ -76,7 +76,7 @@ export class ClientSession extends Http2Session {
   }
 
   protected streamClosed(): void {
-    this.#parts.streamClosed();
+    this.#deps.streamClosed();
   }
 
   /**
@@ -100,12 +100,12 @@ export class ClientSession extends Http2Session {
     const before = this.#hasSettings ? this.streamsMax : Infinity;
     this.#hasSettings = true;
     this.streamsMax = settings.get(SETTING.maxConcurrentStreams) ?? before;
-    this.#parts.settled();
+    this.#deps.settled();
   }
 
   #end(): void {
     if (this.#isEnding) return;
     this.#isEnding = true;
-    this.#parts.ending();
+    this.#deps.ending();
   }
 }

@@ -26,7 +26,7 @@ export function sizeOf(name: string, value: string): number {
 
 const NAME = /^[!#$%&'*+.^_`|~0-9a-z-]+$/;
 const VALUE = /^[\t\x20-\x7e\x80-\xff]*$/;
-const OF_CONNECTION: ReadonlySet<string> = new Set([
+const CONNECTION_HEADERS: ReadonlySet<string> = new Set([
   'connection',
   'keep-alive',
   'proxy-connection',
@@ -56,7 +56,7 @@ export function fieldOf(name: string, value: string, nameKind = kindOfName(name)
 function kindOfName(name: string): Kind {
   if (name.startsWith(':')) return 'pseudo';
   if (!NAME.test(name)) return /[A-Z]/.test(name) ? 'malformed' : 'ignored';
-  return OF_CONNECTION.has(name) ? 'malformed' : 'regular';
+  return CONNECTION_HEADERS.has(name) ? 'malformed' : 'regular';
 }
 
 function kindOf(name: string, value: string, nameKind: Kind): Kind {

@@ -53,12 +53,12 @@ export class FrameWriter {
     }
   }
 
-  headers(streamId: number, parts: readonly Headers[], isEnd: boolean): void {
+  headers(streamId: number, headerSets: readonly Headers[], isEnd: boolean): void {
     const out = this.#out;
     const start = out.length;
     const endStream = isEnd ? FLAG.endStream : 0;
     this.#head(FRAME.headers, endStream | FLAG.endHeaders, streamId, 0);
-    this.#encoder.encode(out, parts);
+    this.#encoder.encode(out, headerSets);
     const length = out.length - start - FRAME_HEAD_BYTES;
     if (length <= FRAME_BYTES_MAX) {
       out.bytes.writeUIntBE(length, start, 3);

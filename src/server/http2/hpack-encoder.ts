@@ -34,13 +34,13 @@ export class HpackEncoder {
     this.#mustEmptyTable = true;
   }
 
-  /** Appends the fields of all `parts` as one block. Names and values are in Latin-1. */
-  encode(out: ByteBuffer, parts: readonly Headers[]): void {
+  /** Appends the fields of all `headerSets` as one block. Names and values are in Latin-1. */
+  encode(out: ByteBuffer, headerSets: readonly Headers[]): void {
     if (this.#mustEmptyTable) writeInteger(out, TABLE_SIZE, 0x1f, 0);
     this.#mustEmptyTable = false;
     // Pseudo-headers come first, but an object lists names that are numbers before all others.
-    for (const headers of parts) this.#encodePart(out, headers, true);
-    for (const headers of parts) this.#encodePart(out, headers, false);
+    for (const headers of headerSets) this.#encodePart(out, headers, true);
+    for (const headers of headerSets) this.#encodePart(out, headers, false);
   }
 
   #encodePart(out: ByteBuffer, headers: Headers, isPseudo: boolean): void {

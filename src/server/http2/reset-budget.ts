@@ -2,7 +2,7 @@
 
 import type { Clock } from '../../base/ports.ts';
 
-const FORGIVEN_PER_MS = 33 / 1_000;
+const LEAK_PER_MS = 33 / 1_000;
 
 export class ResetBudget {
   readonly #clock: Clock;
@@ -16,7 +16,7 @@ export class ResetBudget {
   /** Counts one more reset. Returns the level of the bucket. */
   spend(): number {
     const nowMs = this.#clock.monotonicMs();
-    this.#count = Math.max(0, this.#count - (nowMs - this.#atMs) * FORGIVEN_PER_MS) + 1;
+    this.#count = Math.max(0, this.#count - (nowMs - this.#atMs) * LEAK_PER_MS) + 1;
     this.#atMs = nowMs;
     return this.#count;
   }

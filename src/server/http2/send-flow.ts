@@ -47,7 +47,7 @@ export class SendFlow {
     this.#isSending = true;
     const waiting = this.#waiting;
     let stalledCount = 0;
-    while (stalledCount < waiting.length && this.#hasRoom()) {
+    while (stalledCount < waiting.length && this.#canSend()) {
       const sender = waiting.shift();
       if (sender === undefined) break;
       const bytesMax = Math.min(this.windowBytes, sender.windowBytes, FRAME_BYTES_MAX);
@@ -59,7 +59,7 @@ export class SendFlow {
     this.#isSending = false;
   }
 
-  #hasRoom(): boolean {
+  #canSend(): boolean {
     return this.windowBytes > 0 && this.#writer.backlogBytes < BACKLOG_BYTES_MAX;
   }
 }

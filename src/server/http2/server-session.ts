@@ -6,10 +6,10 @@ import type { Cancel } from '../../base/ports.ts';
 import type { Field, Headers } from './fields.ts';
 import { ConnectionError, ERROR, FRAME, SETTING, SHUTDOWN_NOTICE } from './frames.ts';
 import { ResetBudget } from './reset-budget.ts';
-import { Http2Session, type SessionParts } from './session.ts';
+import { Http2Session, type SessionDeps } from './session.ts';
 import { Http2Stream } from './stream.ts';
 
-export interface ServerSessionParts extends SessionParts {
+export interface ServerSessionDeps extends SessionDeps {
   readonly streamsMax: number;
   /**
    * Called after the whole read, so most requests are complete. The stream may be closed by then.
@@ -30,12 +30,12 @@ const WASTED_WAIT_MS_MAX = 1_000;
 const CONTENT_LENGTH = /^\d{1,15}$/;
 
 export class ServerSession extends Http2Session {
-  readonly #parts: ServerSessionParts;
+  readonly #deps: ServerSessionDeps;
   #opened: { readonly stream: Http2Stream; readonly headers: Headers }[] = [];
   /** What a GOAWAY has named as the last stream. A later one must not name more. */
   #lastServedId: number | undefined;
   /** The highest stream id that was passed to `opened`. */
-  #lastToldId = 0;
+  #lastReportedId = 0;
   #streamsMax: number;
   readonly #wasted: ResetBudget;
   /** The timers of `closeGracefully`. */
@@ -43,15 +43,15 @@ export class ServerSession extends Http2Session {
   /** The callbacks of unacknowledged pings, in order. */
   readonly #pings: (() => void)[] = [];
 
-  constructor(socket: Duplex, parts: ServerSessionParts) {
-    super(socket, true, parts);
-    this.#parts = parts;
-    this.#streamsMax = parts.streamsMax;
-    this.#wasted = new ResetBudget(parts.clock);
+  constructor(socket: Duplex, deps: ServerSessionDeps) {
+    super(socket, true, deps);
+    this.#deps = deps;
+    this.#streamsMax = deps.streamsMax;
+    this.#wasted = new ResetBudget(deps.clock);
     socket.once('close', () => {
       for (const cancel of this.#timers) cancel();
     });
-    this.greet([[SETTING.maxConcurrentStreams, parts.streamsMax]]);
+    this.sendSettings([[SETTING.maxConcurrentStreams, deps.streamsMax]]);
   }
 
   /** Sends GOAWAY, and closes the connection when the open streams have ended. */
@@ -67,7 +67,7 @@ export class ServerSession extends Http2Session {
    */
   closeGracefully(waitMsMax: number): void {
     if (this.isClosed || this.#lastServedId !== undefined) return;
-    if (this.#timers.push(this.#parts.clock.after(waitMsMax, () => this.close())) > 1) return;
+    if (this.#timers.push(this.#deps.clock.after(waitMsMax, () => this.close())) > 1) return;
     this.host.writer.raw(SHUTDOWN_NOTICE);
     this.ping(() => this.close());
   }
@@ -79,8 +79,8 @@ export class ServerSession extends Http2Session {
     this.host.writer.settings([[SETTING.maxConcurrentStreams, count]]);
   }
 
-  ping(answered: () => void): void {
-    this.#pings.push(answered);
+  ping(acknowledged: () => void): void {
+    this.#pings.push(acknowledged);
     this.host.writer.numbers(FRAME.ping, 0, 0, 0);
   }
 
@@ -92,7 +92,7 @@ export class ServerSession extends Http2Session {
       return;
     }
     const stream = new Http2Stream(id, this.host);
-    const { oversized } = this.#parts;
+    const { oversized } = this.#deps;
     if (fields === undefined && oversized !== undefined) {
       this.streams.set(id, stream);
       if (isEnd) stream.receiveEnd(undefined);
@@ -118,12 +118,12 @@ export class ServerSession extends Http2Session {
     const opened = this.#opened;
     if (opened.length === 0) return;
     this.#opened = [];
-    this.#lastToldId = this.lastStreamId;
-    for (const { stream, headers } of opened) this.#parts.opened(stream, headers);
+    this.#lastReportedId = this.lastStreamId;
+    for (const { stream, headers } of opened) this.#deps.opened(stream, headers);
   }
 
   protected streamClosed(stream: Http2Stream): void {
-    this.#parts.streamClosed(stream);
+    this.#deps.streamClosed(stream);
     this.#finishIfDone();
   }
 
@@ -137,7 +137,7 @@ export class ServerSession extends Http2Session {
     this.host.writer.numbers(FRAME.goaway, 0, this.#lastServedId, code);
   }
 
-  protected override pingAnswered(): void {
+  protected override pingAcknowledged(): void {
     this.#pings.shift()?.();
   }
 
@@ -145,7 +145,7 @@ export class ServerSession extends Http2Session {
    * A stream that was passed to `opened` is subject to the limits on calls, so its cancel is free.
    */
   protected override streamCancelled(stream: Http2Stream): void {
-    if (stream.id > this.#lastToldId) this.streamWasted();
+    if (stream.id > this.#lastReportedId) this.streamWasted();
   }
 
   protected override streamWasted(): void {

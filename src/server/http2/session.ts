@@ -28,7 +28,7 @@ import { HpackEncoder } from './hpack-encoder.ts';
 import { SendFlow } from './send-flow.ts';
 import type { Http2Stream, StreamHost } from './stream.ts';
 
-export interface SessionParts extends HeaderLimits {
+export interface SessionDeps extends HeaderLimits {
   readonly clock: Clock;
   /** The header names whose values recur, and are no secrets. */
   readonly repeatedHeaders: ReadonlySet<string>;
@@ -59,7 +59,7 @@ export abstract class Http2Session {
   /** The highest stream id that the client has used. */
   protected lastStreamId = 0;
   readonly #socket: Duplex;
-  readonly #parts: SessionParts;
+  readonly #deps: SessionDeps;
   readonly #reader: FrameReader;
   readonly #encoder: HpackEncoder;
   readonly #decoder: HpackDecoder;
@@ -74,11 +74,11 @@ export abstract class Http2Session {
   #peerError: string | undefined;
   #cancelLinger: Cancel | undefined;
 
-  constructor(socket: Duplex, isServer: boolean, parts: SessionParts) {
+  constructor(socket: Duplex, isServer: boolean, deps: SessionDeps) {
     this.#socket = socket;
-    this.#parts = parts;
-    this.#encoder = new HpackEncoder(parts.repeatedHeaders);
-    this.#decoder = new HpackDecoder(parts);
+    this.#deps = deps;
+    this.#encoder = new HpackEncoder(deps.repeatedHeaders);
+    this.#decoder = new HpackDecoder(deps);
     const writer = new FrameWriter(socket, this.#encoder, () => this.#sendAndRead());
     this.host = {
       isServer,
@@ -95,12 +95,13 @@ export abstract class Http2Session {
         headers: (id, block, isEnd) => this.#headers(id, block, isEnd),
         reset: (id, code) => this.#reset(id, code),
         settings: (settings) => this.#settings(settings),
-        ping: (payload, isAck) => (isAck ? this.pingAnswered?.() : this.#ack(FRAME.ping, payload)),
+        ping: (payload, isAck) =>
+          isAck ? this.pingAcknowledged?.() : this.#ack(FRAME.ping, payload),
         goaway: (lastId, code) => this.#goaway(lastId, code),
         windowUpdate: (id, bytes) => this.#windowUpdate(id, bytes),
       },
       isServer,
-      Math.max(BLOCK_BYTES_MIN, 2 * parts.headerBytesMax),
+      Math.max(BLOCK_BYTES_MIN, 2 * deps.headerBytesMax),
     );
     socket.on('data', (chunk: Buffer) => this.#read(chunk));
     socket.on('error', ({ message }: Error) => this.destroy(message));
@@ -134,9 +135,9 @@ export abstract class Http2Session {
   }
 
   /** Writes the first frames. */
-  protected greet(settings: readonly (readonly [id: number, value: number])[]): void {
+  protected sendSettings(settings: readonly (readonly [id: number, value: number])[]): void {
     const { writer } = this.host;
-    writer.settings([...settings, [SETTING.maxHeaderListSize, this.#parts.headerBytesMax]]);
+    writer.settings([...settings, [SETTING.maxHeaderListSize, this.#deps.headerBytesMax]]);
     writer.numbers(FRAME.windowUpdate, 0, RECEIVE_WINDOW_BYTES - DEFAULT_WINDOW_BYTES);
   }
 
@@ -145,7 +146,7 @@ export abstract class Http2Session {
     if (this.isClosed) return;
     this.host.writer.flush();
     this.#socket.end();
-    this.#cancelLinger = this.#parts.clock.after(LINGER_MS, () => this.#socket.destroy());
+    this.#cancelLinger = this.#deps.clock.after(LINGER_MS, () => this.#socket.destroy());
     this.#closeStreams(why);
     this.#readOrWait();
   }
@@ -179,7 +180,7 @@ export abstract class Http2Session {
   protected abstract goawayReceived(lastId: number, code: number): void;
   protected abstract sendGoaway(code: number): void;
   protected settingsChanged?(settings: ReadonlyMap<number, number>): void;
-  protected pingAnswered?(): void;
+  protected pingAcknowledged?(): void;
   /** The peer has reset a stream. @throws ConnectionError */
   protected streamCancelled?(stream: Http2Stream): void;
   /** The peer has made this side reset a stream. @throws ConnectionError */
@@ -205,7 +206,7 @@ export abstract class Http2Session {
   #yield(): void {
     this.#reader.frameCount = 0;
     this.#isYielding = true;
-    this.#parts.clock.defer(() => {
+    this.#deps.clock.defer(() => {
       this.#isYielding = false;
       this.#readOrWait();
     });
@@ -231,7 +232,7 @@ export abstract class Http2Session {
     this.isClosed = true;
     this.#reader.stop();
     for (const stream of [...this.streams.values()]) stream.close(why);
-    this.#parts.closed(why);
+    this.#deps.closed(why);
   }
 
   /** Undefined: closed. Its frames may have been on their way, and are ignored. */

@@ -45,7 +45,7 @@ export class Http2Stream implements Sender {
   #isPaused = true;
   #unread: ByteBuffer | undefined;
   #last: Headers | undefined;
-  #isEndTold = false;
+  #isEndReported = false;
   /** What the peer has used of its window. */
   #receivedBytes = 0;
   /** The send window, minus the initial one. */
@@ -77,7 +77,7 @@ export class Http2Stream implements Sender {
     const unread = this.#unread;
     this.#unread = undefined;
     if (unread !== undefined) this.#reader?.data(unread.take());
-    this.#goOn();
+    this.#afterRead();
   }
 
   /** Sends the headers of a response. */
@@ -170,14 +170,14 @@ export class Http2Stream implements Sender {
         this.#unread.append(bytes);
       } else this.#reader?.data(bytes);
     }
-    this.#goOn();
+    this.#afterRead();
     return true;
   }
 
   receiveEnd(last: Headers | undefined): void {
     this.hasArrived = true;
     this.#last = last;
-    this.#goOn();
+    this.#afterRead();
     if (this.#hasSentEnd) this.close(undefined);
   }
 
@@ -200,10 +200,10 @@ export class Http2Stream implements Sender {
   }
 
   /** After the reader has consumed all data: reports the end, or renews the window. */
-  #goOn(): void {
-    if (this.#isPaused || this.isClosed || this.#isEndTold) return;
+  #afterRead(): void {
+    if (this.#isPaused || this.isClosed || this.#isEndReported) return;
     if (this.hasArrived) {
-      this.#isEndTold = true;
+      this.#isEndReported = true;
       this.#reader?.end(this.#last);
     } else if (2 * this.#receivedBytes >= DEFAULT_WINDOW_BYTES) {
       this.#host.writer.numbers(FRAME.windowUpdate, this.id, this.#receivedBytes);

@@ -47,5 +47,5 @@ export interface AccessControl {
   /** The engine, acting in the name of the permit's actor. */
   engineFor(permit: Permit, engine: Coordinator): Coordinator;
   /** Audits the response if it is a denial. */
-  answered(permit: Permit, code: string | undefined): void;
+  onResponse(permit: Permit, code: string | undefined): void;
 }

@@ -81,7 +81,7 @@ export class Admission {
 
   /** False: refused. After true, `leave` must follow. */
   enter(priority: Priority): boolean {
-    if (this.#requests >= roomOf(priority, this.#limits.inflightRequestsMax)) return false;
+    if (this.#requests >= capacityOf(priority, this.#limits.inflightRequestsMax)) return false;
     this.#requests += 1;
     return true;
   }
@@ -97,11 +97,11 @@ export class Admission {
 
   /** False: refused. After true, `leaveOverflow` must follow. `bodyBytes`: NaN if unknown. */
   enterOverflow(bodyBytes: number): boolean {
-    const hasRoom =
+    const hasCapacity =
       bodyBytes <= SMALL_BYTES &&
       this.#overflow + this.#waiting < this.waitingMax &&
       this.#overflowBytes < OVERFLOW_SHARE * this.#limits.inflightBytesMax;
-    if (!hasRoom) return false;
+    if (!hasCapacity) return false;
     this.#overflow += 1;
     this.#overflowBytes += bodyBytes;
     return true;
@@ -116,9 +116,10 @@ export class Admission {
    * False: refused. After true, `leaveWaiting` must follow. Waiters may not use the byte reserve.
    */
   enterWaiting(): boolean {
-    const hasRoom = this.#waiting < this.waitingMax && this.#bytes <= this.#limits.inflightBytesMax;
-    if (hasRoom) this.#waiting += 1;
-    return hasRoom;
+    const hasCapacity =
+      this.#waiting < this.waitingMax && this.#bytes <= this.#limits.inflightBytesMax;
+    if (hasCapacity) this.#waiting += 1;
+    return hasCapacity;
   }
 
   leaveWaiting(): void {
@@ -127,10 +128,10 @@ export class Admission {
 
   /** False: refused, nothing taken. `taken`: what the same request holds already. */
   takeBytes(count: number, priority: Priority, taken = 0): boolean {
-    const room = roomOf(priority, this.#limits.inflightBytesMax);
+    const capacity = capacityOf(priority, this.#limits.inflightBytesMax);
     // When idle, a large one may take it all, so that the largest allowed body fits.
-    const leavesRoom = taken + count > SMALL_BYTES && this.#bytes > taken;
-    if (this.#bytes + count > (leavesRoom ? room * LARGE_SHARE : room)) return false;
+    const leavesReserve = taken + count > SMALL_BYTES && this.#bytes > taken;
+    if (this.#bytes + count > (leavesReserve ? capacity * LARGE_SHARE : capacity)) return false;
     this.#bytes += count;
     return true;
   }
@@ -140,6 +141,6 @@ export class Admission {
   }
 }
 
-function roomOf(priority: Priority, max: number): number {
+function capacityOf(priority: Priority, max: number): number {
   return priority === 'admission' ? max : Math.ceil(max * 1.1);
 }

@@ -56,7 +56,7 @@ export class FairShare<T> {
   }
 
   /** As `largest`, but empty unless giving one of them to `client` makes the shares more even. */
-  richerThan(client: string): ReadonlySet<T> {
+  evictableFor(client: string): ReadonlySet<T> {
     const largest = this.largest();
     return largest.size > this.of(client).size + 1 ? largest : new Set();
   }

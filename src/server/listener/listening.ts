@@ -3,7 +3,7 @@
 import { connect, type Socket } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
 import { addressText } from '../../base/addresses.ts';
-import { isToItself } from '../../base/ip.ts';
+import { isSelfConnect } from '../../base/ip.ts';
 import type { Logger } from '../../base/ports.ts';
 import { clientOf, FairShare } from './fair-share.ts';
 
@@ -45,7 +45,7 @@ export async function listening<T>(
   waitMsMax = OUTGOING_MS_MAX,
 ): Promise<T> {
   const untilMs = performance.now() + waitMsMax;
-  let isTold = false;
+  let isLogged = false;
   let isOutgoing: boolean | undefined;
   try {
     for (;;) {
@@ -56,13 +56,13 @@ export async function listening<T>(
         isOutgoing = !(await isServed(host, port));
         if (!isOutgoing || performance.now() >= untilMs) throw error;
       }
-      if (!isTold) {
+      if (!isLogged) {
         logger.warn(
           { address: host, port },
           'an outgoing connection has the port; this node waits for it. Add the port to net.ipv4.ip_local_reserved_ports',
         );
       }
-      isTold = true;
+      isLogged = true;
       await pause(RETRY_MS);
     }
   } catch (error) {
@@ -117,8 +117,8 @@ function isServed(host: string, port: number): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = connect({ host: host === '::' ? '127.0.0.1' : host, port });
     socket.on('connect', () => {
-      resolve(!isToItself(socket));
-      if (isToItself(socket)) socket.resetAndDestroy();
+      resolve(!isSelfConnect(socket));
+      if (isSelfConnect(socket)) socket.resetAndDestroy();
       else socket.destroy();
     });
     socket.on('error', () => resolve(false));
@@ -332,11 +332,11 @@ export class Connections<Request> {
    */
   #displacedBy(client: string): Socket | undefined {
     const own = this.#shares.of(client);
-    const richer = this.#shares.richerThan(client);
-    const idle = this.#longestIdleOf(richer) ?? this.#longestIdleOf(own);
+    const evictable = this.#shares.evictableFor(client);
+    const idle = this.#longestIdleOf(evictable) ?? this.#longestIdleOf(own);
     if (idle !== undefined) return idle;
     const [anyIdle] = own.size * this.#shares.clientCount > this.#all.size ? [] : this.#idle;
-    const [busy] = richer;
+    const [busy] = evictable;
     return anyIdle ?? busy;
   }
 

@@ -105,7 +105,7 @@ export class RequestPipeline<Head, Request extends PermittedRequest, Response> {
       const wrapped = wrapRequest?.(engine, (name) => protocol.header(request, name));
       const response = await protocol.handle(request, wrapped ?? engine);
       if (wrapped !== undefined) protocol.report(wrapped, request, response);
-      authorizer.answered(request.permit, protocol.codeOf(response));
+      authorizer.onResponse(request.permit, protocol.codeOf(response));
       return response;
     } catch (error) {
       if (error instanceof CrowdedError)

@@ -10,8 +10,8 @@ export type RequestWrapper = (
 
 /** Stands in for the engine during one request, and is notified of the response. */
 export interface WrappedRequest extends Coordinator {
-  answeredByHttp(route: { readonly method: string; readonly path: string }, status: number): void;
-  answeredByGrpc(
+  onHttpResponse(route: { readonly method: string; readonly path: string }, status: number): void;
+  onGrpcResponse(
     method: string,
     reply: { readonly kind: string; readonly code?: string | undefined },
   ): void;

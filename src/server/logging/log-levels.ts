@@ -6,7 +6,7 @@ import type { LogLevel, LogModule } from '../../contract/index.ts';
 export const SEVERITY = { debug: 0, info: 1, warn: 2, error: 3 } as const;
 const GIDS_MAX = 64;
 
-interface Exceptions {
+interface Overrides {
   readonly modules: readonly { readonly module: LogModule | 'all'; readonly level: LogLevel }[];
   readonly gid?: string | undefined;
   readonly forMs: number;
@@ -14,34 +14,34 @@ interface Exceptions {
 
 export class LogLevels {
   /** The value of logging.level. */
-  usual: LogLevel;
+  configured: LogLevel;
   readonly #nowMs: () => number;
   readonly #modules = new Map<string, { readonly level: LogLevel; readonly untilMs: number }>();
   readonly #gids = new Map<string, { readonly untilMs: number }>();
   #nextEndMs: number | undefined;
 
-  constructor(usual: LogLevel, nowMs: () => number) {
-    this.usual = usual;
+  constructor(configured: LogLevel, nowMs: () => number) {
+    this.configured = configured;
     this.#nowMs = nowMs;
   }
 
   allows(module: LogModule, level: LogLevel, gid?: string): boolean {
-    if (!this.#hasExceptions()) return SEVERITY[level] >= SEVERITY[this.usual];
+    if (!this.#hasOverrides()) return SEVERITY[level] >= SEVERITY[this.configured];
     if (gid !== undefined && this.#gids.has(gid)) return true;
-    const exception = this.#modules.get(module) ?? this.#modules.get('all');
-    return SEVERITY[level] >= SEVERITY[exception?.level ?? this.usual];
+    const override = this.#modules.get(module) ?? this.#modules.get('all');
+    return SEVERITY[level] >= SEVERITY[override?.level ?? this.configured];
   }
 
   follows(gid: string): boolean {
-    return this.#hasExceptions() && this.#gids.has(gid);
+    return this.#hasOverrides() && this.#gids.has(gid);
   }
 
   followsAny(): boolean {
-    return this.#hasExceptions() && this.#gids.size > 0;
+    return this.#hasOverrides() && this.#gids.size > 0;
   }
 
   /** If too many gids are traced, the oldest is evicted. */
-  except({ modules, gid, forMs }: Exceptions): void {
+  setOverride({ modules, gid, forMs }: Overrides): void {
     this.#dropEnded();
     const untilMs = this.#nowMs() + forMs;
     for (const { module, level } of modules) this.#modules.set(module, { level, untilMs });
@@ -65,7 +65,7 @@ export class LogLevels {
     this.#dropEnded();
     const left = (untilMs: number): number => Math.round(untilMs - nowMs);
     return {
-      level: this.usual,
+      level: this.configured,
       modules: [...this.#modules].map(([module, { level, untilMs }]) => ({
         module,
         level,
@@ -75,7 +75,7 @@ export class LogLevels {
     };
   }
 
-  #hasExceptions(): boolean {
+  #hasOverrides(): boolean {
     if (this.#nextEndMs !== undefined && this.#nowMs() >= this.#nextEndMs) this.#dropEnded();
     return this.#nextEndMs !== undefined;
   }
@@ -83,9 +83,9 @@ export class LogLevels {
   #dropEnded(): void {
     const nowMs = this.#nowMs();
     this.#nextEndMs = undefined;
-    for (const exceptions of [this.#modules, this.#gids]) {
-      for (const [name, { untilMs }] of exceptions) {
-        if (untilMs <= nowMs) exceptions.delete(name);
+    for (const overrides of [this.#modules, this.#gids]) {
+      for (const [name, { untilMs }] of overrides) {
+        if (untilMs <= nowMs) overrides.delete(name);
         else this.#nextEndMs = Math.min(this.#nextEndMs ?? untilMs, untilMs);
       }
     }

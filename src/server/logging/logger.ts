@@ -108,7 +108,7 @@ function bounded(value: unknown, isGid = false): unknown {
 /** JSON leaves these as they are, but a terminal acts on them. */
 const CONTROLS = /[\u007f-\u009f\u200e\u200f\u2028-\u202e\u2066-\u2069]/g;
 
-function harmlessLine(json: string): string {
+function escapeControls(json: string): string {
   return json.replace(CONTROLS, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`);
 }
 
@@ -166,7 +166,7 @@ export class NodeLog implements Logger {
     this.droppedCount = () => destination.droppedCount?.() ?? 0;
     this.levels = new LogLevels(options.level, () => performance.now());
     const streamWrite = (json: string): string => {
-      this.#lastLine = harmlessLine(json);
+      this.#lastLine = escapeControls(json);
       return this.#lastLine;
     };
     this.#output = pino(

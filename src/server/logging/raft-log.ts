@@ -7,7 +7,7 @@ function rounded(ms: number): number {
   return Math.round(100 * ms) / 100;
 }
 
-export function toldRaft(inner: RaftObserver, log: NodeLog): RaftObserver {
+export function loggedRaftObserver(inner: RaftObserver, log: NodeLog): RaftObserver {
   const [raft, storage] = [log.of('raft'), log.of('storage')];
   return {
     ...inner,

@@ -28,13 +28,13 @@ class Repeats {
     return nowMs >= this.#nextAtMs;
   }
 
-  told(nowMs: number): void {
+  logged(nowMs: number): void {
     this.#nextAtMs = nowMs + backoffMs(this.#count, FIRST_REPEAT_MS, DAY_MS);
     this.#count += 1;
   }
 }
 
-interface Stuck {
+interface StuckEntry {
   /** The branch that the last line named. */
   branch: string;
   readonly reasons: Set<string>;
@@ -46,8 +46,8 @@ export class StuckTransactions implements TransactionObserver {
   readonly #clock: Clock;
   readonly #logger: Logger;
   /** The transactions that were logged as stuck, by gid, the least recently failing first. */
-  readonly #stuck = new Map<string, Stuck>();
-  readonly #unnamed = new Repeats();
+  readonly #stuck = new Map<string, StuckEntry>();
+  readonly #overflow = new Repeats();
   #minuteStartMs = Number.NEGATIVE_INFINITY;
   #lineCount = 0;
 
@@ -59,7 +59,7 @@ export class StuckTransactions implements TransactionObserver {
   callEnded(ended: EndedCall): void {
     const reason = reasonOf(ended);
     if (reason !== undefined) this.#failed(ended, reason);
-    else if (this.#stuck.size > 0) this.#answered(ended);
+    else if (this.#stuck.size > 0) this.#responded(ended);
   }
 
   applied({ changes }: AppliedEntry): void {
@@ -85,8 +85,8 @@ export class StuckTransactions implements TransactionObserver {
       const isNew = !known.reasons.has(reason) && known.reasons.size < REASONS_MAX;
       if (!isNew && !known.repeats.isDue(nowMs)) return;
     }
-    if ((known === undefined && !this.#hasRoom(nowMs)) || !this.#mayWrite(nowMs)) {
-      this.#tellUnnamed(nowMs);
+    if ((known === undefined && !this.#hasCapacity(nowMs)) || !this.#mayWrite(nowMs)) {
+      this.#logOverflow(nowMs);
       return;
     }
     const stuck = known ?? {
@@ -97,7 +97,7 @@ export class StuckTransactions implements TransactionObserver {
     };
     if (stuck.reasons.size < REASONS_MAX) stuck.reasons.add(reason);
     stuck.branch = branchOf(ended);
-    stuck.repeats.told(nowMs);
+    stuck.repeats.logged(nowMs);
     this.#stuck.set(gid, stuck);
     const text = known === undefined ? 'a transaction is stuck' : 'a transaction is still stuck';
     const { call, attempt } = ended;
@@ -112,7 +112,7 @@ export class StuckTransactions implements TransactionObserver {
     return new Date(Math.round(this.#clock.wallMs() + retryInMs)).toISOString();
   }
 
-  #answered(ended: EndedCall): void {
+  #responded(ended: EndedCall): void {
     const { gid, branchId } = ended.call;
     if (this.#stuck.get(gid)?.branch !== branchOf(ended)) return;
     this.#stuck.delete(gid);
@@ -121,16 +121,16 @@ export class StuckTransactions implements TransactionObserver {
   }
 
   /** A transaction that ended unobserved, such as inside a snapshot, is evicted after a day. */
-  #hasRoom(nowMs: number): boolean {
+  #hasCapacity(nowMs: number): boolean {
     if (this.#stuck.size < TRANSACTIONS_MAX) return true;
     const [oldest] = this.#stuck;
     if (oldest === undefined || nowMs - oldest[1].failedAtMs <= DAY_MS) return false;
     return this.#stuck.delete(oldest[0]);
   }
 
-  #tellUnnamed(nowMs: number): void {
-    if (!this.#unnamed.isDue(nowMs)) return;
-    this.#unnamed.told(nowMs);
+  #logOverflow(nowMs: number): void {
+    if (!this.#overflow.isDue(nowMs)) return;
+    this.#overflow.logged(nowMs);
     this.#logger.warn(
       { count: this.#stuck.size },
       'more transactions are stuck than the log names; GET /api/dtmsvr/all lists all of them',

@@ -38,14 +38,14 @@ export class TransactionLog implements TransactionObserver {
   }
 
   /** Wraps the coordinator so that its requests and responses are logged. */
-  ofRequests(inner: Coordinator): Coordinator {
+  wrapCoordinator(inner: Coordinator): Coordinator {
     return {
       execute: (request, timeoutMs) => {
         const outcome = inner.execute(request, timeoutMs);
-        return this.#tellsAny() ? this.#requested(request, outcome) : outcome;
+        return this.#isAnyLogged() ? this.#requested(request, outcome) : outcome;
       },
       waitResult: (gid) =>
-        this.#tells(gid) ? this.#waited(gid, inner.waitResult(gid)) : inner.waitResult(gid),
+        this.#isLogged(gid) ? this.#waited(gid, inner.waitResult(gid)) : inner.waitResult(gid),
       query: (gid) => inner.query(gid),
       readBack: (gid) => inner.readBack(gid),
       list: (filter) => inner.list(filter),
@@ -55,16 +55,16 @@ export class TransactionLog implements TransactionObserver {
   }
 
   callBegan(call: BranchCall): void {
-    if (this.#tells(call.gid)) this.#logger.debug(callFields(call), 'a call begins');
+    if (this.#isLogged(call.gid)) this.#logger.debug(callFields(call), 'a call begins');
   }
 
   callNotSent(call: BranchCall, reason: string): void {
-    if (!this.#tells(call.gid)) return;
+    if (!this.#isLogged(call.gid)) return;
     this.#logger.debug({ ...callFields(call), reason }, 'a call was not sent');
   }
 
   heldBack(gid: string, target: string): void {
-    if (!this.#tells(gid)) return;
+    if (!this.#isLogged(gid)) return;
     this.#logger.debug(
       { gid, target },
       'a call waits, because its target is paused, down or limited',
@@ -72,7 +72,7 @@ export class TransactionLog implements TransactionObserver {
   }
 
   callEnded({ call, end, attempt, retryInMs }: EndedCall): void {
-    if (!this.#tells(call.gid)) return;
+    if (!this.#isLogged(call.gid)) return;
     const { kind: outcome, detail, reason } = end;
     const code = errorKindOf({ outcome, detail });
     const durationMs = Math.round(end.durationMs);
@@ -85,9 +85,9 @@ export class TransactionLog implements TransactionObserver {
   }
 
   beforeApplied({ changes, changedGids, index, term, timeMs }: AppliedEntry): void {
-    if (!this.#tellsAny()) return;
+    if (!this.#isAnyLogged()) return;
     for (const { gid, before, after } of changes) {
-      if (!this.#tells(gid)) continue;
+      if (!this.#isLogged(gid)) continue;
       const repair = after?.state.repairs?.findLast(({ atMs }) => atMs === timeMs)?.action;
       this.#logger.debug(
         { gid, from: before, ...stateFields(after), repair, index, term },
@@ -99,11 +99,11 @@ export class TransactionLog implements TransactionObserver {
       if (this.#levels.follows(gid)) void this.#lookUp(gid, index, term);
   }
 
-  #tells(gid: string): boolean {
+  #isLogged(gid: string): boolean {
     return this.#levels.allows('txn', 'debug', gid);
   }
 
-  #tellsAny(): boolean {
+  #isAnyLogged(): boolean {
     return this.#levels.allows('txn', 'debug') || this.#levels.followsAny();
   }
 
@@ -118,18 +118,18 @@ export class TransactionLog implements TransactionObserver {
 
   async #requested(
     request: OperationRequest,
-    coming: Promise<OperationOutcome>,
+    pending: Promise<OperationOutcome>,
   ): Promise<OperationOutcome> {
-    const gids = gidsOf(request).filter((gid) => this.#tells(gid));
-    if (gids.length === 0) return coming;
+    const gids = gidsOf(request).filter((gid) => this.#isLogged(gid));
+    if (gids.length === 0) return pending;
     const op = request.kind;
-    const actor = request.asker?.actor.name;
+    const actor = request.requester?.actor.name;
     const branchId = request.kind === 'registerBranch' ? request.branchId : undefined;
     const leaderId = this.#replica?.raft.leadership().leaderId;
     const beganMs = this.#clock.monotonicMs();
     for (const gid of gids)
       this.#logger.debug({ gid, op, branchId, actor, leaderId }, 'a request has arrived');
-    const ended = await coming;
+    const ended = await pending;
     // The message of a result can quote what a client or a service wrote.
     const outcome = ended.kind === 'applied' ? ended.result.kind : ended.kind;
     const code = ended.kind === 'refused' ? ended.code : undefined;
@@ -139,8 +139,8 @@ export class TransactionLog implements TransactionObserver {
     return ended;
   }
 
-  async #waited(gid: string, coming: Promise<WaitOutcome>): Promise<WaitOutcome> {
-    const ended = await coming;
+  async #waited(gid: string, pending: Promise<WaitOutcome>): Promise<WaitOutcome> {
+    const ended = await pending;
     const status = ended.kind === 'unknown' ? undefined : ended.transaction.state.status;
     this.#logger.debug({ gid, outcome: ended.kind, status }, 'the wait of a client has ended');
     return ended;

@@ -103,14 +103,14 @@ export class Timing<L extends string = never> extends Histogram<L> {
   }
 
   #seriesOf(values: readonly string[]): Series<L> {
-    const place = this.#byLabels.of(values);
-    if (place.found !== undefined) return place.found;
+    const slot = this.#byLabels.of(values);
+    if (slot.found !== undefined) return slot.found;
     const labels: Partial<Record<L, string>> = {};
     for (const [at, name] of this.#labelNames.entries()) labels[name] = values[at] ?? '';
     const counts = new Array<number>(this.#bounds.length + 1).fill(0);
     const series = { labels, counts, sum: 0, count: 0 };
     this.#series.push(series);
-    place.found = series;
+    slot.found = series;
     return series;
   }
 
@@ -159,13 +159,13 @@ export class Tally<L extends string> {
 
   /** Values in the order of the label names. */
   add(values: readonly string[], by = 1): void {
-    const place = this.#byLabels.of(values);
-    if (place.found !== undefined) {
-      place.found.value += by;
+    const slot = this.#byLabels.of(values);
+    if (slot.found !== undefined) {
+      slot.found.value += by;
       return;
     }
-    place.found = { labels: this.#labelsOf(values), value: by };
-    this.#counts.push(place.found);
+    slot.found = { labels: this.#labelsOf(values), value: by };
+    this.#counts.push(slot.found);
   }
 
   /** Ends the series whose first label has this value. */

@@ -215,7 +215,7 @@ export class Metrics {
     this.#startAtZero();
   }
 
-  requestAnswered(observation: ApiObservation): void {
+  requestCompleted(observation: ApiObservation): void {
     const { api, status, durationMs, code } = observation;
     this.#processed.add(['http', api, status >= 400 ? 'fail' : 'ok']);
     this.#requests.add([api, String(status)]);
@@ -224,7 +224,7 @@ export class Metrics {
     this.#dtmResponse.record(durationMs, 'http', api);
   }
 
-  callAnswered({ api, status, ok, durationMs, code }: CallObservation): void {
+  callCompleted({ api, status, ok, durationMs, code }: CallObservation): void {
     this.#processed.add(['grpc', api, ok ? 'ok' : 'fail']);
     this.#requests.add([api, status]);
     if (code !== undefined) this.requestRejected(code);

@@ -4,13 +4,13 @@
 import type { Clock } from '../../base/ports.ts';
 
 /** After a run, the work pauses this many times as long as it took. */
-const REST_FACTOR = 9;
-const REST_MS_MIN = 1_000;
-const REST_MS_MAX = 120_000;
+const PAUSE_FACTOR = 9;
+const PAUSE_MS_MIN = 1_000;
+const PAUSE_MS_MAX = 120_000;
 /** A result that has been unread for this long is too stale to serve. */
 const UNREAD_MS_MAX = 600_000;
 
-export interface Aged<T> {
+export interface AgedValue<T> {
   readonly value: T;
   /** The time since the run began. */
   readonly ageMs: number;
@@ -30,7 +30,7 @@ export class LastResult<T> {
     this.#work = work;
   }
 
-  read(): Aged<T> | undefined {
+  read(): AgedValue<T> | undefined {
     const nowMs = this.#clock.monotonicMs();
     if (nowMs - this.#readMs > UNREAD_MS_MAX) this.#value = undefined;
     this.#readMs = nowMs;
@@ -46,6 +46,6 @@ export class LastResult<T> {
     this.#beganMs = beganMs;
     const endMs = this.#clock.monotonicMs();
     this.#nextMs =
-      endMs + Math.min(REST_MS_MAX, Math.max(REST_MS_MIN, REST_FACTOR * (endMs - beganMs)));
+      endMs + Math.min(PAUSE_MS_MAX, Math.max(PAUSE_MS_MIN, PAUSE_FACTOR * (endMs - beganMs)));
   }
 }

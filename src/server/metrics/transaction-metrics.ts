@@ -4,9 +4,9 @@ import { Gauge, type Registry } from 'prom-client';
 import type { Clock, Logger } from '../../base/ports.ts';
 import {
   type BacklogGroup,
+  collectStuckStats,
   countUnfinished,
-  findTrouble,
-  type Trouble,
+  type StuckStats,
   type UnfinishedSource,
 } from '../../engine/queries/index.ts';
 import type { LocalReplica } from '../../engine/replica/index.ts';
@@ -20,24 +20,24 @@ export class TransactionMetrics {
   readonly #registry: Registry;
   #monitor: LocalReplica['monitor'] | undefined;
   #unfinished: LastResult<readonly BacklogGroup[]> | undefined;
-  #trouble: LastResult<Trouble> | undefined;
+  #stuckScan: LastResult<StuckStats> | undefined;
 
   constructor(registry: Registry) {
     this.#registry = registry;
-    const trouble = () => this.#trouble?.read()?.value;
+    const stuckScan = () => this.#stuckScan?.read()?.value;
     this.#groups('unfinished', ['model', 'status'], () => this.#unfinished?.read()?.value);
-    this.#groups('stuck', ['status', 'cause'], () => trouble()?.stuck);
+    this.#groups('stuck', ['status', 'cause'], () => stuckScan()?.stuck);
     this.#gauge(
       'overdue',
       'Transactions that are due but not progressing, and not deliberately held.',
       [],
-      () => [[{}, trouble()?.overdueCount]],
+      () => [[{}, stuckScan()?.overdueCount]],
     );
     this.#gauge(
       'longest_overdue_seconds',
       'Longest time that a transaction has been overdue.',
       [],
-      () => [[{}, seconds(trouble()?.overdueMsMax)]],
+      () => [[{}, seconds(stuckScan()?.overdueMsMax)]],
     );
     this.#gauge(
       'scan_age_seconds',
@@ -45,7 +45,7 @@ export class TransactionMetrics {
       ['scan'],
       () => [
         [{ scan: 'unfinished' }, seconds(this.#unfinished?.read()?.ageMs)],
-        [{ scan: 'stuck' }, seconds(this.#trouble?.read()?.ageMs)],
+        [{ scan: 'stuck' }, seconds(this.#stuckScan?.read()?.ageMs)],
       ],
     );
     // A counter would leap when a node applies its log again after a restart.
@@ -62,7 +62,7 @@ export class TransactionMetrics {
       reader: () => store.reader,
       workflows: () => monitor.workflows,
       clock,
-      circumstances: () => monitor.circumstances(),
+      queryContext: () => monitor.queryContext(),
     };
     const lastOf = <T>(scan: (from: UnfinishedSource) => Promise<T>) =>
       new LastResult<T>(clock, async () => {
@@ -76,12 +76,12 @@ export class TransactionMetrics {
       });
     this.#monitor = monitor;
     this.#unfinished = lastOf(countUnfinished);
-    this.#trouble = lastOf(findTrouble);
+    this.#stuckScan = lastOf(collectStuckStats);
   }
 
   #flow(): readonly Sample[] {
     const recent =
-      this.#monitor?.history(this.#monitor.circumstances().nowMs).slice(-MEAN_SECONDS) ?? [];
+      this.#monitor?.history(this.#monitor.queryContext().nowMs).slice(-MEAN_SECONDS) ?? [];
     if (recent.length === 0) return [];
     return (['begun', 'succeeded', 'failed'] as const).map((event) => [
       { event },

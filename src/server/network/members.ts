@@ -12,7 +12,7 @@ export interface Listeners {
 }
 
 /** Everything that is known about a member's addresses. */
-export interface Whereabouts {
+export interface MemberAddresses {
   /** The addresses of the member's peer port. */
   readonly addresses: readonly HostPort[];
   readonly listeners: Listeners | undefined;

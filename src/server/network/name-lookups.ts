@@ -18,23 +18,23 @@ import type { LookupFunction } from 'node:net';
 type Done = Parameters<LookupFunction>[2];
 
 /** Whether a DNS server responds for a name, whatever its response is. */
-export type Question = (name: string, done: (isAnswered: boolean) => void) => void;
+export type DnsProbe = (name: string, done: (hasResponded: boolean) => void) => void;
 
 /** Whether a name's server is silent, responds, or even resolved it last time. */
-type Standing = 'silent' | 'answered' | 'found';
+type NameStatus = 'silent' | 'answered' | 'found';
 
 /** A name with a pending lookup. */
-interface Wanted {
+interface PendingName {
   readonly name: string;
   readonly sinceMs: number;
-  readonly everyone: Done[];
+  readonly callbacks: Done[];
   /** `asked`: the DNS server is being probed. After that, the name waits in the queue. */
   state: 'asked' | 'waiting' | 'lookedUp' | 'givenUp';
 }
 
 interface Lookup {
-  readonly wanted: Wanted;
-  readonly standing: Standing;
+  readonly pending: PendingName;
+  readonly status: NameStatus;
   readonly begin: () => void;
 }
 
@@ -44,7 +44,7 @@ const LOOKUPS_MAX = 4;
 const NOT_FOUND_MAX = 3;
 const SILENT_MAX = 2;
 /** Each probe has a socket. */
-const QUESTIONS_MAX = 256;
+const PROBES_MAX = 256;
 /** A lookup that fails sooner blocks nothing, so it does not count against the name. */
 const SLOW_MS = 1_000;
 /** By then the callers have timed out. A later call probes again. */
@@ -53,27 +53,27 @@ const WAIT_MS_MAX = 5_000;
 const NAMES_MAX = 10_000;
 
 export class NameLookups {
-  readonly #ask: LookupFunction;
-  readonly #question: Question;
+  readonly #systemLookup: LookupFunction;
+  readonly #probe: DnsProbe;
   readonly #nowMs: () => number;
   /** Pending lookups, in the order of their first request. */
-  readonly #wanted = new Map<string, Wanted>();
+  readonly #pending = new Map<string, PendingName>();
   /** Probes that have not started. */
-  readonly #questions: (() => void)[] = [];
-  #questionsRunning = 0;
+  readonly #queuedProbes: (() => void)[] = [];
+  #probesRunning = 0;
   /** Lookups that have not started. */
   #queue: Lookup[] = [];
-  readonly #running: Record<Standing, number> = { silent: 0, answered: 0, found: 0 };
+  readonly #running: Record<NameStatus, number> = { silent: 0, answered: 0, found: 0 };
   /** The names that need no probe. Nor does localhost, which is in the hosts file. */
-  readonly #standings = new Map<string, Standing>();
+  readonly #statuses = new Map<string, NameStatus>();
 
   constructor(
-    ask: LookupFunction = dns.lookup,
-    question: Question = askServers,
+    systemLookup: LookupFunction = dns.lookup,
+    probe: DnsProbe = probeServers,
     nowMs = () => performance.now(),
   ) {
-    this.#ask = ask;
-    this.#question = question;
+    this.#systemLookup = systemLookup;
+    this.#probe = probe;
     this.#nowMs = nowMs;
   }
 
@@ -81,109 +81,114 @@ export class NameLookups {
   readonly lookup: LookupFunction = (name, options, done) => {
     const { family = 0, hints = 0, all = false } = options;
     const key = JSON.stringify([name, family, hints, all]);
-    this.#giveUpLate();
-    const others = this.#wanted.get(key);
+    this.#expireQueued();
+    const others = this.#pending.get(key);
     if (others !== undefined) {
-      others.everyone.push(done);
+      others.callbacks.push(done);
       return;
     }
-    const wanted: Wanted = { name, sinceMs: this.#nowMs(), everyone: [done], state: 'asked' };
-    this.#wanted.set(key, wanted);
-    this.#findStanding(name, (standing) => {
-      wanted.state = 'waiting';
+    const pending: PendingName = {
+      name,
+      sinceMs: this.#nowMs(),
+      callbacks: [done],
+      state: 'asked',
+    };
+    this.#pending.set(key, pending);
+    this.#findStatus(name, (status) => {
+      pending.state = 'waiting';
       const begin = () => {
         const startedMs = this.#nowMs();
-        wanted.state = 'lookedUp';
-        this.#running[standing] += 1;
-        this.#ask(name, options, (...result) => {
-          this.#running[standing] -= 1;
-          this.#wanted.delete(key);
+        pending.state = 'lookedUp';
+        this.#running[status] += 1;
+        this.#systemLookup(name, options, (...result) => {
+          this.#running[status] -= 1;
+          this.#pending.delete(key);
           if (result[0] === null) this.#remember(name, 'found');
-          else if (this.#nowMs() - startedMs >= SLOW_MS) this.#failedSlowly(name, standing);
-          this.#giveUpLate();
+          else if (this.#nowMs() - startedMs >= SLOW_MS) this.#failedSlowly(name, status);
+          this.#expireQueued();
           this.#beginNext();
-          for (const one of wanted.everyone) one(...result);
+          for (const one of pending.callbacks) one(...result);
         });
       };
-      this.#queue.push({ wanted, standing, begin });
+      this.#queue.push({ pending, status, begin });
       this.#beginNext();
     });
   };
 
-  #findStanding(name: string, found: (standing: Standing) => void): void {
-    const known = name === 'localhost' ? 'found' : this.#standings.get(name);
+  #findStatus(name: string, found: (status: NameStatus) => void): void {
+    const known = name === 'localhost' ? 'found' : this.#statuses.get(name);
     if (known !== undefined) {
       found(known);
       return;
     }
-    this.#questions.push(() => {
-      this.#questionsRunning += 1;
-      this.#question(name, (isAnswered) => {
-        this.#questionsRunning -= 1;
-        this.#giveUpLate();
-        this.#putNextQuestion();
-        found(isAnswered ? 'answered' : 'silent');
+    this.#queuedProbes.push(() => {
+      this.#probesRunning += 1;
+      this.#probe(name, (hasResponded) => {
+        this.#probesRunning -= 1;
+        this.#expireQueued();
+        this.#startNextProbe();
+        found(hasResponded ? 'answered' : 'silent');
       });
     });
-    this.#putNextQuestion();
+    this.#startNextProbe();
   }
 
-  #putNextQuestion(): void {
-    if (this.#questionsRunning < QUESTIONS_MAX) this.#questions.shift()?.();
+  #startNextProbe(): void {
+    if (this.#probesRunning < PROBES_MAX) this.#queuedProbes.shift()?.();
   }
 
   #beginNext(): void {
-    const at = this.#queue.findIndex(({ standing }) => this.#hasPlace(standing));
+    const at = this.#queue.findIndex(({ status }) => this.#hasSlot(status));
     if (at !== -1) this.#queue.splice(at, 1)[0]?.begin();
   }
 
-  #hasPlace(standing: Standing): boolean {
+  #hasSlot(status: NameStatus): boolean {
     const { silent, answered, found } = this.#running;
     if (silent + answered + found >= LOOKUPS_MAX) return false;
-    if (standing === 'found') return true;
-    return silent + answered < NOT_FOUND_MAX && (standing === 'answered' || silent < SILENT_MAX);
+    if (status === 'found') return true;
+    return silent + answered < NOT_FOUND_MAX && (status === 'answered' || silent < SILENT_MAX);
   }
 
   /** Times out the names that are still queued. */
-  #giveUpLate(): void {
+  #expireQueued(): void {
     const untilMs = this.#nowMs() - WAIT_MS_MAX;
     let isAnyGivenUp = false;
-    for (const [key, wanted] of this.#wanted) {
-      if (wanted.sinceMs > untilMs) break;
-      if (wanted.state !== 'waiting') continue;
+    for (const [key, pending] of this.#pending) {
+      if (pending.sinceMs > untilMs) break;
+      if (pending.state !== 'waiting') continue;
       isAnyGivenUp = true;
-      wanted.state = 'givenUp';
-      this.#wanted.delete(key);
-      const error = Object.assign(new Error(`getaddrinfo EAI_AGAIN ${wanted.name}`), {
+      pending.state = 'givenUp';
+      this.#pending.delete(key);
+      const error = Object.assign(new Error(`getaddrinfo EAI_AGAIN ${pending.name}`), {
         code: 'EAI_AGAIN',
       });
       // The callback may request the next name.
       process.nextTick(() => {
-        for (const one of wanted.everyone) one(error, '');
+        for (const one of pending.callbacks) one(error, '');
       });
     }
     if (!isAnyGivenUp) return;
-    this.#queue = this.#queue.filter(({ wanted }) => wanted.state !== 'givenUp');
+    this.#queue = this.#queue.filter(({ pending }) => pending.state !== 'givenUp');
   }
 
-  #failedSlowly(name: string, standing: Standing): void {
+  #failedSlowly(name: string, status: NameStatus): void {
     // The server's outage may be temporary, so probe it next time.
-    if (standing === 'found') this.#standings.delete(name);
+    if (status === 'found') this.#statuses.delete(name);
     // The probe did not reveal how slow the lookup is, and would not next time.
-    else if (standing === 'answered') this.#remember(name, 'silent');
+    else if (status === 'answered') this.#remember(name, 'silent');
   }
 
-  #remember(name: string, standing: Standing): void {
-    if (this.#standings.size >= NAMES_MAX) this.#standings.clear();
-    this.#standings.set(name, standing);
+  #remember(name: string, status: NameStatus): void {
+    if (this.#statuses.size >= NAMES_MAX) this.#statuses.clear();
+    this.#statuses.set(name, status);
   }
 }
 
 /** Two tries, so that one lost packet does not mark a name silent. Both take about 2 s. */
-const PATIENCE = { timeout: 500, tries: 2 };
+const PROBE_OPTIONS = { timeout: 500, tries: 2 };
 
-const askServers: Question = (name, done) => {
+const probeServers: DnsProbe = (name, done) => {
   // A new resolver each time, because a long-lived one would miss changed name servers.
-  const resolver = new dns.Resolver(PATIENCE);
+  const resolver = new dns.Resolver(PROBE_OPTIONS);
   resolver.resolve4(name, (error) => done(error?.code !== dns.TIMEOUT));
 };

@@ -6,8 +6,8 @@ import type { FormatIdentity } from '../cluster/format.ts';
 import { ConfigError, RESET_FLAG } from '../config/index.ts';
 
 const DATA_ACTIONS = ['info', 'verify', 'restore', 'recover', 'reset', 'migrate'] as const;
-const AGREEMENT = '--accept-data-loss';
-const DAMAGE_AGREEMENT = '--accept-damage';
+const ACCEPT_DATA_LOSS = '--accept-data-loss';
+const ACCEPT_DAMAGE = '--accept-damage';
 
 export interface DataCommand {
   readonly action: (typeof DATA_ACTIONS)[number];
@@ -173,7 +173,7 @@ function formatIdentity(clusterId: string | undefined, voters: string | undefine
 function parseData(words: readonly string[]): CommandLine {
   if (words.includes('--help') || words.includes('-h')) return { kind: 'help' };
   const [word = '', path, ...rest] = words.filter(
-    (one) => one !== AGREEMENT && one !== DAMAGE_AGREEMENT,
+    (one) => one !== ACCEPT_DATA_LOSS && one !== ACCEPT_DAMAGE,
   );
   const action = DATA_ACTIONS.find((one) => one === word);
   if (action === undefined) {
@@ -190,10 +190,10 @@ function parseData(words: readonly string[]): CommandLine {
   const line = parseCommandLine(rest);
   if (line.kind !== 'run')
     throw new ConfigError([
-      `data ${action} takes only settings, ${AGREEMENT} and ${DAMAGE_AGREEMENT}`,
+      `data ${action} takes only settings, ${ACCEPT_DATA_LOSS} and ${ACCEPT_DAMAGE}`,
     ]);
-  const isAgreed = words.includes(AGREEMENT);
-  const acceptsDamage = words.includes(DAMAGE_AGREEMENT);
+  const isAgreed = words.includes(ACCEPT_DATA_LOSS);
+  const acceptsDamage = words.includes(ACCEPT_DAMAGE);
   const flags = new Map(line.flags);
   const identityFile = take(flags, 'identity');
   const keys = identityFile === undefined ? {} : { identityFile };

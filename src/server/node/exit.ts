@@ -20,7 +20,13 @@ export const EXIT = {
 
 export type ExitCode = (typeof EXIT)[keyof typeof EXIT];
 
-const USED_UP: ReadonlySet<unknown> = new Set(['ENOSPC', 'EDQUOT', 'EMFILE', 'ENFILE', 'ENOMEM']);
+const RESOURCE_EXHAUSTED: ReadonlySet<unknown> = new Set([
+  'ENOSPC',
+  'EDQUOT',
+  'EMFILE',
+  'ENFILE',
+  'ENOMEM',
+]);
 
 /** The engine's components choose an exit code by the `code` of their error. */
 const BY_CODE: ReadonlyMap<unknown, ExitCode> = new Map<unknown, ExitCode>([
@@ -58,7 +64,7 @@ export function exitCodeOf(error: unknown): ExitCode {
   for (let cause = error, depth = 0; depth < 8; depth += 1) {
     if (typeof cause !== 'object' || cause === null) break;
     const { code } = cause as { readonly code?: unknown };
-    if (USED_UP.has(code)) return EXIT.temporary;
+    if (RESOURCE_EXHAUSTED.has(code)) return EXIT.temporary;
     const known = BY_CODE.get(code);
     if (known !== undefined) return known;
     // Unless its cause says more, the next read may succeed.

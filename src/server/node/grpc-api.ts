@@ -17,7 +17,7 @@ import type { Health } from '../metrics/health.ts';
 import type { Metrics } from '../metrics/index.ts';
 import type { PortTls } from '../tls/index.ts';
 
-export interface GrpcParts {
+export interface GrpcApiDeps {
   readonly authorizer: Authorizer;
   readonly egress: Egress;
   /** Absent: plaintext, as with dtm. */
@@ -33,14 +33,14 @@ export interface GrpcParts {
 const dtmProto = loadService('dtmgimp.proto', 'dtmgimp.Dtm');
 
 /** The whole gRPC API of a node, not listening yet. */
-export function createGrpcServer(config: Config, parts: GrpcParts): GrpcServer {
+export function createGrpcServer(config: Config, deps: GrpcApiDeps): GrpcServer {
   const { api } = config;
-  const { coordinator, health, metrics, logger } = parts;
-  const options = parts.settings.track(requestsOptionsOf);
+  const { coordinator, health, metrics, logger } = deps;
+  const options = deps.settings.track(requestsOptionsOf);
   const methods = dtmMethods({
     limits: inputLimits(config),
-    requests: new TransactionRequests(options, parts.egress),
-    topics: new TopicRequests(options, parts.egress),
+    requests: new TransactionRequests(options, deps.egress),
+    topics: new TopicRequests(options, deps.egress),
   });
   const healthService = new HealthService(health, dtmProto.name);
   const reflection = new ReflectionService([
@@ -56,12 +56,12 @@ export function createGrpcServer(config: Config, parts: GrpcParts): GrpcServer {
   ];
   return new GrpcServer(api, {
     service: dtmProto,
-    wrapRequest: parts.wrapRequest,
-    tls: parts.tls,
+    wrapRequest: deps.wrapRequest,
+    tls: deps.tls,
     httpPort: config.listen.httpPort,
     methods,
     newGid: newGidMethod,
-    authorizer: parts.authorizer,
+    authorizer: deps.authorizer,
     others,
     coordinator,
     health,

@@ -9,7 +9,7 @@ export function recordHistory(replica: LocalReplica, clock: Clock, logger: Logge
   const source = {
     reader: () => store.reader,
     clock,
-    circumstances: () => monitor.circumstances(),
+    queryContext: () => monitor.queryContext(),
   };
   return monitor.longHistory.record({
     clock,

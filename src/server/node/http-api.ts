@@ -3,7 +3,7 @@
 import { systemClock } from '../../base/system.ts';
 import type { Coordinator } from '../../engine/operations/index.ts';
 import type { Feature } from '../admin/feature.ts';
-import { type V1Parts, v1Routes } from '../admin/index.ts';
+import { type V1Deps, v1Routes } from '../admin/index.ts';
 import type { Config } from '../config/index.ts';
 import { jsonRpcRoute } from '../dtm/http/json-rpc.ts';
 import { dtmRoutes } from '../dtm/http/routes.ts';
@@ -18,7 +18,7 @@ import { REMOVED_PATHS } from './features.ts';
 import { timeRoutes } from './time-skipping/routes.ts';
 import type { TimeSkipper } from './time-skipping/skipper.ts';
 
-export interface ApiParts extends V1Parts {
+export interface HttpApiDeps extends V1Deps {
   readonly coordinator: () => Coordinator | undefined;
   readonly metrics: Metrics;
   readonly features: readonly Feature[];
@@ -28,23 +28,23 @@ export interface ApiParts extends V1Parts {
 }
 
 /** The whole HTTP API of a node, not listening yet. */
-export function createApiServer(config: Config, parts: ApiParts): ApiServer {
+export function createApiServer(config: Config, deps: HttpApiDeps): ApiServer {
   const { api } = config;
-  const { health, metrics, status, skipper } = parts;
+  const { health, metrics, status, skipper } = deps;
   const hasSkippedTime = (): boolean => (skipper?.clock.aheadMs ?? 0) > 0;
   const {
-    routes: ofDtm,
+    routes: dtmApiRoutes,
     requests,
     topics,
-  } = dtmRoutes(config, { ...parts, hasSkippedTime }, skipper?.clock ?? systemClock);
+  } = dtmRoutes(config, { ...deps, hasSkippedTime }, skipper?.clock ?? systemClock);
   const limits = inputLimits(config);
-  const ofFeatures = parts.features.flatMap((feature) => feature.routes ?? []);
+  const featureHandlers = deps.features.flatMap((feature) => feature.routes ?? []);
   const routes = [
-    ...ofDtm,
-    ...v1Routes(parts, topics, ofFeatures, REMOVED_PATHS),
-    ...(skipper === undefined ? [] : timeRoutes(parts, skipper)),
+    ...dtmApiRoutes,
+    ...v1Routes(deps, topics, featureHandlers, REMOVED_PATHS),
+    ...(skipper === undefined ? [] : timeRoutes(deps, skipper)),
     jsonRpcRoute({
-      authorizer: parts.authorizer,
+      authorizer: deps.authorizer,
       reader: new TransactionBodyReader(limits, { cleansGids: false }),
       limits,
       requests,
@@ -52,15 +52,15 @@ export function createApiServer(config: Config, parts: ApiParts): ApiServer {
   ];
   const server = new ApiServer(api, {
     routes,
-    authorizer: parts.authorizer,
-    wrapRequest: parts.wrapRequest,
-    tls: parts.certificates.http,
-    ioThreads: parts.ioThreads,
-    coordinator: parts.coordinator,
+    authorizer: deps.authorizer,
+    wrapRequest: deps.wrapRequest,
+    tls: deps.certificates.http,
+    ioThreads: deps.ioThreads,
+    coordinator: deps.coordinator,
     operator: { health, metrics, status },
     health,
     metrics,
-    logger: parts.logger,
+    logger: deps.logger,
   });
   if (api.console) registerConsole(server.app, CONSOLE_DIRECTORY);
   return server;

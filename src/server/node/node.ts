@@ -11,7 +11,7 @@ import type { Coordinator } from '../../engine/operations/index.ts';
 import type { LocalReplica } from '../../engine/replica/index.ts';
 import { clusterVersionOf } from '../../raft/index.ts';
 import { Authorizer, SocketOwners } from '../access/index.ts';
-import { answerDebugging } from '../admin/debugging-handlers.ts';
+import { handleDebugging } from '../admin/debugging-handlers.ts';
 import type { Feature } from '../admin/feature.ts';
 import { type Config, LiveSettings, type LoadedConfig } from '../config/index.ts';
 import { Egress, guardedRequest } from '../egress/index.ts';
@@ -40,7 +40,7 @@ const API_KEYS = {
   monitoring: { host: 'listen.host', port: 'listen.monitoringPort' },
 } as const;
 
-export interface NodeParts {
+export interface NodeDeps {
   readonly config: Config;
   readonly logger: NodeLog;
   /** Where the settings come from, for a debug bundle. */
@@ -63,7 +63,7 @@ export class Node {
   readonly settings: LiveSettings;
   /** Where the APIs listen after the start, also if the system has chosen the ports. */
   readonly ports = { http: 0, grpc: 0 };
-  readonly #parts: NodeParts;
+  readonly #deps: NodeDeps;
   readonly #replica: Replica;
   readonly #health: Health;
   readonly #metrics: Metrics;
@@ -77,29 +77,29 @@ export class Node {
   #isRemoved = false;
   #stopping: Promise<void> | undefined;
 
-  constructor(parts: NodeParts) {
-    this.#parts = parts;
-    const { config, logger, fatal, version } = parts;
+  constructor(deps: NodeDeps) {
+    this.#deps = deps;
+    const { config, logger, fatal, version } = deps;
     const removed = (): void => {
       this.#isRemoved = true;
-      parts.removed();
+      deps.removed();
     };
     const metrics = new Metrics(version);
     this.#metrics = metrics;
-    const tlsPorts = { clock: systemClock, logger: logger.of('tls'), metrics };
-    const certificates = new Certificates(config, tlsPorts);
+    const tlsDeps = { clock: systemClock, logger: logger.of('tls'), metrics };
+    const certificates = new Certificates(config, tlsDeps);
     this.certificates = certificates;
     const settings = new LiveSettings(config);
     this.settings = settings;
     const gate = new WriteGate();
-    const ioThreads = ioThreadsOf(parts, gate);
+    const ioThreads = ioThreadsOf(deps, gate);
     this.#ioThreads = ioThreads;
     const egress = this.#makeEgress(gate);
     const features = this.#makeFeatures(egress);
     this.#features = features;
     const secrets = openCallSecrets(config, { egress, certificates, logger: logger.of('tls') });
-    const skipper = parts.skipsTime === true ? new TimeSkipper() : undefined;
-    this.#replica = parts.replicas.create({
+    const skipper = deps.skipsTime === true ? new TimeSkipper() : undefined;
+    this.#replica = deps.replicas.create({
       ...secrets,
       skipper,
       features,
@@ -113,7 +113,7 @@ export class Node {
       metrics,
       fatal,
       removed,
-      wasRemoved: parts.wasRemoved,
+      wasRemoved: deps.wasRemoved,
       version,
     });
     const { status } = this.#replica;
@@ -161,11 +161,11 @@ export class Node {
   }
 
   async start(): Promise<void> {
-    const { config, logger, version } = this.#parts;
+    const { config, logger, version } = this.#deps;
     const { host, httpPort, grpcPort } = config.listen;
     this.#metrics.logLines.observe(logger.recent.counts, logger.droppedCount);
     this.settings.follow(({ logging }) => {
-      logger.levels.usual = logging.level;
+      logger.levels.configured = logging.level;
     });
     this.certificates.start();
     await this.#replica.claim();
@@ -191,7 +191,7 @@ export class Node {
     if (this.#ioThreads === undefined) return;
     this.#ioThreads.start();
     const { count } = this.#ioThreads;
-    this.#parts.logger.info(
+    this.#deps.logger.info(
       { count },
       'worker threads read and write the plaintext HTTP connections',
     );
@@ -206,7 +206,7 @@ export class Node {
       metrics: this.#metrics,
       changed: () => gate.policyChanged(),
       awaitsUpgrade: (version) => awaitsUpgrade(this.#replica.engine, version),
-      logger: this.#parts.logger.of('egress'),
+      logger: this.#deps.logger.of('egress'),
     });
   }
 
@@ -215,12 +215,12 @@ export class Node {
       request: (url, request) => guardedRequest(egress, url, request),
       checkOwner: new SocketOwners().check,
       clock: systemClock,
-      logger: this.#parts.logger.of('access'),
+      logger: this.#deps.logger.of('access'),
     });
   }
 
   #makeFeatures(egress: Egress): readonly Feature[] {
-    const { logger, version } = this.#parts;
+    const { logger, version } = this.#deps;
     return createFeatures({
       settings: this.settings,
       egress,
@@ -236,12 +236,12 @@ export class Node {
   }
 
   #opened(engine: LocalReplica): void {
-    const { logger, origins, version } = this.#parts;
+    const { logger, origins, version } = this.#deps;
     this.#authorizer.opened(engine);
     engine.management.watchStandby((isStandby) => {
       this.#health.isStandby = isStandby;
     });
-    answerDebugging(engine, {
+    handleDebugging(engine, {
       logger,
       origins,
       version,
@@ -259,7 +259,7 @@ export class Node {
   }
 
   async #listenForMonitoring(): Promise<void> {
-    const { config, logger } = this.#parts;
+    const { config, logger } = this.#deps;
     const { host, monitoringPort: port } = config.listen;
     if (port === 0) return;
     const { status } = this.#replica;
@@ -270,8 +270,8 @@ export class Node {
   }
 
   async #stop(): Promise<void> {
-    const { logger } = this.#parts;
-    const { drainDelayMs, handOverTimeoutMs, drainTimeoutMs } = this.#parts.config.shutdown;
+    const { logger } = this.#deps;
+    const { drainDelayMs, handOverTimeoutMs, drainTimeoutMs } = this.#deps.config.shutdown;
     this.certificates.stop();
     this.#health.drain();
     this.#replica.engine?.preference.withdraw();
@@ -308,8 +308,8 @@ export class Node {
   }
 }
 
-function ioThreadsOf(parts: NodeParts, gate: WriteGate): IoThreads | undefined {
-  const { config, threadFile, fatal } = parts;
+function ioThreadsOf(deps: NodeDeps, gate: WriteGate): IoThreads | undefined {
+  const { config, threadFile, fatal } = deps;
   const { ioThreads } = config.node;
   const count = ioThreads === 'auto' ? ioThreadsFor(availableCores()) : Number(ioThreads);
   if (count === 0) return undefined;

@@ -17,7 +17,7 @@ import type { Certificates } from '../tls/index.ts';
 import type { CallSecrets } from './call-secrets.ts';
 import type { TimeSkipper } from './time-skipping/skipper.ts';
 
-export interface ReplicaPorts extends CallSecrets {
+export interface ProcessReplicaDeps extends CallSecrets {
   /**
    * The engine runs on the skipper's clock. Signatures, tokens and certificates keep the real one.
    */
@@ -67,5 +67,5 @@ export interface Replica {
 }
 
 export interface ReplicaFactory {
-  create(ports: ReplicaPorts): Replica;
+  create(deps: ProcessReplicaDeps): Replica;
 }

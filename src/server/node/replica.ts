@@ -35,7 +35,7 @@ import { type AlertWebHook, alertWebHook } from '../dtm/alert-payload.ts';
 import { listenersOf } from '../egress/index.ts';
 import { listening } from '../listener/listening.ts';
 import { callsMaxOf, processLimits } from '../listener/open-files.ts';
-import { toldRaft } from '../logging/raft-log.ts';
+import { loggedRaftObserver } from '../logging/raft-log.ts';
 import { StuckTransactions } from '../logging/stuck-transactions.ts';
 import { TransactionLog } from '../logging/transaction-log.ts';
 import type { Metrics } from '../metrics/index.ts';
@@ -55,11 +55,11 @@ import {
   probeSecrets,
   trustOf,
 } from '../peer/index.ts';
-import { toldPeers } from '../peer/logged-observer.ts';
+import { loggedObserver } from '../peer/logged-observer.ts';
 import { liveReplicaConfig, participantsConfig } from './engine-config.ts';
 import { withFlushDelay } from './flush-delay.ts';
 import { recordHistory } from './history.ts';
-import type { Replica, ReplicaFactory, ReplicaPorts } from './replica-port.ts';
+import type { ProcessReplicaDeps, Replica, ReplicaFactory } from './replica-port.ts';
 import { ReplicaStatus } from './status.ts';
 import { requireRealTime } from './time-skipping/data.ts';
 import { SKIPPED_MS_MAX } from './time-skipping/skipper.ts';
@@ -69,7 +69,7 @@ class ProcessReplica implements Replica {
   cluster: Cluster | undefined;
   recovery?: Recovery;
   engine?: LocalReplica;
-  readonly #ports: ReplicaPorts;
+  readonly #deps: ProcessReplicaDeps;
   readonly #dialing: DialDeps;
   readonly #caller: ParticipantCaller;
   readonly #webHook: AlertWebHook | undefined;
@@ -79,27 +79,27 @@ class ProcessReplica implements Replica {
   #claim: DataDirectoryClaim | undefined;
   #joining: Joining | undefined;
   #home: DirectoryHome | undefined;
-  #cancelDoubt: Cancel | undefined;
+  #cancelRemovalCheck: Cancel | undefined;
   #stopHistory: Cancel | undefined;
 
-  constructor(ports: ReplicaPorts) {
-    this.#ports = ports;
-    this.#caller = participantCaller(ports, () => this.#clusterId);
-    this.#webHook = alertWebHook(ports.config, ports.egress);
-    const { peer } = ports.certificates;
-    const { node, cluster, raft, peerTls } = ports.config;
+  constructor(deps: ProcessReplicaDeps) {
+    this.#deps = deps;
+    this.#caller = participantCaller(deps, () => this.#clusterId);
+    this.#webHook = alertWebHook(deps.config, deps.egress);
+    const { peer } = deps.certificates;
+    const { node, cluster, raft, peerTls } = deps.config;
     const limits = peerLimitsFor(raft.electionTimeoutMs);
     const sockets = peer === undefined ? plainTcp() : mutualTls(peer, peerTls.stage, limits);
     this.#dialing = { sockets, clock: systemClock, limits };
     this.status = new ReplicaStatus(
       waitsWhenEmpty(cluster) ? 0 : node.id,
-      engineClock(ports),
+      engineClock(deps),
       this.#caller,
     );
   }
 
   async claim(): Promise<void> {
-    const { config, logger, wasRemoved } = this.#ports;
+    const { config, logger, wasRemoved } = this.#deps;
     const { dataDir } = config.node;
     const identity = await ownIdentity(config);
     if (identity !== undefined) this.#checkTime(identity);
@@ -121,20 +121,20 @@ class ProcessReplica implements Replica {
   }
 
   async open(): Promise<Coordinator> {
-    const { config, logger, fatal, metrics, version, skipper } = this.#ports;
-    const clock = engineClock(this.#ports);
+    const { config, logger, fatal, metrics, version, skipper } = this.#deps;
+    const clock = engineClock(this.#deps);
     const addresses = addressesOf(config);
     const callsMax = callsMaxOf(config, processLimits());
     // A new leader's grace would hold back decisions that a test's first skip waits for.
     const fixed = { callsMax, ...(skipper && { dueHorizonMs: SKIPPED_MS_MAX, timeoutGraceMs: 0 }) };
-    const settings = { ...liveReplicaConfig(this.#ports.settings, fixed), addresses, version };
+    const settings = { ...liveReplicaConfig(this.#deps.settings, fixed), addresses, version };
     if (this.#joining !== undefined) await this.#join(this.#joining);
     await deleteBootstrapFile(config, logger);
     this.status.phase('auditingLog');
     const { dataDir } = config.node;
     this.#home = await DirectoryHome.check(dataDir, await identityOf(new NodeFiles(), dataDir));
     const { transactionLog, observers, raftObserver } = observersOf(
-      this.#ports,
+      this.#deps,
       () => this.#replica,
     );
     const replica = await LocalReplica.open(
@@ -155,7 +155,7 @@ class ProcessReplica implements Replica {
         probe: (address) => findAt(address, this.#dialing, trustOf(config), this.#clusterId),
         ...(this.#webHook === undefined ? {} : { alerts: this.#webHook }),
         raftObserver,
-        features: this.#ports.features,
+        features: this.#deps.features,
         observers,
       },
       settings,
@@ -173,14 +173,14 @@ class ProcessReplica implements Replica {
     const peer = { host: peerHost, port: peerPort, keys: PEER_KEYS };
     await listening(peer, () => network.listen(), logger);
     replica.raft.onRole(({ leaderId }) => {
-      if (leaderId !== undefined) systemClock.defer(() => replica.startCheck.hasten());
+      if (leaderId !== undefined) systemClock.defer(() => replica.startCheck.checkNow());
     });
     replica.start();
     this.#home.follow(systemClock, () => replica.raft.durableIndex);
     this.#stopHistory = recordHistory(replica, systemClock, logger);
     this.#started(replica);
     this.status.phase('running');
-    return transactionLog.ofRequests(replica.coordinator);
+    return transactionLog.wrapCoordinator(replica.coordinator);
   }
 
   async handOverLeadership(timeoutMs: number): Promise<void> {
@@ -200,15 +200,15 @@ class ProcessReplica implements Replica {
         await this.#caller.close();
         await this.#webHook?.close();
         await this.#network?.close();
-        this.#ports.egress.close();
-        this.#cancelDoubt?.();
+        this.#deps.egress.close();
+        this.#cancelRemovalCheck?.();
         await this.#claim?.release();
       })(),
     );
   }
 
   #checkTime({ clusterId }: Pick<Identity, 'clusterId'>): void {
-    const { skipper, config } = this.#ports;
+    const { skipper, config } = this.#deps;
     if (skipper === undefined) requireRealTime(clusterId, config.node.dataDir);
   }
 
@@ -221,11 +221,11 @@ class ProcessReplica implements Replica {
     const { nodeId, clusterId } = await joining.run();
     this.#checkTime({ clusterId });
     this.status.nodeId = nodeId;
-    this.#ports.logger.info({ clusterId }, 'this node has become a member of a cluster');
+    this.#deps.logger.info({ clusterId }, 'this node has become a member of a cluster');
   }
 
   #followSettings({ admin }: LocalReplica): void {
-    const { settings, logger } = this.#ports;
+    const { settings, logger } = this.#deps;
     admin.watch(SETTINGS_HISTORY, (state) => {
       const newest = SETTINGS_HISTORY.newest(state);
       if (newest === undefined) return;
@@ -238,20 +238,20 @@ class ProcessReplica implements Replica {
   }
 
   #followMembers({ identity, raft }: LocalReplica, network: PeerNetwork): void {
-    const { config, logger } = this.#ports;
-    let told = raft.members.view();
+    const { config, logger } = this.#deps;
+    let lastView = raft.members.view();
     // A node that has lost its log knows only the bootstrap configuration.
     if (identity.isIdAssigned !== true && !raft.leadership().recovering) {
-      checkPeersSetting(config, identity, told, logger);
+      checkPeersSetting(config, identity, lastView, logger);
     }
-    network.follow(told);
+    network.follow(lastView);
     raft.members.onView((view) => {
       network.follow(view);
-      if (view.committed !== told.committed) {
+      if (view.committed !== lastView.committed) {
         const { voters, outgoing, learners, version } = view.committed;
         logger.info({ voters, outgoing, learners, version }, 'the cluster has a new configuration');
       }
-      told = view;
+      lastView = view;
     });
     raft.members.onRemoved(() => void this.#removed());
     this.cluster = {
@@ -268,35 +268,35 @@ class ProcessReplica implements Replica {
 
   /** A voter has caught up, so the data of the member that it once was is of no more use. */
   #deleteAsideAsVoter({ identity, raft }: LocalReplica): void {
-    const { config, logger } = this.#ports;
+    const { config, logger } = this.#deps;
     let isDone = false;
-    const look = ({ committed }: MembersView): void => {
+    const onView = ({ committed }: MembersView): void => {
       if (isDone || !committed.voters.includes(identity.nodeId)) return;
       isDone = true;
       deleteAside(config.node.dataDir).catch((error: unknown) => {
         logger.warn({ error }, 'the data of the removed member could not be deleted');
       });
     };
-    look(raft.members.view());
-    raft.members.onView(look);
+    onView(raft.members.view());
+    raft.members.onView(onView);
   }
 
   /**
    * Handles a peer's claim that this node was removed. Any process at a member's address can make
    * it, so it is trusted only after a while without leader contact, and is not persisted.
    */
-  #calledRemoved(): void {
-    const doubtMs = 2 * this.#ports.config.raft.electionTimeoutMs;
+  #onRemovalClaim(): void {
+    const waitMs = 2 * this.#deps.config.raft.electionTimeoutMs;
     const sinceMs = systemClock.monotonicMs();
-    this.#cancelDoubt ??= systemClock.after(doubtMs, () => {
-      this.#cancelDoubt = undefined;
-      if ((this.status.raft()?.leaderContactMs ?? 0) < sinceMs) this.#ports.removed();
+    this.#cancelRemovalCheck ??= systemClock.after(waitMs, () => {
+      this.#cancelRemovalCheck = undefined;
+      if ((this.status.raft()?.leaderContactMs ?? 0) < sinceMs) this.#deps.removed();
     });
   }
 
   /** Handles a removal that this node's own log has committed. */
   async #removed(): Promise<void> {
-    const { config, logger, removed } = this.#ports;
+    const { config, logger, removed } = this.#deps;
     // Without the marker, the peers notify this node again at its next start.
     await markRemoved(config.node.dataDir).catch((error: unknown) => {
       logger.warn({ error }, 'the removal could not be noted in the data directory');
@@ -305,7 +305,7 @@ class ProcessReplica implements Replica {
   }
 
   #connect({ identity, bootId }: ReplicaSelf): PeerNetwork {
-    const { config, logger, metrics } = this.#ports;
+    const { config, logger, metrics } = this.#deps;
     const { voters, version } = identity;
     const { advertisedAddress } = config.listen;
     const network = new PeerNetwork({
@@ -325,15 +325,15 @@ class ProcessReplica implements Replica {
       },
       trust: trustOf(config),
       limits: this.#dialing.limits,
-      removed: () => this.#calledRemoved(),
-      outdated: () => this.#replica?.startCheck.calledOutdated(),
+      removed: () => this.#onRemovalClaim(),
+      outdated: () => this.#replica?.startCheck.onLaterBootSeen(),
       hasRun: (id) => this.#replica?.startCheck.mayHaveRun(id) ?? true,
-      located: (members) => this.#ports.egress.followMembers(members),
+      located: (members) => this.#deps.egress.followMembers(members),
       listen: { host: config.listen.peerHost, port: config.listen.peerPort },
       clock: systemClock,
       random: systemRandom,
       logger: logger.of('peer'),
-      observer: toldPeers(peerObserver(metrics), logger.of('peer')),
+      observer: loggedObserver(peerObserver(metrics), logger.of('peer')),
       sockets: this.#dialing.sockets,
     });
     this.#network = network;
@@ -374,9 +374,9 @@ function checkPeersSetting(
       ? areTheNodesOf(config, current.voters)
       : nodesOf(config).every((id) => id <= highestId(current));
   if (!fits) {
-    const founders = identity.voters.map(({ nodeId }) => nodeId).join(', ');
+    const initialVoters = identity.voters.map(({ nodeId }) => nodeId).join(', ');
     throw new ConfigError([
-      `${config.node.dataDir} was formatted for the nodes ${founders}, but cluster.peers names ${nodesOf(config).join(', ')}; leave this setting as it was, and change the members by /v1/members`,
+      `${config.node.dataDir} was formatted for the nodes ${initialVoters}, but cluster.peers names ${nodesOf(config).join(', ')}; leave this setting as it was, and change the members by /v1/members`,
     ]);
   }
   for (const { nodeId, address } of membersOf(current)) {
@@ -389,7 +389,7 @@ function checkPeersSetting(
   }
 }
 
-function engineClock({ skipper }: Pick<ReplicaPorts, 'skipper'>): Clock {
+function engineClock({ skipper }: Pick<ProcessReplicaDeps, 'skipper'>): Clock {
   return skipper?.clock ?? systemClock;
 }
 
@@ -409,10 +409,10 @@ function participantCaller(
     credentials,
     signingKeys,
     skipper,
-  }: ReplicaPorts,
+  }: ProcessReplicaDeps,
   clusterId: () => string,
 ): ParticipantCaller {
-  const ports = {
+  const deps = {
     clock: engineClock({ skipper }),
     random: systemRandom,
     egress,
@@ -425,15 +425,15 @@ function participantCaller(
       features.flatMap(({ directory }) => directory ?? []),
     ),
     noticed: metrics.discoveryNoticed.bind(metrics),
-    answeredTwice: (target: string, gid: string | undefined) => {
+    onDuplicateResponse: (target: string, gid: string | undefined) => {
       metrics.secondResponse();
       logger.error({ target, gid }, SECOND_RESPONSE);
     },
   };
   const inflightTotalMax = callsMaxOf(config, processLimits());
   const settings = { ...participantsConfig(config, certificates), inflightTotalMax, clusterId };
-  const http = new HttpCaller(ports, settings);
-  const grpc = new GrpcCaller(ports, settings);
+  const http = new HttpCaller(deps, settings);
+  const grpc = new GrpcCaller(deps, settings);
   certificates.participants?.onReplaced(({ pem }) => grpc.replaceTls(pem));
   const caller = new ProtocolCaller({
     http,
@@ -443,8 +443,8 @@ function participantCaller(
   return credentials ? new CredentialCaller(caller, credentials, systemClock, settings) : caller;
 }
 
-function observersOf(ports: ReplicaPorts, replica: () => LocalReplica | undefined) {
-  const { logger, metrics, skipper } = ports;
+function observersOf(deps: ProcessReplicaDeps, replica: () => LocalReplica | undefined) {
+  const { logger, metrics, skipper } = deps;
   const isLeader = (): boolean => replica()?.raft.leadership().isLeader === true;
   const stuck = new StuckTransactions(systemClock, logger.of('txn'));
   const transactionLog = new TransactionLog(systemClock, logger.of('txn'), logger.levels);
@@ -456,11 +456,11 @@ function observersOf(ports: ReplicaPorts, replica: () => LocalReplica | undefine
       metricsObserver(metrics, isLeader),
       ...(skipper ? [skipper.activity] : []),
     ],
-    raftObserver: toldRaft(observer(ports), logger),
+    raftObserver: loggedRaftObserver(observer(deps), logger),
   };
 }
 
-function observer({ metrics, gate }: ReplicaPorts): RaftObserver {
+function observer({ metrics, gate }: ProcessReplicaDeps): RaftObserver {
   return {
     leaseChanged: (untilMs) => gate.leaseChanged(untilMs),
     persisted: ({ durationMs }) => metrics.logWritten(durationMs),
@@ -489,5 +489,5 @@ async function within(timeoutMs: number, work: Promise<unknown>): Promise<void> 
 }
 
 export const localReplicas: ReplicaFactory = {
-  create: (ports) => new ProcessReplica(ports),
+  create: (deps) => new ProcessReplica(deps),
 };

@@ -75,8 +75,8 @@ export async function runNode(loaded: LoadedConfig, skipsTime = false): Promise<
       isLeaving = true;
     };
     const { origins } = loaded;
-    const parts = { config, logger, fatal, removed, wasRemoved, origins, skipsTime };
-    return new Node({ ...parts, replicas: localReplicas, version: VERSION });
+    const deps = { config, logger, fatal, removed, wasRemoved, origins, skipsTime };
+    return new Node({ ...deps, replicas: localReplicas, version: VERSION });
   };
   const afterRemoval = (): void => {
     if (config.cluster.manage) {
@@ -102,8 +102,8 @@ export async function runNode(loaded: LoadedConfig, skipsTime = false): Promise<
     node.certificates.reload();
   });
   if (process.env['NOTIFY_SOCKET']) {
-    const ports = { clock: systemClock, logger, view: () => node.view, notify: systemdNotify };
-    reportToServiceManager(ports, config.raft.electionTimeoutMs);
+    const deps = { clock: systemClock, logger, view: () => node.view, notify: systemdNotify };
+    reportToServiceManager(deps, config.raft.electionTimeoutMs);
   }
   await node.start();
   return node;

@@ -15,7 +15,7 @@ export interface NodeView {
   readonly knowsLeader: boolean;
 }
 
-export interface ServicePorts {
+export interface ServiceManagerDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly view: () => NodeView;
@@ -56,30 +56,30 @@ function stateOf({ startup, checks, knowsLeader }: NodeView): {
 }
 
 /** Reports every change, for as long as the process runs. */
-export function reportToServiceManager(ports: ServicePorts, electionTimeoutMs: number): void {
-  const { clock, logger } = ports;
-  const patienceMs = 5 * electionTimeoutMs;
-  let told = { isStarted: false, status: '' };
+export function reportToServiceManager(deps: ServiceManagerDeps, electionTimeoutMs: number): void {
+  const { clock, logger } = deps;
+  const startTimeoutMs = 5 * electionTimeoutMs;
+  let reported = { isStarted: false, status: '' };
   let waitedMs = 0;
   let hasFailed = false;
   const poll = async (): Promise<void> => {
-    const state = stateOf(ports.view());
+    const state = stateOf(deps.view());
     const { status } = state;
     waitedMs = state.isStarted === 'later' ? waitedMs + STARTING_POLL_MS : 0;
-    const isStarted = told.isStarted || state.isStarted === true || waitedMs > patienceMs;
-    const hasChanged = isStarted !== told.isStarted || status !== told.status;
+    const isStarted = reported.isStarted || state.isStarted === true || waitedMs > startTimeoutMs;
+    const hasChanged = isStarted !== reported.isStarted || status !== reported.status;
     try {
       // Each report starts a process, so the brief states of a usual start are left out.
       if (hasChanged && (isStarted || status === CATCHING_UP)) {
-        await ports.notify(isStarted, status);
-        told = { isStarted, status };
+        await deps.notify(isStarted, status);
+        reported = { isStarted, status };
       }
     } catch (error) {
       if (!hasFailed) logger.error({ err: error }, 'systemd could not be notified');
       hasFailed = true;
     }
     clock.after(
-      told.isStarted || hasFailed ? STARTED_POLL_MS : STARTING_POLL_MS,
+      reported.isStarted || hasFailed ? STARTED_POLL_MS : STARTING_POLL_MS,
       () => void poll(),
     );
   };

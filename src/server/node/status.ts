@@ -17,7 +17,7 @@ import type {
 } from '../metrics/status-source.ts';
 import type { PeerNetwork } from '../peer/index.ts';
 
-interface Opened {
+interface OpenReplica {
   readonly replica: LocalReplica;
   readonly network: PeerNetwork;
   readonly electionTimeoutMs: number;
@@ -29,7 +29,7 @@ export class ReplicaStatus implements NodeStatusSource {
   readonly #caller: ParticipantCaller;
   #phase: StartupPhase = 'opening';
   #reason: string | undefined;
-  #opened: Opened | undefined;
+  #opened: OpenReplica | undefined;
   /** When the leader was lost; undefined while one is known. */
   #leaderMissingSinceMs: number | undefined;
 
@@ -70,10 +70,11 @@ export class ReplicaStatus implements NodeStatusSource {
     const raft = this.raft();
     if (this.#opened === undefined || raft?.role !== 'leader') return undefined;
     const sinceMs = this.#clock.monotonicMs() - this.#opened.electionTimeoutMs;
-    const heard = raft.peers.filter(
+    const responsive = raft.peers.filter(
       ({ state, lastContactMs = sinceMs }) => state !== 'snapshot' && lastContactMs > sinceMs,
     );
-    const works = (id: number): boolean => [raft, ...heard].some(({ nodeId }) => nodeId === id);
+    const works = (id: number): boolean =>
+      [raft, ...responsive].some(({ nodeId }) => nodeId === id);
     const { voters, outgoing } = raft.configuration;
     const halves = [voters, outgoing].filter((ids) => ids.length > 0);
     return Math.min(...halves.map((ids) => toleranceOf(ids, works)));

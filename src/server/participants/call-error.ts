@@ -7,7 +7,7 @@ import type { CallOutcome } from '../../engine/targets/index.ts';
 const PATH_LENGTH_MAX = 200;
 
 /** Descriptions of network errors, by the code in their message. */
-const NETWORK_WORDS: readonly (readonly [RegExp, string])[] = [
+const NETWORK_ERRORS: readonly (readonly [RegExp, string])[] = [
   [/ECONNREFUSED/, 'connection refused'],
   [/ENOTFOUND/, 'host name not found'],
   [/EAI_AGAIN/, 'host name not resolved for now'],
@@ -31,13 +31,13 @@ export function requestName(method: string, path: string): string {
 /**
  * `reason` is this node's description, and `cause` the text from the participant or the network.
  */
-export function unknownOutcome(reason: string, said: string, durationMs: number): UnknownOutcome {
-  const detail = said === '' ? reason : `${reason}: ${said}`;
+export function unknownOutcome(reason: string, cause: string, durationMs: number): UnknownOutcome {
+  const detail = cause === '' ? reason : `${reason}: ${cause}`;
   return { kind: 'unknown', reason, detail, durationMs };
 }
 
 /** Why a complete response decides no outcome. */
-export function unusableAnswer(status: number): string {
+export function unusableResponse(status: number): string {
   if (status === 200) return 'answered 200, but without a result of JSON-RPC';
   const redirect = status >= 300 && status < 400 && status !== 304;
   const where = redirect ? ' without saying where to go' : '';
@@ -45,7 +45,7 @@ export function unusableAnswer(status: number): string {
 }
 
 /** Why a response decides nothing under an outcome rule. `lacksField`: its status means success. */
-export function unruledAnswer(status: number, lacksField: boolean): string {
+export function unmatchedResponse(status: number, lacksField: boolean): string {
   return lacksField
     ? `sent an answer (${status}) without a value that the outcome rule lists`
     : `answered ${status}, which is no result by the outcome rule`;
@@ -56,22 +56,22 @@ export function refusalOfRepeat(status: number): string {
   return `answered ${status}, which refuses only a first attempt, and this may be a repeat (if the provider has declined it, record that with "assent txn resolve")`;
 }
 
-export function noAnswerWithin(timeoutMs: number, isConnected: boolean): string {
+export function noResponseWithin(timeoutMs: number, isConnected: boolean): string {
   return isConnected
     ? `did not answer within ${timeoutMs} ms`
     : `found no connection within ${timeoutMs} ms`;
 }
 
 /** A response began, and could not be read to its end. `status`: 0 if it had none. */
-export function unreadableAnswer(status: number): string {
+export function unreadableResponse(status: number): string {
   return status === 0
     ? 'sent an answer in a form that cannot be read'
     : `answered ${status} in a form that cannot be read`;
 }
 
 /** `text`: the error text of the network or of a library. */
-export function brokenOff(text: string, status = 0): string {
-  const words = NETWORK_WORDS.find(([pattern]) => pattern.test(text))?.[1];
+export function networkFailure(text: string, status = 0): string {
+  const words = NETWORK_ERRORS.find(([pattern]) => pattern.test(text))?.[1];
   const what = status === 0 ? 'got no answer' : `sent an answer (${status}) that is not complete`;
   return `${what}: ${words ?? 'the call broke off'}`;
 }

@@ -9,7 +9,7 @@ const TURN_MS_MAX = 2;
 export interface Worker {
   readonly target: string;
   /** Runs in the task's turn. It may then do one piece, and more if no other task waits. */
-  readonly goOn: () => void;
+  readonly proceed: () => void;
   isWaiting: boolean;
 }
 
@@ -26,7 +26,7 @@ export class FairTurns {
   }
 
   /** Call this before each piece of work. A worker that must wait is called back in its turn. */
-  mayGoOn(worker: Worker): boolean {
+  mayContinue(worker: Worker): boolean {
     if (this.#chosen === worker) {
       this.#chosen = undefined;
       return true;
@@ -68,7 +68,7 @@ export class FairTurns {
       }
       worker.isWaiting = false;
       this.#chosen = worker;
-      worker.goOn();
+      worker.proceed();
       this.#chosen = undefined;
     }
   }
@@ -108,7 +108,7 @@ export class PacedReading {
     const read = socket.read.bind(socket);
     const reader: Worker = {
       target,
-      goOn: () => {
+      proceed: () => {
         // The last read returned nothing, so the reader waits for this event.
         if (!socket.destroyed) socket.emit('readable');
       },
@@ -126,7 +126,7 @@ export class PacedReading {
         return null;
       }
       // Nearly all responses fit into the first chunk, and never wait.
-      if (bytes > 0 && !this.#turns.mayGoOn(reader)) {
+      if (bytes > 0 && !this.#turns.mayContinue(reader)) {
         return null;
       }
       const pieceBytes = bytes < HEADERS_BYTES_MAX ? FIRST_PIECES_BYTES : PIECE_BYTES;

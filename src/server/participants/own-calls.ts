@@ -21,7 +21,7 @@ export function markedForRedirect(headers: string[], url: URL): string[] {
 }
 
 /** Whether a request must be refused as a transaction's step. `target`: its path and query. */
-export function hasComeBack(headers: Readonly<Record<string, unknown>>, target: string): boolean {
+export function isCallLoop(headers: Readonly<Record<string, unknown>>, target: string): boolean {
   if (!isCallOfNode(headers)) return false;
   const [path = ''] = target.split('?', 1);
   if (!ROUTES_OF_SERVICES.test(path)) return path !== '/api/ping';

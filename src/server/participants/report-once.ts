@@ -6,7 +6,7 @@ import type { CallOutcome } from '../../engine/targets/index.ts';
 
 export type Done = (outcome: CallOutcome) => void;
 
-export class Answering {
+export class OutcomeReporter {
   readonly #clock: Clock;
   /** True while `call` runs: an outcome that is already known waits for the next turn. */
   #calling = false;
@@ -24,7 +24,7 @@ export class Answering {
     }
   }
 
-  answer(done: Done, outcome: CallOutcome): void {
+  report(done: Done, outcome: CallOutcome): void {
     if (this.#calling) {
       this.#clock.defer(() => done(outcome));
       return;

@@ -18,7 +18,7 @@ import {
 } from '../tls/index.ts';
 import type { Sign } from './grant.ts';
 
-export interface SigningParts {
+export interface SigningDeps {
   readonly path: string;
   readonly isStrict: boolean;
   readonly clock: Clock;
@@ -36,17 +36,17 @@ export class SigningKeys implements Reloadable {
   readonly certificates = [];
   problem: string | undefined;
   loadedAtMs: number;
-  readonly #parts: SigningParts;
+  readonly #deps: SigningDeps;
   readonly #file: NamedFile;
   readonly #files: SecretFiles;
   #keys: KeySet;
 
   /** @throws ConfigError */
-  constructor(parts: SigningParts) {
-    this.#parts = parts;
-    this.loadedAtMs = parts.clock.wallMs();
-    this.#file = ['participants.signingKeysFile', parts.path];
-    this.#files = new SecretFiles(parts.isStrict);
+  constructor(deps: SigningDeps) {
+    this.#deps = deps;
+    this.loadedAtMs = deps.clock.wallMs();
+    this.#file = ['participants.signingKeysFile', deps.path];
+    this.#files = new SecretFiles(deps.isStrict);
     try {
       this.#keys = keySetOf(this.#file, this.#files.text(this.#file, true));
     } catch (error) {
@@ -65,12 +65,12 @@ export class SigningKeys implements Reloadable {
     return (call) => {
       const keys = this.#keys;
       if (made?.keys !== keys) made = { keys, signer: signerOf(keys.first, issuer()) };
-      return made.signer(call, this.#parts.clock.wallMs());
+      return made.signer(call, this.#deps.clock.wallMs());
     };
   }
 
   reload(when: When): void {
-    const { logger } = this.#parts;
+    const { logger } = this.#deps;
     const files = this.#files;
     try {
       files.beginRound(when);
@@ -78,7 +78,7 @@ export class SigningKeys implements Reloadable {
       if (text === undefined) return;
       if (text !== this.#keys.text) {
         this.#keys = keySetOf(this.#file, text);
-        this.loadedAtMs = this.#parts.clock.wallMs();
+        this.loadedAtMs = this.#deps.clock.wallMs();
         logger.info(
           { type: this.use, id: this.#keys.first.kid },
           'this node uses new signing keys',

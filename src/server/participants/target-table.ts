@@ -35,12 +35,12 @@ const INFLIGHT_PER_TARGET_MIN = 2;
 /** A target that is silent for this long may be evicted. It is dtm's default call timeout. */
 const SILENT_MS = 3_000;
 /** Finding a target to evict is slow, and so is aborting its calls, which are all retried. */
-const GIVE_UP_INTERVAL_MS = 20;
+const EVICTION_INTERVAL_MS = 20;
 /** With shorter waits, slots are freed quickly enough without eviction. */
 const WAIT_MS_MAX = 500;
-const GIVEN_UP = 'silent for too long';
+const EVICTION_REASON = 'silent for too long';
 
-export interface TargetTableParts<T extends Connections> {
+export interface TargetTableDeps<T extends Connections> {
   readonly clock: Clock;
   readonly random: Random;
   readonly config: ParticipantsConfig;
@@ -50,22 +50,22 @@ export interface TargetTableParts<T extends Connections> {
 }
 
 export class TargetTable<T extends Connections, C extends QueuedCall> {
-  readonly #parts: TargetTableParts<T>;
+  readonly #deps: TargetTableDeps<T>;
   readonly #turns: FairTurns;
   readonly #targets = new Map<string, Target<T, C>>();
   #queuedCount = 0;
   #inflightCount = 0;
   #useCount = 0;
   /** Targets that wait for the global limit, in the order in which they get free slots. */
-  #waitingForRoom: Target<T, C>[] = [];
-  #cancelGivingUp: Cancel | undefined;
-  #nextGivingUpMs = 0;
+  #waitingForCapacity: Target<T, C>[] = [];
+  #cancelEviction: Cancel | undefined;
+  #nextEvictionMs = 0;
   /** No target could be evicted for a new one; eviction is not tried again before this time. */
   #fullUntilMs = 0;
 
-  constructor(parts: TargetTableParts<T>) {
-    this.#parts = parts;
-    this.#turns = new FairTurns(parts.clock);
+  constructor(deps: TargetTableDeps<T>) {
+    this.#deps = deps;
+    this.#turns = new FairTurns(deps.clock);
   }
 
   /** Finds or creates a target. Undefined: the table is full, and none can be evicted. */
@@ -73,8 +73,8 @@ export class TargetTable<T extends Connections, C extends QueuedCall> {
     const key = identity === undefined ? name : `${name} ${identity.id}`;
     let target = this.#targets.get(key);
     if (target === undefined) {
-      const { config, connect } = this.#parts;
-      if (this.#targets.size >= config.targetsMax && !this.#makeRoom()) {
+      const { config, connect } = this.#deps;
+      if (this.#targets.size >= config.targetsMax && !this.#evictOne()) {
         return undefined;
       }
       const made: Target<T, C> = new Target(name, config, connect(name, identity), () =>
@@ -91,16 +91,16 @@ export class TargetTable<T extends Connections, C extends QueuedCall> {
 
   /** Why a call would be refused at once. */
   refusal(target: Target<T, C>): NotSent | undefined {
-    const waitMs = target.circuit.waitMs(this.#parts.clock.monotonicMs());
+    const waitMs = target.circuit.waitMs(this.#deps.clock.monotonicMs());
     if (waitMs > 0) {
       return { kind: 'notSent', reason: 'circuitOpen', retryAfterMs: waitMs };
     }
-    const { config, inflightPerTargetMax } = this.#parts;
-    const hasRoom = target.inflightCount < inflightPerTargetMax && this.#hasRoomFor(target);
+    const { config, inflightPerTargetMax } = this.#deps;
+    const hasCapacity = target.inflightCount < inflightPerTargetMax && this.#hasCapacityFor(target);
     // Calls that only wait for their turn to connect do not fill the target's queue.
-    const connectingCount = hasRoom ? inflightPerTargetMax - target.inflightCount : 0;
+    const connectingCount = hasCapacity ? inflightPerTargetMax - target.inflightCount : 0;
     const full =
-      (!hasRoom || !target.mayConnect) &&
+      (!hasCapacity || !target.mayConnect) &&
       (target.queuedCount - connectingCount >= config.queuePerTargetMax ||
         this.#queuedCount >= config.queueTotalMax);
     return full ? QUEUE_FULL : undefined;
@@ -108,7 +108,7 @@ export class TargetTable<T extends Connections, C extends QueuedCall> {
 
   enqueue(target: Target<T, C>, call: C): void {
     if (target.queuedCount === 0 && target.waitsSinceMs !== undefined) {
-      target.waitsSinceMs = this.#parts.clock.monotonicMs();
+      target.waitsSinceMs = this.#deps.clock.monotonicMs();
     }
     target.enqueue(call);
     this.#queuedCount += 1;
@@ -123,7 +123,7 @@ export class TargetTable<T extends Connections, C extends QueuedCall> {
     if (target.queuedCount === 0 || target.isPumpDue) return;
     target.isPumpDue = true;
     // Not now: nothing may come between this call's check of the lease and its write.
-    this.#parts.clock.defer(() => {
+    this.#deps.clock.defer(() => {
       target.isPumpDue = false;
       this.#pump(target);
     });
@@ -134,19 +134,19 @@ export class TargetTable<T extends Connections, C extends QueuedCall> {
     target.inflightCount -= 1;
     this.#inflightCount -= 1;
     target.isBreaking = reach !== 'answered' && reach !== 'silent';
-    const nowMs = this.#parts.clock.monotonicMs();
+    const nowMs = this.#deps.clock.monotonicMs();
     target.endConnecting(call);
     switch (reach) {
       case 'answered':
-        target.heardAtMs = nowMs;
-        target.hasAnswered = true;
+        target.lastResponseAtMs = nowMs;
+        target.hasResponded = true;
         target.circuit.reached();
         break;
       case 'silent':
         target.circuit.reached();
         break;
       case 'notConnected':
-        target.circuit.failedToConnect(nowMs, call.probe, this.#parts.random.next());
+        target.circuit.failedToConnect(nowMs, call.probe, this.#deps.random.next());
         break;
       case 'nothing':
         if (call.probe) {
@@ -155,7 +155,7 @@ export class TargetTable<T extends Connections, C extends QueuedCall> {
         break;
     }
     call.probe = false;
-    if (this.#waitingForRoom.length > 0) {
+    if (this.#waitingForCapacity.length > 0) {
       this.#pumpWaiting();
     }
     if (target.queuedCount > 0) {
@@ -193,8 +193,8 @@ export class TargetTable<T extends Connections, C extends QueuedCall> {
   async close(): Promise<void> {
     const targets = [...this.#targets.values()];
     this.#targets.clear();
-    this.#waitingForRoom = [];
-    this.#cancelGivingUp?.();
+    this.#waitingForCapacity = [];
+    this.#cancelEviction?.();
     for (const target of targets) {
       this.#emptyQueue(target, { kind: 'notSent', reason: 'stopped' });
     }
@@ -205,25 +205,25 @@ export class TargetTable<T extends Connections, C extends QueuedCall> {
    * Evicts the least recently used idle target. If most are busy and have never responded, one of
    * those goes instead, or they would push out the healthy services.
    */
-  #makeRoom(): boolean {
-    const nowMs = this.#parts.clock.monotonicMs();
+  #evictOne(): boolean {
+    const nowMs = this.#deps.clock.monotonicMs();
     if (nowMs < this.#fullUntilMs) {
       return false;
     }
     let idle: Target<T, C> | undefined;
-    let unheardCount = 0;
+    let unresponsiveCount = 0;
     for (const target of this.#targets.values()) {
       if (!target.isIdle) {
-        if (!target.hasAnswered) unheardCount += 1;
-      } else if (idle === undefined || isForgottenBefore(target, idle)) {
+        if (!target.hasResponded) unresponsiveCount += 1;
+      } else if (idle === undefined || isIdleEvictedBefore(target, idle)) {
         idle = target;
       }
     }
-    const mayForget = idle?.hasAnswered === false || unheardCount <= this.#targets.size / 2;
+    const mayForget = idle?.hasResponded === false || unresponsiveCount <= this.#targets.size / 2;
     if (idle === undefined || !mayForget) {
-      const hasRoom = this.#giveUpSilent(1);
-      if (!hasRoom) this.#fullUntilMs = nowMs + GIVE_UP_INTERVAL_MS;
-      return hasRoom;
+      const hasCapacity = this.#evictSilent(1);
+      if (!hasCapacity) this.#fullUntilMs = nowMs + EVICTION_INTERVAL_MS;
+      return hasCapacity;
     }
     this.#targets.delete(idle.key);
     // Nothing is in flight there, so this need not be awaited.
@@ -232,66 +232,66 @@ export class TargetTable<T extends Connections, C extends QueuedCall> {
   }
 
   /** Evicts one long-silent target with this many calls in flight. False: there is none. */
-  #giveUpSilent(inflightMin: number): boolean {
-    const nowMs = this.#parts.clock.monotonicMs();
-    if (nowMs < this.#nextGivingUpMs) {
+  #evictSilent(inflightMin: number): boolean {
+    const nowMs = this.#deps.clock.monotonicMs();
+    if (nowMs < this.#nextEvictionMs) {
       return false;
     }
-    this.#nextGivingUpMs = nowMs + GIVE_UP_INTERVAL_MS;
+    this.#nextEvictionMs = nowMs + EVICTION_INTERVAL_MS;
     const untilMs = nowMs - SILENT_MS;
     let silent: Target<T, C> | undefined;
     for (const target of this.#targets.values()) {
-      const isSilent = target.inflightCount >= inflightMin && target.heardAtMs <= untilMs;
-      if (isSilent && (silent === undefined || isGivenUpBefore(target, silent))) {
+      const isSilent = target.inflightCount >= inflightMin && target.lastResponseAtMs <= untilMs;
+      if (isSilent && (silent === undefined || isSilentEvictedBefore(target, silent))) {
         silent = target;
       }
     }
     if (silent === undefined) {
       return false;
     }
-    const givenUp = silent;
-    this.#targets.delete(givenUp.key);
+    const evicted = silent;
+    this.#targets.delete(evicted.key);
     // A completion callback may start the next call, which must not re-enter this code.
-    this.#parts.clock.defer(() => {
-      this.#emptyQueue(givenUp, QUEUE_FULL);
-      void givenUp.connections.close(GIVEN_UP);
+    this.#deps.clock.defer(() => {
+      this.#emptyQueue(evicted, QUEUE_FULL);
+      void evicted.connections.close(EVICTION_REASON);
     });
     return true;
   }
 
-  #hasRoomFor(target: Target<T, C>): boolean {
+  #hasCapacityFor(target: Target<T, C>): boolean {
     return (
       target.inflightCount < INFLIGHT_PER_TARGET_MIN ||
-      this.#inflightCount < this.#parts.config.inflightTotalMax
+      this.#inflightCount < this.#deps.config.inflightTotalMax
     );
   }
 
-  #waitForRoom(target: Target<T, C>): void {
+  #waitForCapacity(target: Target<T, C>): void {
     if (target.waitsSinceMs === undefined) {
-      target.waitsSinceMs = this.#parts.clock.monotonicMs();
-      this.#waitingForRoom.push(target);
+      target.waitsSinceMs = this.#deps.clock.monotonicMs();
+      this.#waitingForCapacity.push(target);
     }
-    this.#giveUpWhileFull();
+    this.#evictWhileFull();
   }
 
-  #giveUpWhileFull(): void {
-    const { clock } = this.#parts;
-    this.#cancelGivingUp ??= clock.after(GIVE_UP_INTERVAL_MS, () => {
+  #evictWhileFull(): void {
+    const { clock } = this.#deps;
+    this.#cancelEviction ??= clock.after(EVICTION_INTERVAL_MS, () => {
       // After a stall, responses may be waiting. They are read before this runs.
       clock.defer(() => {
-        this.#cancelGivingUp = undefined;
+        this.#cancelEviction = undefined;
         this.#pumpWaiting();
-        if (this.#waitingForRoom.length === 0) return;
-        if (this.#isAnyStarved()) this.#giveUpSilent(INFLIGHT_PER_TARGET_MIN + 1);
-        this.#giveUpWhileFull();
+        if (this.#waitingForCapacity.length === 0) return;
+        if (this.#isAnyStarved()) this.#evictSilent(INFLIGHT_PER_TARGET_MIN + 1);
+        this.#evictWhileFull();
       });
     });
   }
 
   /** Whether a target has waited too long with only its guaranteed calls in flight. */
   #isAnyStarved(): boolean {
-    const sinceMs = this.#parts.clock.monotonicMs() - WAIT_MS_MAX;
-    return this.#waitingForRoom.some(
+    const sinceMs = this.#deps.clock.monotonicMs() - WAIT_MS_MAX;
+    return this.#waitingForCapacity.some(
       ({ waitsSinceMs, inflightCount, queuedCount }) =>
         queuedCount > 0 &&
         waitsSinceMs !== undefined &&
@@ -302,35 +302,35 @@ export class TargetTable<T extends Connections, C extends QueuedCall> {
 
   /** Round-robin: a target that still has calls goes to the end. */
   #pumpWaiting(): void {
-    const { inflightTotalMax } = this.#parts.config;
+    const { inflightTotalMax } = this.#deps.config;
     for (;;) {
-      const [target] = this.#waitingForRoom;
+      const [target] = this.#waitingForCapacity;
       const isWaiting = target !== undefined && target.queuedCount > 0;
       if (target === undefined || (isWaiting && this.#inflightCount >= inflightTotalMax)) {
         return;
       }
-      this.#waitingForRoom.shift();
+      this.#waitingForCapacity.shift();
       target.waitsSinceMs = undefined;
       this.#pump(target);
     }
   }
 
   #pump(target: Target<T, C>): void {
-    while (target.queuedCount > 0 && target.inflightCount < this.#parts.inflightPerTargetMax) {
-      const waitMs = target.circuit.waitMs(this.#parts.clock.monotonicMs());
+    while (target.queuedCount > 0 && target.inflightCount < this.#deps.inflightPerTargetMax) {
+      const waitMs = target.circuit.waitMs(this.#deps.clock.monotonicMs());
       if (waitMs > 0) {
         this.#emptyQueue(target, { kind: 'notSent', reason: 'circuitOpen', retryAfterMs: waitMs });
         return;
       }
-      if (!this.#hasRoomFor(target)) {
-        this.#waitForRoom(target);
+      if (!this.#hasCapacityFor(target)) {
+        this.#waitForCapacity(target);
         return;
       }
       if (!target.mayConnect) {
         return;
       }
       // A broken connection costs many times as much CPU as a response.
-      if (target.isBreaking && !this.#turns.mayGoOn(target.sender)) {
+      if (target.isBreaking && !this.#turns.mayContinue(target.sender)) {
         return;
       }
       const call = target.dequeue();
@@ -344,7 +344,7 @@ export class TargetTable<T extends Connections, C extends QueuedCall> {
       if (call.mayWrite()) {
         call.probe = target.circuit.sending();
         if (target.inflightCount === 0) {
-          target.heardAtMs = this.#parts.clock.monotonicMs();
+          target.lastResponseAtMs = this.#deps.clock.monotonicMs();
         }
         target.inflightCount += 1;
         this.#inflightCount += 1;
@@ -365,19 +365,21 @@ export class TargetTable<T extends Connections, C extends QueuedCall> {
 }
 
 /** Of two idle targets, one that never responded goes first, then the least recently used. */
-function isForgottenBefore(
+function isIdleEvictedBefore(
   one: Target<Connections, QueuedCall>,
   other: Target<Connections, QueuedCall>,
 ): boolean {
-  return one.hasAnswered === other.hasAnswered ? one.lastUse < other.lastUse : !one.hasAnswered;
+  return one.hasResponded === other.hasResponded ? one.lastUse < other.lastUse : !one.hasResponded;
 }
 
 /** Of two silent targets, one that never responded goes first, then the longer silent. */
-function isGivenUpBefore(
+function isSilentEvictedBefore(
   one: Target<Connections, QueuedCall>,
   other: Target<Connections, QueuedCall>,
 ): boolean {
-  return one.hasAnswered === other.hasAnswered ? one.heardAtMs < other.heardAtMs : !one.hasAnswered;
+  return one.hasResponded === other.hasResponded
+    ? one.lastResponseAtMs < other.lastResponseAtMs
+    : !one.hasResponded;
 }
 
 export const QUEUE_FULL: NotSent = { kind: 'notSent', reason: 'queueFull' };

@@ -53,8 +53,8 @@ export class Target<T extends Connections, C extends QueuedCall> {
   /** A logical timestamp for LRU eviction. */
   lastUse = 0;
   /** When the target last responded, or when its first call after being idle was sent. */
-  heardAtMs = 0;
-  hasAnswered = false;
+  lastResponseAtMs = 0;
+  hasResponded = false;
   /** Since when the next call has waited for the global limit of calls in flight. */
   waitsSinceMs: number | undefined;
   /** The queue is processed again in the next event loop iteration. */
@@ -67,7 +67,7 @@ export class Target<T extends Connections, C extends QueuedCall> {
     this.key = name;
     this.circuit = new Circuit(limits);
     this.connections = connections;
-    this.sender = { target: name, goOn: send, isWaiting: false };
+    this.sender = { target: name, proceed: send, isWaiting: false };
   }
 
   get queuedCount(): number {

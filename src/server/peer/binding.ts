@@ -10,11 +10,11 @@ import { type PeerCertificate, TLSSocket } from 'node:tls';
 import type { NodeId } from '../../raft/index.ts';
 import { plainHost } from '../config/egress-hosts.ts';
 
-type Shown = Partial<Pick<PeerCertificate, 'subject' | 'subjectaltname'>>;
+type CertificateNames = Partial<Pick<PeerCertificate, 'subject' | 'subjectaltname'>>;
 
 const SCHEME = 'URI:assent://';
 
-function holderOf({ subject, subjectaltname }: Shown): string {
+function holderOf({ subject, subjectaltname }: CertificateNames): string {
   return JSON.stringify([subject, subjectaltname]);
 }
 
@@ -30,11 +30,11 @@ export class Bindings {
   }
 
   /** Why the other end cannot be this node, or undefined. `hosts`: its known addresses. */
-  objectionTo(socket: Socket, nodeId: NodeId, hosts: readonly string[]): string | undefined {
+  denialOf(socket: Socket, nodeId: NodeId, hosts: readonly string[]): string | undefined {
     if (!(socket instanceof TLSSocket)) return undefined;
-    const shown = (socket.getPeerCertificate() as Shown | null) ?? {};
+    const presented = (socket.getPeerCertificate() as CertificateNames | null) ?? {};
     // Node escapes a comma within a name, so no name can pose as two.
-    const names = (shown.subjectaltname ?? '').split(', ');
+    const names = (presented.subjectaltname ?? '').split(', ');
     const claims = names.filter((name) => name.startsWith(SCHEME));
     const hostsIn = (pattern: RegExp): readonly string[] =>
       names.flatMap((name) => pattern.exec(name)?.[1] ?? []).map(plainHost);
@@ -48,12 +48,12 @@ export class Bindings {
         return undefined;
       return `a certificate for ${claims.join(', ').slice(0, 200)} cannot speak for node ${nodeId}`;
     }
-    if (!this.#isRequired) return this.#objectionToUnbound(socket, holderOf(shown), nodeId);
+    if (!this.#isRequired) return this.#denialOfUnbound(socket, holderOf(presented), nodeId);
     if (isAt(hostsIn(/^(?:DNS|IP Address):(.+)$/))) return undefined;
     return `the certificate names neither node ${nodeId} nor its host, and peerTls.requireBinding is set`;
   }
 
-  #objectionToUnbound(socket: TLSSocket, holder: string, nodeId: NodeId): string | undefined {
+  #denialOfUnbound(socket: TLSSocket, holder: string, nodeId: NodeId): string | undefined {
     const firsts = this.#firstHolders;
     if (!firsts.has(this.#ownId)) firsts.set(this.#ownId, holderOf(socket.getCertificate() ?? {}));
     const first = firsts.get(nodeId) ?? holder;

@@ -5,15 +5,15 @@
 
 import type { Buffer } from 'node:buffer';
 import { connect, createServer, type Server, type Socket } from 'node:net';
-import { isToItself } from '../../base/ip.ts';
+import { isSelfConnect } from '../../base/ip.ts';
 import type { Cancel, Clock } from '../../base/ports.ts';
 import { cachedLookup } from '../network/cached-lookup.ts';
 import { NameLookups } from '../network/name-lookups.ts';
 import { PeerError, systemCode } from './errors.ts';
 import { FRAME, FrameParser } from './frames.ts';
-import { decodeRefusal, type Judged, type Refusal, type SelfIdentity } from './handshake.ts';
+import { decodeRefusal, type Refusal, type SelfIdentity, type Validated } from './handshake.ts';
 import type { PeerLimits } from './limits.ts';
-import { Introduction, type Secrets } from './sealing.ts';
+import { DialerHandshake, type Secrets } from './sealing.ts';
 
 export type DialFailure =
   /** No process listens there. */
@@ -26,7 +26,7 @@ export interface DialTarget {
   readonly port: number;
   readonly hello: () => Buffer;
   readonly secrets: () => Secrets;
-  readonly judge: (welcome: Buffer, socket: Socket) => Judged<SelfIdentity>;
+  readonly validate: (welcome: Buffer, socket: Socket) => Validated<SelfIdentity>;
 }
 
 export interface DialDeps {
@@ -52,7 +52,7 @@ class Attempt {
   readonly #target: DialTarget;
   readonly #handlers: DialHandlers;
   readonly #parser: FrameParser;
-  readonly #introduction = new Introduction();
+  readonly #handshake = new DialerHandshake();
   #socket: Socket;
   #cancelTimer: Cancel;
   #isSecuring = false;
@@ -93,7 +93,7 @@ class Attempt {
   #connected(): void {
     if (this.#hasEnded) return;
     const { clock, limits, sockets } = this.#deps;
-    if (isToItself(this.#socket)) {
+    if (isSelfConnect(this.#socket)) {
       this.#socket.resetAndDestroy();
       this.#fail({ kind: 'refused' });
       return;
@@ -104,19 +104,19 @@ class Attempt {
       this.#fail({ kind: 'unreachable', reason });
     });
     if (sockets.secure === undefined) {
-      this.#greet();
+      this.#sendHello();
       return;
     }
     this.#isSecuring = true;
     const secured = (message: string | undefined): void => {
       this.#isSecuring = false;
-      if (message === undefined) this.#greet();
+      if (message === undefined) this.#sendHello();
       else this.#fail({ kind: 'handshake', refusal: { code: 'tls', message } });
     };
     this.#socket = this.#watched(sockets.secure(this.#socket, secured));
   }
 
-  #greet(): void {
+  #sendHello(): void {
     this.#socket.on('data', (chunk: Buffer) => {
       try {
         this.#parser.push(chunk);
@@ -126,26 +126,26 @@ class Attempt {
       }
     });
     const { hello, secrets } = this.#target;
-    this.#socket.write(this.#introduction.opening(secrets().allowsUnsealed ? hello() : undefined));
+    this.#socket.write(this.#handshake.opening(secrets().allowsUnsealed ? hello() : undefined));
   }
 
   #received(type: number, payload: Buffer): void {
     const { keys, allowsUnsealed } = this.#target.secrets();
     if (type === FRAME.challenge) {
-      this.#socket.write(this.#introduction.respond(payload, keys, this.#target.hello()));
+      this.#socket.write(this.#handshake.respond(payload, keys, this.#target.hello()));
     } else if (type === FRAME.sealed) {
-      const answer = this.#introduction.open(payload);
+      const response = this.#handshake.open(payload);
       this.#parser.expectChecksums();
-      this.#answered(answer.type, answer.payload);
+      this.#onResponse(response.type, response.payload);
     } else if (allowsUnsealed) {
-      this.#answered(type, payload);
+      this.#onResponse(type, payload);
     } else {
-      const said = type === FRAME.refuse ? decodeRefusal(payload) : undefined;
-      this.#fail({ kind: 'handshake', refusal: unproven(said) });
+      const refusal = type === FRAME.refuse ? decodeRefusal(payload) : undefined;
+      this.#fail({ kind: 'handshake', refusal: unproven(refusal) });
     }
   }
 
-  #answered(type: number, payload: Buffer): void {
+  #onResponse(type: number, payload: Buffer): void {
     if (type === FRAME.refuse) {
       this.#fail({ kind: 'handshake', refusal: decodeRefusal(payload) });
       return;
@@ -154,9 +154,9 @@ class Attempt {
       this.#unreachable(`frame ${type} instead of a welcome`);
       return;
     }
-    const judged = this.#target.judge(payload, this.#socket);
-    if (!judged.ok) this.#fail({ kind: 'handshake', refusal: judged.refusal });
-    else if (this.#end()) this.#handlers.opened(this.#socket, this.#parser, judged.value);
+    const validated = this.#target.validate(payload, this.#socket);
+    if (!validated.ok) this.#fail({ kind: 'handshake', refusal: validated.refusal });
+    else if (this.#end()) this.#handlers.opened(this.#socket, this.#parser, validated.value);
   }
 
   #unreachable(reason: string): void {
@@ -178,11 +178,12 @@ class Attempt {
 }
 
 /** This is unauthenticated, so it may be shown to an operator but must not be acted on. */
-function unproven(said: Refusal | undefined): Refusal {
+function unproven(refusal: Refusal | undefined): Refusal {
   const tooOld = 'the node at this address proves no secret; upgrade it first';
-  if (said?.code === 'waiting' && said.newcomer !== undefined)
+  if (refusal?.code === 'waiting' && refusal.newcomer !== undefined)
     return { code: 'waiting', message: tooOld };
-  if (said !== undefined && ['tls', 'foreignCluster', 'waiting'].includes(said.code)) return said;
+  if (refusal !== undefined && ['tls', 'foreignCluster', 'waiting'].includes(refusal.code))
+    return refusal;
   return { code: 'unknownVersion', message: tooOld };
 }
 

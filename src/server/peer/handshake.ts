@@ -37,13 +37,13 @@ export interface SelfIdentity {
 }
 
 /** The cluster's initial configuration. A node needs it to read the log from its first entry. */
-export interface Founding {
+export interface InitialConfig {
   readonly voters: readonly Member[];
   readonly version?: number;
 }
 
 /** How an empty node that waits to join identifies itself. */
-export interface Newcomer {
+export interface JoiningNode {
   readonly birthId: string;
   readonly clusterVersionMax: number;
   /** The node's `cluster.expect`. */
@@ -61,7 +61,7 @@ export interface Hello extends SelfIdentity {
   /** The recipient's birth id, or empty if the sender does not know it. */
   readonly toBirthId: string;
   /** The initial configuration, sent to admit a joining node. */
-  readonly founding?: Founding | undefined;
+  readonly founding?: InitialConfig | undefined;
 }
 
 export const REFUSAL_CODES = [
@@ -84,10 +84,10 @@ export interface Refusal {
   readonly code: RefusalCode;
   readonly message: string;
   /** The joining node, if the code is `waiting`. */
-  readonly newcomer?: Newcomer | undefined;
+  readonly newcomer?: JoiningNode | undefined;
 }
 
-export type Judged<T> =
+export type Validated<T> =
   | { readonly ok: true; readonly value: T }
   | { readonly ok: false; readonly refusal: Refusal };
 
@@ -140,11 +140,11 @@ export function decodeRefusal(payload: Buffer): Refusal {
   return {
     code: code ?? 'malformed',
     message: typeof message === 'string' ? message : 'refused without a reason',
-    newcomer: code === 'waiting' ? readNewcomer(content?.['newcomer']) : undefined,
+    newcomer: code === 'waiting' ? readJoiningNode(content?.['newcomer']) : undefined,
   };
 }
 
-function readNewcomer(value: unknown): Newcomer | undefined {
+function readJoiningNode(value: unknown): JoiningNode | undefined {
   const { birthId, clusterVersionMax, expect, address, formerClusterId } = (value ?? {}) as Fields;
   if (!isId(birthId) || !isCount(clusterVersionMax) || typeof expect !== 'number') return undefined;
   const isAddress = typeof address === 'string' && parseAddress(address) !== undefined;
@@ -157,7 +157,7 @@ function readNewcomer(value: unknown): Newcomer | undefined {
   };
 }
 
-function readFounding(value: unknown): Founding | undefined {
+function readInitialConfig(value: unknown): InitialConfig | undefined {
   const { voters: named, version = 1 } = (value ?? {}) as Fields;
   if (!Array.isArray(named) || named.length === 0) return undefined;
   if (!isCount(version) || version > CLUSTER_VERSION_MAX) return undefined;
@@ -185,7 +185,7 @@ function isId(value: unknown): value is string {
   return typeof value === 'string' && /^[\w-]{1,64}$/.test(value);
 }
 
-export function readHello(payload: Buffer): Judged<Hello> {
+export function readHello(payload: Buffer): Validated<Hello> {
   const content = readIdentified(payload);
   if (!content.ok) return content;
   const sender = readIdentity(content.value);
@@ -200,16 +200,16 @@ export function readHello(payload: Buffer): Judged<Hello> {
   ) {
     return refuse('malformed', 'the hello lacks a field');
   }
-  const founding = isCount(toNodeId) ? readFounding(content.value['founding']) : undefined;
+  const founding = isCount(toNodeId) ? readInitialConfig(content.value['founding']) : undefined;
   return { ok: true, value: { ...sender, lane, toNodeId, toBirthId, founding } };
 }
 
 /** The accepting side's validation of a hello. */
-export function judgeHello(
+export function validateHello(
   sender: Hello,
   self: SelfIdentity,
   known: KnownPeer | undefined,
-): Judged<Hello> {
+): Validated<Hello> {
   const { toNodeId, toBirthId } = sender;
   if (sender.clusterId === self.clusterId && toNodeId !== self.nodeId) {
     return refuse('wrongNode', `this is node ${self.nodeId}, not node ${toNodeId}`);
@@ -220,16 +220,16 @@ export function judgeHello(
       `node ${self.nodeId} was reformatted since it was admitted, or with other --voters than this one`,
     );
   }
-  const refusal = judgeSender(sender, self, known);
+  const refusal = validateSender(sender, self, known);
   return refusal === undefined ? { ok: true, value: sender } : { ok: false, refusal };
 }
 
 /** The connecting side's validation of a welcome. */
-export function judgeWelcome(
+export function validateWelcome(
   payload: Buffer,
   self: SelfIdentity,
   peer: KnownPeer,
-): Judged<SelfIdentity> {
+): Validated<SelfIdentity> {
   const content = readIdentified(payload);
   if (!content.ok) return content;
   const sender = readIdentity(content.value);
@@ -237,11 +237,11 @@ export function judgeWelcome(
   if (sender.clusterId === self.clusterId && sender.nodeId !== peer.nodeId) {
     return refuse('wrongNode', `node ${sender.nodeId} answers at the address of ${peer.nodeId}`);
   }
-  const refusal = judgeSender(sender, self, peer);
+  const refusal = validateSender(sender, self, peer);
   return refusal === undefined ? { ok: true, value: sender } : { ok: false, refusal };
 }
 
-function judgeSender(
+function validateSender(
   sender: SelfIdentity,
   self: SelfIdentity,
   known: KnownPeer | undefined,
@@ -273,7 +273,7 @@ function judgeSender(
 /**
  * Either side may find a boot id outdated. The message, the same in all versions, names the node.
  */
-export function callsUsOutdated({ code, message }: Refusal, peer: NodeId): boolean {
+export function reportsNewerOwnBoot({ code, message }: Refusal, peer: NodeId): boolean {
   return code === 'olderBoot' && !message.includes(` of node ${peer} `);
 }
 
@@ -283,7 +283,7 @@ function refuse(code: RefusalCode, message: string): { ok: false; refusal: Refus
 
 type Fields = Readonly<Record<string, unknown>>;
 
-function readIdentified(payload: Buffer): Judged<Fields> {
+function readIdentified(payload: Buffer): Validated<Fields> {
   if (payload.length < PREFIX_BYTES || payload.readUInt32BE(0) !== MAGIC) {
     return refuse('badMagic', 'this is not an Assent peer');
   }

@@ -12,10 +12,10 @@ import { CodecError, decodeMessage, type Message, type NodeId } from '../../raft
 import { PeerError } from './errors.ts';
 import { ForwardServer } from './forwarding.ts';
 import { FRAME, type FrameHandler, FrameParser } from './frames.ts';
-import { encodeRefusal, type Hello, type Judged, type Refusal } from './handshake.ts';
+import { encodeRefusal, type Hello, type Refusal, type Validated } from './handshake.ts';
 import type { PeerLimits } from './limits.ts';
 import { Link } from './link.ts';
-import { Reception, type Secrets } from './sealing.ts';
+import { ListenerHandshake, type Secrets } from './sealing.ts';
 import { SnapshotReceiver, type TakeSnapshot } from './snapshot-receiver.ts';
 
 export interface InboundDeps {
@@ -23,7 +23,7 @@ export interface InboundDeps {
   readonly limits: PeerLimits;
   readonly selfNodeId: NodeId;
   readonly secrets: () => Secrets;
-  readonly judge: (hello: Buffer) => Judged<Hello>;
+  readonly validate: (hello: Buffer) => Validated<Hello>;
   readonly refused: (refusal: Refusal) => void;
   readonly welcome: () => Buffer;
   readonly accepted: (connection: InboundConnection, hello: Hello) => void;
@@ -40,7 +40,7 @@ export interface InboundDeps {
  */
 const KEEPALIVE_SHARES = { control: 1, append: 0.83, forward: 0.71, snapshot: 1 } as const;
 
-const STRANGERS = {
+const AUTH_REFUSALS = {
   wrongSecret: {
     code: 'foreignCluster',
     message:
@@ -57,8 +57,8 @@ export class InboundConnection {
   readonly #socket: Socket;
   readonly #deps: InboundDeps;
   readonly #parser: FrameParser;
-  readonly #reception = new Reception();
-  readonly #cancelGreeting: Cancel;
+  readonly #handshake = new ListenerHandshake();
+  readonly #cancelHandshakeTimeout: Cancel;
   #hello: Hello | undefined;
   #link: Link | undefined;
   #receiver: SnapshotReceiver | undefined;
@@ -68,9 +68,9 @@ export class InboundConnection {
     this.#socket = socket;
     this.#deps = deps;
     this.#parser = new FrameParser(deps.limits.helloBytesMax, (type, payload) =>
-      this.#greeted(type, payload),
+      this.#onHello(type, payload),
     );
-    this.#cancelGreeting = deps.clock.after(deps.limits.handshakeMsMax, () => this.close());
+    this.#cancelHandshakeTimeout = deps.clock.after(deps.limits.handshakeMsMax, () => this.close());
     socket.on('data', (chunk: Buffer) => {
       try {
         this.#parser.push(chunk);
@@ -108,31 +108,31 @@ export class InboundConnection {
     else this.#link.finish();
   }
 
-  #greeted(type: number, payload: Buffer): void {
-    const reception = this.#reception;
-    const received = reception.receive(type, payload, this.#deps.secrets());
+  #onHello(type: number, payload: Buffer): void {
+    const handshake = this.#handshake;
+    const received = handshake.receive(type, payload, this.#deps.secrets());
     if (received.kind === 'challenge') {
       this.#socket.write(received.frame);
       return;
     }
-    const judged: Judged<Hello> =
+    const validated: Validated<Hello> =
       received.kind === 'hello'
-        ? this.#deps.judge(received.payload)
-        : { ok: false, refusal: STRANGERS[received.kind] };
-    if (!judged.ok) {
-      this.#deps.refused(judged.refusal);
+        ? this.#deps.validate(received.payload)
+        : { ok: false, refusal: AUTH_REFUSALS[received.kind] };
+    if (!validated.ok) {
+      this.#deps.refused(validated.refusal);
       this.#parser.close();
       // The reason is flushed before the socket closes. The handshake timeout bounds the wait.
-      this.#socket.end(reception.answer(FRAME.refuse, encodeRefusal(judged.refusal)));
+      this.#socket.end(handshake.response(FRAME.refuse, encodeRefusal(validated.refusal)));
       return;
     }
-    this.#hello = judged.value;
-    this.#cancelGreeting();
+    this.#hello = validated.value;
+    this.#cancelHandshakeTimeout();
     this.#socket.removeAllListeners('data');
-    this.#socket.write(reception.answer(FRAME.welcome, this.#deps.welcome()));
-    if (reception.isSealed) this.#parser.expectChecksums();
-    this.#open(judged.value);
-    this.#deps.accepted(this, judged.value);
+    this.#socket.write(handshake.response(FRAME.welcome, this.#deps.welcome()));
+    if (handshake.isSealed) this.#parser.expectChecksums();
+    this.#open(validated.value);
+    this.#deps.accepted(this, validated.value);
   }
 
   #open(hello: Hello): void {
@@ -197,7 +197,7 @@ export class InboundConnection {
   #end(error: PeerError | undefined): void {
     if (this.#ended) return;
     this.#ended = true;
-    this.#cancelGreeting();
+    this.#cancelHandshakeTimeout();
     this.#parser.close();
     if (this.#link === undefined) this.#socket.destroy();
     this.#receiver?.disconnected();

@@ -10,7 +10,7 @@ export interface PeerLimits {
   /** Largest frame before the handshake is complete. */
   readonly helloBytesMax: number;
   /** Connections whose handshake is not complete. */
-  readonly strangersMax: number;
+  readonly unauthenticatedMax: number;
   /** Bytes that wait to be written, per peer and lane; one frame is always allowed. */
   readonly controlQueueBytesMax: number;
   readonly appendQueueBytesMax: number;
@@ -35,7 +35,7 @@ export interface PeerLimits {
   /**
    * How long a removed node stays connected, to learn of its removal and serve its last clients.
    */
-  readonly farewellMs: number;
+  readonly removedPeerGraceMs: number;
   readonly closeMsMax: number;
 }
 
@@ -44,7 +44,7 @@ const MIB = 1024 * 1024;
 export const DEFAULT_PEER_LIMITS: PeerLimits = {
   frameBytesMax: 520 * MIB,
   helloBytesMax: 8192,
-  strangersMax: 64,
+  unauthenticatedMax: 64,
   controlQueueBytesMax: MIB,
   appendQueueBytesMax: 32 * MIB,
   forwardQueueBytesMax: 32 * MIB,
@@ -58,7 +58,7 @@ export const DEFAULT_PEER_LIMITS: PeerLimits = {
   snapshotStallMs: 30_000,
   snapshotBufferBytesMax: 4 * MIB,
   reportMs: 50,
-  farewellMs: 15_000,
+  removedPeerGraceMs: 15_000,
   closeMsMax: 500,
 };
 
@@ -73,6 +73,6 @@ export function peerLimitsFor(electionTimeoutMs: number): PeerLimits {
     handshakeMsMax: atLeast('handshakeMsMax', 5),
     idleMsMax: atLeast('idleMsMax', 2),
     // Longer than the ten election timeouts for which the leader sends a removed node the log.
-    farewellMs: 15 * electionTimeoutMs,
+    removedPeerGraceMs: 15 * electionTimeoutMs,
   };
 }

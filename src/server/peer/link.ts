@@ -29,7 +29,7 @@ export class Link {
   readonly #parser: FrameParser;
   readonly #deps: LinkDeps;
   readonly #queue: WriteQueue;
-  #lastHeardMs: number;
+  #lastReceivedMs: number;
   #cancelWatch: Cancel;
   #closed = false;
   #wasEndedByPeer = false;
@@ -39,7 +39,7 @@ export class Link {
     this.#parser = parser;
     this.#deps = deps;
     this.#queue = new WriteQueue(socket, deps.clock, deps.queueBytesMax);
-    this.#lastHeardMs = deps.clock.monotonicMs();
+    this.#lastReceivedMs = deps.clock.monotonicMs();
     this.#cancelWatch = this.#watchLater();
     parser.handOver(deps.limits.frameBytesMax, (type, payload) => this.#frame(type, payload));
     socket.on('data', (chunk: Buffer) => this.#data(chunk));
@@ -83,7 +83,7 @@ export class Link {
   resume(): void {
     if (this.#closed) return;
     // Silence caused by this side's pause does not count against the peer.
-    this.#lastHeardMs = this.#deps.clock.monotonicMs();
+    this.#lastReceivedMs = this.#deps.clock.monotonicMs();
     this.#socket.resume();
   }
 
@@ -111,7 +111,7 @@ export class Link {
 
   #data(chunk: Buffer): void {
     if (this.#closed) return;
-    this.#lastHeardMs = this.#deps.clock.monotonicMs();
+    this.#lastReceivedMs = this.#deps.clock.monotonicMs();
     this.#guarded(() => this.#parser.push(chunk));
   }
 
@@ -149,7 +149,9 @@ export class Link {
 
   #isSilent(): boolean {
     const { clock, limits } = this.#deps;
-    return !this.#socket.isPaused() && clock.monotonicMs() - this.#lastHeardMs >= limits.idleMsMax;
+    return (
+      !this.#socket.isPaused() && clock.monotonicMs() - this.#lastReceivedMs >= limits.idleMsMax
+    );
   }
 
   #end(error: PeerError | undefined, options: { readonly keepSocket?: boolean } = {}): void {

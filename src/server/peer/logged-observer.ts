@@ -3,7 +3,7 @@
 import type { Logger } from '../../base/ports.ts';
 import type { PeerObserver } from './peer.ts';
 
-export function toldPeers(inner: PeerObserver, logger: Required<Logger>): PeerObserver {
+export function loggedObserver(inner: PeerObserver, logger: Required<Logger>): PeerObserver {
   return {
     ...inner,
     connected: (peer, lane) => {

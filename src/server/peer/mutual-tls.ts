@@ -11,9 +11,9 @@ import {
   Handshakes,
   optionsOf,
   type PortTls,
+  peerCertificateOf,
   REJECTIONS,
   rejectionOf,
-  shownBy,
 } from '../tls/index.ts';
 import { plainTcp, type Secure, type SocketFactory } from './dialer.ts';
 import { FRAME, makeFrame } from './frames.ts';
@@ -39,7 +39,7 @@ export function mutualTls(
       const handshakes = new Handshakes(tls, {
         protocol: PROTOCOL,
         timeoutMs: limits.handshakeMsMax,
-        pendingMax: limits.strangersMax,
+        pendingMax: limits.unauthenticatedMax,
         plain: stage === 'require' ? undefined : take,
         secured: (socket) => {
           take(socket);
@@ -72,9 +72,9 @@ function securing(tls: PortTls): Secure {
     const socket = connect({ socket: wire, secureContext, ...lenient });
     socket.on('error', () => socket.destroy());
     socket.once('secureConnect', () => {
-      const shown = shownBy(socket);
-      const reason = rejectionOf(socket, shown, tls);
-      if (reason === undefined) keyring.watch(socket, material, shown, () => socket.destroy());
+      const presented = peerCertificateOf(socket);
+      const reason = rejectionOf(socket, presented, tls);
+      if (reason === undefined) keyring.watch(socket, material, presented, () => socket.destroy());
       else tls.rejected(reason, socket.remoteAddress);
       done(reason && `this node has rejected the other one: ${REJECTIONS[reason]}`);
     });

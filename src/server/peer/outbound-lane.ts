@@ -73,7 +73,7 @@ export class OutboundLane {
   }
 
   /** Skips the backoff, because the peer is known to be alive. */
-  nudge(): void {
+  retryNow(): void {
     if (this.#cancelPause !== undefined) this.#attempt();
   }
 

@@ -24,18 +24,18 @@ import type {
   TransportReceiver,
 } from '../../raft/index.ts';
 import { clientOf, FairShare } from '../listener/fair-share.ts';
-import type { Whereabouts } from '../network/members.ts';
+import type { MemberAddresses } from '../network/members.ts';
 import { Bindings } from './binding.ts';
 import { plainTcp, type SocketFactory } from './dialer.ts';
 import { PeerError } from './errors.ts';
 import {
   encodeWelcome,
   type Hello,
-  type Judged,
-  judgeHello,
   type Refusal,
   readHello,
   type SelfIdentity,
+  type Validated,
+  validateHello,
 } from './handshake.ts';
 import { InboundConnection } from './inbound.ts';
 import { DEFAULT_PEER_LIMITS, type PeerLimits } from './limits.ts';
@@ -55,7 +55,7 @@ export interface PeerNetworkDeps {
   /** A peer has seen a newer boot id of this node. */
   readonly outdated?: () => void;
   /** Receives the members' addresses whenever they may have changed. */
-  readonly located?: (members: readonly Whereabouts[]) => void;
+  readonly located?: (members: readonly MemberAddresses[]) => void;
   readonly listen: { readonly host: string; readonly port: number };
   readonly clock: Clock;
   readonly random: Random;
@@ -85,10 +85,10 @@ export class PeerNetwork implements Transport, ForwardTransport {
   readonly #peers = new Map<NodeId, Peer>();
   readonly #roster: Roster;
   /** Timers that drop the peers that are no longer members. */
-  readonly #farewells = new Map<NodeId, Cancel>();
+  readonly #removedPeers = new Map<NodeId, Cancel>();
   readonly #inbound = new Set<InboundConnection>();
   /** The inbound connections whose handshake is not complete. */
-  readonly #strangers = new FairShare<InboundConnection>();
+  readonly #unauthenticated = new FairShare<InboundConnection>();
   readonly #bindings: Bindings;
   readonly #snapshots = new Set<SnapshotSending>();
   #server: Server | undefined;
@@ -140,7 +140,7 @@ export class PeerNetwork implements Transport, ForwardTransport {
     if (before === undefined || address === undefined || address === before) return;
     // A node that is unreachable at its old address gets no entries, so peers must learn the new
     // one from a hello.
-    for (const peer of this.#peers.values()) peer.greetAgain();
+    for (const peer of this.#peers.values()) peer.resendHello();
   }
 
   start(receiver: TransportReceiver): void {
@@ -211,7 +211,7 @@ export class PeerNetwork implements Transport, ForwardTransport {
   close(): Promise<void> {
     if (this.#closed) return Promise.resolve();
     this.#closed = true;
-    for (const cancel of this.#farewells.values()) cancel();
+    for (const cancel of this.#removedPeers.values()) cancel();
     for (const peer of this.#peers.values()) peer.close();
     for (const sending of this.#snapshots) {
       sending.abort(new PeerError('closing', 'this node stops'));
@@ -230,11 +230,11 @@ export class PeerNetwork implements Transport, ForwardTransport {
 
   #updatePeers(): void {
     if (this.#closed) return;
-    this.#deps.located?.(this.#roster.whereabouts());
+    this.#deps.located?.(this.#roster.memberAddresses());
     const contacts = this.#roster.contacts();
     for (const contact of contacts) {
       const peer = this.#peers.get(contact.nodeId);
-      if (peer?.contact.birthId === contact.birthId && !this.#farewells.has(contact.nodeId)) {
+      if (peer?.contact.birthId === contact.birthId && !this.#removedPeers.has(contact.nodeId)) {
         peer.contact = contact;
       } else {
         if (peer !== undefined) this.#dropPeer(peer);
@@ -242,17 +242,18 @@ export class PeerNetwork implements Transport, ForwardTransport {
       }
     }
     for (const [id, peer] of this.#peers) {
-      if (this.#farewells.has(id) || contacts.some(({ nodeId }) => nodeId === id)) continue;
+      if (this.#removedPeers.has(id) || contacts.some(({ nodeId }) => nodeId === id)) continue;
       const drop = (): void => this.#dropPeer(peer);
       if (peer.connectedLanes.length === 0) drop();
-      else this.#farewells.set(id, this.#deps.clock.after(this.#limits.farewellMs, drop));
+      else
+        this.#removedPeers.set(id, this.#deps.clock.after(this.#limits.removedPeerGraceMs, drop));
     }
   }
 
   #dropPeer(peer: Peer): void {
     const { nodeId, birthId } = peer.contact;
-    this.#farewells.get(nodeId)?.();
-    this.#farewells.delete(nodeId);
+    this.#removedPeers.get(nodeId)?.();
+    this.#removedPeers.delete(nodeId);
     this.#peers.delete(nodeId);
     peer.close();
     for (const connection of [...this.#inbound]) {
@@ -274,7 +275,7 @@ export class PeerNetwork implements Transport, ForwardTransport {
     const peer = new Peer(contact, {
       self: () => this.#self(),
       secrets: (emptyBirthId) => this.secrets(emptyBirthId),
-      bound: (judged, socket) => this.#bound(judged, socket),
+      bound: (validated, socket) => this.#bound(validated, socket),
       removed,
       outdated,
       hasRun,
@@ -297,8 +298,8 @@ export class PeerNetwork implements Transport, ForwardTransport {
 
   #accept(socket: Socket): void {
     const client = clientOf(socket);
-    const isFull = (): boolean => this.#strangers.size >= this.#limits.strangersMax;
-    const [displaced] = isFull() ? this.#strangers.richerThan(client) : [];
+    const isFull = (): boolean => this.#unauthenticated.size >= this.#limits.unauthenticatedMax;
+    const [displaced] = isFull() ? this.#unauthenticated.evictableFor(client) : [];
     displaced?.close();
     if (this.#closed || isFull()) {
       socket.on('error', () => undefined);
@@ -307,7 +308,7 @@ export class PeerNetwork implements Transport, ForwardTransport {
     }
     const connection = this.#connection(socket);
     this.#inbound.add(connection);
-    this.#strangers.add(client, connection);
+    this.#unauthenticated.add(client, connection);
   }
 
   #connection(socket: Socket): InboundConnection {
@@ -316,7 +317,7 @@ export class PeerNetwork implements Transport, ForwardTransport {
       limits: this.#limits,
       selfNodeId: this.#deps.self.nodeId,
       secrets: () => this.secrets(),
-      judge: (hello) => this.#bound(this.#judge(hello), socket),
+      validate: (hello) => this.#bound(this.#validateHello(hello), socket),
       refused: (refusal) => {
         if (refusal === PROBED) return;
         this.#observer.handshakeRefused(refusal.code);
@@ -340,14 +341,14 @@ export class PeerNetwork implements Transport, ForwardTransport {
     });
   }
 
-  #bound<T extends SelfIdentity>(judged: Judged<T>, socket: Socket): Judged<T> {
-    if (!judged.ok) return judged;
-    const hosts = this.#roster.hostsOf(judged.value);
-    const message = this.#bindings.objectionTo(socket, judged.value.nodeId, hosts);
-    return message === undefined ? judged : { ok: false, refusal: { code: 'tls', message } };
+  #bound<T extends SelfIdentity>(validated: Validated<T>, socket: Socket): Validated<T> {
+    if (!validated.ok) return validated;
+    const hosts = this.#roster.hostsOf(validated.value);
+    const message = this.#bindings.denialOf(socket, validated.value.nodeId, hosts);
+    return message === undefined ? validated : { ok: false, refusal: { code: 'tls', message } };
   }
 
-  #judge(payload: Buffer): Judged<Hello> {
+  #validateHello(payload: Buffer): Validated<Hello> {
     if (this.#receiver === undefined || this.#closed) {
       return { ok: false, refusal: { code: 'notReady', message: 'this node starts or stops' } };
     }
@@ -361,11 +362,15 @@ export class PeerNetwork implements Transport, ForwardTransport {
     if (refusal !== undefined) return { ok: false, refusal };
     const birthId = this.#roster.birthIdFor(hello);
     const bootId = this.#peers.get(nodeId)?.known.bootId;
-    return judgeHello(hello, self, birthId === undefined ? undefined : { nodeId, birthId, bootId });
+    return validateHello(
+      hello,
+      self,
+      birthId === undefined ? undefined : { nodeId, birthId, bootId },
+    );
   }
 
   #accepted(accepted: InboundConnection, hello: Hello): void {
-    this.#strangers.delete(accepted);
+    this.#unauthenticated.delete(accepted);
     for (const connection of [...this.#inbound]) {
       const other = connection.hello;
       if (connection === accepted || other?.nodeId !== hello.nodeId) continue;
@@ -373,14 +378,14 @@ export class PeerNetwork implements Transport, ForwardTransport {
       const replaced = other.lane === hello.lane && hello.lane !== 'snapshot';
       if (replaced || other.bootId < hello.bootId) connection.close();
     }
-    this.#roster.heard(hello);
+    this.#roster.recordHello(hello);
     this.#updatePeers();
     this.#peers.get(hello.nodeId)?.inboundOpened(hello);
   }
 
   #ended(connection: InboundConnection, error: PeerError | undefined): void {
     this.#inbound.delete(connection);
-    this.#strangers.delete(connection);
+    this.#unauthenticated.delete(connection);
     const { hello, wasEndedByPeer } = connection;
     if (hello !== undefined) this.#peers.get(hello.nodeId)?.inboundEnded(hello, wasEndedByPeer);
     if (error === undefined) return;

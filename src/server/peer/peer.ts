@@ -20,16 +20,16 @@ import { PeerError } from './errors.ts';
 import { ForwardClient } from './forwarding.ts';
 import { FRAME, FRAME_HEADER_BYTES, makeFrame, sealFrame } from './frames.ts';
 import {
-  callsUsOutdated,
   encodeHello,
   type Hello,
-  type Judged,
-  judgeWelcome,
   type KnownPeer,
   type Lane,
   type Refusal,
   type RefusalCode,
+  reportsNewerOwnBoot,
   type SelfIdentity,
+  type Validated,
+  validateWelcome,
 } from './handshake.ts';
 import type { PeerLimits } from './limits.ts';
 import { OutboundLane } from './outbound-lane.ts';
@@ -41,7 +41,7 @@ export interface PeerDeps {
   /** `emptyBirthId`: of the peer, if it may still wait to be admitted. */
   readonly secrets: (emptyBirthId: string | undefined) => Secrets;
   /** Refuses a node whose certificate is that of another. */
-  readonly bound: (judged: Judged<SelfIdentity>, socket: Socket) => Judged<SelfIdentity>;
+  readonly bound: (validated: Validated<SelfIdentity>, socket: Socket) => Validated<SelfIdentity>;
   readonly sockets: SocketFactory;
   readonly clock: Clock;
   readonly random: Random;
@@ -82,17 +82,17 @@ export class Peer {
   /** Connections from the peer, without those for snapshots, which end whenever one is complete. */
   readonly #inbound = new Set<Hello>();
   /** The peer has closed an inbound connection, and has opened none since. */
-  #hasHungUp = false;
+  #hasClosedGracefully = false;
   /**
    * Kept per lane, because for a moment after the peer's restart they lead to different processes.
    */
   readonly #versionMax = { control: 1, append: 1, forward: 1 };
   /** The address at which the peer last responded. */
-  #answeredAt: HostPort | undefined;
+  #lastAddress: HostPort | undefined;
   /** The peer has reported that it waits to be admitted. */
   #isWaiting = false;
   /** Each refusal code is logged once, until a connection is established again. */
-  readonly #toldRefusals = new Set<RefusalCode>();
+  readonly #loggedRefusals = new Set<RefusalCode>();
   #closed = false;
 
   constructor(contact: Contact, deps: PeerDeps) {
@@ -135,7 +135,7 @@ export class Peer {
     for (const lane of Object.values(this.#lanes)) lane.start();
   }
 
-  greetAgain(): void {
+  resendHello(): void {
     this.#lanes.append.renew();
   }
 
@@ -166,24 +166,24 @@ export class Peer {
   inboundOpened(hello: Hello): void {
     const { bootId } = hello;
     if (hello.lane !== 'snapshot') this.#inbound.add(hello);
-    this.#hasHungUp = false;
+    this.#hasClosedGracefully = false;
     const renewed = this.#bootId !== undefined && bootId > this.#bootId;
     this.#bootId = Math.max(bootId, this.#bootId ?? bootId);
     for (const lane of Object.values(this.#lanes)) {
       if (renewed) lane.renew();
-      lane.nudge();
+      lane.retryNow();
     }
   }
 
   inboundEnded(hello: Hello, wasEndedByPeer: boolean): void {
     if (!this.#inbound.delete(hello)) return;
-    this.#hasHungUp ||= wasEndedByPeer;
+    this.#hasClosedGracefully ||= wasEndedByPeer;
     // Refusals that came before this moment were no proof. The next one is.
-    if (this.#hasHungUp && this.#inbound.size === 0) this.#lanes.control.nudge();
+    if (this.#hasClosedGracefully && this.#inbound.size === 0) this.#lanes.control.retryNow();
   }
 
   /** How to reach this peer for a lane. */
-  target(lane: Lane, address = this.#answeredAt ?? this.contact.addresses[0]): DialTarget {
+  target(lane: Lane, address = this.#lastAddress ?? this.contact.addresses[0]): DialTarget {
     const { self, secrets, bound } = this.#deps;
     return {
       ...address,
@@ -193,7 +193,7 @@ export class Peer {
         return encodeHello({ ...self(), lane, toNodeId, toBirthId, founding });
       },
       secrets: () => secrets(this.#bootId === undefined ? this.contact.birthId : undefined),
-      judge: (welcome, socket) => bound(judgeWelcome(welcome, self(), this.known), socket),
+      validate: (welcome, socket) => bound(validateWelcome(welcome, self(), this.known), socket),
     };
   }
 
@@ -224,17 +224,17 @@ export class Peer {
         return this.target(name, address);
       },
       opened: (identity) => {
-        this.#answeredAt = address;
+        this.#lastAddress = address;
         this.#isWaiting = false;
         this.isEmpty = false;
-        this.#toldRefusals.clear();
+        this.#loggedRefusals.clear();
         this.#versionMax[name] = identity.clusterVersionMax ?? 1;
         this.#bootId = Math.max(identity.bootId, this.#bootId ?? identity.bootId);
         observer.connected(nodeId, name);
       },
       lost: (error) => {
         observer.disconnected(nodeId, name);
-        if (error !== undefined) this.#broke(name, error);
+        if (error !== undefined) this.#onProtocolError(name, error);
         if (name === 'forward') this.#forwarding.disconnected();
         this.#report('unreachable');
       },
@@ -255,8 +255,8 @@ export class Peer {
 
   /** A refusal at an address that the peer has left says nothing about its process. */
   #isGone(refusedAt: HostPort): boolean {
-    const isItsPort = addressText(this.#answeredAt ?? refusedAt) === addressText(refusedAt);
-    return isItsPort && this.#hasHungUp && this.#inbound.size === 0;
+    const isItsPort = addressText(this.#lastAddress ?? refusedAt) === addressText(refusedAt);
+    return isItsPort && this.#hasClosedGracefully && this.#inbound.size === 0;
   }
 
   #failed(failure: DialFailure, address: HostPort): void {
@@ -270,7 +270,7 @@ export class Peer {
         this.#report('unreachable');
         return;
       case 'handshake':
-        this.#turnedAway(failure.refusal);
+        this.#onRefusal(failure.refusal);
         this.#report('unreachable');
     }
   }
@@ -282,21 +282,21 @@ export class Peer {
     return this.#deps.hasRun?.(nodeId) !== true;
   }
 
-  #turnedAway(refusal: Refusal): void {
+  #onRefusal(refusal: Refusal): void {
     const { code, message } = refusal;
     const { observer, logger, removed } = this.#deps;
     this.#isWaiting = this.#awaitsItsId(refusal);
     if (this.#isWaiting) return;
     observer.handshakeRefused(code);
     if (code === 'removed') removed();
-    if (callsUsOutdated(refusal, this.contact.nodeId)) this.#deps.outdated?.();
-    if (this.#toldRefusals.has(code)) return;
-    this.#toldRefusals.add(code);
+    if (reportsNewerOwnBoot(refusal, this.contact.nodeId)) this.#deps.outdated?.();
+    if (this.#loggedRefusals.has(code)) return;
+    this.#loggedRefusals.add(code);
     const peer = this.contact.nodeId;
     logger.warn({ peer, code, message }, 'a connection to another node was refused');
   }
 
-  #broke(lane: Lane, error: PeerError): void {
+  #onProtocolError(lane: Lane, error: PeerError): void {
     const { logger, observer } = this.#deps;
     observer.protocolError(error.code);
     logger.warn(

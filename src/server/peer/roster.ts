@@ -18,11 +18,11 @@ import {
   type NodeId,
   wasRemoved,
 } from '../../raft/index.ts';
-import type { Listeners, Whereabouts } from '../network/members.ts';
-import type { Founding, Refusal, SelfIdentity } from './handshake.ts';
+import type { Listeners, MemberAddresses } from '../network/members.ts';
+import type { InitialConfig, Refusal, SelfIdentity } from './handshake.ts';
 
 export interface RosterSettings {
-  readonly founding: Founding;
+  readonly founding: InitialConfig;
   /** The addresses from `cluster.peers`. They are tried last. Cluster version 1 has no others. */
   readonly fallbacks: ReadonlyMap<NodeId, string>;
   /** Used instead of any other address. */
@@ -35,7 +35,7 @@ export interface Contact {
   /** The addresses to try, in order. */
   readonly addresses: readonly [HostPort, ...HostPort[]];
   /** What the peer needs to format its directory. Undefined: it must not do so. */
-  readonly founding: Founding | undefined;
+  readonly founding: InitialConfig | undefined;
 }
 
 /** Twice as many as a cluster can have members. */
@@ -105,19 +105,19 @@ export class Roster {
   birthIdFor({ nodeId, birthId, origin, address }: SelfIdentity): string | undefined {
     if (this.#view === undefined) return undefined;
     const isNewer = nodeId > highestId(this.#view.committed) && origin === this.origin;
-    const hasRoom = this.#announced.size < ANNOUNCED_MAX && !this.#announced.has(nodeId);
-    if (isNewer && hasRoom && address !== undefined) return birthId;
+    const hasCapacity = this.#announced.size < ANNOUNCED_MAX && !this.#announced.has(nodeId);
+    if (isNewer && hasCapacity && address !== undefined) return birthId;
     return (this.#announced.get(nodeId) ?? this.#members().get(nodeId))?.birthId;
   }
 
   /** Records what an accepted peer has announced. */
-  heard({ nodeId, birthId, address, listeners }: SelfIdentity): void {
+  recordHello({ nodeId, birthId, address, listeners }: SelfIdentity): void {
     this.#listeners.set(nodeId, listeners);
     if (address !== undefined) this.#announced.set(nodeId, { nodeId, birthId, address });
   }
 
   /** The addresses of all members, this node included. */
-  whereabouts(): readonly Whereabouts[] {
+  memberAddresses(): readonly MemberAddresses[] {
     const { fallbacks, overrides } = this.#settings;
     const members = this.#members();
     return [...new Map([...members, ...this.#announced])].map(([id, { address }]) => {
@@ -157,8 +157,8 @@ export class Roster {
   /** A node that became a voter by catching up has had data, so its id is never formatted again. */
   #mayBeEmpty(id: NodeId): boolean {
     if (this.#view === undefined || !isMember(this.#view.committed, id)) return false;
-    const isFounder = this.#settings.founding.voters.some(({ nodeId }) => nodeId === id);
-    return isFounder || this.#view.committed.learners.includes(id);
+    const isInitialVoter = this.#settings.founding.voters.some(({ nodeId }) => nodeId === id);
+    return isInitialVoter || this.#view.committed.learners.includes(id);
   }
 
   #members(): ReadonlyMap<NodeId, Member> {

@@ -30,7 +30,7 @@ const KEY_BYTES = 32;
 const TAG_BYTES = 16;
 const KEYS_MAX = 4;
 /** A session key encrypts one message in each direction. */
-const IV = { hello: Buffer.alloc(12, 1), answer: Buffer.alloc(12, 2) } as const;
+const IV = { hello: Buffer.alloc(12, 1), response: Buffer.alloc(12, 2) } as const;
 
 function masked(key: Buffer, secret: string, nonces: string): Buffer {
   const mask = createHmac('sha256', secret).update(`assent peer ${nonces}`).digest();
@@ -54,7 +54,7 @@ function unseal(key: Buffer, iv: Buffer, sealed: Buffer): Buffer | undefined {
 }
 
 /** The side that dials. */
-export class Introduction {
+export class DialerHandshake {
   readonly #nonce = randomBytes(NONCE_BYTES).toString('hex');
   #key: Buffer | undefined;
 
@@ -77,7 +77,7 @@ export class Introduction {
 
   /** @throws PeerError */
   open(sealed: Buffer): { readonly type: number; readonly payload: Buffer } {
-    const plain = this.#key && unseal(this.#key, IV.answer, sealed);
+    const plain = this.#key && unseal(this.#key, IV.response, sealed);
     if (plain === undefined) throw new PeerError('malformed', 'the answer proves no secret');
     return { type: plain.readUInt8(0), payload: plain.subarray(1) };
   }
@@ -90,7 +90,7 @@ export type Received =
   | { readonly kind: 'wrongSecret' | 'unsealed' };
 
 /** The side that listens. */
-export class Reception {
+export class ListenerHandshake {
   #nonces: string | undefined;
   #key: Buffer | undefined;
 
@@ -114,10 +114,10 @@ export class Reception {
   }
 
   /** The frame of a welcome or a refusal. It is sealed if the hello was. */
-  answer(type: number, payload: Buffer): Buffer {
+  response(type: number, payload: Buffer): Buffer {
     if (this.#key === undefined) return makeFrame(type, payload);
     const plain = Buffer.concat([Buffer.of(type), payload]);
-    return makeFrame(FRAME.sealed, seal(this.#key, IV.answer, plain));
+    return makeFrame(FRAME.sealed, seal(this.#key, IV.response, plain));
   }
 
   #open(payload: Buffer, secrets: readonly string[], nonces: string): Received {

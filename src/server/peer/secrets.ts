@@ -7,7 +7,7 @@
 import { itemsOf } from '../../base/parse.ts';
 import { INTEGRITY_VERSION } from '../../engine/commands/index.ts';
 import type { Config } from '../config/index.ts';
-import type { Founding } from './handshake.ts';
+import type { InitialConfig } from './handshake.ts';
 import type { Secrets } from './sealing.ts';
 
 export interface PeerTrust {
@@ -42,7 +42,7 @@ export function trustOf({ cluster, peerTls }: Config): PeerTrust {
 
 export interface Membership {
   readonly clusterId: string;
-  readonly founding: Founding;
+  readonly founding: InitialConfig;
   readonly clusterVersion: number;
 }
 

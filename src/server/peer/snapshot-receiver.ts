@@ -74,7 +74,7 @@ export class SnapshotReceiver {
       if (cause instanceof CodecError) throw new PeerError('malformed', cause.message);
       throw cause;
     }
-    this.#sayProgress();
+    this.#sendKeepalives();
     this.#take(meta, { [Symbol.asyncIterator]: () => this.#iterate() }).then(
       () => this.#verdict(makeFrame(FRAME.snapshotDone)),
       (cause: unknown) => {
@@ -93,11 +93,11 @@ export class SnapshotReceiver {
   }
 
   /** Sends keepalives to the sender, also while the state machine syncs what it has received. */
-  #sayProgress(): void {
+  #sendKeepalives(): void {
     this.#cancelProgress = this.#clock.after(this.#limits.snapshotStallMs / 4, () => {
       if (!this.#link.isOpen) return;
       this.#link.send(makeFrame(FRAME.snapshotBegin));
-      this.#sayProgress();
+      this.#sendKeepalives();
     });
   }
 

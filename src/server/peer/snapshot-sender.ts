@@ -73,12 +73,12 @@ class SnapshotSender {
   readonly #deps: DialDeps;
   readonly #source: SnapshotSource;
   readonly #progress = new Progress();
-  #heardMs: number;
+  #lastProgressMs: number;
 
   constructor(deps: DialDeps, source: SnapshotSource) {
     this.#deps = deps;
     this.#source = source;
-    this.#heardMs = deps.clock.monotonicMs();
+    this.#lastProgressMs = deps.clock.monotonicMs();
   }
 
   abort(error: PeerError): void {
@@ -110,7 +110,7 @@ class SnapshotSender {
             clock,
             limits,
             queueBytesMax: Number.MAX_SAFE_INTEGER,
-            frame: (type, payload) => this.#answered(type, payload),
+            frame: (type, payload) => this.#onResponse(type, payload),
             closed: (error) => {
               this.#progress.fail(error ?? new PeerError('unreachable', 'the stream was cut'));
             },
@@ -162,7 +162,7 @@ class SnapshotSender {
     link.send(makeFrame(FRAME.snapshotEnd, end));
   }
 
-  #answered(type: number, payload: Buffer): void {
+  #onResponse(type: number, payload: Buffer): void {
     this.#advanced();
     if (type === FRAME.snapshotDone) this.#progress.finish();
     else if (type === FRAME.snapshotFailed) {
@@ -173,7 +173,7 @@ class SnapshotSender {
   }
 
   #advanced(): void {
-    this.#heardMs = this.#deps.clock.monotonicMs();
+    this.#lastProgressMs = this.#deps.clock.monotonicMs();
     this.#progress.signal();
   }
 
@@ -186,7 +186,7 @@ class SnapshotSender {
     let cancel = (): void => undefined;
     const watch = (): void => {
       cancel = clock.after(snapshotStallMs / 4, () => {
-        if (clock.monotonicMs() - this.#heardMs < snapshotStallMs) watch();
+        if (clock.monotonicMs() - this.#lastProgressMs < snapshotStallMs) watch();
         else
           this.#progress.fail(new PeerError('snapshotStalled', 'the receiver makes no progress'));
       });

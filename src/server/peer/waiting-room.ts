@@ -19,14 +19,14 @@ import {
   encodeHello,
   encodeRefusal,
   type Hello,
-  type Newcomer,
+  type JoiningNode,
   type Refusal,
   readHello,
 } from './handshake.ts';
-import { Reception, type Secrets } from './sealing.ts';
+import { ListenerHandshake, type Secrets } from './sealing.ts';
 import { DEFAULT_TRUST, probeSecrets } from './secrets.ts';
 
-export interface WaitingPorts {
+export interface JoinHandlers {
   readonly secretsFor: (address: string) => Secrets;
   readonly admitted: (identity: Identity) => void;
   /** A member of a cluster has dialled this address, expecting another node. */
@@ -36,17 +36,17 @@ export interface WaitingPorts {
 const NOT_TRUSTED =
   'the node at this address waits to be admitted, but the two nodes have no secret in common: give both the same cluster.secret, or use peerTls';
 
-export class WaitingRoom {
+export class JoinListener {
   readonly #deps: DialDeps;
-  #self: Newcomer;
-  readonly #ports: WaitingPorts;
+  #self: JoiningNode;
+  readonly #handlers: JoinHandlers;
   readonly #server: Server;
   readonly #sockets = new FairShare<Socket>();
 
-  constructor(deps: DialDeps, self: Newcomer, ports: WaitingPorts) {
+  constructor(deps: DialDeps, self: JoiningNode, handlers: JoinHandlers) {
     this.#deps = deps;
     this.#self = self;
-    this.#ports = ports;
+    this.#handlers = handlers;
     this.#server = deps.sockets.createServer((socket) => this.#accept(socket));
   }
 
@@ -71,17 +71,17 @@ export class WaitingRoom {
     const { clock, limits } = this.#deps;
     socket.on('error', () => undefined);
     const client = clientOf(socket);
-    if (this.#sockets.size >= limits.strangersMax) {
-      const [displaced = socket] = this.#sockets.richerThan(client);
+    if (this.#sockets.size >= limits.unauthenticatedMax) {
+      const [displaced = socket] = this.#sockets.evictableFor(client);
       this.#sockets.delete(displaced);
       displaced.destroy();
       if (displaced === socket) return;
     }
     const cancel = clock.after(limits.handshakeMsMax, () => socket.destroy());
-    const reception = new Reception();
-    const secrets = this.#ports.secretsFor(socket.remoteAddress ?? '');
+    const handshake = new ListenerHandshake();
+    const secrets = this.#handlers.secretsFor(socket.remoteAddress ?? '');
     const parser = new FrameParser(limits.helloBytesMax, (type, payload) => {
-      const received = reception.receive(type, payload, secrets);
+      const received = handshake.receive(type, payload, secrets);
       if (received.kind === 'challenge') {
         socket.write(received.frame);
         return;
@@ -89,9 +89,10 @@ export class WaitingRoom {
       parser.close();
       const refusal =
         received.kind === 'hello'
-          ? this.#greeted(received.payload)
+          ? this.#onHello(received.payload)
           : ({ code: 'waiting', message: NOT_TRUSTED } as const);
-      if (refusal !== undefined) socket.end(reception.answer(FRAME.refuse, encodeRefusal(refusal)));
+      if (refusal !== undefined)
+        socket.end(handshake.response(FRAME.refuse, encodeRefusal(refusal)));
     });
     this.#sockets.add(client, socket);
     socket.on('data', (chunk: Buffer) => {
@@ -109,7 +110,7 @@ export class WaitingRoom {
   }
 
   /** Undefined: this node is admitted. */
-  #greeted(payload: Buffer): Refusal | undefined {
+  #onHello(payload: Buffer): Refusal | undefined {
     const hello = readHello(payload);
     const { birthId, formerClusterId } = this.#self;
     const isForUs =
@@ -118,22 +119,23 @@ export class WaitingRoom {
       hello.value.clusterId === (formerClusterId ?? hello.value.clusterId);
     if (isForUs && hello.value.founding !== undefined) {
       const { clusterId, toNodeId: nodeId, founding } = hello.value;
-      this.#ports.admitted({ clusterId, nodeId, birthId, ...founding, isIdAssigned: true });
+      this.#handlers.admitted({ clusterId, nodeId, birthId, ...founding, isIdAssigned: true });
       return undefined;
     }
-    if (hello.ok && hello.value.nodeId !== NOBODY.nodeId && !isForUs) this.#ports.metCluster?.();
+    if (hello.ok && hello.value.nodeId !== ANONYMOUS.nodeId && !isForUs)
+      this.#handlers.metCluster?.();
     const message = 'the node at this address has no data, and waits to be admitted';
     return { code: 'waiting', message, newcomer: this.#self };
   }
 }
 
 export type Probe =
-  | { readonly kind: 'waiting'; readonly newcomer: Newcomer }
+  | { readonly kind: 'waiting'; readonly newcomer: JoiningNode }
   /** A node of some cluster, and whether it is the one that was sought. */
   | { readonly kind: 'formatted'; readonly isSought?: boolean }
   | { readonly kind: 'unreachable'; readonly reason: string };
 
-const NOBODY = {
+const ANONYMOUS = {
   nodeId: 0,
   birthId: '',
   clusterId: '',
@@ -159,9 +161,9 @@ export function probe(
       deps,
       {
         ...address,
-        hello: () => encodeHello({ ...NOBODY, ...sought, lane: 'control' }),
+        hello: () => encodeHello({ ...ANONYMOUS, ...sought, lane: 'control' }),
         secrets: () => secrets,
-        judge: () => ({
+        validate: () => ({
           ok: false,
           refusal: { code: 'malformed', message: 'nobody was welcomed' },
         }),

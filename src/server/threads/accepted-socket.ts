@@ -2,7 +2,12 @@
 // and our own code use. The thread buffers little in either direction, so a client that does not
 // read shows in `writableLength`, as on a socket.
 
-import { type Ends, errorOf, LONG_WRITE_BYTES, type OfConnection } from './messages.ts';
+import {
+  type ConnectionMessage,
+  errorOf,
+  LONG_WRITE_BYTES,
+  type SocketAddresses,
+} from './messages.ts';
 import type { SocketThread } from './thread.ts';
 import { ThreadDuplex } from './thread-duplex.ts';
 
@@ -18,7 +23,7 @@ export class AcceptedSocket extends ThreadDuplex {
   #endTimer: NodeJS.Timeout | undefined;
 
   /** `endTimeoutMs`: how long the last bytes may wait for the client to read. */
-  constructor(thread: SocketThread, id: number, ends: Ends, endTimeoutMs: number) {
+  constructor(thread: SocketThread, id: number, ends: SocketAddresses, endTimeoutMs: number) {
     super(thread, id, true);
     this.remoteAddress = ends.remoteAddress;
     this.remotePort = ends.remotePort;
@@ -27,7 +32,7 @@ export class AcceptedSocket extends ThreadDuplex {
     this.#endTimeoutMs = endTimeoutMs;
   }
 
-  hear(message: OfConnection): void {
+  onMessage(message: ConnectionMessage): void {
     if (this.destroyed) return;
     if (message.kind === 'read') {
       this.#idleTimer?.refresh();

@@ -74,20 +74,20 @@ export class Receiver<Message extends object> {
   isBehind = false;
   readonly #ring: Ring;
   readonly #codec: Codec<Message>;
-  readonly #hear: (message: Message) => void;
+  readonly #onMessage: (message: Message) => void;
   readonly #posted: Message[] = [];
-  #heardPostedCount = 0;
+  #receivedPostedCount = 0;
   #isPolling = false;
 
   constructor(
     port: Port,
     memory: SharedArrayBuffer,
     codec: Codec<Message>,
-    hear: (message: Message) => void,
+    onMessage: (message: Message) => void,
   ) {
     this.#ring = new Ring(memory);
     this.#codec = codec;
-    this.#hear = hear;
+    this.#onMessage = onMessage;
     port.on('message', (message: Message | null) => {
       if (message !== null) this.#posted.push(message);
       if (this.#isPolling) return;
@@ -119,12 +119,12 @@ export class Receiver<Message extends object> {
     const untilMs = performance.now() + TURN_MS_MAX;
     this.isBehind = false;
     for (let count = 0; ; count += 1) {
-      if (this.#hasRecord(end)) this.#hear(this.#codec.unpack(numbers, this.#ring.take()));
+      if (this.#hasRecord(end)) this.#onMessage(this.#codec.unpack(numbers, this.#ring.take()));
       else {
         const message = this.#posted.shift();
         if (message === undefined) return count > 0;
-        this.#heardPostedCount += 1;
-        this.#hear(message);
+        this.#receivedPostedCount += 1;
+        this.#onMessage(message);
       }
       this.isBehind = performance.now() >= untilMs;
       if (this.isBehind) return true;
@@ -133,6 +133,6 @@ export class Receiver<Message extends object> {
 
   /** Whether the next message is a record. */
   #hasRecord(end: number): boolean {
-    return this.#ring.peek(end) && (this.#ring.numbers[0] ?? 0) <= this.#heardPostedCount;
+    return this.#ring.peek(end) && (this.#ring.numbers[0] ?? 0) <= this.#receivedPostedCount;
   }
 }

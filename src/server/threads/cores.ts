@@ -20,17 +20,19 @@ export function availableCores(read = textOf, cores = availableParallelism()): n
     .flatMap((line) => {
       const [, controllers, path] = /^\d+:([^:]*):(\/.*)$/.exec(line) ?? [];
       if (controllers === undefined || path === undefined) return [];
-      if (controllers === '') return lineOf(path).map((at) => read(`${CGROUPS}${at}/cpu.max`));
+      if (controllers === '') return ancestorsOf(path).map((at) => read(`${CGROUPS}${at}/cpu.max`));
       if (!controllers.split(',').includes('cpu')) return [];
       const ofVersion1 = (at: string, name: string): string =>
         read(`${CGROUPS}/cpu${at}/cpu.cfs_${name}_us`).trim();
-      return lineOf(path).map((at) => `${ofVersion1(at, 'quota')} ${ofVersion1(at, 'period')}`);
+      return ancestorsOf(path).map(
+        (at) => `${ofVersion1(at, 'quota')} ${ofVersion1(at, 'period')}`,
+      );
     });
   return Math.min(cores, ...limits.map(coresOf));
 }
 
 /** A cgroup and its ancestors. In a container only the last may exist, as the root. */
-function lineOf(path: string): readonly string[] {
+function ancestorsOf(path: string): readonly string[] {
   const names = path.split('/');
   return names.map((_name, at) => names.slice(0, at + 1).join('/'));
 }

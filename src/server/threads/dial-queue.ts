@@ -12,7 +12,7 @@ export interface Dial {
   readonly target: string;
 }
 
-interface DialQueuePorts<T> {
+interface DialQueueDeps<T> {
   readonly nowMs: () => number;
   readonly defer: (run: () => void) => unknown;
   readonly dial: (dial: T) => void;
@@ -20,20 +20,20 @@ interface DialQueuePorts<T> {
 }
 
 export class DialQueue<T extends Dial> {
-  readonly #ports: DialQueuePorts<T>;
+  readonly #deps: DialQueueDeps<T>;
   /** The waiting dials by id, oldest first. */
   readonly #waiting = new Map<number, { readonly dial: T; readonly sinceMs: number }>();
   /** The waiting dials by target, in round-robin order. No set is empty. */
   readonly #byTarget = new Map<string, Set<T>>();
   #hasDialled = false;
 
-  constructor(ports: DialQueuePorts<T>) {
-    this.#ports = ports;
+  constructor(deps: DialQueueDeps<T>) {
+    this.#deps = deps;
   }
 
   /** Dials now or in a later iteration, or refuses. */
   add(dial: T): void {
-    this.#waiting.set(dial.id, { dial, sinceMs: this.#ports.nowMs() });
+    this.#waiting.set(dial.id, { dial, sinceMs: this.#deps.nowMs() });
     this.#byTarget.set(dial.target, (this.#byTarget.get(dial.target) ?? new Set<T>()).add(dial));
     if (!this.#hasDialled) this.#next();
   }
@@ -53,11 +53,11 @@ export class DialQueue<T extends Dial> {
 
   #refuse(dial: T): void {
     this.delete(dial.id);
-    this.#ports.refuse(dial);
+    this.#deps.refuse(dial);
   }
 
   readonly #next = (): void => {
-    const beforeMs = this.#ports.nowMs() - WAIT_MS_MAX;
+    const beforeMs = this.#deps.nowMs() - WAIT_MS_MAX;
     for (const { dial, sinceMs } of this.#waiting.values()) {
       if (sinceMs >= beforeMs) break;
       this.#refuse(dial);
@@ -68,7 +68,7 @@ export class DialQueue<T extends Dial> {
     if (dials === undefined || dial === undefined) return;
     this.delete(dial.id);
     if (this.#byTarget.delete(dial.target)) this.#byTarget.set(dial.target, dials);
-    this.#ports.defer(this.#next);
-    this.#ports.dial(dial);
+    this.#deps.defer(this.#next);
+    this.#deps.dial(dial);
   };
 }

@@ -2,13 +2,13 @@ export { availableCores, ioThreadsFor } from './cores.ts';
 export { IoThreads } from './io-threads.ts';
 export {
   type Address,
-  type Beginning,
+  type ConnectionMessage,
   type Credentials,
-  type ErrorText,
   errorOf,
   type FromThread,
   LONG_WRITE_BYTES,
-  type OfConnection,
+  type RequestStart,
+  type SerializedError,
   STALL_MS,
   TCP_KEEP_ALIVE_MS,
 } from './messages.ts';

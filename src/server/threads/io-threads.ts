@@ -6,23 +6,23 @@
 
 import type { AddressInfo, Socket } from 'node:net';
 import { AcceptedSocket } from './accepted-socket.ts';
-import { errorOf, type FromThread, type Listening } from './messages.ts';
+import { errorOf, type FromThread, type ListenOptions } from './messages.ts';
 import { SocketThread, type ThreadOptions } from './thread.ts';
 
-export interface ThreadListening extends Listening {
+export interface ThreadListenOptions extends ListenOptions {
   readonly sendTimeoutMs: number;
   readonly accepted: (socket: Socket) => void;
 }
 
-interface Listener extends ThreadListening {
+interface Listener extends ThreadListenOptions {
   /** Settles the pending request to listen or to stop. */
   settle: (outcome: AddressInfo | Error | undefined) => void;
   isStopping: boolean;
 }
 
 export class IoThreads {
-  readonly #ofClients: SocketThread;
-  readonly #ofServices: readonly SocketThread[];
+  readonly #clientThread: SocketThread;
+  readonly #serviceThreads: readonly SocketThread[];
   readonly #all: readonly SocketThread[];
   #dialCount = 0;
   #listener: Listener | undefined;
@@ -33,13 +33,13 @@ export class IoThreads {
       fatal(cause);
       this.#listener?.settle(cause);
     };
-    const hear = (message: FromThread): void => this.#hear(message);
+    const onMessage = (message: FromThread): void => this.#onMessage(message);
     const make = (): SocketThread =>
-      new SocketThread(options, { name: 'I/O', isShared: false, hear, died });
-    this.#ofClients = make();
+      new SocketThread(options, { name: 'I/O', isShared: false, onMessage, died });
+    this.#clientThread = make();
     const others = Array.from({ length: count - 1 }, make);
-    this.#ofServices = others.length > 0 ? others : [this.#ofClients];
-    this.#all = [this.#ofClients, ...others];
+    this.#serviceThreads = others.length > 0 ? others : [this.#clientThread];
+    this.#all = [this.#clientThread, ...others];
   }
 
   get count(): number {
@@ -48,8 +48,8 @@ export class IoThreads {
 
   /** Calls `run` when the main thread has received all that has arrived from services by now. */
   afterReading(run: () => void): void {
-    let leftCount = this.#ofServices.length;
-    for (const thread of this.#ofServices) {
+    let leftCount = this.#serviceThreads.length;
+    for (const thread of this.#serviceThreads) {
       thread.afterReading(() => {
         leftCount -= 1;
         if (leftCount === 0) run();
@@ -68,13 +68,15 @@ export class IoThreads {
   /** Picks the thread for a new connection to a service, round robin. */
   choose(): SocketThread {
     this.#dialCount += 1;
-    return this.#ofServices[this.#dialCount % this.#ofServices.length] ?? this.#ofClients;
+    return (
+      this.#serviceThreads[this.#dialCount % this.#serviceThreads.length] ?? this.#clientThread
+    );
   }
 
   /** Listens on one port at a time. */
-  async listen(listening: ThreadListening): Promise<AddressInfo> {
+  async listen(listening: ThreadListenOptions): Promise<AddressInfo> {
     const { host, port, backlog, connectionsMax } = listening;
-    const thread = this.#ofClients;
+    const thread = this.#clientThread;
     thread.start();
     thread.hold(true);
     const outcome = await new Promise<Parameters<Listener['settle']>[0]>((settle) => {
@@ -93,7 +95,7 @@ export class IoThreads {
     listener.isStopping = true;
     await new Promise((settle) => {
       listener.settle = settle;
-      this.#ofClients.send({ kind: 'stopListening' });
+      this.#clientThread.send({ kind: 'stopListening' });
     });
     this.#forgetListener();
   }
@@ -105,18 +107,18 @@ export class IoThreads {
 
   #forgetListener(): void {
     this.#listener = undefined;
-    this.#ofClients.hold(false);
+    this.#clientThread.hold(false);
   }
 
-  #hear(message: FromThread): void {
+  #onMessage(message: FromThread): void {
     const listener = this.#listener;
     if (listener === undefined) return;
     if (message.kind === 'listening') listener.settle(message.address);
     if (message.kind === 'notListening') listener.settle(message.error && errorOf(message.error));
     if (message.kind !== 'accepted') return;
     const { id, ends } = message;
-    const socket = new AcceptedSocket(this.#ofClients, id, ends, listener.sendTimeoutMs);
-    this.#ofClients.add(id, socket);
+    const socket = new AcceptedSocket(this.#clientThread, id, ends, listener.sendTimeoutMs);
+    this.#clientThread.add(id, socket);
     // Nobody listens to its errors until it is handed on.
     socket.on('error', () => undefined);
     if (listener.isStopping) socket.destroy();

@@ -20,7 +20,7 @@ export interface Credentials {
   readonly key?: string;
 }
 
-export interface Listening {
+export interface ListenOptions {
   readonly host: string;
   readonly port: number;
   readonly backlog: number;
@@ -29,7 +29,7 @@ export interface Listening {
 }
 
 /** The addresses of a connection. They are undefined if it was reset before it was accepted. */
-export interface Ends {
+export interface SocketAddresses {
   readonly remoteAddress: string | undefined;
   readonly remotePort: number | undefined;
   readonly localAddress: string | undefined;
@@ -60,7 +60,7 @@ export type ToThread =
       readonly id: number;
       readonly bytes: Uint8Array;
       /** Set only where a request to a service may begin. */
-      readonly begins: Beginning | undefined;
+      readonly begins: RequestStart | undefined;
       /** Whether the thread responds with `written`. */
       readonly confirms: boolean;
     }
@@ -73,11 +73,11 @@ export type ToThread =
    * The thread responds with `caughtUp`, after all data that has arrived on any connection by now.
    */
   | { readonly kind: 'catchUp' }
-  | ({ readonly kind: 'listen' } & Listening)
+  | ({ readonly kind: 'listen' } & ListenOptions)
   | { readonly kind: 'stopListening' };
 
 /** What held when the main thread wrote a request, and must still hold when it is sent. */
-export interface Beginning {
+export interface RequestStart {
   /** The time of the write, by `sharedNowMs`. */
   readonly atMs: number;
   /** The bytes that the main thread had received on this connection. */
@@ -86,7 +86,7 @@ export interface Beginning {
   readonly policyVersion: number;
 }
 
-export type OfConnection =
+export type ConnectionMessage =
   /** The handshake has succeeded or failed. `wasSlow`: the thread stalled meanwhile. */
   | {
       readonly kind: 'checked';
@@ -109,25 +109,25 @@ export type OfConnection =
       readonly kind: 'closed';
       readonly id: number;
       readonly requestsSent: number;
-      readonly error?: ErrorText | undefined;
+      readonly error?: SerializedError | undefined;
     };
 
-type OfListener =
+type ListenerMessage =
   | { readonly kind: 'listening'; readonly address: AddressInfo }
-  | { readonly kind: 'accepted'; readonly id: number; readonly ends: Ends }
+  | { readonly kind: 'accepted'; readonly id: number; readonly ends: SocketAddresses }
   /**
    * With an error, listening failed. Without, it has stopped and all its connections are closed.
    */
-  | { readonly kind: 'notListening'; readonly error?: ErrorText };
+  | { readonly kind: 'notListening'; readonly error?: SerializedError };
 
-export type FromThread = OfConnection | OfListener | { readonly kind: 'caughtUp' };
+export type FromThread = ConnectionMessage | ListenerMessage | { readonly kind: 'caughtUp' };
 
-export interface ErrorText {
+export interface SerializedError {
   readonly message: string;
   readonly code: string | undefined;
 }
 
-export function errorOf({ message, code }: ErrorText): Error {
+export function errorOf({ message, code }: SerializedError): Error {
   return Object.assign(new Error(message), code === undefined ? {} : { code });
 }
 
@@ -150,7 +150,7 @@ export interface ThreadData {
 }
 
 /** Reading a connection pauses when this many bytes are not consumed yet. */
-export const UNTAKEN_BYTES_MAX = 64 * 1024;
+export const UNCONSUMED_BYTES_MAX = 64 * 1024;
 /** A writer that is this far ahead waits for a confirmation. */
 export const LONG_WRITE_BYTES = 16 * 1024;
 /** A longer pause of the event loop counts as a stall. */

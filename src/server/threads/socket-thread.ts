@@ -21,21 +21,21 @@ import {
 } from 'node:tls';
 import { parentPort, workerData } from 'node:worker_threads';
 import { addressText } from '../../base/addresses.ts';
-import { isToItself } from '../../base/ip.ts';
+import { isSelfConnect } from '../../base/ip.ts';
 import { Receiver, Sender } from './channel.ts';
 import { DialQueue } from './dial-queue.ts';
 import {
-  type Beginning,
   type Credentials,
-  type ErrorText,
   type FromThread,
-  type Listening,
+  type ListenOptions,
   READS,
+  type RequestStart,
+  type SerializedError,
   STALL_MS,
   TCP_KEEP_ALIVE_MS,
   type ThreadData,
   type ToThread,
-  UNTAKEN_BYTES_MAX,
+  UNCONSUMED_BYTES_MAX,
   WRITES,
 } from './messages.ts';
 import { Tunnel } from './tunnel.ts';
@@ -54,7 +54,7 @@ const CONTEXTS_MAX = 40;
 interface Connection {
   readonly socket: Duplex;
   readonly isMultiplexed: boolean;
-  untakenBytes: number;
+  unconsumedBytes: number;
   readBytes: number;
   requestsSent: number;
 }
@@ -64,7 +64,8 @@ const dials = new DialQueue<Message<'open'>>({
   nowMs: sharedNowMs,
   defer: setImmediate,
   dial: tryToOpen,
-  refuse: ({ id }) => tell({ kind: 'closed', id, requestsSent: 0, error: textOf(heldUp()) }),
+  refuse: ({ id }) =>
+    send({ kind: 'closed', id, requestsSent: 0, error: serializeError(heldUpError()) }),
 });
 const sessions = new Map<string, Buffer>();
 /** TLS contexts by their credentials. */
@@ -74,7 +75,7 @@ const { toThread, fromThread, authorities, sendDelayMsMax, pulse, isShared, ...d
 const gate = data.gate && new WriteGate(data.gate);
 if (parentPort === null) throw new Error('this is the program of a worker thread');
 const sender = new Sender(parentPort, fromThread, READS, setImmediate);
-new Receiver(parentPort, toThread, WRITES, hear);
+new Receiver(parentPort, toThread, WRITES, onMessage);
 Atomics.store(data.taskId, 0, ownTaskId());
 
 function ownTaskId(): number {
@@ -85,17 +86,17 @@ function ownTaskId(): number {
   }
 }
 
-function tell(message: FromThread): void {
+function send(message: FromThread): void {
   sender.send(message);
 }
 
-function textOf(cause: unknown): ErrorText {
+function serializeError(cause: unknown): SerializedError {
   const { message, code }: NodeJS.ErrnoException =
     cause instanceof Error ? cause : new Error(String(cause));
   return { message, code };
 }
 
-function heldUp(): Error {
+function heldUpError(): Error {
   return Object.assign(new Error('it was held up in this node'), { code: 'HELD_UP' });
 }
 
@@ -123,19 +124,19 @@ function timeHandshake(id: number, socket: TLSSocket, target: string, carrier: D
     beat();
     stallsBefore = stallCount;
   });
-  const over = (hasWorked: boolean): void => {
+  const onHandshakeEnd = (hasWorked: boolean): void => {
     if (!handshakes.delete(socket)) return;
     beat();
     const wasSlow = stallCount > stallsBefore;
-    if (wasSlow || hasWorked) tell({ kind: 'checked', id, target, wasSlow });
+    if (wasSlow || hasWorked) send({ kind: 'checked', id, target, wasSlow });
     if (!wasSlow || !isShared) return;
     // Each of them would stall the other targets again. They are recreated in another thread.
-    for (const [other, name] of handshakes) if (name === target) other.destroy(heldUp());
+    for (const [other, name] of handshakes) if (name === target) other.destroy(heldUpError());
     dials.refuseAll(target);
   };
-  socket.once('secureConnect', () => over(true));
-  socket.once('error', () => over(false));
-  socket.once('close', () => over(false));
+  socket.once('secureConnect', () => onHandshakeEnd(true));
+  socket.once('error', () => onHandshakeEnd(false));
+  socket.once('close', () => onHandshakeEnd(false));
 }
 
 function open(message: Message<'open'>): void {
@@ -148,7 +149,7 @@ function open(message: Message<'open'>): void {
   };
   const tunnel = proxy && new Tunnel(proxy, addressText({ host: hostname, port }), lookup);
   const socket = isPlain
-    ? (tunnel?.on('connect', () => tell({ kind: 'opened', id })) ?? dial(message, lookup))
+    ? (tunnel?.on('connect', () => send({ kind: 'opened', id })) ?? dial(message, lookup))
     : dialTls(message, lookup, tunnel);
   if (tunnel === undefined)
     (socket as Socket).setNoDelay(true).setKeepAlive(true, TCP_KEEP_ALIVE_MS);
@@ -162,13 +163,13 @@ function open(message: Message<'open'>): void {
 function dial({ id, hostname, port }: Message<'open'>, lookup: LookupFunction): Socket {
   const socket = connect({ host: hostname, port, lookup });
   return socket.on('connect', () => {
-    if (isToItself(socket)) {
+    if (isSelfConnect(socket)) {
       socket.emit(
         'error',
         Object.assign(new Error('connect ECONNREFUSED'), { code: 'ECONNREFUSED' }),
       );
       socket.resetAndDestroy();
-    } else tell({ kind: 'opened', id });
+    } else send({ kind: 'opened', id });
   });
 }
 
@@ -192,8 +193,8 @@ function dialTls(
     secureContext: contextOf(own),
   });
   timeHandshake(id, socket, target, tunnel ?? socket);
-  if (own === undefined) socket.on('session', (next) => remember(service, next));
-  return socket.on('secureConnect', () => tell({ kind: 'opened', id }));
+  if (own === undefined) socket.on('session', (next) => cacheSession(service, next));
+  return socket.on('secureConnect', () => send({ kind: 'opened', id }));
 }
 
 /**
@@ -216,25 +217,25 @@ function serve(id: number, socket: Duplex, isMultiplexed: boolean): void {
   const connection: Connection = {
     socket,
     isMultiplexed,
-    untakenBytes: 0,
+    unconsumedBytes: 0,
     readBytes: 0,
     requestsSent: 0,
   };
   connections.set(id, connection);
-  let error: ErrorText | undefined;
+  let error: SerializedError | undefined;
   socket.on('data', (bytes: Buffer) => {
-    tell({ kind: 'read', id, bytes, requestsSent: connection.requestsSent });
+    send({ kind: 'read', id, bytes, requestsSent: connection.requestsSent });
     connection.readBytes += bytes.length;
-    connection.untakenBytes += bytes.length;
-    if (connection.untakenBytes >= UNTAKEN_BYTES_MAX) socket.pause();
+    connection.unconsumedBytes += bytes.length;
+    if (connection.unconsumedBytes >= UNCONSUMED_BYTES_MAX) socket.pause();
   });
-  socket.on('end', () => tell({ kind: 'ended', id, requestsSent: connection.requestsSent }));
+  socket.on('end', () => send({ kind: 'ended', id, requestsSent: connection.requestsSent }));
   socket.on('error', (cause) => {
-    error = textOf(cause);
+    error = serializeError(cause);
   });
   socket.on('close', () => {
     connections.delete(id);
-    tell({ kind: 'closed', id, requestsSent: connection.requestsSent, error });
+    send({ kind: 'closed', id, requestsSent: connection.requestsSent, error });
   });
 }
 
@@ -246,8 +247,8 @@ let lastAcceptedId = 0;
  */
 const acceptedIds = new Set<number>();
 
-function listen({ host, port, backlog, connectionsMax }: Listening): void {
-  const made = createServer({ allowHalfOpen: true, noDelay: true }, (socket) => {
+function listen({ host, port, backlog, connectionsMax }: ListenOptions): void {
+  const created = createServer({ allowHalfOpen: true, noDelay: true }, (socket) => {
     if (acceptedIds.size >= connectionsMax) {
       socket.destroy();
       return;
@@ -256,24 +257,24 @@ function listen({ host, port, backlog, connectionsMax }: Listening): void {
     acceptedIds.add(lastAcceptedId);
     const { remoteAddress, remotePort, localAddress, localPort } = socket;
     const ends = { remoteAddress, remotePort, localAddress, localPort };
-    tell({ kind: 'accepted', id: lastAcceptedId, ends });
+    send({ kind: 'accepted', id: lastAcceptedId, ends });
     serve(lastAcceptedId, socket, false);
   });
-  made.on('error', (cause) => {
+  created.on('error', (cause) => {
     // Otherwise one connection could not be accepted.
-    if (!made.listening) tell({ kind: 'notListening', error: textOf(cause) });
+    if (!created.listening) send({ kind: 'notListening', error: serializeError(cause) });
   });
-  made.listen({ host, port, backlog }, () => {
-    tell({ kind: 'listening', address: made.address() as AddressInfo });
+  created.listen({ host, port, backlog }, () => {
+    send({ kind: 'listening', address: created.address() as AddressInfo });
   });
-  server = made;
+  server = created;
 }
 
 /**
  * The main thread writes a request only while this node may call services (docs/architecture.md
  * §Consensus). That may have ended since, and the other reasons for the call age too.
  */
-function maySend({ atMs, policyVersion }: Beginning): boolean {
+function maySend({ atMs, policyVersion }: RequestStart): boolean {
   return sharedNowMs() - atMs <= sendDelayMsMax && gate?.admits(policyVersion) !== false;
 }
 
@@ -281,7 +282,7 @@ function maySend({ atMs, policyVersion }: Beginning): boolean {
  * Holds a request back until all data that has arrived on its connection is read. Anything beyond
  * what the main thread knew of is unsolicited, and would be mistaken for the response.
  */
-function holdUntilRead(connection: Connection, begins: Beginning): void {
+function holdUntilRead(connection: Connection, begins: RequestStart): void {
   const { socket } = connection;
   socket.cork();
   afterReading(() => {
@@ -289,7 +290,7 @@ function holdUntilRead(connection: Connection, begins: Beginning): void {
     if (connection.readBytes > begins.receivedBytes) {
       socket.destroy(new Error('bytes that nobody asked for'));
     } else if (!maySend(begins)) {
-      socket.destroy(heldUp());
+      socket.destroy(heldUpError());
     } else {
       connection.requestsSent += 1;
       socket.uncork();
@@ -302,7 +303,7 @@ function afterReading(run: () => void): void {
   setImmediate(() => setImmediate(run));
 }
 
-function remember(service: string, session: Buffer): void {
+function cacheSession(service: string, session: Buffer): void {
   sessions.delete(service);
   sessions.set(service, session);
   if (sessions.size <= SESSIONS_MAX) return;
@@ -317,12 +318,12 @@ function write(connection: Connection, { id, bytes, begins, confirms }: Message<
   if (begins !== undefined && !connection.isMultiplexed) holdUntilRead(connection, begins);
   else if (begins !== undefined) {
     if (!maySend(begins)) {
-      socket.destroy(heldUp());
+      socket.destroy(heldUpError());
       return;
     }
     connection.requestsSent += 1;
   }
-  if (confirms) socket.write(bytes, () => tell({ kind: 'written', id }));
+  if (confirms) socket.write(bytes, () => send({ kind: 'written', id }));
   else socket.write(bytes);
 }
 
@@ -331,15 +332,15 @@ function tryToOpen(message: Message<'open'>): void {
     open(message);
   } catch (cause) {
     // A key that does not fit must not end the other connections.
-    const error = { message: textOf(cause).message, code: undefined };
-    tell({ kind: 'closed', id: message.id, requestsSent: 0, error });
+    const error = { message: serializeError(cause).message, code: undefined };
+    send({ kind: 'closed', id: message.id, requestsSent: 0, error });
   }
 }
 
-function hear(message: ToThread): void {
+function onMessage(message: ToThread): void {
   if (message.kind === 'listen') listen(message);
-  else if (message.kind === 'catchUp') afterReading(() => tell({ kind: 'caughtUp' }));
-  else if (message.kind === 'stopListening') server?.close(() => tell({ kind: 'notListening' }));
+  else if (message.kind === 'catchUp') afterReading(() => send({ kind: 'caughtUp' }));
+  else if (message.kind === 'stopListening') server?.close(() => send({ kind: 'notListening' }));
   else if (message.kind === 'open') {
     // HTTP/2 needs few connections, and writes before they are established.
     if (message.isPlain === true || message.http2 !== undefined) tryToOpen(message);
@@ -356,10 +357,10 @@ function hear(message: ToThread): void {
     const { socket } = connection;
     if (message.kind === 'write') write(connection, message);
     else if (message.kind === 'close') socket.destroy();
-    else if (message.kind === 'end') socket.end(() => tell({ kind: 'written', id }));
+    else if (message.kind === 'end') socket.end(() => send({ kind: 'written', id }));
     else {
-      connection.untakenBytes -= message.byteCount;
-      if (connection.untakenBytes < UNTAKEN_BYTES_MAX) socket.resume();
+      connection.unconsumedBytes -= message.byteCount;
+      if (connection.unconsumedBytes < UNCONSUMED_BYTES_MAX) socket.resume();
     }
   }
 }

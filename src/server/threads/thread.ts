@@ -3,11 +3,11 @@
 
 import { Worker } from 'node:worker_threads';
 import { asError } from '../../base/errors.ts';
-import { watched } from '../../base/hung-calls.ts';
+import { withHangTimeout } from '../../base/hung-calls.ts';
 import { Receiver, Sender } from './channel.ts';
 import {
+  type ConnectionMessage,
   type FromThread,
-  type OfConnection,
   READS,
   type ThreadData,
   type ToThread,
@@ -32,19 +32,19 @@ export interface ThreadOwner {
   /** Whether this is the shared thread, which serves the targets whose handshakes are quick. */
   readonly isShared: boolean;
   /** Gets every message except reads, before the connection does. */
-  readonly hear: (message: FromThread) => void;
+  readonly onMessage: (message: FromThread) => void;
   /** The thread has exited, or was stuck. The next `start` or connection starts another. */
   readonly died: (cause: Error) => void;
 }
 
 /** The main thread's end of a connection. */
 export interface ThreadEnd {
-  hear(message: OfConnection): void;
+  onMessage(message: ConnectionMessage): void;
   destroy(error: Error): unknown;
   once(event: 'close', closed: () => void): unknown;
 }
 
-interface Running {
+interface RunningThread {
   readonly worker: Worker;
   readonly sender: Sender<ToThread>;
   readonly receiver: Receiver<FromThread>;
@@ -71,7 +71,7 @@ export class SocketThread {
   readonly #owner: ThreadOwner;
   readonly #ends = new Map<number, ThreadEnd>();
   #lastId = 0;
-  #running: Running | undefined;
+  #running: RunningThread | undefined;
 
   constructor(options: ThreadOptions, owner: ThreadOwner) {
     this.#options = options;
@@ -131,7 +131,7 @@ export class SocketThread {
     if (running !== undefined) await terminate(running);
   }
 
-  #run(): Running {
+  #run(): RunningThread {
     const { threadFile = THREAD_FILE, authorities, sendDelayMsMax, gate } = this.#options;
     const { name, isShared } = this.#owner;
     const [toThread, fromThread] = [ringMemory(), ringMemory()];
@@ -147,7 +147,7 @@ export class SocketThread {
       isShared,
     };
     const worker = new Worker(threadFile, { workerData, name });
-    const running: Running = {
+    const running: RunningThread = {
       worker,
       waiting: [],
       taskId,
@@ -159,7 +159,7 @@ export class SocketThread {
         if (this.#running !== running) return;
         running.watchdog.reset();
         if (message.kind === 'caughtUp') running.waiting.shift()?.();
-        else this.#hear(message);
+        else this.#onMessage(message);
       }),
     };
     worker.unref();
@@ -175,7 +175,7 @@ export class SocketThread {
     return running;
   }
 
-  #check(running: Running): void {
+  #check(running: RunningThread): void {
     if (!running.isProbed) {
       running.isProbed = true;
       this.afterReading(() => {
@@ -193,16 +193,17 @@ export class SocketThread {
     }
   }
 
-  #forget(running: Running, cause: Error): void {
+  #forget(running: RunningThread, cause: Error): void {
     clearInterval(running.checks);
     this.#running = undefined;
     Atomics.store(this.pulse, 0, 0n);
     this.#breakAll(cause);
   }
 
-  #hear(message: FromThread): void {
-    if (message.kind !== 'read') this.#owner.hear(message);
-    if ('id' in message && message.kind !== 'accepted') this.#ends.get(message.id)?.hear(message);
+  #onMessage(message: FromThread): void {
+    if (message.kind !== 'read') this.#owner.onMessage(message);
+    if ('id' in message && message.kind !== 'accepted')
+      this.#ends.get(message.id)?.onMessage(message);
   }
 
   #breakAll(error: Error): void {
@@ -211,12 +212,12 @@ export class SocketThread {
 }
 
 /** Gives up on a thread that hangs in a system call. `exitProcess` then does not wait for it. */
-async function terminate({ worker, checks }: Running): Promise<void> {
+async function terminate({ worker, checks }: RunningThread): Promise<void> {
   clearInterval(checks);
-  const place = `thread ${worker.threadId}`;
+  const resource = `thread ${worker.threadId}`;
   const ended = worker.terminate();
   try {
-    await watched(place, TERMINATE_MS_MAX, () => ended);
+    await withHangTimeout(resource, TERMINATE_MS_MAX, () => ended);
   } catch {
     hungCount += 1;
     void ended.then(() => {

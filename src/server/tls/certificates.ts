@@ -9,12 +9,12 @@ import { type Config, ConfigError, ownRegistryOf } from '../config/index.ts';
 import { usesTls } from '../config/tls-checks.ts';
 import type { Metrics } from '../metrics/index.ts';
 import type { PortTls } from './handshakes.ts';
-import { Keyring, type KeyringParts, type Use } from './keyring.ts';
+import { Keyring, type KeyringDeps, type Use } from './keyring.ts';
 import { expiryMsOf, type Files, UnusableFilesError } from './material.ts';
 import type { Reloadable } from './secret-files.ts';
 import { REJECTIONS, type Rejection, requireOwnPeer, type Trust } from './trust.ts';
 
-interface CertificatesParts {
+interface CertificatesDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly metrics: Metrics;
@@ -26,7 +26,7 @@ const READ_EVERY_MS = 2_000;
 const WARN_EVERY_MS = 10_000;
 
 export class Certificates {
-  readonly #parts: CertificatesParts;
+  readonly #deps: CertificatesDeps;
   readonly #isStrict: boolean;
   #cancelReading: Cancel | undefined;
   readonly keyrings: Keyring[] = [];
@@ -39,8 +39,8 @@ export class Certificates {
   readonly etcd: Keyring | undefined;
 
   /** @throws ConfigError */
-  constructor(config: Config, parts: CertificatesParts) {
-    this.#parts = parts;
+  constructor(config: Config, deps: CertificatesDeps) {
+    this.#deps = deps;
     this.#isStrict = config.security.profile === 'strict';
     const { tls, peerTls } = config;
     const files = filesOf(config);
@@ -78,7 +78,7 @@ export class Certificates {
   /** Starts polling the files. */
   start(): void {
     if (this.keyrings.length + this.others.length === 0) return;
-    this.#cancelReading = this.#parts.clock.after(READ_EVERY_MS, () => {
+    this.#cancelReading = this.#deps.clock.after(READ_EVERY_MS, () => {
       this.reload('whenSettled');
       this.start();
     });
@@ -93,9 +93,9 @@ export class Certificates {
     this.#report();
   }
 
-  #open(use: Use, own: Pick<KeyringParts, 'files' | 'check'>): Keyring {
+  #open(use: Use, own: Pick<KeyringDeps, 'files' | 'check'>): Keyring {
     try {
-      const keyring = new Keyring(use, { ...this.#parts, ...own, isStrict: this.#isStrict });
+      const keyring = new Keyring(use, { ...this.#deps, ...own, isStrict: this.#isStrict });
       this.keyrings.push(keyring);
       return keyring;
     } catch (error) {
@@ -104,7 +104,7 @@ export class Certificates {
   }
 
   #port(name: 'http' | 'grpc' | 'peer', keyring: Keyring, trust: Trust): PortTls {
-    const { clock, logger, metrics } = this.#parts;
+    const { clock, logger, metrics } = this.#deps;
     const warnedAtMs = new Map<Rejection, number>();
     const rejected = (code: Rejection, address: string | undefined): void => {
       metrics.tls.rejected(name, code);
@@ -117,7 +117,7 @@ export class Certificates {
   }
 
   #report(): void {
-    const { tls } = this.#parts.metrics;
+    const { tls } = this.#deps.metrics;
     for (const { use, material, problem } of this.keyrings) {
       tls.filesRead(use, problem === undefined);
       tls.expires(use, 'certificate', material.certificates.map(expiryMsOf));

@@ -15,14 +15,14 @@ const RUNNING_MAX = 256;
 const STALLED_MS = 1_000;
 const RETRY_MS = 100;
 
-interface TurnsPorts<T> {
+interface TurnsDeps<T> {
   readonly clock: Clock;
   readonly begin: (handshake: T) => void;
   readonly displace: (handshake: T) => void;
 }
 
 export class HandshakeTurns<T> {
-  readonly #ports: TurnsPorts<T>;
+  readonly #deps: TurnsDeps<T>;
   readonly #waiting = new FairShare<T>();
   /** The addresses with waiting handshakes, the next one first. */
   readonly #clients = new Set<string>();
@@ -33,8 +33,8 @@ export class HandshakeTurns<T> {
   #isScheduled = false;
   #cancelRetry: Cancel | undefined;
 
-  constructor(ports: TurnsPorts<T>) {
-    this.#ports = ports;
+  constructor(deps: TurnsDeps<T>) {
+    this.#deps = deps;
   }
 
   add(client: string, handshake: T): void {
@@ -55,7 +55,7 @@ export class HandshakeTurns<T> {
     if (this.#isScheduled) return;
     this.#isScheduled = true;
     this.#cancelRetry?.();
-    this.#ports.clock.defer(() => {
+    this.#deps.clock.defer(() => {
       this.#isScheduled = false;
       this.#starts = 0;
       this.#turn();
@@ -67,7 +67,7 @@ export class HandshakeTurns<T> {
     for (const client of this.#clients) {
       if (this.#starts === STARTS_PER_TURN) break;
       const [next] = this.#waiting.of(client);
-      if (next !== undefined && !this.#makeRoom(client)) {
+      if (next !== undefined && !this.#ensureCapacity(client)) {
         if (this.#running.of(client).size < RUNNING_PER_ADDRESS_MAX) break;
         continue;
       }
@@ -76,27 +76,27 @@ export class HandshakeTurns<T> {
       this.#clients.add(client);
       this.#waiting.delete(next);
       this.#running.add(client, next);
-      this.#beganAtMs.set(next, this.#ports.clock.monotonicMs());
+      this.#beganAtMs.set(next, this.#deps.clock.monotonicMs());
       this.#starts += 1;
-      this.#ports.begin(next);
+      this.#deps.begin(next);
     }
     if (this.#starts > 0) this.#schedule();
     else if (this.#clients.size > 0 && !this.#isScheduled) {
       this.#cancelRetry?.();
-      this.#cancelRetry = this.#ports.clock.after(RETRY_MS, () => this.#schedule());
+      this.#cancelRetry = this.#deps.clock.after(RETRY_MS, () => this.#schedule());
     }
   }
 
-  #makeRoom(client: string): boolean {
+  #ensureCapacity(client: string): boolean {
     const own = this.#running.of(client);
-    const hasOwnRoom = own.size < RUNNING_PER_ADDRESS_MAX;
-    if (hasOwnRoom && this.#running.size < RUNNING_MAX) return true;
-    const [oldest] = hasOwnRoom ? this.#running.all() : own;
+    const hasOwnCapacity = own.size < RUNNING_PER_ADDRESS_MAX;
+    if (hasOwnCapacity && this.#running.size < RUNNING_MAX) return true;
+    const [oldest] = hasOwnCapacity ? this.#running.all() : own;
     if (oldest === undefined) return false;
-    const ageMs = this.#ports.clock.monotonicMs() - (this.#beganAtMs.get(oldest) ?? 0);
+    const ageMs = this.#deps.clock.monotonicMs() - (this.#beganAtMs.get(oldest) ?? 0);
     if (ageMs < STALLED_MS) return false;
     this.delete(oldest);
-    this.#ports.displace(oldest);
+    this.#deps.displace(oldest);
     return true;
   }
 }

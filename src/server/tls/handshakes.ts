@@ -10,7 +10,7 @@ import { clientOf, FairShare } from '../listener/fair-share.ts';
 import { HandshakeTurns } from './handshake-turns.ts';
 import type { Keyring, Retire } from './keyring.ts';
 import { type Material, optionsOf } from './material.ts';
-import { type Rejection, rejectionOf, shownBy, type Trust } from './trust.ts';
+import { peerCertificateOf, type Rejection, rejectionOf, type Trust } from './trust.ts';
 
 /** What the settings say about TLS on one port. */
 export interface PortTls extends Trust {
@@ -124,23 +124,23 @@ export class Handshakes {
       ...optionsOf(material.pem),
       requestCert: material.authorities.length > 0,
     });
-    server.on('secureConnection', (socket) => this.#shaken(socket, material));
+    server.on('secureConnection', (socket) => this.#onSecureConnection(socket, material));
     server.on('tlsClientError', (_error, socket) => socket.destroy());
     this.#servers.set(material, server);
     return server;
   }
 
-  #shaken(socket: TLSSocket, material: Material): void {
+  #onSecureConnection(socket: TLSSocket, material: Material): void {
     // Node has no public API for this. Every TLS test fails if a new version drops it.
     const { _parent: wire } = socket as unknown as { readonly _parent: Socket };
     // Node only reports a record that was tampered with.
     socket.on('error', () => socket.destroy());
-    const shown = shownBy(socket);
-    const reason = rejectionOf(socket, shown, this.#tls);
+    const presented = peerCertificateOf(socket);
+    const reason = rejectionOf(socket, presented, this.#tls);
     if (reason !== undefined) {
       this.#reject(wire, socket, reason);
     } else if (this.#release(wire) && !wire.destroyed) {
-      this.#tls.keyring.watch(socket, material, shown, this.#options.secured(socket, wire));
+      this.#tls.keyring.watch(socket, material, presented, this.#options.secured(socket, wire));
     } else {
       socket.destroy();
     }
@@ -148,10 +148,10 @@ export class Handshakes {
 
   #reject(wire: Socket, socket: Socket, reason: Rejection): void {
     this.#count(wire, reason);
-    const answer = this.#options.explain(reason);
-    if (answer === undefined) socket.destroy();
+    const response = this.#options.explain(reason);
+    if (response === undefined) socket.destroy();
     // Clients do not expect a response before their request.
-    else socket.once('data', () => socket.end(answer, () => socket.destroy())).resume();
+    else socket.once('data', () => socket.end(response, () => socket.destroy())).resume();
   }
 
   #drop(wire: Socket, reason: Rejection): void {

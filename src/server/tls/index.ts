@@ -12,4 +12,4 @@ export {
   unusable,
 } from './material.ts';
 export { type Reloadable, SecretFiles, type When } from './secret-files.ts';
-export { REJECTIONS, type Rejection, rejectionOf, shownBy } from './trust.ts';
+export { peerCertificateOf, REJECTIONS, type Rejection, rejectionOf } from './trust.ts';

@@ -22,7 +22,7 @@ import {
 
 export type Use = 'api' | 'peer' | 'participants' | 'etcd';
 
-export interface KeyringParts {
+export interface KeyringDeps {
   readonly files: Files;
   readonly isStrict: boolean;
   /** Further validation for this use. @throws UnusableFilesError */
@@ -37,7 +37,7 @@ export interface KeyringParts {
  */
 export type Retire = (isLate: boolean) => void;
 
-interface Resting {
+interface WatchedConnection {
   readonly material: Material;
   readonly expiryMs: number;
   readonly retire: Retire;
@@ -50,8 +50,8 @@ const RETIRED_MS_MAX = 60_000;
 
 export class Keyring {
   readonly use: Use;
-  readonly #parts: KeyringParts;
-  readonly #connections = new Map<TLSSocket, Resting>();
+  readonly #deps: KeyringDeps;
+  readonly #connections = new Map<TLSSocket, WatchedConnection>();
   readonly #listeners: ((material: Material) => void)[] = [];
   #lastRead: Pem;
   material: Material;
@@ -60,12 +60,12 @@ export class Keyring {
   problem: string | undefined;
 
   /** @throws UnusableFilesError */
-  constructor(use: Use, parts: KeyringParts) {
+  constructor(use: Use, deps: KeyringDeps) {
     this.use = use;
-    this.#parts = parts;
-    this.#lastRead = readPem(parts.files, parts.isStrict);
-    this.material = this.#checked(materialOf(parts.files, this.#lastRead));
-    this.loadedAtMs = parts.clock.wallMs();
+    this.#deps = deps;
+    this.#lastRead = readPem(deps.files, deps.isStrict);
+    this.material = this.#checked(materialOf(deps.files, this.#lastRead));
+    this.loadedAtMs = deps.clock.wallMs();
   }
 
   onReplaced(listener: (material: Material) => void): void {
@@ -74,7 +74,7 @@ export class Keyring {
 
   /** `whenSettled` requires two equal reads, because a half-written CA bundle can look complete. */
   reload(when: 'now' | 'whenSettled'): void {
-    const { files, isStrict, logger } = this.#parts;
+    const { files, isStrict, logger } = this.#deps;
     try {
       const before = this.#lastRead;
       this.#lastRead = readPem(files, isStrict);
@@ -92,23 +92,23 @@ export class Keyring {
     this.#retireStale();
   }
 
-  /** `material` is that of the handshake, and `shown` what the other side has presented in it. */
+  /** `material` is that of the handshake, and `presented` what the other side has presented in it. */
   watch(
     socket: TLSSocket,
     material: Material,
-    shown: DetailedPeerCertificate | undefined,
+    presented: DetailedPeerCertificate | undefined,
     retire: Retire,
   ): void {
     const chain = new Set<DetailedPeerCertificate>();
-    for (let one = shown; one !== undefined && !chain.has(one); one = one.issuerCertificate) {
+    for (let one = presented; one !== undefined && !chain.has(one); one = one.issuerCertificate) {
       chain.add(one);
     }
     const [leafMs = Infinity, ...aboveMs] = [...chain].map((one) => Date.parse(one.valid_to));
     // The handshake has succeeded, so it did not depend on certificates that had already expired.
-    const nowMs = this.#parts.clock.wallMs();
+    const nowMs = this.#deps.clock.wallMs();
     const othersMs = [...aboveMs, ...material.certificates.map(expiryMsOf)];
     const expiryMs = Math.min(leafMs, ...othersMs.filter((atMs) => atMs > nowMs));
-    const { logger } = this.#parts;
+    const { logger } = this.#deps;
     if (logger.isDebugging?.())
       logger.debug(
         { type: this.use, address: socket.remoteAddress, version: socket.getProtocol() },
@@ -119,7 +119,7 @@ export class Keyring {
   }
 
   #adopt(pem: Pem): void {
-    const { files, clock, logger } = this.#parts;
+    const { files, clock, logger } = this.#deps;
     if (isSamePem(pem, this.material.pem)) {
       requireValid(files, this.material, clock.wallMs());
     } else {
@@ -132,25 +132,25 @@ export class Keyring {
   }
 
   #checked(material: Material): Material {
-    const { files, clock, check } = this.#parts;
+    const { files, clock, check } = this.#deps;
     requireValid(files, material, clock.wallMs());
     check?.(material);
     return material;
   }
 
   #retireStale(): void {
-    const { clock } = this.#parts;
+    const { clock } = this.#deps;
     const [wallMs, nowMs] = [clock.wallMs(), clock.monotonicMs()];
     const trusted = new Set(this.material.authorities.map((one) => one.fingerprint256));
     const isTrusted = (material: Material): boolean =>
       material === this.material ||
       material.authorities.every((one) => trusted.has(one.fingerprint256));
-    for (const [socket, resting] of this.#connections) {
-      if (wallMs > resting.expiryMs || !isTrusted(resting.material)) resting.retiredAtMs ??= nowMs;
-      if (resting.retiredAtMs === undefined) continue;
-      const retiredMs = nowMs - resting.retiredAtMs;
+    for (const [socket, watched] of this.#connections) {
+      if (wallMs > watched.expiryMs || !isTrusted(watched.material)) watched.retiredAtMs ??= nowMs;
+      if (watched.retiredAtMs === undefined) continue;
+      const retiredMs = nowMs - watched.retiredAtMs;
       if (retiredMs >= RETIRED_MS_MAX) socket.destroy();
-      else resting.retire(retiredMs >= LATE_MS);
+      else watched.retire(retiredMs >= LATE_MS);
     }
   }
 }

@@ -30,8 +30,8 @@ const FILE_BYTES_MAX = 1_024 * 1_024;
 const BLOCK = /-----BEGIN ([A-Z0-9 ]+)-----[^-]*-----END \1-----/g;
 const READABLE_BY_ALL = 0o004;
 
-export function unusable([setting, path]: NamedFile, complaint: string): UnusableFilesError {
-  return new UnusableFilesError(`${setting} (${path}) ${complaint}`);
+export function unusable([setting, path]: NamedFile, problem: string): UnusableFilesError {
+  return new UnusableFilesError(`${setting} (${path}) ${problem}`);
 }
 
 /** @throws UnusableFilesError */
@@ -55,8 +55,8 @@ export function materialOf(files: Files, pem: Pem): Material {
   const authorities = certificatesIn(files.authorities, pem.authorities);
   const key = keyIn(files.privateKey, pem.privateKey);
   if (key !== undefined && certificates[0]?.checkPrivateKey(key) !== true) {
-    const complaint = `is not the key of the first certificate in ${files.certificates[1]} (mismatch)`;
-    throw unusable(files.privateKey, complaint);
+    const problem = `is not the key of the first certificate in ${files.certificates[1]} (mismatch)`;
+    throw unusable(files.privateKey, problem);
   }
   trying(files.certificates, 'is refused by OpenSSL', () => createSecureContext(optionsOf(pem)));
   return { pem, certificates, authorities };
@@ -119,14 +119,14 @@ function certificatesIn(file: NamedFile, bytes: Buffer | undefined): readonly X5
 
 function keyIn(file: NamedFile, bytes: Buffer | undefined): KeyObject | undefined {
   if (bytes === undefined) return undefined;
-  const complaint = 'must hold a private key in PEM form, without a password';
-  return trying(file, complaint, () => createPrivateKey(bytes));
+  const problem = 'must hold a private key in PEM form, without a password';
+  return trying(file, problem, () => createPrivateKey(bytes));
 }
 
-function trying<T>(file: NamedFile, complaint: string, run: () => T): T {
+function trying<T>(file: NamedFile, problem: string, run: () => T): T {
   try {
     return run();
   } catch (error) {
-    throw unusable(file, `${complaint}: ${messageOf(error)}`);
+    throw unusable(file, `${problem}: ${messageOf(error)}`);
   }
 }

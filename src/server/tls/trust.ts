@@ -32,20 +32,20 @@ const BY_OPENSSL_CODE: Readonly<Record<string, Rejection>> = {
 /** serverAuth and clientAuth (RFC 5280 §4.2.1.12). */
 const PEER_PURPOSES = ['1.3.6.1.5.5.7.3.1', '1.3.6.1.5.5.7.3.2'];
 
-export function shownBy(socket: TLSSocket): DetailedPeerCertificate | undefined {
-  const shown = socket.getPeerCertificate(true) as Partial<DetailedPeerCertificate> | null;
-  return shown?.raw === undefined ? undefined : (shown as DetailedPeerCertificate);
+export function peerCertificateOf(socket: TLSSocket): DetailedPeerCertificate | undefined {
+  const presented = socket.getPeerCertificate(true) as Partial<DetailedPeerCertificate> | null;
+  return presented?.raw === undefined ? undefined : (presented as DetailedPeerCertificate);
 }
 
 /** Undefined: the certificate is accepted. */
 export function rejectionOf(
   socket: TLSSocket,
-  shown: DetailedPeerCertificate | undefined,
+  presented: DetailedPeerCertificate | undefined,
   { isCertificateRequired, peerNames }: Trust,
 ): Rejection | undefined {
-  if (shown === undefined) return isCertificateRequired ? 'no_certificate' : undefined;
+  if (presented === undefined) return isCertificateRequired ? 'no_certificate' : undefined;
   if (!socket.authorized) return BY_OPENSSL_CODE[String(socket.authorizationError)] ?? 'untrusted';
-  return peerNames && rejectionAsPeer(new X509Certificate(shown.raw), peerNames);
+  return peerNames && rejectionAsPeer(new X509Certificate(presented.raw), peerNames);
 }
 
 /**

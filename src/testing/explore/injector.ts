@@ -12,9 +12,9 @@ import type { MemoryCluster } from '../cluster.ts';
 import type { Failure, FailureKind } from '../types.ts';
 import {
   cancelWorkflow,
-  type Passage,
-  passageOfSent,
-  passageOfStep,
+  type Intercepted,
+  interceptCode,
+  interceptRequest,
   type Served,
 } from './passage.ts';
 import {
@@ -22,11 +22,11 @@ import {
   hasEvent,
   isBookkeeping,
   isFromOutside,
-  type Place,
-  placeOf,
+  type Operation,
+  operationOf,
 } from './point.ts';
-import type { Program } from './program.ts';
-import type { Plan, Planned } from './seed.ts';
+import type { Application } from './program.ts';
+import type { Plan, PlannedFailure } from './seed.ts';
 import type { Line } from './story.ts';
 import { failureText, happening, nameOf, sentence } from './words.ts';
 
@@ -44,7 +44,7 @@ export interface InjectorOptions {
   readonly untilMs: number;
 }
 
-interface Waiting extends Passage {
+interface PendingPoint extends Intercepted {
   /** Identifies the operation. It is the same for all attempts, and in all runs. */
   readonly key: string;
   isOvertaken: boolean;
@@ -54,18 +54,18 @@ export class Injector {
   readonly lines: Line[] = [];
   readonly failures: Failure[] = [];
   /** The failures that could follow those of the plan. */
-  readonly further: Planned[] = [];
+  readonly further: PlannedFailure[] = [];
   /** Why the run was given up. */
-  stopped: { readonly stuck: Place } | { readonly misuse: unknown } | 'long' | undefined;
+  stopped: { readonly stuck: Operation } | { readonly misuse: unknown } | 'long' | undefined;
   readonly #cluster: MemoryCluster;
-  readonly #program: Program;
+  readonly #application: Application;
   readonly #options: InjectorOptions;
   readonly #gids: string[] = [];
   /** The gids of typed workflows. */
   readonly #typed = new Set<string>();
-  readonly #waiting: Waiting[] = [];
-  readonly #late: Waiting[] = [];
-  #slow: Waiting[] = [];
+  readonly #waiting: PendingPoint[] = [];
+  readonly #late: PendingPoint[] = [];
+  #slow: PendingPoint[] = [];
   readonly #outages = new Map<string, { readonly untilMs: number; attemptsLeft: number }>();
   readonly #seen = new Set<string>();
   readonly #served = new Set<string>();
@@ -75,22 +75,22 @@ export class Injector {
   /** The number of slow calls that providers are working on. */
   #workingCount = 0;
 
-  constructor(cluster: MemoryCluster, program: Program, options: InjectorOptions) {
+  constructor(cluster: MemoryCluster, application: Application, options: InjectorOptions) {
     this.#cluster = cluster;
-    this.#program = program;
+    this.#application = application;
     this.#options = options;
-    program.tell = (text) => this.#tell(text);
-    cluster.time.onRest = () => this.#next();
+    application.report = (text) => this.#report(text);
+    cluster.time.onIdle = () => this.#next();
     cluster.network.intercept = (sent) => {
-      const place = placeOf(sent, cluster.network.providerAt(sent.url));
-      if (place === undefined) return cluster.network.deliver(sent);
+      const operation = operationOf(sent, cluster.network.providerAt(sent.url));
+      if (operation === undefined) return cluster.network.deliver(sent);
       return new Promise((resolve, reject) =>
-        this.#add(passageOfSent(cluster, sent, place, { resolve, reject })),
+        this.#add(interceptRequest(cluster, sent, operation, { resolve, reject })),
       );
     };
     cluster.interceptStep = ({ gid, branchId, op }, sender, work) =>
       new Promise((resolve, reject) =>
-        this.#add(passageOfStep(cluster, { gid, branchId, op, sender, work }, { resolve, reject })),
+        this.#add(interceptCode(cluster, { gid, branchId, op, sender, work }, { resolve, reject })),
       );
   }
 
@@ -102,22 +102,22 @@ export class Injector {
   /** Delivers one call that is still in the network. Returns false if there is none. */
   deliverLate(): boolean {
     const late = this.#late.shift() ?? this.#slow.shift();
-    if (late !== undefined) void this.#serve(late, `At last, ${nameOf(late.place)} arrives`);
+    if (late !== undefined) void this.#serve(late, `At last, ${nameOf(late.operation)} arrives`);
     return late !== undefined;
   }
 
   stop(): void {
-    this.#cluster.time.onRest = undefined;
+    this.#cluster.time.onIdle = undefined;
     this.#cluster.network.intercept = undefined;
     this.#cluster.interceptStep = undefined;
   }
 
-  #add(passage: Passage): void {
-    const { kind, gid, branchId, op, url } = passage.place;
+  #add(intercepted: Intercepted): void {
+    const { kind, gid, branchId, op, url } = intercepted.operation;
     if (!this.#gids.includes(gid)) this.#gids.push(gid);
     if (kind === 'request' && op === 'startWorkflow') this.#typed.add(gid);
     const key = [kind, this.#gids.indexOf(gid), branchId, op, url].join(' ');
-    this.#waiting.push({ ...passage, key, isOvertaken: false });
+    this.#waiting.push({ ...intercepted, key, isOvertaken: false });
   }
 
   #next(): boolean {
@@ -126,27 +126,27 @@ export class Injector {
     const point = this.#waiting.shift();
     if (point === undefined) return false;
     if (point.sender?.isGone() === true) return true;
-    if (this.#isInOutage(point)) point.breakOff();
+    if (this.#isInOutage(point)) point.disconnect();
     else if (this.#isWithinBounds(point)) this.#pass(point);
     return true;
   }
 
-  #isInOutage({ key }: Waiting): boolean {
+  #isInOutage({ key }: PendingPoint): boolean {
     const outage = this.#outages.get(key);
     if (outage === undefined) return false;
     outage.attemptsLeft -= 1;
     return outage.attemptsLeft > 0 && this.#cluster.time.nowMs < outage.untilMs;
   }
 
-  #isWithinBounds({ key, place }: Waiting): boolean {
+  #isWithinBounds({ key, operation }: PendingPoint): boolean {
     if (!this.#seen.has(key)) this.#attempts.clear();
-    if (hasEvent(place, 'suspend', 'continue')) this.#forgetCallbacks(place.gid);
+    if (hasEvent(operation, 'suspend', 'continue')) this.#forgetCallbacks(operation.gid);
     const attempts = (this.#attempts.get(key) ?? 0) + 1;
     this.#attempts.set(key, attempts);
     this.#pointCount += 1;
     if (this.#pointCount > POINTS_MAX) this.stopped = 'long';
-    else if (attempts > this.#options.attemptsMax && place.kind !== 'request') {
-      this.stopped = { stuck: place };
+    else if (attempts > this.#options.attemptsMax && operation.kind !== 'request') {
+      this.stopped = { stuck: operation };
     }
     return this.stopped === undefined;
   }
@@ -157,7 +157,7 @@ export class Injector {
     for (const key of this.#attempts.keys()) if (key.startsWith(prefix)) this.#attempts.delete(key);
   }
 
-  #pass(point: Waiting): void {
+  #pass(point: PendingPoint): void {
     const { plan, looksFurther } = this.#options;
     const at = this.#pointCount;
     const planned = plan[this.failures.length];
@@ -176,17 +176,18 @@ export class Injector {
     this.#fail(failure, point);
   }
 
-  #possibleAt({ place, sender, key, isOvertaken }: Waiting): readonly Failure[] {
-    const { url, branchId, op } = place;
-    const kinds = failuresAt(place, {
+  #possibleAt({ operation, sender, key, isOvertaken }: PendingPoint): readonly Failure[] {
+    const { url, branchId, op } = operation;
+    const kinds = failuresAt(operation, {
       wasServed: this.#served.has(key),
       hasLateCall: this.#late.length > 0,
-      hasRival: !isOvertaken && this.#waiting.length > 0,
-      canCrash: sender !== undefined && this.#program.canCrash(sender),
-      canPause: this.#canPause(place),
-      canCancel: this.#canCancel(place.gid),
+      hasConcurrentCall: !isOvertaken && this.#waiting.length > 0,
+      canCrash: sender !== undefined && this.#application.canCrash(sender),
+      canPause: this.#canPause(operation),
+      canCancel: this.#canCancel(operation.gid),
     });
-    const textOf = (kind: FailureKind): string => failureText(kind, place, this.#late[0]?.place);
+    const textOf = (kind: FailureKind): string =>
+      failureText(kind, operation, this.#late[0]?.operation);
     return kinds
       .map((kind) => ({ kind, url, branchId, op, text: textOf(kind) }))
       .filter((failure) => this.#allows(failure));
@@ -195,7 +196,7 @@ export class Injector {
   /**
    * A pause needs that no call is in flight for that long, and that the run keeps half of its time.
    */
-  #canPause({ provider }: Place): boolean {
+  #canPause({ provider }: Operation): boolean {
     const leftMs = this.#options.untilMs - this.#cluster.time.nowMs;
     const isQuiet = this.#late.length === 0 && this.#workingCount === 0;
     return isQuiet && provider !== undefined && provider.keyLifetimeMs < leftMs / 2;
@@ -209,37 +210,37 @@ export class Injector {
 
   #allows(failure: Failure): boolean {
     try {
-      const answer = this.#options.allow(failure);
-      if (typeof answer === 'boolean') return answer;
-      throw new TypeError(`allow must return true or false, got ${inspect(answer)}`);
+      const response = this.#options.allow(failure);
+      if (typeof response === 'boolean') return response;
+      throw new TypeError(`allow must return true or false, got ${inspect(response)}`);
     } catch (misuse) {
       this.stopped ??= { misuse };
       return false;
     }
   }
 
-  #fail({ kind, text }: Failure, point: Waiting): void {
+  #fail({ kind, text }: Failure, point: PendingPoint): void {
     const { node, time, records } = this.#cluster;
-    const { provider } = point.place;
-    const crashProgram = (): void => point.sender && this.#program.crash(point.sender);
+    const { provider } = point.operation;
+    const crashProgram = (): void => point.sender && this.#application.crash(point.sender);
     const afterServing = (act: (served: Served) => void) => (): void =>
       void this.#deliver(point).then((served) => {
-        this.#tell(`✗ ${text}`);
+        this.#report(`✗ ${text}`);
         act(served);
       });
     const instead = (act: () => void) => (): void => {
-      this.#tell(`✗ ${text}`);
+      this.#report(`✗ ${text}`);
       act();
     };
     const unserved = (act: () => void) =>
       instead(() => {
         this.#seen.add(point.key);
         act();
-        point.breakOff();
+        point.disconnect();
       });
     const outage = { untilMs: time.nowMs + OUTAGE_MS, attemptsLeft: OUTAGE_ATTEMPTS };
     const acts: Record<FailureKind, () => void> = {
-      'lost-response': afterServing(point.breakOff),
+      'lost-response': afterServing(point.disconnect),
       'lost-request': unserved(() => undefined),
       refusal: instead(provider === undefined ? point.refuse : () => this.#decline(point)),
       late: unserved(() => this.#delay(point)),
@@ -248,7 +249,7 @@ export class Injector {
       'key-expiry': afterServing(() => {
         void records.copyEnded().then(() => {
           time.pause(provider?.keyLifetimeMs ?? 0);
-          point.breakOff();
+          point.disconnect();
         });
       }),
       concurrent: unserved(() => this.#slow.push(point)),
@@ -256,72 +257,72 @@ export class Injector {
       arrival: instead(() => {
         this.#waiting.unshift(point);
         for (const late of this.#late.splice(0, 1))
-          void this.#serve(late, `The service gets ${nameOf(late.place)}`);
+          void this.#serve(late, `The service gets ${nameOf(late.operation)}`);
       }),
       overtaken: instead(() => this.#waiting.push({ ...point, isOvertaken: true })),
       'leader-crash': afterServing(() => {
         node.crash();
-        point.breakOff();
+        point.disconnect();
       }),
       'program-crash': afterServing(crashProgram),
       'early-program-crash': instead(crashProgram),
       cancel: afterServing(({ respond }) => {
-        void cancelWorkflow(this.#cluster, point.place.gid).then(respond, respond);
+        void cancelWorkflow(this.#cluster, point.operation.gid).then(respond, respond);
       }),
     };
     acts[kind]();
   }
 
   /** The provider stores the decline under the call's key. */
-  #decline(point: Waiting): void {
+  #decline(point: PendingPoint): void {
     this.#seen.add(point.key);
     this.#served.add(point.key);
     void point.serve('decline').then(({ respond }) => respond());
   }
 
-  #delay(point: Waiting): void {
-    const { provider } = point.place;
+  #delay(point: PendingPoint): void {
+    const { provider } = point.operation;
     this.#late.push(point);
     if (provider === undefined) return;
     const arrive = (): void => {
       const at = this.#late.indexOf(point);
       if (at === -1) return;
       this.#late.splice(at, 1);
-      void this.#serve(point, `At last, ${nameOf(point.place)} arrives`);
+      void this.#serve(point, `At last, ${nameOf(point.operation)} arrives`);
     };
     this.#cluster.time.after(provider.delayMsMax, arrive, true);
   }
 
-  #serveSlowly(point: Waiting): void {
+  #serveSlowly(point: PendingPoint): void {
     this.#served.add(point.key);
     this.#workingCount += 1;
     void point.serve('slow').then(({ text }) => {
       this.#workingCount -= 1;
-      this.#tell(`Only now, the provider finishes ${nameOf(point.place)} → ${text}`);
+      this.#report(`Only now, the provider finishes ${nameOf(point.operation)} → ${text}`);
     });
   }
 
-  #deliver(point: Waiting): Promise<Served> {
-    const { key, place } = point;
-    const served = this.#serve(point, happening(place, this.#seen.has(key)));
+  #deliver(point: PendingPoint): Promise<Served> {
+    const { key, operation } = point;
+    const served = this.#serve(point, happening(operation, this.#seen.has(key)));
     this.#seen.add(key);
-    const isRival = ({ place: { gid, branchId } }: Waiting): boolean =>
-      gid === place.gid && branchId === place.branchId;
-    for (const slow of this.#slow.filter(isRival))
-      void this.#serve(slow, `At the same moment, ${nameOf(slow.place)} arrives`);
-    this.#slow = this.#slow.filter((slow) => !isRival(slow));
+    const isConcurrent = ({ operation: { gid, branchId } }: PendingPoint): boolean =>
+      gid === operation.gid && branchId === operation.branchId;
+    for (const slow of this.#slow.filter(isConcurrent))
+      void this.#serve(slow, `At the same moment, ${nameOf(slow.operation)} arrives`);
+    this.#slow = this.#slow.filter((slow) => !isConcurrent(slow));
     return served;
   }
 
-  async #serve(point: Waiting, what: string): Promise<Served> {
-    const line = isBookkeeping(point.place) ? undefined : this.#tell(sentence(what));
+  async #serve(point: PendingPoint, what: string): Promise<Served> {
+    const line = isBookkeeping(point.operation) ? undefined : this.#report(sentence(what));
     this.#served.add(point.key);
     const served = await point.serve();
     if (line !== undefined && served.text !== '') line.text = `${what} → ${served.text}`;
     return served;
   }
 
-  #tell(text: string): Line {
+  #report(text: string): Line {
     const line = { atMs: this.#cluster.time.nowMs, text };
     this.lines.push(line);
     return line;
@@ -329,10 +330,10 @@ export class Injector {
 }
 
 /** A signal usually comes when its workflow waits. It is early if it overtakes a step. */
-function inTurn(one: Waiting, other: Waiting): number {
+function inTurn(one: PendingPoint, other: PendingPoint): number {
   return (
     Number(one.isOvertaken) - Number(other.isOvertaken) ||
-    Number(isFromOutside(one.place)) - Number(isFromOutside(other.place)) ||
+    Number(isFromOutside(one.operation)) - Number(isFromOutside(other.operation)) ||
     Number(one.key > other.key) - Number(one.key < other.key)
   );
 }

@@ -6,12 +6,12 @@ import type { MemoryCluster } from '../cluster.ts';
 import {
   CLUSTER_URL,
   connectionReset,
-  type Received,
+  type ReceivedResponse,
   type Sender,
-  type Sent,
+  type SentRequest,
   textReceived,
 } from '../messages.ts';
-import { type Place, placeOfStep } from './point.ts';
+import { type Operation, operationOfStep } from './point.ts';
 import { shown } from './words.ts';
 
 export interface Served {
@@ -21,13 +21,13 @@ export interface Served {
   readonly respond: () => void;
 }
 
-export interface Passage {
-  readonly place: Place;
+export interface Intercepted {
+  readonly operation: Operation;
   readonly sender: Sender | undefined;
   /** Never rejects. */
-  readonly serve: (mishap?: Sent['mishap']) => Promise<Served>;
+  readonly serve: (fault?: SentRequest['fault']) => Promise<Served>;
   /** Gives the caller an error that leaves the outcome unknown. */
-  readonly breakOff: () => void;
+  readonly disconnect: () => void;
   readonly refuse: () => void;
   readonly failAtGateway: () => void;
 }
@@ -40,26 +40,26 @@ export interface Caller<T> {
 const REFUSED = 'refused by the test';
 const REFUSAL = textReceived(409, JSON.stringify({ dtm_result: 'FAILURE', message: REFUSED }));
 
-export function passageOfSent(
+export function interceptRequest(
   { network }: MemoryCluster,
-  sent: Sent,
-  place: Place,
-  { resolve, reject }: Caller<Received>,
-): Passage {
-  const textOf = ({ status, body, thrown }: Received): string => {
+  sent: SentRequest,
+  operation: Operation,
+  { resolve, reject }: Caller<ReceivedResponse>,
+): Intercepted {
+  const textOf = ({ status, body, thrown }: ReceivedResponse): string => {
     if (thrown !== undefined) return `the handler throws ${shown(String(thrown))}`;
-    if (status === 200 && place.kind !== 'call') return '';
+    if (status === 200 && operation.kind !== 'call') return '';
     return shown(`${status} ${body.toString()}`);
   };
   return {
-    place,
+    operation,
     sender: sent.sender,
-    serve: (mishap) =>
-      network.deliver({ ...sent, mishap }).then(
+    serve: (fault) =>
+      network.deliver({ ...sent, fault }).then(
         (received) => ({ text: textOf(received), respond: () => resolve(received) }),
         (error: unknown) => ({ text: shown(messageOf(error)), respond: () => reject(error) }),
       ),
-    breakOff: () => reject(connectionReset()),
+    disconnect: () => reject(connectionReset()),
     refuse: () => resolve(REFUSAL),
     failAtGateway: () => resolve(textReceived(502, 'Bad Gateway')),
   };
@@ -77,14 +77,14 @@ export async function cancelWorkflow({ network }: MemoryCluster, gid: string): P
   });
 }
 
-export function passageOfStep<T>(
+export function interceptCode<T>(
   { library }: MemoryCluster,
   step: CodeStep & { readonly sender: Sender; readonly work: () => Promise<T> },
   { resolve, reject }: Caller<T>,
-): Passage {
+): Intercepted {
   const breakOff = (): void => reject(new library.BranchError('made to fail by the test'));
   return {
-    place: placeOfStep(step),
+    operation: operationOfStep(step),
     sender: step.sender,
     serve: () =>
       step.work().then(
@@ -94,7 +94,7 @@ export function passageOfStep<T>(
           respond: () => reject(error),
         }),
       ),
-    breakOff,
+    disconnect: breakOff,
     failAtGateway: breakOff,
     refuse: () => reject(new library.FailureError(REFUSED)),
   };

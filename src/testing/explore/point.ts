@@ -4,13 +4,13 @@
 import type { CodeStep } from '../../client/clock.ts';
 import { jsonOf } from '../../client/coordinator/http-answer.ts';
 import type { WorkflowEvent } from '../../client/durable/wire.ts';
-import { CLUSTER_URL, purposeOf, type Sent } from '../messages.ts';
+import { CLUSTER_URL, purposeOf, type SentRequest } from '../messages.ts';
 import type { ServedProvider } from '../network.ts';
 import type { FailureKind } from '../types.ts';
 
-export interface Place {
+export interface Operation {
   readonly kind: 'call' | 'callback' | 'step' | 'request';
-  readonly from: Sent['from'];
+  readonly from: SentRequest['from'];
   readonly url: string;
   readonly gid: string;
   readonly transactionType: string;
@@ -23,13 +23,13 @@ export interface Place {
 }
 
 /** The state of the run that decides which failures are possible. */
-export interface Circumstances {
+export interface RunState {
   /**
    * A copy of this call has reached its service, which would respond to a repeat in the same way.
    */
   readonly wasServed: boolean;
   readonly hasLateCall: boolean;
-  readonly hasRival: boolean;
+  readonly hasConcurrentCall: boolean;
   readonly canCrash: boolean;
   /** Everything can be paused for the lifetime of the provider's keys. */
   readonly canPause: boolean;
@@ -40,13 +40,16 @@ export interface Circumstances {
 /** The branch of a workflow's callback, and of its lease. */
 const OWN_BRANCH = '00';
 
-export function placeOfStep({ gid, branchId, op }: CodeStep): Place {
+export function operationOfStep({ gid, branchId, op }: CodeStep): Operation {
   const transactionType = 'workflow';
   return { kind: 'step', from: 'program', url: '', gid, transactionType, branchId, op, body: '' };
 }
 
 /** Undefined for reads and heartbeats, whose failures change nothing for the application. */
-export function placeOf(sent: Sent, provider: ServedProvider | undefined): Place | undefined {
+export function operationOf(
+  sent: SentRequest,
+  provider: ServedProvider | undefined,
+): Operation | undefined {
   const { from, method, url, body: bytes } = sent;
   const body = bytes?.toString() ?? '';
   const shared = { from, url: url.origin + url.pathname, body };
@@ -71,18 +74,18 @@ export function placeOf(sent: Sent, provider: ServedProvider | undefined): Place
 }
 
 /** Signals and cancellations come from outside the application that runs the workflow. */
-export function isFromOutside({ kind, op, transactionType }: Place): boolean {
+export function isFromOutside({ kind, op, transactionType }: Operation): boolean {
   if (kind !== 'request') return false;
   return op === 'signalWorkflow' || (op === 'abort' && transactionType === 'workflow');
 }
 
 /** Whether a report mentions the request only if it fails. */
-export function isBookkeeping({ kind, op }: Place): boolean {
+export function isBookkeeping({ kind, op }: Operation): boolean {
   return kind === 'request' && (op === 'checkpointWorkflow' || op === 'registerBranch');
 }
 
 /** Whether it is a request of a typed workflow with an event of one of these types. */
-export function hasEvent({ kind, body }: Place, ...types: WorkflowEvent['type'][]): boolean {
+export function hasEvent({ kind, body }: Operation, ...types: WorkflowEvent['type'][]): boolean {
   const events = kind === 'request' ? jsonOf(body)?.['events'] : undefined;
   const typeOf = ({ type }: { readonly type: string }): string => type.replace(/^timed_/, '');
   return (
@@ -91,15 +94,16 @@ export function hasEvent({ kind, body }: Place, ...types: WorkflowEvent['type'][
 }
 
 /** Whether the request records code that has already run, which its loss would repeat. */
-function recordsWhatHasRun(place: Place): boolean {
-  const { kind, op } = place;
-  if (op === 'checkpointWorkflow') return hasEvent(place, 'result', 'complete', 'continue', 'fail');
+function recordsWhatHasRun(operation: Operation): boolean {
+  const { kind, op } = operation;
+  if (op === 'checkpointWorkflow')
+    return hasEvent(operation, 'result', 'complete', 'continue', 'fail');
   return kind === 'request' && (op === 'submit' || op === 'abort');
 }
 
 function failuresOfProvider(
   isProvided: boolean,
-  { wasServed, canPause }: Circumstances,
+  { wasServed, canPause }: RunState,
 ): Record<'slow' | 'server-error' | 'key-expiry', boolean> {
   return {
     slow: isProvided && !wasServed,
@@ -109,16 +113,16 @@ function failuresOfProvider(
 }
 
 /** The failures that are possible at this point, the simplest first. */
-export function failuresAt(place: Place, now: Circumstances): readonly FailureKind[] {
-  const { kind, from, transactionType, op } = place;
+export function failuresAt(operation: Operation, now: RunState): readonly FailureKind[] {
+  const { kind, from, transactionType, op } = operation;
   const isForward = op === 'action' || op === 'try';
   const isCall = kind === 'call';
-  const isProvided = place.provider !== undefined;
+  const isProvided = operation.provider !== undefined;
   const isWork = isCall || kind === 'step';
   // The initiator makes a try only once.
   const isRetried = from === 'cluster' || transactionType === 'workflow';
-  const crashes = from === 'program' && now.canCrash && !isFromOutside(place);
-  const beginsWait = hasEvent(place, 'suspend') && !hasEvent(place, 'fail');
+  const crashes = from === 'program' && now.canCrash && !isFromOutside(operation);
+  const beginsWait = hasEvent(operation, 'suspend') && !hasEvent(operation, 'fail');
   const possible: Record<FailureKind, boolean> = {
     // The cluster's responses are lost with the leader.
     'lost-response': kind !== 'request',
@@ -126,14 +130,14 @@ export function failuresAt(place: Place, now: Circumstances): readonly FailureKi
     // A message cannot be refused.
     refusal: isWork && isForward && transactionType !== 'msg' && !now.wasServed,
     'program-crash': crashes,
-    'early-program-crash': crashes && recordsWhatHasRun(place),
+    'early-program-crash': crashes && recordsWhatHasRun(operation),
     'leader-crash': from === 'cluster' || kind === 'request',
     late: isCall,
     // A provider's key makes that the same as `slow`.
     concurrent: isCall && !isProvided,
     ...failuresOfProvider(isProvided, now),
     arrival: isWork && now.hasLateCall,
-    overtaken: now.hasRival,
+    overtaken: now.hasConcurrentCall,
     outage: kind === 'callback' || (isWork && isForward && isRetried),
     cancel: now.canCancel && ((isWork && isForward) || beginsWait),
   };

@@ -5,7 +5,7 @@
 
 import type { DtmClient, Worker, WorkflowEngine } from '../../client/index.ts';
 import { isPromise } from '../../client/realms.ts';
-import { ProgramPorts } from '../client-ports.ts';
+import { VirtualProcess } from '../client-ports.ts';
 import type { MemoryCluster } from '../cluster.ts';
 import type { Sender } from '../messages.ts';
 import type { TestClientOptions } from '../types.ts';
@@ -15,36 +15,36 @@ type Method = (...given: unknown[]) => unknown;
 
 const NO_GID = 'The caller repeats `worker.start`. It gives no gid, so that is another workflow.';
 
-export class Program {
+export class Application {
   /** What the client reports in place of throwing it, such as the error that stops a run. */
   lastHiddenError: unknown;
   /** Receives what a report must mention. */
-  tell: ((text: string) => void) | undefined;
+  report: ((text: string) => void) | undefined;
   readonly #cluster: MemoryCluster;
   readonly #newClient: MemoryCluster['newClient'];
-  #ports: ProgramPorts;
+  #deps: VirtualProcess;
   readonly #restarts: (() => void)[] = [];
   readonly #onCrash = new Set<() => void>();
 
   /** From now on the cluster hands out clients whose workers survive a crash. */
   constructor(cluster: MemoryCluster) {
     this.#cluster = cluster;
-    this.#ports = new ProgramPorts(cluster);
+    this.#deps = new VirtualProcess(cluster);
     this.#newClient = cluster.newClient.bind(cluster);
     cluster.newClient = (options) => this.#client(options);
     cluster.client = this.#client();
   }
 
-  canCrash({ ports, activity }: Sender): boolean {
-    return ports === this.#ports || activity !== undefined;
+  canCrash({ deps, activity }: Sender): boolean {
+    return deps === this.#deps || activity !== undefined;
   }
 
-  crash({ ports, activity }: Sender): void {
+  crash({ deps, activity }: Sender): void {
     const { work } = this.#cluster.time;
     // The crash of a background run does not kill the function that started it.
-    if (ports !== this.#ports && activity !== undefined) work.kill(activity);
-    this.#ports.crash();
-    this.#ports = new ProgramPorts(this.#cluster);
+    if (deps !== this.#deps && activity !== undefined) work.kill(activity);
+    this.#deps.crash();
+    this.#deps = new VirtualProcess(this.#cluster);
     for (const restart of this.#restarts) restart();
     for (const tell of [...this.#onCrash]) tell();
   }
@@ -55,7 +55,7 @@ export class Program {
     };
     const options = { onHiddenError, ...given };
     const client = this.#newClient(options);
-    const inProgram = (): DtmClient => this.#newClient(options, this.#ports);
+    const inProgram = (): DtmClient => this.#newClient(options, this.#deps);
     // The check of the callback would be a second transaction in every run.
     client.worker = (own) =>
       this.#worker(client, () => inProgram().worker({ ...own, verifyCallback: false }));
@@ -74,7 +74,7 @@ export class Program {
         const start = (): Promise<{ readonly gid: string }> =>
           this.#unlessCrashed(current().start(workflow, input, options), () => {
             // The caller has got no response, and tries again.
-            if (options?.gid === undefined) this.tell?.(NO_GID);
+            if (options?.gid === undefined) this.report?.(NO_GID);
             return start();
           });
         return outside.workflow(workflow, (await start()).gid);

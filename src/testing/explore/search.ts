@@ -12,7 +12,7 @@ import { counted } from './words.ts';
 
 const DEPTH = 2;
 const RUNS_MAX = 5_000;
-const STORY_LINES_MAX = 30;
+const TIMELINE_LINES_MAX = 30;
 const NO_OUTCOMES: OutcomeCounts = { succeeded: 0, rolledBack: 0, other: 0 };
 
 const FUNCTIONS = ['setup', 'transaction', 'invariant'] as const;
@@ -72,7 +72,7 @@ export async function search(scenario: Scenario<unknown>): Promise<Exploration> 
   const tally = tallyText(runs, outcomes) + (leftCount === 0 ? '' : left);
   if (mustSucceed && outcomes.succeeded === 0) {
     throw new TypeError(
-      `no transaction has succeeded (${tally}), so the search proves little. If you expect only rollbacks, set \`mustSucceed: false\`.\n\nWhat happened without any failure:\n${storyText(first?.story ?? [])}`,
+      `no transaction has succeeded (${tally}), so the search proves little. If you expect only rollbacks, set \`mustSucceed: false\`.\n\nWhat happened without any failure:\n${timelineText(first?.story ?? [])}`,
     );
   }
   if (gap !== undefined) return { runs, outcomes, ...incomplete(tally, gap) };
@@ -177,11 +177,11 @@ async function replay(scenario: Scenario<unknown>, seed: string): Promise<Explor
   return { runs: 1, outcomes, depth: 0, isComplete: true, summary: summary.join(' ') };
 }
 
-function storyText(story: readonly string[]): string {
+function timelineText(story: readonly string[]): string {
   const lines = story.map((line, at) => `  ${String(at + 1).padStart(2)}. ${line}`);
-  const omitted = lines.length - STORY_LINES_MAX;
+  const omitted = lines.length - TIMELINE_LINES_MAX;
   if (omitted > 1)
-    lines.splice(STORY_LINES_MAX - 5, omitted, `      (${counted(omitted, 'line')} more)`);
+    lines.splice(TIMELINE_LINES_MAX - 5, omitted, `      (${counted(omitted, 'line')} more)`);
   return lines.join('\n');
 }
 
@@ -194,7 +194,7 @@ function reportOf(problem: Problem, plan: Plan, trial: Trial, repeats: boolean):
   const paragraphs = [
     `${when}, ${problem.text}`,
     failures.map(({ text }) => `  ✗ ${text}`).join('\n'),
-    story.length === 0 ? '' : `What happened:\n${storyText(story)}`,
+    story.length === 0 ? '' : `What happened:\n${timelineText(story)}`,
     `Replay it with seed: '${seed}'${doubt}.`,
   ];
   const message = paragraphs.filter((text) => text !== '').join('\n\n');

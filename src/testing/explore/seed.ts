@@ -3,13 +3,13 @@
 import type { FailureKind } from '../types.ts';
 
 /** `at` counts the points of a run from 1. */
-export interface Planned {
+export interface PlannedFailure {
   readonly at: number;
   readonly kind: FailureKind;
 }
 
 /** Ascending by `at`. */
-export type Plan = readonly Planned[];
+export type Plan = readonly PlannedFailure[];
 
 const LETTERS: Readonly<Record<FailureKind, string>> = {
   'lost-response': 'a',

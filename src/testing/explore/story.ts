@@ -12,7 +12,7 @@ export interface Line {
 }
 
 /** Lines that repeat become one. */
-export function storyOf(lines: readonly Line[], startMs: number): readonly string[] {
+export function timelineOf(lines: readonly Line[], startMs: number): readonly string[] {
   const groups: { readonly first: Line; last: Line; count: number }[] = [];
   for (const line of lines) {
     const group = groups.at(-1);

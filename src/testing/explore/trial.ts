@@ -6,14 +6,14 @@ import type { TransactionRecord } from '../../client/index.ts';
 import { isError } from '../../client/realms.ts';
 import { MemoryCluster, WITHIN } from '../cluster.ts';
 import { durationText } from '../durations.ts';
-import type { Begun } from '../records.ts';
+import type { TrackedTransaction } from '../records.ts';
 import { StandstillError } from '../time.ts';
 import type { Failure, Finding, Outcome, OutcomeCounts, Scenario } from '../types.ts';
 import { Injector } from './injector.ts';
-import { Program } from './program.ts';
+import { Application } from './program.ts';
 import { storedSecretIn } from './secrets.ts';
-import type { Plan, Planned } from './seed.ts';
-import { storyOf } from './story.ts';
+import type { Plan, PlannedFailure } from './seed.ts';
+import { timelineOf } from './story.ts';
 import { nameOf, shown } from './words.ts';
 
 const ATTEMPTS_MAX = 100;
@@ -41,7 +41,7 @@ export interface Trial {
   readonly outcome: keyof OutcomeCounts;
   readonly failures: readonly Failure[];
   readonly story: readonly string[];
-  readonly further: readonly Planned[];
+  readonly further: readonly PlannedFailure[];
 }
 
 export async function runTrial(
@@ -53,17 +53,17 @@ export async function runTrial(
   try {
     await cluster.ready();
     const leak = watchSecrets(cluster, scenario.secrets ?? []);
-    const program = new Program(cluster);
+    const application = new Application(cluster);
     const state = await cluster.runAs('the setup', async () => await scenario.setup(cluster));
     try {
       const { allow = () => true, attemptsMax = ATTEMPTS_MAX } = scenario;
       const untilMs = cluster.time.nowMs + durationMs(scenario.within ?? WITHIN, 'within');
       const bounds = { attemptsMax, untilMs };
-      const injector = new Injector(cluster, program, { plan, allow, looksFurther, ...bounds });
+      const injector = new Injector(cluster, application, { plan, allow, looksFurther, ...bounds });
       const trial = await new Run({
         scenario,
         cluster,
-        program,
+        program: application,
         injector,
         state,
         ...bounds,
@@ -96,7 +96,7 @@ function watchSecrets(
 interface RunParts {
   readonly scenario: Scenario<unknown>;
   readonly cluster: MemoryCluster;
-  readonly program: Program;
+  readonly program: Application;
   readonly injector: Injector;
   readonly state: unknown;
   readonly attemptsMax: number;
@@ -104,7 +104,7 @@ interface RunParts {
 }
 
 class Run {
-  readonly #parts: RunParts;
+  readonly #deps: RunParts;
   /** The number of transactions that the setup has begun. */
   readonly #earlierCount: number;
   readonly #startMs: number;
@@ -112,16 +112,16 @@ class Run {
   #thrown: { readonly error: unknown } | undefined;
 
   constructor(parts: RunParts) {
-    this.#parts = parts;
+    this.#deps = parts;
     this.#earlierCount = parts.cluster.records.all.length;
     this.#startMs = parts.cluster.time.nowMs;
   }
 
   async trial(): Promise<Trial> {
-    const { injector } = this.#parts;
-    const standstill = await this.#runToEnd();
+    const { injector } = this.#deps;
+    const stalled = await this.#runToEnd();
     injector.stop();
-    const story = storyOf(injector.lines, this.#startMs);
+    const story = timelineOf(injector.lines, this.#startMs);
     const { failures, further, stopped, hasFollowedPlan } = injector;
     if (typeof stopped === 'object' && 'misuse' in stopped) throw stopped.misuse;
     const records = await this.#records();
@@ -129,14 +129,14 @@ class Run {
     const needsOperator =
       failures.some(({ kind }) => kind === 'key-expiry') && isLeftToOperator(records);
     const isJudged = course !== 'long' && !(needsOperator && !this.#hasCrashedTest());
-    const problem = isJudged ? await this.#problem(records, standstill) : undefined;
+    const problem = isJudged ? await this.#problem(records, stalled) : undefined;
     const ends = records.flatMap((record, at) => endText(record, records.length > 1 ? at + 1 : 0));
     const ending = { transactionCount: records.length, outcome: outcomeOf(records), needsOperator };
     return { course, problem, ...ending, failures, story: [...story, ...ends], further };
   }
 
   async #runToEnd(): Promise<StandstillError | undefined> {
-    const { scenario, cluster, injector, state, untilMs } = this.#parts;
+    const { scenario, cluster, injector, state, untilMs } = this.#deps;
     const { time } = cluster;
     time.work
       .run('the transaction', () => scenario.transaction(cluster, state), { isDetached: true })
@@ -184,22 +184,22 @@ class Run {
     return this.#begun().some(({ gid, hasEnded }) => hasEnded && message === `${NOT_FOUND} ${gid}`);
   }
 
-  #begun(): readonly Begun[] {
-    return this.#parts.cluster.records.all.slice(this.#earlierCount);
+  #begun(): readonly TrackedTransaction[] {
+    return this.#deps.cluster.records.all.slice(this.#earlierCount);
   }
 
   async #records(): Promise<readonly TransactionRecord[]> {
-    const { cluster } = this.#parts;
+    const { cluster } = this.#deps;
     const found = await Promise.all(this.#begun().map((begun) => cluster.records.recordOf(begun)));
     return found.filter((record) => record !== undefined);
   }
 
   async #problem(
     records: readonly TransactionRecord[],
-    standstill: StandstillError | undefined,
+    stalled: StandstillError | undefined,
   ): Promise<Problem | undefined> {
-    if (standstill !== undefined || this.#parts.injector.stopped !== undefined) {
-      return this.#neverEnds(records, standstill);
+    if (stalled !== undefined || this.#deps.injector.stopped !== undefined) {
+      return this.#neverEnds(records, stalled);
     }
     const error = this.#thrown?.error;
     if (!this.#hasCrashedTest()) return this.#checkInvariant(records);
@@ -210,8 +210,8 @@ class Run {
     };
   }
 
-  #neverEnds(records: readonly TransactionRecord[], standstill?: StandstillError): Problem {
-    const { cluster, injector, program, attemptsMax } = this.#parts;
+  #neverEnds(records: readonly TransactionRecord[], stalled?: StandstillError): Problem {
+    const { cluster, injector, program: application, attemptsMax } = this.#deps;
     const unfinished = records.filter(isOpen);
     const open = unfinished.find((one) => !waitsForRelative(one)) ?? unfinished[0];
     const where = open === unfinished[0] ? '' : ` (in ${open?.gid})`;
@@ -219,8 +219,8 @@ class Run {
     const why =
       typeof injector.stopped === 'object' && 'stuck' in injector.stopped
         ? `${nameOf(injector.stopped.stuck)} was tried ${attemptsMax} times (attemptsMax) in ${age}`
-        : standstill?.message;
-    const cause = program.lastHiddenError;
+        : stalled?.message;
+    const cause = application.lastHiddenError;
     const lastError = open?.lastError ?? (cause === undefined ? '' : messageOf(cause));
     const details = [
       `the transaction does not end: ${why}.`,
@@ -231,7 +231,7 @@ class Run {
   }
 
   async #checkInvariant(transactions: readonly TransactionRecord[]): Promise<Problem | undefined> {
-    const { scenario, cluster, injector, state } = this.#parts;
+    const { scenario, cluster, injector, state } = this.#deps;
     const outcome: Outcome = {
       status: transactions[0]?.status as Outcome['status'],
       transactions,

@@ -3,7 +3,7 @@
 import { jsonOf } from '../../client/coordinator/http-answer.ts';
 import { durationText } from '../durations.ts';
 import type { FailureKind } from '../types.ts';
-import { hasEvent, type Place } from './point.ts';
+import { hasEvent, type Operation } from './point.ts';
 
 const SHOWN_CHARS_MAX = 160;
 
@@ -30,43 +30,47 @@ export function shown(text: string): string {
   return line.length > SHOWN_CHARS_MAX ? `${line.slice(0, SHOWN_CHARS_MAX)}…` : line;
 }
 
-function purposeOf(place: Place): string {
-  const { op, body } = place;
+function purposeOf(operation: Operation): string {
+  const { op, body } = operation;
   const { events, name } = jsonOf(body) ?? {};
   if (op === 'signalWorkflow') return `pass on the signal ${String(name).replace(/#$/, '')}`;
   const results = (Array.isArray(events) ? (events as Record<string, string>[]) : [])
     .filter(({ type }) => type === 'result' || type === 'timed_result')
     .map((event) => event['name']);
   if (results.length > 0) return `record the result of ${results.join(' and ')}`;
-  if (op === 'checkpointWorkflow' && hasEvent(place, 'complete', 'fail'))
+  if (op === 'checkpointWorkflow' && hasEvent(operation, 'complete', 'fail'))
     return 'record the end of the function';
   return REQUESTS[op] ?? op;
 }
 
 /** Names an operation, such as "the action http://bank/debit (step 01)". */
-export function nameOf(place: Place): string {
-  const { kind, url, branchId, op } = place;
-  if (kind === 'request') return `the request to ${purposeOf(place)}`;
+export function nameOf(operation: Operation): string {
+  const { kind, url, branchId, op } = operation;
+  if (kind === 'request') return `the request to ${purposeOf(operation)}`;
   if (kind === 'callback') return `the callback ${url}`;
   const role = OPS[op] ?? (op === '' ? 'call' : op);
   if (kind === 'step') return `the ${op === 'action' ? 'code' : role} of step ${branchId}`;
   return `the ${role} ${url}${op === 'msg' || branchId === '' ? '' : ` (step ${branchId})`}`;
 }
 
-export function happening(place: Place, isRepeat: boolean): string {
-  const { kind, from, body } = place;
+export function happening(operation: Operation, isRepeat: boolean): string {
+  const { kind, from, body } = operation;
   const again = isRepeat ? ' again' : '';
-  if (kind === 'request') return `The program asks the cluster to ${purposeOf(place)}`;
-  if (kind === 'step') return `The program runs ${nameOf(place)}${again}`;
+  if (kind === 'request') return `The program asks the cluster to ${purposeOf(operation)}`;
+  if (kind === 'step') return `The program runs ${nameOf(operation)}${again}`;
   const payload = body === '' || kind === 'callback' ? '' : ` with ${shown(body)}`;
-  return `The ${from} calls ${nameOf(place)}${again}${payload}`;
+  return `The ${from} calls ${nameOf(operation)}${again}${payload}`;
 }
 
 /** `late`: the call that an earlier failure has delayed. */
-export function failureText(kind: FailureKind, place: Place, late: Place | undefined): string {
-  const name = nameOf(place);
-  const { provider } = place;
-  const isStep = place.kind === 'step';
+export function failureText(
+  kind: FailureKind,
+  operation: Operation,
+  late: Operation | undefined,
+): string {
+  const name = nameOf(operation);
+  const { provider } = operation;
+  const isStep = operation.kind === 'step';
   const texts: Record<FailureKind, string> = {
     'lost-response': isStep
       ? `${name} throws after its work is done`
@@ -82,12 +86,12 @@ export function failureText(kind: FailureKind, place: Place, late: Place | undef
     overtaken: `${name} is overtaken`,
     outage: `${name} keeps failing, for up to an hour`,
     'leader-crash':
-      place.kind === 'request'
+      operation.kind === 'request'
         ? `the leader crashes before it responds to ${name}`
         : `the leader crashes before it learns the result of ${name}`,
     'program-crash': `the program crashes right after ${name}`,
     'early-program-crash': `the program crashes before it sends ${name}`,
-    cancel: `the workflow is cancelled ${place.kind === 'request' ? 'while it waits' : `during ${name}`}`,
+    cancel: `the workflow is cancelled ${operation.kind === 'request' ? 'while it waits' : `during ${name}`}`,
   };
   return sentence(texts[kind]);
 }

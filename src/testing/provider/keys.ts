@@ -1,6 +1,6 @@
 // What a provider remembers under its idempotency keys, as in the IETF's draft. Pure.
 
-import type { Received } from '../messages.ts';
+import type { ReceivedResponse } from '../messages.ts';
 
 export interface KeyRules {
   /** How long a key is kept after its first request. */
@@ -11,13 +11,13 @@ export interface KeyRules {
 
 export type KeyState =
   | { readonly kind: 'new' | 'in-use' | 'reused' }
-  | { readonly kind: 'stored'; readonly response: Received };
+  | { readonly kind: 'stored'; readonly response: ReceivedResponse };
 
 interface Entry {
   readonly fingerprint: string;
   readonly sinceMs: number;
   /** Undefined while the first request runs. */
-  response?: Received;
+  response?: ReceivedResponse;
 }
 
 export class Keys {
@@ -41,7 +41,7 @@ export class Keys {
     return this.find(key);
   }
 
-  finish(key: string, response: Received): void {
+  finish(key: string, response: ReceivedResponse): void {
     const entry = this.#entries.get(key);
     const isStored = this.#rules.storesErrors || response.status < 400;
     if (entry !== undefined && isStored) entry.response = response;

@@ -3,7 +3,7 @@
 import { validateHeaderName } from 'node:http';
 import { durationMs } from '../../client/duration.ts';
 import { messageOf } from '../../client/errors.ts';
-import { jsonReceived, type Received, type Sent } from '../messages.ts';
+import { jsonReceived, type ReceivedResponse, type SentRequest } from '../messages.ts';
 import type { Network } from '../network.ts';
 import { checkOptions } from '../options.ts';
 import { prefixOf, receivedOf, responseOf } from '../services.ts';
@@ -26,14 +26,14 @@ const KEY_CHARS_MAX = 255;
 const DELAY_MS_MAX = 600_000;
 const DECLINED = { error: { code: 'declined', message: 'declined by the test' } };
 
-const errorOf = (status: number, code: string, message: string): Received =>
+const errorOf = (status: number, code: string, message: string): ReceivedResponse =>
   jsonReceived(status, { error: { code, message } });
 
 /** A call that an exploration has made slow. */
 interface SlowCall {
   hasBeenRepeated: boolean;
   /** Finishes the call, and resolves when its response is stored. */
-  readonly hurry: () => Promise<unknown>;
+  readonly finish: () => Promise<unknown>;
 }
 
 export class MemoryProvider implements Provider {
@@ -77,7 +77,7 @@ export class MemoryProvider implements Provider {
 
   lookup(key: string): Response {
     const unknown = errorOf(404, 'no_such_request', 'no request has had this key');
-    return responseOf(answerTo(this.#keys.find(key)) ?? unknown);
+    return responseOf(responseTo(this.#keys.find(key)) ?? unknown);
   }
 
   readonly fetch: Provider['fetch'] = async (input, init) => {
@@ -94,29 +94,29 @@ export class MemoryProvider implements Provider {
       headers: [...request.headers],
       body,
     });
-    const received = new Promise<Received>((resolve, reject) => {
+    const received = new Promise<ReceivedResponse>((resolve, reject) => {
       signal.addEventListener('abort', () => reject(signal.reason as Error));
       sending.then(resolve, (cause: unknown) => reject(new TypeError('fetch failed', { cause })));
     });
     return responseOf(await work.waitFor(received));
   };
 
-  async handle(sent: Sent): Promise<Received> {
+  async handle(sent: SentRequest): Promise<ReceivedResponse> {
     const headers = new Headers([...sent.headers]);
     const isAllowed = (await this.#authorize?.(headers)) ?? this.#authorize === undefined;
     if (!isAllowed) return errorOf(401, 'unauthorized', 'the credentials are not valid');
     const found = this.#read(sent, headers);
     if ('status' in found) return found;
     const { route, request } = found;
-    const execute = (): Promise<Received> => this.#execute(route, request, sent);
+    const execute = (): Promise<ReceivedResponse> => this.#execute(route, request, sent);
     const { key, text } = request;
     if (key === undefined) return await this.#inTime(sent, undefined, execute);
 
     const slow = this.#slow.get(key);
-    if (slow?.hasBeenRepeated === true) await this.#time.work.waitFor(slow.hurry());
+    if (slow?.hasBeenRepeated === true) await this.#time.work.waitFor(slow.finish());
     else if (slow !== undefined) slow.hasBeenRepeated = true;
     const fingerprint = `${sent.method} ${sent.url.href} ${text}`;
-    const known = answerTo(this.#keys.claim(key, fingerprint, this.#time.nowMs));
+    const known = responseTo(this.#keys.claim(key, fingerprint, this.#time.nowMs));
     if (known !== undefined) return known;
     return await this.#inTime(sent, key, async () => {
       let response = errorOf(500, 'internal', 'the route has thrown an error');
@@ -131,9 +131,9 @@ export class MemoryProvider implements Provider {
 
   /** A request that is rejected here leaves its key unused. */
   #read(
-    sent: Sent,
+    sent: SentRequest,
     headers: Headers,
-  ): Received | { readonly route: Route; readonly request: ProviderRequest } {
+  ): ReceivedResponse | { readonly route: Route; readonly request: ProviderRequest } {
     const { method, url } = sent;
     const key = (method === 'GET' ? null : headers.get(this.#header)) ?? undefined;
     if (key === '' || (key?.length ?? 0) > KEY_CHARS_MAX) {
@@ -155,15 +155,23 @@ export class MemoryProvider implements Provider {
     return errorOf(404, 'no_such_route', `the provider has no route for ${method} ${path}`);
   }
 
-  async #execute({ handle }: Route, request: ProviderRequest, sent: Sent): Promise<Received> {
-    if (sent.mishap === 'decline') return jsonReceived(this.declineStatus, this.#declineBody);
+  async #execute(
+    { handle }: Route,
+    request: ProviderRequest,
+    sent: SentRequest,
+  ): Promise<ReceivedResponse> {
+    if (sent.fault === 'decline') return jsonReceived(this.declineStatus, this.#declineBody);
     const value = await handle(request);
     return value instanceof Response ? await receivedOf(value) : jsonReceived(200, value ?? {});
   }
 
   /** A slow call takes effect when one repeat has met its key in use, and the next one comes. */
-  #inTime(sent: Sent, key: string | undefined, work: () => Promise<Received>): Promise<Received> {
-    if (sent.mishap !== 'slow') return work();
+  #inTime(
+    sent: SentRequest,
+    key: string | undefined,
+    work: () => Promise<ReceivedResponse>,
+  ): Promise<ReceivedResponse> {
+    if (sent.fault !== 'slow') return work();
     let goOn = (): void => undefined;
     const waiting = new Promise<void>((resolve) => {
       goOn = resolve;
@@ -178,12 +186,12 @@ export class MemoryProvider implements Provider {
       goOn();
       return Promise.allSettled([done]);
     };
-    if (key !== undefined) this.#slow.set(key, { hasBeenRepeated: false, hurry });
+    if (key !== undefined) this.#slow.set(key, { hasBeenRepeated: false, finish: hurry });
     return done;
   }
 }
 
-function answerTo(state: KeyState): Received | undefined {
+function responseTo(state: KeyState): ReceivedResponse | undefined {
   switch (state.kind) {
     case 'new':
       return undefined;

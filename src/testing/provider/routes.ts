@@ -1,7 +1,7 @@
 // Finds a provider's route for a request, and reads its parameters and its body. Pure.
 
 import { parse as parseForm } from 'qs';
-import type { Sent } from '../messages.ts';
+import type { SentRequest } from '../messages.ts';
 import type { ProviderOptions, ProviderRequest, ProviderRoute } from '../types.ts';
 
 export interface Route {
@@ -47,7 +47,7 @@ export function parametersOf(
 }
 
 /** @throws SyntaxError */
-export function fieldsOf(text: string, { headers }: Sent): ProviderRequest['body'] {
+export function fieldsOf(text: string, { headers }: SentRequest): ProviderRequest['body'] {
   if (text === '') return {};
   const type = new Headers([...headers]).get('content-type') ?? '';
   if (/^application\/x-www-form-urlencoded\b/i.test(type)) return parseForm(text, FORM_LIMITS);

@@ -18,7 +18,7 @@ import type { Fault } from './faults.ts';
 import { withSequel } from './faults.ts';
 import type { Means } from './fleet.ts';
 import { Fleet } from './fleet.ts';
-import { Patience } from './timeouts.ts';
+import { Waiter } from './timeouts.ts';
 
 export interface RunOptions {
   readonly minutes: number;
@@ -37,7 +37,7 @@ const REST_SECONDS_MAX = 15;
 const PROBLEMS_SHOWN_MAX = 20;
 
 export class ChaosRun {
-  readonly patience = new Patience();
+  readonly waiter = new Waiter();
   readonly #options: RunOptions;
   readonly #random: Prng;
   readonly #fleet: Fleet;
@@ -49,8 +49,8 @@ export class ChaosRun {
   constructor(options: RunOptions, means: Means) {
     this.#options = options;
     this.#random = new Prng(String(options.seed));
-    this.#fleet = new Fleet(means, this.patience);
-    this.#clients = new Clients(this.#fleet, this.patience, this.#random.split('clients'));
+    this.#fleet = new Fleet(means, this.waiter);
+    this.#clients = new Clients(this.#fleet, this.waiter, this.#random.split('clients'));
   }
 
   /** Whether all was well. */
@@ -65,7 +65,7 @@ export class ChaosRun {
     } catch (error) {
       this.#fail((error as Error).message);
     }
-    this.patience.end('the run is over');
+    this.waiter.end('the run is over');
     try {
       await this.#clients.close();
       this.#checkExits(new Set());
@@ -96,7 +96,7 @@ export class ChaosRun {
   async #rest(): Promise<void> {
     this.#clients.paceMs = PACE_MS.resting;
     for (let second = 0; second < REST_SECONDS_MAX && this.#cores() > CORES_MAX; second += 1) {
-      await this.patience.pause(1000);
+      await this.waiter.pause(1000);
     }
   }
 
@@ -110,10 +110,10 @@ export class ChaosRun {
   }
 
   async #round({ name, strike }: Fault): Promise<void> {
-    const { patience } = this;
+    const { waiter } = this;
     const [fleet, clients] = [this.#fleet, this.#clients];
     clients.paceMs = PACE_MS.dense;
-    await patience.pause(WARMUP_MS);
+    await waiter.pause(WARMUP_MS);
     await this.#served(`before ${name}`);
     const leader = await fleet.leader();
     const notes = [`${leader.name} leads`];
@@ -126,7 +126,7 @@ export class ChaosRun {
     const struckMs = performance.now();
     const heal = await strike({
       fleet,
-      patience,
+      waiter,
       leader,
       random: this.#random.split(`round ${this.#rounds.length}`),
       note: (text) => {
@@ -154,7 +154,7 @@ export class ChaosRun {
   async #served(when: string): Promise<void> {
     const nowMs = performance.now();
     const isServed = async () => this.#clients.newestSentMs > nowMs;
-    await this.patience.until(`a write is confirmed ${when}`, isServed);
+    await this.waiter.until(`a write is confirmed ${when}`, isServed);
   }
 
   async #audit(): Promise<void> {
@@ -166,7 +166,7 @@ export class ChaosRun {
     this.#say(`gids: ${tally([...ends.values()].map(({ status }) => status))}`);
     for (const problem of books.audit(ends)) this.#fail(problem);
     // Fails if a client has given up meanwhile.
-    await this.patience.pause(0);
+    await this.waiter.pause(0);
   }
 
   #checkExits(allowed: ReadonlySet<string>): void {

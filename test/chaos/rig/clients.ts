@@ -14,8 +14,8 @@ import { isAtRest } from '../history/model.ts';
 import { outcomeOfAnswer, outcomeOfError } from '../history/outcomes.ts';
 import { ROUTER_ADDRESS } from '../kernel/network.ts';
 import type { Fleet } from './fleet.ts';
-import type { Patience } from './timeouts.ts';
-import { patienceMs, together } from './timeouts.ts';
+import type { Waiter } from './timeouts.ts';
+import { hangTimeoutMs, together } from './timeouts.ts';
 
 /** The time between two new transactions. No shorter silence can be seen. */
 export const PACE_MS = { dense: 20, light: 100, resting: 250 };
@@ -41,7 +41,7 @@ export class Clients {
   newestSentMs = 0;
   paceMs = PACE_MS.light;
   readonly #fleet: Fleet;
-  readonly #patience: Patience;
+  readonly #waiter: Waiter;
   readonly #random: Prng;
   readonly #agent = new Agent({ headersTimeout: ANSWER_MS_MAX, bodyTimeout: ANSWER_MS_MAX });
   readonly #open = new Set<Promise<unknown>>();
@@ -55,9 +55,9 @@ export class Clients {
   #timer: NodeJS.Timeout | undefined;
   #turn = 0;
 
-  constructor(fleet: Fleet, patience: Patience, random: Prng) {
+  constructor(fleet: Fleet, waiter: Waiter, random: Prng) {
     this.#fleet = fleet;
-    this.#patience = patience;
+    this.#waiter = waiter;
     this.#random = random;
   }
 
@@ -69,7 +69,7 @@ export class Clients {
       this.#timer = setTimeout(tick, this.paceMs);
       if (this.#open.size >= OPEN_TRANSACTIONS_MAX) return;
       const work = this.#transaction()
-        .catch((error: unknown) => this.#patience.end((error as Error).message))
+        .catch((error: unknown) => this.#waiter.end((error as Error).message))
         .finally(() => this.#open.delete(work));
       this.#open.add(work);
     };
@@ -84,7 +84,7 @@ export class Clients {
     const queue = this.histories.values();
     const read = async (): Promise<void> => {
       for (const history of queue) {
-        const end = await this.#patience.until(`${history.gid} has ended`, async () => {
+        const end = await this.#waiter.until(`${history.gid} has ended`, async () => {
           const outcome = await this.#attempt(history, { kind: 'query' });
           return outcome.kind === 'seen' && isAtRest(outcome.state) && outcome.state;
         });
@@ -135,7 +135,7 @@ export class Clients {
       await ask(join('01'));
       // Some are left to their timeout, and others race with it.
       if (timesOut && random.chance(0.2)) return;
-      if (random.chance(0.5)) await this.#patience.pause(random.between(800, 1100));
+      if (random.chance(0.5)) await this.#waiter.pause(random.between(800, 1100));
     }
     // One of them is a submit, so the transaction is decided in whatever order they arrive.
     const third = random.pick<Request>([{ kind: 'prepare' }, join('02'), join('02')]);
@@ -150,12 +150,12 @@ export class Clients {
 
   /** Repeats a request at one node after the other, until it knows what became of it. */
   async #insist(history: History, request: Request): Promise<Outcome> {
-    const giveUpAtMs = performance.now() + 2 * patienceMs();
+    const giveUpAtMs = performance.now() + 2 * hangTimeoutMs();
     const first = this.#turn++;
     for (let attempt = 0; performance.now() < giveUpAtMs; attempt += 1) {
       const outcome = await this.#attempt(history, request, first + attempt);
       if (outcome.kind !== 'unknown' && outcome.kind !== 'nothingDone') return outcome;
-      await this.#patience.pause(Math.min(2000, 200 * attempt ** 2));
+      await this.#waiter.pause(Math.min(2000, 200 * attempt ** 2));
     }
     throw new Error(`no node has decided the ${request.kind} of ${history.gid}`);
   }

@@ -51,7 +51,7 @@ function survive(harm: Harm, choose: (scene: Scene) => readonly Machine[]): Stri
   return async (scene) => {
     const victims = choose(scene);
     const heal = await harm(scene, victims);
-    await scene.patience.pause(scene.random.between(500, 2500));
+    await scene.waiter.pause(scene.random.between(500, 2500));
     await scene.fleet.leader(scene.fleet.except(...victims));
     return heal;
   };
@@ -70,7 +70,7 @@ function outage(harm: Harm): Strike {
 /** The leader loses sight of some nodes, and the rest sees both sides. */
 const partitionPartly: Strike = async (scene) => {
   const heal = await partition(scene, followers(scene), [scene.leader]);
-  await scene.patience.pause(scene.random.between(1500, 3000));
+  await scene.waiter.pause(scene.random.between(1500, 3000));
   return heal;
 };
 
@@ -80,18 +80,18 @@ async function slowDisks(scene: Scene): Promise<void> {
   scene.note(`slow down the disk of ${namesOf(victims)}`);
   for (let stall = 0; stall < 8; stall += 1) {
     const heal = await stallDisk({ ...scene, note: () => undefined }, victims);
-    await scene.patience.pause(scene.random.between(100, 400));
+    await scene.waiter.pause(scene.random.between(100, 400));
     await heal();
   }
 }
 
 /** One machine after the other is hit while the cluster still deals with the one before, up to a majority. */
 async function pileUp(scene: Scene): Promise<void> {
-  const { fleet, random, leader, patience } = scene;
+  const { fleet, random, leader, waiter } = scene;
   const others = random.shuffle(fleet.except(leader)).slice(0, fleet.members.length >> 1);
   await together(
     [leader, ...others].map(async (victim, i) => {
-      await patience.pause(i * random.between(0, 1200));
+      await waiter.pause(i * random.between(0, 1200));
       await harmInPassing({ ...scene, random: random.split(String(i)) }, victim);
     }),
   );
@@ -99,7 +99,7 @@ async function pileUp(scene: Scene): Promise<void> {
 
 export const FAULTS: readonly Fault[] = [
   // It shows the silence that the pace of the clients and the machine make by themselves.
-  { name: 'none', strike: passing(({ patience }) => patience.pause(1500)) },
+  { name: 'none', strike: passing(({ waiter }) => waiter.pause(1500)) },
   { name: 'kill-leader', weight: 3, strike: survive(kill, theLeader) },
   { name: 'kill-followers', strike: survive(kill, followers) },
   { name: 'kill-all', strike: outage(kill) },

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { Disk } from '../kernel/disk.ts';
 import type { Network } from '../kernel/network.ts';
 import { Machine } from './machine.ts';
-import type { Patience } from './timeouts.ts';
+import type { Waiter } from './timeouts.ts';
 import { together } from './timeouts.ts';
 
 /** What the kernel allows here. */
@@ -25,11 +25,11 @@ export class Fleet {
   /** The machines whose nodes are voters. Clients use these. */
   members: readonly Machine[] = [];
   readonly means: Means;
-  readonly #patience: Patience;
+  readonly #waiter: Waiter;
 
-  constructor(means: Means, patience: Patience) {
+  constructor(means: Means, waiter: Waiter) {
     this.means = means;
-    this.#patience = patience;
+    this.#waiter = waiter;
   }
 
   async found(root: string, nodes: number): Promise<void> {
@@ -59,7 +59,7 @@ export class Fleet {
   }
 
   async leader(among = this.members): Promise<Machine> {
-    return this.#patience.until(`one of ${namesOf(among)} leads`, async () => {
+    return this.#waiter.until(`one of ${namesOf(among)} leads`, async () => {
       const views = await Promise.all(among.map((machine) => machine.view()));
       const newest = Math.max(...views.map(({ term = 0 }) => term));
       return among[views.findIndex(({ role, term }) => role === 'leader' && term === newest)];
@@ -69,12 +69,10 @@ export class Fleet {
   /** Resolves when every member is ready, has caught up, and knows who the voters are. */
   async whole(): Promise<void> {
     const leader = await this.leader();
-    const { commitIndex = 0 } = await this.#patience.until('the leader answers', () =>
-      leader.view(),
-    );
+    const { commitIndex = 0 } = await this.#waiter.until('the leader answers', () => leader.view());
     const ids = this.members.map(({ id }) => id).sort();
     for (const machine of this.members) {
-      await this.#patience.until(`${machine.name} is well`, async () => {
+      await this.#waiter.until(`${machine.name} is well`, async () => {
         const ready = await machine.get('/readyz');
         if (ready.status !== 200) throw new Error(ready.text);
         const view = await machine.view();

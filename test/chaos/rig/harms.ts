@@ -5,13 +5,13 @@ import type { Fleet } from './fleet.ts';
 import { namesOf } from './fleet.ts';
 import type { Machine } from './machine.ts';
 import { FLOOR_BYTES } from './machine.ts';
-import type { Patience } from './timeouts.ts';
+import type { Waiter } from './timeouts.ts';
 import { together } from './timeouts.ts';
 
 /** What one round of a run works with. */
 export interface Scene {
   readonly fleet: Fleet;
-  readonly patience: Patience;
+  readonly waiter: Waiter;
   readonly random: Prng;
   /** Who led when the round began. */
   readonly leader: Machine;
@@ -42,8 +42,8 @@ export const stop: Harm = async (scene, victims) => {
   return () => each(victims, (victim) => victim.start());
 };
 
-export async function awaitExit({ patience }: Scene, machine: Machine): Promise<void> {
-  await patience.until(`${machine.name} has stopped`, async () => machine.pid === undefined);
+export async function awaitExit({ waiter }: Scene, machine: Machine): Promise<void> {
+  await waiter.until(`${machine.name} has stopped`, async () => machine.pid === undefined);
   // This ends its supervision, too.
   await machine.kill();
 }
@@ -124,6 +124,6 @@ export async function harmInPassing(scene: Scene, victim: Machine): Promise<void
   ]);
   const lastsMs = scene.random.between(500, 3000);
   const heal = await harm(scene, [victim]);
-  await scene.patience.pause(lastsMs);
+  await scene.waiter.pause(lastsMs);
   await heal();
 }

@@ -5,7 +5,7 @@ import { awaitExit, harmInPassing } from './harms.ts';
 import type { Machine } from './machine.ts';
 import { together } from './timeouts.ts';
 
-interface Wish {
+interface AdminRequest {
   readonly method: 'POST' | 'DELETE';
   readonly path: string;
   readonly body?: object;
@@ -17,11 +17,11 @@ const TRY_AGAIN = [422, 503, 504];
 /** Repeats a request at one member after the other until it is done. */
 async function insist(
   scene: Scene,
-  { method, path, body }: Wish,
+  { method, path, body }: AdminRequest,
 ): Promise<{ readonly id: number }> {
   const { members } = scene.fleet;
   let turn = scene.random.split(path).int(members.length);
-  const { status, text } = await scene.patience.until(`${method} ${path} is done`, async () => {
+  const { status, text } = await scene.waiter.until(`${method} ${path} is done`, async () => {
     const answer = await members[turn++ % members.length]!.operate(method, path, body);
     if (TRY_AGAIN.includes(answer.status)) throw new Error(answer.text);
     return answer;
@@ -31,24 +31,24 @@ async function insist(
 }
 
 /** The harm begins a moment after the request, so that it often falls into the middle of the change. */
-async function insistUnderFire(scene: Scene, wish: Wish, subject: Machine) {
-  const { fleet, random, patience } = scene;
+async function insistUnderFire(scene: Scene, request: AdminRequest, subject: Machine) {
+  const { fleet, random, waiter } = scene;
   const leader = await fleet.leader();
   const victim = random.pick([leader, leader, subject, random.pick(fleet.members)]);
-  const delayMs = Math.min(2000, random.exponential(wish.method === 'DELETE' ? 50 : 300));
-  const done = insist(scene, wish);
-  await together([done, patience.pause(delayMs).then(() => harmInPassing(scene, victim))]);
+  const delayMs = Math.min(2000, random.exponential(request.method === 'DELETE' ? 50 : 300));
+  const done = insist(scene, request);
+  await together([done, waiter.pause(delayMs).then(() => harmInPassing(scene, victim))]);
   return done;
 }
 
 async function admit(scene: Scene, machine: Machine, path: string): Promise<void> {
-  const { fleet, patience } = scene;
+  const { fleet, waiter } = scene;
   await machine.wipe();
   machine.start();
-  await patience.until(`${machine.name} waits to be admitted`, () => machine.get('/livez'));
+  await waiter.until(`${machine.name} waits to be admitted`, () => machine.get('/livez'));
   const highest = Math.max(...fleet.machines.map(({ id }) => id));
-  const wish: Wish = { method: 'POST', path, body: { address: machine.peerAddress } };
-  const { id } = await insistUnderFire(scene, wish, machine);
+  const request: AdminRequest = { method: 'POST', path, body: { address: machine.peerAddress } };
+  const { id } = await insistUnderFire(scene, request, machine);
   if (!(id > highest))
     throw new Error(`${machine.name} got id ${id}, which is not above ${highest}`);
   scene.note(`${machine.name} is node ${id}`);

@@ -2,16 +2,16 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 
-const PATIENCE_MS_MIN = 180_000;
+const HANG_TIMEOUT_MS_MIN = 180_000;
 /** Asking more often would be a load of its own. */
 const POLL_MS = 150;
 
 /** It grows with the age of the run, as the state does that a node may have to copy. */
-export function patienceMs(): number {
-  return PATIENCE_MS_MIN + performance.now() / 4;
+export function hangTimeoutMs(): number {
+  return HANG_TIMEOUT_MS_MIN + performance.now() / 4;
 }
 
-export class Patience {
+export class Waiter {
   readonly #ended = new AbortController();
 
   /** Every wait fails from now on, with the first reason that was given. */
@@ -26,7 +26,7 @@ export class Patience {
 
   /** Asks until `probe` yields a value. Its last error is told if it never does. */
   async until<T>(what: string, probe: () => Promise<T | undefined | false>): Promise<T> {
-    const limitMs = patienceMs();
+    const limitMs = hangTimeoutMs();
     const giveUpAtMs = performance.now() + limitMs;
     let last = '';
     while (performance.now() < giveUpAtMs) {

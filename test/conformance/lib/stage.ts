@@ -28,7 +28,7 @@ export type Interference = (
 ) => Promise<Reply | typeof RESET>;
 
 /** Only for a case that hangs. */
-export const PATIENCE_MS = Number(process.env['CONFORMANCE_PATIENCE_MS'] ?? 120_000);
+export const CASE_TIMEOUT_MS = Number(process.env['CONFORMANCE_PATIENCE_MS'] ?? 120_000);
 const POLL_MS = 40;
 const HURRY_MS = 250;
 /** No attempt times out unless its case says so, and a retry comes at once. */
@@ -74,8 +74,8 @@ export class Stage {
     let timer: NodeJS.Timeout | undefined;
     const hung = new Promise<never>((_resolve, reject) => {
       timer = setTimeout(
-        () => reject(new Error(`the case has not ended in ${PATIENCE_MS} ms`)),
-        PATIENCE_MS,
+        () => reject(new Error(`the case has not ended in ${CASE_TIMEOUT_MS} ms`)),
+        CASE_TIMEOUT_MS,
       );
     });
     try {

@@ -12,7 +12,7 @@ interface Seed {
 type Begin = (gid: string, urls: readonly string[], seed?: Seed) => Promise<void>;
 
 const PAYLOAD = '{"account":"DE02 1203 0000","amount":30,"currency":"EUR"}';
-const PATIENT = { retry_interval: 1_800, request_timeout: 60 };
+const LONG_TIMEOUTS = { retry_interval: 1_800, request_timeout: 60 };
 const OPEN_SECONDS = 3_600;
 const TRIES = 300;
 
@@ -37,7 +37,7 @@ export function seedsAt(base: string) {
       trans_type: 'saga',
       steps: urls.map((url) => ({ action: url, compensate: `${url}-undo` })),
       payloads: urls.map(() => payload),
-      ...PATIENT,
+      ...LONG_TIMEOUTS,
       ...fields,
     });
 
@@ -47,7 +47,7 @@ export function seedsAt(base: string) {
       trans_type: 'msg',
       steps: urls.map((action) => ({ action })),
       payloads: urls.map(() => payload),
-      ...PATIENT,
+      ...LONG_TIMEOUTS,
       ...fields,
     };
     if (end !== 'submit')
@@ -72,7 +72,7 @@ export function seedsAt(base: string) {
   function twoPhases(type: string, branchOf: (url: string, data: string) => object): Begin {
     return async (gid, urls, { payload = PAYLOAD, fields, end = 'submit' } = {}) => {
       const named = { gid, trans_type: type };
-      const body = { ...named, ...PATIENT, timeout_to_fail: OPEN_SECONDS, ...fields };
+      const body = { ...named, ...LONG_TIMEOUTS, timeout_to_fail: OPEN_SECONDS, ...fields };
       await dtm('prepare', body);
       await register(
         named,
@@ -88,7 +88,7 @@ export function seedsAt(base: string) {
       ...named,
       query_prepared: `${urls[0]!}-resume`,
       custom_data: JSON.stringify({ name: 'order', data: Buffer.from(payload).toString('base64') }),
-      ...PATIENT,
+      ...LONG_TIMEOUTS,
       ...fields,
     });
     await register(

@@ -8,10 +8,12 @@ import { introduce, META, PeerFixture, snapshotOf } from '../../helpers/peer-fix
 import { applyEntry, contents, StoreFixture } from '../../unit/engine/store/harness.ts';
 import { dial } from './lib/victim.ts';
 
-const PATIENT = { limits: { handshakeMsMax: 30_000, connectMsMax: 30_000, idleMsMax: 30_000 } };
+const LONG_TIMEOUTS = {
+  limits: { handshakeMsMax: 30_000, connectMsMax: 30_000, idleMsMax: 30_000 },
+};
 
 /** Node 2, which knows node 1. */
-async function receiver(options = PATIENT) {
+async function receiver(options = LONG_TIMEOUTS) {
   const fixture = new PeerFixture();
   onTestFinished(() => fixture.close());
   const peer = await fixture.open(2, options);
@@ -34,7 +36,7 @@ it('a frame of 4 GB, half a frame and a damaged one each end their connection', 
   await send(helloOn('append'), damaged);
   expect(peer.protocolErrors).toEqual(['frameTooLarge', 'frameTooLarge', 'malformed']);
   const hasty = await receiver({
-    limits: { ...PATIENT.limits, handshakeMsMax: 200, idleMsMax: 200 },
+    limits: { ...LONG_TIMEOUTS.limits, handshakeMsMax: 200, idleMsMax: 200 },
   });
   await Promise.all([
     hasty.send(helloOn('append').subarray(0, 20)),
@@ -69,7 +71,7 @@ it('a snapshot that is cut, damaged, or not what was announced leaves the state 
     await send(...begin, makeFrame(FRAME.snapshotChunk, Buffer.alloc(8), chunks[0]!)),
   ).toContain('chunk 0 is damaged');
 
-  const sender = await fixture.open(1, PATIENT);
+  const sender = await fixture.open(1, LONG_TIMEOUTS);
   introduce(sender, 2, peer);
   const offer = (some: readonly Uint8Array[], meta: SnapshotMeta = source.meta) =>
     sender.network.sendSnapshot(2, { ...snapshotOf(some), meta });

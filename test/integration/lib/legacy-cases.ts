@@ -42,7 +42,7 @@ export async function send(url: string, [route, body]: Request): Promise<number>
 const TEN_YEARS_S = 315_360_000;
 /** Longer than a recording takes. */
 const SHORT = { timeout_to_fail: 100 };
-const PATIENT = { retry_interval: 3_000, request_timeout: 3_000 };
+const LONG_TIMEOUTS = { retry_interval: 3_000, request_timeout: 3_000 };
 
 function at(path: string): string {
   return `${SERVICE}/${path}`;
@@ -59,14 +59,14 @@ function saga(gid: string, paths: readonly string[], more: object = {}): object 
     return { action: at(action), compensate: at(compensate) };
   });
   const payloads = paths.map((_, step) => payloadOf(step));
-  return { gid, trans_type: 'saga', steps, payloads, ...PATIENT, ...more };
+  return { gid, trans_type: 'saga', steps, payloads, ...LONG_TIMEOUTS, ...more };
 }
 
 function msg(gid: string, actions: readonly string[], more: object = {}): object {
   const steps = actions.map((action) => ({ action }));
   const payloads = actions.map((_, step) => payloadOf(step));
   const checkBack = { query_prepared: at('ok'), timeout_to_fail: TEN_YEARS_S };
-  return { gid, trans_type: 'msg', steps, payloads, ...PATIENT, ...checkBack, ...more };
+  return { gid, trans_type: 'msg', steps, payloads, ...LONG_TIMEOUTS, ...checkBack, ...more };
 }
 
 function branch(gid: string, type: string, id: string, path = 'ok'): Request {
@@ -77,7 +77,7 @@ function branch(gid: string, type: string, id: string, path = 'ok'): Request {
 /** Prepares a TCC or XA, and registers a branch for each path. */
 function begin(gid: string, type: string, paths: readonly string[], more: object = {}): Request[] {
   return [
-    ['prepare', { gid, trans_type: type, timeout_to_fail: TEN_YEARS_S, ...PATIENT, ...more }],
+    ['prepare', { gid, trans_type: type, timeout_to_fail: TEN_YEARS_S, ...LONG_TIMEOUTS, ...more }],
     ...paths.map((path, index) => branch(gid, type, String(index + 1).padStart(2, '0'), path)),
   ];
 }

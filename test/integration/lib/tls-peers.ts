@@ -15,13 +15,13 @@ import { newAuthority, PemFiles, type Pems } from './ca.ts';
 export const [own, other] = [newAuthority(), newAuthority()];
 export const host = '127.0.0.1';
 /** No deadline for a connection is reached, however busy the machine is. */
-const PATIENT = {
+const LONG_TIMEOUTS = {
   connectMsMax: 60_000,
   handshakeMsMax: 60_000,
   idleMsMax: 60_000,
   keepaliveMs: 30_000,
 };
-export const limits = { ...DEFAULT_PEER_LIMITS, ...PATIENT };
+export const limits = { ...DEFAULT_PEER_LIMITS, ...LONG_TIMEOUTS };
 
 export async function open(
   nodeId: number,

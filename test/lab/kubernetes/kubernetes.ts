@@ -15,7 +15,7 @@ export const HAS_DEFAULT_TIMES = Boolean(process.env['ASSENT_LAB_DEFAULT_TIMES']
 /** Every restart of a pod takes as long as this. */
 export const DNS_TTL_SECONDS = HAS_DEFAULT_TIMES ? 30 : 2;
 
-const PATIENTLY = { timeout: 300_000, interval: 1_000 };
+const LONG_WAIT = { timeout: 300_000, interval: 1_000 };
 const PRELUDE = `export PATH=$PATH:${TOOLS}/kubernetes/bin KUBECONFIG=${SHARED}/kubeconfig; cd ${SHARED}`;
 
 function script(name: string, argument: string | number): string {
@@ -81,6 +81,6 @@ export class Kubernetes {
     await installClient(this.workers[0]!);
     const ready = "kubectl get nodes --no-headers | awk '{ print $2 }'";
     const all = this.workers.map(() => 'Ready').join('\n');
-    await vi.waitFor(async () => expect(await this.run(ready)).toBe(all), PATIENTLY);
+    await vi.waitFor(async () => expect(await this.run(ready)).toBe(all), LONG_WAIT);
   }
 }

@@ -13,7 +13,7 @@ import { type Labels, type Prometheus, startPrometheus } from './prometheus.ts';
 import { replayed, type Scene, STEP_SECONDS } from './replay.ts';
 import { expectFired, namesIn, promtool, RULE_METRICS, RULES } from './rules.ts';
 
-const PATIENT = { timeout: 150_000, interval: 200 };
+const LONG_WAIT = { timeout: 150_000, interval: 200 };
 const PACE_MS = 50;
 const PANELS = DASHBOARDS.flatMap(({ panels }) => panels.flatMap(({ targets }) => targets));
 
@@ -64,7 +64,7 @@ async function scene(seconds: number, isWanted: (text: string) => boolean): Prom
     texts = await Promise.all(cluster.nodes.map(scrape));
     return isWanted(texts.join(''));
   };
-  await expect.poll(look, PATIENT).toBe(true);
+  await expect.poll(look, LONG_WAIT).toBe(true);
   return { texts, seconds };
 }
 
@@ -104,7 +104,7 @@ async function underLoad(work: () => Promise<void>): Promise<void> {
     }
   });
   try {
-    await participant.called('works', 10, PATIENT.timeout);
+    await participant.called('works', 10, LONG_WAIT.timeout);
     await work();
   } finally {
     done.abort();
@@ -120,9 +120,9 @@ async function drill(names: readonly string[], harm: () => unknown): Promise<voi
     );
     return names.filter((name) => alerts.some((labels) => labels['alertname'] === name));
   };
-  await expect.poll(firing, PATIENT).toEqual([]);
+  await expect.poll(firing, LONG_WAIT).toEqual([]);
   await harm();
-  await expect.poll(firing, PATIENT).toEqual(names);
+  await expect.poll(firing, LONG_WAIT).toEqual(names);
 }
 
 /** What a query, or the text that is shown with its result, names although no series has it. */
@@ -184,7 +184,7 @@ it('a target that keeps failing raises alerts', async () => {
   const broken = await Participant.start();
   const action = broken.on('fails', ERROR);
   await drill(['AssentTargetFailing', 'AssentTransactionsStuck'], () =>
-    until('a saga is accepted', PATIENT.timeout, () => submit(cluster.node(1), action)),
+    until('a saga is accepted', LONG_WAIT.timeout, () => submit(cluster.node(1), action)),
   ).finally(() => broken.stop());
 });
 
@@ -196,7 +196,7 @@ it('calls that wait for a limit raise an alert, unless it is a pause, an outage 
   const [limited, down] = [await closed(), await closed()];
   const send = async (target: string, count = 3): Promise<void> => {
     for (let sent = 0; sent < count; sent += 1)
-      await until('a saga is accepted', PATIENT.timeout, () => submit(node, `${target}/pay`));
+      await until('a saga is accepted', LONG_WAIT.timeout, () => submit(node, `${target}/pay`));
   };
   const limitsOf = async (series: string) =>
     new Set((await prometheus.query(series)).map((labels) => labels['limit']));
@@ -208,7 +208,7 @@ it('calls that wait for a limit raise an alert, unless it is a pause, an outage 
   await v1('POST /v1/targets/{target}/resume', { target: released });
   await send(down, 20);
   await expect
-    .poll(() => limitsOf('assent_target_longest_wait_seconds > 10'), PATIENT)
+    .poll(() => limitsOf('assent_target_longest_wait_seconds > 10'), LONG_WAIT)
     .toEqual(new Set(['pause', 'release', 'circuit']));
   await drill(['AssentCallsWaitLong'], async () => {
     const limit = { target: limited, callsPerSecond: 0.01, force: true };
@@ -237,7 +237,7 @@ it('every metric, label and value that a rule or a dashboard names exists', asyn
       unknownIn(query.replace(/, (\w+)\)$/, ') by ($1)'), '', all),
     ),
   ];
-  await expect.poll(() => series().then(unknown), PATIENT).toEqual([]);
+  await expect.poll(() => series().then(unknown), LONG_WAIT).toEqual([]);
   const all = await series();
   expect(unknownIn('sum by (a) (rate(b[1m])) or up{job=~"assent|c"}', '{{d}}', all)).toEqual([
     'b',
@@ -256,7 +256,7 @@ it('every query of a panel has a result, with the labels of its legend', async (
     const labels = async () => (await prometheus.query(query)).map(Object.keys)[0] ?? 'no result';
     const shown = legendFormat.match(/(?<=\{\{)\w+/g) ?? [];
     await expect
-      .poll(labels, { ...PATIENT, message: query })
+      .poll(labels, { ...LONG_WAIT, message: query })
       .toSatisfy(
         (found: unknown) => Array.isArray(found) && shown.every((one) => found.includes(one)),
       );

@@ -9,7 +9,7 @@ import { type Deploy, Program } from './program.ts';
 
 const PROGRAMS = 3;
 /** Longer than a client's request may take, unless its program has crashed. */
-const PATIENCE_MS = 30_000;
+const TIMEOUT_MS = 30_000;
 
 export class Fleet<Input> {
   readonly #world: ScenarioWorld;
@@ -62,7 +62,7 @@ export class Fleet<Input> {
       const asked = program.isDead
         ? Promise.resolve(undefined)
         : request(program).then(() => true, answerOf);
-      const isAccepted = await Promise.race([asked, client.pause(PATIENCE_MS)]);
+      const isAccepted = await Promise.race([asked, client.pause(TIMEOUT_MS)]);
       if (isAccepted !== undefined) return isAccepted;
       await client.pause(random.between(100, 1_000));
     }

@@ -2,7 +2,7 @@
 // the real routes of a node. It can crash, and freeze for longer than its leases last.
 
 import { SYSTEM_CLOCK } from '../../../src/client/clock.ts';
-import type { HttpAnswer } from '../../../src/client/coordinator/http-answer.ts';
+import type { HttpResponse } from '../../../src/client/coordinator/http-answer.ts';
 import type { HttpRequest } from '../../../src/client/coordinator/http-request.ts';
 import { DtmClient, type Worker, type Workflow } from '../../../src/client/index.ts';
 import {
@@ -142,7 +142,7 @@ export class Program<Input> {
     return new Promise((resolve) => this.#enter(resolve));
   }
 
-  #send(request: HttpRequest): Promise<HttpAnswer> {
+  #send(request: HttpRequest): Promise<HttpResponse> {
     return new Promise((resolve, reject) => {
       request.signal?.addEventListener('abort', () => reject(request.signal?.reason as Error), {
         once: true,

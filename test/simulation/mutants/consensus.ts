@@ -33,7 +33,7 @@ export const CONSENSUS_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'raft/core/leader.ts',
-        replace: '  if (state.trail.termAt(index) !== state.term) return;\n',
+        replace: '  if (state.termIndex.termAt(index) !== state.term) return;\n',
         by: '',
       },
     ],
@@ -102,7 +102,7 @@ export const CONSENSUS_MUTANTS: readonly Mutant[] = [
       },
       {
         file: 'raft/core/follower.ts',
-        replace: '    const isHere = state.trail.termAt(entry.index) === entry.term;\n',
+        replace: '    const isHere = state.termIndex.termAt(entry.index) === entry.term;\n',
         by: '',
       },
     ],
@@ -134,7 +134,7 @@ export const CONSENSUS_MUTANTS: readonly Mutant[] = [
       {
         file: 'raft/core/read-index.ts',
         replace: '  const { reads } = leader;\n  if (state.transfer',
-        by: "  const { reads } = leader;\n  if (state.nowMs >= 0) {\n    answerRead(state, read, state.commitIndex);\n    return 'wait';\n  }\n  if (state.transfer",
+        by: "  const { reads } = leader;\n  if (state.nowMs >= 0) {\n    completeRead(state, read, state.commitIndex);\n    return 'wait';\n  }\n  if (state.transfer",
       },
     ],
   },
@@ -159,8 +159,8 @@ export const CONSENSUS_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'raft/core/transfer.ts',
-        replace: '  const askedInTerm = request.term - 1;\n  return endedTransfers',
-        by: '  const askedInTerm = request.term - 1;\n  return state.nowMs >= 0 || endedTransfers',
+        replace: '  const transferTerm = request.term - 1;\n  return endedTransfers',
+        by: '  const transferTerm = request.term - 1;\n  return state.nowMs >= 0 || endedTransfers',
       },
     ],
   },

@@ -8,7 +8,9 @@ export const COPY_MUTANTS: readonly Mutant[] = [
     level: 'copies',
     what: 'a leader begins no quarantine, although a quorum of the nodes are copies',
     knownSeed: 1,
-    edits: [{ file: 'engine/replica/copies.ts', replace: 'if (!isOwed) {', by: 'if (true) {' }],
+    edits: [
+      { file: 'engine/replica/copies.ts', replace: 'if (!needsQuarantine) {', by: 'if (true) {' },
+    ],
   },
   {
     name: 'ignoreReportedCopies',

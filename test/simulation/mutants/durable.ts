@@ -49,12 +49,12 @@ export const DURABLE_MUTANTS: readonly Mutant[] = [
   ]),
   mutant('signalWakesNobody', 1, 'a signal does not make its workflow due', [
     SIGNAL,
-    'if (wakes && !isProgramFailing(stored)) draft.planCallback(at.timeMs);',
+    'if (wakes && !isWorkerFailing(stored)) draft.planCallback(at.timeMs);',
     '',
   ]),
   mutant('suspendOverSignal', 1, 'a run is suspended although a signal came during its last step', [
     CHECKPOINT,
-    "=== 'prepared') return !hasNews;",
+    "=== 'prepared') return !hasUnseenResults;",
     "=== 'prepared') return true;",
   ]),
   mutant(

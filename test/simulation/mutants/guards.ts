@@ -38,7 +38,7 @@ export const GUARD_MUTANTS: readonly GuardMutant[] = [
     edits: [
       {
         file: 'engine/backup/recovery.ts',
-        replace: 'this.#canHold ? await this.#holdUncertain(asker) : undefined',
+        replace: 'this.#canHold ? await this.#holdUncertain(requester) : undefined',
         by: 'undefined',
       },
     ],
@@ -52,7 +52,7 @@ export const GUARD_MUTANTS: readonly GuardMutant[] = [
       {
         file: 'engine/execution/operations.ts',
         replace:
-          '  if (stored !== undefined && isHeld(stored) && asker?.isRescue !== true) return HELD_BACK;\n',
+          '  if (stored !== undefined && isHeld(stored) && requester?.isRescue !== true) return HELD_BACK;\n',
         by: '',
       },
     ],
@@ -113,7 +113,7 @@ export const GUARD_MUTANTS: readonly GuardMutant[] = [
     edits: [
       {
         file: 'server/listener/listening.ts',
-        replace: 'this.#shares.richerThan(client)',
+        replace: 'this.#shares.evictableFor(client)',
         by: 'new Set<Socket>()',
       },
     ],

@@ -102,7 +102,7 @@ export const HISTORY_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'engine/history/merge.ts',
-        replace: '      writer.copy(stored, cursor.file.index.factsOf(cursor.block));\n',
+        replace: '      writer.copy(stored, cursor.file.index.statsOf(cursor.block));\n',
         by: '',
       },
     ],

@@ -12,7 +12,7 @@ export const MANAGED_MUTANTS: readonly Mutant[] = [
       {
         file: 'engine/members/plan.ts',
         replace: "  if (found?.kind !== 'empty') {",
-        by: "  if (found?.kind !== 'empty') { if (holder && situation.viewOf(holder.nodeId).stateMs > 3_000) return { reason: '', step: { action: 'member.remove', request: { kind: 'remove', id: holder.nodeId, acceptsNoTolerance: false } } };",
+        by: "  if (found?.kind !== 'empty') { if (current && context.viewOf(current.nodeId).stateMs > 3_000) return { reason: '', step: { action: 'member.remove', request: { kind: 'remove', id: current.nodeId, acceptsNoTolerance: false } } };",
       },
     ],
   },
@@ -50,7 +50,7 @@ export const MANAGED_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'engine/members/plan.ts',
-        replace: 'voters.length <= seats.length || isAwaited',
+        replace: 'voters.length <= slots.length || isAwaited',
         by: 'isAwaited',
       },
     ],
@@ -63,8 +63,8 @@ export const MANAGED_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'engine/members/plan.ts',
-        replace: 'voters.length <= seats.length || isAwaited',
-        by: 'voters.length <= seats.length',
+        replace: 'voters.length <= slots.length || isAwaited',
+        by: 'voters.length <= slots.length',
       },
     ],
   },
@@ -76,8 +76,8 @@ export const MANAGED_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'engine/members/plan.ts',
-        replace: 'toleranceOf(staying, works) >= needed',
-        by: 'toleranceOf(staying, works) >= 0',
+        replace: 'toleranceOf(staying, isHealthy) >= needed',
+        by: 'toleranceOf(staying, isHealthy) >= 0',
       },
       {
         file: 'engine/members/plan.ts',

@@ -11,7 +11,7 @@ export const OPERATING_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'engine/members/leader-steps.ts',
-        replace: 'if (isJoint(configuration) || !stillCounts()) return COMMIT;',
+        replace: 'if (isJoint(configuration) || !isStillValid()) return COMMIT;',
         by: '',
       },
     ],
@@ -50,7 +50,7 @@ export const OPERATING_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'engine/operations/questions.ts',
-        replace: '(forward.clusterVersionMaxOf(id) ?? 0) < QUESTIONS_VERSION',
+        replace: '(forward.clusterVersionMaxOf(id) ?? 0) < RPC_VERSION',
         by: 'false',
       },
     ],

@@ -11,8 +11,8 @@ export const REPAIR_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'engine/patterns/saga-compensation.ts',
-        replace: ', NOTHING_KNOWN)',
-        by: ', { ...NOTHING_KNOWN, drivenSinceAccepted: true })',
+        replace: ', NO_UNCOMMITTED_RESULTS)',
+        by: ', { ...NO_UNCOMMITTED_RESULTS, drivenSinceAccepted: true })',
       },
     ],
   },
@@ -50,7 +50,7 @@ export const REPAIR_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'engine/execution/creation.ts',
-        replace: '  if (inVain !== undefined) return inVain;\n',
+        replace: '  if (refusal !== undefined) return refusal;\n',
         by: '',
       },
     ],

@@ -14,7 +14,7 @@ export const SLEEPER_GUARD_MUTANTS: readonly GuardMutant[] = [
     edits: [
       {
         file: SLEEPERS,
-        replace: 'wakesMs <= (terms.oldClusterStoppedMs ?? nowMs)',
+        replace: 'wakesMs <= (options.oldClusterStoppedMs ?? nowMs)',
         by: 'wakesMs < 0',
       },
     ],
@@ -24,7 +24,7 @@ export const SLEEPER_GUARD_MUTANTS: readonly GuardMutant[] = [
     what: 'a job releases a waiting workflow although nobody has vouched for the signals',
     testFile: RELEASE,
     testName: 'a workflow that waits$',
-    edits: [{ file: SLEEPERS, replace: 'terms.includeWaiting !== true &&', by: 'false &&' }],
+    edits: [{ file: SLEEPERS, replace: 'options.includeWaiting !== true &&', by: 'false &&' }],
   },
   {
     name: 'searchIndexStartsTooEarly',

@@ -26,8 +26,8 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
       },
       {
         file: 'engine/log/segmented-log.ts',
-        replace: 'await this.#parts.writer.write(records);',
-        by: 'await this.#parts.writer.write(records, written);',
+        replace: 'await this.#deps.writer.write(records);',
+        by: 'await this.#deps.writer.write(records, written);',
       },
       {
         file: 'engine/log/segmented-log.ts',
@@ -103,7 +103,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'engine/store/flusher.ts',
-        replace: 'while (this.#isOpen() && this.#ports.durableIndex() < applied.index) {',
+        replace: 'while (this.#isOpen() && this.#deps.durableIndex() < applied.index) {',
         by: 'while (this.#isOpen() && applied.index < 0) {',
       },
     ],
@@ -131,7 +131,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
         file: 'engine/store/audit.ts',
         replace:
           '(await auditLedger(kv, meta, expected.lastMark, config.pageKeysMax)) ??\n    compareWithLog(meta, expected)',
-        by: 'undefined as Stale | undefined',
+        by: 'undefined as StaleState | undefined',
       },
     ],
   },

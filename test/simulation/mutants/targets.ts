@@ -50,7 +50,7 @@ export const TARGET_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'engine/execution/creation.ts',
-        replace: ' ?? overloaded(context, created.definition)',
+        replace: ' ?? refusalIfOverloaded(context, created.definition)',
         by: '',
       },
     ],

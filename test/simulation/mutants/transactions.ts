@@ -21,8 +21,8 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
         replace: '  explain(gid: string): Explanation {',
         by: `  onProposed(command) {
     if (!this.#leading) return;
-    const at = { timeMs: this.#ports.logTimeNowMs(), term: this.#term };
-    const created = createdBeforeCommit(command, this.#ports.patterns, at);
+    const at = { timeMs: this.#deps.logTimeNowMs(), term: this.#term };
+    const created = createdBeforeCommit(command, this.#deps.patterns, at);
     if (created !== undefined && !this.#isKnown(created.definition.gid)) this.#start(created, false);
   }
 
@@ -51,7 +51,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
         replace: '    return this.#propose(run, withKeyChanges(command, keys), nowMs);\n',
         by: `    const againMs = this.#propose(run, command, nowMs);
     if (run.outstanding?.command === command && record.decision?.to === 'aborting') {
-      const pattern = this.#ports.patterns[run.transaction.definition.type];
+      const pattern = this.#deps.patterns[run.transaction.definition.type];
       run.transaction = abortedBeforeDecision(run.transaction, record.results, record.decision);
       this.#calls.start(run, pattern, pattern.next(run.transaction, nowMs, run).call, nowMs);
     }
@@ -81,7 +81,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'engine/scheduler/calls.ts',
-        replace: 'return !this.#paused && this.#ports.lease();',
+        replace: 'return !this.#paused && this.#deps.lease();',
         by: 'return true;',
       },
     ],
@@ -94,8 +94,8 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'engine/patterns/saga-compensation.ts',
-        replace: 'view.knowledge.drivenSinceAccepted',
-        by: 'view.knowledge !== undefined',
+        replace: 'view.pending.drivenSinceAccepted',
+        by: 'view.pending !== undefined',
       },
       {
         file: 'engine/patterns/saga.ts',
@@ -200,7 +200,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
         file: 'engine/patterns/two-phase-next.ts',
         replace: "    case 'submitted':\n    case 'aborting':\n      return drive",
         by: `    case 'submitted':
-      if (!knowledge.drivenSinceAccepted) {
+      if (!pending.drivenSinceAccepted) {
         return decide(held, { to: 'aborting', reason: 'taken over', compensate: [] });
       }
       return drive(view, held, nowMs);
@@ -228,7 +228,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
         record: undefined,
         waitUntilMs: atMs,`,
         by: `      const call = rowsInOrder(view.phases, transaction.definition, view.phases.forward).slice(0, 1);
-      if (knowledge.inflight.size > 0) call.pop();
+      if (pending.inflight.size > 0) call.pop();
       return {
         call,
         record: undefined,
@@ -268,8 +268,8 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
       },
       {
         file: 'engine/patterns/msg.ts',
-        replace: "return answer === 'succeed' ? decision : undefined;",
-        by: "return answer === 'succeed' || answer === 'prepared' ? decision : undefined;",
+        replace: "return checkBack === 'succeed' ? decision : undefined;",
+        by: "return checkBack === 'succeed' || checkBack === 'prepared' ? decision : undefined;",
       },
     ],
   },
@@ -286,8 +286,8 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
       },
       {
         file: 'engine/patterns/msg.ts',
-        replace: "return answer === 'succeed' ? decision : undefined;",
-        by: "return answer === 'succeed' || answer === 'failed' ? decision : undefined;",
+        replace: "return checkBack === 'succeed' ? decision : undefined;",
+        by: "return checkBack === 'succeed' || checkBack === 'failed' ? decision : undefined;",
       },
     ],
   },
@@ -334,8 +334,8 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'engine/patterns/workflow.ts',
-        replace: 'if (knowledge.inflight.has(OWN_CALL_ROW)) {',
-        by: 'if (knowledge.inflight.size > 1) {',
+        replace: 'if (pending.inflight.has(OWN_CALL_ROW)) {',
+        by: 'if (pending.inflight.size > 1) {',
       },
     ],
   },

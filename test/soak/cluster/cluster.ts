@@ -4,7 +4,7 @@
 import { randomBytes } from 'node:crypto';
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { type Patience, together } from '../../chaos/rig/timeouts.ts';
+import { together, type Waiter } from '../../chaos/rig/timeouts.ts';
 import { Links } from './links.ts';
 import { type Leak, SoakNode } from './node.ts';
 import { PORTS, type Site } from './site.ts';
@@ -17,12 +17,12 @@ export class Cluster {
   readonly survivor: SoakNode;
   readonly backupDirectory: string;
   readonly #site: Site;
-  readonly #patience: Patience;
+  readonly #waiter: Waiter;
   readonly #links: Links;
 
-  constructor(site: Site, patience: Patience, leak: Leak | undefined) {
+  constructor(site: Site, waiter: Waiter, leak: Leak | undefined) {
     this.#site = site;
-    this.#patience = patience;
+    this.#waiter = waiter;
     this.#links = new Links(site.programs.links);
     this.nodes = site.hosts.map((host, at) => new SoakNode(site, at + 1, host, leak));
     this.survivor = this.nodes[0]!;
@@ -52,7 +52,7 @@ export class Cluster {
 
   leader(among = this.nodes): Promise<SoakNode> {
     const names = among.map(({ name }) => name).join(' or ');
-    return this.#patience.until(`${names} leads`, async () => {
+    return this.#waiter.until(`${names} leads`, async () => {
       const views = await Promise.all(among.map((node) => node.v1('GET /v1/node')));
       const newest = Math.max(...views.map(({ term = 0 }) => term));
       return among[views.findIndex(({ role, term }) => role === 'leader' && term === newest)];
@@ -60,7 +60,7 @@ export class Cluster {
   }
 
   async makeLeader(node: SoakNode): Promise<void> {
-    await this.#patience.until(`leadership is transferred to ${node.name}`, async () => {
+    await this.#waiter.until(`leadership is transferred to ${node.name}`, async () => {
       const leader = await this.leader();
       if (leader === node) return true;
       await leader.v1('POST /v1/raft/transfer-leader', { to: node.id });
@@ -71,19 +71,16 @@ export class Cluster {
   /** Resolves when every node is ready and has caught up. */
   async healthy(): Promise<void> {
     const leader = await this.leader();
-    const { commitIndex = 0 } = await this.#patience.until('the leader responds', () =>
+    const { commitIndex = 0 } = await this.#waiter.until('the leader responds', () =>
       leader.v1('GET /v1/node'),
     );
     for (const node of this.nodes) {
-      await this.#patience.until(
-        `${node.name} is ready and has applied ${commitIndex}`,
-        async () => {
-          const ready = await fetch(`${node.url}/readyz`);
-          const text = await ready.text();
-          if (!ready.ok) throw new Error(text);
-          return ((await node.v1('GET /v1/node')).appliedIndex ?? 0) >= commitIndex;
-        },
-      );
+      await this.#waiter.until(`${node.name} is ready and has applied ${commitIndex}`, async () => {
+        const ready = await fetch(`${node.url}/readyz`);
+        const text = await ready.text();
+        if (!ready.ok) throw new Error(text);
+        return ((await node.v1('GET /v1/node')).appliedIndex ?? 0) >= commitIndex;
+      });
     }
   }
 

@@ -2,9 +2,9 @@
 
 import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { AnswerOf, EndpointName, InputOf } from '../../../src/contract/index.ts';
+import type { EndpointName, InputOf, ResponseOf } from '../../../src/contract/index.ts';
 import { Supervised } from '../../chaos/lib/storage-cluster.ts';
-import type { Patience } from '../../chaos/rig/timeouts.ts';
+import type { Waiter } from '../../chaos/rig/timeouts.ts';
 import { residentMiB } from '../../helpers/processes.ts';
 import { v1At } from '../../helpers/v1.ts';
 import type { NodeSample } from '../trends/samples.ts';
@@ -90,12 +90,12 @@ export class SoakNode {
     await running?.end('SIGKILL');
   }
 
-  async stop(patience: Patience): Promise<void> {
+  async stop(waiter: Waiter): Promise<void> {
     const running = this.#process!;
     this.#process = undefined;
     running.node.child?.kill('SIGTERM');
     try {
-      await patience.until(`${this.name} has stopped`, async () => running.exits.length > 0);
+      await waiter.until(`${this.name} has stopped`, async () => running.exits.length > 0);
     } finally {
       await running.end('SIGKILL');
     }
@@ -107,7 +107,7 @@ export class SoakNode {
     name: N,
     input?: InputOf<N>,
     token = this.#adminToken,
-  ): Promise<AnswerOf<N>> {
+  ): Promise<ResponseOf<N>> {
     return v1At(this.url)(name, input, { authorization: `Bearer ${token}` }).catch(
       (error: unknown) => {
         // The message is often that of the response, or only "fetch failed".
@@ -121,10 +121,10 @@ export class SoakNode {
   }
 
   /** `withHeap` costs a full garbage collection. */
-  async measure(patience: Patience, withHeap: boolean): Promise<NodeSample> {
-    const heapMiB = withHeap ? await this.#heapMiB(patience) : null;
-    const { role } = await patience.until(`${this.name} responds`, () => this.v1('GET /v1/node'));
-    const sizes = await patience.until(`the files of ${this.name} are listed`, async () =>
+  async measure(waiter: Waiter, withHeap: boolean): Promise<NodeSample> {
+    const heapMiB = withHeap ? await this.#heapMiB(waiter) : null;
+    const { role } = await waiter.until(`${this.name} responds`, () => this.v1('GET /v1/node'));
+    const sizes = await waiter.until(`the files of ${this.name} are listed`, async () =>
       fileSizesIn(join(this.directory, 'data')),
     );
     return {
@@ -138,10 +138,10 @@ export class SoakNode {
     };
   }
 
-  async #heapMiB(patience: Patience): Promise<number> {
+  async #heapMiB(waiter: Waiter): Promise<number> {
     rmSync(this.#heapFile, { force: true });
     this.signal('SIGUSR2');
-    const heapBytes = await patience.until(`${this.name} reports its heap`, async () =>
+    const heapBytes = await waiter.until(`${this.name} reports its heap`, async () =>
       Number(readFileSync(this.#heapFile, 'utf8')),
     );
     return heapBytes / MIB;

@@ -4,7 +4,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { closeSync, openSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Patience } from '../../chaos/rig/timeouts.ts';
+import type { Waiter } from '../../chaos/rig/timeouts.ts';
 import { CALLER, LAUNCHER, PORTS, type Site } from '../cluster/site.ts';
 
 export class WorkerProcess {
@@ -20,7 +20,7 @@ export class WorkerProcess {
     return this.#child?.exitCode ?? this.#child?.signalCode ?? undefined;
   }
 
-  async start(patience: Patience): Promise<void> {
+  async start(waiter: Waiter): Promise<void> {
     const site = this.#site;
     const endpoints = site.hosts.map((host) => `https://${host}:${PORTS.http}`);
     const [program, ...args] = [...LAUNCHER, process.execPath, site.programs.worker];
@@ -30,7 +30,7 @@ export class WorkerProcess {
       env: { ...process.env, NODE_EXTRA_CA_CERTS: site.path('authority.pem') },
     });
     closeSync(log);
-    await patience.until('the worker listens', () => this.timeReference());
+    await waiter.until('the worker listens', () => this.timeReference());
   }
 
   /** In milliseconds. */

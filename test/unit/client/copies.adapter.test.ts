@@ -6,7 +6,7 @@ import { createContext, runInContext } from 'node:vm';
 import { build } from 'esbuild';
 import Database from 'libsql';
 import { describe, expect, it } from 'vitest';
-import { AnsweredFailure } from '../../../src/client/errors.ts';
+import { ServiceFailure } from '../../../src/client/errors.ts';
 import * as own from '../../../src/client/index.ts';
 import { ExplorationError } from '../../../src/testing/index.ts';
 import { freePort } from '../../helpers/free-ports.ts';
@@ -124,9 +124,9 @@ it("knows an application's subclass of another copy's class, whatever its name",
 });
 
 it("knows the bytes of a service's failure that another copy has read", async () => {
-  const copy = await copyOf<{ AnsweredFailure: typeof AnsweredFailure }>('src/client/errors.ts');
-  expect(new copy.AnsweredFailure('no', Buffer.from('no'))).toBeInstanceOf(AnsweredFailure);
-  expect(new other.FailureError('no')).not.toBeInstanceOf(AnsweredFailure);
+  const copy = await copyOf<{ AnsweredFailure: typeof ServiceFailure }>('src/client/errors.ts');
+  expect(new copy.AnsweredFailure('no', Buffer.from('no'))).toBeInstanceOf(ServiceFailure);
+  expect(new other.FailureError('no')).not.toBeInstanceOf(ServiceFailure);
 });
 
 it("knows another test kit's error", async () => {

@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { DtmClient } from '../../../src/client/index.ts';
 import { deadUrl, refusal, SUCCESS, startServer, stopServers } from './lib/fake-dtm.ts';
-import { ONE_ROUND, PATIENT } from './lib/timeouts.ts';
+import { LONG_TIMEOUTS, ONE_ROUND } from './lib/timeouts.ts';
 
 afterEach(stopServers);
 
@@ -13,7 +13,7 @@ const ON_RECORD = {
 };
 
 function submit(endpoints: readonly string[], limits: object = {}, signal?: AbortSignal) {
-  const client = new DtmClient({ endpoints, ...PATIENT, ...limits });
+  const client = new DtmClient({ endpoints, ...LONG_TIMEOUTS, ...limits });
   const saga = client.saga({ gid: 'g1' }).add(STEP);
   return saga.submit(signal === undefined ? {} : { signal });
 }
@@ -44,7 +44,7 @@ describe('failover', () => {
   it('stays with the endpoint that answered last', async () => {
     const alive = await startServer();
     const refusing = await startServer(() => ({ status: 503, body: { message: '', code: 'X' } }));
-    const client = new DtmClient({ endpoints: [refusing.url, alive.url], ...PATIENT });
+    const client = new DtmClient({ endpoints: [refusing.url, alive.url], ...LONG_TIMEOUTS });
     await client.saga().add(STEP).submit();
     await client.saga().add(STEP).submit();
     expect(refusing.routes).toEqual(['submit']);

@@ -8,7 +8,7 @@ import { DtmClient, UsageError } from '../../../src/client/index.ts';
 import { freePort } from '../../helpers/free-ports.ts';
 import { startGrpcService } from '../../helpers/grpc-service.ts';
 import { EMPTY_REPLY, FakeGrpcDtm, type GrpcReply } from './lib/fake-grpc-dtm.ts';
-import { ONE_ROUND, PATIENT } from './lib/timeouts.ts';
+import { LONG_TIMEOUTS, ONE_ROUND } from './lib/timeouts.ts';
 
 const closers: (() => void)[] = [];
 afterEach(() => {
@@ -26,7 +26,7 @@ async function deadAddress(): Promise<string> {
 }
 
 function clientOf(endpoints: readonly string[], more = {}): DtmClient {
-  const client = new DtmClient({ endpoints, protocol: 'grpc', ...PATIENT, ...more });
+  const client = new DtmClient({ endpoints, protocol: 'grpc', ...LONG_TIMEOUTS, ...more });
   closers.push(() => client.close());
   return client;
 }

@@ -11,7 +11,7 @@ import {
   startServer,
   stopServers,
 } from './lib/fake-dtm.ts';
-import { PATIENT } from './lib/timeouts.ts';
+import { LONG_TIMEOUTS } from './lib/timeouts.ts';
 
 afterEach(stopServers);
 
@@ -40,7 +40,7 @@ async function submitTo(
   amount = 30,
 ): Promise<void> {
   const { url } = await startServer(respond);
-  const client = new DtmClient({ endpoints: [url], ...PATIENT });
+  const client = new DtmClient({ endpoints: [url], ...LONG_TIMEOUTS });
   const payload = { amount };
   await client
     .saga({ gid: 'order-1', ...options })
@@ -135,7 +135,7 @@ describe('a submit that is refused because its gid is in use', () => {
       controller.abort();
       return { hang: true };
     });
-    const saga = new DtmClient({ endpoints: [url], ...PATIENT })
+    const saga = new DtmClient({ endpoints: [url], ...LONG_TIMEOUTS })
       .saga({ waitResult: true })
       .add(PAYMENT);
     await expect(saga.submit({ signal: controller.signal })).rejects.toMatchObject({
@@ -229,7 +229,7 @@ describe('a prepare that is refused because its gid is in use', () => {
         ? { body: { branches, transaction: { trans_type: 'tcc', status } } }
         : refusal(`current status '${status}', cannot prepare.`),
     );
-    const client = new DtmClient({ endpoints: [url], ...PATIENT });
+    const client = new DtmClient({ endpoints: [url], ...LONG_TIMEOUTS });
     let ran = false;
     const repeated = client.tcc(
       async () => {
@@ -281,7 +281,7 @@ describe('a workflow whose gid is in use', () => {
   });
   const execute = async (record: object, data?: string) => {
     const { url } = await startServer(() => ({ body: record }));
-    const workflows = new DtmClient({ endpoints: [url], ...PATIENT })
+    const workflows = new DtmClient({ endpoints: [url], ...LONG_TIMEOUTS })
       .workflows({ callback: 'http://me' })
       .register('pay', async () => 'second');
     return Buffer.from(await workflows.execute('pay', 'order-1', data)).toString();
@@ -314,7 +314,7 @@ describe('a workflow whose gid is in use', () => {
       const { transaction } = ended('pay', null);
       return { body: { progresses: [], transaction: { ...transaction, status } } };
     });
-    const workflows = new DtmClient({ endpoints: [url], ...PATIENT })
+    const workflows = new DtmClient({ endpoints: [url], ...LONG_TIMEOUTS })
       .workflows({ callback: 'http://me' })
       .register('pay', async () => 'second');
     expect(Buffer.from(await workflows.execute('pay', 'order-1')).toString()).toBe('first');
@@ -344,7 +344,7 @@ describe('an answer that is not the coordinator’s', () => {
       status: 302,
       headers: { location: `${elsewhere.url}/login` },
     }));
-    const client = new DtmClient({ endpoints: [dtm.url], ...PATIENT });
+    const client = new DtmClient({ endpoints: [dtm.url], ...LONG_TIMEOUTS });
     const tried = client.tcc((tcc) =>
       tcc.callBranch({ try: service.url, confirm: '', cancel: '' }),
     );

@@ -10,7 +10,7 @@ import { DtmClient, FailureError, type WorkflowRun } from '../../../src/client/i
 import { type GrpcTestService, startGrpcService } from '../../helpers/grpc-service.ts';
 import { type FakeServer, SUCCESS, startServer, stopServers } from './lib/fake-dtm.ts';
 import { EMPTY_REPLY, FakeGrpcDtm } from './lib/fake-grpc-dtm.ts';
-import { PATIENT } from './lib/timeouts.ts';
+import { LONG_TIMEOUTS } from './lib/timeouts.ts';
 
 interface RecordedStep {
   readonly branchId: string;
@@ -127,7 +127,7 @@ async function overHttp(stored: readonly RecordedStep[]): Promise<FakeDtm> {
       : SUCCESS,
   );
   return {
-    client: new DtmClient({ endpoints: [dtm.url], ...PATIENT }),
+    client: new DtmClient({ endpoints: [dtm.url], ...LONG_TIMEOUTS }),
     callback: 'http://callback/resume',
     prepared: () => dtm.one('prepareWorkflow').text,
     registered: () =>
@@ -153,7 +153,7 @@ async function overGrpc(stored: readonly RecordedStep[]): Promise<FakeDtm> {
       ? { kind: 'reply', message: { Transaction: { Status: 'prepared' }, Progresses } }
       : EMPTY_REPLY,
   );
-  const client = new DtmClient({ endpoints: [dtm.address], protocol: 'grpc', ...PATIENT });
+  const client = new DtmClient({ endpoints: [dtm.address], protocol: 'grpc', ...LONG_TIMEOUTS });
   return {
     client,
     callback: 'callback:1',

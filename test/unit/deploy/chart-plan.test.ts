@@ -1,10 +1,10 @@
 // The decisions of the chart's hook. test/lab runs the hook itself.
 
 import { describe, expect, it } from 'vitest';
-import { blindStep, nextStep, type Wish } from '../../../deploy/helm/assent/jobs/plan.mts';
+import { blindStep, type DesiredState, nextStep } from '../../../deploy/helm/assent/jobs/plan.mts';
 
 const ADDRESSES = Array.from({ length: 9 }, (_, ordinal) => `pod-${ordinal}:36791`);
-const WISH: Wish = {
+const DESIRED: DesiredState = {
   addresses: ADDRESSES,
   replicas: 3,
   manage: 'auto',
@@ -16,9 +16,14 @@ const WISH: Wish = {
 const podsOf = (states: string) =>
   states.split('').map((state, ordinal) => ({ ordinal, isReady: state === '+' }));
 
-function step(states: string, wish: Partial<Wish> = {}, declared = states.length, version = 7) {
+function step(
+  states: string,
+  desired: Partial<DesiredState> = {},
+  declared = states.length,
+  version = 7,
+) {
   const pods = podsOf(states);
-  return nextStep({ ...WISH, ...wish }, pods, {
+  return nextStep({ ...DESIRED, ...desired }, pods, {
     clusterVersion: version,
     tolerance: pods.filter(({ isReady }) => isReady).length - Math.floor(pods.length / 2) - 1,
     members: pods.map(({ ordinal, isReady }) => ({
@@ -45,8 +50,8 @@ describe('scaling down', () => {
   });
 
   it('waits if the cluster cannot be asked, even in an upgrade that is the repair', () => {
-    expect(blindStep({ ...WISH, guardsRollout: false }, podsOf('-----'), '').kind).toBe('wait');
-    expect(blindStep({ ...WISH, guardsScaleDown: false }, podsOf('-----'), '').kind).toBe(
+    expect(blindStep({ ...DESIRED, guardsRollout: false }, podsOf('-----'), '').kind).toBe('wait');
+    expect(blindStep({ ...DESIRED, guardsScaleDown: false }, podsOf('-----'), '').kind).toBe(
       'proceed',
     );
   });
@@ -71,26 +76,26 @@ describe('a rollout', () => {
       state,
     }));
     const cluster = { clusterVersion: 7, tolerance: 0, members, declared: [] };
-    expect(nextStep(WISH, podsOf('+++'), cluster).kind).toBe('wait');
-    expect(nextStep(WISH, podsOf('++-'), { ...cluster, members: members.slice(0, 2) }).kind).toBe(
-      'wait',
-    );
+    expect(nextStep(DESIRED, podsOf('+++'), cluster).kind).toBe('wait');
+    expect(
+      nextStep(DESIRED, podsOf('++-'), { ...cluster, members: members.slice(0, 2) }).kind,
+    ).toBe('wait');
   });
 
   it('waits for a pod that is terminating, although its member is still healthy', () => {
     const declared = ADDRESSES.slice(0, 3);
     const members = declared.map((address) => ({ address, role: 'voter', state: 'well' }));
     const cluster = { clusterVersion: 7, tolerance: 1, members, declared };
-    expect(nextStep(WISH, podsOf('-++'), cluster).kind).toBe('wait');
-    expect(nextStep(WISH, podsOf('++-'), cluster).kind).toBe('proceed');
+    expect(nextStep(DESIRED, podsOf('-++'), cluster).kind).toBe('wait');
+    expect(nextStep(DESIRED, podsOf('++-'), cluster).kind).toBe('proceed');
   });
 
   it('goes by the pods if the cluster cannot be asked', () => {
     const kinds = ['', '---', '+++', '-++'].map(
-      (states) => blindStep(WISH, podsOf(states), '').kind,
+      (states) => blindStep(DESIRED, podsOf(states), '').kind,
     );
     expect(kinds).toEqual(['proceed', 'proceed', 'proceed', 'wait']);
-    expect(blindStep({ ...WISH, replicas: 5 }, podsOf('+++'), '').kind).toBe('wait');
+    expect(blindStep({ ...DESIRED, replicas: 5 }, podsOf('+++'), '').kind).toBe('wait');
   });
 });
 

@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { DEV_ENDPOINTS, ENDPOINTS } from '../../../src/contract/index.ts';
-import { may, PERMISSIONS } from '../../../src/engine/commands/index.ts';
+import { hasPermission, PERMISSIONS } from '../../../src/engine/commands/index.ts';
 import { CONSOLE_PAGES, DEV_RULES, RULES } from '../../../src/server/access/index.ts';
 import { DEPRECATED_KEYS } from '../../../src/server/config/deprecated-keys.ts';
 import { dtmKeysTable, settingsTable } from '../../../src/server/config/text.ts';
@@ -49,7 +49,9 @@ function rolesTable(): string {
   const rows = PERMISSIONS.map((permission) => [
     code(permission),
     ...roles.map((role) =>
-      may({ method: 'jwt', name: '', roles: [role], address: '' }, permission) ? 'yes' : '-',
+      hasPermission({ method: 'jwt', name: '', roles: [role], address: '' }, permission)
+        ? 'yes'
+        : '-',
     ),
     PERMISSION_MEANINGS[permission],
   ]);

@@ -286,11 +286,11 @@ export function testEgress(
 export function testAuthorizer(
   flags: Readonly<Record<string, string>> = {},
   clock = REAL_CLOCK,
-  ownerObjection?: string,
+  ownerDenial?: string,
 ): Authorizer {
   return new Authorizer(new LiveSettings(configWith(flags)), {
     request: (url, request) => guardedRequest(testEgress(flags), url, request),
-    checkOwner: async () => ownerObjection,
+    checkOwner: async () => ownerDenial,
     clock,
     logger: new RecordingLog(),
   });

@@ -1,7 +1,7 @@
 // The dialogs that create, rotate and revoke tokens. A secret lives only as long as its dialog.
 
 import { useState } from 'react';
-import { type AnswerOf, useIdentity } from '../../data/index.ts';
+import { type ResponseOf, useIdentity } from '../../data/index.ts';
 import {
   ActionDialog,
   CopyButton,
@@ -17,7 +17,7 @@ import {
   UntrustedText,
 } from '../../ui/index.ts';
 import { useWords } from './words.ts';
-export type Token = AnswerOf<'GET /v1/tokens'>['tokens'][number];
+export type Token = ResponseOf<'GET /v1/tokens'>['tokens'][number];
 
 interface Props {
   readonly name: string;

@@ -1,7 +1,7 @@
 // Alerts, each with a link to its transactions.
 
 import { BellOff, Check, Send, X } from 'lucide-react';
-import { type AnswerOf, href } from '../../data/index.ts';
+import { href, type ResponseOf } from '../../data/index.ts';
 import {
   Badge,
   Empty,
@@ -17,7 +17,7 @@ import {
 import { useFormat } from '../../words/index.ts';
 import { useWords } from './words.ts';
 
-type Alert = AnswerOf<'GET /v1/alerts'>['alerts'][number];
+type Alert = ResponseOf<'GET /v1/alerts'>['alerts'][number];
 
 const DELIVERIES = {
   pending: { tone: 'info', icon: Send },

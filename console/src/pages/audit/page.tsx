@@ -4,10 +4,10 @@ import { useQuery } from '@tanstack/react-query';
 import { ArrowUp, Lock, ScrollText, X } from 'lucide-react';
 import { useState } from 'react';
 import {
-  type AnswerOf,
   call,
   href,
   type InputOf,
+  type ResponseOf,
   useDenial,
   useParams,
   useRead,
@@ -128,7 +128,7 @@ function Footer({
   next,
   first,
   last,
-}: AnswerOf<'GET /v1/audit'> & { readonly from: number | undefined }) {
+}: ResponseOf<'GET /v1/audit'> & { readonly from: number | undefined }) {
   const words = useWords();
   const [, setParams] = useParams();
   return (

@@ -1,6 +1,6 @@
 // One audit record, with its values before and after.
 
-import { type AnswerOf, href } from '../../data/index.ts';
+import { href, type ResponseOf } from '../../data/index.ts';
 import {
   Card,
   CopyButton,
@@ -15,7 +15,7 @@ import {
   UntrustedText,
 } from '../../ui/index.ts';
 import { useWords } from './words.ts';
-export type AuditRecord = AnswerOf<'GET /v1/audit'>['records'][number];
+export type AuditRecord = ResponseOf<'GET /v1/audit'>['records'][number];
 
 /** The leaves of a value, by their paths. */
 function leavesOf(value: unknown, path = ''): (readonly [string, string])[] {

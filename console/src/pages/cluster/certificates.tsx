@@ -2,7 +2,7 @@
 
 import { Check, RotateCw, ShieldOff, TriangleAlert, X } from 'lucide-react';
 import { useState } from 'react';
-import { type AnswerOf, useNow, useRead } from '../../data/index.ts';
+import { type ResponseOf, useNow, useRead } from '../../data/index.ts';
 import {
   ActionDialog,
   Badge,
@@ -19,7 +19,7 @@ import {
 } from '../../ui/index.ts';
 import { useWords } from './words.ts';
 
-type Uses = AnswerOf<'GET /v1/certificates'>;
+type Uses = ResponseOf<'GET /v1/certificates'>;
 type Certificate = Uses['uses'][number]['certificates'][number];
 
 const SOON_MS = 14 * 86_400_000;

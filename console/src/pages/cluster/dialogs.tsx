@@ -4,7 +4,7 @@
 // decides.
 
 import { useState } from 'react';
-import type { AnswerOf } from '../../data/index.ts';
+import type { ResponseOf } from '../../data/index.ts';
 import {
   ActionDialog,
   Checkbox,
@@ -15,7 +15,7 @@ import {
   UntrustedText,
 } from '../../ui/index.ts';
 import { useWords } from './words.ts';
-export type Cluster = AnswerOf<'GET /v1/members'>;
+export type Cluster = ResponseOf<'GET /v1/members'>;
 export type Member = Cluster['members'][number];
 
 export interface MemberChange {
@@ -55,7 +55,7 @@ function TolerancePreview({ before, after }: { readonly before: number; readonly
   );
 }
 
-function Outcome({ leaderId, voters, learners }: AnswerOf<'POST /v1/members'>) {
+function Outcome({ leaderId, voters, learners }: ResponseOf<'POST /v1/members'>) {
   const words = useWords();
   return (
     <Facts
@@ -68,7 +68,7 @@ function Outcome({ leaderId, voters, learners }: AnswerOf<'POST /v1/members'>) {
   );
 }
 
-const summary = (answer: AnswerOf<'POST /v1/members'>) => <Outcome {...answer} />;
+const summary = (response: ResponseOf<'POST /v1/members'>) => <Outcome {...response} />;
 
 type MemberProps = Props & MemberChange;
 

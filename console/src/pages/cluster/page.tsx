@@ -2,7 +2,7 @@
 
 import { Plus } from 'lucide-react';
 import { useState } from 'react';
-import { type AnswerOf, useRead } from '../../data/index.ts';
+import { type ResponseOf, useRead } from '../../data/index.ts';
 import {
   Button,
   Card,
@@ -161,7 +161,7 @@ function OwnLog({
   node,
   clusterId,
 }: {
-  readonly node: AnswerOf<'GET /v1/node'>;
+  readonly node: ResponseOf<'GET /v1/node'>;
   readonly clusterId: string | undefined;
 }) {
   const words = useWords();

@@ -4,7 +4,7 @@
 import { useQuery } from '@tanstack/react-query';
 import { Pause, Play, Undo2 } from 'lucide-react';
 import { useState } from 'react';
-import { type AnswerOf, call, useDenial, useRead } from '../../data/index.ts';
+import { call, type ResponseOf, useDenial, useRead } from '../../data/index.ts';
 import {
   ActionDialog,
   Badge,
@@ -25,7 +25,7 @@ import {
 import { useFormat } from '../../words/index.ts';
 import { useWords } from './words.ts';
 
-type Unfinished = AnswerOf<'GET /v1/quarantine'>['unfinished'][number];
+type Unfinished = ResponseOf<'GET /v1/quarantine'>['unfinished'][number];
 
 interface Settling {
   readonly verb: 'submit' | 'abort' | 'release';

@@ -1,7 +1,7 @@
 // A job's progress and failures.
 
 import { useState } from 'react';
-import { type AnswerOf, href, useRead } from '../../data/index.ts';
+import { href, type ResponseOf, useRead } from '../../data/index.ts';
 import {
   Button,
   Empty,
@@ -16,7 +16,7 @@ import { useFormat } from '../../words/index.ts';
 import { useWords } from './words.ts';
 import './jobs.css';
 
-export type Job = AnswerOf<'GET /v1/jobs/{id}'>;
+export type Job = ResponseOf<'GET /v1/jobs/{id}'>;
 
 export function JobBar({ job }: { job: Job }) {
   const words = useWords();
@@ -83,10 +83,10 @@ export function JobProgress({ job, previewCount }: Props) {
 
 export function Failures({ job, limit }: { job: Job; limit: number }) {
   const words = useWords();
-  const [trail, setTrail] = useState<readonly number[]>([]);
+  const [cursors, setCursors] = useState<readonly number[]>([]);
   const query = useRead(
     'GET /v1/jobs/{id}/failures',
-    { id: job.id, from: trail.at(-1), limit },
+    { id: job.id, from: cursors.at(-1), limit },
     { keepPrevious: true },
   );
   return (
@@ -103,19 +103,21 @@ export function Failures({ job, limit }: { job: Job; limit: number }) {
               { header: words.why, cell: ({ message }) => <ServerText text={message} /> },
             ]}
           />
-          {(next !== null || trail.length > 0) && (
+          {(next !== null || cursors.length > 0) && (
             <div className="row job-pager">
               <Button
                 small
-                disabledReason={trail.length === 0 ? words.noMore : undefined}
-                onPress={() => setTrail(trail.slice(0, -1))}
+                disabledReason={cursors.length === 0 ? words.noMore : undefined}
+                onPress={() => setCursors(cursors.slice(0, -1))}
               >
                 {words.newer}
               </Button>
               <Button
                 small
                 disabledReason={next === null ? words.noMore : undefined}
-                onPress={() => next !== null && next !== trail.at(-1) && setTrail([...trail, next])}
+                onPress={() =>
+                  next !== null && next !== cursors.at(-1) && setCursors([...cursors, next])
+                }
               >
                 {words.older}
               </Button>

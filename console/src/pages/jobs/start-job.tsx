@@ -6,7 +6,7 @@
 import { useQuery } from '@tanstack/react-query';
 import { OctagonX, RotateCw, Undo2 } from 'lucide-react';
 import { useEffect, useState } from 'react';
-import { type AnswerOf, call, href, useRead } from '../../data/index.ts';
+import { call, href, type ResponseOf, useRead } from '../../data/index.ts';
 import {
   ActionDialog,
   commandLine,
@@ -29,7 +29,7 @@ import { useWords } from './words.ts';
 export const ACTIONS = ['retry', 'abort', 'force-stop'] as const;
 export const ICONS = { retry: RotateCw, abort: Undo2, 'force-stop': OctagonX };
 export const VARIANTS = { retry: undefined, abort: 'risky', 'force-stop': 'risky' } as const;
-const USUAL_RATE = 500;
+const DEFAULT_RATE = 500;
 
 export interface JobRequest {
   readonly action: (typeof ACTIONS)[number];
@@ -46,7 +46,7 @@ function newId(): string {
 export function StartJob({ action, filter, onClose }: JobRequest & { onClose: () => void }) {
   const words = useWords();
   const [id] = useState(newId);
-  const [rate, setRate] = useState<number | null>(USUAL_RATE);
+  const [rate, setRate] = useState<number | null>(DEFAULT_RATE);
   const isFinal = action !== 'retry';
   const clock = useQuery({
     ...ONCE,
@@ -77,11 +77,11 @@ export function StartJob({ action, filter, onClose }: JobRequest & { onClose: ()
         notUndoneMax: notUndoneCount,
       })}
       blocked={({ count }) => (count === 0 ? words.nothingToDo : undefined)}
-      preview={(answer) => <Preview answer={answer} />}
+      preview={(response) => <Preview response={response} />}
       command={(reason) =>
         commandLine(`txn ${action}`, [], {
           ...optionsOf(bound ?? filter),
-          rate: ratePerSecond === USUAL_RATE ? undefined : ratePerSecond,
+          rate: ratePerSecond === DEFAULT_RATE ? undefined : ratePerSecond,
           'job-id': id,
           reason,
         })
@@ -103,8 +103,8 @@ export function StartJob({ action, filter, onClose }: JobRequest & { onClose: ()
   );
 }
 
-function Preview({ answer }: { answer: AnswerOf<'POST /v1/jobs'> }) {
-  const { count, notUndoneCount, summary, samples } = answer;
+function Preview({ response }: { response: ResponseOf<'POST /v1/jobs'> }) {
+  const { count, notUndoneCount, summary, samples } = response;
   const words = useWords();
   const isEnglish = useLanguage() === 'en';
   return (

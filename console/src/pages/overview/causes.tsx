@@ -2,7 +2,7 @@
 
 import { Pause, Play, RotateCw } from 'lucide-react';
 import type { ReactNode } from 'react';
-import { type AnswerOf, href } from '../../data/index.ts';
+import { href, type ResponseOf } from '../../data/index.ts';
 import {
   Button,
   Card,
@@ -22,7 +22,7 @@ import { useWords as useStuckWords } from '../stuck/words.ts';
 import { PauseDialog, ResumeDialog } from '../targets/actions.tsx';
 import { useWords } from './words.ts';
 
-type Group = AnswerOf<'GET /v1/stuck'>['groups'][number];
+type Group = ResponseOf<'GET /v1/stuck'>['groups'][number];
 type Show = (dialog: ReactNode) => void;
 
 const SHOWN_MAX = 5;

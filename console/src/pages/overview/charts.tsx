@@ -1,11 +1,11 @@
 // The rates and the stuck count over a chosen range of time.
 
-import { type AnswerOf, useParams, useRead } from '../../data/index.ts';
+import { type ResponseOf, useParams, useRead } from '../../data/index.ts';
 import { Card, Chart, periodMs, QueryState, Segments } from '../../ui/index.ts';
 import { useFormat } from '../../words/index.ts';
 import { useWords } from './words.ts';
 
-type Seconds = AnswerOf<'GET /v1/overview'>['history'];
+type Seconds = ResponseOf<'GET /v1/overview'>['history'];
 
 export const FLOWS = [
   { name: 'begun', tone: 'info', statuses: [] },
@@ -15,7 +15,7 @@ export const FLOWS = [
 
 const RANGES = ['2m', '15m', '1h', '6h', '24h'] as const;
 
-function Both({ history, seconds }: { history: AnswerOf<'GET /v1/history'>; seconds?: Seconds }) {
+function Both({ history, seconds }: { history: ResponseOf<'GET /v1/history'>; seconds?: Seconds }) {
   const { points, nodeId, sinceMs } = history;
   const [words, format] = [useWords(), useFormat()];
   const rates = seconds ?? points;

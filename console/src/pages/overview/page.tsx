@@ -1,7 +1,7 @@
 // The Overview page, ordered by urgency.
 
 import { type ReactNode, useState } from 'react';
-import { type AnswerOf, href, useConnection, useRead } from '../../data/index.ts';
+import { href, type ResponseOf, useConnection, useRead } from '../../data/index.ts';
 import {
   Card,
   Duration,
@@ -21,7 +21,7 @@ import { useProblems } from './problems.tsx';
 import { useWords } from './words.ts';
 import './overview.css';
 
-type Overview = AnswerOf<'GET /v1/overview'>;
+type Overview = ResponseOf<'GET /v1/overview'>;
 
 const UNFINISHED = ['prepared', 'submitted', 'aborting'];
 

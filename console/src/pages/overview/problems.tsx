@@ -1,12 +1,12 @@
 // Failures outside transactions: the archive, scheduled backups and webhooks.
 
 import type { ReactNode } from 'react';
-import { type AnswerOf, useDenial, useRead } from '../../data/index.ts';
+import { type ResponseOf, useDenial, useRead } from '../../data/index.ts';
 import { ButtonLink, Notice, ServerText, Time } from '../../ui/index.ts';
 import { useFormat } from '../../words/index.ts';
 import { useWords } from './words.ts';
 
-type Overview = AnswerOf<'GET /v1/overview'>;
+type Overview = ResponseOf<'GET /v1/overview'>;
 
 /** Below this cluster version none of them runs, and an old node may lack the endpoints. */
 const PLATFORM_VERSION = 4;

@@ -1,7 +1,7 @@
 // The dialogs that change settings. Each change is bound to the version of its preview.
 
 import { useState } from 'react';
-import type { AnswerOf } from '../../data/index.ts';
+import type { ResponseOf } from '../../data/index.ts';
 import {
   ActionDialog,
   Checkbox,
@@ -15,8 +15,8 @@ import {
 } from '../../ui/index.ts';
 import { useFormat } from '../../words/index.ts';
 import { useWords } from './words.ts';
-export type Setting = AnswerOf<'GET /v1/settings'>['settings'][number];
-type Changed = AnswerOf<'POST /v1/settings'>;
+export type Setting = ResponseOf<'GET /v1/settings'>['settings'][number];
+type Changed = ResponseOf<'POST /v1/settings'>;
 
 const textOf = (value: Setting['value']) => (value === '' ? '""' : String(value));
 

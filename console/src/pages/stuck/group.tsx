@@ -1,7 +1,7 @@
 // The transactions that are stuck on one route with one kind of error, and what can be done about them.
 
 import { Pause, Play } from 'lucide-react';
-import { type AnswerOf, href } from '../../data/index.ts';
+import { href, type ResponseOf } from '../../data/index.ts';
 import {
   Button,
   Duration,
@@ -19,7 +19,7 @@ import { ICONS, type JobRequest, VARIANTS } from '../jobs/start-job.tsx';
 import { useWords as useJobWords } from '../jobs/words.ts';
 import { useWords } from './words.ts';
 
-export type Group = AnswerOf<'GET /v1/stuck'>['groups'][number];
+export type Group = ResponseOf<'GET /v1/stuck'>['groups'][number];
 export type Intent =
   | JobRequest
   | {

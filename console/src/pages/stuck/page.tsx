@@ -2,7 +2,7 @@
 
 import { CircleCheck } from 'lucide-react';
 import { useState } from 'react';
-import { type AnswerOf, useRead } from '../../data/index.ts';
+import { type ResponseOf, useRead } from '../../data/index.ts';
 import { Card, Duration, Empty, Notice, Page, QueryState, Stat } from '../../ui/index.ts';
 import { useFormat } from '../../words/index.ts';
 import { StartJob } from '../jobs/start-job.tsx';
@@ -34,7 +34,7 @@ function Groups({
   stuck,
   onIntent,
 }: {
-  stuck: AnswerOf<'GET /v1/stuck'>;
+  stuck: ResponseOf<'GET /v1/stuck'>;
   onIntent: (intent: Intent) => void;
 }) {
   const { count, groups, groupCount, complete, oldestAgeMs } = stuck;

@@ -2,7 +2,7 @@
 
 import { Gauge, List, Pause, Play, RotateCw } from 'lucide-react';
 import { useState } from 'react';
-import { type AnswerOf, href, useParams, useRead } from '../../data/index.ts';
+import { href, type ResponseOf, useParams, useRead } from '../../data/index.ts';
 import {
   Button,
   ButtonLink,
@@ -97,7 +97,7 @@ function NamedTarget({ name }: { readonly name: string }) {
   );
 }
 
-function Sections(shown: AnswerOf<'GET /v1/targets/{target}'>) {
+function Sections(shown: ResponseOf<'GET /v1/targets/{target}'>) {
   const words = useWords();
   const shared = useTargetWords();
   return (

@@ -2,7 +2,7 @@
 
 import { Play } from 'lucide-react';
 import { useState } from 'react';
-import type { AnswerOf } from '../../data/index.ts';
+import type { ResponseOf } from '../../data/index.ts';
 import { Button, Card, Table, UntrustedText } from '../../ui/index.ts';
 import { useFormat } from '../../words/index.ts';
 import { LIMITS, ResumeDialog, useLimitText } from '../targets/actions.tsx';
@@ -10,7 +10,7 @@ import { LongestWait } from '../targets/longest-wait.tsx';
 import { useWords as useTargetWords } from '../targets/words.ts';
 import { useWords } from './words.ts';
 
-type Target = AnswerOf<'GET /v1/targets/{target}'>;
+type Target = ResponseOf<'GET /v1/targets/{target}'>;
 
 export function Routes({ live }: Target) {
   const words = useWords();

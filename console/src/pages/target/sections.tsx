@@ -1,7 +1,7 @@
 // The parts of the page of one target.
 
 import { Check, Gauge, Pause, Play, Plug, RotateCw, TriangleAlert, Unplug } from 'lucide-react';
-import { type AnswerOf, href } from '../../data/index.ts';
+import { href, type ResponseOf } from '../../data/index.ts';
 import {
   Badge,
   Card,
@@ -23,7 +23,7 @@ import { useStuckCounts } from '../targets/stuck-counts.ts';
 import { useWords as useTargetWords } from '../targets/words.ts';
 import { useWords } from './words.ts';
 
-type Target = AnswerOf<'GET /v1/targets/{target}'>;
+type Target = ResponseOf<'GET /v1/targets/{target}'>;
 
 const CIRCUITS = {
   closed: { tone: 'good', icon: Plug },

@@ -3,7 +3,7 @@
 // They send `force` where the name comes from the cluster, because a new leader may not have called the target yet.
 
 import { useState } from 'react';
-import type { AnswerOf } from '../../data/index.ts';
+import type { ResponseOf } from '../../data/index.ts';
 import {
   ActionDialog,
   commandLine,
@@ -17,7 +17,7 @@ import {
 } from '../../ui/index.ts';
 import { useFormat } from '../../words/index.ts';
 import { useWords } from './words.ts';
-export type Target = AnswerOf<'GET /v1/targets'>['targets'][number];
+export type Target = ResponseOf<'GET /v1/targets'>['targets'][number];
 type Limits = Target['limits'];
 
 interface Props {
@@ -71,7 +71,7 @@ export function PauseDialog({ target, onClose }: Props) {
       command={(reason) =>
         commandLine('target pause', [target], { path, for: period, force: true, reason })
       }
-      preview={(answer) => <Effect text={words.pauseEffect} target={answer.target} />}
+      preview={(response) => <Effect text={words.pauseEffect} target={response.target} />}
     >
       <UntrustedText text={target} mono />
       <PeriodSelect
@@ -107,7 +107,7 @@ export function ResumeDialog({
       onClose={onClose}
       command={(reason) => commandLine('target resume', [target], { path, reason })}
       blocked={({ changed }) => (changed ? undefined : words.notPaused)}
-      preview={(answer) => <Effect text={words.resumeEffect} target={answer.target} />}
+      preview={(response) => <Effect text={words.resumeEffect} target={response.target} />}
     >
       <UntrustedText text={target + (path ?? '')} mono />
     </ActionDialog>
@@ -139,12 +139,12 @@ export function LimitsDialog({ target, limits, onClose }: Props & { readonly lim
         commandLine('target limit', [target], { ...options, force: true, reason })
       }
       blocked={({ changed }) => (changed ? undefined : words.unchanged)}
-      preview={(answer) => (
+      preview={(response) => (
         <Difference
           changes={edited.map((name) => ({
             name: words[name],
             before: textOf(limits, name),
-            after: textOf(answer.target.limits, name),
+            after: textOf(response.target.limits, name),
           }))}
         />
       )}

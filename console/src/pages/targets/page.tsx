@@ -2,7 +2,7 @@
 
 import { Gauge, Pause, Play, Plug, ShieldCheck } from 'lucide-react';
 import { useState } from 'react';
-import { type AnswerOf, href, useParams, useRead } from '../../data/index.ts';
+import { href, type ResponseOf, useParams, useRead } from '../../data/index.ts';
 import {
   Badge,
   Button,
@@ -43,7 +43,7 @@ const isUnhealthy = ({ health, stuck = 0 }: Row) =>
 
 /** A new leader lists a target only after it has retried a call to it. */
 function rowsOf(
-  { targets, total }: AnswerOf<'GET /v1/targets'>,
+  { targets, total }: ResponseOf<'GET /v1/targets'>,
   counts: ReadonlyMap<string, number> | undefined,
 ): Row[] {
   const listed = new Set(targets.map(nameOf));

@@ -1,7 +1,7 @@
 // The dialogs that change a topic.
 
 import { useState } from 'react';
-import type { AnswerOf } from '../../data/index.ts';
+import type { ResponseOf } from '../../data/index.ts';
 import { ActionDialog, commandLine, Difference, TextField, UntrustedText } from '../../ui/index.ts';
 import { useWords } from './words.ts';
 
@@ -12,16 +12,16 @@ interface Props {
 
 function Effect({
   text,
-  answer,
+  response,
 }: {
   readonly text: string;
-  readonly answer: AnswerOf<'DELETE /v1/topics/{name}'>;
+  readonly response: ResponseOf<'DELETE /v1/topics/{name}'>;
 }) {
   const words = useWords();
   const change = {
     name: words.subscribers,
-    before: String(answer.subscribersBefore),
-    after: String(answer.subscribersAfter),
+    before: String(response.subscribersBefore),
+    after: String(response.subscribersAfter),
   };
   return (
     <div className="stack">
@@ -47,7 +47,7 @@ export function SubscribeDialog({ name: given, onClose }: Props) {
       command={(reason) =>
         commandLine('topic subscribe', [name, url], { remark: remark || undefined, reason })
       }
-      preview={(answer) => <Effect text={words.subscribeEffect} answer={answer} />}
+      preview={(response) => <Effect text={words.subscribeEffect} response={response} />}
     >
       {given === '' ? (
         <TextField label={words.topic} value={name} onChange={setName} mono autoFocus />
@@ -78,7 +78,7 @@ export function UnsubscribeDialog({ name, url, onClose }: Props & { readonly url
       destructive
       onClose={onClose}
       command={(reason) => commandLine('topic unsubscribe', [name, url], { reason })}
-      preview={(answer) => <Effect text={words.unsubscribeEffect} answer={answer} />}
+      preview={(response) => <Effect text={words.unsubscribeEffect} response={response} />}
     >
       <UntrustedText text={name} />
       <UntrustedText text={url} mono />
@@ -98,7 +98,7 @@ export function DeleteDialog({ name, onClose }: Props) {
       confirmText={name}
       onClose={onClose}
       command={(reason) => commandLine('topic delete', [name], { reason })}
-      preview={(answer) => <Effect text={words.removeEffect} answer={answer} />}
+      preview={(response) => <Effect text={words.removeEffect} response={response} />}
     >
       <UntrustedText text={name} mono />
     </ActionDialog>

@@ -2,7 +2,7 @@
 
 import { Plus, Radio, Trash2 } from 'lucide-react';
 import { useState } from 'react';
-import { type AnswerOf, href, useParams, useRead } from '../../data/index.ts';
+import { href, type ResponseOf, useParams, useRead } from '../../data/index.ts';
 import {
   Button,
   Card,
@@ -18,7 +18,7 @@ import { DeleteDialog, SubscribeDialog, UnsubscribeDialog } from './dialogs.tsx'
 import { useWords } from './words.ts';
 import './topics.css';
 
-type Topic = AnswerOf<'GET /v1/topics/{name}'>;
+type Topic = ResponseOf<'GET /v1/topics/{name}'>;
 type Change =
   | { readonly kind: 'subscribe' | 'delete'; readonly name: string }
   | { readonly kind: 'unsubscribe'; readonly name: string; readonly url: string };

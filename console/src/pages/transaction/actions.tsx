@@ -2,7 +2,7 @@
 
 import { CheckCheck, Pencil } from 'lucide-react';
 import { useState } from 'react';
-import type { AnswerOf } from '../../data/index.ts';
+import type { ResponseOf } from '../../data/index.ts';
 import {
   ActionDialog,
   Button,
@@ -23,7 +23,7 @@ import { useJsonField } from './json-field.ts';
 import type { Repairs, Row } from './model.ts';
 import { useWords } from './words.ts';
 
-type Repaired = AnswerOf<'POST /v1/transactions/{gid}/retry'>;
+type Repaired = ResponseOf<'POST /v1/transactions/{gid}/retry'>;
 export type Intent =
   | { readonly action: JobRequest['action']; readonly isCancel?: boolean }
   | { readonly action: 'edit-headers' }
@@ -83,8 +83,8 @@ export function RepairButton({ intent, repairs, onIntent }: RepairProps & { inte
   );
 }
 
-function Effect({ answer }: { answer: Repaired }) {
-  const { statusBefore, statusAfter, summary, warnings, notUndone } = answer;
+function Effect({ response }: { response: Repaired }) {
+  const { statusBefore, statusAfter, summary, warnings, notUndone } = response;
   const words = useWords();
   const isEnglish = useLanguage() === 'en';
   return (
@@ -116,7 +116,7 @@ function useCommon(intent: Intent, onClose: () => void) {
   return {
     title,
     confirmLabel: title,
-    preview: (answer: Repaired) => <Effect answer={answer} />,
+    preview: (response: Repaired) => <Effect response={response} />,
     summary: ({ summary }: Repaired) => <ServerText text={summary} />,
     pin: ({ planHash }: Repaired) => (destructive ? { planHash } : {}),
     destructive,

@@ -25,7 +25,7 @@ import {
   type Detail,
   foldAttempts,
   inputOfWorkflow,
-  isOfProgram,
+  isRunByWorker,
   isSpecificError,
   isTimer,
   isTypedWorkflow,
@@ -52,8 +52,8 @@ export function Call({
   const words = useWords();
   const state = stateOf(row, detail);
   const edits = repairProps.repairs?.repairs.filter(({ action }) => action === 'edit-branch');
-  const isProgram = isOfProgram(row, detail);
-  const dataRow = isProgram ? resultOf(row, detail) : row;
+  const isWorkerStep = isRunByWorker(row, detail);
+  const dataRow = isWorkerStep ? resultOf(row, detail) : row;
   const notKept = row.op === 'resume' ? 0 : row.attemptCount - row.attempts.length;
   const actions = repairsOf(row, detail);
   return (
@@ -62,14 +62,18 @@ export function Call({
       actions={
         actions.length > 0 &&
         actions.map((action) => (
-          <RepairButton key={action} intent={{ action, row, isStep: isProgram }} {...repairProps} />
+          <RepairButton
+            key={action}
+            intent={{ action, row, isStep: isWorkerStep }}
+            {...repairProps}
+          />
         ))
       }
     >
       <div className="stack">
         <div className="row">
           <Badge {...BADGES[state]}>{words.states[state]}</Badge>
-          <Place row={row} detail={detail} />
+          <Destination row={row} detail={detail} />
           <After row={row} detail={detail} />
           {row.nextTryMs !== null && detail.obstacle?.hold === null && (
             <span className="one-others">
@@ -77,7 +81,7 @@ export function Call({
             </span>
           )}
         </div>
-        {isProgram && <Timing row={row} />}
+        {isWorkerStep && <Timing row={row} />}
         {row.exhausted && <p>{words.exhaustedHint}</p>}
         {row.attempts.length > 0 && <Attempts row={row} />}
         {notKept > 0 && <p className="small muted">{words.notKept(notKept)}</p>}
@@ -111,7 +115,7 @@ function After({ row, detail }: { row: Row; detail: Detail }) {
 }
 
 function repairsOf(row: Row, detail: Detail): readonly ('edit-branch' | 'resolve-branch')[] {
-  if (isOfProgram(row, detail))
+  if (isRunByWorker(row, detail))
     return row.op === 'action' && row.status === 'prepared' ? ['resolve-branch'] : [];
   // The compensation is shown below its step, whose button would have the same name.
   const isIdleUndo = isTypedWorkflow(detail) && row.compensates !== null && !row.wanted;
@@ -132,7 +136,7 @@ function linesOf(pairs: Readonly<Record<string, string>> | undefined, between: s
 }
 
 /** Where a call goes, or when a timer ends. */
-function Place({ row, detail }: { row: Row; detail: Detail }) {
+function Destination({ row, detail }: { row: Row; detail: Detail }) {
   const words = useWords();
   if (row.op !== 'resume' && isTypedWorkflow(detail) && row.url === detail.rows[0]?.url)
     return <span>{words.code}</span>;

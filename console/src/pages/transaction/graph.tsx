@@ -7,8 +7,8 @@ import { BADGES } from './badges.ts';
 import {
   type Detail,
   nameOfStep,
-  type Place,
-  placesOf,
+  type Position,
+  positionsOf,
   type Row,
   type Step,
   stateOf,
@@ -31,9 +31,9 @@ export function Graph(drawing: Drawing) {
   const { steps, selected } = drawing;
   const words = useWords();
   const scroller = useRef<HTMLDivElement>(null);
-  const places = placesOf(steps);
+  const places = positionsOf(steps);
   const laneHeight = LINE * (1.5 + Math.max(...steps.map(({ length }) => length)));
-  const at = ({ column, lane }: Place) => ({
+  const at = ({ column, lane }: Position) => ({
     left: column * (WIDTH + GAP),
     top: lane * laneHeight,
   });
@@ -41,7 +41,7 @@ export function Graph(drawing: Drawing) {
     width: Math.max(...places.map((place) => at(place).left)) + WIDTH,
     height: Math.max(...places.map((place) => at(place).top)) + laneHeight - 12,
   };
-  const arrow = (from: Place, to: Place) => {
+  const arrow = (from: Position, to: Position) => {
     const [x, y] = [at(to).left - 2, at(to).top + 1.5 * LINE];
     const [startX, startY] = [at(from).left + WIDTH, at(from).top + 1.5 * LINE];
     // An arrow that skips columns runs between the lanes, or it would seem to come from a step in

@@ -3,12 +3,12 @@
 import { href } from '../../data/index.ts';
 import { GidLink, Link, UntrustedText } from '../../ui/index.ts';
 import { type Detail, nameOfStep, stuckChildren } from './model.ts';
-import { standingOf } from './step-lines.ts';
+import { committedOf } from './step-lines.ts';
 import { useWords } from './words.ts';
 
 export function Committed({ detail }: { detail: Detail }) {
   const words = useWords();
-  const { earlierRuns, steps, children } = standingOf(detail);
+  const { earlierRuns, steps, children } = committedOf(detail);
   const [last, child] = [steps.at(-1), children.at(-1)];
   const sentences = [
     earlierRuns && words.runsStand,

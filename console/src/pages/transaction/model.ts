@@ -1,10 +1,10 @@
 // The rows of a transaction as steps, and their positions in the graph. Pure.
 
-import type { AnswerOf } from '../../../../src/contract/index.ts';
+import type { ResponseOf } from '../../../../src/contract/index.ts';
 import { isUnfinished } from '../transactions/filter.ts';
 
-export type Detail = AnswerOf<'GET /v1/transactions/{gid}'>;
-export type Repairs = AnswerOf<'GET /v1/transactions/{gid}/repairs'>;
+export type Detail = ResponseOf<'GET /v1/transactions/{gid}'>;
+export type Repairs = ResponseOf<'GET /v1/transactions/{gid}/repairs'>;
 export type Row = Detail['rows'][number];
 /** A call, and the one that undoes it. */
 export type Step = readonly [Row, ...Row[]];
@@ -14,7 +14,7 @@ export function isTypedWorkflow({ rows }: Detail): boolean {
 }
 
 /** Whether the worker of a typed workflow runs the row, so that the cluster calls nothing. */
-export function isOfProgram(row: Row, detail: Detail): boolean {
+export function isRunByWorker(row: Row, detail: Detail): boolean {
   return isTypedWorkflow(detail) && (row.op === 'action' || isTimer(row));
 }
 
@@ -109,19 +109,19 @@ export function isSpecificError(errorKind: string | null): errorKind is string {
   return errorKind !== null && errorKind !== 'other';
 }
 
-export interface Place {
+export interface Position {
   readonly step: Step;
   readonly column: number;
   readonly lane: number;
-  readonly before: readonly Place[];
+  readonly before: readonly Position[];
 }
 
 /** Each step is placed to the right of all that come before it. */
-export function placesOf(steps: readonly Step[]): Place[] {
-  const places = new Map<Step, Place>();
+export function positionsOf(steps: readonly Step[]): Position[] {
+  const places = new Map<Step, Position>();
   const lanes: number[] = [];
   const entered = new Set<Step>();
-  const place = (step: Step): Place | undefined => {
+  const place = (step: Step): Position | undefined => {
     if (entered.has(step)) return places.get(step);
     entered.add(step);
     const before = steps

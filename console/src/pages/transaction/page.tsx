@@ -99,7 +99,7 @@ function Transaction({ gid }: { gid: string }) {
               <div className="grid">
                 <Card title={words.repairs}>
                   <QueryState query={repairs}>
-                    {(answer) => <RepairList repairs={answer.repairs} />}
+                    {(response) => <RepairList repairs={response.repairs} />}
                   </QueryState>
                 </Card>
                 <AuditRecords gid={gid} />

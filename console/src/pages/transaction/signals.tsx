@@ -96,8 +96,10 @@ function SignalDialog({ detail, onClose }: { detail: Detail; onClose: () => void
       input={name === '' || data === undefined ? undefined : { gid, name, data }}
       confirmLabel={words.sendSignal}
       command={(reason) => commandLine('txn signal', [gid, name], { data, reason })}
-      summary={(answer) =>
-        answer.changed ? words.signalSent[answer.awaited ? 'awaited' : 'early'] : words.signalRepeat
+      summary={(response) =>
+        response.changed
+          ? words.signalSent[response.awaited ? 'awaited' : 'early']
+          : words.signalRepeat
       }
       onClose={onClose}
     >

@@ -36,7 +36,7 @@ const OPEN = new Set<State>([
   'compensationStuck',
   'cancelling',
 ]);
-const TROUBLED = new Set<State>([
+const PROBLEM_STATES = new Set<State>([
   'failed',
   'exhausted',
   'retrying',
@@ -50,7 +50,9 @@ export const LINE_FILTERS = {
   all: () => true,
   open: ({ state }: StepLine) => OPEN.has(state),
   problems: ({ state, row }: StepLine) =>
-    TROUBLED.has(state) || row.exhausted === true || (row.status === 'failed' && !isTimer(row)),
+    PROBLEM_STATES.has(state) ||
+    row.exhausted === true ||
+    (row.status === 'failed' && !isTimer(row)),
   children: ({ row }: StepLine) => row.childGid !== undefined,
 };
 
@@ -163,7 +165,7 @@ function undoBar(undo: Row, detail: Detail, child?: Child): Bar | undefined {
  * Returns what no rollback compensates. For `children`, that is only the steps before their own
  * commit points.
  */
-export function standingOf({ rows, run = 1 }: Detail) {
+export function committedOf({ rows, run = 1 }: Detail) {
   const cancelled = new Set(
     rows.filter(({ op, wanted }) => op === 'join' && wanted).map(({ branchId }) => branchId),
   );
@@ -188,10 +190,10 @@ export function currentLine(
   { obstacle }: Detail,
 ): StepLine | undefined {
   const { open, problems } = LINE_FILTERS;
-  const isObstacle = (row: Row | undefined) => row !== undefined && row.row === obstacle?.row;
+  const isBlocker = (row: Row | undefined) => row !== undefined && row.row === obstacle?.row;
   return (
-    lines.find(({ row, undo }) => isObstacle(row) || isObstacle(undo)) ??
-    lines.find((line) => open(line) && TROUBLED.has(line.state)) ??
+    lines.find(({ row, undo }) => isBlocker(row) || isBlocker(undo)) ??
+    lines.find((line) => open(line) && PROBLEM_STATES.has(line.state)) ??
     lines.find((line) => open(line) && line.state !== 'compensationDue') ??
     lines.findLast(problems) ??
     lines.at(-1)
@@ -212,7 +214,7 @@ export function axisOf(lines: readonly StepLine[], nowMs: number): Axis | undefi
 }
 
 /** Returns the position in percent of the axis. A bar outside of it is clipped. */
-export function placeOf({ fromMs, toMs }: Bar, axis: Axis, nowMs: number) {
+export function extentOf({ fromMs, toMs }: Bar, axis: Axis, nowMs: number) {
   const share = (ms: number) =>
     Math.min(100, Math.max(0, (100 * (ms - axis.fromMs)) / axis.spanMs));
   return { left: share(fromMs), width: Math.max(0, share(toMs ?? nowMs) - share(fromMs)) };

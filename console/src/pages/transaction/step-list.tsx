@@ -6,7 +6,7 @@ import { Duration, Time, UntrustedText } from '../../ui/index.ts';
 import { useFormat } from '../../words/index.ts';
 import { BADGES } from './badges.ts';
 import { type Detail, isTimer, nameOfStep } from './model.ts';
-import { type Axis, axisOf, placeOf, type StepLine, standingOf } from './step-lines.ts';
+import { type Axis, axisOf, committedOf, extentOf, type StepLine } from './step-lines.ts';
 import { useStepWords } from './step-words.ts';
 import { useWords } from './words.ts';
 
@@ -14,7 +14,7 @@ import { useWords } from './words.ts';
 const LINE = 32;
 export const LINES_IN_VIEW = 16;
 /** This many lines are drawn above and below the view, so that a fast scroll shows no gap. */
-const SPARE = 12;
+const OVERSCAN = 12;
 const DAY_MS = 86_400_000;
 
 interface Props {
@@ -56,7 +56,7 @@ export function StepList({ detail, lines, selected, onSelect }: Props) {
   }, [position]);
   const first = Math.max(0, Math.min(scrolled, lines.length - LINES_IN_VIEW));
   const axis = axisOf(lines.slice(first, first + LINES_IN_VIEW), nowMs);
-  const lastCommitted = useMemo(() => standingOf(detail).steps.at(-1), [detail]);
+  const lastCommitted = useMemo(() => committedOf(detail).steps.at(-1), [detail]);
   const onKeyDown = (event: KeyboardEvent) => {
     const next = lines[movedBy(event.key, position, lines.length) ?? -1];
     if (next === undefined) return;
@@ -65,7 +65,7 @@ export function StepList({ detail, lines, selected, onSelect }: Props) {
   };
   // A screen reader needs the selected line, also when it is out of view.
   const isDrawn = (at: number) =>
-    at === position || (at >= first - SPARE && at < first + LINES_IN_VIEW + SPARE);
+    at === position || (at >= first - OVERSCAN && at < first + LINES_IN_VIEW + OVERSCAN);
   return (
     <div className="flow-list">
       <Head axis={axis} nowMs={nowMs} />
@@ -163,7 +163,7 @@ function Cells({ line, isCommitPoint, axis, nowMs }: CellProps) {
       <span className="flow-track">
         {axis &&
           bars.map((bar, at) => {
-            const { left, width } = placeOf(bar, axis, nowMs);
+            const { left, width } = extentOf(bar, axis, nowMs);
             return (
               <span
                 key={at === 0 ? 'step' : 'undo'}

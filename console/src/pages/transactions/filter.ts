@@ -3,9 +3,9 @@
 // Invalid parts are reported, never ignored: a filter with a part missing matches more
 // transactions.
 
-import type { AnswerOf } from '../../../../src/contract/index.ts';
+import type { ResponseOf } from '../../../../src/contract/index.ts';
 
-export type Filter = AnswerOf<'GET /v1/jobs/{id}'>['filter'];
+export type Filter = ResponseOf<'GET /v1/jobs/{id}'>['filter'];
 
 export const UNFINISHED = ['prepared', 'submitted', 'aborting'] as const;
 export const STATUSES = [...UNFINISHED, 'succeed', 'failed'] as const;

@@ -5,12 +5,12 @@
 //      cursor.
 //   2. A row that it holds never changes its place among the others, and nothing that was created after the first page joins it.
 
-import type { AnswerOf } from '../../../../src/contract/index.ts';
+import type { ResponseOf } from '../../../../src/contract/index.ts';
 import { createdUntil, type Filter, isByGid } from './filter.ts';
 
-type Answer = AnswerOf<'GET /v1/transactions'>;
-export type Summary = Answer['transactions'][number];
-export type Read = (filter: Filter, cursor: string) => Promise<Answer>;
+type Result = ResponseOf<'GET /v1/transactions'>;
+export type Summary = Result['transactions'][number];
+export type Read = (filter: Filter, cursor: string) => Promise<Result>;
 
 interface Page {
   readonly cursor: string;

@@ -1,6 +1,6 @@
 // Repairs the selected transactions, one after the other. Each is bound to its own preview.
 
-import { type AnswerOf, ApiError, call } from '../../data/index.ts';
+import { ApiError, call, type ResponseOf } from '../../data/index.ts';
 import { isTransient } from '../../data/reads.ts';
 import { quote } from '../../ui/escaping.ts';
 import { ChangeDialog, commandLine, Notice, ServerText, UntrustedText } from '../../ui/index.ts';
@@ -22,7 +22,7 @@ type Action = JobRequest['action'];
 /** If there is neither a response nor an error, the request was not sent. */
 interface Outcome {
   readonly gid: string;
-  readonly answer?: AnswerOf<'POST /v1/transactions/{gid}/retry'>;
+  readonly response?: ResponseOf<'POST /v1/transactions/{gid}/retry'>;
   readonly error?: ApiError;
 }
 
@@ -34,7 +34,7 @@ interface Order {
   readonly previewed?: readonly Outcome[];
 }
 
-const isChanged = ({ answer }: Outcome): boolean => answer?.changed === true;
+const isChanged = ({ response }: Outcome): boolean => response?.changed === true;
 
 async function repairAll(action: Action, order: Order, signal?: AbortSignal): Promise<Outcome[]> {
   const { gids, dryRun, reason, previewed } = order;
@@ -44,11 +44,11 @@ async function repairAll(action: Action, order: Order, signal?: AbortSignal): Pr
     if (preview !== undefined && !isChanged(preview)) outcomes.push(preview);
     else if (outcomes.some(({ error }) => isTransient(error))) outcomes.push({ gid });
     else {
-      const planHash = action === 'retry' ? undefined : preview?.answer?.planHash;
+      const planHash = action === 'retry' ? undefined : preview?.response?.planHash;
       try {
         const input = { gid, dryRun, reason, planHash };
-        const answer = await call(`POST /v1/transactions/{gid}/${action}`, input, signal);
-        outcomes.push({ gid, answer });
+        const response = await call(`POST /v1/transactions/{gid}/${action}`, input, signal);
+        outcomes.push({ gid, response });
       } catch (error) {
         if (!(error instanceof ApiError) || (dryRun === true && isTransient(error))) throw error;
         outcomes.push({ gid, error });
@@ -61,13 +61,13 @@ async function repairAll(action: Action, order: Order, signal?: AbortSignal): Pr
 /** Transactions with the same outcome are listed together. */
 function Outcomes({ outcomes, title }: { outcomes: readonly Outcome[]; title: string }) {
   const [words, jobWords] = [useWords(), useJobWords()];
-  const textOf = ({ answer, error }: Outcome): string => {
-    if (answer !== undefined) return [answer.summary, ...answer.warnings].join(' ');
+  const textOf = ({ response, error }: Outcome): string => {
+    if (response !== undefined) return [response.summary, ...response.warnings].join(' ');
     if (error === undefined) return words.notSent;
     return error.isOutcomeUnknown || error.message === '' ? words.unknown : error.message;
   };
   const notUndoneCount = outcomes.filter(
-    (one) => isChanged(one) && one.answer?.notUndone.count !== 0,
+    (one) => isChanged(one) && one.response?.notUndone.count !== 0,
   ).length;
   return (
     <div className="stack">
@@ -121,7 +121,7 @@ export function RepairSelection(props: {
       confirmText={isFinal ? action : undefined}
       confirmLabel={repairWords.actions[action]}
       summary={(outcomes) => words.changed(changed(outcomes), gids.length)}
-      isPartial={(outcomes) => outcomes.some(({ answer }) => answer === undefined)}
+      isPartial={(outcomes) => outcomes.some(({ response }) => response === undefined)}
       result={(outcomes) =>
         outcomes.every(isChanged) ? undefined : (
           <Outcomes outcomes={outcomes} title={words.changed(changed(outcomes), gids.length)} />

@@ -1,7 +1,7 @@
 // The dead letters of one webhook, and the dialog that redelivers or discards them.
 
 import { useState } from 'react';
-import { type AnswerOf, useRead } from '../../data/index.ts';
+import { type ResponseOf, useRead } from '../../data/index.ts';
 import {
   ActionDialog,
   Button,
@@ -17,7 +17,7 @@ import {
 import { useTerms } from '../../words/index.ts';
 import { useWords } from './words.ts';
 
-type DeadLetter = AnswerOf<'GET /v1/webhooks/{name}/dead-letters'>['deadLetters'][number];
+type DeadLetter = ResponseOf<'GET /v1/webhooks/{name}/dead-letters'>['deadLetters'][number];
 
 export const ACTIONS = ['redeliver', 'discard'] as const;
 

@@ -1,7 +1,7 @@
 // The dialogs that pause, resume and edit a webhook.
 
 import { useState } from 'react';
-import type { AnswerOf } from '../../data/index.ts';
+import type { ResponseOf } from '../../data/index.ts';
 import {
   ActionDialog,
   Checkbox,
@@ -14,7 +14,7 @@ import {
 import { useFormat, useTerms } from '../../words/index.ts';
 import { useWords } from './words.ts';
 
-export type WebhookView = AnswerOf<'GET /v1/webhooks'>['webhooks'][number];
+export type WebhookView = ResponseOf<'GET /v1/webhooks'>['webhooks'][number];
 
 interface Props {
   readonly hook: WebhookView;

@@ -6,10 +6,16 @@
 
 import { randomBytes } from 'node:crypto';
 import { apply, exec, get, type Pod, podsOf } from './kubernetes.mts';
-import { blindStep, type Cluster, MANAGEMENT_VERSION, nextStep, type Wish } from './plan.mts';
+import {
+  blindStep,
+  type Cluster,
+  type DesiredState,
+  MANAGEMENT_VERSION,
+  nextStep,
+} from './plan.mts';
 import { refuse, retry } from './retry.mts';
 
-interface Input extends Wish {
+interface Input extends DesiredState {
   readonly name: string;
   readonly timeoutSeconds: number;
   /** Empty if the values name a Secret. */

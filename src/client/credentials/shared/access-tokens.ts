@@ -30,7 +30,7 @@ export interface TokenRequest {
   readonly tls: Tls | undefined;
 }
 
-export interface TokenPorts {
+export interface TokenDeps {
   /** Sends the token request, and follows no redirect. */
   readonly request: (
     url: URL,
@@ -44,7 +44,7 @@ export interface TokenPorts {
 
 export type TokenResult = { readonly token: string } | { readonly problem: string };
 
-interface Held {
+interface CachedToken {
   readonly token: string;
   readonly renewAtMs: number;
   readonly expiresAtMs: number;
@@ -65,28 +65,28 @@ const ERROR_CODE =
 
 export class AccessTokens {
   readonly #client: OAuth2Client;
-  readonly #ports: TokenPorts;
+  readonly #deps: TokenDeps;
   readonly #request: Pick<TokenRequest, 'headers' | 'body' | 'tls'>;
-  #held: Held | undefined;
+  #cached: CachedToken | undefined;
   #problem: string | undefined;
   #fetching: Promise<TokenResult> | undefined;
   #nextFetchAtMs = -Infinity;
 
   /** `tls`: a client certificate is shown to the token endpoint too (RFC 8705). */
-  constructor(client: OAuth2Client, secret: string, tls: Tls | undefined, ports: TokenPorts) {
+  constructor(client: OAuth2Client, secret: string, tls: Tls | undefined, deps: TokenDeps) {
     this.#client = client;
-    this.#ports = ports;
+    this.#deps = deps;
     this.#request = { ...tokenRequestOf(client, secret), tls };
   }
 
   /** Never rejects. */
   get(): TokenResult | Promise<TokenResult> {
-    const nowMs = this.#ports.clock.monotonicMs();
-    const held = this.#held;
+    const nowMs = this.#deps.clock.monotonicMs();
+    const cached = this.#cached;
     const mayFetch = nowMs >= this.#nextFetchAtMs;
-    if (held !== undefined && nowMs < held.expiresAtMs) {
-      if (nowMs >= held.renewAtMs && mayFetch) void this.#fetchOnce();
-      return held;
+    if (cached !== undefined && nowMs < cached.expiresAtMs) {
+      if (nowMs >= cached.renewAtMs && mayFetch) void this.#fetchOnce();
+      return cached;
     }
     const problem = this.#problem;
     return problem === undefined || mayFetch ? this.#fetchOnce() : { problem };
@@ -94,7 +94,7 @@ export class AccessTokens {
 
   /** Discards this token. A late rejection of an earlier token leaves the current one in use. */
   rejected(token: string): void {
-    if (this.#held?.token === token) this.#held = undefined;
+    if (this.#cached?.token === token) this.#cached = undefined;
   }
 
   #fetchOnce(): Promise<TokenResult> {
@@ -103,27 +103,27 @@ export class AccessTokens {
   }
 
   async #fetch(): Promise<TokenResult> {
-    const { clock, logger } = this.#ports;
+    const { clock, logger } = this.#deps;
     await this.#turn();
-    const found = await this.#ask().catch(
+    const found = await this.#requestToken().catch(
       (error: unknown) => `gave none: ${error instanceof Error ? error.message : String(error)}`,
     );
     this.#fetching = undefined;
     this.#nextFetchAtMs = clock.monotonicMs() + INTERVAL_MS_MIN;
     if (typeof found !== 'string') {
-      this.#held = found;
+      this.#cached = found;
       this.#problem = undefined;
       return found;
     }
     const problem = `the token endpoint at ${new URL(this.#client.tokenUrl).origin} ${found}`;
-    if (problem !== this.#problem && !this.#ports.signal.aborted)
+    if (problem !== this.#problem && !this.#deps.signal.aborted)
       logger.warn({ reason: problem }, 'this node got no OAuth 2 access token');
     this.#problem = problem;
     return { problem };
   }
 
   async #turn(): Promise<void> {
-    const { clock, signal } = this.#ports;
+    const { clock, signal } = this.#deps;
     const waitMs = this.#nextFetchAtMs - clock.monotonicMs();
     if (waitMs <= 0 || signal.aborted) return;
     await new Promise<void>((resolve) => {
@@ -137,9 +137,9 @@ export class AccessTokens {
     });
   }
 
-  async #ask(): Promise<Held | string> {
-    const { request, clock, signal } = this.#ports;
-    const askedAtMs = clock.monotonicMs();
+  async #requestToken(): Promise<CachedToken | string> {
+    const { request, clock, signal } = this.#deps;
+    const requestedAtMs = clock.monotonicMs();
     const { status, body } = await request(new URL(this.#client.tokenUrl), {
       ...this.#request,
       method: 'POST',
@@ -147,7 +147,7 @@ export class AccessTokens {
       bytesMax: RESPONSE_BYTES_MAX,
       signal,
     });
-    return readTokenResponse(status, Buffer.from(body).toString(), askedAtMs);
+    return readTokenResponse(status, Buffer.from(body).toString(), requestedAtMs);
   }
 }
 
@@ -190,7 +190,11 @@ function fieldsIn(json: string): Readonly<Record<string, unknown>> {
   }
 }
 
-function readTokenResponse(status: number, text: string, askedAtMs: number): Held | string {
+function readTokenResponse(
+  status: number,
+  text: string,
+  requestedAtMs: number,
+): CachedToken | string {
   const fields = fieldsIn(text);
   const { access_token: token, token_type: type = 'Bearer', expires_in: seconds, error } = fields;
   if (status !== 200) {
@@ -205,7 +209,7 @@ function readTokenResponse(status: number, text: string, askedAtMs: number): Hel
   const lifetimeMs = 1_000 * Math.min(lifetimeS, LIFETIME_S_MAX);
   return {
     token,
-    renewAtMs: askedAtMs + RENEWAL_SHARE * lifetimeMs,
-    expiresAtMs: askedAtMs + USABLE_SHARE * lifetimeMs,
+    renewAtMs: requestedAtMs + RENEWAL_SHARE * lifetimeMs,
+    expiresAtMs: requestedAtMs + USABLE_SHARE * lifetimeMs,
   };
 }

@@ -69,36 +69,36 @@ const CONNECTION_HEADER =
 /** Validates the entry, and normalizes its `target` and `pathPrefix`. @throws InvalidEntryError */
 export function checkedEntry(
   given: unknown,
-  place: string,
+  path: string,
   { moreFields, targetOf }: Dialect,
 ): TargetCredentials & { readonly pathPrefix: string } {
-  const fields = fieldsOf(given, place, [...ENTRY_FIELDS, ...moreFields]);
+  const fields = fieldsOf(given, path, [...ENTRY_FIELDS, ...moreFields]);
   const { target: text, pathPrefix = '', headers = {}, oauth2, clientCertificate } = fields;
   const target = isText(text) ? targetOf(text) : undefined;
-  demand(
+  ensure(
     target !== undefined,
-    `${place}.target`,
+    `${path}.target`,
     'must be like https://host or, for gRPC, host:port; a path goes into pathPrefix',
   );
-  demand(
+  ensure(
     isPathPrefix(pathPrefix),
-    `${place}.pathPrefix`,
+    `${path}.pathPrefix`,
     'must be a plain path like /v1/charges, without wildcards, escapes or dot segments',
   );
-  const names = checkHeaders(headers, `${place}.headers`);
+  const names = checkHeaders(headers, `${path}.headers`);
   if (oauth2 !== undefined) {
-    checkOAuth2(oauth2, `${place}.oauth2`);
-    demand(!names.has('authorization'), place, 'cannot have oauth2 and an Authorization header');
+    checkOAuth2(oauth2, `${path}.oauth2`);
+    ensure(!names.has('authorization'), path, 'cannot have oauth2 and an Authorization header');
   }
   if (clientCertificate !== undefined)
-    checkCertificate(clientCertificate, `${place}.clientCertificate`, target);
+    checkCertificate(clientCertificate, `${path}.clientCertificate`, target);
   const hasAny = names.size > 0 || (oauth2 ?? clientCertificate) !== undefined;
-  demand(hasAny, place, 'needs headers, oauth2 or a clientCertificate');
+  ensure(hasAny, path, 'needs headers, oauth2 or a clientCertificate');
   return { ...fields, target, pathPrefix: pathPrefix.replace(/\/$/, '') };
 }
 
-export function demand(holds: boolean, place: string, rule: string): asserts holds {
-  if (!holds) throw new InvalidEntryError(`${place} ${rule}`);
+export function ensure(holds: boolean, path: string, rule: string): asserts holds {
+  if (!holds) throw new InvalidEntryError(`${path} ${rule}`);
 }
 
 export function isText(value: unknown): value is string {
@@ -109,12 +109,12 @@ function isObject(given: unknown): given is Fields {
   return typeof given === 'object' && given !== null && !Array.isArray(given);
 }
 
-export function fieldsOf(given: unknown, place: string, known: readonly string[]): Fields {
-  demand(isObject(given), place, `must be an object with fields of ${known.join(', ')}`);
+export function fieldsOf(given: unknown, path: string, known: readonly string[]): Fields {
+  ensure(isObject(given), path, `must be an object with fields of ${known.join(', ')}`);
   const unknown = Object.keys(given).find((name) => !known.includes(name));
-  demand(
+  ensure(
     unknown === undefined,
-    `${place}:`,
+    `${path}:`,
     `unknown field "${unknown ?? ''}"; there are ${known.join(', ')}`,
   );
   return given;
@@ -125,34 +125,34 @@ function isPathPrefix(given: unknown): given is string {
 }
 
 /** Returns the header names in lower case. */
-function checkHeaders(headers: unknown, place: string): ReadonlySet<string> {
-  demand(isObject(headers), place, 'must be an object');
+function checkHeaders(headers: unknown, path: string): ReadonlySet<string> {
+  ensure(isObject(headers), path, 'must be an object');
   const names = new Set<string>();
   for (const [name, source] of Object.entries(headers)) {
-    demand(HEADER_NAME.test(name), place, 'has a name that cannot be sent');
-    const own = `${place}.${name}`;
-    demand(!RESERVED_HEADER.test(name) && !CONNECTION_HEADER.test(name), own, 'is reserved');
-    demand(!names.has(name.toLowerCase()), own, 'is given twice');
+    ensure(HEADER_NAME.test(name), path, 'has a name that cannot be sent');
+    const own = `${path}.${name}`;
+    ensure(!RESERVED_HEADER.test(name) && !CONNECTION_HEADER.test(name), own, 'is reserved');
+    ensure(!names.has(name.toLowerCase()), own, 'is given twice');
     names.add(name.toLowerCase());
     checkHeader(source, own);
   }
-  demand(names.size <= HEADERS_MAX, place, `must be at most ${HEADERS_MAX}`);
+  ensure(names.size <= HEADERS_MAX, path, `must be at most ${HEADERS_MAX}`);
   return names;
 }
 
-function checkHeader(source: unknown, place: string): void {
-  demand(isObject(source), place, HEADER_FORM);
-  const { file, env, value, prefix } = fieldsOf(source, place, ['file', 'env', 'value', 'prefix']);
+function checkHeader(source: unknown, path: string): void {
+  ensure(isObject(source), path, HEADER_FORM);
+  const { file, env, value, prefix } = fieldsOf(source, path, ['file', 'env', 'value', 'prefix']);
   const isPrintable = (one: unknown = ''): boolean =>
     one === '' || (isText(one) && HEADER_VALUE.test(one));
-  demand(
+  ensure(
     value === undefined ? isSource(file, env) : (file ?? env) === undefined,
-    place,
+    path,
     HEADER_FORM,
   );
-  demand(
+  ensure(
     isPrintable(value) && isPrintable(prefix),
-    place,
+    path,
     `must be printable ASCII text of at most ${TEXT_LENGTH_MAX} characters`,
   );
 }
@@ -161,22 +161,22 @@ function isSource(file: unknown, env: unknown): boolean {
   return file === undefined ? isText(env) : isText(file) && env === undefined;
 }
 
-function checkOAuth2(oauth2: unknown, place: string): void {
-  const fields = fieldsOf(oauth2, place, OAUTH2_FIELDS);
+function checkOAuth2(oauth2: unknown, path: string): void {
+  const fields = fieldsOf(oauth2, path, OAUTH2_FIELDS);
   const { tokenUrl, clientSecret, authMethod = 'client_secret_basic' } = fields;
-  demand(
+  ensure(
     isText(tokenUrl) && isTokenUrl(tokenUrl),
-    `${place}.tokenUrl`,
+    `${path}.tokenUrl`,
     'must be an http:// or https:// URL without a user',
   );
-  checkTexts(fields, place, ['clientId'], OAUTH2_TEXTS);
-  const own = `${place}.clientSecret`;
-  demand(isObject(clientSecret), own, SOURCE_FORM);
+  checkTexts(fields, path, ['clientId'], OAUTH2_TEXTS);
+  const own = `${path}.clientSecret`;
+  ensure(isObject(clientSecret), own, SOURCE_FORM);
   const { file, env } = fieldsOf(clientSecret, own, ['file', 'env']);
-  demand(isSource(file, env), own, SOURCE_FORM);
-  demand(
+  ensure(isSource(file, env), own, SOURCE_FORM);
+  ensure(
     authMethod === 'client_secret_basic' || authMethod === 'client_secret_post',
-    `${place}.authMethod`,
+    `${path}.authMethod`,
     'must be client_secret_basic or client_secret_post',
   );
 }
@@ -187,22 +187,22 @@ function isTokenUrl(text: string): boolean {
   return /^https?:$/.test(protocol) && username === '' && password === '';
 }
 
-function checkCertificate(certificate: unknown, place: string, target: string): void {
-  const fields = fieldsOf(certificate, place, CERTIFICATE_FIELDS);
-  checkTexts(fields, place, ['certificatesFile', 'privateKeyFile'], ['authoritiesFile']);
-  demand(!target.startsWith('http://'), place, 'needs an https:// or gRPC target');
+function checkCertificate(certificate: unknown, path: string, target: string): void {
+  const fields = fieldsOf(certificate, path, CERTIFICATE_FIELDS);
+  checkTexts(fields, path, ['certificatesFile', 'privateKeyFile'], ['authoritiesFile']);
+  ensure(!target.startsWith('http://'), path, 'needs an https:// or gRPC target');
 }
 
 function checkTexts(
   fields: Fields,
-  place: string,
+  path: string,
   required: readonly string[],
   optional: readonly string[],
 ): void {
   for (const name of [...required, ...optional.filter((one) => fields[one] !== undefined)])
-    demand(
+    ensure(
       isText(fields[name]),
-      `${place}.${name}`,
+      `${path}.${name}`,
       `must be text of 1 to ${TEXT_LENGTH_MAX} characters`,
     );
 }

@@ -12,23 +12,23 @@
 
 import { backoffMs } from '../../../base/backoff.ts';
 import {
-  type Answer,
   acquireLease,
+  asUnsent,
   awaitsReplay,
-  compensationsAlone,
   firstOnlyRefusalsOf,
-  inDoubt,
-  isProgramsTurn,
   isRunning,
   isStep,
+  isWorkersTurn,
   leasedUntilMs,
   leaseHolder,
   leaseMsOf,
-  needsProgram,
+  needsWorker,
   nextCompensation,
   OWN_CALL_ROW,
   openTimers,
-  unsent,
+  type RequestOutcome,
+  standaloneCompensations,
+  withKeyInDoubt,
 } from '../../patterns/index.ts';
 import {
   type Checkpoint,
@@ -43,7 +43,7 @@ import {
   type Transaction,
   type WorkflowEvent,
 } from '../../transaction/index.ts';
-import { type Moment, needsClosing, WorkflowDraft } from './draft.ts';
+import { type LogTime, needsClosing, WorkflowDraft } from './draft.ts';
 import { planForLoss, recordLostRun } from './lost-runs.ts';
 import { applyResolutions } from './resolutions.ts';
 import { prepareWait } from './signal-slots.ts';
@@ -60,8 +60,8 @@ type Event<Type extends WorkflowEvent['type']> = WorkflowEvent & { readonly type
 export function recordCheckpoint(
   stored: Transaction,
   checkpoint: Checkpoint,
-  { rowsMax, ...at }: Moment & { readonly rowsMax: number },
-): Answer {
+  { rowsMax, ...at }: LogTime & { readonly rowsMax: number },
+): RequestOutcome {
   const { run, seq, events } = checkpoint;
   const mismatch = mismatchOf(stored, checkpoint);
   if (mismatch !== undefined) return { result: error(mismatch) };
@@ -89,9 +89,9 @@ export function recordCheckpoint(
     draft.rows.slice(length).some(({ op }) => op === 'signal');
   // A run that ends in an error may not have got to its signals.
   const isCaughtUp = !isBehind && !hasGivenUp && events.at(-1)?.type !== 'error';
-  const hasNews = fireTimers(draft, isCaughtUp) || isBehind || hasGivenUp;
+  const hasUnseenResults = fireTimers(draft, isCaughtUp) || isBehind || hasGivenUp;
   draft.alignCompensations();
-  settleLease(draft, checkpoint, hasNews);
+  settleLease(draft, checkpoint, hasUnseenResults);
   return { result: success(draft.transaction), after: draft.transaction };
 }
 
@@ -131,16 +131,16 @@ function withoutQuery(url: string | undefined): string | undefined {
 }
 
 /** Grants the lease if it is free and the worker is needed. A run never gets it twice. */
-export function withRun(stored: Transaction, run: string, at: Moment): Transaction {
-  if (!needsProgram(stored) || stored.state.lease?.run === run) return stored;
+export function withRun(stored: Transaction, run: string, at: LogTime): Transaction {
+  if (!needsWorker(stored) || stored.state.lease?.run === run) return stored;
   const isFree = leaseHolder(stored) === undefined;
-  const asked = isFree ? stored : acquireLease(stored, run, at);
-  if (!isFree && asked.state.lease?.run !== run) return asked;
+  const requested = isFree ? stored : acquireLease(stored, run, at);
+  if (!isFree && requested.state.lease?.run !== run) return requested;
   const draft = new WorkflowDraft(stored, at);
   const untilMs = at.timeMs + leaseMsOf(stored.definition);
   // Only the run that got a key knows that it has not sent it.
   for (const [row, progress] of stored.state.branches.entries())
-    if (progress.key?.sender === SENDER.worker) draft.change(row, inDoubt(progress));
+    if (progress.key?.sender === SENDER.worker) draft.change(row, withKeyInDoubt(progress));
   draft.state.lease = { run, untilMs, term: at.term, seq: 0 };
   if (isFree) {
     const attemptCount = (draft.progressOf(OWN_CALL_ROW)?.attemptCount ?? 0) + 1;
@@ -231,7 +231,7 @@ function begin(draft: WorkflowDraft, event: Event<Beginning>): string | undefine
   const { compensation, provider, fingerprint, body = '' } = event;
   const problem = compensation && keyMismatchOf(name, provider, compensation);
   if (problem !== undefined) return problem;
-  const service = event.service ?? programOf(draft);
+  const service = event.service ?? workerUrlOf(draft);
   if (compensation !== undefined) appendCompensation(draft, name, compensation, service);
   const data = provider === undefined ? fingerprint : `${fingerprint}\n${body}`;
   draft.add({ op: 'action', name, url: event.url || service, data, provider });
@@ -255,7 +255,7 @@ function addCleanup(draft: WorkflowDraft, event: Event<'cleanup'>): string | und
   const isCode = compensation.url === '';
   const call = {
     op: isCode ? 'rollback' : 'compensate',
-    url: compensation.url || programOf(draft),
+    url: compensation.url || workerUrlOf(draft),
   } as const;
   if (row < 0) draft.add({ ...call, name, data: compensation.payload, details });
   else if (draft.progressOf(row)?.details?.isCleanup !== true)
@@ -310,7 +310,7 @@ function keyMismatchOf(
 }
 
 /** Errors of a code step are attributed to the worker's URL, unless the step names a service. */
-function programOf(draft: WorkflowDraft): string {
+function workerUrlOf(draft: WorkflowDraft): string {
   return draft.rows[OWN_CALL_ROW]?.url ?? '';
 }
 
@@ -380,7 +380,7 @@ function recordAttempt(
     const { key } = draft.progressOf(row) ?? {};
     // In a rollback, the cluster may have sent it too.
     if (event.isUnsent && key?.sender === SENDER.worker && draft.state.status === 'prepared')
-      draft.change(row, { key: unsent(key) });
+      draft.change(row, { key: asUnsent(key) });
     draft.recordAttempt(row, { outcome, detail, durationMs, intervalMs });
     recordTrace(draft, row, event.trace);
   }
@@ -408,7 +408,11 @@ function commit(draft: WorkflowDraft, { steps }: Event<'commit'>): string | unde
     : `step ${name} has not succeeded, so it cannot be committed`;
 }
 
-function settleLease(draft: WorkflowDraft, checkpoint: Checkpoint, hasNews: boolean): void {
+function settleLease(
+  draft: WorkflowDraft,
+  checkpoint: Checkpoint,
+  hasUnseenResults: boolean,
+): void {
   const { run, seq, events } = checkpoint;
   const { state, transaction } = draft;
   const { timeMs, term } = draft.at;
@@ -418,7 +422,7 @@ function settleLease(draft: WorkflowDraft, checkpoint: Checkpoint, hasNews: bool
   };
   if (last?.type === 'error') {
     if (events.length > 1) draft.planCallback(undefined);
-    if (needsProgram(transaction)) recordError(draft, last);
+    if (needsWorker(transaction)) recordError(draft, last);
     lease(0);
     return;
   }
@@ -429,20 +433,20 @@ function settleLease(draft: WorkflowDraft, checkpoint: Checkpoint, hasNews: bool
     draft.change(OWN_CALL_ROW, { wanted: false });
   if (isFinal(state.status)) state.lease = undefined;
   else if (state.status === 'prepared' && !isRunning(state)) lease(0);
-  else if (last?.type === 'suspend' && maySuspend(draft, hasNews, last.force)) {
+  else if (last?.type === 'suspend' && maySuspend(draft, hasUnseenResults, last.force)) {
     if (state.status === 'prepared') draft.planCallback(retryTimeOf(draft, last.retries));
     lease(0);
-  } else if (isProgramsTurn(transaction)) lease(timeMs + leaseMsOf(transaction.definition));
+  } else if (isWorkersTurn(transaction)) lease(timeMs + leaseMsOf(transaction.definition));
   // A step that hangs delays the cluster's compensations by one lease at most.
   else lease(state.lease?.untilMs ?? 0);
   planForLoss(draft);
 }
 
 /** CP4. */
-function maySuspend(draft: WorkflowDraft, hasNews: boolean, isForced = false): boolean {
+function maySuspend(draft: WorkflowDraft, hasUnseenResults: boolean, isForced = false): boolean {
   const { transaction } = draft;
-  if (transaction.state.status === 'prepared') return !hasNews;
-  if (isForced || !needsProgram(transaction)) return true;
+  if (transaction.state.status === 'prepared') return !hasUnseenResults;
+  if (isForced || !needsWorker(transaction)) return true;
   return (draft.progressOf(nextCompensation(transaction) ?? -1)?.retryAtMs ?? 0) > draft.at.timeMs;
 }
 
@@ -451,7 +455,7 @@ function retryTimeOf(draft: WorkflowDraft, retries: readonly string[]): number |
   const { timeMs } = draft.at;
   const { transaction } = draft;
   const rows = retries.map((name) => draft.find(name, 'action'));
-  rows.push(...compensationsAlone(transaction, 'rollback').slice(0, 1));
+  rows.push(...standaloneCompensations(transaction, 'rollback').slice(0, 1));
   if (rows.length === 0) return openTimers(transaction).length > 0 ? undefined : timeMs;
   return Math.min(...rows.map((row) => draft.progressOf(row)?.retryAtMs ?? timeMs));
 }

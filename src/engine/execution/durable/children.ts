@@ -22,17 +22,17 @@ import {
   type Transaction,
   type WorkflowEvent,
 } from '../../transaction/index.ts';
-import { admitted, load, type OperationContext } from '../creation.ts';
+import { buildTransaction, load, type OperationContext } from '../creation.ts';
 import { forceStopped } from '../force-stop.ts';
 import { restoredStartOf } from '../keys.ts';
 import { isParked } from '../parking.ts';
-import { held, isHeld, mayBeUncommitted } from '../uncertain.ts';
+import { isHeld, mayBeUncommitted, withHold } from '../uncertain.ts';
 import { WorkflowDraft } from './draft.ts';
 
 /** Bounds a recursion. */
 const DEPTH_MAX = 10;
 /** Bounds the children that one command notifies: each reads and writes its parent again. */
-const TOLD_AT_ONCE_MAX = 32;
+const NOTIFIED_AT_ONCE_MAX = 32;
 
 type ChildEvent = WorkflowEvent & { readonly type: 'child' };
 type Context = Pick<OperationContext, 'table' | 'timeMs' | 'term' | 'clusterVersion'>;
@@ -114,7 +114,7 @@ function newChild(
   };
   // A full target must not fail the checkpoint, which also has the results of other steps.
   const anonymous = { ...context, fullTargets: undefined, actor: undefined };
-  const created = admitted(anonymous, input, defaults, false);
+  const created = buildTransaction(anonymous, input, defaults, false);
   if ('kind' in created) return created;
   const draft = new WorkflowDraft(asDurable(created), context);
   draft.planCallback(timeMs);
@@ -133,14 +133,14 @@ function newChild(
 // ------------------------------------------------------------------------------------------------
 
 /** Notifies a bounded number of children, for an `advance` without results. */
-export function tellChildren(context: Context, stored: Transaction): void {
+export function notifyChildren(context: Context, stored: Transaction): void {
   const { table, timeMs } = context;
   if (isParked(stored, timeMs)) return;
   if (stored.state.lineage?.isOrphan === true && stored.state.status === 'prepared') {
     table.save(stored, withoutParent(context, stored));
     return;
   }
-  const rows = dueJoins(stored, timeMs).slice(0, TOLD_AT_ONCE_MAX);
+  const rows = dueJoins(stored, timeMs).slice(0, NOTIFIED_AT_ONCE_MAX);
   if (rows.length === 0) return;
   const draft = new WorkflowDraft(stored, context);
   const changes: (readonly [Transaction, Transaction])[] = [];
@@ -189,5 +189,5 @@ function withoutParent(context: Context, child: Transaction): Transaction {
 function stillHeld(before: Transaction, after: Transaction, timeMs: number): Transaction {
   if (!isHeld(before) || before.state.lineage?.hasReturned === true) return after;
   if (isFinal(after.state.status)) return after;
-  return held(after, mayBeUncommitted(undefined, before), timeMs);
+  return withHold(after, mayBeUncommitted(undefined, before), timeMs);
 }

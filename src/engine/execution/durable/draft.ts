@@ -34,7 +34,7 @@ import {
 } from '../../transaction/index.ts';
 import { recordResult } from '../branch-progress.ts';
 
-export interface Moment {
+export interface LogTime {
   readonly timeMs: number;
   readonly term: number;
   /** How far `timeMs` is ahead of the wall clocks, whose dates the function uses. */
@@ -61,7 +61,7 @@ const encoder = new TextEncoder();
 
 export class WorkflowDraft {
   readonly state: StateDraft;
-  readonly at: Moment;
+  readonly at: LogTime;
   readonly rows: BranchDefinition[];
   readonly #progress: BranchProgress[];
   readonly #payloads: Payload[];
@@ -69,7 +69,7 @@ export class WorkflowDraft {
   #isRedefined = false;
   #hasReplacedCall = false;
 
-  constructor({ definition, state }: Transaction, at: Moment) {
+  constructor({ definition, state }: Transaction, at: LogTime) {
     this.at = at;
     this.#definition = definition;
     this.rows = definition.branches.slice();

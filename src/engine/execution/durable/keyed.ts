@@ -3,13 +3,13 @@
 
 import {
   calledInsteadOf,
-  compensationsAlone,
   hasKeys,
-  isProgramsTurn,
+  isWorkersTurn,
   leaseHolder,
   mayBeForgotten,
   nextCompensation,
   notRepeatedText,
+  standaloneCompensations,
   UNTIL_RESOLVED_MS,
   unnoticedAgeMs,
   withCompensationsAligned,
@@ -18,7 +18,7 @@ import type { ReadableState } from '../../state/index.ts';
 import { SENDER, type Transaction } from '../../transaction/index.ts';
 import { withRestoredKeys } from '../keys.ts';
 import { aheadUntilMsOf } from '../time-jumps.ts';
-import { type Moment, WorkflowDraft } from './draft.ts';
+import { type LogTime, WorkflowDraft } from './draft.ts';
 
 /**
  * keyed-steps.ts IK1 and keyed-steps.ts IK4, for the rows that the holder of the lease may run now.
@@ -26,7 +26,7 @@ import { type Moment, WorkflowDraft } from './draft.ts';
 export function withKeysHandedOut(
   stored: ReadableState,
   given: Transaction,
-  at: Moment,
+  at: LogTime,
   behindMs: number,
 ): Transaction {
   if (leaseHolder(given) === undefined || !hasKeys(given)) return given;
@@ -64,8 +64,10 @@ export function rowsOfWorker(transaction: Transaction): readonly number[] {
       if (status === 'prepared' && definition.branches[row]?.op === 'action') rows.push(row);
     });
     const hasUndo = state.branches.some(({ wanted }) => wanted);
-    return hasUndo ? rows.concat(compensationsAlone(transaction, 'rollback').slice(0, 1)) : rows;
+    return hasUndo
+      ? rows.concat(standaloneCompensations(transaction, 'rollback').slice(0, 1))
+      : rows;
   }
-  const row = isProgramsTurn(transaction) ? nextCompensation(transaction) : undefined;
+  const row = isWorkersTurn(transaction) ? nextCompensation(transaction) : undefined;
   return row === undefined ? [] : [calledInsteadOf(transaction, row)];
 }

@@ -9,7 +9,7 @@
 import { backoffMs } from '../../../base/backoff.ts';
 import {
   calledInsteadOf,
-  isProgramsTurn,
+  isWorkersTurn,
   leaseMsOf,
   nextCompensation,
   OWN_CALL_ROW,
@@ -29,7 +29,7 @@ export function recordLostRun(draft: WorkflowDraft, untilMs: number): void {
   const { definition, state } = transaction;
   const lost = { outcome: 'unknown', detail: LOST, durationMs: 0, intervalMs: 0 } as const;
   const lastCheckpointMs = untilMs - leaseMsOf(definition);
-  const next = isProgramsTurn(transaction) ? nextCompensation(transaction) : undefined;
+  const next = isWorkersTurn(transaction) ? nextCompensation(transaction) : undefined;
   const compensation = next === undefined ? undefined : calledInsteadOf(transaction, next);
   for (const [row, { op }] of draft.rows.entries()) {
     const isItsWork = state.status === 'prepared' ? op === 'action' : row === compensation;

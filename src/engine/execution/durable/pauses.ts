@@ -6,7 +6,7 @@ import type { Transaction } from '../../transaction/index.ts';
 import type { RuledRow } from '../permits/admission.ts';
 import { setThrottle, throttleOf } from '../permits/rows.ts';
 import { pauseOf } from '../target-records.ts';
-import { type Moment, WorkflowDraft } from './draft.ts';
+import { type LogTime, WorkflowDraft } from './draft.ts';
 
 /** A share of the wait so far, so that a long pause costs few callbacks. */
 const RECHECK_SHARE = 0.25;
@@ -18,7 +18,7 @@ const DUE_SOON_MS = 1_000;
 export function withPausesApplied(
   transaction: Transaction,
   rows: readonly RuledRow[],
-  at: Moment,
+  at: LogTime,
 ): Transaction {
   const { definition, state } = transaction;
   const { timeMs } = at;

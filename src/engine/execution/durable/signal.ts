@@ -7,10 +7,10 @@
 //        for an approval.
 
 import {
-  type Answer,
-  isProgramFailing,
   isRunning,
+  isWorkerFailing,
   leaseHolder,
+  type RequestOutcome,
   timerEndMs,
 } from '../../patterns/index.ts';
 import {
@@ -24,7 +24,7 @@ import {
   type Transaction,
 } from '../../transaction/index.ts';
 import { mayRun, withRun } from './checkpoint.ts';
-import { type Moment, WorkflowDraft } from './draft.ts';
+import { type LogTime, WorkflowDraft } from './draft.ts';
 import {
   excessOfQueue,
   freeSlot,
@@ -49,14 +49,14 @@ export function recordSignal(
     rowsMax,
     isRescue = false,
     ...at
-  }: Moment & { readonly rowsMax: number; readonly isRescue?: boolean },
-): Answer {
+  }: LogTime & { readonly rowsMax: number; readonly isRescue?: boolean },
+): RequestOutcome {
   const { data, workflow } = signal;
   const ownName = nameOfTransaction(stored.definition) ?? '';
   if (workflow !== undefined && workflow !== ownName)
     return { result: failure(`this workflow is ${ownName}, and not ${workflow}`) };
   const draft = new WorkflowDraft(stored, at);
-  const { name, identity, isRepeatable } = placeOf(draft, signal, isRescue);
+  const { name, identity, isRepeatable } = slotOf(draft, signal, isRescue);
   const bytes = encoder.encode(data);
   const earlier = draft.find(name, 'signal');
   const payload = stored.definition.payloads[draft.rows[earlier]?.payload ?? -1];
@@ -88,7 +88,7 @@ function takenEarlier(stored: Transaction, name: string, { id }: Signal): string
 function woken(draft: WorkflowDraft, stored: Transaction, signal: Signal): Transaction {
   const { at } = draft;
   const wakes = leaseHolder(stored) === undefined;
-  if (wakes && !isProgramFailing(stored)) draft.planCallback(at.timeMs);
+  if (wakes && !isWorkerFailing(stored)) draft.planCallback(at.timeMs);
   const run = wakes && mayRun(stored, signal) ? signal.run : undefined;
   return run === undefined ? draft.transaction : withRun(draft.transaction, run, at);
 }
@@ -96,7 +96,7 @@ function woken(draft: WorkflowDraft, stored: Transaction, signal: Signal): Trans
 /**
  * The name of the signal's row. A retry gets that of the first request, unless that was rejected.
  */
-function placeOf(
+function slotOf(
   draft: WorkflowDraft,
   { name: given, id }: Signal,
   isRescue: boolean,

@@ -19,14 +19,14 @@ export function recordTrace(
   const progress = draft.progressOf(row);
   if (trace === undefined || progress === undefined) return;
   const { details, attemptCount: attempt } = progress;
-  const stack = hasRoom(draft, row) ? trace.stack : undefined;
+  const stack = hasCapacity(draft, row) ? trace.stack : undefined;
   draft.change(row, {
     details: { ...details, exception: { attempt, stack, thrownAt: trace.thrownAt } },
   });
 }
 
 /** TC1. The trace of a row that has ended is evicted. */
-function hasRoom(draft: WorkflowDraft, row: number): boolean {
+function hasCapacity(draft: WorkflowDraft, row: number): boolean {
   const others = draft.state.branches.flatMap(({ details }, at) =>
     at !== row && details?.exception?.stack !== undefined ? [at] : [],
   );

@@ -10,15 +10,10 @@
 //        reaches cannot take every turn.
 
 import { pathOfRow, targetOfRow } from '../../descriptions/index.ts';
-import {
-  isProgramFailing,
-  leasedUntilMs,
-  leaseHolder,
-  OWN_CALL_ROW,
-} from '../../patterns/index.ts';
+import { isWorkerFailing, leasedUntilMs, leaseHolder, OWN_CALL_ROW } from '../../patterns/index.ts';
 import type { MutableState } from '../../state/index.ts';
 import { awaitsPermit, type Throttle, type Transaction } from '../../transaction/index.ts';
-import { type Moment, WorkflowDraft } from '../durable/draft.ts';
+import { type LogTime, WorkflowDraft } from '../durable/draft.ts';
 import { pauseOf, type TargetRecord } from '../target-records.ts';
 import { limitedPrefixesOf, PermitLedger } from './ledger.ts';
 import { gidAt, lengthOf, push, type Queue, shift } from './queue.ts';
@@ -30,7 +25,7 @@ export interface RuledRow {
   readonly record: TargetRecord;
 }
 
-interface Visit {
+interface AdmissionContext {
   readonly state: MutableState;
   readonly draft: WorkflowDraft;
   readonly ledger: PermitLedger;
@@ -54,7 +49,7 @@ export function withLimitsApplied(
     runnable,
     ruled,
   }: { readonly runnable: readonly number[]; readonly ruled: readonly RuledRow[] },
-  at: Moment,
+  at: LogTime,
 ): Transaction {
   const rows = new Set<number>();
   for (const { row, record } of ruled)
@@ -68,12 +63,19 @@ export function withLimitsApplied(
   const [run = '', untilMs] = [leaseHolder(transaction), leasedUntilMs(transaction)];
   const mayRun = new Set(runnable);
   for (const [target, atTarget] of groupedBy([...rows], (row) => targetOfRow(transaction, row))) {
-    const visit = { state, draft, ledger: new PermitLedger(state, target, at), gid, run, untilMs };
-    visit.ledger.release(gid);
-    if (run !== '') visit.ledger.endInvitations(gid);
-    const idle = atTarget.filter((row) => !keepsPermit(visit, row) && mayRun.has(row));
-    admit(visit, idle);
-    visit.ledger.save(state);
+    const context = {
+      state,
+      draft,
+      ledger: new PermitLedger(state, target, at),
+      gid,
+      run,
+      untilMs,
+    };
+    context.ledger.release(gid);
+    if (run !== '') context.ledger.endInvitations(gid);
+    const idle = atTarget.filter((row) => !keepsPermit(context, row) && mayRun.has(row));
+    admit(context, idle);
+    context.ledger.save(state);
   }
   if (run === '') planTurn(draft, rows);
   return draft.transaction;
@@ -90,25 +92,25 @@ function groupedBy<Key>(rows: readonly number[], keyOf: (row: number) => Key): M
   return groups;
 }
 
-function prefixesOf({ draft, ledger }: Visit, row: number): readonly string[] {
+function prefixesOf({ draft, ledger }: AdmissionContext, row: number): readonly string[] {
   const { transaction } = draft;
   if (!callsService(transaction, row)) return [];
   return limitedPrefixesOf(ledger.record, pathOfRow(transaction, row));
 }
 
 /** Renews the permit of an attempt that may be running, and clears what is outdated. */
-function keepsPermit(visit: Visit, row: number): boolean {
-  const { draft, ledger, gid, run, untilMs } = visit;
+function keepsPermit(context: AdmissionContext, row: number): boolean {
+  const { draft, ledger, gid, run, untilMs } = context;
   const throttle = draft.isOpen(row) ? throttleOf(draft, row) : undefined;
   const keeps = throttle?.run === run;
-  if (keeps) ledger.hold(gid, prefixesOf(visit, row), 1, untilMs);
+  if (keeps) ledger.hold(gid, prefixesOf(context, row), 1, untilMs);
   else if (throttle === undefined || throttle.run !== undefined)
     setThrottle(draft, row, undefined, draft.progressOf(row)?.retryAtMs);
   return keeps;
 }
 
-function admit(visit: Visit, rows: readonly number[]): void {
-  const { draft, ledger } = visit;
+function admit(context: AdmissionContext, rows: readonly number[]): void {
+  const { draft, ledger } = context;
   const { timeMs } = draft.at;
   const { transaction } = draft;
   const due: number[] = [];
@@ -116,21 +118,21 @@ function admit(visit: Visit, rows: readonly number[]): void {
     const isWaiting = throttleOf(draft, row)?.sinceMs !== undefined;
     const retryAtMs = isWaiting ? undefined : draft.progressOf(row)?.retryAtMs;
     const isPaused = pauseOf(ledger.record, pathOfRow(transaction, row)) !== undefined;
-    if (prefixesOf(visit, row).length === 0) setThrottle(draft, row, undefined, retryAtMs);
+    if (prefixesOf(context, row).length === 0) setThrottle(draft, row, undefined, retryAtMs);
     else if (isPaused || (retryAtMs ?? 0) > timeMs) setThrottle(draft, row, {}, retryAtMs);
     else due.push(row);
   }
   // PA4.
   const sinceMs = (row: number): number => throttleOf(draft, row)?.sinceMs ?? timeMs + 1;
   due.sort((a, b) => sinceMs(a) - sinceMs(b));
-  const program = targetOfRow(transaction, OWN_CALL_ROW) + pathOfRow(transaction, OWN_CALL_ROW);
-  for (const [key, same] of groupedBy(due, (row) => JSON.stringify(prefixesOf(visit, row))))
-    takeTurn(visit, ledger.queueOf(program, JSON.parse(key) as readonly string[]), same);
+  const worker = targetOfRow(transaction, OWN_CALL_ROW) + pathOfRow(transaction, OWN_CALL_ROW);
+  for (const [key, same] of groupedBy(due, (row) => JSON.stringify(prefixesOf(context, row))))
+    takeTurn(context, ledger.queueOf(worker, JSON.parse(key) as readonly string[]), same);
 }
 
 /** PA3. `rows`: those that are due, and have the limits of this queue. */
-function takeTurn(visit: Visit, queue: Queue, rows: readonly number[]): void {
-  const { state, draft, ledger, gid, run, untilMs } = visit;
+function takeTurn(context: AdmissionContext, queue: Queue, rows: readonly number[]): void {
+  const { state, draft, ledger, gid, run, untilMs } = context;
   const { prefixes } = queue;
   const throttles = rows.map((row) => throttleOf(draft, row) ?? {});
   const invited = throttles.reduce((sum, one) => sum + (one.invited ?? 0), 0);
@@ -138,11 +140,11 @@ function takeTurn(visit: Visit, queue: Queue, rows: readonly number[]): void {
     (one) => one.queue === queue.id && one.ticket && gidAt(state, queue, one.ticket.seq) === gid,
   )?.ticket;
   if (invited > 0) queue.probeAtMs = undefined;
-  let count = Math.min(rows.length, invited, ledger.room(prefixes, 'invited'));
+  let count = Math.min(rows.length, invited, ledger.capacity(prefixes, 'invited'));
   ledger.start(gid, prefixes, count, untilMs);
   const isFirst = lengthOf(queue) === 0 || ticket?.seq === queue.first;
   if (isFirst && !ledger.mustYield(queue)) {
-    const share = Math.ceil(ledger.room(prefixes, 'newcomer') / Math.max(1, lengthOf(queue)));
+    const share = Math.ceil(ledger.capacity(prefixes, 'newcomer') / Math.max(1, lengthOf(queue)));
     const more = Math.min(rows.length - count, share);
     ledger.start(gid, prefixes, more, untilMs);
     count += more;
@@ -153,24 +155,28 @@ function takeTurn(visit: Visit, queue: Queue, rows: readonly number[]): void {
   }
   for (const row of rows.slice(0, count)) setThrottle(draft, row, { run }, undefined);
   if (count < rows.length)
-    wait(visit, queue, rows.slice(count), { ticket, owed: Math.max(0, invited - count) });
+    wait(context, queue, rows.slice(count), { ticket, owed: Math.max(0, invited - count) });
 }
 
 /** `owed`: the permits for which it was invited, and has not got. */
 function wait(
-  { state, draft, ledger, gid }: Visit,
+  { state, draft, ledger, gid }: AdmissionContext,
   queue: Queue,
   rows: readonly number[],
   { ticket, owed }: Pick<Throttle, 'ticket'> & { readonly owed: number },
 ): void {
   const { timeMs } = draft.at;
   const { id, prefixes } = queue;
-  const set = (row: number, place: Pick<Throttle, 'ticket' | 'invited'>, inMs?: number): void => {
+  const set = (
+    row: number,
+    position: Pick<Throttle, 'ticket' | 'invited'>,
+    inMs?: number,
+  ): void => {
     const { sinceMs = timeMs } = throttleOf(draft, row) ?? {};
     const { retryAtMs = 0 } = draft.progressOf(row) ?? {};
     const lateMs = retryAtMs > timeMs + QUEUED_MS / 2 ? retryAtMs : timeMs + QUEUED_MS;
-    const lookMs = inMs === undefined ? lateMs : timeMs + Math.ceil(inMs);
-    setThrottle(draft, row, { sinceMs, queue: id, ...place }, lookMs);
+    const pollAtMs = inMs === undefined ? lateMs : timeMs + Math.ceil(inMs);
+    setThrottle(draft, row, { sinceMs, queue: id, ...position }, pollAtMs);
   };
   const [first = -1, ...others] = rows;
   for (const row of others) set(row, {});
@@ -198,7 +204,7 @@ function wait(
 
 /** A run that suspends may not have seen its invitation. */
 function planTurn(draft: WorkflowDraft, rows: ReadonlySet<number>): void {
-  if (draft.state.status !== 'prepared' || isProgramFailing(draft.transaction)) return;
+  if (draft.state.status !== 'prepared' || isWorkerFailing(draft.transaction)) return;
   for (const row of rows) {
     const progress = draft.progressOf(row);
     if (progress?.retryAtMs === undefined || !awaitsPermit(progress)) continue;

@@ -13,7 +13,7 @@
 import { assertThat } from '../../../raft/index.ts';
 import { Catalog, type MutableState, type ReadableState } from '../../state/index.ts';
 import { hashPayload } from '../../transaction/index.ts';
-import type { Moment } from '../durable/draft.ts';
+import type { LogTime } from '../durable/draft.ts';
 import {
   allRulesOf,
   type CallRules,
@@ -50,7 +50,7 @@ interface Account {
 }
 
 /** Who requests capacity. An `invited` workflow need not leave any for other invitations. */
-type Asker = 'invited' | 'newcomer' | 'inviter';
+type Claimant = 'invited' | 'newcomer' | 'inviter';
 
 export const PERMIT_ACCOUNTS = new Catalog<Account>('permits', TARGETS.countMax);
 /** The queues of each target at which workflows wait, in round-robin order. */
@@ -83,14 +83,14 @@ export class PermitLedger {
   readonly record: TargetRecord;
   /** Whether the ledger must be saved for PL1, even if nothing else changes. */
   readonly isOfEarlierTerm: boolean;
-  readonly #at: Moment;
+  readonly #at: LogTime;
   readonly #paces: Map<string, number>;
   readonly #stored: { readonly account: string; readonly queues: string };
   #permits: readonly Claim[];
   #invitations: readonly Invitation[];
   #queues: readonly Queue[];
 
-  constructor(state: ReadableState, target: string, at: Moment) {
+  constructor(state: ReadableState, target: string, at: LogTime) {
     const { timeMs, term } = at;
     const stored = PERMIT_ACCOUNTS.get(state, target);
     const { permits = [], invitations = [], paces = [] } = stored ?? {};
@@ -108,7 +108,7 @@ export class PermitLedger {
     for (const queue of this.#queues) if (missed.has(queue.id)) queue.probeAtMs ??= timeMs;
     // A rate that was raised must not wait out the interval of the old one.
     for (const [prefix, atMs] of this.#paces)
-      this.#paces.set(prefix, Math.min(atMs, timeMs + BURST_MS + this.#distanceMs(prefix)));
+      this.#paces.set(prefix, Math.min(atMs, timeMs + BURST_MS + this.#intervalMs(prefix)));
   }
 
   /** Steps under a concurrency limit that are in flight, and entries of the queues. */
@@ -120,27 +120,28 @@ export class PermitLedger {
   }
 
   /** How many more calls these limits allow now. */
-  room(prefixes: readonly string[], asker: Asker): number {
-    const aheadMs = BURST_MS + (asker === 'inviter' ? LEAD_MS : 0);
-    let room = this.slots(prefixes, asker);
+  capacity(prefixes: readonly string[], claimant: Claimant): number {
+    const aheadMs = BURST_MS + (claimant === 'inviter' ? LEAD_MS : 0);
+    let capacity = this.slots(prefixes, claimant);
     for (const prefix of prefixes) {
-      const distanceMs = this.#distanceMs(prefix);
-      if (distanceMs === 0) continue;
-      const tokens = Math.floor((aheadMs - this.#behindMs(prefix)) / distanceMs) + 1;
-      room = Math.min(room, tokens - this.#invited(prefix, asker));
+      const intervalMs = this.#intervalMs(prefix);
+      if (intervalMs === 0) continue;
+      const tokens = Math.floor((aheadMs - this.#behindMs(prefix)) / intervalMs) + 1;
+      capacity = Math.min(capacity, tokens - this.#invited(prefix, claimant));
     }
-    return Math.max(0, room);
+    return Math.max(0, capacity);
   }
 
   /** How many more calls the concurrency limits alone allow. */
-  slots(prefixes: readonly string[], asker: Asker): number {
+  slots(prefixes: readonly string[], claimant: Claimant): number {
     let slots = NEVER;
     for (const prefix of prefixes) {
       const concurrency = this.#limitsOf(prefix)?.concurrency ?? null;
       if (concurrency === null) continue;
-      const holders = this.#permits.length + (asker === 'invited' ? 0 : this.#invitations.length);
+      const holders =
+        this.#permits.length + (claimant === 'invited' ? 0 : this.#invitations.length);
       if (holders >= PERMIT_HOLDERS_MAX) return 0;
-      const taken = countAt(this.#permits, prefix) + this.#invited(prefix, asker);
+      const taken = countAt(this.#permits, prefix) + this.#invited(prefix, claimant);
       slots = Math.min(slots, concurrency - taken);
     }
     return Math.max(0, slots);
@@ -150,7 +151,7 @@ export class PermitLedger {
   paceMs(prefixes: readonly string[]): number {
     const waits = prefixes.map(
       (prefix) =>
-        this.#behindMs(prefix) + countAt(this.#invitations, prefix) * this.#distanceMs(prefix),
+        this.#behindMs(prefix) + countAt(this.#invitations, prefix) * this.#intervalMs(prefix),
     );
     return Math.max(0, ...waits.map((waitMs) => waitMs - BURST_MS));
   }
@@ -160,7 +161,7 @@ export class PermitLedger {
     if (count === 0) return;
     this.hold(gid, prefixes, count, untilMs);
     for (const prefix of prefixes) {
-      const behindMs = this.#behindMs(prefix) + count * this.#distanceMs(prefix);
+      const behindMs = this.#behindMs(prefix) + count * this.#intervalMs(prefix);
       if (behindMs > 0) this.#paces.set(prefix, this.#at.timeMs + behindMs);
     }
   }
@@ -200,8 +201,8 @@ export class PermitLedger {
   }
 
   /** Finds or creates the worker's queue for these limits. An empty queue is not stored. */
-  queueOf(program: string, prefixes: readonly string[]): Queue {
-    const id = hashPayload(encoder.encode(JSON.stringify([this.record.target, program, prefixes])));
+  queueOf(worker: string, prefixes: readonly string[]): Queue {
+    const id = hashPayload(encoder.encode(JSON.stringify([this.record.target, worker, prefixes])));
     const known = this.#queues.find((queue) => queue.id === id);
     if (known !== undefined) return known;
     const queue = { id, prefixes, first: 0, next: 0 };
@@ -215,20 +216,20 @@ export class PermitLedger {
     const targets = PERMIT_QUEUES.names(state);
     const isListed =
       targets.length < PERMIT_QUEUES.countMax || targets.includes(this.record.target);
-    return isListed && this.#waitedFor().length < QUEUES_MAX;
+    return isListed && this.#nonEmptyQueues().length < QUEUES_MAX;
   }
 
   /** The queue whose first workflow is to be invited now, if any. */
   nextQueue(): Queue | undefined {
     if (this.#invitations.length >= INVITATIONS_MAX) return undefined;
-    return this.#waitedFor().find((queue) => this.#isReady(queue));
+    return this.#nonEmptyQueues().find((queue) => this.#isReady(queue));
   }
 
   /** Whether another queue is owed the capacity under a limit that this one shares. */
   mustYield(queue: Queue): boolean {
     const competes = (other: Queue): boolean =>
       other !== queue && other.prefixes.some((prefix) => queue.prefixes.includes(prefix));
-    return this.#waitedFor().some((other) => competes(other) && this.#isReady(other));
+    return this.#nonEmptyQueues().some((other) => competes(other) && this.#isReady(other));
   }
 
   /** The next moment at which time alone may free capacity. */
@@ -236,8 +237,8 @@ export class PermitLedger {
     const { timeMs } = this.#at;
     const times = [
       ...[...this.#permits, ...this.#invitations].map(({ untilMs }) => untilMs),
-      ...this.#waitedFor().map(({ prefixes }) => timeMs + this.paceMs(prefixes) - LEAD_MS),
-      ...this.#waitedFor().map(({ probeAtMs = NEVER }) => probeAtMs),
+      ...this.#nonEmptyQueues().map(({ prefixes }) => timeMs + this.paceMs(prefixes) - LEAD_MS),
+      ...this.#nonEmptyQueues().map(({ probeAtMs = NEVER }) => probeAtMs),
       ...allRulesOf(this.record).map(({ pause }) => pause?.untilMs ?? NEVER),
     ];
     return Math.min(...times.filter((atMs) => atMs > timeMs));
@@ -245,7 +246,7 @@ export class PermitLedger {
 
   save(state: MutableState): void {
     const { target } = this.record;
-    const queues = this.#waitedFor();
+    const queues = this.#nonEmptyQueues();
     if (JSON.stringify(queues) !== this.#stored.queues) {
       if (queues.length === 0) PERMIT_QUEUES.delete(state, target);
       else PERMIT_QUEUES.put(state, target, queues);
@@ -262,20 +263,20 @@ export class PermitLedger {
     )
       return;
     // There are no more targets than accounts, so one that needs its own can evict an unused one.
-    const spare = PERMIT_ACCOUNTS.names(state).find(
+    const evicted = PERMIT_ACCOUNTS.names(state).find(
       (name) => limitedPrefixesOf(TARGETS.get(state, name) ?? plainTarget(name)).length === 0,
     );
-    if (spare !== undefined) PERMIT_ACCOUNTS.delete(state, spare);
+    if (evicted !== undefined) PERMIT_ACCOUNTS.delete(state, evicted);
     PERMIT_ACCOUNTS.put(state, target, account);
   }
 
-  #waitedFor(): readonly Queue[] {
+  #nonEmptyQueues(): readonly Queue[] {
     return this.#queues.filter((queue) => lengthOf(queue) > 0);
   }
 
   #isReady({ prefixes, probeAtMs = 0 }: Queue): boolean {
     const isPaused = prefixes.some((prefix) => pauseOf(this.record, prefix || '/') !== undefined);
-    return !isPaused && probeAtMs <= this.#at.timeMs && this.room(prefixes, 'inviter') > 0;
+    return !isPaused && probeAtMs <= this.#at.timeMs && this.capacity(prefixes, 'inviter') > 0;
   }
 
   #limitsOf(prefix: string): TargetLimits | undefined {
@@ -284,7 +285,7 @@ export class PermitLedger {
   }
 
   /** The interval between two calls. 0: the prefix has no rate limit. */
-  #distanceMs(prefix: string): number {
+  #intervalMs(prefix: string): number {
     return 1_000 / (this.#limitsOf(prefix)?.callsPerSecond ?? NEVER);
   }
 
@@ -292,8 +293,8 @@ export class PermitLedger {
     return Math.max(0, (this.#paces.get(prefix) ?? 0) - this.#at.timeMs);
   }
 
-  #invited(prefix: string, asker: Asker): number {
-    return asker === 'invited' ? 0 : countAt(this.#invitations, prefix);
+  #invited(prefix: string, claimant: Claimant): number {
+    return claimant === 'invited' ? 0 : countAt(this.#invitations, prefix);
   }
 }
 

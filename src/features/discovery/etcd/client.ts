@@ -4,10 +4,10 @@
 
 import type { OwnRegistry } from '../../../server/config/index.ts';
 import { type Fields, INSTANCES_MAX, RegistryError, textOf } from '../registry.ts';
-import { SIGN_IN_TIMEOUT_MS, Transport, type TransportParts } from '../transport.ts';
-import { type Entry, entriesOf, hasCode, readAnswer } from './responses.ts';
+import { SIGN_IN_TIMEOUT_MS, Transport, type TransportDeps } from '../transport.ts';
+import { type Entry, entriesOf, hasCode, readResponse } from './responses.ts';
 
-export type ClientParts = TransportParts & Pick<OwnRegistry, 'account'>;
+export type ClientDeps = TransportDeps & Pick<OwnRegistry, 'account'>;
 
 const SIGN_IN = 'auth/authenticate';
 
@@ -15,13 +15,13 @@ const encoded = (text: string): string => Buffer.from(text).toString('base64');
 
 /** All methods reject with a RegistryError. */
 export class EtcdClient {
-  readonly #parts: ClientParts;
+  readonly #deps: ClientDeps;
   readonly #tokens = new Map<string, Promise<string>>();
   readonly #transport: Transport;
 
-  constructor(parts: ClientParts) {
-    this.#parts = parts;
-    this.#transport = new Transport('etcd', parts);
+  constructor(deps: ClientDeps) {
+    this.#deps = deps;
+    this.#transport = new Transport('etcd', deps);
   }
 
   /**
@@ -31,31 +31,31 @@ export class EtcdClient {
   async list(prefix: string): Promise<readonly Entry[]> {
     const end = `${prefix.slice(0, -1)}0`;
     const range = { key: encoded(prefix), range_end: encoded(end), limit: INSTANCES_MAX };
-    return entriesOf(await this.#ask('kv/range', range), INSTANCES_MAX);
+    return entriesOf(await this.#request('kv/range', range), INSTANCES_MAX);
   }
 
   async get(key: string): Promise<Entry | undefined> {
-    return entriesOf(await this.#ask('kv/range', { key: encoded(key) }), 1)[0];
+    return entriesOf(await this.#request('kv/range', { key: encoded(key) }), 1)[0];
   }
 
   async put({ key, value, lease }: Entry): Promise<void> {
-    await this.#ask('kv/put', { key: encoded(key), value: encoded(value), lease });
+    await this.#request('kv/put', { key: encoded(key), value: encoded(value), lease });
   }
 
-  async grant(lifeS: number): Promise<string> {
-    const lease = textOf((await this.#ask('lease/grant', { TTL: lifeS }))['ID']);
+  async grant(ttlSeconds: number): Promise<string> {
+    const lease = textOf((await this.#request('lease/grant', { TTL: ttlSeconds }))['ID']);
     if (lease === '') throw new RegistryError('etcd has granted no lease');
     return lease;
   }
 
   /** Returns false if the lease has expired. */
   async renew(lease: string): Promise<boolean> {
-    return Number(textOf((await this.#ask('lease/keepalive', { ID: lease }))['TTL'])) > 0;
+    return Number(textOf((await this.#request('lease/keepalive', { ID: lease }))['TTL'])) > 0;
   }
 
   async revoke(lease: string): Promise<void> {
     try {
-      await this.#ask('lease/revoke', { ID: lease });
+      await this.#request('lease/revoke', { ID: lease });
     } catch (error) {
       if (!hasCode(error, 'ETCD_LEASE_GONE')) throw error;
     }
@@ -66,10 +66,10 @@ export class EtcdClient {
     this.#transport.close();
   }
 
-  #ask(path: string, request: object): Promise<Fields> {
-    return this.#transport.ask(async (member) => {
+  #request(path: string, request: object): Promise<Fields> {
+    return this.#transport.withFailover(async (member) => {
       try {
-        return await this.#askSignedIn(member, path, request);
+        return await this.#requestSignedIn(member, path, request);
       } catch (error) {
         // An etcd that has lost its data does not refuse an old token, but never responds.
         if (!hasCode(error, 'ETCD_FORBIDDEN', 'ETCD_LEASE_GONE')) this.#tokens.delete(member);
@@ -78,12 +78,12 @@ export class EtcdClient {
     });
   }
 
-  async #askSignedIn(member: string, path: string, request: object): Promise<Fields> {
+  async #requestSignedIn(member: string, path: string, request: object): Promise<Fields> {
     const token = this.#tokenFor(member);
     try {
       return await this.#post(member, path, request, await token);
     } catch (error) {
-      if (!hasCode(error, 'ETCD_NOT_SIGNED_IN') || this.#parts.account === undefined) throw error;
+      if (!hasCode(error, 'ETCD_NOT_SIGNED_IN') || this.#deps.account === undefined) throw error;
       if (this.#tokens.get(member) === token) this.#tokens.delete(member);
       return this.#post(member, path, request, await this.#tokenFor(member));
     }
@@ -97,7 +97,7 @@ export class EtcdClient {
 
   /** Returns an empty string if no token is needed. */
   async #signIn(member: string): Promise<string> {
-    const { account } = this.#parts;
+    const { account } = this.#deps;
     if (account === undefined) return '';
     try {
       return textOf((await this.#post(member, SIGN_IN, account, ''))['token']);
@@ -116,6 +116,6 @@ export class EtcdClient {
       body: JSON.stringify(request),
       ...(path === SIGN_IN && { timeoutMs: SIGN_IN_TIMEOUT_MS }),
     });
-    return readAnswer(member, status, body);
+    return readResponse(member, status, body);
   }
 }

@@ -7,7 +7,7 @@ import type { ServiceUrl } from '../../../engine/transaction/index.ts';
 import type { OwnRegistry } from '../../../server/config/index.ts';
 import type { Instance } from '../../../server/participants/discovery/directory.ts';
 import type { Listing, Registry } from '../registry.ts';
-import { type ClientParts, EtcdClient } from './client.ts';
+import { type ClientDeps, EtcdClient } from './client.ts';
 import { entryOf, instancesOf, prefixOf } from './layouts.ts';
 
 /** go-zero uses the same lease time. */
@@ -16,8 +16,8 @@ const LEASE_S = 10;
 export class Etcd implements Registry {
   readonly #client: EtcdClient;
 
-  constructor(parts: ClientParts) {
-    this.#client = new EtcdClient(parts);
+  constructor(deps: ClientDeps) {
+    this.#client = new EtcdClient(deps);
   }
 
   async find(url: ServiceUrl): Promise<readonly Instance[]> {

@@ -8,7 +8,7 @@
 import { itemsOf } from '../../../base/parse.ts';
 import type { Framework } from '../../../engine/transaction/index.ts';
 import type { Instance } from '../../../server/participants/discovery/directory.ts';
-import { distinct, fieldsOf, grpcAddressIn, instanceAt, USUAL_WEIGHT } from '../registry.ts';
+import { DEFAULT_WEIGHT, distinct, fieldsOf, grpcAddressIn, instanceAt } from '../registry.ts';
 import { type Entry, fieldsIn } from './responses.ts';
 
 interface Layout {
@@ -44,7 +44,7 @@ const LAYOUTS: Readonly<Record<Exclude<Framework, 'springcloud'>, Layout>> = {
     prefix: (service) => `/ego/${service}/providers/grpc://`,
     write: (name, address) => {
       // Kind 1 is a provider.
-      const usual = { weight: USUAL_WEIGHT, enable: true, healthy: true, metadata: {}, kind: 1 };
+      const usual = { weight: DEFAULT_WEIGHT, enable: true, healthy: true, metadata: {}, kind: 1 };
       return { id: address, value: JSON.stringify({ name, scheme: 'grpc', address, ...usual }) };
     },
     read: (_service, _id, { value }) => {

@@ -12,7 +12,7 @@ export interface Entry {
   readonly lease: string;
 }
 
-const WORDS = {
+const MESSAGES = {
   ETCD_WRONG_PASSWORD: 'refuses the user or the password of discovery.target',
   ETCD_NOT_SIGNED_IN: 'wants a user and a password, which only the etcd of discovery.target gets',
   ETCD_NO_USERS: 'has no users',
@@ -22,7 +22,7 @@ const WORDS = {
   ETCD_FULL: 'is out of space',
   ETCD_NO_LEADER: 'has no leader, or is overloaded',
 } as const;
-type Refusal = keyof typeof WORDS;
+type Refusal = keyof typeof MESSAGES;
 const FINAL: readonly Refusal[] = ['ETCD_FORBIDDEN', 'ETCD_LEASE_GONE', 'ETCD_WRONG_PASSWORD'];
 
 /**
@@ -64,19 +64,19 @@ export function fieldsIn(json: string): Fields {
 }
 
 /** @throws EtcdError */
-export function readAnswer(member: string, status: number, body: string): Fields {
+export function readResponse(member: string, status: number, body: string): Fields {
   const whole = fieldsIn(body);
   // The response of a streaming method is wrapped.
-  const answer = fieldsOf(whole['result'] ?? whole);
+  const response = fieldsOf(whole['result'] ?? whole);
   // Without this check of the header, any web server would seem to report that a service has no
   // instances.
-  if (status === 200 && answer['header'] !== undefined) return answer;
+  if (status === 200 && response['header'] !== undefined) return response;
   const code = TEXTS.find(([text]) => text.test(body))?.[1];
-  const words =
+  const message =
     code === undefined
       ? `answered ${status}, and not as the JSON gateway of etcd 3.4 or later does (enable-grpc-gateway)`
-      : WORDS[code];
-  throw new EtcdError(`etcd at ${member} ${words}`, code);
+      : MESSAGES[code];
+  throw new EtcdError(`etcd at ${member} ${message}`, code);
 }
 
 export function entriesOf({ kvs }: Fields, countMax: number): readonly Entry[] {

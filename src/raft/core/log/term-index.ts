@@ -9,7 +9,7 @@
 import { assertThat } from '../assert.ts';
 import type { LogIndex, Term, TermRun } from '../types.ts';
 
-export class Trail {
+export class TermIndex {
   #baseIndex: LogIndex;
   #baseTerm: Term;
   #lastIndex: LogIndex;
@@ -27,17 +27,17 @@ export class Trail {
     base: { readonly index: LogIndex; readonly term: Term },
     runs: readonly TermRun[],
     lastIndex: LogIndex,
-  ): Trail {
-    const trail = new Trail(base);
+  ): TermIndex {
+    const termIndex = new TermIndex(base);
     for (const [position, run] of runs.entries()) {
       const next = runs[position + 1]?.first ?? lastIndex + 1;
-      assertThat(run.first === trail.#lastIndex + 1, `term run at ${run.first} leaves a hole`);
+      assertThat(run.first === termIndex.#lastIndex + 1, `term run at ${run.first} leaves a hole`);
       assertThat(next > run.first, `term run at ${run.first} is empty`);
-      trail.append(run.first, run.term);
-      trail.#lastIndex = next - 1;
+      termIndex.append(run.first, run.term);
+      termIndex.#lastIndex = next - 1;
     }
-    assertThat(trail.#lastIndex === lastIndex, `term runs end before ${lastIndex}`);
-    return trail;
+    assertThat(termIndex.#lastIndex === lastIndex, `term runs end before ${lastIndex}`);
+    return termIndex;
   }
 
   get baseIndex(): LogIndex {

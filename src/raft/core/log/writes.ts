@@ -17,7 +17,7 @@ interface Write {
   readonly hardState: HardState | undefined;
   readonly recovered: boolean;
   /** The last index that is durable after this write. A truncation lowers it. */
-  attestsTo: LogIndex;
+  coversIndex: LogIndex;
 }
 
 export class Writes {
@@ -53,7 +53,7 @@ export class Writes {
   begin(lastIndex: LogIndex, hardState: HardState | undefined, recovered = false): number {
     this.#lastWriteId += 1;
     const writeId = this.#lastWriteId;
-    this.#outstanding.push({ writeId, hardState, recovered, attestsTo: lastIndex });
+    this.#outstanding.push({ writeId, hardState, recovered, coversIndex: lastIndex });
     return writeId;
   }
 
@@ -64,7 +64,7 @@ export class Writes {
     for (const write of this.#outstanding) {
       if (write.writeId > writeId) break;
       done += 1;
-      this.#durableIndex = Math.max(this.#durableIndex, write.attestsTo);
+      this.#durableIndex = Math.max(this.#durableIndex, write.coversIndex);
       this.#durableHardState = write.hardState ?? this.#durableHardState;
       this.#recovered ||= write.recovered;
     }
@@ -74,7 +74,8 @@ export class Writes {
   /** Entries from `index` on were replaced. No earlier write counts for them any more (W2). */
   truncateFrom(index: LogIndex): void {
     this.#durableIndex = Math.min(this.#durableIndex, index - 1);
-    for (const write of this.#outstanding) write.attestsTo = Math.min(write.attestsTo, index - 1);
+    for (const write of this.#outstanding)
+      write.coversIndex = Math.min(write.coversIndex, index - 1);
   }
 
   /** A snapshot that covers everything up to `index` is durable and in force. */

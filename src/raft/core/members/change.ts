@@ -39,9 +39,9 @@ import {
   afterJoint,
   amended,
   changesVoters,
-  flawOf,
   toleranceAround,
   toleranceNeeded,
+  validateChange,
   withLearners,
   withNewRoles,
 } from './plan.ts';
@@ -50,12 +50,12 @@ import {
 export function assessChange(state: CoreState, request: MembersChange): ChangeResult {
   const { leader, configuration } = state;
   if (leader === undefined) return { accepted: false, reason: 'notLeader', tolerance: undefined };
-  const reason = obstacleOf(state, leader) ?? flawOf(configuration, request);
+  const reason = blockerOf(state, leader) ?? validateChange(configuration, request);
   if (reason !== undefined) return { accepted: false, reason, tolerance: undefined };
   // Nodes to be promoted count as healthy, because the change waits until they are (M3).
-  const isWell = (id: NodeId): boolean =>
+  const isHealthy = (id: NodeId): boolean =>
     request.promote.includes(id) || isFollowing(state, leader, id);
-  const tolerance = toleranceAround(configuration, request, isWell);
+  const tolerance = toleranceAround(configuration, request, isHealthy);
   const { before, after } = tolerance;
   if (before < 0 || after < 0) return { accepted: false, reason: 'noQuorum', tolerance };
   const toleranceMin = toleranceNeeded(request, before);
@@ -74,7 +74,7 @@ export function beginChange(state: CoreState, request: MembersChange): ChangeRes
     toleranceMin: toleranceNeeded(request, result.tolerance.before),
     deadlineMs: state.nowMs + request.catchUpMsMax,
     hasRolesToChange: promote.length + demote.length + remove.length > 0,
-    rollCall: undefined,
+    readinessCheck: undefined,
   };
   if (add.length > 0) appendConfiguration(state, leader, withLearners(configuration, add));
   return result;
@@ -84,12 +84,12 @@ export function beginChange(state: CoreState, request: MembersChange): ChangeRes
 export function amend(state: CoreState, amendment: Amendment): ChangeRefusal | undefined {
   const { leader, configuration } = state;
   if (leader === undefined) return 'notLeader';
-  const obstacle = obstacleOf(state, leader);
-  if (obstacle === undefined) appendConfiguration(state, leader, amended(configuration, amendment));
-  return obstacle;
+  const blocker = blockerOf(state, leader);
+  if (blocker === undefined) appendConfiguration(state, leader, amended(configuration, amendment));
+  return blocker;
 }
 
-function obstacleOf(state: CoreState, leader: LeaderState): ChangeRefusal | undefined {
+function blockerOf(state: CoreState, leader: LeaderState): ChangeRefusal | undefined {
   const { configuration } = state;
   if (state.transfer !== undefined) return 'transferring';
   if (state.commitIndex < leader.ownTermIndex) return 'leaderNotReady';
@@ -138,7 +138,7 @@ function changeRoles(state: CoreState, leader: LeaderState, change: PendingChang
       endChange(state, 'notCaughtUp');
       return;
     }
-    if (!callRoll(state, leader, change)) return;
+    if (!checkReadiness(state, leader, change)) return;
   }
   change.hasRolesToChange = false;
   appendConfiguration(state, leader, withNewRoles(configuration, change.request));
@@ -149,24 +149,24 @@ function changeRoles(state: CoreState, leader: LeaderState, change: PendingChang
  * acknowledges a new round, may vote, and has all that was committed when the round was sent. After
  * that time the check starts again.
  */
-function callRoll(state: CoreState, leader: LeaderState, change: PendingChange): boolean {
-  if (change.rollCall === undefined || state.nowMs >= change.rollCall.untilMs) {
+function checkReadiness(state: CoreState, leader: LeaderState, change: PendingChange): boolean {
+  if (change.readinessCheck === undefined || state.nowMs >= change.readinessCheck.untilMs) {
     broadcastRound(state, leader);
     // A transfer that fails takes as long, so no readiness check from before it counts afterwards
     // (M4).
     const untilMs = state.nowMs + state.config.electionTimeoutMs;
-    change.rollCall = { round: state.round, index: state.commitIndex, untilMs };
+    change.readinessCheck = { round: state.round, index: state.commitIndex, untilMs };
   }
   const { request } = change;
-  const { round, index } = change.rollCall;
-  const isThere = (id: NodeId): boolean => {
+  const { round, index } = change.readinessCheck;
+  const isReady = (id: NodeId): boolean => {
     if (id === state.nodeId) return true;
     const peer = leader.progress.get(id);
     if (peer === undefined || peer.isRecovering) return false;
     return peer.ackedRound >= round && peer.matchIndex >= index;
   };
-  if (!request.promote.every(isThere)) return false;
-  const { before, after } = toleranceAround(state.configuration, request, isThere);
+  if (!request.promote.every(isReady)) return false;
+  const { before, after } = toleranceAround(state.configuration, request, isReady);
   return before >= 0 && after >= change.toleranceMin;
 }
 

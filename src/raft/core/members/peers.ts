@@ -9,30 +9,30 @@ import type { NodeId } from '../types.ts';
 import { MEMBERS_MAX } from './plan.ts';
 
 /** A removed peer gets entries for this many election timeouts. It never confirms its removal. */
-const FAREWELL_TIMEOUTS = 10;
+const REMOVED_PEER_TIMEOUTS = 10;
 
 /** Called by a new leader, and for a new configuration. */
 export function trackMembers(state: CoreState, leader: LeaderState): void {
   const { current, previous } = state.configurations;
   for (const id of memberIds(current)) track(state, leader, id);
-  for (const id of memberIds(previous ?? current)) bidFarewell(state, leader, id);
+  for (const id of memberIds(previous ?? current)) trackRemovedPeer(state, leader, id);
 }
 
 /** Keeps replicating to the node for a while, if it was removed. */
-export function bidFarewell(state: CoreState, leader: LeaderState, id: NodeId): void {
+export function trackRemovedPeer(state: CoreState, leader: LeaderState, id: NodeId): void {
   if (id === state.nodeId || !wasRemoved(state.configuration, id)) return;
-  const { farewells } = leader;
-  if (farewells.has(id)) return;
-  if (farewells.size >= MEMBERS_MAX) {
+  const { removedPeers } = leader;
+  if (removedPeers.has(id)) return;
+  if (removedPeers.size >= MEMBERS_MAX) {
     forget(leader, id);
     return;
   }
-  farewells.set(id, state.nowMs + FAREWELL_TIMEOUTS * state.config.electionTimeoutMs);
+  removedPeers.set(id, state.nowMs + REMOVED_PEER_TIMEOUTS * state.config.electionTimeoutMs);
   track(state, leader, id);
 }
 
-export function expireFarewells(state: CoreState, leader: LeaderState): void {
-  for (const [id, untilMs] of leader.farewells) if (state.nowMs >= untilMs) forget(leader, id);
+export function expireRemovedPeers(state: CoreState, leader: LeaderState): void {
+  for (const [id, untilMs] of leader.removedPeers) if (state.nowMs >= untilMs) forget(leader, id);
 }
 
 function track(state: CoreState, leader: LeaderState, id: NodeId): void {
@@ -43,7 +43,7 @@ function track(state: CoreState, leader: LeaderState, id: NodeId): void {
 }
 
 function forget(leader: LeaderState, id: NodeId): void {
-  leader.farewells.delete(id);
+  leader.removedPeers.delete(id);
   leader.progress.delete(id);
   leader.peers = leader.peers.filter((peer) => peer.nodeId !== id);
 }

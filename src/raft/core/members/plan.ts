@@ -22,7 +22,10 @@ export const VOTERS_MAX = 9;
 export const MEMBERS_MAX = 16;
 
 /** Validates the change, regardless of which nodes are up. `current` must not be joint. */
-export function flawOf(current: Configuration, change: MembersChange): ChangeRefusal | undefined {
+export function validateChange(
+  current: Configuration,
+  change: MembersChange,
+): ChangeRefusal | undefined {
   const { add, promote, demote, remove } = change;
   const added = add.map((member) => member.nodeId);
   const moved = [...promote, ...demote, ...remove];
@@ -45,11 +48,11 @@ export function flawOf(current: Configuration, change: MembersChange): ChangeRef
 export function toleranceAround(
   current: Configuration,
   change: MembersChange,
-  isWell: (id: NodeId) => boolean,
+  isHealthy: (id: NodeId) => boolean,
 ): FailureTolerance {
   return {
-    before: toleranceOf(current.voters, isWell),
-    after: toleranceOf(votersAfter(current, change), isWell),
+    before: toleranceOf(current.voters, isHealthy),
+    after: toleranceOf(votersAfter(current, change), isHealthy),
   };
 }
 

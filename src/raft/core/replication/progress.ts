@@ -40,7 +40,7 @@ export class Progress {
   streamingTo: BootId | undefined;
   /** Last time anything of this term arrived; the start of the leadership before that. */
   lastContactMs: MonotonicMs;
-  hasAnswered = false;
+  hasResponded = false;
   /** According to its last heartbeat response, its log has no space for new work. */
   isSpaceLow = false;
   /** According to its last heartbeat response, the peer is recovering and does not vote. */
@@ -83,11 +83,11 @@ export class Progress {
 
   /** The peer holds everything up to `index`. Returns whether `matchIndex` advanced. */
   acknowledge(index: LogIndex): boolean {
-    const news = index > this.matchIndex;
-    if (news) this.matchIndex = index;
+    const hasAdvanced = index > this.matchIndex;
+    if (hasAdvanced) this.matchIndex = index;
     if (this.nextIndex <= this.matchIndex) this.nextIndex = this.matchIndex + 1;
     this.inflights.freeTo(this.matchIndex);
-    return news;
+    return hasAdvanced;
   }
 
   /** Handles a rejected append: the logs may match up to `agreeIndex`. False if it is stale. */

@@ -40,7 +40,7 @@ export function replicateTo(state: CoreState, peer: Progress): void {
       peer.pacedUntilMs = peer.appendedAtMs + spacingMs;
       return;
     }
-    if (state.trail.termAt(peer.nextIndex - 1) === undefined) {
+    if (state.termIndex.termAt(peer.nextIndex - 1) === undefined) {
       needSnapshot(state, peer);
       return;
     }
@@ -48,7 +48,7 @@ export function replicateTo(state: CoreState, peer: Progress): void {
       fetchFor(state, peer);
       return;
     }
-    const to = packTo(state, peer.nextIndex, roomFor(state, peer));
+    const to = packTo(state, peer.nextIndex, appendBudgetBytes(state, peer));
     // One entry may exceed the append limit, but not while others are in flight.
     if (count > 0 && state.window.sizeAt(peer.nextIndex) > inflightBytesMax - bytes) return;
     sendEntries(state, peer, state.window.slice(peer.nextIndex, to) ?? []);
@@ -65,7 +65,7 @@ export function pacingDeadlineMs(leader: LeaderState): MonotonicMs {
 /** Carries the commit index. A rejection reveals that earlier appends were lost. */
 export function sendEmptyAppend(state: CoreState, peer: Progress): void {
   if (peer.state === 'snapshot') return;
-  if (state.trail.termAt(peer.nextIndex - 1) === undefined) needSnapshot(state, peer);
+  if (state.termIndex.termAt(peer.nextIndex - 1) === undefined) needSnapshot(state, peer);
   else sendEntries(state, peer, []);
 }
 
@@ -109,7 +109,7 @@ export function onFetched(
     needSnapshot(state, peer);
     return;
   }
-  if (first.index === peer.nextIndex && state.trail.termAt(first.index - 1) !== undefined) {
+  if (first.index === peer.nextIndex && state.termIndex.termAt(first.index - 1) !== undefined) {
     const fitting = fittingOf(state, peer, entries);
     // Other appends must be acknowledged first. Then the entries are read again.
     if (fitting.length === 0) return;
@@ -120,8 +120,8 @@ export function onFetched(
 
 /** The prefix of `entries` that may be sent now, by the same limits as for cached entries. */
 function fittingOf(state: CoreState, peer: Progress, entries: readonly Entry[]): readonly Entry[] {
-  const room = roomFor(state, peer);
-  const roomForOne =
+  const bytesMax = appendBudgetBytes(state, peer);
+  const firstEntryBytesMax =
     peer.inflights.count === 0
       ? Number.POSITIVE_INFINITY
       : state.config.inflightBytesMax - peer.inflights.bytes;
@@ -129,18 +129,18 @@ function fittingOf(state: CoreState, peer: Progress, entries: readonly Entry[]):
   let count = 0;
   for (const entry of entries) {
     assertThat(
-      state.trail.termAt(entry.index) === entry.term,
+      state.termIndex.termAt(entry.index) === entry.term,
       `entry ${entry.index} on disk has term ${entry.term}`,
     );
     bytes += entryBytes(entry);
-    if (bytes > (count === 0 ? roomForOne : room)) break;
+    if (bytes > (count === 0 ? firstEntryBytesMax : bytesMax)) break;
     count += 1;
   }
   return entries.slice(0, count);
 }
 
 /** Bytes that the next append to `peer` may have, unless it is a single entry. */
-function roomFor(state: CoreState, peer: Progress): number {
+function appendBudgetBytes(state: CoreState, peer: Progress): number {
   const { appendBytesMax, inflightBytesMax } = state.config;
   if (peer.inflights.count === 0) return appendBytesMax;
   return Math.min(appendBytesMax, inflightBytesMax - peer.inflights.bytes);
@@ -162,7 +162,7 @@ export function onSnapshotSent(
 }
 
 function sendProbe(state: CoreState, peer: Progress): void {
-  if (state.trail.termAt(peer.nextIndex - 1) === undefined) {
+  if (state.termIndex.termAt(peer.nextIndex - 1) === undefined) {
     needSnapshot(state, peer);
     return;
   }
@@ -186,8 +186,8 @@ function packTo(state: CoreState, from: LogIndex, bytes: number): LogIndex {
 
 function sendEntries(state: CoreState, peer: Progress, entries: readonly Entry[]): void {
   const prevLogIndex = peer.nextIndex - 1;
-  const prevLogTerm = state.trail.termAt(prevLogIndex);
-  const commitTerm = state.trail.termAt(state.commitIndex);
+  const prevLogTerm = state.termIndex.termAt(prevLogIndex);
+  const commitTerm = state.termIndex.termAt(state.commitIndex);
   assertThat(prevLogTerm !== undefined && commitTerm !== undefined, 'appends start inside the log');
   let bytes = 0;
   let expected = prevLogIndex;
@@ -226,7 +226,7 @@ function fetchFor(state: CoreState, peer: Progress): void {
     fetchId: state.lastFetchId,
     from: peer.nextIndex,
     to: Math.min(state.window.firstIndex, state.lastIndex + 1),
-    bytesMax: roomFor(state, peer),
+    bytesMax: appendBudgetBytes(state, peer),
   });
 }
 

@@ -38,7 +38,7 @@ export function replicateNewEntry(state: CoreState, leader: LeaderState): void {
 }
 
 /** A follower has acknowledged entries. If that decides the race, the slower ones become spares. */
-export function judgeRace(state: CoreState, leader: LeaderState): void {
+export function decideRace(state: CoreState, leader: LeaderState): void {
   const { race } = leader;
   if (race === undefined || race.isDecided) return;
   // The leader counts as fast, because it appends no further entry before its own disk has this

@@ -20,10 +20,10 @@ import {
   type DtmBranchRequest,
   type DtmRequest,
   type DtmTopicRequest,
-  givenRegistration,
-  givenTransaction,
   namedTransaction,
   progressesReply,
+  rawRegistration,
+  rawTransaction,
 } from './messages.ts';
 
 export interface MethodsOptions {
@@ -56,7 +56,7 @@ function transactionMethods(options: MethodsOptions): readonly Method<DtmMessage
   const { requests, limits } = options;
   const inputs = new TransactionInputs(limits);
   const transactionOf = (message: DtmRequest) =>
-    inputs.transaction(givenTransaction(message, limits));
+    inputs.transaction(rawTransaction(message, limits));
   return [
     {
       ...method(
@@ -79,7 +79,7 @@ function transactionMethods(options: MethodsOptions): readonly Method<DtmMessage
       'progress',
       asRegistration,
       async (coordinator, message: DtmBranchRequest) => {
-        const branch = registrationInput(givenRegistration(message), limits);
+        const branch = registrationInput(rawRegistration(message), limits);
         return empty(await requests.registerBranch(coordinator, branch));
       },
     ),

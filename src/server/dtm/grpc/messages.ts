@@ -4,13 +4,13 @@ import type { JsonLimits, Transaction } from '../../../engine/transaction/index.
 import { InvalidRequestError } from '../../listener/errors.ts';
 import { wellFormed } from '../../listener/text.ts';
 import {
-  type GivenRegistration,
-  type GivenTransaction,
   type NamedTransaction,
+  type RawRegistration,
+  type RawTransaction,
   shownLease,
   workflowProgresses,
 } from '../index.ts';
-import { givenStepsOfText } from '../json-body.ts';
+import { rawStepsOfText } from '../json-body.ts';
 
 type Texts = Readonly<Record<string, string>>;
 
@@ -67,12 +67,12 @@ export interface DtmProgressesReply {
 }
 
 /** @throws InvalidRequestError */
-export function givenTransaction(request: DtmRequest, limits: JsonLimits): GivenTransaction {
+export function rawTransaction(request: DtmRequest, limits: JsonLimits): RawTransaction {
   const options = request.TransOptions;
   return {
     gid: request.Gid,
     type: request.TransType,
-    steps: givenStepsOfText(request.Steps, limits),
+    steps: rawStepsOfText(request.Steps, limits),
     payloads: request.BinPayloads,
     queryPrepared: request.QueryPrepared,
     protocol: 'grpc',
@@ -102,7 +102,7 @@ export function namedTransaction(request: DtmRequest): NamedTransaction {
 }
 
 /** @throws InvalidRequestError */
-export function givenRegistration(request: DtmBranchRequest): GivenRegistration {
+export function rawRegistration(request: DtmBranchRequest): RawRegistration {
   return {
     gid: request.Gid,
     type: request.TransType,

@@ -16,7 +16,7 @@ import type { Coordinator } from '../../../engine/operations/index.ts';
 import { type JsonLimits, topLevelMembers } from '../../../engine/transaction/index.ts';
 import { type Authorizer, newGidFor, ruleOf } from '../../access/index.ts';
 import { jsonText, jsonTextWithoutReservedWords } from '../../http/json-text.ts';
-import type { Answer } from '../../http/response.ts';
+import type { ApiResponse } from '../../http/response.ts';
 import type { ApiRequest, Route } from '../../http/route.ts';
 import { CrowdedError } from '../../listener/admission.ts';
 import { InvalidRequestError } from '../../listener/errors.ts';
@@ -137,42 +137,42 @@ export function procedures({ reader, requests }: JsonRpcOptions): ReadonlyMap<st
   ]);
 }
 
-function answerText(id: string, error: string, result: string): string {
+function responseText(id: string, error: string, result: string): string {
   return `{"error":${error},"id":${id},"jsonrpc":"2.0","result":${result}}`;
 }
 
-function noCallAnswer({ id, code, message }: NoCall): Answer {
+function noCallResponse({ id, code, message }: NoCall): ApiResponse {
   const error = jsonTextWithoutReservedWords({ code, message });
-  return answer(answerText(id, error, 'null'), 'INVALID_REQUEST');
+  return jsonResponse(responseText(id, error, 'null'), 'INVALID_REQUEST');
 }
 
-function replyAnswer(id: string, reply: Reply<unknown>): Answer {
+function replyResponse(id: string, reply: Reply<unknown>): ApiResponse {
   switch (reply.kind) {
     case 'success':
-      return answer(answerText(id, 'null', jsonText(reply.value ?? null)), undefined);
+      return jsonResponse(responseText(id, 'null', jsonText(reply.value ?? null)), undefined);
     case 'failure':
-      return businessAnswer(id, FAILURE, reply);
+      return outcomeResponse(id, FAILURE, reply);
     case 'ongoing':
-      return businessAnswer(id, INTERNAL_ERROR, reply);
+      return outcomeResponse(id, INTERNAL_ERROR, reply);
     case 'error': {
       const error = jsonTextWithoutReservedWords(errorObject(reply));
-      return answer(answerText(id, error, 'null'), reply.code);
+      return jsonResponse(responseText(id, error, 'null'), reply.code);
     }
   }
 }
 
 /** Text quoted in `detail` must not be mistaken for another outcome of the transaction. */
-function businessAnswer(
+function outcomeResponse(
   id: string,
   code: number,
   { message, detail }: { readonly message: string; readonly detail?: string },
-): Answer {
+): ApiResponse {
   const fields = jsonText({ code, message });
   const error =
     detail === undefined
       ? fields
       : `${fields.slice(0, -1)},"data":${jsonTextWithoutReservedWords({ detail })}}`;
-  return answer(answerText(id, error, 'null'), undefined);
+  return jsonResponse(responseText(id, error, 'null'), undefined);
 }
 
 /** Fields that dtm lacks go into `data`, including the code of a cluster error. */
@@ -184,20 +184,20 @@ function errorObject(reply: ErrorReply): Readonly<Record<string, unknown>> {
   return detail === undefined ? error : { ...error, data: { detail } };
 }
 
-function answer(body: string, code: Answer['code']): Answer {
+function jsonResponse(body: string, code: ApiResponse['code']): ApiResponse {
   return { status: 200, body, code, retryAfterMs: undefined };
 }
 
 export function jsonRpcRoute(options: JsonRpcOptions): Route {
   const byName = procedures(options);
 
-  async function handle(request: ApiRequest): Promise<Answer> {
+  async function handle(request: ApiRequest): Promise<ApiResponse> {
     const { coordinator, text, isCrowded, actor, ticket } = request;
     const call = orInvalid(
       () => readCall(text(), options.limits),
       (message) => noCall(NO_ID, PARSE_ERROR, message),
     );
-    if (call.kind === 'noCall') return noCallAnswer(call);
+    if (call.kind === 'noCall') return noCallResponse(call);
     if (PROGRESS.has(call.method)) ticket.work('progress');
     // What a submit needs depends on whether it waits.
     else if (call.method !== 'submit') {
@@ -207,16 +207,16 @@ export function jsonRpcRoute(options: JsonRpcOptions): Route {
     const procedure = byName.get(call.method);
     if (procedure === undefined) {
       const shown = call.method.slice(0, SHOWN_LENGTH_MAX);
-      return noCallAnswer(noCall(call.id, METHOD_NOT_FOUND, `there is no method ${shown}`));
+      return noCallResponse(noCall(call.id, METHOD_NOT_FOUND, `there is no method ${shown}`));
     }
     const refusal = options.authorizer.refusalByRole(ruleOf('JSON-RPC', call.method), actor);
     if (refusal !== undefined)
-      return replyAnswer(call.id, errorReply(refusal.code, refusal.message));
+      return replyResponse(call.id, errorReply(refusal.code, refusal.message));
     try {
-      return replyAnswer(call.id, await procedure(coordinator, call.params, request));
+      return replyResponse(call.id, await procedure(coordinator, call.params, request));
     } catch (error) {
       if (!(error instanceof InvalidRequestError)) throw error;
-      return replyAnswer(call.id, invalidReply(error.message));
+      return replyResponse(call.id, invalidReply(error.message));
     }
   }
 

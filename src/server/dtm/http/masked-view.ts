@@ -1,7 +1,7 @@
 // The view of a transaction on dtm's routes for actors who may not read payloads. The visible keys
 // are an allowlist, so a new key is hidden by default.
 
-import { type Actor, may } from '../../../engine/commands/index.ts';
+import { type Actor, hasPermission } from '../../../engine/commands/index.ts';
 import { shownUrl } from '../../../engine/transaction/index.ts';
 import { jsonText } from '../../http/json-text.ts';
 import { LongValue, type View } from '../../http/long-json.ts';
@@ -26,7 +26,7 @@ const URLS: ReadonlySet<string> = new Set(['url', 'query_prepared', 'action', 'c
 
 /** An anonymous client gets so far only where the routes are as open as dtm's. */
 export function seesPayloads(actor: Actor): boolean {
-  return actor.method === 'anonymous' || may(actor, 'payload:read');
+  return actor.method === 'anonymous' || hasPermission(actor, 'payload:read');
 }
 
 /** `hidden` lists the omitted keys. `steps` is passed in, as the view has them only as text. */

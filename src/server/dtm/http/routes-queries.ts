@@ -2,17 +2,22 @@
 //
 // Source: docs/protocol.md §1.4.
 
-import { type Actor, may } from '../../../engine/commands/index.ts';
+import { type Actor, hasPermission } from '../../../engine/commands/index.ts';
 import type { ListFilter } from '../../../engine/operations/index.ts';
 import type { TransactionStatus } from '../../../engine/transaction/index.ts';
 import type { Authorizer } from '../../access/index.ts';
-import { FewAtATime } from '../../http/pacing.ts';
+import { ConcurrencyLimit } from '../../http/pacing.ts';
 import type { Parameters } from '../../http/request-body.ts';
-import { type Answer, replyAnswer, textAnswer, valueAnswer } from '../../http/response.ts';
+import {
+  type ApiResponse,
+  replyResponse,
+  textResponse,
+  valueResponse,
+} from '../../http/response.ts';
 import { type ApiRequest, type Route, route } from '../../http/route.ts';
 import { InvalidRequestError } from '../../listener/errors.ts';
 import { readReply } from '../../listener/reply.ts';
-import { gidComplaint, isTransactionType, type TransactionRequests } from '../index.ts';
+import { isTransactionType, type TransactionRequests, validateGid } from '../index.ts';
 import { seesPayloads } from './masked-view.ts';
 import {
   foundText,
@@ -25,7 +30,7 @@ import {
 import type { ViewTimes } from './transaction-view.ts';
 
 export interface QueryRoutesOptions {
-  readonly authorizer: { readonly auditThrottle: Pick<Authorizer['auditThrottle'], 'saw'> };
+  readonly authorizer: { readonly auditThrottle: Pick<Authorizer['auditThrottle'], 'audit'> };
   readonly times: ViewTimes;
   readonly listLimitMax: number;
   readonly answerBytesMax: number;
@@ -80,49 +85,51 @@ function wholeSecond(timeMs: number): number {
 
 class QueryRoutes {
   readonly #options: QueryRoutesOptions;
-  readonly #lists = new FewAtATime({ atOnceMax: 2, waitingMax: WAITING_MAX });
-  readonly #resets = new FewAtATime({ atOnceMax: 1, waitingMax: WAITING_MAX });
+  readonly #lists = new ConcurrencyLimit({ atOnceMax: 2, waitingMax: WAITING_MAX });
+  readonly #resets = new ConcurrencyLimit({ atOnceMax: 1, waitingMax: WAITING_MAX });
 
   constructor(options: QueryRoutesOptions) {
     this.#options = options;
   }
 
-  async query({ coordinator, parameters, hold, actor }: ApiRequest): Promise<Answer> {
+  async query({ coordinator, parameters, hold, actor }: ApiRequest): Promise<ApiResponse> {
     const { answerBytesMax } = this.#options;
     const gid = parameters.text('gid');
     if (gid === '') throw new InvalidRequestError('no gid specified');
-    const nothing = valueAnswer({ branches: [], transaction: null });
+    const nothing = valueResponse({ branches: [], transaction: null });
     // A gid that cannot be created is unknown.
-    if (gidComplaint(gid) !== undefined) return nothing;
+    if (validateGid(gid) !== undefined) return nothing;
     const reply = readReply(await coordinator.query(gid));
-    if (reply.kind !== 'success') return replyAnswer(reply);
+    if (reply.kind !== 'success') return replyResponse(reply);
     if (reply.value === undefined) return nothing;
     hold(queryBytes(reply.value, answerBytesMax));
     // A service finds only its own gids, and may see what it has sent.
-    const isOwn = may(actor, 'txn:write') && !may(actor, 'payload:read');
+    const isOwn = hasPermission(actor, 'txn:write') && !hasPermission(actor, 'payload:read');
     const times = isOwn ? this.#options.times : this.#viewFor(actor, gid);
-    return textAnswer(await queryText(reply.value, times, answerBytesMax));
+    return textResponse(await queryText(reply.value, times, answerBytesMax));
   }
 
-  async all(request: ApiRequest): Promise<Answer> {
+  async all(request: ApiRequest): Promise<ApiResponse> {
     const { parameters } = request;
     const gid = parameters.text('gid');
     if (gid !== '') return this.#allByGid(request, gid);
     const limit = parameters.limit(this.#options.listLimitMax);
     const bytesMax = Math.min(this.#options.answerBytesMax, limit * LISTED_LENGTH_MAX);
     const filter = filterOf(parameters, { limit, bytesMax });
-    if (filter === undefined) return valueAnswer({ next_position: '', transactions: [] });
+    if (filter === undefined) return valueResponse({ next_position: '', transactions: [] });
     return this.#lists.serve(request, () => this.#list(request, filter));
   }
 
-  async #list({ coordinator, hold, actor }: ApiRequest, filter: ListFilter): Promise<Answer> {
+  async #list({ coordinator, hold, actor }: ApiRequest, filter: ListFilter): Promise<ApiResponse> {
     hold(filter.bytesMax);
     const reply = readReply(await coordinator.list(filter));
-    if (reply.kind !== 'success') return replyAnswer(reply);
-    return textAnswer(await listText(reply.value, this.#viewFor(actor, 'a list'), filter.bytesMax));
+    if (reply.kind !== 'success') return replyResponse(reply);
+    return textResponse(
+      await listText(reply.value, this.#viewFor(actor, 'a list'), filter.bytesMax),
+    );
   }
 
-  async resetCronTime(request: ApiRequest): Promise<Answer> {
+  async resetCronTime(request: ApiRequest): Promise<ApiResponse> {
     const { coordinator, parameters } = request;
     const { timeoutToFailMs, requests } = this.#options;
     const timeoutS = parameters.integer('timeout');
@@ -131,15 +138,15 @@ class QueryRoutes {
     const reply = await this.#resets.serve(request, () =>
       requests.resetCronTime(coordinator, afterMs, limit),
     );
-    return replyAnswer(reply, ({ count, hasRemaining }) =>
-      valueAnswer({ has_remaining: hasRemaining, succeed_count: count }),
+    return replyResponse(reply, ({ count, hasRemaining }) =>
+      valueResponse({ has_remaining: hasRemaining, succeed_count: count }),
     );
   }
 
   #viewFor(actor: Actor, subject: string): ViewTimes {
     const { times, authorizer } = this.#options;
-    if (may(actor, 'payload:read'))
-      authorizer.auditThrottle.saw(actor, { action: 'payload.read', subject });
+    if (hasPermission(actor, 'payload:read'))
+      authorizer.auditThrottle.audit(actor, { action: 'payload.read', subject });
     return seesPayloads(actor) ? times : { ...times, isMasked: true };
   }
 
@@ -147,16 +154,16 @@ class QueryRoutes {
   async #allByGid(
     { coordinator, parameters, hold, actor }: ApiRequest,
     gid: string,
-  ): Promise<Answer> {
+  ): Promise<ApiResponse> {
     const { answerBytesMax } = this.#options;
     const position = parameters.text('position').slice(0, POSITION_LENGTH_MAX);
-    const nothing = valueAnswer({ next_position: position, transactions: null });
-    if (gidComplaint(gid) !== undefined) return nothing;
+    const nothing = valueResponse({ next_position: position, transactions: null });
+    if (validateGid(gid) !== undefined) return nothing;
     const reply = readReply(await coordinator.query(gid));
-    if (reply.kind !== 'success') return replyAnswer(reply);
+    if (reply.kind !== 'success') return replyResponse(reply);
     if (reply.value === undefined) return nothing;
     hold(heldBytes(reply.value));
-    return textAnswer(
+    return textResponse(
       await foundText(reply.value, position, this.#viewFor(actor, gid), answerBytesMax),
     );
   }

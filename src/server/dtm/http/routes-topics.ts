@@ -10,7 +10,12 @@ import { jsonText } from '../../http/json-text.ts';
 import { LongValue, PartedText, type View, viewText } from '../../http/long-json.ts';
 import { requestSlice } from '../../http/pacing.ts';
 import type { Parameters } from '../../http/request-body.ts';
-import { type Answer, replyAnswer, textAnswer, valueAnswer } from '../../http/response.ts';
+import {
+  type ApiResponse,
+  replyResponse,
+  textResponse,
+  valueResponse,
+} from '../../http/response.ts';
 import { type ApiRequest, type Route, route } from '../../http/route.ts';
 import type { TopicRequests } from '../index.ts';
 import { seesPayloads } from './masked-view.ts';
@@ -63,12 +68,12 @@ async function pageText(page: TopicPage, time: TimeFormat, lengthMax: number, ac
   return { kv, nextPosition: page.nextPosition };
 }
 
-function kvAnswer(kv: PartedText, rest: string): Answer {
+function kvResponse(kv: PartedText, rest: string): ApiResponse {
   const text = new PartedText();
   text.add('{"kv":[');
   text.addAll(kv);
   text.add(`]${rest}}`);
-  return textAnswer(text);
+  return textResponse(text);
 }
 
 /** An empty category means every one. */
@@ -80,42 +85,42 @@ function isOtherCategory(parameters: Parameters): boolean {
 export function topicRoutes(options: TopicRoutesOptions): readonly Route[] {
   const { time, listLimitMax, answerBytesMax: bytesMax, topics } = options;
 
-  async function subscribe({ coordinator, parameters }: ApiRequest): Promise<Answer> {
+  async function subscribe({ coordinator, parameters }: ApiRequest): Promise<ApiResponse> {
     const [topic, url] = [parameters.text('topic'), parameters.text('url')];
     const remark = parameters.text('remark');
-    return replyAnswer(await topics.subscribe(coordinator, { topic, url, remark }));
+    return replyResponse(await topics.subscribe(coordinator, { topic, url, remark }));
   }
 
-  async function unsubscribe({ coordinator, parameters }: ApiRequest): Promise<Answer> {
+  async function unsubscribe({ coordinator, parameters }: ApiRequest): Promise<ApiResponse> {
     const [topic, url] = [parameters.text('topic'), parameters.text('url')];
-    return replyAnswer(await topics.unsubscribe(coordinator, { topic, url }));
+    return replyResponse(await topics.unsubscribe(coordinator, { topic, url }));
   }
 
-  async function deleteTopic({ coordinator, segment }: ApiRequest): Promise<Answer> {
-    return replyAnswer(await topics.deleteTopic(coordinator, segment));
+  async function deleteTopic({ coordinator, segment }: ApiRequest): Promise<ApiResponse> {
+    return replyResponse(await topics.deleteTopic(coordinator, segment));
   }
 
-  async function scan({ coordinator, parameters, hold, actor }: ApiRequest): Promise<Answer> {
+  async function scan({ coordinator, parameters, hold, actor }: ApiRequest): Promise<ApiResponse> {
     const limit = parameters.limit(listLimitMax);
     const position = parameters.text('position');
-    if (isOtherCategory(parameters)) return valueAnswer({ kv: [], next_position: '' });
+    if (isOtherCategory(parameters)) return valueResponse({ kv: [], next_position: '' });
     hold(bytesMax);
     const reply = await topics.list(coordinator, { name: '', position, limit, bytesMax });
-    if (reply.kind !== 'success') return replyAnswer(reply);
+    if (reply.kind !== 'success') return replyResponse(reply);
     const { kv, nextPosition } = await pageText(reply.value, time, bytesMax, actor);
-    return kvAnswer(kv, `,"next_position":"${nextPosition}"`);
+    return kvResponse(kv, `,"next_position":"${nextPosition}"`);
   }
 
   /** Without a key, one page of the whole category (P8). scanKV continues from there. */
-  async function query({ coordinator, parameters, hold, actor }: ApiRequest): Promise<Answer> {
-    if (isOtherCategory(parameters)) return valueAnswer({ kv: [] });
+  async function query({ coordinator, parameters, hold, actor }: ApiRequest): Promise<ApiResponse> {
+    if (isOtherCategory(parameters)) return valueResponse({ kv: [] });
     const filter = { name: parameters.text('key'), position: '', limit: listLimitMax, bytesMax };
     if (filter.name === '') hold(bytesMax);
     const reply = await topics.list(coordinator, filter);
-    if (reply.kind !== 'success') return replyAnswer(reply);
+    if (reply.kind !== 'success') return replyResponse(reply);
     const { kv, nextPosition } = await pageText(reply.value, time, bytesMax, actor);
     const isWhole = filter.name !== '' || nextPosition === '';
-    return kvAnswer(kv, isWhole ? '' : `,"next_position":"${nextPosition}"`);
+    return kvResponse(kv, isWhole ? '' : `,"next_position":"${nextPosition}"`);
   }
 
   return [

@@ -5,11 +5,11 @@
 
 import { newGidFor } from '../../access/index.ts';
 import {
-  type Answer,
-  replyAnswer,
-  textAnswer,
-  unreadableAnswer,
-  valueAnswer,
+  type ApiResponse,
+  replyResponse,
+  textResponse,
+  unreadableBodyResponse,
+  valueResponse,
 } from '../../http/response.ts';
 import {
   type ApiRequest,
@@ -35,52 +35,54 @@ export interface TransactionRoutesOptions {
 export function transactionRoutes(options: TransactionRoutesOptions): readonly Route[] {
   const { reader, requests, times, version } = options;
 
-  async function prepare({ coordinator, text }: ApiRequest): Promise<Answer> {
-    return replyAnswer(await requests.prepare(coordinator, reader.readTransaction(text())));
+  async function prepare({ coordinator, text }: ApiRequest): Promise<ApiResponse> {
+    return replyResponse(await requests.prepare(coordinator, reader.readTransaction(text())));
   }
 
-  async function submit({ coordinator, text, ticket }: ApiRequest): Promise<Answer> {
-    return replyAnswer(await requests.submit(coordinator, reader.readTransaction(text()), ticket));
+  async function submit({ coordinator, text, ticket }: ApiRequest): Promise<ApiResponse> {
+    return replyResponse(
+      await requests.submit(coordinator, reader.readTransaction(text()), ticket),
+    );
   }
 
-  async function abort({ coordinator, text, ticket }: ApiRequest): Promise<Answer> {
-    return replyAnswer(await requests.abort(coordinator, reader.readNamed(text()), ticket));
+  async function abort({ coordinator, text, ticket }: ApiRequest): Promise<ApiResponse> {
+    return replyResponse(await requests.abort(coordinator, reader.readNamed(text()), ticket));
   }
 
-  async function registerBranch({ coordinator, text }: ApiRequest): Promise<Answer> {
+  async function registerBranch({ coordinator, text }: ApiRequest): Promise<ApiResponse> {
     try {
       const branch = reader.readRegistration(text());
-      return replyAnswer(await requests.registerBranch(coordinator, branch));
+      return replyResponse(await requests.registerBranch(coordinator, branch));
     } catch (error) {
-      if (error instanceof UnreadableBodyError) return unreadableAnswer(error.message);
+      if (error instanceof UnreadableBodyError) return unreadableBodyResponse(error.message);
       throw error;
     }
   }
 
-  async function prepareWorkflow({ coordinator, text, hold }: ApiRequest): Promise<Answer> {
+  async function prepareWorkflow({ coordinator, text, hold }: ApiRequest): Promise<ApiResponse> {
     const transaction = reader.readTransaction(text());
     const reply = await requests.prepareWorkflow(coordinator, transaction);
-    if (reply.kind !== 'success') return replyAnswer(reply);
+    if (reply.kind !== 'success') return replyResponse(reply);
     hold(heldBytes(reply.value));
-    return textAnswer(await workflowText(reply.value, times));
+    return textResponse(await workflowText(reply.value, times));
   }
 
-  async function forceStop(request: ApiRequest): Promise<Answer> {
+  async function forceStop(request: ApiRequest): Promise<ApiResponse> {
     const { coordinator, text, actor } = request;
     const by = actor.method === 'anonymous' ? `http ${actor.address}` : actor.name;
-    return replyAnswer(await requests.forceStop(coordinator, reader.readNamed(text()), by));
+    return replyResponse(await requests.forceStop(coordinator, reader.readNamed(text()), by));
   }
 
-  async function resetNextCronTime({ coordinator, text }: ApiRequest): Promise<Answer> {
+  async function resetNextCronTime({ coordinator, text }: ApiRequest): Promise<ApiResponse> {
     const { gid } = reader.readNamed(text());
-    return replyAnswer(await requests.resetNextCronTime(coordinator, gid));
+    return replyResponse(await requests.resetNextCronTime(coordinator, gid));
   }
 
   return [
     standaloneRoute('newGid', ({ actor }) =>
-      valueAnswer({ dtm_result: 'SUCCESS', gid: newGidFor(actor) }),
+      valueResponse({ dtm_result: 'SUCCESS', gid: newGidFor(actor) }),
     ),
-    standaloneRoute('version', () => valueAnswer({ version })),
+    standaloneRoute('version', () => valueResponse({ version })),
     route('POST', 'prepare', 'admission', prepare),
     waitingRoute('POST', 'submit', submit),
     route('POST', 'abort', 'progress', abort),

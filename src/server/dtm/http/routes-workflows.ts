@@ -3,7 +3,7 @@
 import { randomUUID } from 'node:crypto';
 import type { Checkpoint, Transaction } from '../../../engine/transaction/index.ts';
 import { caseOfWorkflow } from '../../http/cases.ts';
-import { type Answer, replyAnswer, valueAnswer } from '../../http/response.ts';
+import { type ApiResponse, replyResponse, valueResponse } from '../../http/response.ts';
 import { type ApiRequest, type Route, route, waitingRoute } from '../../http/route.ts';
 import type { Reply } from '../../listener/reply.ts';
 import { parseJson } from '../json-body.ts';
@@ -24,31 +24,31 @@ export function workflowRoutes(
   const viewFor = (run: string | undefined, known: number) => (workflow: Transaction) =>
     runView(workflow, run, known, hasSkippedTime());
 
-  async function start(request: ApiRequest): Promise<Answer> {
+  async function start(request: ApiRequest): Promise<ApiResponse> {
     const transaction = reader.readTransaction(request.text());
     const body = bodyOf(request);
-    const given =
+    const raw =
       body.has('run') || body.has('events')
         ? checkpointOf(body, reader, transaction.gid)
         : undefined;
     // After a skip, a function that has read its worker's clock would set dates in the past. None
     // of its steps has run, so it can start again, with the node's time.
-    const isOutdated = hasSkippedTime() && given?.events.some(({ type }) => type === 'started');
-    const first = given === undefined || isOutdated === true ? handOver() : given;
+    const isOutdated = hasSkippedTime() && raw?.events.some(({ type }) => type === 'started');
+    const first = raw === undefined || isOutdated === true ? handOver() : raw;
     const reply = await requests.start(request.coordinator, transaction, first);
     // The run has the input, and knows the callback's row.
-    return answerOf(request, reply, viewFor(given?.run, 1));
+    return responseOf(request, reply, viewFor(raw?.run, 1));
   }
 
-  async function checkpoint(request: ApiRequest): Promise<Answer> {
+  async function checkpoint(request: ApiRequest): Promise<ApiResponse> {
     const body = bodyOf(request);
     const gid = checkGid(body.text('gid'));
-    const given = checkpointOf(body, reader, gid);
-    const reply = await requests.checkpoint(request.coordinator, gid, given);
-    return answerOf(request, reply, viewFor(given.run, given.known));
+    const raw = checkpointOf(body, reader, gid);
+    const reply = await requests.checkpoint(request.coordinator, gid, raw);
+    return responseOf(request, reply, viewFor(raw.run, raw.known));
   }
 
-  async function signal(request: ApiRequest): Promise<Answer> {
+  async function signal(request: ApiRequest): Promise<ApiResponse> {
     const body = bodyOf(request);
     const { name, data } = signalOf(body.text('name'), body.text('data'), limits);
     const run = body.has('run') ? checkRun(body.text('run'), 'run') : undefined;
@@ -56,24 +56,24 @@ export function workflowRoutes(
     const gid = checkGid(body.text('gid'));
     const id = body.has('id') ? body.text('id', 1_024) : undefined;
     const knowsGenerations = body.isTrue('knows_generations') || undefined;
-    const given = { name, data, workflow, run, id, knowsGenerations };
-    const reply = await requests.signal(request.coordinator, gid, given);
-    return answerOf(request, reply, viewFor(run, 0));
+    const raw = { name, data, workflow, run, id, knowsGenerations };
+    const reply = await requests.signal(request.coordinator, gid, raw);
+    return responseOf(request, reply, viewFor(run, 0));
   }
 
-  async function query(request: ApiRequest): Promise<Answer> {
+  async function query(request: ApiRequest): Promise<ApiResponse> {
     const { coordinator, parameters, ticket, hold } = request;
     const gid = checkGid(parameters.text('gid'));
     if (parameters.text('history') === 'true')
-      return answerOf(request, await requests.read(coordinator, gid, ticket), historyView);
+      return responseOf(request, await requests.read(coordinator, gid, ticket), historyView);
     if (parameters.text('wait') !== 'true')
-      return answerOf(request, await requests.read(coordinator, gid, ticket), progressView);
+      return responseOf(request, await requests.read(coordinator, gid, ticket), progressView);
     let held = 0;
     const reply = await requests.poll(coordinator, gid, ticket, (workflow) => {
       held = heldBytes(workflow);
       hold(held);
     });
-    return answerOf({ hold: (bytes) => hold(Math.max(0, bytes - held)) }, reply, progressView);
+    return responseOf({ hold: (bytes) => hold(Math.max(0, bytes - held)) }, reply, progressView);
   }
 
   return [
@@ -90,14 +90,14 @@ function handOver(): Checkpoint {
   return { run: randomUUID(), seq: 1, known: 0, events };
 }
 
-function answerOf(
+function responseOf(
   { hold }: Pick<ApiRequest, 'hold'>,
   reply: Reply<Transaction>,
   view: (workflow: Transaction) => unknown,
-): Answer {
-  const success = (workflow: Transaction): Answer => {
+): ApiResponse {
+  const success = (workflow: Transaction): ApiResponse => {
     hold(heldBytes(workflow));
-    return valueAnswer(view(workflow));
+    return valueResponse(view(workflow));
   };
-  return replyAnswer(reply, success, caseOfWorkflow);
+  return replyResponse(reply, success, caseOfWorkflow);
 }

@@ -12,7 +12,7 @@ import { transactionRoutes } from './routes-transactions.ts';
 import { TransactionBodyReader } from './transaction-body.ts';
 import { timeFormatOf } from './transaction-view.ts';
 
-export interface DtmRoutesParts {
+export interface DtmRoutesDeps {
   readonly settings: LiveSettings;
   readonly egress: Egress;
   readonly authorizer: QueryRoutesOptions['authorizer'];
@@ -29,17 +29,17 @@ export interface DtmRoutes {
 
 export function dtmRoutes(
   config: Config,
-  parts: DtmRoutesParts,
+  deps: DtmRoutesDeps,
   clock: Pick<Clock, 'wallMs'>,
 ): DtmRoutes {
   const { api } = config;
-  const { authorizer, version, hasSkippedTime } = parts;
-  const requestsOptions = parts.settings.track(requestsOptionsOf);
-  const requests = new TransactionRequests(requestsOptions, parts.egress);
-  const topics = new TopicRequests(requestsOptions, parts.egress);
+  const { authorizer, version, hasSkippedTime } = deps;
+  const requestsOptions = deps.settings.track(requestsOptionsOf);
+  const requests = new TransactionRequests(requestsOptions, deps.egress);
+  const topics = new TopicRequests(requestsOptions, deps.egress);
   const time = timeFormatOf(api.timeZoneOffset);
   const times = { format: time, nowMs: () => clock.wallMs() };
-  const answers = { listLimitMax: api.listLimitMax, answerBytesMax: answerBytesMax(config) };
+  const responseLimits = { listLimitMax: api.listLimitMax, answerBytesMax: answerBytesMax(config) };
   const timeoutToFailMs = (): number => requestsOptions.defaults.timeoutToFailMs;
   const routes = [
     ...transactionRoutes({
@@ -49,8 +49,8 @@ export function dtmRoutes(
       version,
       hasSkippedTime,
     }),
-    ...queryRoutes({ ...answers, times, timeoutToFailMs, requests, authorizer }),
-    ...topicRoutes({ ...answers, time, topics }),
+    ...queryRoutes({ ...responseLimits, times, timeoutToFailMs, requests, authorizer }),
+    ...topicRoutes({ ...responseLimits, time, topics }),
   ];
   return { routes, requests, topics };
 }

@@ -5,9 +5,9 @@ import { InvalidRequestError } from '../../listener/errors.ts';
 import { wellFormed } from '../../listener/text.ts';
 import {
   cleanGid,
-  type GivenOptions,
   type InputLimits,
   type NamedTransaction,
+  type RawOptions,
   type RegistrationInput,
   registrationInput,
   TransactionInputs,
@@ -15,8 +15,8 @@ import {
 import {
   BodyReader,
   type Fields,
-  givenSteps,
   type JsonObject,
+  rawSteps,
   readBoolean,
   readList,
   readText,
@@ -96,7 +96,7 @@ export class TransactionBodyReader {
     return this.#inputs.transaction({
       gid: this.#gid(readText(fields, 'gid')),
       type: readText(fields, 'trans_type'),
-      steps: givenSteps(readList(fields, 'steps')),
+      steps: rawSteps(readList(fields, 'steps')),
       payloads: readList(fields, 'payloads').map(readPayload),
       queryPrepared: readText(fields, 'query_prepared'),
       protocol: readText(fields, 'protocol'),
@@ -157,7 +157,7 @@ function readExtensions(fields: TransactionFields): JsonObject | undefined {
   return (name ?? labels ?? outcome) === undefined ? undefined : { name, labels, outcome };
 }
 
-function readOptions(fields: TransactionFields): GivenOptions {
+function readOptions(fields: TransactionFields): RawOptions {
   return {
     waitResult: readBoolean(fields, 'wait_result') === true,
     concurrent: readBoolean(fields, 'concurrent') === true,

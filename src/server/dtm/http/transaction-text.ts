@@ -61,15 +61,15 @@ async function addBranches(
   };
   const rows = branchRows(transaction);
   for (const [at, row] of rows.entries()) {
-    const room = lengthMax - to.length;
-    const dataRoom = room - ROW_LENGTH * (rows.length - at);
+    const lengthLeft = lengthMax - to.length;
+    const dataLengthLeft = lengthLeft - ROW_LENGTH * (rows.length - at);
     const view = branchView(transaction, row, times.format, dataOf);
     const text = await viewText(
       times.isMasked === true ? maskedView(view) : view,
-      dataRoom,
+      dataLengthLeft,
       timeSlice,
     );
-    if (text.length > room) return rows.length - at;
+    if (text.length > lengthLeft) return rows.length - at;
     if (at > 0) to.add(',');
     to.addAll(text);
     await timeSlice.yieldIfOver();
@@ -90,8 +90,8 @@ export async function queryText(
   const shown = await viewText(transactionView(transaction, times), lengthMax / 3, timeSlice);
   const text = new PartedText();
   text.add('{"branches":[');
-  const room = lengthMax - shown.length;
-  const omittedCount = await addBranches(text, transaction, times, room, timeSlice);
+  const lengthLeft = lengthMax - shown.length;
+  const omittedCount = await addBranches(text, transaction, times, lengthLeft, timeSlice);
   text.add('],"transaction":');
   text.addAll(shown);
   text.add(omittedCount === 0 ? '}' : `,"omitted_branch_count":${omittedCount}}`);

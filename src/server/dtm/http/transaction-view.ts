@@ -26,7 +26,7 @@ const INT32_MAX = 2_147_483_647;
 function putText(view: View, key: string, text: string): void {
   if (text !== '') view[key] = text;
 }
-function putSaid(view: View, key: string, text: string | undefined): void {
+function putOptional(view: View, key: string, text: string | undefined): void {
   if (text !== undefined) view[key] = text;
 }
 function putNumber(view: View, key: string, number: number): void {
@@ -68,9 +68,9 @@ function stepsView({ definition }: Transaction): readonly View[] {
     if (definition.type === 'saga' || step.compensate !== '') view['compensate'] = step.compensate;
     // As text, because dtm's clients read a step as a map of strings.
     const { name, inputs, compensateInputs } = definition.options.extensions?.steps?.[at] ?? {};
-    putSaid(view, 'name', name);
-    putSaid(view, 'inputs', inputs && JSON.stringify(inputs));
-    putSaid(view, 'compensate_inputs', compensateInputs && JSON.stringify(compensateInputs));
+    putOptional(view, 'name', name);
+    putOptional(view, 'inputs', inputs && JSON.stringify(inputs));
+    putOptional(view, 'compensate_inputs', compensateInputs && JSON.stringify(compensateInputs));
     return view;
   });
 }
@@ -125,12 +125,12 @@ export function transactionView(transaction: Transaction, times: ViewTimes): Vie
   putTime(view, 'next_cron_time', state.dueMs ?? lastDueMs(state), time);
   Object.assign(view, options);
   const { name, labels } = definition.options.extensions ?? {};
-  putSaid(view, 'name', name);
+  putOptional(view, 'name', name);
   if (labels !== undefined) view['labels'] = labels;
   const isFinal = state.status === 'succeed' || state.status === 'failed';
   const { waitingFor, notUndone } = describeTransaction(transaction, times.nowMs());
   if (!isFinal) view['waiting_for'] = waitingFor;
-  putSaid(view, 'last_error', lastError(transaction)?.text);
+  putOptional(view, 'last_error', lastError(transaction)?.text);
   if (notUndone.length > 0) view['not_undone'] = LongValue.list(notUndone);
   return times.isMasked === true ? maskedView(view, stepsView(transaction)) : view;
 }
@@ -183,10 +183,10 @@ export function branchView(
   if (error !== undefined || progress.attemptCount > 1) {
     view['attempt_count'] = progress.attemptCount;
   }
-  putSaid(view, 'last_error', error);
+  putOptional(view, 'last_error', error);
   const isOpen = progress.status === 'prepared' && error !== undefined;
   putTime(view, 'next_attempt_time', isOpen ? progress.retryAtMs : undefined, time);
-  putSaid(view, 'name', stepOptionsOf(transaction.definition, row)?.name);
+  putOptional(view, 'name', stepOptionsOf(transaction.definition, row)?.name);
   const refusal = progress.status === 'failed' ? lastAttempt(progress) : undefined;
   putNumber(view, 'response_status', refusal?.status ?? 0);
   putText(view, 'response_body', refusal?.detail ?? '');

@@ -6,10 +6,9 @@ import {
   callbackOf,
   calledInsteadOf,
   committedSteps,
-  compensationsAlone,
   isCompensating,
   isCompensation,
-  isProgramsTurn,
+  isWorkersTurn,
   lateSignals,
   leaseHolder,
   leaseMsOf,
@@ -18,6 +17,7 @@ import {
   openTimers,
   providerRequestOf,
   refusalsOf,
+  standaloneCompensations,
   workerKeyOf,
 } from '../../../engine/patterns/index.ts';
 import {
@@ -172,14 +172,14 @@ function keyView(transaction: Transaction, row: number): View | undefined {
 }
 
 /**
- * Only the holder of the lease gets the journal, from the row `known` on. `tellsTime`: its own clock
+ * Only the holder of the lease gets the journal, from the row `known` on. `includesTime`: its own clock
  * is behind, because a test has skipped time.
  */
 export function runView(
   transaction: Transaction,
   run: string | undefined,
   known: number,
-  tellsTime = false,
+  includesTime = false,
 ): View {
   const { definition, state } = transaction;
   const view = statusView(transaction, known === 0);
@@ -212,15 +212,15 @@ export function runView(
     op === 'action' && state.branches[row]?.status === 'prepared' ? [openView(row)] : [],
   );
   const late = lateSignals(transaction);
-  const isUndoing = isCompensating(state) && isProgramsTurn(transaction);
+  const isUndoing = isCompensating(state) && isWorkersTurn(transaction);
   const [undone] = isUndoing
     ? [nextCompensation(transaction)]
-    : compensationsAlone(transaction, 'rollback');
+    : standaloneCompensations(transaction, 'rollback');
   view['run'] = {
     lease_ms: leaseMsOf(definition),
     input: known === 0 ? inputOf(transaction) : undefined,
     start_ms: known <= 1 ? startMsOf(transaction) : undefined,
-    now_ms: tellsTime ? state.updateTimeMs : undefined,
+    now_ms: includesTime ? state.updateTimeMs : undefined,
     cleanups: cleanupsOf(transaction, known),
     rows: definition.branches.length,
     journal: journalView(transaction, known),

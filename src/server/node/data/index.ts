@@ -12,7 +12,7 @@ import {
   BackupError,
   bootstrapCluster,
   type Census,
-  type DataPorts,
+  type DataDeps,
   openBackup,
   openSurvivor,
   requireEmpty,
@@ -64,7 +64,7 @@ export async function runDataCommand(
 class DataWork {
   readonly #config: Config;
   readonly #output: DataOutput;
-  readonly #ports: DataPorts;
+  readonly #deps: DataDeps;
   readonly #claims: DataDirectoryClaim[] = [];
   #source: Source | undefined;
   #describe = (): string => 'opening the data';
@@ -73,7 +73,7 @@ class DataWork {
     const { store } = replicaConfig(config);
     this.#config = config;
     this.#output = output;
-    this.#ports = { files: new NodeFiles(), opener: new LevelKvOpener(store), store };
+    this.#deps = { files: new NodeFiles(), opener: new LevelKvOpener(store), store };
   }
 
   get progress(): string {
@@ -89,7 +89,7 @@ class DataWork {
         return this.#verify(command);
       case 'restore':
       case 'recover':
-        return this.#found(command);
+        return this.#bootstrap(command);
       case 'reset':
         return this.#reset(command);
       case 'migrate':
@@ -108,15 +108,15 @@ class DataWork {
     if (isDamaged(source, census)) {
       throw new BackupError('DATA_REFUSED', `${command.path} is damaged`);
     }
-    this.#say([`${command.path} is whole.`]);
+    this.#print([`${command.path} is whole.`]);
   }
 
-  async #found(command: DataCommand): Promise<void> {
+  async #bootstrap(command: DataCommand): Promise<void> {
     const target = await this.#emptyTarget();
     const source = await this.#open(command);
     requireRealTime(source.clusterId, command.path);
     const census = await this.#count(source);
-    this.#say(lossLines(source, census));
+    this.#print(lossLines(source, census));
     if (isDamaged(source, census) && !command.acceptsDamage) {
       throw new BackupError(
         'DATA_REFUSED',
@@ -131,8 +131,8 @@ class DataWork {
         ? `written ${count} of ${census.keyCount} records`
         : 'checking what was written',
     );
-    await bootstrapCluster(this.#ports, watched, target);
-    this.#say(['', createdLine(target), QUARANTINE_LINE]);
+    await bootstrapCluster(this.#deps, watched, target);
+    this.#print(['', createdLine(target), QUARANTINE_LINE]);
   }
 
   async #migrate(command: DataCommand): Promise<void> {
@@ -149,27 +149,27 @@ class DataWork {
     const target = await this.#emptyTarget();
     for (const source of sources) await this.#claim(source);
     const { migrate } = await import('./migrate.ts');
-    const ports = {
-      ...this.#ports,
-      say: (lines: readonly string[]) => this.#say(lines),
+    const deps = {
+      ...this.#deps,
+      say: (lines: readonly string[]) => this.#print(lines),
       describe: (text: string) => {
         this.#describe = () => text;
       },
       prepareTarget: () => this.#prepare(target),
     };
-    await migrate(ports, command, target);
+    await migrate(deps, command, target);
   }
 
   async #emptyTarget(): Promise<Target> {
     const { node, log } = this.#config;
     const identity = newIdentity(this.#config);
-    await requireEmpty(this.#ports, node.dataDir);
+    await requireEmpty(this.#deps, node.dataDir);
     return { directory: node.dataDir, identity, segmentBytes: log.segmentBytes };
   }
 
   async #prepare({ directory }: Target): Promise<void> {
-    await this.#ports.files.makeDirectory(directory);
-    await this.#ports.files.syncDirectory(dirname(resolve(directory)));
+    await this.#deps.files.makeDirectory(directory);
+    await this.#deps.files.syncDirectory(dirname(resolve(directory)));
     await this.#claim(directory);
   }
 
@@ -180,26 +180,26 @@ class DataWork {
     if (!command.isAgreed)
       throw notAgreed(`To delete the log and the state in ${path}, add --accept-data-loss`);
     this.#describe = () => 'deleting';
-    const count = await resetDirectory(this.#ports, path);
-    this.#say([`Deleted ${count} files and folders. ${path} holds no node now.`]);
+    const count = await resetDirectory(this.#deps, path);
+    this.#print([`Deleted ${count} files and folders. ${path} holds no node now.`]);
   }
 
   async #open(command: DataCommand): Promise<Source | Survivor> {
     const { path, identityFile } = command;
     const keys = identityFile === undefined ? [] : await readSecretKeys(identityFile);
-    const ofNode = await isDirectory(command);
-    if (ofNode) await this.#claim(path);
-    const source = await (ofNode
-      ? openSurvivor(this.#ports, path, command.action !== 'info')
-      : openBackup(this.#ports.files, path, keys));
+    const isDataDirectory = await isDirectory(command);
+    if (isDataDirectory) await this.#claim(path);
+    const source = await (isDataDirectory
+      ? openSurvivor(this.#deps, path, command.action !== 'info')
+      : openBackup(this.#deps.files, path, keys));
     this.#source = source;
-    this.#say([...positionLines(source, Date.now()), ...problemsOf(source)]);
+    this.#print([...positionLines(source, Date.now()), ...problemsOf(source)]);
     return source;
   }
 
   async #count(source: Source) {
     const census = await takeCensus(this.#watched(source, (count) => `checked ${count} records`));
-    this.#say([...censusLines(census), ...census.problems]);
+    this.#print([...censusLines(census), ...census.problems]);
     return census;
   }
 
@@ -221,7 +221,7 @@ class DataWork {
     this.#claims.push(await DataDirectoryClaim.take(directory, true));
   }
 
-  #say(lines: readonly string[]): void {
+  #print(lines: readonly string[]): void {
     for (const line of lines) this.#output.say(line);
   }
 }

@@ -3,8 +3,8 @@
 
 import {
   BackupError,
-  type DataPorts,
-  type Imported,
+  type DataDeps,
+  type ImportRecord,
   importCluster,
   type Target,
 } from '../../../engine/backup/index.ts';
@@ -13,7 +13,7 @@ import { isFinal } from '../../../engine/transaction/index.ts';
 import type { DataCommand } from '../command-line.ts';
 import { createdLine, positionLines, possibleLossLines, QUARANTINE_LINE } from './texts.ts';
 
-export interface MigrationPorts extends DataPorts {
+export interface MigrationDeps extends DataDeps {
   readonly say: (lines: readonly string[]) => void;
   /** Sets what the next progress report says. */
   readonly describe: (text: string) => void;
@@ -24,41 +24,41 @@ export interface MigrationPorts extends DataPorts {
 const MINUTE_MS = 60_000;
 
 export async function migrate(
-  ports: MigrationPorts,
+  deps: MigrationDeps,
   command: DataCommand,
   target: Target,
 ): Promise<void> {
-  ports.describe('reading the old data');
-  const source = await openLegacyCluster(ports, [command.path, ...(command.morePaths ?? [])]);
+  deps.describe('reading the old data');
+  const source = await openLegacyCluster(deps, [command.path, ...(command.morePaths ?? [])]);
   try {
     const { meta, storedIndex, problems } = source;
     if (meta.index === 0) {
       throw new BackupError('DATA_REFUSED', `${source.directory} has no log entry to migrate`);
     }
-    ports.say([
+    deps.say([
       `source        ${source.directory}`,
       ...positionLines(source, Date.now()),
       `replayed      ${meta.index - storedIndex} log entries`,
     ]);
-    const count = await countRecords(ports, source);
-    ports.say([
+    const count = await countRecords(deps, source);
+    deps.say([
       `transactions  ${count.transactionCount}, of which ${count.unfinishedCount} unfinished`,
       `topics        ${count.topicCount}`,
       ...problems,
     ]);
     const isComplete = source.missingCount === 0 && problems.length === 0;
     if (!isComplete) {
-      ports.say(possibleLossLines(source, count));
+      deps.say(possibleLossLines(source, count));
       requireAgreement(source, command);
     }
-    await ports.prepareTarget();
+    await deps.prepareTarget();
     const total = count.transactionCount + count.topicCount;
     const records = watched(source.records(), (done) =>
-      ports.describe(done < total ? `converted ${done} of ${total} records` : 'writing the state'),
+      deps.describe(done < total ? `converted ${done} of ${total} records` : 'writing the state'),
     );
     const quarantine = isComplete ? undefined : source;
-    await importCluster(ports, { position: meta, records, quarantine }, target);
-    ports.say([
+    await importCluster(deps, { position: meta, records, quarantine }, target);
+    deps.say([
       '',
       createdLine(target),
       isComplete
@@ -70,9 +70,9 @@ export async function migrate(
   }
 }
 
-async function countRecords(ports: MigrationPorts, source: LegacyCluster) {
+async function countRecords(deps: MigrationDeps, source: LegacyCluster) {
   const count = { transactionCount: 0, unfinishedCount: 0, lastMinuteCount: 0, topicCount: 0 };
-  const report = (done: number): void => ports.describe(`checked ${done} records`);
+  const report = (done: number): void => deps.describe(`checked ${done} records`);
   for await (const record of watched(source.records(), report)) {
     if ('topic' in record) {
       count.topicCount += 1;
@@ -87,9 +87,9 @@ async function countRecords(ports: MigrationPorts, source: LegacyCluster) {
 }
 
 async function* watched(
-  records: AsyncIterable<Imported>,
+  records: AsyncIterable<ImportRecord>,
   report: (done: number) => void,
-): AsyncGenerator<Imported, void> {
+): AsyncGenerator<ImportRecord, void> {
   let done = 0;
   for await (const record of records) {
     yield record;

@@ -1,6 +1,6 @@
 // A replica that is the only voter of its cluster.
 
-import type { ReplicaPorts } from '../../../engine/replica/index.ts';
+import type { ReplicaDeps } from '../../../engine/replica/index.ts';
 import { CLUSTER_VERSION_MAX } from '../../../raft/index.ts';
 
 export function soleIdentity(clusterId: string) {
@@ -15,7 +15,7 @@ export function soleIdentity(clusterId: string) {
 
 const ignore = (): undefined => undefined;
 
-export const NO_PEERS: ReturnType<ReplicaPorts['connect']> = {
+export const NO_PEERS: ReturnType<ReplicaDeps['connect']> = {
   transport: {
     start: ignore,
     send: ignore,

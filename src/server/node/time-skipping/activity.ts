@@ -57,7 +57,7 @@ export class Activity implements TransactionObserver {
     if (appliedIndex < lastIndex) return 'the log is being written';
     const drivenCount =
       stats.runningCount + stats.loadingCount + stats.readyCount + stats.resumingCount;
-    const isDue = (scheduler.nextLookMs ?? nowMs) <= nowMs;
+    const isDue = (scheduler.nextWakeMs ?? nowMs) <= nowMs;
     return drivenCount > 0 || isDue ? 'transactions are due' : undefined;
   }
 }

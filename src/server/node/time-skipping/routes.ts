@@ -3,7 +3,7 @@
 import type { z } from 'zod';
 import { DEV_ENDPOINTS } from '../../../contract/index.ts';
 import type { Call } from '../../admin/call.ts';
-import { type V1Parts, v1Route } from '../../admin/index.ts';
+import { type V1Deps, v1Route } from '../../admin/index.ts';
 import type { Route } from '../../http/route.ts';
 import type { TimeSkipper } from './skipper.ts';
 
@@ -17,16 +17,16 @@ function timeOf({ replica }: Call): Time {
   return { nowMs: replica.raft.logTimeNowMs() };
 }
 
-export function timeRoutes(parts: V1Parts, skipper: TimeSkipper): readonly Route[] {
+export function timeRoutes(deps: V1Deps, skipper: TimeSkipper): readonly Route[] {
   async function skip(input: SkipInput, call: Call): Promise<Time> {
     // A node that stops waits for its requests.
-    const isGone = (): boolean => call.request.isGone() || parts.health.draining;
+    const isGone = (): boolean => call.request.isGone() || deps.health.draining;
     await skipper.skip(call.replica, { ...input, isGone });
     return timeOf(call);
   }
 
   return [
-    v1Route(parts, READ, DEV_ENDPOINTS[READ], (_input, call) => timeOf(call)),
-    v1Route(parts, SKIP, DEV_ENDPOINTS[SKIP], skip),
+    v1Route(deps, READ, DEV_ENDPOINTS[READ], (_input, call) => timeOf(call)),
+    v1Route(deps, SKIP, DEV_ENDPOINTS[SKIP], skip),
   ];
 }

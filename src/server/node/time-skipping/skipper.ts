@@ -67,7 +67,7 @@ export class TimeSkipper {
       if (unsettled !== undefined) continue;
       if (activity.changeCount !== changeCount) leapMsMax = FIRST_LEAP_MS_MAX;
       ({ changeCount } = activity);
-      const dueInMs = Math.ceil((scheduler.nextLookMs ?? 0) - raft.logTimeNowMs());
+      const dueInMs = Math.ceil((scheduler.nextWakeMs ?? 0) - raft.logTimeNowMs());
       const leapMs = Math.max(0, Math.min(skip.skipMs - skippedMs, dueInMs, leapMsMax));
       clock.leap(leapMs);
       skippedMs += leapMs;

@@ -25,7 +25,7 @@ import type { Done } from '../report-once.ts';
 import type { Credential } from './credential.ts';
 import type { CredentialStore } from './store.ts';
 
-type Answered = Exclude<CallOutcome, { readonly kind: 'notSent' }>;
+type SentOutcome = Exclude<CallOutcome, { readonly kind: 'notSent' }>;
 
 export class CredentialCaller implements ParticipantCaller {
   readonly #inner: ParticipantCaller;
@@ -100,9 +100,9 @@ export class CredentialCaller implements ParticipantCaller {
     };
     const grant: Grant = { headers: {}, identity: undefined, covers: () => true, rejected };
     const note = `the credentials of the target were withheld, because ${why}`;
-    this.#inner.call(granted(call, grant), mayWrite, (outcome) => {
+    this.#inner.call(withGrant(call, grant), mayWrite, (outcome) => {
       if (outcome.kind === 'notSent') done(outcome);
-      else done(noted(isRejected ? undecided(outcome) : outcome, truncateText(note, 500)));
+      else done(withNote(isRejected ? asUnknown(outcome) : outcome, truncateText(note, 500)));
     });
   }
 
@@ -139,9 +139,9 @@ export class CredentialCaller implements ParticipantCaller {
       },
     };
     const spellings = access ? this.#spellingsWith(credential, access) : credential.spellings;
-    this.#inner.call(granted(call, grant), mayWrite, (outcome) => {
+    this.#inner.call(withGrant(call, grant), mayWrite, (outcome) => {
       if (outcome.kind === 'notSent') done(outcome);
-      else done(withoutSecrets(isRejected ? undecided(outcome) : outcome, spellings));
+      else done(withoutSecrets(isRejected ? asUnknown(outcome) : outcome, spellings));
     });
   }
 
@@ -156,24 +156,24 @@ export class CredentialCaller implements ParticipantCaller {
 
 const NO_ACCESS_TOKEN = 'no access token, so nothing was sent';
 
-function granted(call: BranchCall, grant: Grant): GrantedCall {
+function withGrant(call: BranchCall, grant: Grant): GrantedCall {
   return { grant, ...call };
 }
 
-function undecided(outcome: Answered): Answered {
+function asUnknown(outcome: SentOutcome): SentOutcome {
   if (outcome.kind === 'unknown') return outcome;
   const reason = 'answered 401; the credentials were not accepted';
   return unknownOutcome(reason, outcome.detail, outcome.durationMs);
 }
 
-function noted(outcome: Answered, note: string): Answered {
+function withNote(outcome: SentOutcome, note: string): SentOutcome {
   const { kind, reason, detail } = outcome;
   if (kind !== 'unknown' || reason === undefined) return outcome;
   const longer = `${reason} (${note})`;
   return { ...outcome, reason: longer, detail: longer + detail.slice(reason.length) };
 }
 
-function withoutSecrets(outcome: Answered, spellings: readonly string[]): Answered {
+function withoutSecrets(outcome: SentOutcome, spellings: readonly string[]): SentOutcome {
   const clean = { ...outcome };
   for (const field of ['detail', 'reason', 'retryAfter'] as const) {
     const text = outcome[field];

@@ -3,7 +3,7 @@
 import { hash, type X509Certificate } from 'node:crypto';
 import { resolve } from 'node:path';
 import type { Clock, Logger } from '../../../base/ports.ts';
-import { AccessTokens, type TokenPorts } from '../../../client/credentials/shared/access-tokens.ts';
+import { AccessTokens, type TokenDeps } from '../../../client/credentials/shared/access-tokens.ts';
 import { spellingsOf } from '../../../client/credentials/shared/redaction.ts';
 import {
   prefixed,
@@ -36,7 +36,7 @@ export interface Credential extends Scope {
 
 type Source = Readonly<Partial<Record<'file' | 'env', string>>>;
 
-export interface Sources extends TokenPorts {
+export interface Sources extends TokenDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly files: SecretFiles;
@@ -81,24 +81,24 @@ export function readCredential(
     digest,
     headers,
     spellings: spellingsOf(secrets),
-    accessTokens: oauth2 && new AccessTokens(oauth2, clientSecret ?? '', ownOf(tls), sources),
+    accessTokens: oauth2 && new AccessTokens(oauth2, clientSecret ?? '', withoutCas(tls), sources),
     identity: tls && { id: hash('sha256', JSON.stringify(tls)), tls },
     certificates,
   };
 }
 
 /** Leaves out the CAs, which apply to the target and not to its token endpoint. */
-function ownOf(tls: ClientIdentity['tls'] | undefined): ClientIdentity['tls'] | undefined {
+function withoutCas(tls: ClientIdentity['tls'] | undefined): ClientIdentity['tls'] | undefined {
   return tls && { cert: tls.cert ?? '', key: tls.key ?? '' };
 }
 
 function readSecret(name: string, { file, env = '' }: Source, sources: Sources): string {
-  const place = file === undefined ? shownVariable(env) : resolve(sources.directory, file);
+  const location = file === undefined ? shownVariable(env) : resolve(sources.directory, file);
   const raw =
-    file === undefined ? sources.environment[env] : sources.files.text([name, place], true);
+    file === undefined ? sources.environment[env] : sources.files.text([name, location], true);
   const secret = raw?.trim() ?? '';
   const problem = raw === undefined ? 'is not set' : secretProblem(secret);
-  if (problem !== undefined) throw unusable([name, place], problem);
+  if (problem !== undefined) throw unusable([name, location], problem);
   return secret;
 }
 

@@ -6,8 +6,8 @@ import { parseDocument } from 'yaml';
 import {
   checkedEntry,
   type Dialect,
-  demand,
   ENTRIES_MAX,
+  ensure,
   fieldsOf,
   GRPC_TARGET,
   InvalidEntryError,
@@ -27,7 +27,7 @@ export interface Entry extends TargetCredentials {
   readonly tokens: readonly string[];
 }
 
-const OF_NODES: Dialect = {
+const NODE_DIALECT: Dialect = {
   moreFields: ['tokens'],
   targetOf(text) {
     const name = targetNameOf(text);
@@ -39,16 +39,16 @@ const OF_NODES: Dialect = {
 };
 
 /** @throws InvalidEntryError */
-function entryOf(given: unknown, place: string): Entry {
-  const entry = checkedEntry(given, place, OF_NODES);
-  demand(!entry.target.startsWith('dapr'), `${place}.target`, 'must not be an app behind Dapr');
+function entryOf(given: unknown, path: string): Entry {
+  const entry = checkedEntry(given, path, NODE_DIALECT);
+  ensure(!entry.target.startsWith('dapr'), `${path}.target`, 'must not be an app behind Dapr');
   const tokens = 'tokens' in entry ? entry.tokens : undefined;
-  demand(
+  ensure(
     Array.isArray(tokens) &&
       tokens.length > 0 &&
       tokens.length <= TOKENS_MAX &&
       tokens.every(isText),
-    `${place}.tokens`,
+    `${path}.tokens`,
     `must list the names of up to ${TOKENS_MAX} tokens, or be ["${EVERYBODY}"] for everybody`,
   );
   return { ...entry, tokens };

@@ -7,7 +7,7 @@
 import type { X509Certificate } from 'node:crypto';
 import { dirname, resolve } from 'node:path';
 import type { Logger } from '../../../base/ports.ts';
-import type { TokenPorts } from '../../../client/credentials/shared/access-tokens.ts';
+import type { TokenDeps } from '../../../client/credentials/shared/access-tokens.ts';
 import { ConfigError } from '../../config/index.ts';
 import {
   type NamedFile,
@@ -20,7 +20,7 @@ import {
 import { type Credential, readCredential, type Sources } from './credential.ts';
 import { parseEntries } from './entries.ts';
 
-export interface StoreParts extends Omit<TokenPorts, 'signal'> {
+export interface CredentialStoreDeps extends Omit<TokenDeps, 'signal'> {
   readonly clock: Sources['clock'];
   readonly logger: Logger;
   readonly path: string;
@@ -40,15 +40,15 @@ export class CredentialStore implements Reloadable {
   #byTarget = new Map<string, Credential[]>();
 
   /** @throws ConfigError */
-  constructor(parts: StoreParts) {
-    this.#file = ['participants.credentialsFile', resolve(parts.path)];
+  constructor(deps: CredentialStoreDeps) {
+    this.#file = ['participants.credentialsFile', resolve(deps.path)];
     this.#sources = {
-      ...parts,
-      files: new SecretFiles(parts.isStrict),
+      ...deps,
+      files: new SecretFiles(deps.isStrict),
       directory: dirname(this.#file[1]),
       signal: this.#stopping.signal,
     };
-    this.loadedAtMs = parts.clock.wallMs();
+    this.loadedAtMs = deps.clock.wallMs();
     const problems = this.#read('now');
     if (problems.length > 0) throw new ConfigError(problems);
   }

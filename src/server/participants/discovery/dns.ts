@@ -6,7 +6,7 @@
 import dns from 'node:dns';
 import type { LookupFunction } from 'node:net';
 import type { Directory } from './directory.ts';
-import { instanceOf, type NamePorts } from './places.ts';
+import { instanceOf, type ResolverDeps } from './places.ts';
 
 /** A target's name includes the default port, so that port counts as absent. */
 const SRV_TARGET = /^(?:http:\/\/(_[\w.-]+)(?::80)?|(?:https:\/\/)?(_[\w.-]+)(?::443)?)$/;
@@ -27,9 +27,9 @@ export function serviceNames(
   servers: readonly string[],
   system: LookupFunction,
   refreshMs: number,
-): Required<Omit<NamePorts, 'proxyFor'>> {
+): Required<Omit<ResolverDeps, 'proxyFor'>> {
   let shared: { readonly resolver: dns.promises.Resolver; readonly untilMs: number } | undefined;
-  const ask = async <T>(name: string, put: (to: dns.promises.Resolver) => Promise<T[]>) => {
+  const query = async <T>(name: string, send: (to: dns.promises.Resolver) => Promise<T[]>) => {
     const nowMs = performance.now();
     if (shared === undefined || nowMs >= shared.untilMs) {
       const resolver = new dns.promises.Resolver(TRIES);
@@ -37,12 +37,12 @@ export function serviceNames(
       shared = { resolver, untilMs: nowMs + RESOLVER_MS };
     }
     try {
-      return await put(shared.resolver);
+      return await send(shared.resolver);
     } catch (cause) {
       const { code } = cause as NodeJS.ErrnoException;
       if (code === dns.NOTFOUND || code === dns.NODATA || code === dns.BADNAME) return [];
       // The resolver's error, such as ECONNREFUSED, would be mistaken for one from the service.
-      throw unanswered(name);
+      throw dnsTimeoutError(name);
     }
   };
   const srv: Directory = {
@@ -51,7 +51,7 @@ export function serviceNames(
     find: async (target) => {
       const { host } = instanceOf(target);
       const service = srvServiceOf(target) ?? host;
-      const records = await ask(host, (to) => to.resolveSrv(host));
+      const records = await query(host, (to) => to.resolveSrv(host));
       // The root as a host says that the service is not offered.
       return records
         .filter(({ name }) => name !== '' && name !== '.')
@@ -69,18 +69,18 @@ export function serviceNames(
       system(name, options, done);
       return;
     }
-    const both = [ask(name, (to) => to.resolve4(name)), ask(name, (to) => to.resolve6(name))];
-    void Promise.allSettled(both).then((answers) => {
-      const found = answers
-        .flatMap((answer) => (answer.status === 'fulfilled' ? answer.value : []))
+    const both = [query(name, (to) => to.resolve4(name)), query(name, (to) => to.resolve6(name))];
+    void Promise.allSettled(both).then((results) => {
+      const found = results
+        .flatMap((result) => (result.status === 'fulfilled' ? result.value : []))
         .map((address) => ({ address, family: address.includes(':') ? 6 : 4 }));
-      const isKnown = found.length > 0 || answers.every(({ status }) => status === 'fulfilled');
-      done(isKnown ? null : unanswered(name), found);
+      const isKnown = found.length > 0 || results.every(({ status }) => status === 'fulfilled');
+      done(isKnown ? null : dnsTimeoutError(name), found);
     });
   };
   return { lookup, directories: [srv] };
 }
 
-function unanswered(name: string): Error {
+function dnsTimeoutError(name: string): Error {
   return new Error(`EAI_AGAIN no name server gave an answer for ${name}`);
 }

@@ -12,14 +12,14 @@ import type { AddressStatus } from '../../../engine/targets/index.ts';
 export type Verdict = 'worked' | 'failed' | 'unreachable';
 
 /** Another address is tried when a connection or lookup has stalled this long. */
-export const PATIENCE_MS = 500;
+export const FALLBACK_DELAY_MS = 500;
 
 const FAILURES_MAX = 5;
 const PAUSE_GROWTH_MAX = 8;
 /** Exceeds any rank that comes from a priority. */
-const LEFT_OUT_RANK = 2 ** 40;
+const EJECTED_RANK = 2 ** 40;
 
-export interface Place {
+export interface ResolvedAddress {
   /** The host as the directory or the URL names it. */
   readonly host: string;
   readonly address: string;
@@ -32,7 +32,7 @@ export interface Place {
 
 export class Endpoint {
   /** A refresh may change the weight and the priority. */
-  place: Place;
+  resolved: ResolvedAddress;
   /** The origin: scheme, name and port. */
   readonly url: URL;
   health: AddressStatus['health'] = 'healthy';
@@ -47,27 +47,27 @@ export class Endpoint {
   readonly #pauseMs: number;
 
   /** `pauseMs` is the duration of the first ejection. */
-  constructor(place: Place, protocol: string, pauseMs: number) {
-    this.place = place;
-    this.url = new URL(`${protocol}//${addressText({ host: place.name, port: place.port })}`);
+  constructor(resolved: ResolvedAddress, protocol: string, pauseMs: number) {
+    this.resolved = resolved;
+    this.url = new URL(`${protocol}//${addressText({ host: resolved.name, port: resolved.port })}`);
     this.#pauseMs = pauseMs;
   }
 
-  isLeftOut(nowMs: number): boolean {
+  isEjected(nowMs: number): boolean {
     return this.health !== 'healthy' && nowMs < this.#probeAtMs;
   }
 
   /** The endpoint with the lowest rank is preferred. */
   rank(nowMs: number): number {
-    const listed = 2 * this.place.priority + (this.place.weight > 0 ? 0 : 1);
-    if (!this.isLeftOut(nowMs)) return listed;
-    return listed + LEFT_OUT_RANK * (this.health === 'failing' ? 1 : 2);
+    const listed = 2 * this.resolved.priority + (this.resolved.weight > 0 ? 0 : 1);
+    if (!this.isEjected(nowMs)) return listed;
+    return listed + EJECTED_RANK * (this.health === 'failing' ? 1 : 2);
   }
 
   /** For a probe, starts the next pause now, so that there is only one whatever its outcome. */
   tried(nowMs: number): void {
     this.triedAtMs = nowMs;
-    if (this.health === 'healthy' || this.isLeftOut(nowMs)) return;
+    if (this.health === 'healthy' || this.isEjected(nowMs)) return;
     this.#probeCount += 1;
     const maxMs = PAUSE_GROWTH_MAX * this.#pauseMs;
     this.#probeAtMs = nowMs + backoffMs(this.#probeCount, this.#pauseMs, maxMs);
@@ -85,13 +85,13 @@ export class Endpoint {
     return this.#failureCount >= FAILURES_MAX;
   }
 
-  leaveOut(health: 'failing' | 'unreachable', nowMs: number): void {
+  eject(health: 'failing' | 'unreachable', nowMs: number): void {
     if (this.health === 'healthy') this.#probeAtMs = nowMs + this.#pauseMs;
     this.health = health;
   }
 
   status(): AddressStatus {
-    const { address, port, weight, priority } = this.place;
+    const { address, port, weight, priority } = this.resolved;
     return { address: addressText({ host: address, port }), health: this.health, weight, priority };
   }
 }
@@ -108,7 +108,7 @@ export function choose(
   let total = 0;
   for (const one of candidates) {
     if (one.rank(nowMs) !== bestRank || !isFree(one)) continue;
-    const weight = one.place.weight > 0 ? one.place.weight : 1;
+    const weight = one.resolved.weight > 0 ? one.resolved.weight : 1;
     one.credit += weight;
     total += weight;
     if (chosen === undefined || one.credit > chosen.credit) chosen = one;

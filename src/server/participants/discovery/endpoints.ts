@@ -9,17 +9,17 @@ import type {
   EgressPolicy,
   TargetAddresses,
 } from '../../../engine/targets/index.ts';
-import { Endpoint, PATIENCE_MS, type Place, type Verdict } from './endpoint.ts';
+import { Endpoint, FALLBACK_DELAY_MS, type ResolvedAddress, type Verdict } from './endpoint.ts';
 import {
   directoryOf,
-  type Found,
-  findPlaces,
   instanceOf,
-  type NamePorts,
   protocolOf,
+  type Resolution,
+  type ResolverDeps,
+  resolveTarget,
 } from './places.ts';
 
-export interface EndpointPorts extends NamePorts {
+export interface EndpointDeps extends ResolverDeps {
   readonly clock: Clock;
   readonly egress: EgressPolicy;
   readonly noticed?: (event: DiscoveryEvent) => void;
@@ -49,20 +49,20 @@ export class Endpoints {
   /** The URL has an IP address, so there are no lookups. */
   readonly #isFixed: boolean = false;
   readonly #target: string;
-  readonly #ports: EndpointPorts;
+  readonly #deps: EndpointDeps;
   readonly #owner: EndpointsOwner;
   readonly #refreshMs: number;
   readonly #known = new Map<string, Endpoint>();
   #dueAtMs = -Infinity;
-  #isAsking = false;
+  #isLookingUp = false;
   #error: Error | undefined;
-  #cancelPatience: Cancel | undefined;
+  #cancelLookupTimeout: Cancel | undefined;
 
-  constructor(target: string, ports: EndpointPorts, owner: EndpointsOwner) {
+  constructor(target: string, deps: EndpointDeps, owner: EndpointsOwner) {
     this.#target = target;
-    this.#ports = ports;
+    this.#deps = deps;
     this.#owner = owner;
-    const directory = directoryOf(ports, target);
+    const directory = directoryOf(deps, target);
     this.isFromDirectory = directory !== undefined;
     this.#refreshMs = directory?.refreshMs ?? owner.addressRefreshMs;
     const instance = directory === undefined ? instanceOf(target) : undefined;
@@ -73,7 +73,7 @@ export class Endpoints {
 
   /** Calls must wait for `settled`. */
   get isAwaited(): boolean {
-    return this.#isAsking && (this.list.length === 0 || this.#cancelPatience !== undefined);
+    return this.#isLookingUp && (this.list.length === 0 || this.#cancelLookupTimeout !== undefined);
   }
 
   /** Why the list is empty. */
@@ -86,27 +86,27 @@ export class Endpoints {
 
   /** To be called before each call. */
   refreshIfDue(): void {
-    if (this.#isFixed || this.#isAsking) return;
-    const { clock } = this.#ports;
+    if (this.#isFixed || this.#isLookingUp) return;
+    const { clock } = this.#deps;
     const overdueMs = clock.monotonicMs() - this.#dueAtMs;
     if (overdueMs < 0 && this.list.length > 0) return;
-    this.#isAsking = true;
+    this.#isLookingUp = true;
     if (overdueMs > OVERDUE_MS_MAX && this.list.length > 0) {
-      this.#cancelPatience = clock.after(PATIENCE_MS, () => this.#settle());
+      this.#cancelLookupTimeout = clock.after(FALLBACK_DELAY_MS, () => this.#settle());
     }
-    const known = this.list.map(({ place }) => place);
-    void findPlaces(this.#ports, this.#target, known).then((found) => this.#take(found));
+    const known = this.list.map(({ resolved }) => resolved);
+    void resolveTarget(this.#deps, this.#target, known).then((found) => this.#take(found));
   }
 
   /** The service may have moved, so the next call starts a lookup. */
-  doubt(): void {
+  invalidate(): void {
     this.#dueAtMs = -Infinity;
   }
 
   /** Check right before dialling, because the policy may have changed since the lookup. */
-  refusal({ url, place }: Endpoint): string | undefined {
-    const refusal = this.#ports.egress.refusalToDial(url, place.address);
-    if (refusal !== undefined) this.doubt();
+  refusal({ url, resolved }: Endpoint): string | undefined {
+    const refusal = this.#deps.egress.refusalToDial(url, resolved.address);
+    if (refusal !== undefined) this.invalidate();
     return refusal;
   }
 
@@ -114,12 +114,12 @@ export class Endpoints {
     if (verdict === 'worked') {
       endpoint.worked();
     } else if (verdict === 'unreachable') {
-      this.#leaveOut(endpoint, verdict);
-      if (this.list.every(({ health }) => health === 'unreachable')) this.doubt();
+      this.#eject(endpoint, verdict);
+      if (this.list.every(({ health }) => health === 'unreachable')) this.invalidate();
     } else if (endpoint.failed() || endpoint.health === 'unreachable') {
       // If most fail, the cause is probably elsewhere, and the rest could not carry the load.
       const failing = this.list.filter((one) => one !== endpoint && one.health === 'failing');
-      if (failing.length < this.list.length / 2) this.#leaveOut(endpoint, 'failing');
+      if (failing.length < this.list.length / 2) this.#eject(endpoint, 'failing');
       else endpoint.worked();
     }
   }
@@ -132,20 +132,20 @@ export class Endpoints {
   }
 
   stopWaiting(): void {
-    this.#cancelPatience?.();
-    this.#cancelPatience = undefined;
+    this.#cancelLookupTimeout?.();
+    this.#cancelLookupTimeout = undefined;
   }
 
-  #leaveOut(endpoint: Endpoint, health: 'failing' | 'unreachable'): void {
-    if (endpoint.health === 'healthy' && this.list.length > 1) this.#ports.noticed?.(health);
-    endpoint.leaveOut(health, this.#ports.clock.monotonicMs());
+  #eject(endpoint: Endpoint, health: 'failing' | 'unreachable'): void {
+    if (endpoint.health === 'healthy' && this.list.length > 1) this.#deps.noticed?.(health);
+    endpoint.eject(health, this.#deps.clock.monotonicMs());
   }
 
-  #take({ places, error }: Found): void {
-    this.#isAsking = false;
-    this.#dueAtMs = this.#ports.clock.monotonicMs() + this.#refreshMs;
+  #take({ resolvedAddresses, error }: Resolution): void {
+    this.#isLookingUp = false;
+    this.#dueAtMs = this.#deps.clock.monotonicMs() + this.#refreshMs;
     this.#error = error;
-    this.#adopt(places);
+    this.#adopt(resolvedAddresses);
     for (const endpoint of this.list) {
       const refusal = this.refusal(endpoint);
       if (refusal === undefined) continue;
@@ -154,12 +154,14 @@ export class Endpoints {
       break;
     }
     if (this.list.length === 0) this.#error = this.error;
-    else if (error !== undefined) this.#ports.noticed?.('stale');
+    else if (error !== undefined) this.#deps.noticed?.('stale');
     this.#settle();
   }
 
-  #adopt(places: readonly Place[]): void {
-    const wanted = [...new Map(places.toReversed().map((one) => [keyOf(one), one]))].reverse();
+  #adopt(resolvedAddresses: readonly ResolvedAddress[]): void {
+    const wanted = [
+      ...new Map(resolvedAddresses.toReversed().map((one) => [keyOf(one), one])),
+    ].reverse();
     const { countMax } = this.#owner;
     if (wanted.length > countMax) {
       // Healthy ones stay, and failing ones are replaced.
@@ -174,10 +176,10 @@ export class Endpoints {
     }
     for (const endpoint of this.#known.values()) endpoint.missedCount += 1;
     const before = totalWeightOf(this.list);
-    this.list = wanted.slice(0, countMax).map(([key, place]) => {
-      const endpoint = this.#known.get(key) ?? this.#endpointAt(place);
+    this.list = wanted.slice(0, countMax).map(([key, resolved]) => {
+      const endpoint = this.#known.get(key) ?? this.#endpointAt(resolved);
       this.#known.set(key, endpoint);
-      endpoint.place = place;
+      endpoint.resolved = resolved;
       endpoint.missedCount = 0;
       return endpoint;
     });
@@ -191,8 +193,8 @@ export class Endpoints {
     }
   }
 
-  #endpointAt(place: Place): Endpoint {
-    return new Endpoint(place, protocolOf(this.#target), this.#owner.addressRefreshMs);
+  #endpointAt(resolved: ResolvedAddress): Endpoint {
+    return new Endpoint(resolved, protocolOf(this.#target), this.#owner.addressRefreshMs);
   }
 
   #settle(): void {
@@ -201,10 +203,10 @@ export class Endpoints {
   }
 }
 
-function keyOf({ name, address, port }: Place): string {
+function keyOf({ name, address, port }: ResolvedAddress): string {
   return `${name} ${address} ${port}`;
 }
 
 function totalWeightOf(endpoints: readonly Endpoint[]): number {
-  return endpoints.reduce((sum, { place }) => sum + place.weight, 0);
+  return endpoints.reduce((sum, { resolved }) => sum + resolved.weight, 0);
 }

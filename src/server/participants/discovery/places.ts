@@ -9,9 +9,9 @@ import { addressText, type HttpProxy } from '../../../base/addresses.ts';
 import { asError } from '../../../base/errors.ts';
 import { isOnlyHttp } from '../../../engine/transaction/index.ts';
 import type { Directory, Instance } from './directory.ts';
-import type { Place } from './endpoint.ts';
+import type { ResolvedAddress } from './endpoint.ts';
 
-export interface NamePorts {
+export interface ResolverDeps {
   /** Shared by all callers (name-lookups.ts). */
   readonly lookup: LookupFunction;
   readonly directories?: readonly Directory[];
@@ -19,14 +19,14 @@ export interface NamePorts {
   readonly proxyFor?: (url: URL) => HttpProxy | undefined;
 }
 
-export interface Found {
-  readonly places: readonly Place[];
+export interface Resolution {
+  readonly resolvedAddresses: readonly ResolvedAddress[];
   /** Why some or all of the addresses are stale. */
   readonly error: Error | undefined;
 }
 
 /** Bounds the instances of a target, and the addresses of each (P8). */
-export const PLACES_MAX = 64;
+export const RESOLVED_ADDRESSES_MAX = 64;
 
 /** From a range for documentation (RFC 5737), so no address in an allowlist matches it. */
 const UNKNOWN_ADDRESS = '192.0.2.0';
@@ -54,24 +54,24 @@ export function instanceOf(target: string): Instance {
   return { host, port, name: host, weight: 1, priority: 0 };
 }
 
-export function directoryOf({ directories }: NamePorts, target: string): Directory | undefined {
+export function directoryOf({ directories }: ResolverDeps, target: string): Directory | undefined {
   return directories?.find((one) => one.lists(target));
 }
 
 /** Never rejects. */
-export async function findPlaces(
-  ports: NamePorts,
+export async function resolveTarget(
+  deps: ResolverDeps,
   target: string,
-  known: readonly Place[],
-): Promise<Found> {
+  known: readonly ResolvedAddress[],
+): Promise<Resolution> {
   try {
-    const listed = await directoryOf(ports, target)?.find(target);
+    const listed = await directoryOf(deps, target)?.find(target);
     const instances = listed ?? [instanceOf(target)];
     const protocol = protocolOf(target);
     // Like Node's `connect`. A policy for an IPv4-only machine would forbid the other addresses.
     const hints = protocol === 'http:' ? ADDRCONFIG : 0;
     const lookup: LookupFunction = (name, options, done) =>
-      ports.lookup(name, { ...options, hints }, done);
+      deps.lookup(name, { ...options, hints }, done);
     const each = await Promise.all(
       instances
         .filter(
@@ -80,21 +80,21 @@ export async function findPlaces(
         )
         // Name servers shuffle their records. Sorting makes the limit keep the same ones each time.
         .sort((a, b) => a.priority - b.priority || a.host.localeCompare(b.host) || a.port - b.port)
-        .slice(0, PLACES_MAX)
+        .slice(0, RESOLVED_ADDRESSES_MAX)
         .map((instance) => {
           const url = `${protocol}//${addressText({ host: instance.name, port: instance.port })}`;
-          const isProxied = ports.proxyFor?.(new URL(url)) !== undefined;
+          const isProxied = deps.proxyFor?.(new URL(url)) !== undefined;
           const resolve = isProxied ? resolvedOrUnknown(lookup) : lookup;
-          return placesOf(instance, resolve, known, instances.length > 1);
+          return resolveInstance(instance, resolve, known, instances.length > 1);
         }),
     );
-    const all = each.flatMap(({ places }) => places);
+    const all = each.flatMap(({ resolvedAddresses }) => resolvedAddresses);
     return {
-      places: listed === undefined && protocol !== 'grpc:' ? byFamily(all) : all,
+      resolvedAddresses: listed === undefined && protocol !== 'grpc:' ? byFamily(all) : all,
       error: each.find(({ error }) => error !== undefined)?.error,
     };
   } catch (error) {
-    return { places: known, error: asError(error) };
+    return { resolvedAddresses: known, error: asError(error) };
   }
 }
 
@@ -102,31 +102,36 @@ export async function findPlaces(
  * The second address family is a fallback, as in other HTTP clients. So it may have gone unnoticed
  * that another process listens there, or that the service rejects this machine's other address.
  */
-function byFamily(places: readonly Place[]): readonly Place[] {
-  const family = isIP(places[0]?.address ?? '');
-  return places.map((one) => (isIP(one.address) === family ? one : { ...one, priority: 1 }));
+function byFamily(resolvedAddresses: readonly ResolvedAddress[]): readonly ResolvedAddress[] {
+  const family = isIP(resolvedAddresses[0]?.address ?? '');
+  return resolvedAddresses.map((one) =>
+    isIP(one.address) === family ? one : { ...one, priority: 1 },
+  );
 }
 
 /** If there are several instances, each one's weight is split among its addresses. */
-function placesOf(
+function resolveInstance(
   instance: Instance,
   lookup: LookupFunction,
-  known: readonly Place[],
+  known: readonly ResolvedAddress[],
   isAmongOthers: boolean,
-): Promise<Found> {
+): Promise<Resolution> {
   const { host } = instance;
   return new Promise((resolve) => {
     const found = (all: readonly string[], error?: Error): void => {
-      const addresses = [...new Set(all)].slice(0, PLACES_MAX);
+      const addresses = [...new Set(all)].slice(0, RESOLVED_ADDRESSES_MAX);
       const weight = instance.weight / (isAmongOthers ? addresses.length : 1);
-      resolve({ places: addresses.map((address) => ({ ...instance, address, weight })), error });
+      resolve({
+        resolvedAddresses: addresses.map((address) => ({ ...instance, address, weight })),
+        error,
+      });
     };
     if (isIP(host) !== 0) {
       found([host]);
       return;
     }
-    lookup(host, { all: true }, (error, answer) => {
-      if (error === null) found(typeof answer === 'string' ? [answer] : addressesOf(answer));
+    lookup(host, { all: true }, (error, result) => {
+      if (error === null) found(typeof result === 'string' ? [result] : addressesOf(result));
       else if (error.code === 'ENOTFOUND') found([]);
       else found(addressesOf(known.filter((one) => one.host === host)), error);
     });

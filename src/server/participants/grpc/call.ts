@@ -14,17 +14,17 @@ import {
   NOT_SENT,
 } from '../../../engine/targets/index.ts';
 import type { Headers } from '../../http2/index.ts';
-import { brokenOff, noAnswerWithin, requestName, unknownOutcome } from '../call-error.ts';
+import { networkFailure, noResponseWithin, requestName, unknownOutcome } from '../call-error.ts';
 import type { Deadline, Deadlines } from '../deadlines.ts';
 import type { Endpoint, Verdict } from '../discovery/endpoint.ts';
-import type { AnswerKind } from '../http/form.ts';
+import type { OutcomeKind } from '../http/form.ts';
 import { EXTENSION_MS, EXTENSIONS_MAX } from '../http/tls-threads.ts';
 import type { Done } from '../report-once.ts';
 import type { QueuedCall, Target } from '../target.ts';
 import type { NotSent, Reach } from '../target-table.ts';
 import type { ChannelCall, GrpcChannel } from './channel.ts';
 import type { GrpcConnection } from './connection.ts';
-import type { GrpcAnswer, GrpcExchange } from './exchange.ts';
+import type { GrpcExchange, GrpcResult } from './exchange.ts';
 import type { GrpcRequest } from './request.ts';
 
 export type GrpcTarget = Target<GrpcChannel, GrpcCall>;
@@ -68,7 +68,7 @@ export class GrpcCall implements QueuedCall, ChannelCall {
   #endpoint: Endpoint | undefined;
   #exchange: GrpcExchange | undefined;
   /** The connection's `responseCount` when the request was written. */
-  #answersBefore = 0;
+  #responsesBefore = 0;
 
   constructor(
     callbacks: { readonly mayWrite: () => boolean; readonly done: Done },
@@ -104,7 +104,7 @@ export class GrpcCall implements QueuedCall, ChannelCall {
       this.#neverWritten('lease');
       return;
     }
-    const refusal = this.#owner.egress.refusal(endpoint.url, endpoint.place.address);
+    const refusal = this.#owner.egress.refusal(endpoint.url, endpoint.resolved.address);
     if (refusal !== undefined) {
       // The name may resolve to an allowed address by now.
       connection.retire(refusal);
@@ -118,9 +118,9 @@ export class GrpcCall implements QueuedCall, ChannelCall {
     this.#endAfter(timeoutMs);
     this.#connection = connection;
     this.#endpoint = endpoint;
-    this.#answersBefore = connection.answerCount;
+    this.#responsesBefore = connection.responseCount;
     try {
-      this.#exchange = connection.send(headers, message, (answer) => this.#answered(answer));
+      this.#exchange = connection.send(headers, message, (result) => this.#onResult(result));
     } catch (error) {
       // The headers may be too long, and a transaction must not end the process.
       const text = messageOf(error);
@@ -133,7 +133,7 @@ export class GrpcCall implements QueuedCall, ChannelCall {
     if (why.startsWith(EGRESS_REFUSAL))
       this.#end('nothing', unknownOutcome(why, '', this.#durationMs()));
     else if (why.startsWith(NOT_SENT)) this.#neverWritten('queueFull');
-    else this.#end('notConnected', this.#unknown(brokenOff(why), why));
+    else this.#end('notConnected', this.#unknown(networkFailure(why), why));
   }
 
   refuseWrite(): void {
@@ -147,7 +147,7 @@ export class GrpcCall implements QueuedCall, ChannelCall {
   /** Aborts a running call. */
   cancel(why = ''): void {
     this.#exchange?.cancel();
-    this.#end('nothing', this.#unknown(brokenOff(why)));
+    this.#end('nothing', this.#unknown(networkFailure(why)));
   }
 
   #findConnection(): void {
@@ -178,15 +178,15 @@ export class GrpcCall implements QueuedCall, ChannelCall {
         return;
       }
       connections.giveUpConnecting();
-      this.#end('notConnected', this.#unknown(noAnswerWithin(this.#waitMsMax, false)));
+      this.#end('notConnected', this.#unknown(noResponseWithin(this.#waitMsMax, false)));
     } else if (connections.isHeldUp && this.#extensionCount < EXTENSIONS_MAX) {
       this.#extensionCount += 1;
       this.#endAfter(EXTENSION_MS);
     } else {
       this.#exchange.cancel();
       this.#report('failed');
-      if (this.#connection?.answerCount === this.#answersBefore) this.#connection.retire();
-      this.#end('silent', this.#unknown(noAnswerWithin(this.#request.timeoutMs, true)));
+      if (this.#connection?.responseCount === this.#responsesBefore) this.#connection.retire();
+      this.#end('silent', this.#unknown(noResponseWithin(this.#request.timeoutMs, true)));
     }
   }
 
@@ -204,22 +204,22 @@ export class GrpcCall implements QueuedCall, ChannelCall {
     this.target.connections.endpoints.report(this.#endpoint, verdict);
   }
 
-  #answered(answer: GrpcAnswer): void {
-    this.#report(verdictOf(answer, this.#connection?.hasEnded === true));
-    switch (answer.kind) {
+  #onResult(result: GrpcResult): void {
+    this.#report(verdictOf(result, this.#connection?.hasEnded === true));
+    switch (result.kind) {
       case 'status':
-        if (answer.code === UNAUTHENTICATED) this.#request.grant?.rejected();
-        this.#end('answered', this.#outcomeOf(answer.code, answer.message));
+        if (result.code === UNAUTHENTICATED) this.#request.grant?.rejected();
+        this.#end('answered', this.#outcomeOf(result.code, result.message));
         return;
       case 'unusable':
-        this.#end('answered', this.#unknown(answer.how));
+        this.#end('answered', this.#unknown(result.how));
         return;
       case 'unsent':
         this.#neverWritten('queueFull');
         return;
       case 'brokenOff':
         // The service may just be restarting.
-        this.#end('nothing', this.#unknown(brokenOff(answer.why), answer.why));
+        this.#end('nothing', this.#unknown(networkFailure(result.why), result.why));
         return;
       case 'refused':
         this.#refusalCount += 1;
@@ -246,7 +246,7 @@ export class GrpcCall implements QueuedCall, ChannelCall {
     // Services end calls themselves at the deadline in `grpc-timeout`.
     const { timeoutMs } = this.#request;
     return code === DEADLINE_EXCEEDED && durationMs >= timeoutMs - 1
-      ? this.#unknown(noAnswerWithin(timeoutMs, true))
+      ? this.#unknown(noResponseWithin(timeoutMs, true))
       : this.#unknown(`answered ${nameOf(code)}; only OK means done`, message);
   }
 
@@ -267,9 +267,9 @@ export class GrpcCall implements QueuedCall, ChannelCall {
   }
 
   /** `what` went wrong. The text continues the sentence that begins with the name of the method. */
-  #unknown(what: string, said = ''): CallOutcome {
+  #unknown(what: string, cause = ''): CallOutcome {
     const reason = `${requestName('', this.#request.method.slice(1))} ${what}`;
-    return unknownOutcome(reason, this.#cut(said), this.#durationMs());
+    return unknownOutcome(reason, this.#cut(cause), this.#durationMs());
   }
 
   #cut(text: string): string {
@@ -294,12 +294,12 @@ const SERVER_ERRORS: ReadonlySet<number> = new Set([
   Status.DATA_LOSS,
 ]);
 
-function verdictOf(answer: GrpcAnswer, hasConnectionEnded: boolean): Verdict | undefined {
-  if (answer.kind === 'unsent') return undefined;
-  if (answer.kind === 'status') return SERVER_ERRORS.has(answer.code) ? 'failed' : 'worked';
-  if (!hasConnectionEnded || answer.kind === 'unusable') return 'failed';
+function verdictOf(result: GrpcResult, hasConnectionEnded: boolean): Verdict | undefined {
+  if (result.kind === 'unsent') return undefined;
+  if (result.kind === 'status') return SERVER_ERRORS.has(result.code) ? 'failed' : 'worked';
+  if (!hasConnectionEnded || result.kind === 'unusable') return 'failed';
   // Healthy services renew their connections, and refuse the calls that cross their GOAWAY.
-  return answer.kind === 'refused' ? undefined : 'unreachable';
+  return result.kind === 'refused' ? undefined : 'unreachable';
 }
 
 /** Some gRPC implementations send codes that are not in the specification. */
@@ -321,7 +321,7 @@ const UNAUTHENTICATED = 16;
 const HTTP_CONFLICT = 409;
 const HTTP_TOO_EARLY = 425;
 
-function readGrpcStatus(code: number, message: string): AnswerKind {
+function readGrpcStatus(code: number, message: string): OutcomeKind {
   switch (code) {
     case OK:
       return 'success';

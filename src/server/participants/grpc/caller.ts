@@ -18,10 +18,10 @@ import type { Credentials, WriteGate } from '../../threads/index.ts';
 import { unknownOutcome } from '../call-error.ts';
 import type { ParticipantsConfig } from '../config.ts';
 import { Deadlines } from '../deadlines.ts';
-import type { EndpointPorts } from '../discovery/endpoints.ts';
+import type { EndpointDeps } from '../discovery/endpoints.ts';
 import type { ClientIdentity, GrantedCall, Sign } from '../grant.ts';
 import { ThreadConnections } from '../http/thread-connections.ts';
-import { Answering, type Done } from '../report-once.ts';
+import { type Done, OutcomeReporter } from '../report-once.ts';
 import { QUEUE_FULL, TargetTable } from '../target-table.ts';
 import { GrpcCall, type GrpcCallOwner } from './call.ts';
 import { GrpcChannel } from './channel.ts';
@@ -29,7 +29,7 @@ import { FrameBudget } from './frame-budget.ts';
 import { encodeWorkflowData, withInvocation } from './messages.ts';
 import { CallMetadata, type GrpcRequest, type GrpcUrl, GrpcUrlCache } from './request.ts';
 
-export interface GrpcCallerPorts extends EndpointPorts {
+export interface GrpcCallerDeps extends EndpointDeps {
   readonly random: Random;
   /** Absent: calls are not signed. */
   readonly sign?: Sign | undefined;
@@ -44,7 +44,7 @@ export class GrpcCaller implements ParticipantCaller {
   readonly #clock: Clock;
   readonly #idleMs: number;
   readonly #egress: EgressPolicy;
-  readonly #answering: Answering;
+  readonly #reporter: OutcomeReporter;
   readonly #urls: GrpcUrlCache;
   readonly #metadata: CallMetadata;
   readonly #targets: TargetTable<GrpcChannel, GrpcCall>;
@@ -59,14 +59,14 @@ export class GrpcCaller implements ParticipantCaller {
   #closed = false;
   #cancelIdleCheck: Cancel | undefined;
 
-  constructor(ports: GrpcCallerPorts, config: ParticipantsConfig) {
-    const { clock } = ports;
+  constructor(deps: GrpcCallerDeps, config: ParticipantsConfig) {
+    const { clock } = deps;
     this.#clock = clock;
     this.#idleMs = config.grpcIdleMs;
     this.#deadlines = new Deadlines(clock);
-    this.#egress = ports.egress;
-    this.#sign = ports.sign;
-    this.#answering = new Answering(clock);
+    this.#egress = deps.egress;
+    this.#sign = deps.sign;
+    this.#reporter = new OutcomeReporter(clock);
     this.#urls = new GrpcUrlCache(config.parsedUrlsMax, config.dockerHost);
     this.#metadata = new CallMetadata(config.userAgent, config.clusterId);
     this.#tls = tlsOf(config.grpcTls);
@@ -74,19 +74,19 @@ export class GrpcCaller implements ParticipantCaller {
       clock,
       connectTimeoutMs: config.connectTimeoutMs,
       sendDelayMsMax: config.sendDelayMsMax,
-      threadFile: ports.tlsThreadFile,
-      gate: ports.gate,
-      authorities: ports.authorities,
+      threadFile: deps.tlsThreadFile,
+      gate: deps.gate,
+      authorities: deps.authorities,
     });
-    const channelParts = {
-      ...ports,
+    const channelDeps = {
+      ...deps,
       secure: this.#secure,
       budget: new FrameBudget(clock),
       addressRefreshMs: config.addressRefreshMs,
       tls: () => this.#tls,
       answerBytesMax: config.answerBytesMax,
       connectTimeoutMs: config.connectTimeoutMs,
-      breakOff: (channel: GrpcChannel, why: string) => {
+      abortCalls: (channel: GrpcChannel, why: string) => {
         for (const call of [...this.#inflight.values()]) {
           if (call.target.connections === channel) call.cancel(why);
         }
@@ -94,17 +94,17 @@ export class GrpcCaller implements ParticipantCaller {
     };
     this.#targets = new TargetTable({
       clock,
-      random: ports.random,
+      random: deps.random,
       config,
       inflightPerTargetMax: config.connectionsPerTargetMax,
       connect: (target, identity) =>
         new GrpcChannel(
           target,
-          identity ? { ...channelParts, tls: this.#tlsAs(identity) } : channelParts,
+          identity ? { ...channelDeps, tls: this.#tlsAs(identity) } : channelDeps,
         ),
     });
     this.#owner = {
-      egress: ports.egress,
+      egress: deps.egress,
       detailBytesMax: config.detailBytesMax,
       connectTimeoutMs: config.connectTimeoutMs,
       deadlines: this.#deadlines,
@@ -121,12 +121,12 @@ export class GrpcCaller implements ParticipantCaller {
         this.#checkIdleLater();
         this.#targets.slotFreed(call.target, call, reach);
       },
-      settled: (call, outcome) => this.#answering.answer(call.done, outcome),
+      settled: (call, outcome) => this.#reporter.report(call.done, outcome),
     };
   }
 
   call(call: BranchCall, mayWrite: () => boolean, done: Done): void {
-    this.#answering.duringCall(() => this.#start(call, mayWrite, done));
+    this.#reporter.duringCall(() => this.#start(call, mayWrite, done));
   }
 
   addresses(target: string): TargetAddresses | undefined {
@@ -185,20 +185,20 @@ export class GrpcCaller implements ParticipantCaller {
 
   #start(call: GrantedCall, mayWrite: () => boolean, done: Done): void {
     if (this.#closed) {
-      this.#answering.answer(done, { kind: 'notSent', reason: 'stopped' });
+      this.#reporter.report(done, { kind: 'notSent', reason: 'stopped' });
       return;
     }
     const url = this.#urls.get(call.url);
     const request = typeof url === 'string' ? url : this.#requestOf(call, url);
     if (typeof url === 'string' || typeof request === 'string') {
       const detail = typeof request === 'string' ? request : '';
-      this.#answering.answer(done, unknownOutcome(detail, '', 0));
+      this.#reporter.report(done, unknownOutcome(detail, '', 0));
       return;
     }
     const target = this.#targets.find(url.target, call.grant?.identity);
     const refusal = target === undefined ? QUEUE_FULL : this.#targets.refusal(target);
     if (target === undefined || refusal !== undefined) {
-      this.#answering.answer(done, refusal ?? QUEUE_FULL);
+      this.#reporter.report(done, refusal ?? QUEUE_FULL);
       return;
     }
     const made = new GrpcCall({ mayWrite, done }, this.#owner, target, request);

@@ -5,8 +5,8 @@ import { isIP } from 'node:net';
 import type { Cancel } from '../../../base/ports.ts';
 import { NOT_SENT } from '../../../engine/targets/index.ts';
 import type { Credentials } from '../../threads/index.ts';
-import { choose, type Endpoint, PATIENCE_MS } from '../discovery/endpoint.ts';
-import { type EndpointPorts, Endpoints } from '../discovery/endpoints.ts';
+import { choose, type Endpoint, FALLBACK_DELAY_MS } from '../discovery/endpoint.ts';
+import { type EndpointDeps, Endpoints } from '../discovery/endpoints.ts';
 import type { ThreadConnections } from '../http/thread-connections.ts';
 import type { Connections } from '../target.ts';
 import { FLOODED, GrpcConnection } from './connection.ts';
@@ -25,7 +25,7 @@ export interface ChannelCall {
   notConnected(why: string): void;
 }
 
-export interface GrpcChannelParts extends EndpointPorts {
+export interface GrpcChannelDeps extends EndpointDeps {
   /** The same object until the certificates are replaced. Undefined: plaintext. */
   readonly tls: () => Credentials | undefined;
   readonly secure: ThreadConnections;
@@ -34,14 +34,14 @@ export interface GrpcChannelParts extends EndpointPorts {
   readonly connectTimeoutMs: number;
   readonly addressRefreshMs: number;
   /** Aborts the channel's running calls. */
-  readonly breakOff: (channel: GrpcChannel, why: string) => void;
+  readonly abortCalls: (channel: GrpcChannel, why: string) => void;
 }
 
 export class GrpcChannel implements Connections {
   readonly endpoints: Endpoints;
   /** A call that finds a free stream is written at once, so it never counts as connecting. */
   readonly idleCount = 0;
-  readonly #parts: GrpcChannelParts;
+  readonly #deps: GrpcChannelDeps;
   readonly #pool: ConnectionPool;
   /** The TLS settings of the current connections. */
   #tls: Credentials | undefined;
@@ -51,22 +51,22 @@ export class GrpcChannel implements Connections {
   readonly #waiting = new Set<ChannelCall>();
   /** While closed, the result of a lookup is ignored. The next call reopens the channel. */
   #isClosed = false;
-  #cancelPatience: Cancel | undefined;
+  #cancelFallbackTimer: Cancel | undefined;
   /** When the last call ended, in monotonic time. */
   usedAtMs = -Infinity;
 
-  constructor(target: string, parts: GrpcChannelParts) {
-    this.#parts = parts;
+  constructor(target: string, deps: GrpcChannelDeps) {
+    this.#deps = deps;
     this.#target = target;
-    this.endpoints = new Endpoints(target, parts, {
-      addressRefreshMs: parts.addressRefreshMs,
+    this.endpoints = new Endpoints(target, deps, {
+      addressRefreshMs: deps.addressRefreshMs,
       countMax: ADDRESSES_MAX,
       settled: () => this.#serve(),
       dropped: (endpoint) => this.#pool.leave(endpoint),
     });
     this.#pool = new ConnectionPool({
-      clock: parts.clock,
-      connectTimeoutMs: parts.connectTimeoutMs,
+      clock: deps.clock,
+      connectTimeoutMs: deps.connectTimeoutMs,
       dial: (endpoint) => this.#dial(endpoint),
       mayDial: (endpoint) =>
         !this.#hasFlooded(endpoint) && this.endpoints.refusal(endpoint) === undefined,
@@ -80,23 +80,23 @@ export class GrpcChannel implements Connections {
 
   /** At least one connection has received the server's SETTINGS. */
   get isConnected(): boolean {
-    return this.endpoints.list.some(this.#pool.hasSpoken);
+    return this.endpoints.list.some(this.#pool.isEstablished);
   }
 
   /** The target's TLS thread is busy with another target. */
   get isHeldUp(): boolean {
-    return this.#parts.secure.isHeldUp(this.#target);
+    return this.#deps.secure.isHeldUp(this.#target);
   }
 
   /** Hands the call a connection, or reports that there is none. False: the call is queued. */
   take(call: ChannelCall): boolean {
     this.#isClosed = false;
-    if (this.#tls !== this.#parts.tls()) {
-      this.#tls = this.#parts.tls();
+    if (this.#tls !== this.#deps.tls()) {
+      this.#tls = this.#deps.tls();
       this.#pool.leaveAll();
     }
     const { endpoints } = this;
-    const isComplete = endpoints.list.every(this.#pool.hasSpoken);
+    const isComplete = endpoints.list.every(this.#pool.isEstablished);
     // Drop stale connection attempts: no call waits for them, and this one would wait in vain.
     if (!isComplete && this.#waiting.size === 0) this.giveUpConnecting();
     endpoints.refreshIfDue();
@@ -127,12 +127,12 @@ export class GrpcChannel implements Connections {
   }
 
   async close(why?: string): Promise<void> {
-    if (why !== undefined) this.#parts.breakOff(this, why);
+    if (why !== undefined) this.#deps.abortCalls(this, why);
     this.#isClosed = true;
     this.#waiting.clear();
     this.endpoints.stopWaiting();
-    this.#cancelPatience?.();
-    this.#cancelPatience = undefined;
+    this.#cancelFallbackTimer?.();
+    this.#cancelFallbackTimer = undefined;
     this.#pool.leaveAll();
   }
 
@@ -143,9 +143,9 @@ export class GrpcChannel implements Connections {
     if (list.length === 1) return list.find(pool.isFree);
     // Otherwise a fallback address would get calls only because it connected first.
     const isExpected = (one: Endpoint): boolean =>
-      this.#cancelPatience !== undefined && one.health === 'healthy' && pool.has(one);
-    const candidates = list.filter((one) => pool.hasSpoken(one) || isExpected(one));
-    return choose(candidates, this.#parts.clock.monotonicMs(), pool.isFree);
+      this.#cancelFallbackTimer !== undefined && one.health === 'healthy' && pool.has(one);
+    const candidates = list.filter((one) => pool.isEstablished(one) || isExpected(one));
+    return choose(candidates, this.#deps.clock.monotonicMs(), pool.isFree);
   }
 
   #write(call: ChannelCall, endpoint: Endpoint): void {
@@ -164,7 +164,7 @@ export class GrpcChannel implements Connections {
   }
 
   #hasFlooded(endpoint: Endpoint): boolean {
-    return (this.#floodedUntilMs.get(endpoint) ?? 0) > this.#parts.clock.monotonicMs();
+    return (this.#floodedUntilMs.get(endpoint) ?? 0) > this.#deps.clock.monotonicMs();
   }
 
   /** Opens the missing connections for the waiting calls. */
@@ -178,11 +178,11 @@ export class GrpcChannel implements Connections {
 
   /** Returns why no connection may be made, such as the refusal of the egress policy. */
   #connect(): string | undefined {
-    const nowMs = this.#parts.clock.monotonicMs();
+    const nowMs = this.#deps.clock.monotonicMs();
     const { isConnected } = this;
     let isAnyPaused = false;
     for (const endpoint of this.endpoints.list) {
-      if (this.#pool.has(endpoint) || (isConnected && endpoint.isLeftOut(nowMs))) continue;
+      if (this.#pool.has(endpoint) || (isConnected && endpoint.isEjected(nowMs))) continue;
       if (this.#hasFlooded(endpoint)) {
         isAnyPaused = true;
         continue;
@@ -192,18 +192,18 @@ export class GrpcChannel implements Connections {
       // Connecting serves as the probe, so no call has to.
       if (endpoint.health === 'unreachable') endpoint.tried(nowMs);
       this.#pool.open(endpoint);
-      if (this.endpoints.list.length > 1) this.#bePatient();
+      if (this.endpoints.list.length > 1) this.#startFallbackTimer();
     }
     return isAnyPaused && this.#pool.isEmpty ? FLOODED : undefined;
   }
 
   #dial(endpoint: Endpoint): GrpcConnection {
-    const { clock, answerBytesMax, budget, secure, lookup } = this.#parts;
-    const { address, port, name } = endpoint.place;
+    const { clock, answerBytesMax, budget, secure, lookup } = this.#deps;
+    const { address, port, name } = endpoint.resolved;
     const http2 = this.#tls;
     // The certificate is verified for the name, but the connection only knows the address.
     const servername = isIP(name) === 0 ? name : undefined;
-    const proxy = this.#parts.proxyFor?.(endpoint.url);
+    const proxy = this.#deps.proxyFor?.(endpoint.url);
     const hostname = proxy === undefined ? address : name;
     const isPlain = http2 === undefined;
     const to = { hostname, port: String(port), servername, target: this.#target, proxy, isPlain };
@@ -227,9 +227,9 @@ export class GrpcChannel implements Connections {
     });
   }
 
-  #bePatient(): void {
-    this.#cancelPatience ??= this.#parts.clock.after(PATIENCE_MS, () => {
-      this.#cancelPatience = undefined;
+  #startFallbackTimer(): void {
+    this.#cancelFallbackTimer ??= this.#deps.clock.after(FALLBACK_DELAY_MS, () => {
+      this.#cancelFallbackTimer = undefined;
       this.#handOut();
     });
   }
@@ -248,16 +248,16 @@ export class GrpcChannel implements Connections {
 
   #ended(endpoint: Endpoint, connection: GrpcConnection, why: string): void {
     if (connection.hasFlooded)
-      this.#floodedUntilMs.set(endpoint, this.#parts.clock.monotonicMs() + FLOOD_PAUSE_MS);
+      this.#floodedUntilMs.set(endpoint, this.#deps.clock.monotonicMs() + FLOOD_PAUSE_MS);
     if (!this.#pool.remove(endpoint, connection)) return;
-    if (this.#pool.hasSpoken(endpoint)) {
+    if (this.#pool.isEstablished(endpoint)) {
       this.#grow();
       return;
     }
     const { endpoints } = this;
     if (!connection.isConnected && !why.startsWith(NOT_SENT))
       endpoints.report(endpoint, 'unreachable');
-    else if (!this.isConnected) endpoints.doubt();
+    else if (!this.isConnected) endpoints.invalidate();
     if (this.#waiting.size === 0 || endpoints.isAwaited) return;
     if (connection.isConnected) {
       // The connection worked until now, so calls that waited for its streams get a new one.

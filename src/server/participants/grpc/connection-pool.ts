@@ -14,7 +14,7 @@ const SURPLUS_IDLE_MS = 10_000;
 /** An address that has refused a surplus connection is tried again at the next sweep. */
 const SWEEP_MS = 1_000;
 
-export interface ConnectionPoolParts {
+export interface ConnectionPoolDeps {
   readonly clock: Clock;
   readonly connectTimeoutMs: number;
   readonly dial: (endpoint: Endpoint) => GrpcConnection;
@@ -25,15 +25,15 @@ export interface ConnectionPoolParts {
 }
 
 export class ConnectionPool {
-  readonly #parts: ConnectionPoolParts;
+  readonly #deps: ConnectionPoolDeps;
   /** Each endpoint's connections, the oldest first. No list is empty. */
   readonly #connections = new Map<Endpoint, readonly GrpcConnection[]>();
   readonly #refusing = new Set<Endpoint>();
   #surplusCount = 0;
   #cancelSweep: Cancel | undefined;
 
-  constructor(parts: ConnectionPoolParts) {
-    this.#parts = parts;
+  constructor(deps: ConnectionPoolDeps) {
+    this.#deps = deps;
   }
 
   get isEmpty(): boolean {
@@ -44,7 +44,7 @@ export class ConnectionPool {
     return this.#connections.has(endpoint);
   }
 
-  readonly hasSpoken = (endpoint: Endpoint): boolean => this.#of(endpoint).some(isConnected);
+  readonly isEstablished = (endpoint: Endpoint): boolean => this.#of(endpoint).some(isConnected);
 
   readonly isFree = (endpoint: Endpoint): boolean => this.freeOf(endpoint) !== undefined;
 
@@ -54,7 +54,7 @@ export class ConnectionPool {
 
   open(endpoint: Endpoint): void {
     const others = this.#of(endpoint);
-    this.#connections.set(endpoint, [...others, this.#parts.dial(endpoint)]);
+    this.#connections.set(endpoint, [...others, this.#deps.dial(endpoint)]);
     if (others.length === 0) return;
     this.#surplusCount += 1;
     this.#sweepLater();
@@ -62,17 +62,20 @@ export class ConnectionPool {
 
   /** Opens connections to some of these endpoints, until there will be `callCount` more streams. */
   grow(endpoints: readonly Endpoint[], callCount: number): void {
-    const spoken = endpoints.filter(this.hasSpoken);
+    const connected = endpoints.filter(this.isEstablished);
     let missingCount = callCount;
     let connectingCount = 0;
-    for (const endpoint of spoken) {
+    for (const endpoint of connected) {
       const count = this.#of(endpoint).filter((one) => !one.isConnected).length;
       connectingCount += count;
       missingCount -= count * this.#streamsMaxOf(endpoint);
     }
-    const roomCount = Math.min(CONNECTING_MAX - connectingCount, SURPLUS_MAX - this.#surplusCount);
-    for (let count = 0; count < roomCount && missingCount > 0; count += 1) {
-      const endpoint = choose(spoken, this.#parts.clock.monotonicMs(), this.#mayGrow);
+    const openableCount = Math.min(
+      CONNECTING_MAX - connectingCount,
+      SURPLUS_MAX - this.#surplusCount,
+    );
+    for (let count = 0; count < openableCount && missingCount > 0; count += 1) {
+      const endpoint = choose(connected, this.#deps.clock.monotonicMs(), this.#mayGrow);
       if (endpoint === undefined) return;
       missingCount -= this.#streamsMaxOf(endpoint);
       this.open(endpoint);
@@ -97,7 +100,7 @@ export class ConnectionPool {
 
   /** Retires the connections that were not established within the connect timeout. */
   giveUpConnecting(): void {
-    const { clock, connectTimeoutMs } = this.#parts;
+    const { clock, connectTimeoutMs } = this.#deps;
     const beforeMs = clock.monotonicMs() - connectTimeoutMs;
     for (const connection of [...this.#connections.values()].flat()) {
       const isLate = !connection.isConnected && connection.beganAtMs <= beforeMs;
@@ -133,24 +136,24 @@ export class ConnectionPool {
     this.#streamsMaxOf(endpoint) > 0 &&
     !this.isFree(endpoint) &&
     !this.#refusing.has(endpoint) &&
-    this.#parts.mayDial(endpoint);
+    this.#deps.mayDial(endpoint);
 
   #sweepLater(): void {
-    this.#cancelSweep ??= this.#parts.clock.after(SWEEP_MS, () => {
+    this.#cancelSweep ??= this.#deps.clock.after(SWEEP_MS, () => {
       this.#cancelSweep = undefined;
       this.#sweep();
     });
   }
 
   #sweep(): void {
-    const beforeMs = this.#parts.clock.monotonicMs() - SURPLUS_IDLE_MS;
+    const beforeMs = this.#deps.clock.monotonicMs() - SURPLUS_IDLE_MS;
     this.giveUpConnecting();
     for (const connection of [...this.#connections.values()].flatMap((all) => all.slice(1))) {
       if (connection.isIdleSince(beforeMs)) connection.retire();
     }
     this.#refusing.clear();
     if (this.#surplusCount > 0) this.#sweepLater();
-    this.#parts.swept();
+    this.#deps.swept();
   }
 }
 

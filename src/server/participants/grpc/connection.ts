@@ -7,7 +7,7 @@ import type { Clock } from '../../../base/ports.ts';
 import { ClientSession, type Headers } from '../../http2/index.ts';
 import { TCP_KEEP_ALIVE_MS } from '../../threads/index.ts';
 import { ThreadStream } from '../http/thread-connections.ts';
-import { type ExchangeOwner, type GrpcAnswer, GrpcExchange } from './exchange.ts';
+import { type ExchangeOwner, GrpcExchange, type GrpcResult } from './exchange.ts';
 import type { Budgeted, FrameBudget } from './frame-budget.ts';
 import { REPEATED_HEADERS } from './request.ts';
 
@@ -23,7 +23,7 @@ const END_BYTES = 64 * 1024;
 
 export const FLOODED = 'the service sends too many frames that belong to no call';
 
-export interface GrpcConnectionParts {
+export interface GrpcConnectionDeps {
   readonly clock: Clock;
   readonly host: string;
   readonly port: number;
@@ -41,7 +41,7 @@ export interface GrpcConnectionParts {
 }
 
 export class GrpcConnection implements Budgeted, ExchangeOwner {
-  readonly #parts: GrpcConnectionParts;
+  readonly #deps: GrpcConnectionDeps;
   readonly #session: ClientSession;
   readonly #socket: Socket | ThreadStream;
   readonly #scheme: Headers;
@@ -53,15 +53,15 @@ export class GrpcConnection implements Budgeted, ExchangeOwner {
   #hasEnded = false;
   #isFreeDue = false;
   /** How many responses have begun on this connection. */
-  answerCount = 0;
+  responseCount = 0;
   /** At least one call was written. */
   wasUsed = false;
   readonly beganAtMs: number;
   #idleSinceMs: number;
 
-  constructor(parts: GrpcConnectionParts) {
-    this.#parts = parts;
-    const { clock, host, port, dialInThread, budget } = parts;
+  constructor(deps: GrpcConnectionDeps) {
+    this.#deps = deps;
+    const { clock, host, port, dialInThread, budget } = deps;
     this.beganAtMs = clock.monotonicMs();
     this.#idleSinceMs = this.beganAtMs;
     this.#socket =
@@ -73,9 +73,9 @@ export class GrpcConnection implements Budgeted, ExchangeOwner {
         keepAlive: true,
         keepAliveInitialDelay: TCP_KEEP_ALIVE_MS,
       });
-    const scheme = parts.isPlain ? 'http' : 'https';
+    const scheme = deps.isPlain ? 'http' : 'https';
     this.#scheme = { ':scheme': scheme };
-    this.#origin = { ':scheme': scheme, ':authority': parts.authority };
+    this.#origin = { ':scheme': scheme, ':authority': deps.authority };
     budget.watch(this);
     this.#session = new ClientSession(this.#socket, {
       clock,
@@ -84,7 +84,7 @@ export class GrpcConnection implements Budgeted, ExchangeOwner {
       repeatedHeaders: REPEATED_HEADERS,
       settled: () => {
         this.isConnected = true;
-        if (this.isFree) parts.free(this);
+        if (this.isFree) deps.free(this);
       },
       ending: () => this.retire(),
       streamClosed: () => this.#streamClosed(),
@@ -94,7 +94,7 @@ export class GrpcConnection implements Budgeted, ExchangeOwner {
   }
 
   get answerBytesMax(): number {
-    return this.#parts.answerBytesMax;
+    return this.#deps.answerBytesMax;
   }
 
   get unexplainedBytes(): number {
@@ -105,7 +105,7 @@ export class GrpcConnection implements Budgeted, ExchangeOwner {
     this.hasFlooded = true;
     // Also if it has ended before: a service may send GOAWAY and go on sending.
     this.#hasEnded = true;
-    this.#parts.ended(this, FLOODED);
+    this.#deps.ended(this, FLOODED);
     this.#session.destroy(FLOODED);
   }
 
@@ -129,12 +129,12 @@ export class GrpcConnection implements Budgeted, ExchangeOwner {
   }
 
   /** @throws if the headers are too long. */
-  send(headers: Headers, message: Uint8Array, ended: (answer: GrpcAnswer) => void): GrpcExchange {
+  send(headers: Headers, message: Uint8Array, ended: (result: GrpcResult) => void): GrpcExchange {
     this.wasUsed = true;
     const origin = headers[':authority'] === undefined ? this.#origin : this.#scheme;
-    const heard = (answer: GrpcAnswer): void =>
-      ended(answer.kind === 'brokenOff' && isUnsent?.() === true ? { kind: 'unsent' } : answer);
-    const exchange = new GrpcExchange(this.#session, [origin, headers], message, this, heard);
+    const onResult = (result: GrpcResult): void =>
+      ended(result.kind === 'brokenOff' && isUnsent?.() === true ? { kind: 'unsent' } : result);
+    const exchange = new GrpcExchange(this.#session, [origin, headers], message, this, onResult);
     const isUnsent = this.#socket instanceof ThreadStream ? this.#socket.beginRequest() : undefined;
     return exchange;
   }
@@ -146,7 +146,7 @@ export class GrpcConnection implements Budgeted, ExchangeOwner {
   }
 
   headArrived(): void {
-    this.answerCount += 1;
+    this.responseCount += 1;
     this.#explainedBytes += HEADER_BYTES;
   }
 
@@ -156,14 +156,14 @@ export class GrpcConnection implements Budgeted, ExchangeOwner {
 
   #streamClosed(): void {
     this.#explainedBytes += END_BYTES;
-    if (this.#session.streamCount === 0) this.#idleSinceMs = this.#parts.clock.monotonicMs();
+    if (this.#session.streamCount === 0) this.#idleSinceMs = this.#deps.clock.monotonicMs();
     this.#closeWhenIdle();
     if (this.#isFreeDue) return;
     this.#isFreeDue = true;
     // The call that ends goes first: it may retire this connection.
     process.nextTick(() => {
       this.#isFreeDue = false;
-      if (this.isFree) this.#parts.free(this);
+      if (this.isFree) this.#deps.free(this);
     });
   }
 
@@ -177,6 +177,6 @@ export class GrpcConnection implements Budgeted, ExchangeOwner {
   #end(why: string): void {
     if (this.#hasEnded) return;
     this.#hasEnded = true;
-    this.#parts.ended(this, why);
+    this.#deps.ended(this, why);
   }
 }

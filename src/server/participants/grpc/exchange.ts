@@ -12,7 +12,7 @@ import {
   sendMessage,
 } from '../../http2/index.ts';
 
-export type GrpcAnswer =
+export type GrpcResult =
   | { readonly kind: 'status'; readonly code: number; readonly message: string }
   /** The response is not valid gRPC. `how` continues a sentence after the method's name. */
   | { readonly kind: 'unusable'; readonly how: string }
@@ -32,17 +32,17 @@ const OK = 0;
 /** The code for a non-numeric status. */
 const UNKNOWN = 2;
 const HTTP_OK = 200;
-const OF_GATEWAY = [502, 503, 504];
+const GATEWAY_STATUSES = [502, 503, 504];
 
 export class GrpcExchange implements StreamReader {
   readonly #stream: Http2Stream;
   readonly #owner: ExchangeOwner;
-  #ended: ((answer: GrpcAnswer) => void) | undefined;
+  #ended: ((result: GrpcResult) => void) | undefined;
   #httpStatus = 0;
   #receivedBytes = 0;
   /** The length in the response's message prefix. */
   #messageBytes = 0;
-  #answer: GrpcAnswer | undefined;
+  #result: GrpcResult | undefined;
 
   /** @throws if the headers are too long. */
   constructor(
@@ -50,7 +50,7 @@ export class GrpcExchange implements StreamReader {
     headers: readonly Headers[],
     message: Uint8Array,
     owner: ExchangeOwner,
-    ended: (answer: GrpcAnswer) => void,
+    ended: (result: GrpcResult) => void,
   ) {
     this.#owner = owner;
     this.#ended = ended;
@@ -70,7 +70,7 @@ export class GrpcExchange implements StreamReader {
     const type = headers['content-type'];
     // A gateway's error page has no messages, and decides no outcome.
     if (type === undefined ? this.#httpStatus !== HTTP_OK : !/^application\/grpc/i.test(type)) {
-      this.#breakOff(this.#noGrpc());
+      this.#abort(this.#noGrpc());
     }
   }
 
@@ -85,12 +85,12 @@ export class GrpcExchange implements StreamReader {
     const { answerBytesMax } = this.#owner;
     const bytes = Math.max(this.#receivedBytes - MESSAGE_PREFIX_BYTES, this.#messageBytes);
     if (bytes <= answerBytesMax) return;
-    this.#breakOff({ kind: 'unusable', how: `answered more than ${answerBytesMax} bytes` });
+    this.#abort({ kind: 'unusable', how: `answered more than ${answerBytesMax} bytes` });
   }
 
   /** A status counts only where the response ends. */
   end(last: Headers | undefined): void {
-    this.#answer = last && this.#statusOf(last);
+    this.#result = last && this.#statusOf(last);
     // A service may respond before it has read the whole request.
     if (this.#stream.hasData) this.#stream.reset(ERROR.CANCEL);
   }
@@ -98,15 +98,15 @@ export class GrpcExchange implements StreamReader {
   closed(): void {
     const ended = this.#ended;
     this.#ended = undefined;
-    ended?.(this.#answer ?? this.#withoutStatus());
+    ended?.(this.#result ?? this.#withoutStatus());
   }
 
-  #breakOff(answer: GrpcAnswer): void {
-    this.#answer = answer;
+  #abort(result: GrpcResult): void {
+    this.#result = result;
     this.#stream.reset(ERROR.CANCEL);
   }
 
-  #statusOf(headers: Headers): GrpcAnswer | undefined {
+  #statusOf(headers: Headers): GrpcResult | undefined {
     const { 'grpc-status': text, 'grpc-message': message } = headers;
     if (text === undefined) return undefined;
     const code = /^\d{1,9}$/.test(text) ? Number(text) : UNKNOWN;
@@ -117,7 +117,7 @@ export class GrpcExchange implements StreamReader {
       : { kind: 'unusable', how: 'answered OK without a message' };
   }
 
-  #withoutStatus(): GrpcAnswer {
+  #withoutStatus(): GrpcResult {
     if (this.#httpStatus !== 0 && this.#httpStatus !== HTTP_OK) return this.#noGrpc();
     const { isRefused, hasArrived, problem } = this.#stream;
     if (isRefused) return { kind: 'refused' };
@@ -125,9 +125,9 @@ export class GrpcExchange implements StreamReader {
     return { kind: 'brokenOff', why: why ?? 'the service ended the call without a status' };
   }
 
-  #noGrpc(): GrpcAnswer {
+  #noGrpc(): GrpcResult {
     const status = this.#httpStatus;
-    const cause = OF_GATEWAY.includes(status)
+    const cause = GATEWAY_STATUSES.includes(status)
       ? '; the service behind the proxy is down or too slow'
       : '';
     return { kind: 'unusable', how: `answered ${status} of HTTP, and no gRPC${cause}` };

@@ -3,9 +3,9 @@
 
 import type { Cancel, Clock } from '../../../base/ports.ts';
 
-const LOOK_MS = 100;
+const CHECK_MS = 100;
 /** The allowance per check for pings, settings and window updates. */
-const EMPTY_BYTES_PER_LOOK = 32 * 1024;
+const EMPTY_BYTES_PER_CHECK = 32 * 1024;
 /** The burst allowed beyond that allowance. */
 const EMPTY_BYTES_MAX = 256 * 1024;
 
@@ -18,7 +18,7 @@ export interface Budgeted {
 export class FrameBudget {
   readonly #clock: Clock;
   readonly #all = new Map<Budgeted, { seenBytes: number; excessBytes: number }>();
-  #cancelLook: Cancel | undefined;
+  #cancelCheck: Cancel | undefined;
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -26,23 +26,23 @@ export class FrameBudget {
 
   watch(connection: Budgeted): void {
     this.#all.set(connection, { seenBytes: 0, excessBytes: 0 });
-    this.#cancelLook ??= this.#clock.after(LOOK_MS, () => this.#look());
+    this.#cancelCheck ??= this.#clock.after(CHECK_MS, () => this.#check());
   }
 
   forget(connection: Budgeted): void {
     this.#all.delete(connection);
     if (this.#all.size > 0) return;
-    this.#cancelLook?.();
-    this.#cancelLook = undefined;
+    this.#cancelCheck?.();
+    this.#cancelCheck = undefined;
   }
 
-  #look(): void {
-    this.#cancelLook = this.#clock.after(LOOK_MS, () => this.#look());
+  #check(): void {
+    this.#cancelCheck = this.#clock.after(CHECK_MS, () => this.#check());
     for (const [connection, account] of this.#all) {
       const bytes = connection.unexplainedBytes;
       const newBytes = bytes - account.seenBytes;
       account.seenBytes = bytes;
-      account.excessBytes = Math.max(0, account.excessBytes + newBytes - EMPTY_BYTES_PER_LOOK);
+      account.excessBytes = Math.max(0, account.excessBytes + newBytes - EMPTY_BYTES_PER_CHECK);
       if (account.excessBytes <= EMPTY_BYTES_MAX) continue;
       this.forget(connection);
       connection.flooded();

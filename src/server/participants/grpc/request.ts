@@ -100,7 +100,7 @@ const RESERVED: ReadonlySet<string> = new Set([
   'upgrade',
   'user-agent',
 ]);
-const OURS: ReadonlySet<string> = new Set([
+const DTM_KEYS: ReadonlySet<string> = new Set([
   'dtm-gid',
   'dtm-trans_type',
   'dtm-branch_id',
@@ -161,9 +161,9 @@ export class CallMetadata {
       return more;
     }
     const { gid, branchId, op } = call;
-    const odd = [gid, branchId, op].find((id) => !isMetadataText(id));
-    if (odd !== undefined) {
-      return `${JSON.stringify(odd)} cannot be sent as gRPC metadata`;
+    const invalidId = [gid, branchId, op].find((id) => !isMetadataText(id));
+    if (invalidId !== undefined) {
+      return `${JSON.stringify(invalidId)} cannot be sent as gRPC metadata`;
     }
     const headers: Record<string, string | undefined> = {
       ':method': 'POST',
@@ -194,7 +194,7 @@ function branchHeaders(headers: Readonly<Record<string, string>>): BranchHeaders
     if (!LEGAL_KEY.test(key)) {
       return `branch header "${name}" cannot be a key of gRPC metadata`;
     }
-    if (RESERVED.has(key) || OURS.has(key) || key.startsWith('grpc-')) {
+    if (RESERVED.has(key) || DTM_KEYS.has(key) || key.startsWith('grpc-')) {
       continue;
     }
     const isBinary = key.endsWith('-bin');

@@ -20,14 +20,14 @@ import {
   truncateText,
 } from '../../../engine/transaction/index.ts';
 import {
-  brokenOff,
-  noAnswerWithin,
+  networkFailure,
+  noResponseWithin,
   refusalOfRepeat,
   requestName,
   unknownOutcome,
-  unreadableAnswer,
-  unruledAnswer,
-  unusableAnswer,
+  unmatchedResponse,
+  unreadableResponse,
+  unusableResponse,
 } from '../call-error.ts';
 import type { Deadline } from '../deadlines.ts';
 import type { Endpoint, Verdict } from '../discovery/endpoint.ts';
@@ -38,10 +38,10 @@ import { type NotSent, QUEUE_FULL, type Reach } from '../target-table.ts';
 import { virtualHostIn, withHeaders, withSignature } from './call-headers.ts';
 import { LISTED_PROTOCOL } from './call-url.ts';
 import { type HttpBody, type HttpForm, type HttpRequest, readByRule } from './form.ts';
-import { isAnswerToCall, type Redirection } from './gateway-pages.ts';
+import { isResponseToCall, type Redirection } from './gateway-pages.ts';
 import type { RequestController, ResponseHandler } from './plain-connection.ts';
-import type { AnswerDecoder } from './response-coding.ts';
-import { type AnswerMemory, AnswerText, type Said } from './response-text.ts';
+import type { ResponseDecoder } from './response-coding.ts';
+import { type ResponseBody, type ResponseMemory, ResponseText } from './response-text.ts';
 
 /** One connection per call in flight, so a request never waits behind another. */
 export interface HttpConnections extends Connections {
@@ -88,8 +88,8 @@ export interface HttpCallOwner {
   readonly egress: EgressPolicy;
   readonly answerBytesMax: number;
   readonly detailBytesMax: number;
-  readonly answerMemory: AnswerMemory;
-  readonly decoder: AnswerDecoder;
+  readonly responseMemory: ResponseMemory;
+  readonly decoder: ResponseDecoder;
   readonly trustAnyPage: boolean;
   readonly sign: Sign | undefined;
   nowMs(): number;
@@ -104,7 +104,7 @@ export interface HttpCallOwner {
   settled(call: HttpCall, outcome: CallOutcome): void;
 }
 
-export const GIVEN_UP = new Error('given up');
+export const ABORTED = new Error('given up');
 const PLAIN_ENCODING = /^(?:identity|none|utf-?8)?$/;
 
 export class HttpCall implements RoutedCall, QueuedCall {
@@ -143,8 +143,8 @@ export class HttpCall implements RoutedCall, QueuedCall {
   #location: string | undefined;
   #encoding = '';
   #retryAfter: string | undefined;
-  #answer: AnswerText | undefined;
-  #answerBytes = 0;
+  #response: ResponseText | undefined;
+  #responseBytes = 0;
   #redirection: Redirection | undefined;
   /** Ends signing, or a service could get calls signed for another by redirecting them. */
   #hasLeftRoute = false;
@@ -247,8 +247,8 @@ export class HttpCall implements RoutedCall, QueuedCall {
     this.#location = undefined;
     this.#encoding = '';
     this.#retryAfter = undefined;
-    this.#dropAnswer();
-    this.#answerBytes = 0;
+    this.#dropResponse();
+    this.#responseBytes = 0;
   }
 
   /** The lease ended, or the call is withdrawn. Only before any byte of this request is sent. */
@@ -270,9 +270,9 @@ export class HttpCall implements RoutedCall, QueuedCall {
   }
 
   /** `what` went wrong. It continues a sentence after the request's name. */
-  unknown(what: string, said = ''): CallOutcome {
+  unknown(what: string, cause = ''): CallOutcome {
     const reason = `${requestName(this.method, this.path)} ${what}`;
-    return unknownOutcome(reason, said, this.#durationMs());
+    return unknownOutcome(reason, cause, this.#durationMs());
   }
 
   /** Part of the response has arrived in time, and waits to be read. */
@@ -284,14 +284,14 @@ export class HttpCall implements RoutedCall, QueuedCall {
   timedOut(isHeldUp: boolean): void {
     const { timeoutMs } = this.call;
     if (isHeldUp && !this.#anythingWritten) this.refuse(QUEUE_FULL);
-    else this.settle(this.unknown(noAnswerWithin(timeoutMs, this.#anythingWritten)));
-    this.#controller?.abort(GIVEN_UP);
+    else this.settle(this.unknown(noResponseWithin(timeoutMs, this.#anythingWritten)));
+    this.#controller?.abort(ABORTED);
   }
 
   settle(outcome: CallOutcome): void {
     if (!this.isSettled) {
       this.isSettled = true;
-      this.#dropAnswer();
+      this.#dropResponse();
       const retryAfter = this.#retryAfter;
       const isPlain =
         retryAfter === undefined || outcome.kind === 'notSent' || outcome.kind === 'success';
@@ -307,12 +307,12 @@ export class HttpCall implements RoutedCall, QueuedCall {
     const refusal = this.#refusal();
     if (refusal !== undefined) this.settle(unknownOutcome(refusal, '', this.#durationMs()));
     if (this.isSettled) {
-      controller.abort(GIVEN_UP);
+      controller.abort(ABORTED);
       return;
     }
     if (!this.mayWrite()) {
       this.#leaseEnded = true;
-      controller.abort(GIVEN_UP);
+      controller.abort(ABORTED);
       return;
     }
     this.#controller = controller;
@@ -340,24 +340,24 @@ export class HttpCall implements RoutedCall, QueuedCall {
 
   /** The connection may reuse the buffer of `chunk` afterwards. */
   onResponseData(controller: RequestController, chunk: Buffer): void {
-    const { answerBytesMax, answerMemory, detailBytesMax } = this.#owner;
-    this.#answerBytes += chunk.length;
-    if (this.#answerBytes > answerBytesMax) {
+    const { answerBytesMax, responseMemory, detailBytesMax } = this.#owner;
+    this.#responseBytes += chunk.length;
+    if (this.#responseBytes > answerBytesMax) {
       this.settle(this.#byStatus(`sent an answer too large to read: over ${answerBytesMax} bytes`));
-      controller.abort(GIVEN_UP);
+      controller.abort(ABORTED);
       return;
     }
-    this.#answer ??= new AnswerText(
-      answerMemory,
+    this.#response ??= new ResponseText(
+      responseMemory,
       detailBytesMax,
-      this.#form.readsWholeAnswers ||
+      this.#form.needsWholeBody ||
         this.call.isSource === true ||
         readsBody(this.call.outcomeRule) ||
         !PLAIN_ENCODING.test(this.#encoding),
     );
-    if (this.#answer.add(chunk)) return;
+    if (this.#response.add(chunk)) return;
     this.settle(this.#byStatus('sent an answer for which this node has no room at the moment'));
-    controller.abort(GIVEN_UP);
+    controller.abort(ABORTED);
   }
 
   onResponseEnd(): void {
@@ -370,10 +370,10 @@ export class HttpCall implements RoutedCall, QueuedCall {
     const location = this.#location;
     if (location !== undefined && location !== '' && isRedirect(this.#status)) {
       this.#owner.redirected(this, this.#status, location);
-    } else if (this.#answer === undefined || PLAIN_ENCODING.test(this.#encoding)) {
-      this.settle(this.#outcomeOf(this.#answer ?? ''));
+    } else if (this.#response === undefined || PLAIN_ENCODING.test(this.#encoding)) {
+      this.settle(this.#outcomeOf(this.#response ?? ''));
     } else {
-      void this.#readCoded(this.#answer.bytes());
+      void this.#readCoded(this.#response.bytes());
     }
   }
 
@@ -394,12 +394,12 @@ export class HttpCall implements RoutedCall, QueuedCall {
     } else if (isUnsent) {
       this.refuse(QUEUE_FULL);
     } else if (isMalformed(error)) {
-      this.settle(this.unknown(unreadableAnswer(this.#status), error.message));
+      this.settle(this.unknown(unreadableResponse(this.#status), error.message));
     } else if (error.message.startsWith(EGRESS_REFUSAL)) {
       this.settle(unknownOutcome(error.message, '', this.#durationMs()));
     } else {
       const text = errorText(error);
-      this.settle(this.unknown(brokenOff(text, this.#status), text));
+      this.settle(this.unknown(networkFailure(text, this.#status), text));
     }
   }
 
@@ -410,43 +410,43 @@ export class HttpCall implements RoutedCall, QueuedCall {
 
   #refusal(): string | undefined {
     if (this.route === undefined) throw new Error('a request is written without a route');
-    const { url, place } = this.route.endpoint;
+    const { url, resolved } = this.route.endpoint;
     const { isFromDirectory } = this.target.connections.endpoints;
     const { egress } = this.#owner;
-    const refusal = egress.refusal(isFromDirectory ? url : this.url, place.address);
+    const refusal = egress.refusal(isFromDirectory ? url : this.url, resolved.address);
     const host = virtualHostIn(this.headers);
     if (refusal !== undefined || host === undefined) return refusal;
     // A gateway routes by it, so it must pass both by itself and as a name for this address.
     const named = new URL(url.origin);
     named.host = host;
-    const asDialled = new URL(`${url.protocol}//${named.hostname}:${place.port}`);
-    return egress.refusal(named) ?? egress.refusal(asDialled, place.address);
+    const asDialled = new URL(`${url.protocol}//${named.hostname}:${resolved.port}`);
+    return egress.refusal(named) ?? egress.refusal(asDialled, resolved.address);
   }
 
   async #readCoded(coded: Buffer): Promise<void> {
     const bytes = await this.#owner.decoder.decode(coded, this.#encoding, () => !this.isSettled);
     this.settle(
       bytes === undefined
-        ? this.#byStatus(unreadableAnswer(this.#status), `Content-Encoding: ${this.#encoding}`)
+        ? this.#byStatus(unreadableResponse(this.#status), `Content-Encoding: ${this.#encoding}`)
         : this.#outcomeOf(bytes.toString('utf8').trim()),
     );
   }
 
   /** For a body that cannot be read in full. It may contain a refusal, so a 200 is no success. */
-  #byStatus(what: string, said = ''): CallOutcome {
+  #byStatus(what: string, cause = ''): CallOutcome {
     const status = this.#dtmStatus();
-    if (status !== 409 && status !== 425) return this.unknown(what, said);
-    return this.#outcomeOf(PLAIN_ENCODING.test(this.#encoding) ? (this.#answer ?? '') : '');
+    if (status !== 409 && status !== 425) return this.unknown(what, cause);
+    return this.#outcomeOf(PLAIN_ENCODING.test(this.#encoding) ? (this.#response ?? '') : '');
   }
 
-  #outcomeOf(responseBody: Said): CallOutcome {
+  #outcomeOf(responseBody: ResponseBody): CallOutcome {
     const { detailBytesMax, trustAnyPage } = this.#owner;
     const status = this.#status;
     const rule = this.call.outcomeRule;
     const kind =
       rule === undefined
         ? this.#form.read(status, responseBody, trustAnyPage)
-        : readByRule(this.#form, rule, { status, said: responseBody }, trustAnyPage);
+        : readByRule(this.#form, rule, { status, responseBody }, trustAnyPage);
     const hasValues = kind === 'success' && this.call.isSource === true;
     const bytesMax = hasValues ? READ_RESPONSE_LENGTH_MAX : detailBytesMax;
     const detail = truncateText(responseBody.toString(), bytesMax);
@@ -455,15 +455,19 @@ export class HttpCall implements RoutedCall, QueuedCall {
       status === 401 &&
       isSignatureRejection(status, responseBody.toString())
     )
-      return this.unknown(unusableAnswer(status), detail);
+      return this.unknown(unusableResponse(status), detail);
     if (kind === 'unknown') return this.unknown(this.#whyNoResult(), detail);
-    const way = this.#redirection;
-    if (rule?.isOfProvider === true && way?.isRepeated === false)
+    const redirection = this.#redirection;
+    if (rule?.isOfProvider === true && redirection?.isRepeated === false)
       return this.unknown(
         `answered ${status} after a redirect, which says nothing of the call`,
         detail,
       );
-    if (way !== undefined && !trustAnyPage && !isAnswerToCall(way, responseBody.toString())) {
+    if (
+      redirection !== undefined &&
+      !trustAnyPage &&
+      !isResponseToCall(redirection, responseBody.toString())
+    ) {
       const what = `answered ${this.#status} after a redirect and without a dtm_result, like a login page`;
       return this.unknown(what, detail);
     }
@@ -484,24 +488,24 @@ export class HttpCall implements RoutedCall, QueuedCall {
     if (this.call.outcomeRule?.isOfTypedWorkflow === true && this.#dtmStatus() === 200)
       return `answered ${this.#status} with an HTML page, like a login page`;
     return this.call.outcomeRule === undefined
-      ? unusableAnswer(this.#status)
-      : unruledAnswer(this.#status, this.#dtmStatus() === 200);
+      ? unusableResponse(this.#status)
+      : unmatchedResponse(this.#status, this.#dtmStatus() === 200);
   }
 
-  #dropAnswer(): void {
-    this.#answer?.drop();
-    this.#answer = undefined;
+  #dropResponse(): void {
+    this.#response?.drop();
+    this.#response = undefined;
   }
 
   #reachAfter(error: Error): Reach {
     if (this.#status !== 0) {
       return 'answered';
     }
-    if (error === GIVEN_UP && this.#hopWritten) {
+    if (error === ABORTED && this.#hopWritten) {
       return 'silent';
     }
     // A broken connection says nothing about the target: it may just be restarting.
-    return this.#hopWritten || isOurs(error) ? 'nothing' : 'notConnected';
+    return this.#hopWritten || isLocalAbort(error) ? 'nothing' : 'notConnected';
   }
 
   #durationMs(): number {
@@ -510,9 +514,9 @@ export class HttpCall implements RoutedCall, QueuedCall {
 }
 
 /** This node has ended the request, so the error says nothing of the address. */
-export function isOurs(error: Error): boolean {
+export function isLocalAbort(error: Error): boolean {
   return (
-    error === GIVEN_UP ||
+    error === ABORTED ||
     error.message.startsWith(NOT_SENT) ||
     error.message.startsWith(EGRESS_REFUSAL) ||
     codeOf(error) === 'UND_ERR_INVALID_ARG'

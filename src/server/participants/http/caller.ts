@@ -15,11 +15,11 @@ import type { IoThreads, WriteGate } from '../../threads/index.ts';
 import { unknownOutcome } from '../call-error.ts';
 import type { ParticipantsConfig } from '../config.ts';
 import { Deadlines } from '../deadlines.ts';
-import type { EndpointPorts } from '../discovery/endpoints.ts';
+import type { EndpointDeps } from '../discovery/endpoints.ts';
 import { FairTurns } from '../fair-turns.ts';
 import type { ClientIdentity, Grant, GrantedCall, Sign } from '../grant.ts';
 import { markedForRedirect } from '../own-calls.ts';
-import { Answering, type Done } from '../report-once.ts';
+import { type Done, OutcomeReporter } from '../report-once.ts';
 import { QUEUE_FULL, TargetTable } from '../target-table.ts';
 import {
   HttpCall,
@@ -39,19 +39,19 @@ import { authorizationOf, type CallUrl, CallUrlCache, DAPR_APP_KEY } from './cal
 import { ConnectionBudget } from './connection-budget.ts';
 import { branchForm, type HttpForm } from './form.ts';
 import { PlainHttpPool } from './plain-pool.ts';
-import { AnswerDecoder } from './response-coding.ts';
-import { AnswerMemory } from './response-text.ts';
+import { ResponseDecoder } from './response-coding.ts';
+import { ResponseMemory } from './response-text.ts';
 import { ReusePolicy } from './reuse-policy.ts';
-import { HttpSpread } from './spread.ts';
+import { HttpBalancer } from './spread.ts';
 import { ThreadConnections } from './thread-connections.ts';
 import { EXTENSION_MS, EXTENSIONS_MAX } from './tls-threads.ts';
 
-export interface HttpCallerPorts extends EndpointPorts {
+export interface HttpCallerDeps extends EndpointDeps {
   readonly random: Random;
   /** Absent: calls are not signed. */
   readonly sign?: Sign | undefined;
   /** A target has sent an unsolicited response after the call of this transaction. */
-  readonly answeredTwice?: (target: string, gid: string | undefined) => void;
+  readonly onDuplicateResponse?: (target: string, gid: string | undefined) => void;
   /** Overrides the built worker script. */
   readonly tlsThreadFile?: URL;
   readonly gate?: WriteGate;
@@ -72,10 +72,10 @@ export class HttpCaller implements ParticipantCaller {
   readonly #config: ParticipantsConfig;
   readonly #clock: Clock;
   readonly #egress: EgressPolicy;
-  readonly #answering: Answering;
+  readonly #reporter: OutcomeReporter;
   readonly #deadlines: Deadlines;
   /** A separate wheel, so that failover to another address does not wait for a wave of timeouts. */
-  readonly #searchDeadlines: Deadlines;
+  readonly #raceDeadlines: Deadlines;
   readonly #urls: CallUrlCache;
   readonly #headers: CallHeaders;
   readonly #targets: TargetTable<Routes, HttpCall>;
@@ -83,57 +83,59 @@ export class HttpCaller implements ParticipantCaller {
   readonly #threads: ThreadConnections;
   #closed = false;
 
-  constructor(ports: HttpCallerPorts, config: ParticipantsConfig) {
+  constructor(deps: HttpCallerDeps, config: ParticipantsConfig) {
     this.#config = config;
-    this.#clock = ports.clock;
-    this.#egress = ports.egress;
-    this.#answering = new Answering(ports.clock);
-    this.#deadlines = new Deadlines(ports.clock);
-    this.#searchDeadlines = new Deadlines(ports.clock);
+    this.#clock = deps.clock;
+    this.#egress = deps.egress;
+    this.#reporter = new OutcomeReporter(deps.clock);
+    this.#deadlines = new Deadlines(deps.clock);
+    this.#raceDeadlines = new Deadlines(deps.clock);
     this.#urls = new CallUrlCache(config.parsedUrlsMax, config.dockerHost);
     this.#headers = new CallHeaders(config.userAgent, config.clusterId);
     const { connectTimeoutMs, sendDelayMsMax } = config;
     this.#threads = new ThreadConnections({
-      clock: ports.clock,
+      clock: deps.clock,
       connectTimeoutMs,
       sendDelayMsMax,
-      threadFile: ports.tlsThreadFile,
-      gate: ports.gate,
-      authorities: ports.authorities,
-      ioThreads: ports.ioThreads,
+      threadFile: deps.tlsThreadFile,
+      gate: deps.gate,
+      authorities: deps.authorities,
+      ioThreads: deps.ioThreads,
     });
-    const turns = new FairTurns(ports.clock);
+    const turns = new FairTurns(deps.clock);
     const budget = new ConnectionBudget(config.inflightTotalMax);
     const connect = (target: string, identity?: ClientIdentity): Routes => {
-      const reuse = new ReusePolicy(config.watchMs, (gid) => ports.answeredTwice?.(target, gid));
-      const shared = { clock: ports.clock, turns, reuse, budget, threads: this.#threads };
+      const reuse = new ReusePolicy(config.watchMs, (gid) =>
+        deps.onDuplicateResponse?.(target, gid),
+      );
+      const shared = { clock: deps.clock, turns, reuse, budget, threads: this.#threads };
       const pool = (origin: string, pinned: LookupFunction) => {
-        const proxy = ports.proxyFor?.(new URL(origin));
-        const lookup = proxy === undefined ? pinned : ports.lookup;
+        const proxy = deps.proxyFor?.(new URL(origin));
+        const lookup = proxy === undefined ? pinned : deps.lookup;
         return new PlainHttpPool(origin, { ...shared, lookup, proxy, tls: identity?.tls }, config);
       };
-      return new HttpSpread(target, {
-        ports,
+      return new HttpBalancer(target, {
+        endpointDeps: deps,
         config,
-        deadlines: this.#searchDeadlines,
-        pool: ports.connectionsTo ?? pool,
+        deadlines: this.#raceDeadlines,
+        pool: deps.connectionsTo ?? pool,
       });
     };
     this.#targets = new TargetTable({
-      clock: ports.clock,
-      random: ports.random,
+      clock: deps.clock,
+      random: deps.random,
       config,
       inflightPerTargetMax: config.connectionsPerTargetMax,
       connect,
     });
     this.#owner = {
-      egress: ports.egress,
+      egress: deps.egress,
       answerBytesMax: config.answerBytesMax,
       detailBytesMax: config.detailBytesMax,
-      answerMemory: new AnswerMemory(config.answersBytesMax),
-      decoder: new AnswerDecoder(config.answerBytesMax),
+      responseMemory: new ResponseMemory(config.answersBytesMax),
+      decoder: new ResponseDecoder(config.answerBytesMax),
       trustAnyPage: config.trustAnyPage,
-      sign: ports.sign,
+      sign: deps.sign,
       nowMs: () => this.#clock.monotonicMs(),
       started: (call) => {
         call.deadline = this.#deadlines.add(call.call.timeoutMs, () => this.#due(call));
@@ -151,7 +153,7 @@ export class HttpCaller implements ParticipantCaller {
 
   /** Like `call`, with another format of request and response. The targets are shared. */
   callAs(form: HttpForm, call: BranchCall, mayWrite: () => boolean, done: Done): void {
-    this.#answering.duringCall(() => this.#start(form, call, mayWrite, done));
+    this.#reporter.duringCall(() => this.#start(form, call, mayWrite, done));
   }
 
   addresses(target: string): TargetAddresses | undefined {
@@ -167,12 +169,12 @@ export class HttpCaller implements ParticipantCaller {
     await this.#targets.close();
     await this.#threads.close();
     this.#deadlines.close();
-    this.#searchDeadlines.close();
+    this.#raceDeadlines.close();
   }
 
   #start(form: HttpForm, call: GrantedCall, mayWrite: () => boolean, done: Done): void {
     if (this.#closed) {
-      this.#answering.answer(done, { kind: 'notSent', reason: 'stopped' });
+      this.#reporter.report(done, { kind: 'notSent', reason: 'stopped' });
       return;
     }
     const url = this.#urls.get(call.url);
@@ -189,7 +191,7 @@ export class HttpCaller implements ParticipantCaller {
     const target = this.#targets.find(url.origin, call.grant?.identity);
     const refusal = target === undefined ? QUEUE_FULL : this.#targets.refusal(target);
     if (target === undefined || refusal !== undefined) {
-      this.#answering.answer(done, refusal ?? QUEUE_FULL);
+      this.#reporter.report(done, refusal ?? QUEUE_FULL);
       return;
     }
     const { method, path, body } = request;
@@ -199,7 +201,7 @@ export class HttpCaller implements ParticipantCaller {
   }
 
   #refuse(done: Done, detail: string): void {
-    this.#answering.answer(done, unknownOutcome(detail, '', 0));
+    this.#reporter.report(done, unknownOutcome(detail, '', 0));
   }
 
   #headersFor(call: BranchCall, url: CallUrl): string[] {
@@ -265,7 +267,7 @@ export class HttpCaller implements ParticipantCaller {
     if (call.deadline !== undefined) {
       this.#deadlines.remove(call.deadline);
     }
-    this.#answering.answer(call.done, outcome);
+    this.#reporter.report(call.done, outcome);
   }
 }
 

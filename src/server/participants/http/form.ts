@@ -14,7 +14,7 @@ import {
 } from '../../../engine/transaction/index.ts';
 import { branchQuery, type CallUrl } from './call-url.ts';
 import { isHtmlPage, wordInError } from './gateway-pages.ts';
-import type { Said } from './response-text.ts';
+import type { ResponseBody } from './response-text.ts';
 
 export interface HttpRequest {
   readonly path: string;
@@ -35,9 +35,9 @@ export function lengthOf(body: HttpBody): number {
 export interface HttpForm {
   /** Returns the request, or why it cannot be sent. */
   request(call: BranchCall, url: CallUrl): HttpRequest | string;
-  readonly read: (status: number, answer: Said, trustAnyPage: boolean) => AnswerKind;
+  readonly read: (status: number, responseBody: ResponseBody, trustAnyPage: boolean) => OutcomeKind;
   /** `read` needs the whole body, and not only the reserved words in it. */
-  readonly readsWholeAnswers: boolean;
+  readonly needsWholeBody: boolean;
 }
 
 export const branchForm: HttpForm = {
@@ -53,8 +53,8 @@ export const branchForm: HttpForm = {
       body,
     };
   },
-  read: readHttpAnswer,
-  readsWholeAnswers: false,
+  read: classifyHttpResponse,
+  needsWholeBody: false,
 };
 
 // ------------------------------------------------------------------------------------------------
@@ -62,18 +62,22 @@ export const branchForm: HttpForm = {
 // then the status. Only 200 is a success. An error status may come from a gateway, so there the
 // words count only in the forms that services use.
 
-export type AnswerKind = 'success' | 'failure' | 'ongoing' | 'unknown';
+export type OutcomeKind = 'success' | 'failure' | 'ongoing' | 'unknown';
 
-export function readHttpAnswer(status: number, answer: Said, trustAnyPage = false): AnswerKind {
+export function classifyHttpResponse(
+  status: number,
+  responseBody: ResponseBody,
+  trustAnyPage = false,
+): OutcomeKind {
   if (status >= 300 && status !== 409 && status !== 425 && !trustAnyPage) {
-    const word = wordInError(status, answer.toString());
+    const word = wordInError(status, responseBody.toString());
     if (word === 'ONGOING') return 'ongoing';
     if (word !== 'FAILURE') return 'unknown';
   }
-  if (status === 425 || answer.includes('ONGOING')) {
+  if (status === 425 || responseBody.includes('ONGOING')) {
     return 'ongoing';
   }
-  if (status === 409 || answer.includes('FAILURE')) {
+  if (status === 409 || responseBody.includes('FAILURE')) {
     return 'failure';
   }
   return status === 200 ? 'success' : 'unknown';
@@ -91,7 +95,7 @@ const LAST_WORD = /(?:^"?|[\s:])(FAILURE|ONGOING)"?$/;
  * For the compensation of a typed workflow; any 2xx comes as 200. Its client reads the response to
  * a step by the same table (src/client/durable/response.ts).
  */
-function readStepResponse(status: number, body: string, trustAnyPage: boolean): AnswerKind {
+function readStepResponse(status: number, body: string, trustAnyPage: boolean): OutcomeKind {
   const word = status === 200 || status === 409 ? statedIn(body) : wordInError(status, body);
   if (status === 425 || word === 'ONGOING') return 'ongoing';
   if (status === 409 || word === 'FAILURE') return 'failure';
@@ -122,22 +126,27 @@ function objectIn(body: string): Readonly<Record<string, unknown>> | undefined {
 export function readByRule(
   form: HttpForm,
   rule: OutcomeRule,
-  response: { readonly status: number; readonly said: Said },
+  response: { readonly status: number; readonly responseBody: ResponseBody },
   trustAnyPage: boolean,
-): AnswerKind {
-  const { said } = response;
+): OutcomeKind {
+  const { responseBody } = response;
   const isRefused = rule.bodyRefusals?.some(
-    (one) => one.status === response.status && isRefusedByBody(one, said.toString()),
+    (one) => one.status === response.status && isRefusedByBody(one, responseBody.toString()),
   );
   if (isRefused === true) return 'failure';
   const status = statusByRule(rule, response.status);
   if (rule.isOfTypedWorkflow === true)
-    return readStepResponse(status, said.toString(), trustAnyPage);
-  if (rule.ignoresWords !== true) return form.read(status, said, trustAnyPage);
+    return readStepResponse(status, responseBody.toString(), trustAnyPage);
+  if (rule.ignoresWords !== true) return form.read(status, responseBody, trustAnyPage);
   if (!isDtmStatus(status)) return 'unknown';
-  const isPage = rule.isOfProvider === true && status === 200 && isHtmlPage(said.toString());
+  const isPage =
+    rule.isOfProvider === true && status === 200 && isHtmlPage(responseBody.toString());
   if (isPage && !trustAnyPage) return 'unknown';
-  const kind = form.read(status, { includes: () => false, toString: () => said.toString() }, true);
+  const kind = form.read(
+    status,
+    { includes: () => false, toString: () => responseBody.toString() },
+    true,
+  );
   if (kind !== 'success' || rule.field === undefined) return kind;
-  return verdictByField(rule.field, said.toString()) ?? 'unknown';
+  return verdictByField(rule.field, responseBody.toString()) ?? 'unknown';
 }

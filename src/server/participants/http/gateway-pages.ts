@@ -32,15 +32,18 @@ export interface Redirection {
 }
 
 /** Whether the response after a redirect is the service's, and not a login page. */
-export function isAnswerToCall(way: Redirection, text: string): boolean {
+export function isResponseToCall(redirection: Redirection, text: string): boolean {
   if (DTM_RESULT.test(text.slice(0, SEARCHED_LENGTH_MAX))) return true;
-  if (way.lostBody || isPage(text)) return false;
-  const { from, to } = way;
+  if (redirection.lostBody || isPage(text)) return false;
+  const { from, to } = redirection;
   const keptIds = ['gid', 'branch_id', 'op'].every(
     (id) => from.searchParams.get(id) === to.searchParams.get(id),
   );
   if (keptIds && pathOf(from) === pathOf(to)) return true;
-  return (keptIds || way.isRepeated) && /^(?:$|[{[]|(?:null|SUCCESS|FAILURE|ONGOING)$)/.test(text);
+  return (
+    (keptIds || redirection.isRepeated) &&
+    /^(?:$|[{[]|(?:null|SUCCESS|FAILURE|ONGOING)$)/.test(text)
+  );
 }
 
 /** Unlike `isPage`, not XML, which a service may send. */

@@ -6,9 +6,9 @@ import type { Random } from '../../../base/ports.ts';
 import type { BranchCall, ParticipantCaller, TargetStatus } from '../../../engine/targets/index.ts';
 import type { Done } from '../report-once.ts';
 import type { HttpCaller } from './caller.ts';
-import { type AnswerKind, type HttpForm, readHttpAnswer } from './form.ts';
+import { classifyHttpResponse, type HttpForm, type OutcomeKind } from './form.ts';
 import { jsonRpcParams } from './json-rpc-params.ts';
-import type { Said } from './response-text.ts';
+import type { ResponseBody } from './response-text.ts';
 
 // The ids are like dtm's: 22 digits and letters that are not easily confused.
 const ID_ALPHABET = '23456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz';
@@ -79,18 +79,22 @@ export function jsonRpcForm(newId: () => string): HttpForm {
         body: payload.length <= WHOLE_BYTES_MAX ? Buffer.concat(parts) : parts,
       };
     },
-    read: readJsonRpcAnswer,
-    readsWholeAnswers: true,
+    read: classifyJsonRpcResponse,
+    needsWholeBody: true,
   };
 }
 
 /** Classifies the response like any other. A success may still have an error in its body. */
-export function readJsonRpcAnswer(status: number, said: Said, trustAnyPage = false): AnswerKind {
-  const kind = readHttpAnswer(status, said, trustAnyPage);
+export function classifyJsonRpcResponse(
+  status: number,
+  responseBody: ResponseBody,
+  trustAnyPage = false,
+): OutcomeKind {
+  const kind = classifyHttpResponse(status, responseBody, trustAnyPage);
   if (kind !== 'success') {
     return kind;
   }
-  const answer = jsonOrUndefined(said.toString());
+  const answer = jsonOrUndefined(responseBody.toString());
   if (!isObject(answer)) {
     return 'unknown';
   }

@@ -8,7 +8,7 @@ import { connect, type LookupFunction, type Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { errors } from 'undici';
 import type { HttpProxy } from '../../../base/addresses.ts';
-import { isToItself } from '../../../base/ip.ts';
+import { isSelfConnect } from '../../../base/ip.ts';
 import type { Cancel, Clock } from '../../../base/ports.ts';
 import type { HttpMethod } from '../../../engine/transaction/index.ts';
 import { type Credentials, TCP_KEEP_ALIVE_MS } from '../../threads/index.ts';
@@ -48,7 +48,7 @@ export interface WrittenRequest {
   readonly bodyBytes: number;
 }
 
-export interface ConnectionParts {
+export interface ConnectionDeps {
   readonly clock: Clock;
   readonly turns: FairTurns;
   readonly lookup: LookupFunction;
@@ -66,7 +66,7 @@ export interface ConnectionParts {
   /** The connection is open and idle. */
   readonly freed: (connection: PlainHttpConnection) => void;
   /** An unsolicited response has arrived after the call of this transaction. */
-  readonly answeredTwice: (gid: string | undefined) => void;
+  readonly onDuplicateResponse: (gid: string | undefined) => void;
   /**
    * The service closed the connection while it was idle, or before responding to the next request.
    */
@@ -83,8 +83,8 @@ const COPIED_BYTES_MAX = 16 * 1024;
 /**
  * Matches a response other than 408, which some servers send when they close an idle connection.
  */
-const UNASKED_RESPONSE = /HTTP\/\d\.\d +(?!408)\d{3}/;
-const UNASKED_BYTES_MAX = 1024;
+const UNSOLICITED_RESPONSE = /HTTP\/\d\.\d +(?!408)\d{3}/;
+const UNSOLICITED_BYTES_MAX = 1024;
 const NO_HEADERS: Readonly<Record<string, string>> = {};
 
 export class PlainHttpConnection implements RequestController {
@@ -95,7 +95,7 @@ export class PlainHttpConnection implements RequestController {
   /** The path of the last request that got a response. Undefined: there was none. */
   lastPath: string | undefined;
 
-  readonly #parts: ConnectionParts;
+  readonly #deps: ConnectionDeps;
   readonly #socket: Duplex;
   readonly #reader: ResponseReader;
   readonly #worker: Worker;
@@ -106,29 +106,29 @@ export class PlainHttpConnection implements RequestController {
   #cancelConnectTimeout: Cancel | undefined;
   #request: WrittenRequest | undefined;
   #isWritten = false;
-  #isAnswered = false;
+  #hasResponse = false;
   #lastGid: string | undefined;
   /** The service has closed its side after the bytes in `#held`. */
   #hasEnded = false;
 
   /** Connects in order to write this request. */
-  constructor(parts: ConnectionParts, first: WrittenRequest) {
-    this.#parts = parts;
-    this.#reader = new ResponseReader(parts.lastHead);
+  constructor(deps: ConnectionDeps, first: WrittenRequest) {
+    this.#deps = deps;
+    this.#reader = new ResponseReader(deps.lastHead);
     this.#request = first;
-    this.#worker = { target: parts.target, goOn: () => this.#goOn(), isWaiting: false };
-    this.#socket = parts.threads === undefined ? this.#dial() : this.#dialInThread(parts.threads);
+    this.#worker = { target: deps.target, proceed: () => this.#proceed(), isWaiting: false };
+    this.#socket = deps.threads === undefined ? this.#dial() : this.#dialInThread(deps.threads);
     this.#socket.on('end', () => this.#ended());
     this.#socket.on('error', (error) => this.#lost(error));
     this.#socket.on('close', () => {
-      this.#breakOff(new errors.SocketError('closed'));
+      this.#fail(new errors.SocketError('closed'));
       // The pool keeps the connection until its call has been notified.
-      if (this.#broken === undefined) parts.closed(this);
+      if (this.#broken === undefined) deps.closed(this);
     });
   }
 
   #dial(): Socket {
-    const { hostname, port, lookup, clock, connectTimeoutMs } = this.#parts;
+    const { hostname, port, lookup, clock, connectTimeoutMs } = this.#deps;
     const socket = connect({
       host: hostname,
       port,
@@ -139,7 +139,7 @@ export class PlainHttpConnection implements RequestController {
       onread: { buffer: READ_BUFFER, callback: (length, buffer) => this.#read(length, buffer) },
     });
     socket.on('connect', () => {
-      if (isToItself(socket)) {
+      if (isSelfConnect(socket)) {
         socket.resetAndDestroy();
         this.close(Object.assign(new Error('connect ECONNREFUSED'), { code: 'ECONNREFUSED' }));
       } else this.#connected();
@@ -152,7 +152,7 @@ export class PlainHttpConnection implements RequestController {
   }
 
   #dialInThread(threads: ThreadConnections): ThreadStream {
-    const { hostname, port, lookup, target, tunnel, tls } = this.#parts;
+    const { hostname, port, lookup, target, tunnel, tls } = this.#deps;
     const stream = threads.connect(
       { hostname, port: String(port), target, proxy: tunnel, tls },
       lookup,
@@ -163,7 +163,7 @@ export class PlainHttpConnection implements RequestController {
     stream.on('data', (bytes: Buffer) => {
       if (!this.#read(bytes.length, bytes)) stream.pause();
     });
-    stream.on('unasked', (bytes: Buffer) => this.#noteUnasked(bytes));
+    stream.on('unasked', (bytes: Buffer) => this.#onUnsolicited(bytes));
     return stream;
   }
 
@@ -197,7 +197,7 @@ export class PlainHttpConnection implements RequestController {
   send(request: WrittenRequest): void {
     this.#request = request;
     this.#isWritten = false;
-    this.#isAnswered = false;
+    this.#hasResponse = false;
     request.handler.onRequestStart(this);
     if (!this.#isBusy) return;
     this.#isWritten = true;
@@ -211,7 +211,7 @@ export class PlainHttpConnection implements RequestController {
       this.close(reason);
     } else if (request !== undefined) {
       this.#request = undefined;
-      this.#parts.freed(this);
+      this.#deps.freed(this);
       request.handler.onResponseError(this, reason);
     }
   }
@@ -239,7 +239,7 @@ export class PlainHttpConnection implements RequestController {
   #connectTimedOut(): void {
     // Already connected or closed.
     if (this.#cancelConnectTimeout === undefined) return;
-    const { hostname, port, connectTimeoutMs } = this.#parts;
+    const { hostname, port, connectTimeoutMs } = this.#deps;
     const attempted = `attempted address: ${hostname}:${port}, timeout: ${connectTimeoutMs}ms`;
     this.close(new errors.ConnectTimeoutError(`Connect Timeout Error (${attempted})`));
   }
@@ -274,10 +274,10 @@ export class PlainHttpConnection implements RequestController {
     // Not queued: by their turn there may be a request, and they would pass as its response.
     if (!this.#isWritten) {
       this.close(new errors.SocketError('bytes that nobody asked for'));
-      this.#noteUnasked(Buffer.from(buffer.buffer, buffer.byteOffset, length));
+      this.#onUnsolicited(Buffer.from(buffer.buffer, buffer.byteOffset, length));
       return false;
     }
-    if (this.#parts.turns.mayGoOn(this.#worker)) {
+    if (this.#deps.turns.mayContinue(this.#worker)) {
       this.#take(buffer as Buffer, length);
       return true;
     }
@@ -285,25 +285,25 @@ export class PlainHttpConnection implements RequestController {
     return false;
   }
 
-  #noteUnasked(bytes: Buffer): void {
+  #onUnsolicited(bytes: Buffer): void {
     if (this.lastPath === undefined) return;
-    if (isResponse(bytes)) this.#parts.answeredTwice(this.#lastGid);
-    else if (bytes.includes(' 408 ')) this.#parts.closedByService(this);
+    if (isResponse(bytes)) this.#deps.onDuplicateResponse(this.#lastGid);
+    else if (bytes.includes(' 408 ')) this.#deps.closedByService(this);
   }
 
   #lost(error: Error): void {
-    if (!this.#isBusy || !this.#isAnswered) this.#parts.closedByService(this);
-    this.#breakOff(error);
+    if (!this.#isBusy || !this.#hasResponse) this.#deps.closedByService(this);
+    this.#fail(error);
   }
 
   /** Queued fairly, because a thousand calls may end at once when a service dies. */
-  #breakOff(error: Error): void {
+  #fail(error: Error): void {
     if (this.#broken !== undefined) return;
-    if (!this.#isBusy || this.#parts.turns.mayGoOn(this.#worker)) this.close(error);
+    if (!this.#isBusy || this.#deps.turns.mayContinue(this.#worker)) this.close(error);
     else this.#broken = error;
   }
 
-  #goOn(): void {
+  #proceed(): void {
     const held = this.#held;
     this.#held = undefined;
     const broken = this.#broken;
@@ -316,7 +316,7 @@ export class PlainHttpConnection implements RequestController {
     if (broken === undefined) return;
     this.close(broken);
     this.#broken = undefined;
-    if (this.#socket.closed) this.#parts.closed(this);
+    if (this.#socket.closed) this.#deps.closed(this);
   }
 
   #take(bytes: Buffer, length: number): void {
@@ -340,7 +340,7 @@ export class PlainHttpConnection implements RequestController {
       // The first of the two may be a duplicate response to the previous call.
       const gid = this.#request?.gid;
       this.close(new errors.SocketError('two responses to one request'));
-      this.#parts.answeredTwice(gid);
+      this.#deps.onDuplicateResponse(gid);
       return;
     }
     this.#report(handler, data);
@@ -348,8 +348,8 @@ export class PlainHttpConnection implements RequestController {
 
   #report(handler: ResponseHandler, data: Buffer | undefined): void {
     const { status, isComplete } = this.#reader;
-    if (status !== 0 && !this.#isAnswered) {
-      this.#isAnswered = true;
+    if (status !== 0 && !this.#hasResponse) {
+      this.#hasResponse = true;
       handler.onResponseStart(this, status, this.#headers());
     }
     if (data !== undefined && this.#isBusy) handler.onResponseData(this, data);
@@ -376,9 +376,9 @@ export class PlainHttpConnection implements RequestController {
     // If a service responds before it has read the whole request, it may never read the rest.
     this.idleUntilMs = Infinity;
     const { keepsAlive, surplus } = this.#reader;
-    if (keepsAlive && this.#socket.writableLength === 0) this.#parts.freed(this);
+    if (keepsAlive && this.#socket.writableLength === 0) this.#deps.freed(this);
     else this.#socket.destroy();
-    if (surplus !== undefined) this.#noteUnasked(surplus);
+    if (surplus !== undefined) this.#onUnsolicited(surplus);
     handler.onResponseEnd();
   }
 
@@ -394,7 +394,7 @@ export class PlainHttpConnection implements RequestController {
 }
 
 function isResponse(bytes: Buffer): boolean {
-  return UNASKED_RESPONSE.test(bytes.toString('latin1', 0, UNASKED_BYTES_MAX));
+  return UNSOLICITED_RESPONSE.test(bytes.toString('latin1', 0, UNSOLICITED_BYTES_MAX));
 }
 
 // ------------------------------------------------------------------------------------------------

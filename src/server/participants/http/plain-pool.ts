@@ -13,7 +13,7 @@ import type { DispatchedCall, HttpConnections } from './call.ts';
 import type { ConnectionBudget, IdleHolder } from './connection-budget.ts';
 import { lengthOf } from './form.ts';
 import {
-  type ConnectionParts,
+  type ConnectionDeps,
   PlainHttpConnection,
   RequestHeads,
   type WrittenRequest,
@@ -26,7 +26,7 @@ const BEFORE_CLOSE_MS = 2000;
 /** Scans for expired connections are 1 ms apart per this many. Each is also checked when taken. */
 const SCANNED_PER_MS = 50;
 
-interface PoolPorts extends Pick<ConnectionParts, 'clock' | 'turns' | 'lookup' | 'tls'> {
+interface PoolDeps extends Pick<ConnectionDeps, 'clock' | 'turns' | 'lookup' | 'tls'> {
   /** Shared by all addresses of the target. */
   readonly reuse: ReusePolicy;
   /** Shared by all targets. */
@@ -45,7 +45,7 @@ export class PlainHttpPool implements HttpConnections, IdleHolder {
   /** Connections that are watched for an unsolicited response, and then closed. */
   readonly #watched = new Map<PlainHttpConnection, Cancel>();
   readonly #heads: RequestHeads;
-  readonly #parts: ConnectionParts;
+  readonly #connectionDeps: ConnectionDeps;
   readonly #all = new Set<PlainHttpConnection>();
   /** Idle connections, the most recently used at the end. */
   #idle: PlainHttpConnection[] = [];
@@ -56,34 +56,34 @@ export class PlainHttpPool implements HttpConnections, IdleHolder {
   #postponed: DispatchedCall[] = [];
   #isTurnAwaited = false;
   /** Connections have closed since the last turn. */
-  #isUntidy = false;
+  #needsPruning = false;
   #cancelIdleTimer: Cancel | undefined;
   #isClosed = false;
   #allClosed: (() => void) | undefined;
 
-  constructor(origin: string, ports: PoolPorts, config: ParticipantsConfig) {
+  constructor(origin: string, deps: PoolDeps, config: ParticipantsConfig) {
     const { host, hostname, port, protocol } = new URL(origin);
     const isSecure = protocol === 'https:';
-    if (isSecure && ports.threads === undefined) throw new Error(`${origin} needs TLS`);
+    if (isSecure && deps.threads === undefined) throw new Error(`${origin} needs TLS`);
     const usualPort = isSecure ? 443 : 80;
-    this.#reuse = ports.reuse;
-    this.#budget = ports.budget;
-    this.#clock = ports.clock;
+    this.#reuse = deps.reuse;
+    this.#budget = deps.budget;
+    this.#clock = deps.clock;
     this.#keepAliveMs = config.keepAliveMs;
-    const forwarder = isSecure ? undefined : ports.proxy;
+    const forwarder = isSecure ? undefined : deps.proxy;
     this.#heads = new RequestHeads(host, forwarder);
-    this.#parts = {
-      ...ports,
+    this.#connectionDeps = {
+      ...deps,
       threads:
-        isSecure || ports.threads?.ioThreadsOf(origin) !== undefined ? ports.threads : undefined,
+        isSecure || deps.threads?.ioThreadsOf(origin) !== undefined ? deps.threads : undefined,
       target: origin,
-      tunnel: isSecure ? ports.proxy : undefined,
+      tunnel: isSecure ? deps.proxy : undefined,
       hostname: forwarder?.host ?? hostname.replace(/^\[(.*)\]$/, '$1'),
       port: forwarder?.port ?? (port === '' ? usualPort : Number(port)),
       connectTimeoutMs: config.connectTimeoutMs,
       lastHead: { known: undefined },
       freed: (connection) => this.#freed(connection),
-      answeredTwice: (gid) => this.#answeredTwice(gid),
+      onDuplicateResponse: (gid) => this.#onDuplicateResponse(gid),
       closedByService: (connection) => this.#closedByService(connection),
       closed: (connection) => this.#forget(connection),
     };
@@ -126,7 +126,7 @@ export class PlainHttpPool implements HttpConnections, IdleHolder {
   #turn(): void {
     this.#isTurnAwaited = false;
     const nowMs = this.#clock.monotonicMs();
-    if (this.#isUntidy) this.#tidy(nowMs);
+    if (this.#needsPruning) this.#prune(nowMs);
     const calls = this.#waiting;
     const justFreed = this.#justFreed;
     this.#waiting = [];
@@ -155,7 +155,7 @@ export class PlainHttpPool implements HttpConnections, IdleHolder {
       call.onResponseError(undefined, request);
     } else if (idle === undefined) {
       this.#budget?.opening();
-      this.#all.add(new PlainHttpConnection(this.#parts, request));
+      this.#all.add(new PlainHttpConnection(this.#connectionDeps, request));
     } else {
       idle.send(request);
     }
@@ -185,8 +185,8 @@ export class PlainHttpPool implements HttpConnections, IdleHolder {
     this.#awaitTurn();
   }
 
-  #answeredTwice(gid: string | undefined): void {
-    this.#reuse.answeredTwice(gid, this.#clock.monotonicMs());
+  #onDuplicateResponse(gid: string | undefined): void {
+    this.#reuse.onDuplicateResponse(gid, this.#clock.monotonicMs());
     const error = new errors.SocketError('the service has answered another call twice');
     for (const connection of [...this.#all]) if (connection.isReused) connection.close(error);
   }
@@ -195,20 +195,20 @@ export class PlainHttpPool implements HttpConnections, IdleHolder {
     const nowMs = this.#clock.monotonicMs();
     if (nowMs - idleSinceMs > this.#keepAliveMs) return;
     this.#reuse.closedWhenIdleFor(nowMs - idleSinceMs, nowMs);
-    this.#tidyLater();
+    this.#pruneLater();
   }
 
   /**
    * Prunes once per turn, because thousands of connections close together when a service restarts.
    */
-  #tidyLater(): void {
+  #pruneLater(): void {
     if (this.#idle.length === 0 || this.#isClosed) return;
-    this.#isUntidy = true;
+    this.#needsPruning = true;
     this.#awaitTurn();
   }
 
-  #tidy(nowMs: number): void {
-    this.#isUntidy = false;
+  #prune(nowMs: number): void {
+    this.#needsPruning = false;
     this.#idle = this.#idle.filter((one) => !one.isClosed);
     const idleMsMax = this.#reuse.idleMsMax(nowMs);
     for (const one of this.#idle)
@@ -263,7 +263,7 @@ export class PlainHttpPool implements HttpConnections, IdleHolder {
     if (this.#all.delete(connection)) this.#budget?.closed();
     this.#watched.get(connection)?.();
     this.#watched.delete(connection);
-    this.#tidyLater();
+    this.#pruneLater();
     if (this.#all.size > 0) return;
     this.#budget?.forget(this);
     this.#allClosed?.();

@@ -105,7 +105,7 @@ export class ResponseReader {
   #fieldsBytes = 0;
   /** The header that a folded line continues, if it matters. */
   #lastField: Field | undefined;
-  #isDoubtful = false;
+  #isAmbiguous = false;
   /** Bytes that are still to come of the body, or of its current chunk. */
   #leftBytes = 0;
   #linesBytes = 0;
@@ -239,7 +239,7 @@ export class ResponseReader {
   /** `end`: where the line feed is, or where a long line was cut. */
   #takeLine(bytes: Buffer, from: number, end: number): void {
     const to = end > from && bytes[end - 1] === CARRIAGE_RETURN ? end - 1 : end;
-    if (to === end && end - from <= LINES_BYTES_MAX) this.#doubt();
+    if (to === end && end - from <= LINES_BYTES_MAX) this.#markAmbiguous();
     switch (this.#phase) {
       case 'status':
         // Some services send an empty line too many after a response.
@@ -268,8 +268,8 @@ export class ResponseReader {
     }
   }
 
-  #doubt(): void {
-    this.#isDoubtful = true;
+  #markAmbiguous(): void {
+    this.#isAmbiguous = true;
     this.keepsAlive = false;
   }
 
@@ -282,7 +282,7 @@ export class ResponseReader {
     if (this.#fields.length > 0) this.#fields = [];
     this.#fieldsBytes = 0;
     this.#lastField = undefined;
-    this.#isDoubtful = false;
+    this.#isAmbiguous = false;
   }
 
   #takeStatus(line: string): void {
@@ -298,7 +298,7 @@ export class ResponseReader {
       if (CHARACTERS[bytes[at] ?? 0] === 0) throw violation('a control character');
     }
     if (isBlank(bytes[from])) {
-      this.#doubt();
+      this.#markAmbiguous();
       this.#addToField(bytes, from, to);
       return;
     }
@@ -306,7 +306,7 @@ export class ResponseReader {
     while (nameEnd < to && CHARACTERS[bytes[nameEnd] ?? 0] === 2) nameEnd += 1;
     const colon = colonIn(bytes, nameEnd, to);
     const isExact = colon === nameEnd && nameEnd > from;
-    if (!isExact) this.#doubt();
+    if (!isExact) this.#markAmbiguous();
     this.#lastField = undefined;
     // Most headers are irrelevant, and the length of the name rules them out cheaply.
     if (!FIELD_LENGTHS.has(nameEnd - from)) return;
@@ -337,7 +337,7 @@ export class ResponseReader {
     const fields = this.#fields;
     const connection = `,${listOf(fields, 'connection').join(',')}`;
     const timeout = ANNOUNCED_TIMEOUT.exec(listOf(fields, 'keep-alive').join(','))?.[1];
-    const { phase, length, codings, isDoubtful } = framingOf(fields, this.#version);
+    const { phase, length, codings, isAmbiguous } = framingOf(fields, this.#version);
     const allCodings = listOf(fields, 'content-encoding');
     if (codings.length > 0) allCodings.push(...codings);
     const hasNoBody = status === 204 || status === 304;
@@ -354,8 +354,9 @@ export class ResponseReader {
     this.#leftBytes = length;
     this.#phase = hasNoBody ? 'nothing' : phase;
     // A 204 that announces a body may send it after all.
-    const mayGoOn = status === 204 && (length > 0 || phase === 'chunkSize');
-    if (this.#isDoubtful || isDoubtful || mayGoOn || this.#phase === 'untilClose') this.#doubt();
+    const mayHaveBody = status === 204 && (length > 0 || phase === 'chunkSize');
+    if (this.#isAmbiguous || isAmbiguous || mayHaveBody || this.#phase === 'untilClose')
+      this.#markAmbiguous();
   }
 
   #takeChunkSize(line: string): void {
@@ -393,7 +394,7 @@ interface Framing {
   readonly length: number;
   /** Transfer codings that are left in the body. */
   readonly codings: readonly string[];
-  readonly isDoubtful: boolean;
+  readonly isAmbiguous: boolean;
 }
 
 /** Where the body ends (RFC 9112 §6.3). */
@@ -420,14 +421,14 @@ function framingOf(all: readonly Field[], version: string): Framing {
   const codings = (isChunked ? transfer.slice(0, -1) : transfer).map((coding) =>
     /^(?:chunked|(?:x-)?gzip|deflate)$/.test(coding) ? coding : `transfer-${coding}`,
   );
-  const isDoubtful = stated.length > 1 || lengths.length > 1 || codings.length > 0;
-  if (isChunked) return { phase: 'chunkSize', length: 0, codings, isDoubtful };
-  if (first === undefined) return { phase: 'untilClose', length: 0, codings, isDoubtful };
-  return byLength(Number(first), codings, isDoubtful);
+  const isAmbiguous = stated.length > 1 || lengths.length > 1 || codings.length > 0;
+  if (isChunked) return { phase: 'chunkSize', length: 0, codings, isAmbiguous };
+  if (first === undefined) return { phase: 'untilClose', length: 0, codings, isAmbiguous };
+  return byLength(Number(first), codings, isAmbiguous);
 }
 
-function byLength(length: number, codings: readonly string[], isDoubtful: boolean): Framing {
-  return { phase: length === 0 ? 'nothing' : 'body', length, codings, isDoubtful };
+function byLength(length: number, codings: readonly string[], isAmbiguous: boolean): Framing {
+  return { phase: length === 0 ? 'nothing' : 'body', length, codings, isAmbiguous };
 }
 
 function colonIn(bytes: Buffer, from: number, to: number): number {

@@ -33,7 +33,7 @@ const FOREIGN = /zstd|compress|lz|snappy|xz|zip|zlib|brotli|sdch|^dc[bz]$|^aes|^
 const CONTROL = /[\0-\x08\x0e-\x1f]/;
 const CHUNKED_HEAD = Buffer.from('HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n');
 
-export class AnswerDecoder {
+export class ResponseDecoder {
   readonly #bytesMax: number;
   /** Long responses are decompressed one at a time, because the log shares the thread pool. */
   #last: Promise<unknown> = Promise.resolve();

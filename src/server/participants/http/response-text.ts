@@ -10,7 +10,7 @@ const WORDS = ['ONGOING', 'FAILURE'] as const;
 type ReservedWord = (typeof WORDS)[number];
 
 /** A response body, as far as classification needs it. A string satisfies this interface. */
-export interface Said {
+export interface ResponseBody {
   includes(word: ReservedWord): boolean;
   /** Trimmed. Only the start of a long response, unless it is needed in full. */
   toString(): string;
@@ -20,7 +20,7 @@ export interface Said {
 const SEAM_BYTES = 'ONGOING'.length - 1;
 
 /** The memory that the long responses of all calls share. */
-export class AnswerMemory {
+export class ResponseMemory {
   readonly #bytesMax: number;
   #bytes = 0;
 
@@ -39,8 +39,8 @@ export class AnswerMemory {
   }
 }
 
-export class AnswerText implements Said {
-  readonly #memory: AnswerMemory;
+export class ResponseText implements ResponseBody {
+  readonly #memory: ResponseMemory;
   readonly #beginningBytesMax: number;
   readonly #isNeededWhole: boolean;
   #pieces: Buffer[] = [];
@@ -51,7 +51,7 @@ export class AnswerText implements Said {
   /** The last bytes that were searched. */
   #seam = '';
 
-  constructor(memory: AnswerMemory, beginningBytesMax: number, isNeededWhole: boolean) {
+  constructor(memory: ResponseMemory, beginningBytesMax: number, isNeededWhole: boolean) {
     this.#memory = memory;
     this.#beginningBytesMax = beginningBytesMax;
     this.#isNeededWhole = isNeededWhole;

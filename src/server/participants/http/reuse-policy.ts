@@ -74,7 +74,7 @@ export class ReusePolicy {
   }
 
   /** `gid` identifies the last call on the connection. */
-  answeredTwice(gid: string | undefined, nowMs: number): void {
+  onDuplicateResponse(gid: string | undefined, nowMs: number): void {
     this.#distrustedUntilMs = nowMs + DISTRUST_MS;
     this.#routes.clear();
     this.#caught(gid);

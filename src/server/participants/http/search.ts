@@ -8,38 +8,38 @@
 import { errors } from 'undici';
 import type { Clock } from '../../../base/ports.ts';
 import type { Deadline, Deadlines } from '../deadlines.ts';
-import { choose, type Endpoint, PATIENCE_MS } from '../discovery/endpoint.ts';
+import { choose, type Endpoint, FALLBACK_DELAY_MS } from '../discovery/endpoint.ts';
 import type { Endpoints } from '../discovery/endpoints.ts';
-import { type DispatchedCall, GIVEN_UP, isOurs, type Route, type RoutedCall } from './call.ts';
+import { ABORTED, type DispatchedCall, isLocalAbort, type Route, type RoutedCall } from './call.ts';
 
-export interface SearchOwner {
+export interface RaceOwner {
   readonly clock: Clock;
   readonly endpoints: Endpoints;
   readonly deadlines: Deadlines;
   readonly connectTimeoutMs: number;
   readonly routeTo: (endpoint: Endpoint) => Route;
   /** Searches to resume when the lookup has settled. */
-  readonly waiting: Set<HttpSearch>;
+  readonly waiting: Set<ConnectionRace>;
   closedWith: Error | undefined;
 }
 
 /** The limit of concurrent connection attempts for one request (P8). */
 const AT_ONCE_MAX = 3;
 /** Limits retries of unreachable addresses, so that an outage does not dial all for each call. */
-const HOPELESS_MAX = 3;
+const UNREACHABLE_TRIES_MAX = 3;
 
-export class HttpSearch {
+export class ConnectionRace {
   readonly #call: RoutedCall;
-  readonly #owner: SearchOwner;
+  readonly #owner: RaceOwner;
   readonly #tried: Endpoint[] = [];
   #runningCount = 0;
-  #hopelessCount = 0;
+  #unreachableTries = 0;
   #hasLookedUp = false;
   #isOver = false;
   #error: Error | undefined;
   #deadline: Deadline | undefined;
 
-  constructor(call: RoutedCall, owner: SearchOwner) {
+  constructor(call: RoutedCall, owner: RaceOwner) {
     this.#call = call;
     this.#owner = owner;
   }
@@ -47,7 +47,7 @@ export class HttpSearch {
   begin(): void {
     const { endpoints, waiting, deadlines, connectTimeoutMs, closedWith } = this.#owner;
     if (!endpoints.isAwaited || closedWith !== undefined) {
-      this.goOn();
+      this.proceed();
       return;
     }
     this.#hasLookedUp = true;
@@ -61,10 +61,10 @@ export class HttpSearch {
   beginAfter(unreachable: Endpoint, error: Error): void {
     this.#tried.push(unreachable);
     this.#error = error;
-    this.goOn();
+    this.proceed();
   }
 
-  goOn(): void {
+  proceed(): void {
     const { endpoints, closedWith } = this.#owner;
     this.#stopWaiting();
     const isWanted = closedWith === undefined && !this.#call.isSettled;
@@ -75,7 +75,7 @@ export class HttpSearch {
       endpoints.refreshIfDue();
       this.begin();
     } else {
-      const otherwise = endpoints.list.length === 0 ? endpoints.error : GIVEN_UP;
+      const otherwise = endpoints.list.length === 0 ? endpoints.error : ABORTED;
       this.#fail(closedWith ?? this.#error ?? otherwise);
     }
   }
@@ -83,19 +83,19 @@ export class HttpSearch {
   #tryNext(): boolean {
     const { clock, endpoints, deadlines, routeTo } = this.#owner;
     if (this.#runningCount >= AT_ONCE_MAX) return false;
-    const hasHope = this.#hopelessCount < HOPELESS_MAX;
+    const mayTryUnreachable = this.#unreachableTries < UNREACHABLE_TRIES_MAX;
     const untried = endpoints.list.filter(
-      (one) => !this.#tried.includes(one) && (hasHope || one.health !== 'unreachable'),
+      (one) => !this.#tried.includes(one) && (mayTryUnreachable || one.health !== 'unreachable'),
     );
     const endpoint = choose(
-      this.#hopelessCount === 0 ? untried : afterProbe(untried),
+      this.#unreachableTries === 0 ? untried : afterProbe(untried),
       clock.monotonicMs(),
     );
     if (endpoint === undefined) return false;
-    if (endpoint.health === 'unreachable') this.#hopelessCount += 1;
+    if (endpoint.health === 'unreachable') this.#unreachableTries += 1;
     this.#tried.push(endpoint);
     this.#runningCount += 1;
-    if (untried.length > 1) this.#deadline = deadlines.add(PATIENCE_MS, () => this.goOn());
+    if (untried.length > 1) this.#deadline = deadlines.add(FALLBACK_DELAY_MS, () => this.proceed());
     const route = routeTo(endpoint);
     route.dispatch(this.#attemptAt(route));
     return true;
@@ -113,7 +113,7 @@ export class HttpSearch {
       body: call.body,
       onRequestStart: (controller) => {
         if (this.#isOver) {
-          controller.abort(GIVEN_UP);
+          controller.abort(ABORTED);
           return;
         }
         isChosen = true;
@@ -135,12 +135,12 @@ export class HttpSearch {
 
   #notWritten(route: Route, error: Error): void {
     this.#runningCount -= 1;
-    route.ended(isOurs(error) ? undefined : 'unreachable');
+    route.ended(isLocalAbort(error) ? undefined : 'unreachable');
     if (this.#isOver) return;
     if (this.#error === undefined || progressOf(error) >= progressOf(this.#error))
       this.#error = error;
-    if (isOurs(error)) this.#fail(error);
-    else this.goOn();
+    if (isLocalAbort(error)) this.#fail(error);
+    else this.proceed();
   }
 
   #fail(error: Error): void {
@@ -162,8 +162,8 @@ export class HttpSearch {
  * one that works.
  */
 function afterProbe(untried: readonly Endpoint[]): readonly Endpoint[] {
-  const hopeful = untried.filter(({ health }) => health !== 'unreachable');
-  if (hopeful.length > 0) return hopeful;
+  const reachable = untried.filter(({ health }) => health !== 'unreachable');
+  if (reachable.length > 0) return reachable;
   const oldestMs = Math.min(...untried.map(({ triedAtMs }) => triedAtMs));
   return untried.filter(({ triedAtMs }) => triedAtMs === oldestMs);
 }

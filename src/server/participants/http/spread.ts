@@ -7,35 +7,35 @@ import { errors } from 'undici';
 import type { ParticipantsConfig } from '../config.ts';
 import type { Deadlines } from '../deadlines.ts';
 import type { Endpoint, Verdict } from '../discovery/endpoint.ts';
-import { type EndpointPorts, Endpoints } from '../discovery/endpoints.ts';
-import { PLACES_MAX } from '../discovery/places.ts';
+import { type EndpointDeps, Endpoints } from '../discovery/endpoints.ts';
+import { RESOLVED_ADDRESSES_MAX } from '../discovery/places.ts';
 import type { DispatchedCall, HttpConnections, Route, RoutedCall, Routes } from './call.ts';
-import { HttpSearch, type SearchOwner } from './search.ts';
+import { ConnectionRace, type RaceOwner } from './search.ts';
 
-interface SpreadParts {
-  readonly ports: EndpointPorts;
+interface BalancerDeps {
+  readonly endpointDeps: EndpointDeps;
   readonly config: ParticipantsConfig;
   readonly deadlines: Deadlines;
   readonly pool: (origin: string, lookup: LookupFunction) => HttpConnections;
 }
 
-export class HttpSpread implements Routes {
+export class HttpBalancer implements Routes {
   readonly endpoints: Endpoints;
-  readonly #parts: SpreadParts;
+  readonly #deps: BalancerDeps;
   readonly #routes = new Map<Endpoint, PooledRoute>();
-  readonly #searches: SearchOwner;
+  readonly #races: RaceOwner;
 
-  constructor(origin: string, parts: SpreadParts) {
-    const { ports, config, deadlines } = parts;
-    this.#parts = parts;
-    this.endpoints = new Endpoints(origin, ports, {
+  constructor(origin: string, deps: BalancerDeps) {
+    const { endpointDeps, config, deadlines } = deps;
+    this.#deps = deps;
+    this.endpoints = new Endpoints(origin, endpointDeps, {
       addressRefreshMs: config.addressRefreshMs,
-      countMax: PLACES_MAX,
+      countMax: RESOLVED_ADDRESSES_MAX,
       settled: () => this.#wake(),
       dropped: (endpoint) => this.#routes.get(endpoint)?.drop(),
     });
-    this.#searches = {
-      clock: ports.clock,
+    this.#races = {
+      clock: endpointDeps.clock,
       endpoints: this.endpoints,
       deadlines,
       connectTimeoutMs: config.connectTimeoutMs,
@@ -55,8 +55,8 @@ export class HttpSpread implements Routes {
     const { endpoints } = this;
     endpoints.refreshIfDue();
     const only = endpoints.list.length === 1 ? endpoints.list[0] : undefined;
-    if (only === undefined || endpoints.isAwaited || this.#searches.closedWith !== undefined) {
-      new HttpSearch(call, this.#searches).begin();
+    if (only === undefined || endpoints.isAwaited || this.#races.closedWith !== undefined) {
+      new ConnectionRace(call, this.#races).begin();
       return;
     }
     const route = this.#routeTo(only);
@@ -65,18 +65,18 @@ export class HttpSpread implements Routes {
   }
 
   tryElsewhere(call: RoutedCall, { endpoint }: Route, error: Error): void {
-    new HttpSearch(call, this.#searches).beginAfter(endpoint, error);
+    new ConnectionRace(call, this.#races).beginAfter(endpoint, error);
   }
 
   async close(why?: string): Promise<void> {
-    this.#searches.closedWith = new errors.ClientDestroyedError(why);
+    this.#races.closedWith = new errors.ClientDestroyedError(why);
     this.endpoints.stopWaiting();
     this.#wake();
     await Promise.all([...this.#routes.values()].map(({ pool }) => pool.close(why)));
   }
 
   #wake(): void {
-    for (const search of [...this.#searches.waiting]) search.goOn();
+    for (const race of [...this.#races.waiting]) race.proceed();
   }
 
   #routeTo(endpoint: Endpoint): PooledRoute {
@@ -84,10 +84,10 @@ export class HttpSpread implements Routes {
   }
 
   #open(endpoint: Endpoint): PooledRoute {
-    const { clock } = this.#parts.ports;
-    const { address } = endpoint.place;
+    const { clock } = this.#deps.endpointDeps;
+    const { address } = endpoint.resolved;
     const family = isIP(address);
-    const pool = this.#parts.pool(endpoint.url.origin, (_name, options, done) => {
+    const pool = this.#deps.pool(endpoint.url.origin, (_name, options, done) => {
       // A socket expects its lookup to be asynchronous.
       clock.defer(() => {
         const refusal = this.endpoints.refusal(endpoint);

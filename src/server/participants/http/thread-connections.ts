@@ -9,21 +9,21 @@ import type { Cancel } from '../../../base/ports.ts';
 import { NOT_SENT } from '../../../engine/targets/index.ts';
 import {
   type Address,
-  type Beginning,
+  type ConnectionMessage,
   type Credentials,
-  type ErrorText,
   errorOf,
   type IoThreads,
   LONG_WRITE_BYTES,
-  type OfConnection,
+  type RequestStart,
+  type SerializedError,
   type SocketThread,
   sharedNowMs,
   ThreadDuplex,
 } from '../../threads/index.ts';
 import { lengthOf } from './form.ts';
-import { type ThreadParts, TlsThreads } from './tls-threads.ts';
+import { type ThreadDeps, TlsThreads } from './tls-threads.ts';
 
-export interface ThreadConnectionsParts extends ThreadParts {
+export interface ThreadConnectionsDeps extends ThreadDeps {
   readonly connectTimeoutMs: number;
   /** For connections without TLS. Absent: those stay on the main thread. */
   readonly ioThreads?: IoThreads | undefined;
@@ -57,12 +57,12 @@ const PIECE_BYTES = 256 * 1024;
 const UNCHECKED_BYTES_MAX = 64 * 1024;
 
 export class ThreadConnections {
-  readonly #parts: ThreadConnectionsParts;
+  readonly #deps: ThreadConnectionsDeps;
   readonly #threads: TlsThreads;
 
-  constructor(parts: ThreadConnectionsParts) {
-    this.#parts = parts;
-    this.#threads = new TlsThreads(parts);
+  constructor(deps: ThreadConnectionsDeps) {
+    this.#deps = deps;
+    this.#threads = new TlsThreads(deps);
   }
 
   /** The thread dials the addresses that `lookup` gives, and never looks a name up itself. */
@@ -81,7 +81,7 @@ export class ThreadConnections {
     const stream = new ThreadStream(id, thread, attempt, http2 !== undefined);
     thread.add(id, stream);
     if (plain === undefined) this.#threads.watch(thread, id, target, stream);
-    const { clock, connectTimeoutMs } = this.#parts;
+    const { clock, connectTimeoutMs } = this.#deps;
     const timedOut = (): void => {
       if (attempt.isOver) return;
       const attempted = `attempted address: ${hostname}:${port}, timeout: ${connectTimeoutMs}ms`;
@@ -129,7 +129,7 @@ export class ThreadConnections {
 
   /** The I/O threads for an http:// origin. Undefined: it has another scheme, or there are none. */
   ioThreadsOf(target: string): IoThreads | undefined {
-    return target.startsWith('http://') ? this.#parts.ioThreads : undefined;
+    return target.startsWith('http://') ? this.#deps.ioThreads : undefined;
   }
 
   async close(): Promise<void> {
@@ -207,7 +207,7 @@ export class ThreadStream extends ThreadDuplex {
    * When data arrived during an unconfirmed long write. The service may respond without reading the
    * whole request, and the next request then waits here.
    */
-  #answeredEarlyAtMs: number | undefined;
+  #earlyResponseAtMs: number | undefined;
   /** The write gate's policy version at the time when the next request was allowed. */
   #policyVersion = 0;
   #written: (() => void) | undefined;
@@ -235,7 +235,7 @@ export class ThreadStream extends ThreadDuplex {
     return () => this.#requestsSent < number;
   }
 
-  hear(message: OfConnection): void {
+  onMessage(message: ConnectionMessage): void {
     if (this.destroyed) return;
     switch (message.kind) {
       case 'checked':
@@ -256,7 +256,7 @@ export class ThreadStream extends ThreadDuplex {
         }
         this.#isBetweenRequests = true;
         if (!this.#isMultiplexed && this.#unconfirmedBytes > 0)
-          this.#answeredEarlyAtMs ??= this.#beginWait();
+          this.#earlyResponseAtMs ??= this.#beginWait();
         this.receive(message.bytes);
         return;
       case 'written':
@@ -274,7 +274,7 @@ export class ThreadStream extends ThreadDuplex {
         return;
       case 'ended':
         this.#hasEnded = true;
-        if (this.#isOvertaken(message.requestsSent)) this.destroy(unsent('other side closed'));
+        if (this.#endedBeforeSend(message.requestsSent)) this.destroy(unsent('other side closed'));
         else this.push(null);
         return;
       case 'closed':
@@ -319,25 +319,29 @@ export class ThreadStream extends ThreadDuplex {
   #nextPiece(): Uint8Array {
     const chunks = this.#unsent;
     const taken: Uint8Array[] = [];
-    for (let room = PIECE_BYTES, part = chunks.shift(); part !== undefined; part = chunks.shift()) {
-      taken.push(part.subarray(0, room));
-      if (part.length > room) {
-        chunks.unshift(part.subarray(room));
+    for (
+      let bytesLeft = PIECE_BYTES, part = chunks.shift();
+      part !== undefined;
+      part = chunks.shift()
+    ) {
+      taken.push(part.subarray(0, bytesLeft));
+      if (part.length > bytesLeft) {
+        chunks.unshift(part.subarray(bytesLeft));
         break;
       }
-      room -= part.length;
+      bytesLeft -= part.length;
     }
     const [only] = taken;
     return taken.length === 1 && only !== undefined ? only : Buffer.concat(taken);
   }
 
   #send(bytes: Uint8Array, confirms: boolean): void {
-    let begins: Beginning | undefined;
+    let begins: RequestStart | undefined;
     if (this.#isMultiplexed ? this.#requestedAtMs !== undefined : this.#isBetweenRequests) {
       // The thread drops a request that has waited too long: another node may lead by then.
-      const atMs = this.#requestedAtMs ?? this.#answeredEarlyAtMs ?? this.#beginWait();
+      const atMs = this.#requestedAtMs ?? this.#earlyResponseAtMs ?? this.#beginWait();
       this.#requestedAtMs = undefined;
-      this.#answeredEarlyAtMs = undefined;
+      this.#earlyResponseAtMs = undefined;
       begins = { atMs, receivedBytes: this.bytesRead, policyVersion: this.#policyVersion };
       this.#requestsWritten += 1;
     }
@@ -361,19 +365,19 @@ export class ThreadStream extends ThreadDuplex {
 
   /** Whether a request waits behind a long write. Data that arrives now cannot be its response. */
   #isRequestQueued(): boolean {
-    return this.#answeredEarlyAtMs !== undefined && this.writableLength > this.#unconfirmedBytes;
+    return this.#earlyResponseAtMs !== undefined && this.writableLength > this.#unconfirmedBytes;
   }
 
   /** A connection that had worked ended before its last request was sent: no service fault. */
-  #isOvertaken(requestsSent: number): boolean {
+  #endedBeforeSend(requestsSent: number): boolean {
     return !this.#isMultiplexed && requestsSent > 0 && requestsSent < this.#requestsWritten;
   }
 
   #endError(why: string, requestsSent: number): Error {
-    return this.#isOvertaken(requestsSent) ? unsent(why) : new errors.SocketError(why);
+    return this.#endedBeforeSend(requestsSent) ? unsent(why) : new errors.SocketError(why);
   }
 
-  #errorOf(error: ErrorText, requestsSent: number): Error {
+  #errorOf(error: SerializedError, requestsSent: number): Error {
     const { message, code } = error;
     // With HTTP/2, other requests may be in progress.
     if (code === 'HELD_UP' && !(this.#isMultiplexed && this.#requestsWritten > 0))
@@ -382,7 +386,7 @@ export class ThreadStream extends ThreadDuplex {
   }
 
   #confirm(): void {
-    if (!this.#isRequestQueued()) this.#answeredEarlyAtMs = undefined;
+    if (!this.#isRequestQueued()) this.#earlyResponseAtMs = undefined;
     const written = this.#written;
     this.#written = undefined;
     this.#unconfirmedBytes = 0;

@@ -11,7 +11,7 @@ import {
   type ThreadOptions,
 } from '../../threads/index.ts';
 
-export interface ThreadParts extends ThreadOptions {
+export interface ThreadDeps extends ThreadOptions {
   readonly clock: Clock;
 }
 
@@ -31,17 +31,20 @@ export class TlsThreads {
   readonly #trials: readonly TlsThread[];
   readonly #verdicts = new Map<string, Verdict>();
 
-  constructor(parts: ThreadParts) {
-    const judged = (target: string, verdict: Verdict | undefined): void => {
+  constructor(deps: ThreadDeps) {
+    const classify = (target: string, verdict: Verdict | undefined): void => {
       // A slow target is cleared only by a quick handshake.
       if (verdict === undefined && this.#verdicts.get(target) === 'slow') return;
       if (this.#verdicts.size >= VERDICTS_MAX) this.#verdicts.clear();
       if (verdict === undefined) this.#verdicts.delete(target);
       else this.#verdicts.set(target, verdict);
     };
-    this.#shared = new TlsThread(parts, true, judged);
-    this.#slow = new TlsThread(parts, false, judged);
-    this.#trials = Array.from({ length: TRIAL_THREADS }, () => new TlsThread(parts, false, judged));
+    this.#shared = new TlsThread(deps, true, classify);
+    this.#slow = new TlsThread(deps, false, classify);
+    this.#trials = Array.from(
+      { length: TRIAL_THREADS },
+      () => new TlsThread(deps, false, classify),
+    );
   }
 
   choose(target: string): SocketThread {
@@ -75,45 +78,53 @@ export class TlsThreads {
   }
 }
 
-interface Served {
+interface TrackedConnection {
   readonly target: string;
   /** The handshake overlapped with another target's, which may be the cause of a stall. */
-  hadCompany: boolean;
+  overlapped: boolean;
 }
 
 class TlsThread {
   readonly thread: SocketThread;
-  readonly #parts: ThreadParts;
+  readonly #deps: ThreadDeps;
   readonly #isShared: boolean;
-  readonly #judged: (target: string, verdict: Verdict | undefined) => void;
-  readonly #served = new Map<number, Served>();
+  readonly #classify: (target: string, verdict: Verdict | undefined) => void;
+  readonly #served = new Map<number, TrackedConnection>();
   /** By target: the number of connections, and those that are still connecting. */
   readonly #counts = new Map<string, number>();
-  readonly #opening = new Map<string, Set<Served>>();
+  readonly #opening = new Map<string, Set<TrackedConnection>>();
   #lastStall: { readonly target: string; readonly atMs: number } | undefined;
 
   constructor(
-    parts: ThreadParts,
+    deps: ThreadDeps,
     isShared: boolean,
-    judged: (target: string, verdict: Verdict | undefined) => void,
+    classify: (target: string, verdict: Verdict | undefined) => void,
   ) {
-    this.#parts = parts;
+    this.#deps = deps;
     this.#isShared = isShared;
-    this.#judged = judged;
-    const hear = (message: FromThread): void => this.#hear(message);
+    this.#classify = classify;
+    const onMessage = (message: FromThread): void => this.#onMessage(message);
     // If the thread dies, its connections break, and the next one restarts it.
-    this.thread = new SocketThread(parts, { name: 'TLS', isShared, hear, died: () => undefined });
+    this.thread = new SocketThread(deps, {
+      name: 'TLS',
+      isShared,
+      onMessage,
+      died: () => undefined,
+    });
   }
 
   watch(id: number, target: string, stream: ThreadEnd): void {
-    const served = { target, hadCompany: this.#hasOtherOpening(target) };
-    if (served.hadCompany && !this.#opening.has(target)) {
+    const served = { target, overlapped: this.#hasOtherOpening(target) };
+    if (served.overlapped && !this.#opening.has(target)) {
       for (const others of this.#opening.values())
-        for (const other of others) other.hadCompany = true;
+        for (const other of others) other.overlapped = true;
     }
     this.#served.set(id, served);
     this.#counts.set(target, (this.#counts.get(target) ?? 0) + 1);
-    this.#opening.set(target, (this.#opening.get(target) ?? new Set<Served>()).add(served));
+    this.#opening.set(
+      target,
+      (this.#opening.get(target) ?? new Set<TrackedConnection>()).add(served),
+    );
     stream.once('close', () => {
       this.#served.delete(id);
       this.#opened(served);
@@ -137,7 +148,7 @@ class TlsThread {
       return true;
     const stall = this.#lastStall;
     if (stall === undefined || stall.target === target) return false;
-    return this.#parts.clock.monotonicMs() - stall.atMs < AFTER_STALL_MS;
+    return this.#deps.clock.monotonicMs() - stall.atMs < AFTER_STALL_MS;
   }
 
   #isStalled(): boolean {
@@ -149,21 +160,21 @@ class TlsThread {
     return this.#opening.size > (this.#opening.has(target) ? 1 : 0);
   }
 
-  #opened(served: Served): void {
+  #opened(served: TrackedConnection): void {
     const opening = this.#opening.get(served.target);
     opening?.delete(served);
     if (opening?.size === 0) this.#opening.delete(served.target);
   }
 
-  #hear(message: FromThread): void {
+  #onMessage(message: FromThread): void {
     const served = 'id' in message ? this.#served.get(message.id) : undefined;
     if (message.kind === 'opened' && served !== undefined) this.#opened(served);
     if (message.kind === 'checked') {
       const { target, wasSlow } = message;
-      if (wasSlow) this.#lastStall = { target, atMs: this.#parts.clock.monotonicMs() };
-      const isToBlame = !this.#isShared && served?.hadCompany !== true;
-      if (wasSlow) this.#judged(target, isToBlame ? 'slow' : undefined);
-      else this.#judged(target, 'quick');
+      if (wasSlow) this.#lastStall = { target, atMs: this.#deps.clock.monotonicMs() };
+      const isToBlame = !this.#isShared && served?.overlapped !== true;
+      if (wasSlow) this.#classify(target, isToBlame ? 'slow' : undefined);
+      else this.#classify(target, 'quick');
     }
   }
 }

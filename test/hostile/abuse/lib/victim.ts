@@ -64,8 +64,11 @@ export class Victim {
   constructor(flags: Texts = {}, headers: Texts = {}) {
     this.#headers = headers;
     beforeAll(async () => {
-      const patient = { 'transactions.requestTimeoutMs': '30s', 'api.operationTimeoutMs': '30s' };
-      this.#cluster = await startCluster([1], { ...patient, ...flags });
+      const longTimeouts = {
+        'transactions.requestTimeoutMs': '30s',
+        'api.operationTimeoutMs': '30s',
+      };
+      this.#cluster = await startCluster([1], { ...longTimeouts, ...flags });
     });
     afterEach(async () => {
       // Where timeouts are short, a busy machine can make an honest request miss them.

@@ -13,7 +13,7 @@ import {
 import { type RealNode, startCluster, until } from '../../../unit/server/real-nodes.ts';
 import { Participant } from '../../lib/participant.ts';
 
-const PATIENT = { timeout: 60_000 };
+const LONG_WAIT = { timeout: 60_000 };
 
 async function gidsAt({ v1 }: RealNode): Promise<readonly string[]> {
   return (await v1('GET /v1/transactions')).transactions.map(({ gid }) => gid).sort();
@@ -46,8 +46,8 @@ it('expired transactions stay while the archive fails, and then go there whole a
   });
   const figure = (name: string) => () => node.metric(`assent_export_${name}{use="archive"}`);
   await node.submit(quickSaga('young'));
-  await expect.poll(figure('failing'), PATIENT).toBe(1);
-  await expect.poll(figure('overdue_seconds'), PATIENT).toBeGreaterThan(80_000);
+  await expect.poll(figure('failing'), LONG_WAIT).toBe(1);
+  await expect.poll(figure('overdue_seconds'), LONG_WAIT).toBeGreaterThan(80_000);
   for (const line of ['check', 'archive status']) {
     const { code, stdout } = await assent(line, {
       ASSENT_ENDPOINTS: `http://127.0.0.1:${node.config.listen.httpPort}`,
@@ -57,7 +57,7 @@ it('expired transactions stay while the archive fails, and then go there whole a
   expect(await gidsAt(node)).toEqual(['large', 'refused', 'repaired', 'young']);
 
   mkdirSync(folder);
-  await expect.poll(() => gidsAt(node), PATIENT).toEqual(['young']);
+  await expect.poll(() => gidsAt(node), LONG_WAIT).toEqual(['young']);
   const lines = new Map(archivedIn(folder).map((line) => [line.gid, line]));
   expect([...lines.keys()].sort()).toEqual(['large', 'refused', 'repaired']);
   const { rows, payloads } = lines.get('large')!;
@@ -76,7 +76,7 @@ it('expired transactions stay while the archive fails, and then go there whole a
     ],
   });
   expect(JSON.stringify(lines.get('refused'))).not.toContain('canary');
-  await expect.poll(figure('failing'), PATIENT).toBe(0);
+  await expect.poll(figure('failing'), LONG_WAIT).toBe(0);
 }, 180_000);
 
 it('a cluster makes one backup in each period whoever leads, and deletes only its own old ones', async () => {
@@ -94,22 +94,22 @@ it('a cluster makes one backup in each period whoever leads, and deletes only it
     'backup.keep': '1000',
   });
   onTestFinished(cluster.close);
-  await until(async () => own().length >= 2, PATIENT.timeout);
+  await until(async () => own().length >= 2, LONG_WAIT.timeout);
   const first = await cluster.leader();
   await first.node.stop();
   const count = own().length;
-  await until(async () => own().length > count, PATIENT.timeout);
+  await until(async () => own().length > count, LONG_WAIT.timeout);
   const seconds = own().map((file) => file.replace(/\.\d+Z.backup$/, ''));
   expect(seconds).toEqual([...new Set(seconds)]);
 
   const [oldest] = own();
   await (await cluster.leader()).v1('POST /v1/settings', { values: { 'backup.keep': 2 } });
-  await expect.poll(own, PATIENT).toHaveLength(2);
+  await expect.poll(own, LONG_WAIT).toHaveLength(2);
   expect(own()).not.toContain(oldest);
   expect(filesIn(folder, '.backup')).toEqual(expect.arrayContaining(foreign));
   for (const { metric } of cluster.nodes.filter((node) => node !== first)) {
     await expect
-      .poll(() => metric('assent_export_age_seconds{use="backup"}'), PATIENT)
+      .poll(() => metric('assent_export_age_seconds{use="backup"}'), LONG_WAIT)
       .toBeDefined();
   }
 }, 180_000);
@@ -122,16 +122,16 @@ it('a new destination gets a backup at once, and keeps that of another cluster w
     const cluster = await startCluster([id], { ...flags, 'backup.destination': folder });
     onTestFinished(cluster.close);
     const node = await cluster.leader();
-    await expect.poll(() => lastAt(node), PATIENT).toContain(folder);
+    await expect.poll(() => lastAt(node), LONG_WAIT).toContain(folder);
     return node;
   }
   const foreign = await lastAt(await backedUp(1, shared));
   const node = await backedUp(2, former);
   await node.v1('POST /v1/settings', { values: { 'backup.destination': shared } });
-  await expect.poll(() => lastAt(node), PATIENT).toContain(shared);
+  await expect.poll(() => lastAt(node), LONG_WAIT).toContain(shared);
 
   const first = await lastAt(node);
   await node.v1('POST /v1/settings', { values: { 'backup.schedule': '1s' } });
-  await expect.poll(() => filesIn(shared, '.backup'), PATIENT).not.toContain(first);
+  await expect.poll(() => filesIn(shared, '.backup'), LONG_WAIT).not.toContain(first);
   expect(filesIn(shared, '.backup')).toContain(foreign);
 }, 180_000);

@@ -13,7 +13,7 @@ import { startCluster } from '../../../unit/server/real-nodes.ts';
 import { NO_CALLS, saga } from '../../lib/client.ts';
 import { ERROR, FAILURE, Participant, type ReceivedCall } from '../../lib/participant.ts';
 
-const PATIENT = { timeout: 60_000, interval: 50 };
+const LONG_WAIT = { timeout: 60_000, interval: 50 };
 const PACE_MS = 20;
 const name = 'ledger';
 
@@ -39,7 +39,7 @@ async function oneNode() {
   const node = cluster.nodes[0]!;
   const becomes = (figures: object) =>
     expect
-      .poll(() => node.v1('GET /v1/webhooks', {}), PATIENT)
+      .poll(() => node.v1('GET /v1/webhooks', {}), LONG_WAIT)
       .toMatchObject({ webhooks: [figures] });
   return { node, receiver, becomes };
 }
@@ -68,7 +68,7 @@ it('every change of status arrives with a valid signature, although the leader i
       const gid = `g${client}-${at}`;
       for (const status of ['submitted', ...(fails ? ['aborting', 'failed'] : ['succeed'])])
         owed.push(`${gid} ${status}`);
-      await until(`${gid} is accepted`, PATIENT.timeout, async () => {
+      await until(`${gid} is accepted`, LONG_WAIT.timeout, async () => {
         const answer = await fetch(`${url}/api/dtmsvr/submit`, {
           method: 'POST',
           body: JSON.stringify(saga(gid, steps)),
@@ -78,20 +78,20 @@ it('every change of status arrives with a valid signature, although the leader i
       await pause(PACE_MS);
     }
   });
-  await receiver.called('events', 300, PATIENT.timeout);
+  await receiver.called('events', 300, LONG_WAIT.timeout);
   // The requests that the leader has open at its death do not count as arrived.
   receiver.on('events', { hang: true });
   const hungFrom = receiver.calls.length;
-  await receiver.called('events', hungFrom + 20, PATIENT.timeout);
+  await receiver.called('events', hungFrom + 20, LONG_WAIT.timeout);
   cluster.signal(leader.id, 'SIGKILL');
   const hung = receiver.calls.splice(hungFrom);
   receiver.on('events', {});
-  await receiver.called('events', hungFrom + 500, PATIENT.timeout);
+  await receiver.called('events', hungFrom + 500, LONG_WAIT.timeout);
   loaded.abort();
   await Promise.all(clients);
 
   await expect
-    .poll(() => v1('GET /v1/webhooks', {}).catch(() => undefined), PATIENT)
+    .poll(() => v1('GET /v1/webhooks', {}).catch(() => undefined), LONG_WAIT)
     .toMatchObject({
       webhooks: [{ waiting: 0, delivered: owed.length, deadLetters: 0, dropped: 0 }],
     });

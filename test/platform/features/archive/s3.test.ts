@@ -13,9 +13,9 @@ import { linesOf, quickSaga, TWO_DAYS_MS } from '../../../unit/features/archive/
 import { configWith, testEgress } from '../../../unit/server/fakes.ts';
 import { type Store, startStore } from './store.ts';
 
-const PATIENT = { timeout: 120_000, interval: 100 };
+const LONG_WAIT = { timeout: 120_000, interval: 100 };
 /** Retention counts an outage only two minutes after its end. */
-const AFTER_PROBATION = { ...PATIENT, timeout: 120_000 + PATIENT.timeout };
+const AFTER_PROBATION = { ...LONG_WAIT, timeout: 120_000 + LONG_WAIT.timeout };
 const LOOPBACK = [{ address: '127.0.0.1', family: 4 }];
 const ARCHIVING = /^PUT .*ndjson/;
 const COMPLETION = /^POST .*uploadId/;
@@ -98,12 +98,12 @@ describe('a cluster', () => {
   let cluster: LocalCluster;
 
   const withLeader = <T>(work: (node: LocalNode) => Promise<T>) =>
-    until(work.toString(), PATIENT.timeout, async () => work(await cluster.leader()));
+    until(work.toString(), LONG_WAIT.timeout, async () => work(await cluster.leader()));
   const set = (values: Record<string, string>) =>
     withLeader(({ url }) => v1At(url)('POST /v1/settings', { values }));
   const status = () => withLeader(({ url }) => v1At(url)('GET /v1/backup/status'));
   const submit = ({ url }: LocalNode, saga: object) =>
-    until('a saga ends', PATIENT.timeout, async () => {
+    until('a saga ends', LONG_WAIT.timeout, async () => {
       const answer = await fetch(`${url}/api/dtmsvr/submit`, {
         method: 'POST',
         body: JSON.stringify(saga),
@@ -156,7 +156,7 @@ describe('a cluster', () => {
     expect(await withLeader(gidsAt)).toEqual(OLD);
     store.heal();
     await killLeader();
-    await expect.poll(() => withLeader(gidsAt), PATIENT).toEqual([]);
+    await expect.poll(() => withLeader(gidsAt), LONG_WAIT).toEqual([]);
     const files = await Promise.all(
       (await store.keys('old/')).filter((key) => key.endsWith('.gz')).map(store.read),
     );
@@ -174,7 +174,7 @@ describe('a cluster', () => {
     store.heal();
     await killLeader();
     await expect
-      .poll(async () => (await status()).backup?.last?.file, PATIENT)
+      .poll(async () => (await status()).backup?.last?.file, LONG_WAIT)
       .toBe(`s3://bucket/${whole}`);
     expect(await store.keys('new/')).toEqual([whole]);
     expect(await store.uploads(broken)).toEqual([]);
@@ -196,7 +196,7 @@ describe('a cluster', () => {
       { stdio: 'pipe' },
     );
     await cluster.start(id);
-    await expect.poll(() => gidsAt(restored), PATIENT).toEqual(gids);
+    await expect.poll(() => gidsAt(restored), LONG_WAIT).toEqual(gids);
     expect(await v1At(url)('GET /v1/backup/status')).toMatchObject({ hold: 'quarantine' });
     await kill(restored);
   });

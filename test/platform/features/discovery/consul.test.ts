@@ -5,7 +5,7 @@ import { ManualClock } from '../../../helpers/manual-clock.ts';
 import { testDiscovery, webServer } from '../../../unit/features/discovery/parts.ts';
 import { startConsul } from './real-consul.ts';
 
-const PATIENT = { timeout: 60_000, interval: 50 };
+const LONG_WAIT = { timeout: 60_000, interval: 50 };
 const TOKEN = '7f1c0a52-0000-4000-8000-5ec7e7c0ffee';
 
 it('a node is listed while it is ready, again after Consul has lost it, and not after its stop', async () => {
@@ -13,11 +13,11 @@ it('a node is listed while it is ready, again after Consul has lost it, and not 
   const clock = new ManualClock();
   const { discovery, logger } = testDiscovery(`consul://${consul.address}/dtm`, {}, clock);
   const later = (read: () => Promise<unknown>) =>
-    expect.poll(() => clock.advance(200).then(read), PATIENT);
+    expect.poll(() => clock.advance(200).then(read), LONG_WAIT);
   const listed = [{ ID: 'dtm-node1-36790', Address: 'node1', Port: 36_790, Tags: ['tag', 'rpc'] }];
   let isReady = true;
   await discovery.register(() => isReady);
-  await expect.poll(() => consul.passing('dtm'), PATIENT).toMatchObject(listed);
+  await expect.poll(() => consul.passing('dtm'), LONG_WAIT).toMatchObject(listed);
   await consul.destroy();
   await consul.start();
   await later(() => consul.passing('dtm')).toMatchObject(listed);
@@ -26,7 +26,7 @@ it('a node is listed while it is ready, again after Consul has lost it, and not 
   isReady = true;
   await later(() => consul.passing('dtm')).toMatchObject(listed);
   await discovery.withdraw();
-  await expect.poll(() => consul.catalog('dtm'), PATIENT).toEqual([]);
+  await expect.poll(() => consul.catalog('dtm'), LONG_WAIT).toEqual([]);
   expect(logger.records.at(-1)?.message).toBe('this node has deregistered from Consul');
 });
 
@@ -38,7 +38,7 @@ it('a heartbeat renews the entry without writing it again', async () => {
     await clock.advance(200);
     return metrics.registry.getSingleMetricAsString('assent_etcd_operations_total');
   };
-  await expect.poll(counted, PATIENT).toMatch(/purpose="register",outcome="ok"} [3-9]/);
+  await expect.poll(counted, LONG_WAIT).toMatch(/purpose="register",outcome="ok"} [3-9]/);
   expect(logger.records.filter(({ message }) => message.includes('is registered'))).toHaveLength(1);
 });
 
@@ -50,7 +50,7 @@ it("go-zero's URLs find the instances that pass their checks, by tag", async () 
   const find = (rest: string) =>
     testDiscovery('').discovery.find(`consul://${consul.address}/${rest}`);
   await expect
-    .poll(() => find('pay.rpc'), PATIENT)
+    .poll(() => find('pay.rpc'), LONG_WAIT)
     .toMatchObject([
       { host: 'a', port: 1 },
       { host: '127.0.0.1', port: 2 },
@@ -73,11 +73,11 @@ it('with kratos, the address for gRPC is a tagged one, in both directions', asyn
     'discovery.endpoint': 'grpc://node1:36790',
   });
   await expect
-    .poll(() => discovery.find('discovery:///pay'), PATIENT)
+    .poll(() => discovery.find('discovery:///pay'), LONG_WAIT)
     .toMatchObject([{ host: 'pay', port: 9000, weight: 7 }]);
   await discovery.register(() => true);
   await expect
-    .poll(() => consul.passing('dtm'), PATIENT)
+    .poll(() => consul.passing('dtm'), LONG_WAIT)
     .toMatchObject([{ TaggedAddresses: { grpc: { Address: 'grpc://node1:36790' } } }]);
 });
 
@@ -86,7 +86,9 @@ it('the ACL token is used for the own Consul, and goes nowhere else', async () =
   const at = `consul://${consul.address}`;
   const { discovery } = testDiscovery(`${at}/dtm?token=${TOKEN}`);
   await discovery.register(() => true);
-  await expect.poll(() => discovery.find(`${at}/dtm`), PATIENT).toMatchObject([{ host: 'node1' }]);
+  await expect
+    .poll(() => discovery.find(`${at}/dtm`), LONG_WAIT)
+    .toMatchObject([{ host: 'node1' }]);
   // Consul hides what a caller may not read.
   expect(await testDiscovery('').discovery.find(`${at}/dtm`)).toEqual([]);
   const wrong = testDiscovery(`${at}?token=wrong`).discovery;

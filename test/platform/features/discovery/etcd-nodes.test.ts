@@ -6,7 +6,7 @@ import { answerOk, startGrpcService } from '../../../helpers/grpc-service.ts';
 import { type RealNode, startCluster } from '../../../unit/server/real-nodes.ts';
 import { startEtcd } from './real-etcd.ts';
 
-const PATIENT = { timeout: 60_000, interval: 50 };
+const LONG_WAIT = { timeout: 60_000, interval: 50 };
 const METHOD = '/busi.Busi/TransIn';
 
 async function nodeWith(flags: Record<string, string>): Promise<RealNode> {
@@ -37,7 +37,7 @@ async function saga(node: RealNode, target: string): Promise<string> {
 }
 
 const succeeds = (node: RealNode, target: string) =>
-  expect.poll(() => saga(node, target), PATIENT).toContain('"SUCCESS"');
+  expect.poll(() => saga(node, target), LONG_WAIT).toContain('"SUCCESS"');
 
 it('a node registers, calls the services of all three frameworks, and withdraws at its stop', async () => {
   const etcd = await startEtcd();
@@ -54,10 +54,10 @@ it('a node registers, calls the services of all three frameworks, and withdraws 
   }
   expect(seen.length).toBeGreaterThanOrEqual(3);
   expect(seen[0]?.authority).toBe(address);
-  await expect.poll(() => node.metric('assent_etcd_registered'), PATIENT).toBe(1);
+  await expect.poll(() => node.metric('assent_etcd_registered'), LONG_WAIT).toBe(1);
   expect(await etcd.read('dtm/')).toContain(`127.0.0.1:${node.config.listen.grpcPort}`);
   await node.node.stop();
-  await expect.poll(() => etcd.read('dtm/'), PATIENT).toEqual([]);
+  await expect.poll(() => etcd.read('dtm/'), LONG_WAIT).toEqual([]);
   const said = node.logger.records.map(({ message }) => message).join('\n');
   expect(said).toMatch(/^stopping$.*(deregistered from|stays in) etcd.*^stopped$/ms);
 });
@@ -70,18 +70,18 @@ it('calls follow a service that moves, and go on while etcd is down', async () =
   await succeeds(node, target);
   await etcd.putLeased('bank/1', moved.address);
   await expect
-    .poll(() => saga(node, target).then(() => moved.seen.length), PATIENT)
+    .poll(() => saga(node, target).then(() => moved.seen.length), LONG_WAIT)
     .toBeGreaterThan(0);
   const failures = () =>
     node.metric('assent_etcd_operations_total{purpose="lookup",outcome="failed"}');
   const before = await failures();
   await etcd.destroy();
-  await expect.poll(() => saga(node, target).then(failures), PATIENT).not.toBe(before);
+  await expect.poll(() => saga(node, target).then(failures), LONG_WAIT).not.toBe(before);
   await succeeds(node, `discov://${etcd.address},127.0.0.1:1/bank`);
   const shown = await node.get(`/v1/targets/${encodeURIComponent(target)}`);
   expect(shown.text).toContain(moved.address);
   await expect
-    .poll(() => saga(node, `${target}2`), PATIENT)
+    .poll(() => saga(node, `${target}2`), LONG_WAIT)
     .toContain(`etcd at ${etcd.address} gave no answer`);
 });
 
@@ -93,9 +93,9 @@ it('the egress policy judges what etcd lists, and other values stay hidden', asy
   await etcd.ctl('put', 'passwords/1', 'canary:1234');
   const at = (key: string) => saga(node, `etcd://${etcd.address}/${key}`);
   await expect
-    .poll(() => at('bank'), PATIENT)
+    .poll(() => at('bank'), LONG_WAIT)
     .toContain(`${forbidden.address} matches nothing in egress.allow`);
   expect(forbidden.seen).toEqual([]);
-  await expect.poll(() => at('passwords'), PATIENT).toMatch(/^(?!.*canary).*no instance/s);
+  await expect.poll(() => at('passwords'), LONG_WAIT).toMatch(/^(?!.*canary).*no instance/s);
   expect(JSON.stringify(node.logger.records)).not.toContain('canary');
 });

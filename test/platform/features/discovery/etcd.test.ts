@@ -5,7 +5,7 @@ import { ManualClock } from '../../../helpers/manual-clock.ts';
 import { testDiscovery, webServer } from '../../../unit/features/discovery/parts.ts';
 import { pem, startEtcd } from './real-etcd.ts';
 
-const PATIENT = { timeout: 60_000, interval: 20 };
+const LONG_WAIT = { timeout: 60_000, interval: 20 };
 
 it('a node is listed while it is ready, and again whenever etcd has lost it', async () => {
   const real = await startEtcd();
@@ -17,7 +17,7 @@ it('a node is listed while it is ready, and again whenever etcd has lost it', as
   const says = async (words: string, act: () => unknown = () => clock.advance(2_000)) => {
     const before = told(words);
     await act();
-    await expect.poll(() => told(words), PATIENT).toBe(before + 1);
+    await expect.poll(() => told(words), LONG_WAIT).toBe(before + 1);
   };
   let isReady = true;
   await says('is registered', () => discovery.register(() => isReady));

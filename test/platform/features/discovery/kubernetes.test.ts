@@ -13,7 +13,7 @@ import { testDiscovery } from '../../../unit/features/discovery/parts.ts';
 import { tool } from '../../tools.ts';
 import { pem, startEtcd } from './real-etcd.ts';
 
-const PATIENT = { timeout: 150_000, interval: 250 };
+const LONG_WAIT = { timeout: 150_000, interval: 250 };
 
 async function startApiServer() {
   const [etcd, port] = [await startEtcd(), await freePort()];
@@ -53,7 +53,7 @@ async function startApiServer() {
     await body.dump();
     return statusCode;
   };
-  await expect.poll(() => send('/api/v1/namespaces/default'), PATIENT).toBe(200);
+  await expect.poll(() => send('/api/v1/namespaces/default'), LONG_WAIT).toBe(200);
   const create = async (group: string, kind: string, object: object): Promise<void> =>
     expect(await send(`/apis/${group}/v1/namespaces/default/${kind}`, object)).toBe(201);
   return { address, folder, create };
@@ -100,7 +100,7 @@ it('the ready pods of a Service are found, as far as the service account may lis
     subjects: [{ kind: 'User', name: 'assent' }],
   });
   await expect
-    .poll(() => find('k8s://default/pay:9000'), PATIENT)
+    .poll(() => find('k8s://default/pay:9000'), LONG_WAIT)
     .toEqual(['192.0.2.1:9000', '192.0.2.3:9000']);
   expect(await find('k8s:///shop')).toEqual(['192.0.2.4:8080']);
   expect(await find('k8s:///other')).toEqual([]);

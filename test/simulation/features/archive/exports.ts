@@ -125,7 +125,7 @@ export class Exports implements Scenario {
       throw new DestinationError('UNAVAILABLE', 'the destination does not answer');
     };
     return {
-      place: `/exports/${use}/`,
+      location: `/exports/${use}/`,
       put: async (name, content) => {
         const pieces: Uint8Array[] = [];
         for await (const piece of content) pieces.push(piece);
@@ -159,7 +159,7 @@ export class Exports implements Scenario {
         this.#requireParts();
       },
       probe: request,
-      tidy: request,
+      cleanUp: request,
     };
   }
 

@@ -18,7 +18,7 @@ import {
   fetchHandler,
   type TargetCredentials,
 } from '../../../../src/client/index.ts';
-import { SYSTEM_PORTS } from '../../../../src/client/ports.ts';
+import { SYSTEM_DEPS } from '../../../../src/client/ports.ts';
 import { startCluster } from '../../../../src/testing/index.ts';
 import { listen } from '../../../helpers/frameworks.ts';
 import { answerOk, answerStatus, startGrpcService } from '../../../helpers/grpc-service.ts';
@@ -31,8 +31,8 @@ const CALL = { gid: 'g', transactionType: 'tcc', branchId: '01', op: 'try' };
 
 function callerWith(targets: readonly TargetCredentials[]) {
   const time = { aheadMs: 0 };
-  const clock = { ...SYSTEM_PORTS.clock, nowMs: () => performance.now() + time.aheadMs };
-  const ports = { ...SYSTEM_PORTS, clock };
+  const clock = { ...SYSTEM_DEPS.clock, nowMs: () => performance.now() + time.aheadMs };
+  const ports = { ...SYSTEM_DEPS, clock };
   const secrets = { targets: new Targets(targets, ports) };
   const channels = new GrpcChannels();
   const caller = new BranchCaller(channels, 20_000, ports, secrets);

@@ -4,7 +4,7 @@ import { expect, it, vi } from 'vitest';
 import { SYSTEM_CLOCK } from '../../../../src/client/clock.ts';
 import type { Context } from '../../../../src/client/context.ts';
 import { AttemptError } from '../../../../src/client/coordinator/failover.ts';
-import type { HttpAnswer } from '../../../../src/client/coordinator/http-answer.ts';
+import type { HttpResponse } from '../../../../src/client/coordinator/http-answer.ts';
 import type { Transport } from '../../../../src/client/coordinator/http-request.ts';
 import { attempt } from '../../../../src/client/durable/attempt.ts';
 import { callStep } from '../../../../src/client/durable/steps.ts';
@@ -13,7 +13,7 @@ import { defineWorkflow } from '../../../../src/client/index.ts';
 const CHARGES = 'http://pay/charges';
 const EXPIRES_MS = 1_000_000;
 const RECORDED = { 'Idempotency-Key': 'recorded', 'Content-Type': 'recorded' };
-const OK: HttpAnswer = { status: 200, assentCode: undefined, bytes: Buffer.alloc(0), text: '' };
+const OK: HttpResponse = { status: 200, assentCode: undefined, bytes: Buffer.alloc(0), text: '' };
 const REFUSED = new AttemptError('ECONNREFUSED', 'none');
 
 function charge(send: Transport, { waitedMs = 0, headers = {} } = {}) {
@@ -36,7 +36,7 @@ function charge(send: Transport, { waitedMs = 0, headers = {} } = {}) {
 it('a refused connection counts as never sent, but not behind a redirect', async () => {
   const send = vi.fn<Transport>().mockRejectedValue(REFUSED);
   expect(await charge(send)).toMatchObject({ outcome: 'unknown', not_sent: true });
-  const raw = { location: '/receipt' } as NonNullable<HttpAnswer['raw']>;
+  const raw = { location: '/receipt' } as NonNullable<HttpResponse['raw']>;
   send.mockClear().mockResolvedValueOnce({ ...OK, status: 303, raw });
   expect(await charge(send)).not.toHaveProperty('not_sent');
   expect(send).toHaveBeenCalledTimes(2);

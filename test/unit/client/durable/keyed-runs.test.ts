@@ -4,7 +4,7 @@ import { expect, it, onTestFinished, vi } from 'vitest';
 import * as steps from '../../../../src/client/durable/steps.ts';
 import { defineWorkflow, type Flow, fetchHandler } from '../../../../src/client/index.ts';
 import { Admin } from '../../../../src/engine/operations/index.ts';
-import { ProgramPorts } from '../../../../src/testing/client-ports.ts';
+import { VirtualProcess } from '../../../../src/testing/client-ports.ts';
 import { startMemoryCluster } from '../../../../src/testing/cluster.ts';
 import { startCluster } from '../../../../src/testing/index.ts';
 import { S, workflowOf } from './world.ts';
@@ -166,7 +166,7 @@ it.each([
 ])('a worker that was suspended for %i ms after it got a key calls %j', async (sleptMs, paths) => {
   const cluster = await startMemoryCluster({ services: { [S]: () => Response.json({}) } });
   onTestFinished(() => cluster.close());
-  const ports = new ProgramPorts(cluster);
+  const ports = new VirtualProcess(cluster);
   let offsetMs = 0;
   // The monotonic clock stands still meanwhile.
   const clock = { ...ports.clock, wallMs: () => ports.clock.wallMs() + offsetMs };
@@ -178,7 +178,7 @@ it.each([
     flow.call('charge', { url: `${S}/charge`, idempotency: 'key' }),
   );
   const worker = cluster
-    .newClient({}, Object.assign(Object.create(ports) as ProgramPorts, { clock, transport }))
+    .newClient({}, Object.assign(Object.create(ports) as VirtualProcess, { clock, transport }))
     .worker({ callback: 'http://program/', workflows: [workflow], verifyCallback: false });
   await cluster.run(worker.start(workflow, undefined, { gid: 'g' }));
   await cluster.skip(100);

@@ -4,7 +4,7 @@
 import { expect, it } from 'vitest';
 import { defineWorkflow, typed } from '../../../../src/client/index.ts';
 import { MemoryCluster } from '../../../../src/testing/cluster.ts';
-import { connectionReset, type Sent } from '../../../../src/testing/messages.ts';
+import { connectionReset, type SentRequest } from '../../../../src/testing/messages.ts';
 import { undoable, world } from './world.ts';
 
 const billing = defineWorkflow({
@@ -18,13 +18,13 @@ const billing = defineWorkflow({
 });
 
 /** Calls `afterContinue` when the first run's last checkpoint is recorded, with its requests. */
-async function billed(afterContinue: (requests: readonly Sent[]) => Promise<void>) {
+async function billed(afterContinue: (requests: readonly SentRequest[]) => Promise<void>) {
   const at = await world();
   if (!(at.cluster instanceof MemoryCluster)) throw new Error('this cluster has no network');
   const { network } = at.cluster;
   await at.cluster.run(at.deploy(billing).start(billing, 1, { gid: 'g' }));
   await at.cluster.skip('30m');
-  const requests: Sent[] = [];
+  const requests: SentRequest[] = [];
   network.intercept = async (sent) => {
     if (sent.url.pathname.endsWith('checkpointWorkflow')) requests.push(sent);
     const received = await network.deliver(sent);
@@ -36,7 +36,7 @@ async function billed(afterContinue: (requests: readonly Sent[]) => Promise<void
   };
   return {
     cluster: at.cluster,
-    deliver: (sent: Sent) => network.deliver(sent),
+    deliver: (sent: SentRequest) => network.deliver(sent),
     async months() {
       await at.cluster.run(at.cluster.client.workflow(billing, 'g').result());
       expect(at.errors).toEqual([]);
@@ -46,7 +46,7 @@ async function billed(afterContinue: (requests: readonly Sent[]) => Promise<void
 }
 
 it('charges no month twice if the requests of an earlier run arrive again', async () => {
-  const copies: Sent[] = [];
+  const copies: SentRequest[] = [];
   const at = await billed(async (requests) => void copies.push(...requests));
   await at.cluster.skip('1h');
   expect(copies).toHaveLength(2);

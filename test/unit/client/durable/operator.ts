@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { decodeAdminResult, type TargetChange } from '../../../../src/engine/admin/index.ts';
 import { CLUSTER_ACTOR } from '../../../../src/engine/commands/index.ts';
-import { type Obstacle, obstacleOf } from '../../../../src/engine/descriptions/index.ts';
+import { type Blocker, blockerOf } from '../../../../src/engine/descriptions/index.ts';
 import { type Coordinator, LocalCoordinator } from '../../../../src/engine/operations/index.ts';
 import type { Transaction } from '../../../../src/engine/transaction/index.ts';
 import { MemoryCluster } from '../../../../src/testing/cluster.ts';
@@ -34,8 +34,8 @@ export function operatorOf({ cluster }: World) {
   };
   return {
     read,
-    obstacle: async (gid = 'g'): Promise<Obstacle | undefined> =>
-      obstacleOf(await read(gid), cluster.now().getTime()),
+    obstacle: async (gid = 'g'): Promise<Blocker | undefined> =>
+      blockerOf(await read(gid), cluster.now().getTime()),
     limit: (limits: Extract<TargetChange, { kind: 'limits' }>['limits'], path?: string) =>
       change({ kind: 'limits', limits }, path),
     pause: () => change({ kind: 'pause', forMs: null }),

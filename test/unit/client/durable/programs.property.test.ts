@@ -3,9 +3,13 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { RefusedError, type Worker, WorkflowFailedError } from '../../../../src/client/index.ts';
-import { ProgramPorts } from '../../../../src/testing/client-ports.ts';
+import { VirtualProcess } from '../../../../src/testing/client-ports.ts';
 import { type MemoryCluster, startMemoryCluster } from '../../../../src/testing/cluster.ts';
-import { CLUSTER_URL, connectionReset, type Sent } from '../../../../src/testing/messages.ts';
+import {
+  CLUSTER_URL,
+  connectionReset,
+  type SentRequest,
+} from '../../../../src/testing/messages.ts';
 import { CHILD, compile, HOUR_MS, type Program, programs, SERVICE } from './programs.ts';
 import { workflowOf } from './world.ts';
 
@@ -58,7 +62,7 @@ class Supervised {
 
   start(): Worker {
     const cluster = this.#cluster;
-    const ports = new ProgramPorts(cluster);
+    const ports = new VirtualProcess(cluster);
     const worker = cluster.newClient({}, ports).worker({
       callback: 'http://program/',
       workflows: [this.#workflow, CHILD],
@@ -101,7 +105,7 @@ class Supervised {
 /** Counts the requests of the workflow, and lets the outages strike at theirs. */
 function inject(cluster: MemoryCluster, program: Supervised, outages: readonly Outage[]) {
   const counted = { requests: 0 };
-  const isOfTest = ({ url }: Sent) =>
+  const isOfTest = ({ url }: SentRequest) =>
     url.origin === CLUSTER_URL && !url.pathname.endsWith('checkpointWorkflow');
   cluster.network.intercept = async (sent) => {
     const at = isOfTest(sent) ? -1 : counted.requests++;

@@ -1,7 +1,7 @@
 // Limits of time for clients in tests, with which the speed of the machine decides nothing.
 
 /** No attempt is cut off, and the next round follows at once. */
-export const PATIENT = {
+export const LONG_TIMEOUTS = {
   attemptTimeoutMs: 20_000,
   totalTimeoutMs: 30_000,
   pauseMs: 5,
@@ -9,4 +9,4 @@ export const PATIENT = {
 };
 
 /** Each endpoint is asked once. Then the client gives up at once, because the pause would be too long. */
-export const ONE_ROUND = { ...PATIENT, pauseMs: 60_000, pauseMsMax: 60_000 };
+export const ONE_ROUND = { ...LONG_TIMEOUTS, pauseMs: 60_000, pauseMsMax: 60_000 };

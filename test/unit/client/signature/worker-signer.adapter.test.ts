@@ -8,7 +8,7 @@ import {
   expressMiddleware,
   generateWorkerKeys,
 } from '../../../../src/client/index.ts';
-import { SYSTEM_PORTS } from '../../../../src/client/ports.ts';
+import { SYSTEM_DEPS } from '../../../../src/client/ports.ts';
 import { workerSignerOf } from '../../../../src/client/signature/worker-signer.ts';
 import { listen } from '../../../helpers/frameworks.ts';
 
@@ -32,8 +32,8 @@ async function bank() {
     { '/refund': branchHandler((_branch, cents) => void served.push(cents)) },
     { signature: { workerKeys: { orders: publicKeys }, audience: origin, callers: ['orders'] } },
   );
-  const sign = workerSignerOf({ env: 'WORKER_KEYS' }, SYSTEM_PORTS.clock);
-  const caller = new BranchCaller(new GrpcChannels(), 5_000, SYSTEM_PORTS, { sign });
+  const sign = workerSignerOf({ env: 'WORKER_KEYS' }, SYSTEM_DEPS.clock);
+  const caller = new BranchCaller(new GrpcChannels(), 5_000, SYSTEM_DEPS, { sign });
   return { url: `${origin}/refund`, served, caller };
 }
 

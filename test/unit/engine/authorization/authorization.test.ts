@@ -1,14 +1,14 @@
 // The leader's own check of work that happens outside of the state.
 
 import { expect, it } from 'vitest';
-import { objectionToCommand } from '../../../../src/engine/authorization/authorization.ts';
+import { denialOfCommand } from '../../../../src/engine/authorization/authorization.ts';
 import type { Role } from '../../../../src/engine/commands/index.ts';
 import { commandsByName } from '../../../../src/engine/machine/admin-commands.ts';
 
 function objection(action: string, role: Role, outcome = 'begun'): string | undefined {
   const actor = { method: 'token', name: 'ada', roles: [role], address: '' } as const;
   const input = JSON.stringify({ action, subject: 'cluster', outcome });
-  return objectionToCommand(
+  return denialOfCommand(
     { kind: 'directive', name: 'note', input, actor, reason: '' },
     commandsByName([]),
   );

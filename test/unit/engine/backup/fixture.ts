@@ -1,6 +1,6 @@
 // A disk in memory with files and states, and a small cluster's state to put on it.
 
-import type { DataPorts, Source } from '../../../../src/engine/backup/index.ts';
+import type { DataDeps, Source } from '../../../../src/engine/backup/index.ts';
 import { initialConfiguration } from '../../../../src/engine/log/index.ts';
 import { openStorage, type Storage } from '../../../../src/engine/replica/open-storage.ts';
 import { DEFAULT_STORE_CONFIG, type StateImage } from '../../../../src/engine/store/index.ts';
@@ -63,7 +63,7 @@ class FilesWithStates extends MemoryFiles {
   }
 }
 
-export class Disk implements DataPorts {
+export class Disk implements DataDeps {
   readonly files = new FilesWithStates();
   /** A state in memory has no files that opening could change. data-commands.test.ts has real ones. */
   readonly opener = {

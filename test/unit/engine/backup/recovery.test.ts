@@ -233,10 +233,10 @@ describe('a node that was restored from a backup of last week', () => {
         op: 'action',
         url: 'http://b/do',
       } as const;
-      expect(await repair('s1', moved)).toMatchObject({ answer: { changed: true } });
+      expect(await repair('s1', moved)).toMatchObject({ result: { changed: true } });
       expect(
         await repair('s2', { action: 'resolve-branch', branchId: '01', op: 'action' }),
-      ).toMatchObject({ answer: { changed: true } });
+      ).toMatchObject({ result: { changed: true } });
       await pass(2_000);
       expect(new Set(called)).toEqual(new Set(['s0 action 01']));
       expect([await statusOf('open'), await statusOf('s2')]).toEqual(['prepared', 'submitted']);
@@ -254,7 +254,7 @@ describe('a node that was restored from a backup of last week', () => {
         await recover(() => undefined);
         await of(recovery.release(5_000, ASKER));
         const lost = { action: 'add-branch', branchId: '02', registration } as const;
-        expect(await repair('open', lost)).toMatchObject({ answer: { changed: true } });
+        expect(await repair('open', lost)).toMatchObject({ result: { changed: true } });
         await pass(500);
         expect(called).toEqual([]);
         await of(
@@ -294,7 +294,7 @@ describe('a node that was restored from a backup of last week', () => {
       );
       await repair('aborted', { action: 'reverse' });
       expect(await repair('aborted', { action: 'reverse' })).toMatchObject({
-        answer: { changed: false },
+        result: { changed: false },
       });
       await of(recovery.release(5_000, ASKER));
       expect(

@@ -1,7 +1,7 @@
 // Results, decisions and retention, as commands of a leader record them. A decision is checked, not believed.
 
 import { describe, expect, test } from 'vitest';
-import { describeTransaction, obstaclesOf } from '../../../../src/engine/descriptions/index.ts';
+import { blockersOf, describeTransaction } from '../../../../src/engine/descriptions/index.ts';
 import { activeRange, expiryRange, gidOfExpiryKey } from '../../../../src/engine/state/index.ts';
 import { stuckOfKey, stuckRange } from '../../../../src/engine/state/keyspace.ts';
 import { DAY_MS, DEFAULTS, Replica, result, START_MS, sagaInput } from '../machine/fixtures.ts';
@@ -233,7 +233,7 @@ describe('indexes and explanations', () => {
       waitingFor: 'the next attempt of action 01',
       untilMs: START_MS + 10_000,
     });
-    expect(obstaclesOf(replica.get('g'), replica.nowMs)).toMatchObject([
+    expect(blockersOf(replica.get('g'), replica.nowMs)).toMatchObject([
       { row: 1, attemptCount: 1 },
     ]);
     replica.advance('g', 'submitted', [result(1, 'success', { attempt: 2 })], { to: 'succeed' });

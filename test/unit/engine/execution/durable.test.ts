@@ -2,7 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { CLUSTER_ACTOR } from '../../../../src/engine/commands/index.ts';
-import { obstacleOf } from '../../../../src/engine/descriptions/index.ts';
+import { blockerOf } from '../../../../src/engine/descriptions/index.ts';
 import { providerRequestOf } from '../../../../src/engine/patterns/index.ts';
 import { explain } from '../../../../src/engine/queries/index.ts';
 import { encodeOrigin, ORIGIN_KEY } from '../../../../src/engine/state/index.ts';
@@ -89,10 +89,10 @@ it('the late error of a callback that has resumed the workflow neither delays it
   send('b', 0);
   send('b', 1, SUSPEND);
   node.advance('g', 'prepared', [result(0, 'unknown')]);
-  expect(obstacleOf(node.get('g'), node.nowMs)).toBeUndefined();
+  expect(blockerOf(node.get('g'), node.nowMs)).toBeUndefined();
   expect(state().dueMs).toBe(START_MS + DAY_MS);
   node.advance('g', 'prepared', [result(0, 'unknown', { attempt: 2 })]);
-  expect(obstacleOf(node.get('g'), node.nowMs)).toMatchObject({ target: 'http://app:80' });
+  expect(blockerOf(node.get('g'), node.nowMs)).toMatchObject({ target: 'http://app:80' });
 });
 
 it('a timeout compensates a step that was recorded after the leader proposed it', () => {
@@ -265,13 +265,13 @@ it('LR1, LR2: runs that lose their lease count as attempts of the due steps, are
   });
   expect(delaysMs).toEqual([0, 10_000, 20_000, 40_000]);
   expect([2, 4].map((row) => state().branches[row]?.attemptCount)).toEqual([4, 5]);
-  expect(obstacleOf(node.get('g'), node.nowMs)).toMatchObject({
+  expect(blockerOf(node.get('g'), node.nowMs)).toMatchObject({
     target: 'http://app:80',
     errorKind: 'lease_lost',
   });
   send('e', 2, done('a'), done('b'));
   expect(state().dueMs).toBe(state().lease?.untilMs);
-  expect(obstacleOf(node.get('g'), node.nowMs)).toBeUndefined();
+  expect(blockerOf(node.get('g'), node.nowMs)).toBeUndefined();
 });
 
 it.each([

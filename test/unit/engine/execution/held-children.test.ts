@@ -1,9 +1,9 @@
 // The children of a restored workflow whose parent an operator has rolled back (uncertain.ts U2).
 
 import { expect, it } from 'vitest';
-import { tellChildren } from '../../../../src/engine/execution/durable/children.ts';
-import { settled } from '../../../../src/engine/execution/parking.ts';
-import { held, isHeld } from '../../../../src/engine/execution/uncertain.ts';
+import { notifyChildren } from '../../../../src/engine/execution/durable/children.ts';
+import { unparkedOnStatusChange } from '../../../../src/engine/execution/parking.ts';
+import { isHeld, withHold } from '../../../../src/engine/execution/uncertain.ts';
 import type { Transaction, WorkflowEvent } from '../../../../src/engine/transaction/index.ts';
 import { bareInput, DEFAULTS, Replica } from '../machine/fixtures.ts';
 
@@ -23,11 +23,11 @@ it('a child that has returned is rolled back with it, and a running one stays on
   node.operate({ kind: 'abort', gid: 'g', type: 'workflow', rollbackReason: '' });
   const saved = new Map<string, Transaction>();
   const table = {
-    load: (gid: string) => held(node.get(gid), false, node.nowMs),
+    load: (gid: string) => withHold(node.get(gid), false, node.nowMs),
     save: (before: Transaction, after: Transaction) =>
-      saved.set(after.state.gid, settled(before, after)),
+      saved.set(after.state.gid, unparkedOnStatusChange(before, after)),
   };
-  tellChildren({ table: table as never, timeMs: node.nowMs, term: 1 }, node.get('g'));
+  notifyChildren({ table: table as never, timeMs: node.nowMs, term: 1 }, node.get('g'));
   const children = ['running', 'returned'].map((gid) => saved.get(gid)!);
   expect(children.map(({ state }) => state.status)).toEqual(['aborting', 'aborting']);
   expect(children.map(isHeld)).toEqual([true, false]);

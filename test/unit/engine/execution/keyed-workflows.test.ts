@@ -3,9 +3,9 @@
 import { describe, expect, it } from 'vitest';
 import { repairTransaction } from '../../../../src/engine/admin/index.ts';
 import { PROVIDERS_VERSION, type RepairRequest } from '../../../../src/engine/commands/index.ts';
-import { obstaclesOf } from '../../../../src/engine/descriptions/index.ts';
+import { blockersOf } from '../../../../src/engine/descriptions/index.ts';
 import { createPatterns, providerRequestOf } from '../../../../src/engine/patterns/index.ts';
-import { NOTHING_KNOWN } from '../../../../src/engine/patterns/saga-compensation.ts';
+import { NO_UNCOMMITTED_RESULTS } from '../../../../src/engine/patterns/saga-compensation.ts';
 import type { WorkflowEvent } from '../../../../src/engine/transaction/index.ts';
 import { runView } from '../../../../src/server/dtm/http/workflow-view.ts';
 import { bareInput, DAY_MS, DEFAULTS, Replica } from '../machine/fixtures.ts';
@@ -104,13 +104,17 @@ class Workflow extends Replica {
   }
 
   get errorKind(): string | undefined {
-    return obstaclesOf(this.get('g'), this.nowMs).at(-1)?.errorKind;
+    return blockersOf(this.get('g'), this.nowMs).at(-1)?.errorKind;
   }
 
   /** What the cluster does once the lease has ended. */
   get next(): string | undefined {
     const stored = this.get('g');
-    const actions = createPatterns().workflow!.next(stored, this.nowMs + 60_000, NOTHING_KNOWN);
+    const actions = createPatterns().workflow!.next(
+      stored,
+      this.nowMs + 60_000,
+      NO_UNCOMMITTED_RESULTS,
+    );
     return actions.record?.decision?.to ?? stored.definition.branches[actions.call[0] ?? -1]?.op;
   }
 }

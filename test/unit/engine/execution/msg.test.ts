@@ -2,7 +2,7 @@
 // with the number of the statement in docs/protocol.md that they check.
 
 import { describe, expect, test } from 'vitest';
-import { describeTransaction, obstaclesOf } from '../../../../src/engine/descriptions/index.ts';
+import { blockersOf, describeTransaction } from '../../../../src/engine/descriptions/index.ts';
 import { validateInput } from '../../../../src/engine/execution/index.ts';
 import { isOwnCall } from '../../../../src/engine/patterns/index.ts';
 import type {
@@ -410,7 +410,7 @@ test('P4: what a prepared message waits for is told, and its failing check-back'
     waitingFor: 'its submit or abort',
     untilMs: START_MS + 35_000,
   });
-  expect(obstaclesOf(replica.get('g'), replica.nowMs)).toMatchObject([]);
+  expect(blockersOf(replica.get('g'), replica.nowMs)).toMatchObject([]);
   replica.nowMs += 35_000;
   replica.advance('g', 'prepared', [
     result(0, 'unknown', { detail: 'refused', retryAtMs: START_MS + 55_000 }),
@@ -418,7 +418,7 @@ test('P4: what a prepared message waits for is told, and its failing check-back'
   expect(describeTransaction(replica.get('g'), replica.nowMs)).toMatchObject({
     untilMs: START_MS + 55_000,
   });
-  expect(obstaclesOf(replica.get('g'), replica.nowMs)).toMatchObject([{ row: 0, attemptCount: 1 }]);
+  expect(blockersOf(replica.get('g'), replica.nowMs)).toMatchObject([{ row: 0, attemptCount: 1 }]);
   replica.submit(bare());
-  expect(obstaclesOf(replica.get('g'), replica.nowMs)).toEqual([]);
+  expect(blockersOf(replica.get('g'), replica.nowMs)).toEqual([]);
 });

@@ -33,7 +33,7 @@ function cluster({ version = PROVIDERS_VERSION, isLarge = false } = {}) {
   const node = new Replica({ isLarge: () => isLarge });
   node.clusterVersion = version;
   const as = (actor: Actor, request: OperationRequest, more = {}): void => {
-    const result = node.operate({ ...request, asker: { actor, reason: '', ...more } });
+    const result = node.operate({ ...request, requester: { actor, reason: '', ...more } });
     expect(result).toMatchObject({ kind: 'success' });
   };
   return { node, as, principals: () => node.get('g').definition.options.principals };

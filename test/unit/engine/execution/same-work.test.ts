@@ -4,7 +4,7 @@ import { describe, expect, test } from 'vitest';
 import {
   compensationsOfAnyLeader,
   createPatterns,
-  NOTHING_KNOWN,
+  NO_UNCOMMITTED_RESULTS,
 } from '../../../../src/engine/patterns/index.ts';
 import type { TransactionInput } from '../../../../src/engine/transaction/index.ts';
 import { bareInput, bytes, DEFAULTS, Replica, result, sagaInput } from '../machine/fixtures.ts';
@@ -190,7 +190,10 @@ test('a saga that was submitted with commitEachResult binds every leader, so no 
   replica.submit(sagaInput('plain', 3));
   const held = new Map([[1, result(1, 'success')]]);
   const calls = (gid: string) =>
-    createPatterns().saga?.next(replica.get(gid), replica.nowMs, { ...NOTHING_KNOWN, held }).call;
+    createPatterns().saga?.next(replica.get(gid), replica.nowMs, {
+      ...NO_UNCOMMITTED_RESULTS,
+      held,
+    }).call;
   expect([calls('each'), calls('plain')]).toEqual([[], [3]]);
   expect(compensationsOfAnyLeader(replica.get('each'))).toEqual([0]);
   expect(compensationsOfAnyLeader(replica.get('plain'))).toEqual([0, 2]);

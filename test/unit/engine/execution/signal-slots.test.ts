@@ -18,8 +18,8 @@ function workflow(...events: WorkflowEvent[]) {
     node,
     byOperator: (data: string) => {
       const input = JSON.stringify({ gid: 'g', name: 'plan', data, rowsMax: 99 });
-      const asker = { actor: CLUSTER_ACTOR, reason: '' };
-      node.operate({ kind: 'directive', name: 'signalWorkflow', input, ...asker });
+      const requester = { actor: CLUSTER_ACTOR, reason: '' };
+      node.operate({ kind: 'directive', name: 'signalWorkflow', input, ...requester });
     },
     queue: () =>
       pendingSignals(node.get('g')).map(({ name, row }) => {

@@ -2,7 +2,7 @@
 // number of the statement in docs/protocol.md that they check.
 
 import { describe, expect, test } from 'vitest';
-import { describeTransaction, obstaclesOf } from '../../../../src/engine/descriptions/index.ts';
+import { blockersOf, describeTransaction } from '../../../../src/engine/descriptions/index.ts';
 import { activeRange } from '../../../../src/engine/state/index.ts';
 import { bareInput, DEFAULTS, Replica, result } from '../machine/fixtures.ts';
 import { abort, bare, finish, message, prepared } from './two-phase-fixtures.ts';
@@ -182,7 +182,7 @@ describe.each(['tcc', 'xa'] as const)('%s', (type) => {
     replica.submit(bare(type));
     const row = type === 'tcc' ? 3 : 1;
     replica.advance('g', 'submitted', [result(row, 'unknown')]);
-    expect(obstaclesOf(replica.get('g'), replica.nowMs)).toHaveLength(1);
+    expect(blockersOf(replica.get('g'), replica.nowMs)).toHaveLength(1);
     expect(description().waitingFor).toMatch(/^the next attempt of (confirm 02|commit 01)$/);
   });
 

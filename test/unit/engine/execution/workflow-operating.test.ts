@@ -3,8 +3,8 @@
 
 import { describe, expect, it } from 'vitest';
 import { CLUSTER_ACTOR } from '../../../../src/engine/commands/index.ts';
-import { obstacleOf } from '../../../../src/engine/descriptions/index.ts';
-import { type Sketch, sketchOf, tallyOf } from '../../../../src/engine/queries/tally.ts';
+import { blockerOf } from '../../../../src/engine/descriptions/index.ts';
+import { type Summary, summaryOf, tallyOf } from '../../../../src/engine/queries/tally.ts';
 import type { WorkflowEvent } from '../../../../src/engine/transaction/index.ts';
 import { detailView, exampleView } from '../../../../src/server/admin/transaction-views.ts';
 import { runView } from '../../../../src/server/dtm/http/workflow-view.ts';
@@ -72,7 +72,7 @@ it('below cluster version 13, nothing new is stored, and an outcome is refused',
   expect([isDue('one'), isDue('two')]).toEqual([true, true]);
   start('g', CODE);
   send('g', 'r', 2, THREW, SUSPEND);
-  expect(obstacleOf(node.get('g'), node.nowMs)).toMatchObject({ target: 'http://app:80' });
+  expect(blockerOf(node.get('g'), node.nowMs)).toMatchObject({ target: 'http://app:80' });
   expect(node.get('g').state.branches.some(({ details }) => details !== undefined)).toBe(false);
   expect(JSON.stringify(resolve('g'))).toContain('needs cluster version 13');
 });
@@ -93,11 +93,11 @@ it.each([true, false])('a trace is shown only with the texts (%s)', (texts) => {
 
 it('stuck workflows are grouped by where they have thrown', () => {
   const { node, start, send } = cluster();
-  const sketches = new Map<string, Sketch>();
+  const sketches = new Map<string, Summary>();
   for (const [gid, thrownAt] of Object.entries({ one: 'f', two: 'g', three: 'g' })) {
     start(gid, CODE);
     send(gid, 'r', 2, { ...THREW, trace: { stack: `at ${thrownAt}`, thrownAt } }, SUSPEND);
-    const sketch = sketchOf(node.get(gid), node.nowMs);
+    const sketch = summaryOf(node.get(gid), node.nowMs);
     if (sketch !== undefined) sketches.set(gid, sketch);
   }
   expect(tallyOf(sketches, { isHeld: () => false }).groups).toMatchObject([

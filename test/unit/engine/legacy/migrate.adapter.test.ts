@@ -4,7 +4,11 @@
 import { cpSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { type Imported, importCluster, openSurvivor } from '../../../../src/engine/backup/index.ts';
+import {
+  type ImportRecord,
+  importCluster,
+  openSurvivor,
+} from '../../../../src/engine/backup/index.ts';
 import { openLegacyCluster } from '../../../../src/engine/legacy/index.ts';
 import { type Files, identityOf, NodeFiles } from '../../../../src/engine/log/index.ts';
 import { ORIGIN_KEY, stateKey } from '../../../../src/engine/state/index.ts';
@@ -44,9 +48,9 @@ async function stateOf(directory: string): Promise<ReadonlyMap<string, string>> 
   return pairs;
 }
 
-async function recordsIn(directory: string): Promise<readonly Imported[]> {
+async function recordsIn(directory: string): Promise<readonly ImportRecord[]> {
   const source = await openLegacyCluster(PORTS, [directory]);
-  const records: Imported[] = [];
+  const records: ImportRecord[] = [];
   for await (const record of source.records()) records.push(record);
   await source.close();
   return records;
@@ -70,7 +74,7 @@ function nodesOfCluster(): readonly [string, string, string] {
 describe('the replay', () => {
   it('of a whole log gives the records that 0.2 stored for it', async () => {
     const { directory } = unpackLegacy('0.2.0-stopped');
-    const byName = (records: readonly Imported[]) =>
+    const byName = (records: readonly ImportRecord[]) =>
       new Map<string, unknown>(
         records.map((record) =>
           'topic' in record
@@ -183,7 +187,7 @@ describe('a source', () => {
 
 describe('an import', () => {
   const position = { index: 1_000, term: 9, timeMs: Date.now() };
-  const run = (files: Files, records: readonly Imported[], directory: string) => {
+  const run = (files: Files, records: readonly ImportRecord[], directory: string) => {
     const source = { position, records: ReadableStream.from(records), quarantine: undefined };
     return importCluster({ ...PORTS, files }, source, { ...TARGET, directory });
   };

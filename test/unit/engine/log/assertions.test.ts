@@ -33,7 +33,7 @@ async function filledWriter() {
   const seed = identitySeed(IDENTITY);
   const slots = await SlotFile.open(await files.open(`${DIRECTORY}/${SLOTS_NAME}`, 'write'), seed);
   const context = { files, directory: DIRECTORY, identity: IDENTITY, logger: SILENT };
-  const found = await survey({ ...context, facts: slots.fields });
+  const found = await survey({ ...context, slotFields: slots.fields });
   const { replay } = await readLog(found, { ...slots.fields, seed, tailBytesMax: 0 });
   const { state, segments, chain } = replay!;
   const writer = new LogWriter(

@@ -59,12 +59,12 @@ describe('compaction', () => {
     const files = await formatted();
     const { log } = await filled(files);
     await log.flushMark({ appliedIndex: 60, ledger: 1, digest: 1n });
-    let goOn = (): void => undefined;
-    files.slowReads = new Promise((resolve) => (goOn = resolve));
+    let continueInNewSegment = (): void => undefined;
+    files.slowReads = new Promise((resolve) => (continueInNewSegment = resolve));
     const reading = log.read(1, 51, 1_000_000);
     await log.compact(50);
     expect(await log.read(1, 51, 100)).toEqual([]);
-    goOn();
+    continueInNewSegment();
     expect(summary(await reading)).toEqual(summary(entries(1, 50, 1, 'x'.repeat(400))));
   });
 
@@ -179,10 +179,10 @@ describe('space', () => {
       index += 1;
       await append(log, { entries: [entry(index, 1, 'x'.repeat(3_000))] });
     }
-    expect([log.admissionOpen(), log.isPreparingRoom()]).toEqual([true, true]);
+    expect([log.admissionOpen(), log.isPreallocating()]).toEqual([true, true]);
     release();
     await settle();
-    expect([log.admissionOpen(), log.isPreparingRoom()]).toEqual([true, false]);
+    expect([log.admissionOpen(), log.isPreallocating()]).toEqual([true, false]);
   });
 
   it('that is gone altogether ends the process with exit code 75', async () => {

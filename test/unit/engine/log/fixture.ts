@@ -33,7 +33,7 @@ export const CONFIG: Partial<LogConfig> = {
   zeroFillSliceBytes: 4096,
 };
 
-export interface Said {
+export interface LogLine {
   readonly level: string;
   readonly fields: Readonly<Record<string, unknown>>;
   readonly message: string;
@@ -42,7 +42,7 @@ export interface Said {
 export interface OpenedFixture extends OpenedSegmentedLog {
   readonly clock: StepClock;
   readonly fatal: { readonly error: Error; readonly context: Readonly<Record<string, unknown>> }[];
-  readonly said: readonly Said[];
+  readonly said: readonly LogLine[];
 }
 
 export async function formatted(config: Partial<LogConfig> = CONFIG): Promise<MemoryFiles> {
@@ -59,7 +59,7 @@ export async function open(
 ): Promise<OpenedFixture> {
   const clock = new StepClock();
   const fatal: OpenedFixture['fatal'] = [];
-  const said: Said[] = [];
+  const said: LogLine[] = [];
   const say =
     (level: string): Logger['info'] =>
     (fields, message) =>

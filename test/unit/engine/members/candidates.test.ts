@@ -22,9 +22,9 @@ function choiceAfter(...looks: readonly (readonly Partial<Voter>[])[]) {
   return looks
     .map((changes, at) => {
       const voters = changes.map((change) => ({ ...FIT, ...change }));
-      const look = { zone: 'east', voters, earlierIndex: 100, nowMs: 5_000 * at, steadyMs: 10_000 };
-      candidates = candidatesOf(look, candidates);
-      return choose(look, candidates);
+      const poll = { zone: 'east', voters, earlierIndex: 100, nowMs: 5_000 * at, steadyMs: 10_000 };
+      candidates = candidatesOf(poll, candidates);
+      return choose(poll, candidates);
     })
     .at(-1);
 }

@@ -6,7 +6,7 @@ import {
   type MembershipOutcome,
   type MembershipRequest,
 } from '../../../../src/engine/members/index.ts';
-import { type ForwardTransport, Questions } from '../../../../src/engine/operations/index.ts';
+import { type ForwardTransport, PeerRpc } from '../../../../src/engine/operations/index.ts';
 import { MemoryCluster } from '../../../helpers/raft-memory.ts';
 
 const FINALIZE: MembershipRequest = { kind: 'finalize', clusterVersion: 2 };
@@ -20,7 +20,7 @@ const saying = (text: string) => ({ message: expect.stringContaining(text) as un
 class World {
   readonly cluster: MemoryCluster;
   readonly members = new Map<number, Members>();
-  readonly questions = new Map<number, Questions>();
+  readonly rpc = new Map<number, PeerRpc>();
   /** Nodes that the others take for release 0.4. */
   readonly older = new Set<number>();
   /** Nodes that take part in consensus, but whose answers to questions get lost. */
@@ -35,14 +35,14 @@ class World {
     for (const nodeId of ids) {
       const { node } = this.cluster.get(nodeId);
       const { clock } = this.cluster;
-      const questions = new Questions({
+      const rpc = new PeerRpc({
         nodeId,
         forward: this.#forward(),
         clock,
         raft: node,
         leaderTimeoutMs: 1_000,
       });
-      this.questions.set(nodeId, questions);
+      this.rpc.set(nodeId, rpc);
       const members = new Members({
         nodeId,
         raft: {
@@ -53,7 +53,7 @@ class World {
             return node.appliedIndex;
           },
         },
-        questions,
+        rpc,
         clock: this.cluster.clock,
         electionTimeoutMs: 1_000,
         clusterVersionMax: 2,
@@ -68,8 +68,8 @@ class World {
     }
   }
 
-  ask(at: number, wish: MembershipRequest, timeoutMs = 15_000): Promise<MembershipOutcome> {
-    return this.end(this.members.get(at)!.change(wish, timeoutMs));
+  ask(at: number, request: MembershipRequest, timeoutMs = 15_000): Promise<MembershipOutcome> {
+    return this.end(this.members.get(at)!.change(request, timeoutMs));
   }
 
   async end<T>(work: Promise<T>): Promise<T> {
@@ -94,7 +94,7 @@ class World {
       forward: (to, request, done) => {
         if (this.older.has(to)) this.cluster.fatals.push(new Error(`old node ${to} was asked`));
         if (this.mute.has(to)) return;
-        void this.questions.get(to)!.serve(request, (bytes) => done({ kind: 'reply', bytes }));
+        void this.rpc.get(to)!.serve(request, (bytes) => done({ kind: 'reply', bytes }));
       },
       onForward: () => undefined,
       notify: () => undefined,
@@ -129,8 +129,8 @@ describe('an upgrade', () => {
     await begin(3, 1);
     for (const id of [1, 3]) {
       world.older.add(id);
-      const wish = { ...FINALIZE, acceptsUnreachable: true };
-      expect(await world.ask(2, wish)).toMatchObject(saying('upgrade it first'));
+      const request = { ...FINALIZE, acceptsUnreachable: true };
+      expect(await world.ask(2, request)).toMatchObject(saying('upgrade it first'));
       world.older.clear();
     }
     expect(world.configuration(1).version).toBeUndefined();
@@ -142,11 +142,11 @@ describe('an upgrade', () => {
     await begin(3, 1);
     world.cluster.crash(3);
     expect(await world.ask(1, FINALIZE)).toMatchObject(saying('node 3 does not answer'));
-    const wish = { ...FINALIZE, acceptsUnreachable: true };
+    const request = { ...FINALIZE, acceptsUnreachable: true };
     world.mute.add(2);
-    expect(await world.ask(1, wish)).toMatchObject({ kind: 'refused' });
+    expect(await world.ask(1, request)).toMatchObject({ kind: 'refused' });
     world.mute.clear();
-    expect(await world.ask(1, wish)).toMatchObject({ clusterVersion: 2 });
+    expect(await world.ask(1, request)).toMatchObject({ clusterVersion: 2 });
   });
 
   it('lets an old node take over meanwhile', async () => {
@@ -194,8 +194,8 @@ describe('a change of the voters', () => {
 
   it('does not add a node again that was removed while it should catch up', async () => {
     await begin(3);
-    const wish = { kind: 'add', address: 'new:1', birthId: 'new', asLearner: false } as const;
-    const adding = world.members.get(2)!.change(wish, 25_000);
+    const request = { kind: 'add', address: 'new:1', birthId: 'new', asLearner: false } as const;
+    const adding = world.members.get(2)!.change(request, 25_000);
     await world.cluster.clock.advance(500);
     expect(await world.ask(3, remove(4), 2_000)).toMatchObject({ kind: 'done', learners: [] });
     expect(await world.end(adding)).toMatchObject(saying('node 4 was removed'));
@@ -205,14 +205,14 @@ describe('a change of the voters', () => {
 describe('a leader', () => {
   it('refuses a question that it does not know, and goes on', async () => {
     await begin(3);
-    const wishes = ['null', '{"kind":"paint","id":1}', '{"kind":"add"}'];
+    const requests = ['null', '{"kind":"paint","id":1}', '{"kind":"add"}'];
     for (const text of [
       '{',
       'null',
-      ...wishes.map((wish) => `{"kind":"step","leftMs":9,"wish":${wish}}`),
+      ...requests.map((request) => `{"kind":"step","leftMs":9,"wish":${request}}`),
     ]) {
       let answer = '';
-      await world.questions.get(1)!.serve(Buffer.from(`\x02${text}`), (bytes) => {
+      await world.rpc.get(1)!.serve(Buffer.from(`\x02${text}`), (bytes) => {
         answer = Buffer.from(bytes).toString();
       });
       expect(answer).toContain('does not know this request');

@@ -43,7 +43,7 @@ describe('the next step towards a request', () => {
       { kind: 'demote', id: 3, acceptsNoTolerance: true },
       { demote: [3], acceptsNoTolerance: true },
     ],
-  ])('%s', (_what, wish, parts) => {
+  ])('%s', (_what, request, parts) => {
     const change = {
       add: [],
       promote: [],
@@ -52,7 +52,7 @@ describe('the next step towards a request', () => {
       acceptsNoTolerance: false,
       ...parts,
     };
-    expect(nextStep(wish, CLUSTER, 1)).toMatchObject({ kind: 'change', change });
+    expect(nextStep(request, CLUSTER, 1)).toMatchObject({ kind: 'change', change });
   });
 
   it.each<MembershipRequest>([
@@ -67,8 +67,8 @@ describe('the next step towards a request', () => {
     { kind: 'lead', id: 1 },
     { kind: 'resign', id: 3 },
     { kind: 'finalize', clusterVersion: 2 },
-  ])('is none when a fulfilled one is repeated: %j', (wish) => {
-    expect(nextStep(wish, CLUSTER, 1)).toEqual({ kind: 'none' });
+  ])('is none when a fulfilled one is repeated: %j', (request) => {
+    expect(nextStep(request, CLUSTER, 1)).toEqual({ kind: 'none' });
   });
 
   it.each<[string, MembershipRequest]>([
@@ -83,13 +83,14 @@ describe('the next step towards a request', () => {
     ['is the address of node 3', add(9, { address: 'host3:1' })],
     ['is the address of node 4', { kind: 'move', id: 3, address: 'host4:1' }],
     ['node 5 is a learner', { kind: 'lead', id: 5 }],
-  ])('is a refusal that says "%s"', (text, wish) => {
+  ])('is a refusal that says "%s"', (text, request) => {
     const message: unknown = expect.stringContaining(text);
-    expect(nextStep(wish, CLUSTER, 1)).toMatchObject({ kind: 'refused', message });
+    expect(nextStep(request, CLUSTER, 1)).toMatchObject({ kind: 'refused', message });
   });
 
   it('changes the leader, but no member, before an upgrade is finalized', () => {
-    const kindOf = (wish: MembershipRequest) => nextStep(wish, { ...CLUSTER, version: 1 }, 1).kind;
+    const kindOf = (request: MembershipRequest) =>
+      nextStep(request, { ...CLUSTER, version: 1 }, 1).kind;
     expect(kindOf(add(9))).toBe('refused');
     expect(kindOf({ kind: 'move', id: 3, address: 'new:1' })).toBe('refused');
     expect(kindOf({ kind: 'lead', id: 3 })).toBe('handOver');

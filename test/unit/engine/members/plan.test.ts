@@ -44,7 +44,7 @@ function planOf({ voters, learners = [], declared, down = [], empty = {}, ...mor
       stateMs: more.stateMs ?? LONG_MS,
       roleMs: LONG_MS,
     }),
-    findingAt: (address) => {
+    probeResultAt: (address) => {
       const birthId = empty[address];
       return birthId === undefined
         ? undefined

@@ -2,7 +2,7 @@
 // makes thousands of rows must not make every later look take seconds.
 
 import { expect, test } from 'vitest';
-import { createPatterns, type Knowledge } from '../../../../src/engine/patterns/index.ts';
+import { createPatterns, type UncommittedResults } from '../../../../src/engine/patterns/index.ts';
 import type {
   BranchProgress,
   Transaction,
@@ -49,14 +49,14 @@ function readsOf(
     state: { ...created.state, branches: counted(rows, count) },
   };
   const held = new CountedMap(heldRows.map((row) => [row, result(row, 'success')]));
-  const knowledge: Knowledge = {
+  const pending: UncommittedResults = {
     drivenSinceAccepted: true,
     started: new Set(),
     inflight: new Set([1]),
     held,
     commitEachResult: false,
   };
-  pattern.next(transaction, START_MS + 60_000, knowledge);
+  pattern.next(transaction, START_MS + 60_000, pending);
   pattern.dueMs(transaction, START_MS + 60_000);
   return count.reads + held.reads;
 }

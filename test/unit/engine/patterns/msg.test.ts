@@ -1,17 +1,17 @@
 // What a message does next, asked of the pattern alone.
 
 import { expect, test } from 'vitest';
-import { createPatterns, type Knowledge } from '../../../../src/engine/patterns/index.ts';
+import { createPatterns, type UncommittedResults } from '../../../../src/engine/patterns/index.ts';
 import type { BranchResult } from '../../../../src/engine/transaction/index.ts';
 import { bareInput, bytes, DEFAULTS, START_MS } from '../machine/fixtures.ts';
 
-const knowledge = {
+const pending = {
   drivenSinceAccepted: true,
   started: new Set<number>(),
   inflight: new Set<number>(),
   held: new Map<number, BranchResult>(),
   commitEachResult: false,
-} satisfies Knowledge;
+} satisfies UncommittedResults;
 
 test('P8: rows without a URL come together, not one look each; what is behind them waits', () => {
   const { msg } = createPatterns();
@@ -24,9 +24,9 @@ test('P8: rows without a URL come together, not one look each; what is behind th
   const at = { timeMs: START_MS, term: 1, submitted: true };
   const transaction = msg?.create(input, DEFAULTS, at);
   if (msg === undefined || transaction === undefined) throw new Error('there is no such pattern');
-  const next = () => msg.next(transaction, START_MS, knowledge).call;
+  const next = () => msg.next(transaction, START_MS, pending).call;
   const succeed = (row: number): void => {
-    knowledge.held.set(row, {
+    pending.held.set(row, {
       row,
       attempt: 1,
       term: 1,

@@ -4,8 +4,8 @@
 import type { Command } from '../../../../src/engine/commands/index.ts';
 import {
   createPatterns,
-  type Knowledge,
   nextAttempt,
+  type UncommittedResults,
 } from '../../../../src/engine/patterns/index.ts';
 import type { BranchResult } from '../../../../src/engine/transaction/index.ts';
 import { Replica, sagaInput } from '../machine/fixtures.ts';
@@ -101,7 +101,7 @@ export class SagaDriver {
     return ['succeed', 'failed'].includes(this.status) && this.#running.length === 0;
   }
 
-  #knowledge(): Knowledge {
+  #knowledge(): UncommittedResults {
     return {
       drivenSinceAccepted: this.replica.get('g').state.acceptedTerm === this.replica.term,
       started: this.#started,

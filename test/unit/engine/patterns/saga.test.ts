@@ -1,7 +1,7 @@
 // Every statement about sagas (docs/protocol.md §5.7), its consequences, and what this leader knows.
 
 import { describe, expect, test } from 'vitest';
-import { createPatterns, type Knowledge } from '../../../../src/engine/patterns/index.ts';
+import { createPatterns, type UncommittedResults } from '../../../../src/engine/patterns/index.ts';
 import type {
   BranchResult,
   Transaction,
@@ -13,18 +13,18 @@ const saga = createPatterns().saga;
 
 function next(
   transaction: Transaction,
-  knowledge: Partial<Knowledge> & { readonly results?: readonly BranchResult[] } = {},
+  pending: Partial<UncommittedResults> & { readonly results?: readonly BranchResult[] } = {},
   nowMs = START_MS + 3,
 ) {
   if (saga === undefined) throw new Error('there is no saga pattern');
-  const held = new Map((knowledge.results ?? []).map((one) => [one.row, one]));
+  const held = new Map((pending.results ?? []).map((one) => [one.row, one]));
   return saga.next(transaction, nowMs, {
     drivenSinceAccepted: true,
     started: new Set(),
     inflight: new Set(),
     held,
     commitEachResult: false,
-    ...knowledge,
+    ...pending,
   });
 }
 
@@ -282,8 +282,8 @@ describe('retry_limit', () => {
 
 describe('what may have run', () => {
   const timedOut = { options: { timeoutToFailS: 1 } };
-  const wanted = (replica: Replica, knowledge: Partial<Knowledge>): readonly number[] => {
-    const { record } = next(replica.get('g'), knowledge, START_MS + 5000);
+  const wanted = (replica: Replica, pending: Partial<UncommittedResults>): readonly number[] => {
+    const { record } = next(replica.get('g'), pending, START_MS + 5000);
     return record?.decision?.to === 'aborting' ? record.decision.compensate : [];
   };
 
@@ -302,9 +302,9 @@ describe('what may have run', () => {
   test('12.20: a late error does not undo that it was started', () => {
     const replica = submitted(3, { ...timedOut, ...concurrent({ 2: [0] }) });
     const results = [result(action(0), 'unknown')];
-    const knowledge = { started: new Set([action(0), action(1)]) };
+    const pending = { started: new Set([action(0), action(1)]) };
     const held = new Map(results.map((one) => [one.row, one]));
-    expect(wanted(replica, { ...knowledge, held })).toEqual([undo(0), undo(1)]);
+    expect(wanted(replica, { ...pending, held })).toEqual([undo(0), undo(1)]);
   });
 
   test('nothing else, when this leader has driven it since it was accepted', () => {

@@ -5,8 +5,8 @@
 import type { Command, OperationRequest } from '../../../../src/engine/commands/index.ts';
 import {
   createPatterns,
-  type Knowledge,
   nextAttempt,
+  type UncommittedResults,
 } from '../../../../src/engine/patterns/index.ts';
 import type { BranchResult } from '../../../../src/engine/transaction/index.ts';
 import { bareInput, bytes, DEFAULTS, Replica } from '../machine/fixtures.ts';
@@ -130,7 +130,7 @@ export class TwoPhaseDriver {
 
   // ------------------------------------------------------------------------------- the leader
 
-  #knowledge(): Knowledge {
+  #knowledge(): UncommittedResults {
     return {
       drivenSinceAccepted: this.replica.get('g').state.acceptedTerm === this.replica.term,
       started: this.#started,

@@ -1,8 +1,8 @@
 import { describe, expect, it, vi } from 'vitest';
 import {
   type BacklogGroup,
+  collectStuckStats,
   countUnfinished,
-  findTrouble,
   type UnfinishedSource,
 } from '../../../../src/engine/queries/backlog.ts';
 import { OpenWorkflows } from '../../../../src/engine/queries/open-workflows.ts';
@@ -26,7 +26,7 @@ function sourceOf({ state, nowMs }: Replica, isHeld = false): UnfinishedSource {
     reader: () => readerOf(state),
     workflows: () => workflows,
     clock: { monotonicMs: () => 0, after: () => expect.unreachable() },
-    circumstances: () => ({
+    queryContext: () => ({
       nowMs,
       isQuarantined: false,
       holdOf: () => undefined,
@@ -47,7 +47,7 @@ describe('the backlog', () => {
     expect(shown(await countUnfinished(sourceOf(replica)))).toEqual([
       ['saga', 'submitted', 1_009, 1_009],
     ]);
-    expect(shown((await findTrouble(sourceOf(replica, true))).stuck)).toEqual([
+    expect(shown((await collectStuckStats(sourceOf(replica, true))).stuck)).toEqual([
       ['submitted', 'not_called', 1_009, 1_009],
     ]);
   });
@@ -70,7 +70,7 @@ describe('the backlog', () => {
     const source = sourceOf(replica);
     const reader = source.reader();
     const get = vi.spyOn(reader, 'get');
-    const { stuck, overdueCount } = await findTrouble({ ...source, reader: () => reader });
+    const { stuck, overdueCount } = await collectStuckStats({ ...source, reader: () => reader });
     expect(shown(stuck)).toEqual([
       ['prepared', 'failing', 1, 60_000],
       ['prepared', 'not_called', 1, 60_000],
@@ -84,7 +84,7 @@ describe('the backlog', () => {
     const replica = withSagas(3);
     replica.advance('ä0', 'submitted', [result(1, 'unknown')]);
     replica.advance('ä1', 'submitted', [result(1, 'ongoing')]);
-    const { stuck, overdueCount } = await findTrouble(sourceOf(replica));
+    const { stuck, overdueCount } = await collectStuckStats(sourceOf(replica));
     expect(shown(stuck)).toEqual([
       ['submitted', 'failing', 1, 3],
       ['submitted', 'ongoing', 1, 2],
@@ -107,10 +107,10 @@ describe('the backlog', () => {
       replica.operate({ kind: 'prepareWorkflow', transaction, defaults: DEFAULTS });
       replica.nowMs += DEFAULTS.preparedExpiryMs - 1;
       expect(shown(await countUnfinished(sourceOf(replica)))).toHaveLength(1);
-      expect((await findTrouble(sourceOf(replica))).overdueCount).toBe(count);
+      expect((await collectStuckStats(sourceOf(replica))).overdueCount).toBe(count);
       // By now the leader should have called it back, or recorded its expiry.
       replica.nowMs += DEFAULTS.preparedExpiryMs;
-      expect((await findTrouble(sourceOf(replica))).overdueCount).toBe(1);
+      expect((await collectStuckStats(sourceOf(replica))).overdueCount).toBe(1);
     },
   );
 
@@ -118,11 +118,11 @@ describe('the backlog', () => {
     const replica = withSagas(1);
     // It is due after one interval of 10 s. Its call may take 3 s, and recording it another one.
     replica.nowMs += 60_000;
-    expect(await findTrouble(sourceOf(replica))).toMatchObject({
+    expect(await collectStuckStats(sourceOf(replica))).toMatchObject({
       overdueCount: 1,
       overdueMsMax: 46_001,
     });
-    expect(await findTrouble(sourceOf(replica, true))).toMatchObject({
+    expect(await collectStuckStats(sourceOf(replica, true))).toMatchObject({
       overdueCount: 0,
       overdueMsMax: 0,
     });

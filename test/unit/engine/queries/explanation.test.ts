@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest';
-import { errorKindOf, obstacleOf } from '../../../../src/engine/descriptions/index.ts';
+import { blockerOf, errorKindOf } from '../../../../src/engine/descriptions/index.ts';
 import { rowOrderOf } from '../../../../src/engine/patterns/index.ts';
 import { explain, type Hold } from '../../../../src/engine/queries/explanation.ts';
 import type { Registration, TransactionInput } from '../../../../src/engine/transaction/index.ts';
 import {
-  brokenOff,
-  noAnswerWithin,
-  unusableAnswer,
+  networkFailure,
+  noResponseWithin,
+  unusableResponse,
 } from '../../../../src/server/participants/call-error.ts';
 import {
   bareInput,
@@ -18,7 +18,7 @@ import {
   sagaInput,
 } from '../machine/fixtures.ts';
 
-const DOWN = { detail: `POST /do ${unusableAnswer(503)}: secret` };
+const DOWN = { detail: `POST /do ${unusableResponse(503)}: secret` };
 const PAUSED = { kind: 'paused', by: 'ann', untilMs: START_MS + 600_000 } as const;
 
 function said(replica: Replica, hold?: Hold): string {
@@ -50,17 +50,17 @@ function orders(replica: Replica): string[] {
 
 describe('the kind of an error', () => {
   it.each([
-    ['http_503', `POST /a:b ${unusableAnswer(503)}: refused by the egress policy`],
-    ['http_302', `GET / ${unusableAnswer(302)}`],
-    ['bad_answer', `POST / ${unusableAnswer(200)}: refused by the egress policy`],
+    ['http_503', `POST /a:b ${unusableResponse(503)}: refused by the egress policy`],
+    ['http_302', `GET / ${unusableResponse(302)}`],
+    ['bad_answer', `POST / ${unusableResponse(200)}: refused by the egress policy`],
     ['grpc_unavailable', 'a.B/C answered UNAVAILABLE; only OK means done: answered 500'],
-    ['timeout', `POST /a ${noAnswerWithin(3, true)}`],
-    ['connect_timeout', `a.B/C ${noAnswerWithin(3, false)}`],
-    ['connection_refused', `POST /a ${brokenOff('ECONNREFUSED')}`],
-    ['connection_lost', `POST /a ${brokenOff('ECONNRESET')}`],
-    ['dns', `POST /a ${brokenOff('ENOTFOUND')}`],
-    ['unreachable', `POST /a ${brokenOff('EHOSTUNREACH')}`],
-    ['tls', `POST /a ${brokenOff('CERT_HAS_EXPIRED')}`],
+    ['timeout', `POST /a ${noResponseWithin(3, true)}`],
+    ['connect_timeout', `a.B/C ${noResponseWithin(3, false)}`],
+    ['connection_refused', `POST /a ${networkFailure('ECONNREFUSED')}`],
+    ['connection_lost', `POST /a ${networkFailure('ECONNRESET')}`],
+    ['dns', `POST /a ${networkFailure('ENOTFOUND')}`],
+    ['unreachable', `POST /a ${networkFailure('EHOSTUNREACH')}`],
+    ['tls', `POST /a ${networkFailure('CERT_HAS_EXPIRED')}`],
     ['egress_denied', 'refused by the egress policy: it is link-local'],
     [
       'egress_denied',
@@ -80,7 +80,7 @@ describe('an explanation', () => {
   ])('says where the address of %s is missing', (action, cure) => {
     const steps = [{ ...sagaInput('g', 1).steps![0]!, action }];
     const replica = begun('submit', { steps, protocol: 'grpc' });
-    const detail = `a.B/C ${brokenOff('ENOTFOUND')}`;
+    const detail = `a.B/C ${networkFailure('ENOTFOUND')}`;
     replica.advance('g', 'submitted', [result(1, 'unknown', { detail })]);
     expect(said(replica)).toContain(cure);
   });
@@ -99,7 +99,7 @@ describe('an explanation', () => {
       reason: 'url:secret',
       compensate: [0, 2],
     });
-    expect(obstacleOf(replica.get('g'), replica.nowMs)).toBeUndefined();
+    expect(blockerOf(replica.get('g'), replica.nowMs)).toBeUndefined();
     replica.advance('g', 'aborting', [result(2, 'failure')]);
     expect(said(replica)).toMatch(/is rolling back and waits for compensation 02 .* must not fail/);
     replica.advance('g', 'aborting', [result(0, 'success'), result(2, 'success', { attempt: 2 })], {

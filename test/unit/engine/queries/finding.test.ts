@@ -64,7 +64,7 @@ class Stored extends Replica {
       {
         reader: () => ({ ...this.reader, get }),
         clock: { monotonicMs: () => 0, after: () => expect.unreachable() },
-        circumstances: () => ({
+        queryContext: () => ({
           nowMs: this.nowMs,
           isQuarantined: false,
           holdOf: () => undefined,
@@ -85,7 +85,7 @@ class Stored extends Replica {
         workflows: new OpenWorkflows(() => this.reader),
         store: { apply: { get }, reader: this.reader, appliedIndex: 0 },
         clock: { monotonicMs: () => 0, after: () => expect.unreachable() },
-        circumstances: () => ({
+        queryContext: () => ({
           nowMs: this.nowMs,
           isQuarantined: false,
           holdOf: () => undefined,

@@ -1,7 +1,11 @@
 // Sleeping workflows are counted, and not read: open-workflows.ts OW1 and survey.ts SU4.
 
 import { expect, it, vi } from 'vitest';
-import { countUnfinished, findTrouble, Monitor } from '../../../../src/engine/queries/index.ts';
+import {
+  collectStuckStats,
+  countUnfinished,
+  Monitor,
+} from '../../../../src/engine/queries/index.ts';
 import { Survey } from '../../../../src/engine/queries/survey.ts';
 import type { StateReader } from '../../../../src/engine/state/index.ts';
 import type { WorkflowEvent } from '../../../../src/engine/transaction/index.ts';
@@ -54,7 +58,7 @@ class Watched extends Replica {
     reader: () => this.reader,
     workflows: () => this.monitor.workflows,
     clock,
-    circumstances: () => this.monitor.circumstances(),
+    queryContext: () => this.monitor.queryContext(),
   };
 
   constructor(sleeperCount: number) {
@@ -99,7 +103,7 @@ it('after the first scrape, the metrics read one key for all sleepers, and stay 
   node.start('new', sleep(DAY_MS));
   node.reads = { keys: 0, values: 0 };
   expect(await node.workflowGroup()).toMatchObject({ count: 2_499, oldestAgeMs: 2_499 });
-  expect((await findTrouble(node.source)).overdueCount).toBe(0);
+  expect((await collectStuckStats(node.source)).overdueCount).toBe(0);
   expect(node.reads).toEqual({ keys: 1, values: 0 });
 });
 
@@ -110,7 +114,7 @@ it('the metrics read no sleeper while pages of other transactions are stuck', as
     node.advance(`g${at}`, 'submitted', [result(1, 'unknown')]);
   }
   node.start('broken', [{ type: 'error', detail: 'threw' }]);
-  const { stuck } = await findTrouble(node.source);
+  const { stuck } = await collectStuckStats(node.source);
   expect(stuck.map(({ count }) => count).filter(Boolean)).toEqual([1, 1_100]);
   // Two records of each saga, twice.
   expect(node.reads.values).toBe(4 * 1_100 + 2);

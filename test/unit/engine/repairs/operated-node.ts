@@ -19,7 +19,7 @@ export class OperatedNode extends SchedulerNode {
     return this.applyNow(this.request(request)).operations[0]!.result;
   }
 
-  directive<Input, Answer>(command: AdminCommand<Input, Answer>, input: Input): OperationRequest {
+  directive<Input, Result>(command: AdminCommand<Input, Result>, input: Input): OperationRequest {
     return {
       kind: 'directive',
       name: command.name,
@@ -30,10 +30,10 @@ export class OperatedNode extends SchedulerNode {
   }
 
   /** @throws the message of a refusal. */
-  propose<Input, Answer>(command: AdminCommand<Input, Answer>, input: Input): Answer {
+  propose<Input, Result>(command: AdminCommand<Input, Result>, input: Input): Result {
     const result = this.ask(this.directive(command, input));
     if (result.kind !== 'success') throw new Error(result.message);
-    return decodeAdminResult(result)[1] as Answer;
+    return decodeAdminResult(result)[1] as Result;
   }
 
   repair(request: RepairRequest, gid = 'g') {

@@ -1,7 +1,7 @@
 // An operator at a bare state machine, where nothing is called unless the test records it.
 
 import { type AdminCommand, decodeAdminResult } from '../../../../src/engine/admin/index.ts';
-import type { Occasion } from '../../../../src/engine/commands/index.ts';
+import type { RepairContext } from '../../../../src/engine/commands/index.ts';
 import type { Replica } from '../machine/fixtures.ts';
 
 /** The last step has no compensation. */
@@ -10,7 +10,7 @@ export const STEPS = [0, 1, 2].map((at) => ({
   compensate: at === 2 ? '' : `http://s${at}/undo`,
 }));
 
-export const occasionOf = ({ state, nowMs }: Replica): Occasion => ({
+export const occasionOf = ({ state, nowMs }: Replica): RepairContext => ({
   state,
   timeMs: nowMs,
   by: 'ann',
@@ -18,11 +18,11 @@ export const occasionOf = ({ state, nowMs }: Replica): Occasion => ({
 });
 
 /** @throws the message of a refusal. */
-export function propose<Input, Answer>(
+export function propose<Input, Result>(
   replica: Replica,
-  command: AdminCommand<Input, Answer>,
+  command: AdminCommand<Input, Result>,
   input: Input,
-): Answer {
+): Result {
   const actor = { method: 'local', name: 'ann', roles: ['admin'], address: '' } as const;
   const result = replica.operate({
     kind: 'directive',
@@ -32,5 +32,5 @@ export function propose<Input, Answer>(
     reason: 'why',
   });
   if (result.kind !== 'success') throw new Error(result.message);
-  return decodeAdminResult(result)[1] as Answer;
+  return decodeAdminResult(result)[1] as Result;
 }

@@ -2,7 +2,7 @@
 
 import { describe, expect, it } from 'vitest';
 import type { LogConfig } from '../../../../src/engine/log/index.ts';
-import { keepRoom } from '../../../../src/engine/replica/disk-space.ts';
+import { manageDiskSpace } from '../../../../src/engine/replica/disk-space.ts';
 import { REBUILD_MARK, setMark } from '../../../../src/engine/replica/marks.ts';
 import type { Storage } from '../../../../src/engine/replica/open-storage.ts';
 import { SILENT } from '../../../helpers/raft-memory.ts';
@@ -33,7 +33,7 @@ async function leaveFree({ files, clock }: StorageFixture, bytes: number): Promi
 }
 
 async function tidy(node: StorageFixture, storage: Storage): Promise<void> {
-  keepRoom(storage, node.config.store, (index) => storage.log.compact(index), SILENT);
+  manageDiskSpace(storage, node.config.store, (index) => storage.log.compact(index), SILENT);
   await node.clock.advance(FEW_CHECKS_MS);
 }
 

@@ -4,7 +4,7 @@
 import { describe, expect, it } from 'vitest';
 import { recordTimeJump } from '../../../../src/engine/execution/time-jumps.ts';
 import type { Pair } from '../../../../src/engine/history/index.ts';
-import type { Questions } from '../../../../src/engine/operations/index.ts';
+import type { PeerRpc } from '../../../../src/engine/operations/index.ts';
 import { HistoryPeers } from '../../../../src/engine/replica/history-peers.ts';
 import { firstExpiredMs, historyHorizonMs } from '../../../../src/engine/replica/index.ts';
 import {
@@ -51,22 +51,22 @@ class Node {
   async start(): Promise<void> {
     this.disk.fetchHistory = () => Promise.resolve(undefined);
     this.store = await this.disk.open();
-    const questions = {
-      answer: (_kind: string, handler: Handler) => {
+    const rpc = {
+      handle: (_kind: string, handler: Handler) => {
         this.handler = handler;
       },
-      ask: async (id: number, question: object, timeoutMs: number) => {
+      call: async (id: number, question: object, timeoutMs: number) => {
         const waitMs = Math.min(this.transferMs, timeoutMs);
         if (waitMs > 0) await new Promise<void>((done) => this.disk.clock.after(waitMs, done));
         if (this.transferMs > timeoutMs) return undefined;
         const response = await this.#peers.get(id)?.handler?.(question);
         return JSON.parse(JSON.stringify(response ?? null)) as unknown;
       },
-    } as unknown as Questions;
+    } as unknown as PeerRpc;
     const peers = new HistoryPeers({
       nodeId: this.#id,
       store: this.store,
-      questions,
+      rpc,
       clock: this.disk.clock,
       handOverTo: (id) => this.handedOverTo.push(id),
     });

@@ -1,7 +1,7 @@
 // Whole replicas with wrong clocks, and a call of unknown outcome whose key lives for a minute (keyed-steps.ts IK4).
 
 import { expect, it } from 'vitest';
-import { obstacleOf } from '../../../../src/engine/descriptions/index.ts';
+import { blockerOf } from '../../../../src/engine/descriptions/index.ts';
 import { readTransaction } from '../../../../src/engine/store/index.ts';
 import { bareInput, DAY_MS, DEFAULTS } from '../machine/fixtures.ts';
 import { HOUR_MS, keyedInput, keyedStep } from '../machine/keyed-fixtures.ts';
@@ -53,7 +53,7 @@ async function scene(nodes: number) {
       await cluster.pass(15_000);
       const { store, raft } = cluster.replica(0);
       const transaction = await cluster.settled(readTransaction(store.reader, 'g'));
-      return [sentMs.length > 1, obstacleOf(transaction!, raft.logTimeNowMs())?.errorKind];
+      return [sentMs.length > 1, blockerOf(transaction!, raft.logTimeNowMs())?.errorKind];
     },
   };
 }
@@ -116,5 +116,5 @@ it('a run gets no key that has expired by the wall clock, while cluster time lag
   const change = { checkpoint: { run: 'r', seq: 2, known: 9, events } };
   await cluster.settled(coordinator.execute({ kind: 'changeWorkflow', gid: 'g', change }, 20_000));
   const stored = await cluster.settled(readTransaction(store.reader, 'g'));
-  expect(obstacleOf(stored!, raft.logTimeNowMs())?.errorKind).toBe('outcome_unknown');
+  expect(blockerOf(stored!, raft.logTimeNowMs())?.errorKind).toBe('outcome_unknown');
 });

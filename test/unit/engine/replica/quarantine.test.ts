@@ -27,12 +27,12 @@ async function termsBegun(events: (tasks: LeaderTasks) => void): Promise<readonl
     const released = () => tasks.startWaiting();
     const quarantine = new Quarantine({ store, released, logger: SILENT, fatal });
     const tasks = new LeaderTasks([task], { isQuarantined: () => quarantine.isActive } as never);
-    quarantine.look();
+    quarantine.refresh();
     events(tasks);
     expect(terms).toEqual([]);
     store.apply.put(ORIGIN_KEY, encodeOrigin({ ...originOf(store.apply)!, isQuarantined: false }));
     store.apply.commitBatch({ index: source.meta.index + 1, term: 9, timeMs: source.meta.timeMs });
-    quarantine.look();
+    quarantine.refresh();
     return terms;
   });
 }

@@ -20,7 +20,7 @@ it('SK1: a copy counts as verified only when what it has caught up on is on its 
     copies: { note: vi.fn(), withholdsReads: false },
     store: { apply: new MemoryState() },
     raft: () => raft,
-    questions: { answer: vi.fn(), isOlder: () => false, ask: async () => ({}) },
+    rpc: { handle: vi.fn(), isOlder: () => false, call: async () => ({}) },
     clock,
     logger: SILENT,
     fatal: vi.fn(),
@@ -45,10 +45,10 @@ it('CQ1: a copy in a quorum of copies votes only for a process that has confirme
     isCopy: true,
     copies: { note: vi.fn() },
     raft: () => ({ status: () => ({ configuration }) }),
-    questions: {
-      answer: vi.fn(),
+    rpc: {
+      handle: vi.fn(),
       isOlder: () => false,
-      ask: async (id: number) => ({ ...end, bootId: 5, isCopy: id === 2 }),
+      call: async (id: number) => ({ ...end, bootId: 5, isCopy: id === 2 }),
     },
     clock,
     logger: SILENT,

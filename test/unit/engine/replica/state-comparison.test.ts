@@ -16,7 +16,7 @@ async function nodeOne(leaderId: number) {
   const clock = new ManualClock();
   const store = await new StoreFixture(1).open();
   const leadership = { term: 1, leaderId, isLeader: leaderId === 1, recovering: false };
-  const seen = { questions: [] as Comparison[], answered: [] as number[], rebuildCount: 0 };
+  const seen = { questions: [] as Comparison[], onResponse: [] as number[], rebuildCount: 0 };
   const comparison = new StateComparison(
     {
       nodeId: 1,
@@ -32,8 +32,8 @@ async function nodeOne(leaderId: number) {
         },
       },
       fatal: (error) => expect.fail(error.message),
-      hasRoom: () => true,
-      send: (_to, { index }) => seen.answered.push(index),
+      hasDiskSpace: () => true,
+      send: (_to, { index }) => seen.onResponse.push(index),
       rebuild: () => (seen.rebuildCount += 1),
     },
     DEFAULT_STORE_CONFIG,
@@ -46,7 +46,7 @@ async function nodeOne(leaderId: number) {
   };
   const hear = (index: number, checksums: readonly bigint[]): void => {
     for (const [at, checksum] of checksums.entries()) {
-      comparison.answered(at + 1, { index, bootId: 7, checksum });
+      comparison.onResponse(at + 1, { index, bootId: 7, checksum });
     }
   };
   const orders = () => seen.questions.flatMap(({ rebuild }) => rebuild ?? []);
@@ -79,14 +79,14 @@ describe('a node', () => {
     await apply(10);
     await apply(11, ORDER);
     await apply(12);
-    expect(seen).toMatchObject({ answered: [10], rebuildCount: 1 });
+    expect(seen).toMatchObject({ onResponse: [10], rebuildCount: 1 });
   });
 
   it('SC2: that recovers answers nothing', async () => {
     const { apply, seen, leadership } = await nodeOne(2);
     leadership.recovering = true;
     await apply(10);
-    expect(seen.answered).toEqual([]);
+    expect(seen.onResponse).toEqual([]);
   });
 
   it.each([
@@ -114,6 +114,6 @@ describe('a node', () => {
   it('SC4: reads one range at a time', async () => {
     const { apply, seen } = await nodeOne(2);
     await Promise.all([apply(10), apply(11)]);
-    expect(seen.answered).toEqual([10]);
+    expect(seen.onResponse).toEqual([10]);
   });
 });

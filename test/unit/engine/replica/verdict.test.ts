@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { judge } from '../../../../src/engine/replica/verdict.ts';
+import { compareChecksums } from '../../../../src/engine/replica/verdict.ts';
 import type { Configuration } from '../../../../src/raft/index.ts';
 
 const LEADER_ID = 2;
@@ -18,7 +18,7 @@ function verdictOf(checksums: string, more: Partial<Configuration> = {}): string
     members: [],
     ...more,
   };
-  const verdict = judge(new Map(answers), configuration, LEADER_ID);
+  const verdict = compareChecksums(new Map(answers), configuration, LEADER_ID);
   return verdict.kind === 'wrong' ? verdict.nodeId : verdict.kind;
 }
 

@@ -156,7 +156,7 @@ describe('a single node that started once with its clock five days ahead', () =>
       kind: 'submit',
       transaction: sagaInput('mine', 0),
       defaults,
-      asker,
+      requester,
     });
     expect(outcome).toMatchObject({ result: { kind } });
   });

@@ -124,9 +124,9 @@ function harness(dueEntriesMax: number) {
   );
   const rest = (gid: string, atMs: number, dueMs: number): void => {
     index.set(gid, dueMs);
-    window.rest(gid, atMs, dueMs);
+    window.sleep(gid, atMs, dueMs);
   };
-  return { clock, index, looked, window, rest };
+  return { clock, index, looked, window, sleep: rest };
 }
 
 describe('the due window', () => {
@@ -142,7 +142,7 @@ describe('the due window', () => {
         fc.array(resting, { minLength: 1, maxLength: 40 }),
         fc.constantFrom(4, 10, 1000),
         async (plan, dueEntriesMax) => {
-          const { clock, looked, window, rest } = harness(dueEntriesMax);
+          const { clock, looked, window, sleep: rest } = harness(dueEntriesMax);
           window.open(clock.nowMs + 60_000);
           const wantedMs = new Map<string, number>();
           for (const [i, { pauseMs, delayMs, earlierMs }] of plan.entries()) {
@@ -169,25 +169,25 @@ describe('the due window', () => {
   });
 
   it('DU2, DU3: pays for the bound now and then, not at every wake, however many are driven', async () => {
-    const { clock, window, rest } = harness(1000);
+    const { clock, window, sleep: rest } = harness(1000);
     window.open(clock.nowMs + 60_000);
     // As many as have timeouts and are driven at a time.
     for (let i = 0; i < 500; i += 1) window.wake(`driven${i}`, clock.nowMs + 50_000 + i);
     let drops = 0;
     for (let i = 0; i < 5000; i += 1) {
-      const before = window.restingCount;
+      const before = window.idleCount;
       rest(`g${i}`, clock.nowMs + 30_000 + i, clock.nowMs + 1000 + i);
-      if (window.restingCount < before) drops += 1;
+      if (window.idleCount < before) drops += 1;
       window.wake(`driven${i % 500}`, clock.nowMs + 50_000 - i);
     }
     expect(drops).toBeGreaterThan(0);
     expect(drops).toBeLessThanOrEqual(5000 / 100 + 1);
-    for (let i = 0; i < 500; i += 1) expect(window.lookAtMs(`driven${i}`)).toBeDefined();
+    for (let i = 0; i < 500; i += 1) expect(window.wakeAtMs(`driven${i}`)).toBeDefined();
     window.close();
   });
 
   it('DU2: reads the index again although more is dropped all the time', async () => {
-    const { clock, looked, window, rest } = harness(100);
+    const { clock, looked, window, sleep: rest } = harness(100);
     window.open(clock.nowMs + 60_000);
     for (let second = 0; second < 60; second += 1) {
       // They are due, and wait for a service that takes no calls for another ten seconds.
@@ -201,7 +201,7 @@ describe('the due window', () => {
   });
 
   it('DU4: an overdue transaction that a target holds back takes no capacity, and is not woken', async () => {
-    const { clock, index, looked, window, rest } = harness(4);
+    const { clock, index, looked, window, sleep: rest } = harness(4);
     window.open(clock.nowMs - 1000);
     for (let i = 0; i < 10; i += 1) {
       index.set(`held${i}`, clock.nowMs - 500);
@@ -214,7 +214,7 @@ describe('the due window', () => {
   });
 
   it('keeps only what the index will not bring in time', () => {
-    const { clock, window, rest } = harness(100);
+    const { clock, window, sleep: rest } = harness(100);
     window.open(clock.nowMs + 60_000);
     rest('far', clock.nowMs + 90_000, clock.nowMs + 90_000);
     expect(window.size).toBe(0);
@@ -222,7 +222,7 @@ describe('the due window', () => {
     rest('later than due', clock.nowMs + 90_000, clock.nowMs + 10_000);
     rest('earlier than due', clock.nowMs + 70_000, clock.nowMs + 90_000);
     expect(window.size).toBe(3);
-    expect(window.lookAtMs('later than due')).toBe(clock.nowMs + 90_000);
+    expect(window.wakeAtMs('later than due')).toBe(clock.nowMs + 90_000);
     window.close();
     expect(clock.timerCount).toBe(0);
   });

@@ -1,6 +1,6 @@
 // A leader that calls a provider whose responses the test chooses.
 
-import { obstacleOf } from '../../../../src/engine/descriptions/index.ts';
+import { blockerOf } from '../../../../src/engine/descriptions/index.ts';
 import type { BranchCall } from '../../../../src/engine/targets/index.ts';
 import type { TransactionInput } from '../../../../src/engine/transaction/index.ts';
 import type { NodeOptions, Plan } from '../../../helpers/scheduler-node.ts';
@@ -45,7 +45,7 @@ export class KeyedLeader extends OperatedNode {
   }
 
   get errorKind(): string | undefined {
-    return obstacleOf(this.committedNow('g')!, this.clock.nowMs)?.errorKind;
+    return blockerOf(this.committedNow('g')!, this.clock.nowMs)?.errorKind;
   }
 
   async start(input: TransactionInput, plans: Record<string, Plan> = {}): Promise<this> {

@@ -3,7 +3,7 @@
 import { describe, expect, it } from 'vitest';
 import type { Cancel } from '../../../../src/base/ports.ts';
 import { createPatterns, type Pattern } from '../../../../src/engine/patterns/index.ts';
-import { WideTurns } from '../../../../src/engine/scheduler/wide-turns.ts';
+import { WidePacer } from '../../../../src/engine/scheduler/wide-turns.ts';
 import type { TransactionInput } from '../../../../src/engine/transaction/index.ts';
 import { ManualClock } from '../../../helpers/scheduler-clock.ts';
 import {
@@ -94,7 +94,7 @@ describe('wide transactions', () => {
   it('have their part of the time also on a busy node, where timers are late', async () => {
     const clock = new LateClock();
     let looks = 0;
-    const turns = new WideTurns<{ rowCount: number }>(clock, () => {
+    const turns = new WidePacer<{ rowCount: number }>(clock, () => {
       looks += 1;
     });
     for (let ms = 0; ms < 1000; ms += 5) {
@@ -109,7 +109,7 @@ describe('wide transactions', () => {
   it('save up no time while there are none', async () => {
     const clock = new ManualClock();
     let looks = 0;
-    const turns = new WideTurns<{ rowCount: number }>(clock, () => {
+    const turns = new WidePacer<{ rowCount: number }>(clock, () => {
       looks += 1;
     });
     turns.add({ rowCount: 64 });

@@ -10,7 +10,7 @@ import {
   openStore,
   type Store,
   type StoreConfig,
-  type StorePorts,
+  type StoreDeps,
 } from '../../../../src/engine/store/index.ts';
 import type { Configuration } from '../../../../src/raft/index.ts';
 import { type CrashChoices, KEEP_UNSYNCED, MemoryFiles } from '../../../helpers/memory-files.ts';
@@ -134,7 +134,7 @@ export class StoreFixture {
     return `${DIRECTORY}/state-${this.generation}`;
   }
 
-  ports(): StorePorts {
+  deps(): StoreDeps {
     return {
       opener: this.disk.opener,
       directories: this.disk,
@@ -158,7 +158,7 @@ export class StoreFixture {
         logBase: { index: this.logBaseIndex, configuration: CONFIGURATION },
         ...expected,
       },
-      this.ports(),
+      this.deps(),
       this.config,
     );
   }

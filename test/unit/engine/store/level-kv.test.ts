@@ -19,7 +19,7 @@ import {
   type OpenStoreResult,
   openStore,
   type Store,
-  type StorePorts,
+  type StoreDeps,
 } from '../../../../src/engine/store/index.ts';
 import { classify } from '../../../../src/engine/store/level-kv.ts';
 import { exitCodeOf } from '../../../../src/server/node/exit.ts';
@@ -57,7 +57,7 @@ afterEach(async () => {
 
 async function tryOpen(generation = 1, parent = directory): Promise<OpenStoreResult> {
   const ignore = (): void => undefined;
-  const ports: StorePorts = {
+  const ports: StoreDeps = {
     opener: new LevelKvOpener(DEFAULT_STORE_CONFIG),
     directories,
     files: new NodeFiles(),

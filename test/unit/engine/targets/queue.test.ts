@@ -35,7 +35,7 @@ function inviting() {
 it('one that is invited and held back again counts once, and has waited since the first time', () => {
   const { queue, route } = inviting();
   queue.enqueue(route, 'a', 1_000, 2_000);
-  queue.looked(route, 'a', true);
+  queue.evaluated(route, 'a', true);
   expect([queue.waitingCount, route.held.get('a')]).toEqual([2, 1_000]);
 });
 
@@ -43,6 +43,6 @@ it('an invitation keeps its place under the limit of a path when the record chan
   const { queue, route } = inviting();
   queue.setRecord({ ...queue.record, wasDirected: true }, 1_000);
   expect(queue.invite(1_000)).toEqual([]);
-  queue.looked(route, 'a', false);
+  queue.evaluated(route, 'a', false);
   expect(queue.invite(1_000)).toEqual(['b']);
 });

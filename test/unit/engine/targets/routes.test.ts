@@ -4,7 +4,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { matches } from '../../../../src/engine/descriptions/index.ts';
 import { explain } from '../../../../src/engine/queries/index.ts';
-import { sketchOf, tallyOf } from '../../../../src/engine/queries/tally.ts';
+import { summaryOf, tallyOf } from '../../../../src/engine/queries/tally.ts';
 import { liveRoutesOf } from '../../../../src/engine/targets/live.ts';
 import {
   calledPathOf,
@@ -303,7 +303,7 @@ describe('stuck transactions', () => {
     await node.clock.advance(100);
     const { nowMs } = node.clock;
     const all = node.called.map((gid) => node.committedNow(gid)!);
-    const sketches = new Map(all.map((one) => [one.definition.gid, sketchOf(one, nowMs)!]));
+    const sketches = new Map(all.map((one) => [one.definition.gid, summaryOf(one, nowMs)!]));
     expect(tallyOf(sketches, { isHeld: () => false }).groups).toMatchObject([
       { target: S1, route: '/orders/*/pay', count: 3 },
       { target: S1, route: '/mail', count: 2 },

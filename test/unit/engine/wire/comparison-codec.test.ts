@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
 import { packVersioned, unpackVersioned } from '../../../../src/engine/state/format.ts';
 import {
-  decodeAnswer,
+  decodeComparisonResponse,
   decodeOutcomes,
-  encodeAnswer,
+  encodeComparisonResponse,
   encodeOutcomes,
 } from '../../../../src/engine/wire/index.ts';
 import { Replica } from '../machine/fixtures.ts';
@@ -33,6 +33,8 @@ test('the digest of a leader of version 0.3.0 is read and asks nothing', () => {
 
 test('an answer reads back equal, and is a digest command for version 0.3.0', () => {
   const answer = { index: 9, bootId: 3, checksum: 0xffff_ffff_0000_0001n };
-  expect(decodeAnswer(encodeAnswer(answer))).toEqual(answer);
-  expect(unpackVersioned('command', 1, encodeAnswer(answer))).toEqual([4, 9, 0xffff_ffff, 1, 3]);
+  expect(decodeComparisonResponse(encodeComparisonResponse(answer))).toEqual(answer);
+  expect(unpackVersioned('command', 1, encodeComparisonResponse(answer))).toEqual([
+    4, 9, 0xffff_ffff, 1, 3,
+  ]);
 });

@@ -95,7 +95,7 @@ class Scheduled {
         backup: async () => ({ kind: 'value', value: await this.#begin() }),
       },
       destination: {
-        place: PLACE,
+        location: PLACE,
         list: async () => (await files.list('/backups')).map(stored),
         read: async (name: string, offset: number, length: number) =>
           files.content(PLACE + name).subarray(offset, offset + length),

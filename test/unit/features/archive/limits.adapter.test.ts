@@ -37,7 +37,7 @@ it('P8: the largest record that the settings allow passes a backup, its check, a
   replica.state.put('\x0c\x00\x00\x00big', new Uint8Array(LARGEST_BYTES));
   await folder.put('b', checkedBackup(encodeBackup(sourceOf(replica)) as AsyncIterable<Buffer>));
   const files = new NodeFiles();
-  const backup = await openBackup(files, `${folder.place}b`);
+  const backup = await openBackup(files, `${folder.location}b`);
   // This goes the way of a snapshot, and compares what it has written.
   const ports = { opener: new LevelKvOpener(DEFAULT_STORE_CONFIG), directories: files, files };
   await writeImage({ directory: root, generation: 1 }, backup, ports, DEFAULT_STORE_CONFIG);
@@ -56,7 +56,10 @@ it('a scheduled backup that cannot be read back does not count, and is removed',
   replica.state.put('\x09topic', new Uint8Array(5_000_000).fill(7));
   const file = { name: 'b', bytes: await folder.put('b', encodeBackup(sourceOf(replica))) };
   await readBack(context, file);
-  writeFileSync(`${folder.place}b`, readFileSync(`${folder.place}b`).fill(0, 4_500_000, 4_500_001));
+  writeFileSync(
+    `${folder.location}b`,
+    readFileSync(`${folder.location}b`).fill(0, 4_500_000, 4_500_001),
+  );
   await expect(readBack(context, file)).rejects.toMatchObject({ code: 'BACKUP_DAMAGED' });
   expect(await folder.list()).toEqual([]);
 });

@@ -18,12 +18,12 @@ describe('a folder', () => {
   it('keeps a file private, never replaces it, and removes what a dead process has left', async () => {
     const folder = new Folder(destinationFolder(), 'c', new AbortController().signal);
     expect(await folder.put('a', content('one', 'two'))).toBe(6);
-    writeFileSync(`${folder.place}.part-1`, '');
+    writeFileSync(`${folder.location}.part-1`, '');
     expect(await folder.list()).toEqual([{ name: 'a', bytes: 6 }]);
     await expect(folder.put('a', content('three'))).rejects.toThrow('exists already');
-    expect(readFileSync(`${folder.place}a`, 'utf8')).toBe('onetwo');
-    expect(readdirSync(folder.place)).toEqual(['a']);
-    expect(['', 'a'].map((name) => statSync(folder.place + name).mode & 0o777)).toEqual([
+    expect(readFileSync(`${folder.location}a`, 'utf8')).toBe('onetwo');
+    expect(readdirSync(folder.location)).toEqual(['a']);
+    expect(['', 'a'].map((name) => statSync(folder.location + name).mode & 0o777)).toEqual([
       0o700, 0o600,
     ]);
   });
@@ -36,7 +36,7 @@ describe('a folder', () => {
       end.abort();
     }
     await expect(folder.put('a', half())).rejects.toThrow('aborted');
-    expect(readdirSync(folder.place)).toEqual([]);
+    expect(readdirSync(folder.location)).toEqual([]);
   });
 });
 

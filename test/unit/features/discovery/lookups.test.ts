@@ -8,7 +8,7 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { Authority, createAuthority } from '../../../../src/cli/init/ca.ts';
+import { Ca, createCa } from '../../../../src/cli/init/ca.ts';
 import { testDiscovery, webServer } from './parts.ts';
 
 it('Consul is asked for the passing instances of the tag and the datacenter', async () => {
@@ -58,8 +58,8 @@ it('a list that the ACLs of Consul have emptied is an error, and a shortened one
 /** `pageAt` gives the slices of a page, and undefined behind the last. */
 async function startKubernetes(pageAt: (number: number) => readonly object[] | undefined) {
   const validity = { nowMs: Date.now(), lifeMs: 86_400_000 };
-  const [ca, other] = [await createAuthority(validity), await createAuthority(validity)];
-  const authority = await Authority.from(ca.certificate, ca.key);
+  const [ca, other] = [await createCa(validity), await createCa(validity)];
+  const authority = await Ca.from(ca.certificate, ca.key);
   const { certificate, key } = await authority.issue('api', 'api', ['127.0.0.1'], validity);
   const tokens: unknown[] = [];
   const server = createServer({ cert: certificate, key }, ({ headers, url = '' }, response) => {

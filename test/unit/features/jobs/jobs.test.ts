@@ -5,7 +5,7 @@ import { encodeOrigin, ORIGIN_KEY } from '../../../../src/engine/state/index.ts'
 import {
   advanceJob,
   JOB_FAILURES,
-  type JobOrder,
+  type JobSpec,
   jobOf,
   startJob,
   stopJob,
@@ -16,7 +16,7 @@ import { NODE_DEFAULTS as defaults, saga } from '../../../helpers/scheduler-node
 import { failingAt, OperatedNode } from '../../engine/repairs/operated-node.ts';
 import { RecordingLog } from '../../server/fakes.ts';
 
-const ORDER: JobOrder = {
+const ORDER: JobSpec = {
   id: 'j',
   action: 'retry',
   filter: {},
@@ -27,7 +27,7 @@ const ORDER: JobOrder = {
   notUndoneMax: 0,
 };
 
-async function started(count: number, order: Partial<JobOrder> = {}, stepCount = 1) {
+async function started(count: number, order: Partial<JobSpec> = {}, stepCount = 1) {
   const node = new OperatedNode({ features: [JOBS_ENGINE] });
   const gids = Array.from({ length: count }, (_, at) => `g${at}`);
   for (const gid of gids) node.ask({ kind: 'submit', transaction: saga(gid, stepCount), defaults });
@@ -55,7 +55,7 @@ function runnerOf(node: OperatedNode, read: string[] = []): JobRunner {
       propose: async (command, input) => ({
         kind: 'done',
         index: 0,
-        answer: node.propose(command, input),
+        result: node.propose(command, input),
       }),
     },
     reader: () => ({ get, range: (range) => state.range(range) }),

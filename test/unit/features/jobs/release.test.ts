@@ -8,7 +8,7 @@ import { isUncertain } from '../../../../src/engine/execution/index.ts';
 import {
   planBulkRelease,
   planRepair,
-  type ReleaseTerms,
+  type ReleaseOptions,
 } from '../../../../src/engine/repairs/index.ts';
 import { encodeOrigin, ORIGIN_KEY, originOf } from '../../../../src/engine/state/index.ts';
 import {
@@ -91,7 +91,7 @@ class Restored extends Replica {
     return this;
   }
 
-  run(gids: readonly string[], release: ReleaseTerms = {}) {
+  run(gids: readonly string[], release: ReleaseOptions = {}) {
     const id = `j${this.index}`;
     const { index } = propose(this, startJob, { ...ORDER, id, release });
     propose(this, advanceJob, { id, index, from: '', gids, to: null });
@@ -102,7 +102,7 @@ class Restored extends Replica {
     return isUncertain(originOf(this.state), this.get(gid));
   }
 
-  verdict(terms: ReleaseTerms, stored = this.get('g')): string {
+  verdict(terms: ReleaseOptions, stored = this.get('g')): string {
     const plan = planBulkRelease(stored, terms, occasionOf(this));
     return plan.kind === 'refused' ? plan.message : 'released';
   }
@@ -115,7 +115,7 @@ describe.each(['in', 'after'])('%s the quarantine', (when) => {
   const restored = (node: Restored, uncommitted?: string[]): Restored =>
     when === 'in' ? node.restore(uncommitted) : node.restore(uncommitted).endQuarantine('g');
 
-  it.each<[string, readonly WorkflowEvent[], ReleaseTerms, string]>([
+  it.each<[string, readonly WorkflowEvent[], ReleaseOptions, string]>([
     ['that sleeps on', ASLEEP, {}, 'released'],
     ['whose sleep has ended', [timer('sleep', 2), SUSPEND], {}, 'may have ended'],
     ['whose sleep ended after the old cluster', [timer('sleep', 2), SUSPEND], STOPPED, 'released'],
@@ -147,12 +147,12 @@ describe.each(['in', 'after'])('%s the quarantine', (when) => {
   it('one whose lost signal was sent again stays held, because it went on in the old cluster', () => {
     const node = restored(new Restored().start('g', [timer('wait', 9), SUSPEND]));
     const signal = { name: 'wait-9', data: '1' };
-    const asker = { actor: CLUSTER_ACTOR, reason: '' };
+    const requester = { actor: CLUSTER_ACTOR, reason: '' };
     const sent = node.operate({
       kind: 'directive',
       name: 'signalWorkflow',
       input: JSON.stringify({ gid: 'g', ...signal, rowsMax: 99 }),
-      ...asker,
+      ...requester,
     });
     expect(sent.kind).toBe('success');
     expect(node.verdict(ANY)).toContain('was woken since');
@@ -274,7 +274,7 @@ it('the preview groups those that stay held by their reason, and is bound to its
     { monotonicMs: () => 0, after: () => expect.unreachable() },
     REQUEST_PACE,
   );
-  const preview = (release: ReleaseTerms) =>
+  const preview = (release: ReleaseOptions) =>
     previewJob(() => readerOf(node.state), { ...ORDER, release }, occasionOf(node), timeSlice);
   const [strict, wide] = [await preview({}), await preview(ANY)];
   expect(strict).toMatchObject({

@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { decodeAdminResult } from '../../../../src/engine/admin/index.ts';
 import { CLUSTER_ACTOR } from '../../../../src/engine/commands/index.ts';
 import type { ImportedRecord, ImportedRow } from '../../../../src/engine/patterns/imported.ts';
-import { createPatterns, NOTHING_KNOWN } from '../../../../src/engine/patterns/index.ts';
+import { createPatterns, NO_UNCOMMITTED_RESULTS } from '../../../../src/engine/patterns/index.ts';
 import { COMMANDS } from '../../../../src/features/migration/commands.ts';
 import {
   bareInput,
@@ -76,7 +76,11 @@ function world() {
     give('importTransactions', { records: [one], defaults: DEFAULTS, hasLateResults })![0];
   const next = (nowMs = replica.nowMs) => {
     const transaction = replica.get('g');
-    return createPatterns()[transaction.state.type]!.next(transaction, nowMs, NOTHING_KNOWN);
+    return createPatterns()[transaction.state.type]!.next(
+      transaction,
+      nowMs,
+      NO_UNCOMMITTED_RESULTS,
+    );
   };
   const wanted = () => replica.get('g').state.branches.flatMap((one, at) => (one.wanted ? at : []));
   return { replica, give, bring, next, wanted };

@@ -39,8 +39,12 @@ describe('the context of a client', () => {
   });
 
   it('does not decide the sampling if clients are not followed', () => {
-    const decide = (text: string, lot: number) =>
-      traceFor(readContext(text), { followClients: false, sampleRatio: 0.01 }, { lot, startMs: 0 });
+    const decide = (text: string, roll: number) =>
+      traceFor(
+        readContext(text),
+        { followClients: false, sampleRatio: 0.01 },
+        { roll, startMs: 0 },
+      );
     expect(decide('', 0.01)).toBeUndefined();
     expect(decide(SAMPLED, 0.01)).toEqual({ context: readContext(SAMPLED) });
     expect(decide(SAMPLED, 0.009)).toMatchObject({

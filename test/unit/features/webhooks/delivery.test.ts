@@ -70,7 +70,7 @@ class Leader extends Replica {
       propose: async (command, input) => ({
         kind: 'done',
         index: 0,
-        answer: this.propose(command, input) as never,
+        result: this.propose(command, input) as never,
       }),
     },
   });

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { Trail } from '../../../../src/raft/core/log/term-index.ts';
+import { TermIndex } from '../../../../src/raft/core/log/term-index.ts';
 
 /** The same log as a plain array: `terms[i]` belongs to index `base + 1 + i`. */
 class Model {
@@ -36,26 +36,26 @@ const operations = fc.array(
   { maxLength: 40 },
 );
 
-function run(trail: Trail, model: Model, operation: Operation): void {
+function run(termIndex: TermIndex, model: Model, operation: Operation): void {
   const at = (share: number): number => model.base + Math.round(share * model.terms.length);
   switch (operation.kind) {
     case 'append': {
       const term = (model.terms.at(-1) ?? model.baseTerm) + operation.rise;
       for (let i = 0; i < operation.count; i += 1) {
-        trail.append(model.last + 1, term);
+        termIndex.append(model.last + 1, term);
         model.terms.push(term);
       }
       return;
     }
     case 'truncate': {
       const from = at(operation.share) + 1;
-      trail.truncateFrom(from);
+      termIndex.truncateFrom(from);
       model.terms.length = Math.min(model.terms.length, from - model.base - 1);
       return;
     }
     case 'compact': {
       const to = at(operation.share);
-      trail.compactTo(to);
+      termIndex.compactTo(to);
       model.baseTerm = model.termAt(to)!;
       model.terms = model.terms.slice(to - model.base);
       model.base = to;
@@ -66,54 +66,54 @@ function run(trail: Trail, model: Model, operation: Operation): void {
 test('the runs answer like the entries they stand for', () => {
   fc.assert(
     fc.property(operations, fc.integer({ min: 0, max: 12 }), (steps, term) => {
-      const trail = new Trail({ index: 0, term: 0 });
+      const termIndex = new TermIndex({ index: 0, term: 0 });
       const model = new Model();
-      for (const step of steps) run(trail, model, step);
-      expect([trail.baseIndex, trail.baseTerm, trail.lastIndex]).toEqual([
+      for (const step of steps) run(termIndex, model, step);
+      expect([termIndex.baseIndex, termIndex.baseTerm, termIndex.lastIndex]).toEqual([
         model.base,
         model.baseTerm,
         model.last,
       ]);
       for (let index = model.base - 1; index <= model.last + 1; index += 1) {
-        expect(trail.termAt(index)).toBe(index < 0 ? undefined : model.termAt(index));
+        expect(termIndex.termAt(index)).toBe(index < 0 ? undefined : model.termAt(index));
         let agree: number | undefined;
         for (let i = model.base; i <= Math.min(index, model.last); i += 1) {
           if (model.termAt(i)! <= term) agree = i;
         }
-        expect(trail.lastWithTermAtMost(index, term)).toBe(agree);
+        expect(termIndex.lastWithTermAtMost(index, term)).toBe(agree);
       }
-      const again = Trail.recovered(
-        { index: trail.baseIndex, term: trail.baseTerm },
-        trail.runs,
-        trail.lastIndex,
+      const again = TermIndex.recovered(
+        { index: termIndex.baseIndex, term: termIndex.baseTerm },
+        termIndex.runs,
+        termIndex.lastIndex,
       );
-      expect(again.runs).toEqual(trail.runs);
+      expect(again.runs).toEqual(termIndex.runs);
     }),
   );
 });
 
 describe('a trail refuses', () => {
-  const trail = (): Trail => {
-    const made = new Trail({ index: 5, term: 2 });
+  const termIndex = (): TermIndex => {
+    const made = new TermIndex({ index: 5, term: 2 });
     made.append(6, 3);
     return made;
   };
 
   test('an entry that leaves a hole', () => {
-    expect(() => trail().append(8, 3)).toThrow(/does not follow/);
+    expect(() => termIndex().append(8, 3)).toThrow(/does not follow/);
   });
 
   test('a term that decreases', () => {
-    expect(() => trail().append(7, 2)).toThrow(/follows one of term 3/);
+    expect(() => termIndex().append(7, 2)).toThrow(/follows one of term 3/);
   });
 
   test('a truncation into the snapshot', () => {
-    expect(() => trail().truncateFrom(5)).toThrow(/reaches into the snapshot/);
+    expect(() => termIndex().truncateFrom(5)).toThrow(/reaches into the snapshot/);
   });
 
   test('term runs with a hole or beyond the end', () => {
     const base = { index: 5, term: 2 };
-    expect(() => Trail.recovered(base, [{ first: 7, term: 3 }], 8)).toThrow(/hole/);
-    expect(() => Trail.recovered(base, [], 8)).toThrow(/end before/);
+    expect(() => TermIndex.recovered(base, [{ first: 7, term: 3 }], 8)).toThrow(/hole/);
+    expect(() => TermIndex.recovered(base, [], 8)).toThrow(/end before/);
   });
 });

@@ -45,8 +45,8 @@ function setUp() {
     refusal: (reason) => ({ accepted: false, reason, leaderId: 1, term: 5 }),
     leads: () => world.leads,
     admissionOpen: () => world.open,
-    isPreparingRoom: () => world.preparingRoom,
-    admissionRoomBytes: () => world.roomBytes,
+    isPreallocating: () => world.preparingRoom,
+    admissionCapacityBytes: () => world.roomBytes,
     isUncommitted: (index) => index > world.committed,
     roundTripMs: () => world.roundTripMs,
     limits: {

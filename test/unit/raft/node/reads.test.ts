@@ -10,7 +10,7 @@ function setUp() {
   const waiters = new AppliedWaiters(clock, 3);
   const reads = new Reads({
     clock,
-    ask: (readId) => asked.push(readId),
+    requestReadIndex: (readId) => asked.push(readId),
     waitApplied: (index, timeoutMs) => waiters.wait(index, 0, timeoutMs),
     retryMs: 25,
     roundMsMax: 100,

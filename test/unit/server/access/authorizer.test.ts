@@ -2,7 +2,7 @@
 
 import { Socket } from 'node:net';
 import { describe, expect, it } from 'vitest';
-import { Recent } from '../../../../src/base/token-buckets.ts';
+import { RecentCache } from '../../../../src/base/token-buckets.ts';
 import type { Actor, AuditEvent } from '../../../../src/engine/commands/index.ts';
 import { shownUrl } from '../../../../src/engine/transaction/index.ts';
 import { AuditThrottle } from '../../../../src/server/access/audit-throttle.ts';
@@ -100,7 +100,7 @@ describe('a rate limit', () => {
   });
 
   it('forgets clients that have gone quiet, and not one that goes on', () => {
-    const recent = new Recent<number>(4);
+    const recent = new RecentCache<number>(4);
     for (let at = 0; at < 100; at += 1) {
       recent.set(String(at), at);
       expect(recent.get('0')).toBe(0);
@@ -119,14 +119,14 @@ it('a flood of denials leaves few records, is counted, and hides no login', () =
   });
   const denial = { action: 'access.deny', subject: SUBMIT } as const;
   for (let at = 0; at < 1_000; at += 1)
-    auditThrottle.saw({ ...STRANGER, address: `10.1.${at >> 8}.${at & 255}` }, denial);
+    auditThrottle.audit({ ...STRANGER, address: `10.1.${at >> 8}.${at & 255}` }, denial);
   expect(auditEvents).toHaveLength(240);
-  auditThrottle.saw(
+  auditThrottle.audit(
     { ...STRANGER, method: 'jwt', roles: ['viewer'] },
     { action: 'login.begin', subject: 'ada' },
   );
   nowMs += 180_000;
-  auditThrottle.saw(STRANGER, denial);
+  auditThrottle.audit(STRANGER, denial);
   expect(auditEvents.slice(240)).toMatchObject([
     { action: 'login.begin' },
     { outcome: 'denied', after: { omitted: 760 } },

@@ -19,12 +19,12 @@ export function bearer(secret: string | null): Texts {
   return { authorization: `Bearer ${secret ?? ''}` };
 }
 
-export function authorizerWith(flags: Texts = {}, ownerObjection?: string) {
+export function authorizerWith(flags: Texts = {}, ownerDenial?: string) {
   let nowMs = Date.now();
   const authorizer = testAuthorizer(
     flags,
     { ...systemClock, wallMs: () => nowMs, monotonicMs: () => nowMs },
-    ownerObjection,
+    ownerDenial,
   );
   return {
     authorizer,

@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { ruleOf, SocketOwners } from '../../../../src/server/access/index.ts';
-import { Locals } from '../../../../src/server/access/locals.ts';
+import { LocalAdmins } from '../../../../src/server/access/locals.ts';
 import { endOf } from '../../../../src/server/access/socket-table.ts';
 import { configWith, testApi } from '../fakes.ts';
 import { authorizerWith } from './authorizers.ts';
@@ -115,14 +115,14 @@ describe('a table of sockets', () => {
 });
 
 it('a loopback client is not local before its owner has been looked up', async () => {
-  const locals = new Locals(configWith({}), async () => undefined);
+  const locals = new LocalAdmins(configWith({}), async () => undefined);
   const socket = Object.defineProperty(new Socket(), 'remoteAddress', { value: '127.0.0.1' });
   const arrival = { socket, headers: { host: 'localhost' } };
-  expect(locals.objectionTo(arrival)).toContain('not known');
+  expect(locals.denialOf(arrival)).toContain('not known');
   const looking = locals.lookUp(arrival);
-  expect(locals.objectionTo(arrival)).toContain('not known');
+  expect(locals.denialOf(arrival)).toContain('not known');
   await looking;
-  expect(locals.objectionTo(arrival)).toBeUndefined();
+  expect(locals.denialOf(arrival)).toBeUndefined();
 });
 
 describe('a loopback client whose owner is not trusted', () => {

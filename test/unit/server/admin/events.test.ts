@@ -16,9 +16,9 @@ async function open(appliedIndex: number) {
   const client = { isGone: false };
   const call = {
     actor: { name: 'ada' },
-    stillStands: () => true,
+    isStillAllowed: () => true,
     request: { arrival: { headers: {} }, isGone: () => client.isGone },
-    parts: { health: { draining: false, drainSignal } },
+    deps: { health: { draining: false, drainSignal } },
     replica: {
       log: { read },
       raft: { durableIndex: 2_000, leadership: () => ({ term: 1 }) },

@@ -5,10 +5,10 @@ import { awaitedSignals } from '../../../../console/src/pages/transaction/model.
 import { withAllRows } from '../../../../console/src/pages/transaction/row-pages.ts';
 import {
   axisOf,
+  committedOf,
   currentLine,
+  extentOf,
   matching,
-  placeOf,
-  standingOf,
   stepLinesOf,
 } from '../../../../console/src/pages/transaction/step-lines.ts';
 import { freshProgress } from '../../../../src/engine/patterns/index.ts';
@@ -211,7 +211,7 @@ describe('the lines of the console', () => {
       'stopped cancelled',
       'slow cancelling',
     ]);
-    const { steps, children } = standingOf(detailOf(rows, aborting));
+    const { steps, children } = committedOf(detailOf(rows, aborting));
     expect([steps, children].map((some) => some.map(({ branchId }) => branchId))).toEqual([
       ['final'],
       ['part'],
@@ -239,7 +239,7 @@ describe('the lines of the console', () => {
       ]),
     );
     const axis = axisOf(lines, NOW_MS)!;
-    expect(lines.map(({ bars }) => placeOf(bars[0]!, axis, NOW_MS))).toEqual([
+    expect(lines.map(({ bars }) => extentOf(bars[0]!, axis, NOW_MS))).toEqual([
       { left: 0, width: 20 },
       { left: 20, width: 80 },
     ]);

@@ -73,9 +73,9 @@ async function waiting(directory: string, settings: Settings, former?: Identity)
       const from = { ...FOUNDER, clusterId: 'c', bootId: 1, lane: 'control' } as const;
       const founding = { voters: [FOUNDER], version: 7 };
       const hello = () => encodeHello({ ...from, toNodeId: 5, toBirthId, founding });
-      const judge = () => expect.unreachable('a node that waits welcomes nobody');
+      const validate = () => expect.unreachable('a node that waits welcomes nobody');
       const secrets = () => probeSecrets(trust);
-      dial(dialing, { ...at, hello, judge, secrets }, { opened: ignore, failed: ignore });
+      dial(dialing, { ...at, hello, validate, secrets }, { opened: ignore, failed: ignore });
       return joined;
     },
   };

@@ -3,17 +3,17 @@
 
 import { describe, expect, it } from 'vitest';
 import {
-  type GivenOptions,
-  type GivenTransaction,
   type InputLimits,
+  type RawOptions,
+  type RawTransaction,
   registrationInput,
   TransactionInputs,
   workflowProgresses,
 } from '../../../../src/server/dtm/index.ts';
-import { givenStepsOfText } from '../../../../src/server/dtm/json-body.ts';
+import { rawStepsOfText } from '../../../../src/server/dtm/json-body.ts';
 import { transaction } from '../fakes.ts';
 
-const NO_OPTIONS: GivenOptions = {
+const NO_OPTIONS: RawOptions = {
   waitResult: false,
   concurrent: false,
   timeoutToFailS: undefined,
@@ -23,7 +23,7 @@ const NO_OPTIONS: GivenOptions = {
   retryCount: undefined,
   branchHeaders: new Map(),
 };
-const GIVEN: GivenTransaction = {
+const GIVEN: RawTransaction = {
   gid: 'g1',
   type: 'saga',
   steps: [{ action: 'a:1/p.S/M', compensate: '', data: '' }],
@@ -99,12 +99,12 @@ describe('Steps as text', () => {
   const limits = { depthMax: 10, valuesMax: 1_000 };
 
   it('3.2: the empty text and null both mean none', () => {
-    for (const text of ['', 'null', '[]']) expect(givenStepsOfText(text, limits)).toEqual([]);
+    for (const text of ['', 'null', '[]']) expect(rawStepsOfText(text, limits)).toEqual([]);
   });
 
   it('is the array of the HTTP body', () => {
     const text = '[{"action":"a:1/p.S/M","compensate":"a:1/p.S/U"},null,{"data":"x"}]';
-    expect(givenStepsOfText(text, limits)).toEqual([
+    expect(rawStepsOfText(text, limits)).toEqual([
       { action: 'a:1/p.S/M', compensate: 'a:1/p.S/U', data: '' },
       { action: '', compensate: '', data: '' },
       { action: '', compensate: '', data: 'x' },
@@ -113,7 +113,7 @@ describe('Steps as text', () => {
 
   it('anything else is refused', () => {
     for (const text of ['{', '{}', '"x"', '[1]', '[{"action":1}]', '['.repeat(2_000)]) {
-      expect(() => givenStepsOfText(text, limits)).toThrow(
+      expect(() => rawStepsOfText(text, limits)).toThrow(
         expect.objectContaining({ code: 'INVALID_REQUEST' }),
       );
     }
@@ -162,7 +162,7 @@ describe('a step without idempotency', () => {
   const withStep = (more: object) =>
     inputs.transaction({
       ...GIVEN,
-      steps: givenStepsOfText(JSON.stringify([{ action: 'http://a/', ...more }]), LIMITS),
+      steps: rawStepsOfText(JSON.stringify([{ action: 'http://a/', ...more }]), LIMITS),
     });
 
   it('may have a method and an encoding, which are ignored like any key that dtm does not know', () => {

@@ -5,7 +5,7 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { describe, expect, it } from 'vitest';
 import type { Egress } from '../../../../src/server/egress/index.ts';
-import { hasComeBack } from '../../../../src/server/participants/index.ts';
+import { isCallLoop } from '../../../../src/server/participants/index.ts';
 import { policyWith } from '../../../helpers/guarded-callers.ts';
 import { configWith } from '../fakes.ts';
 
@@ -204,8 +204,8 @@ describe('the ports of the cluster', () => {
     ['/api/dtmsvr/query?gid=branch_id', false],
     ['/api/json-rpc', false],
   ])('take %s with the headers of a node for its own call: %s', (target, expected) => {
-    expect(hasComeBack({ 'user-agent': 'assent' }, target)).toBe(expected);
-    expect(hasComeBack({ 'user-agent': 'go' }, target)).toBe(false);
+    expect(isCallLoop({ 'user-agent': 'assent' }, target)).toBe(expected);
+    expect(isCallLoop({ 'user-agent': 'go' }, target)).toBe(false);
   });
 });
 

@@ -50,7 +50,7 @@ describe('which connections are closed', () => {
     const { frames, connection } = fixture();
     const [flood, quiet] = [connection(), connection()];
     flood.bytesRead += 2 * MIB;
-    frames.look();
+    frames.check();
     expect([flood.isClosed, quiet.isClosed]).toEqual([true, false]);
     quiet.destroy();
   });
@@ -68,7 +68,7 @@ describe('which connections are closed', () => {
     const flood = connection();
     for (let looks = 0; looks < 10; looks += 1) {
       flood.bytesRead += 100 * KIB;
-      frames.look();
+      frames.check();
     }
     expect(flood.isClosed).toBe(true);
   });
@@ -77,10 +77,10 @@ describe('which connections are closed', () => {
     const { frames, connection } = fixture();
     const flood = connection();
     for (let calls = 0; calls < 1_000; calls += 1) frames.callBegan(flood);
-    frames.look();
+    frames.check();
     frames.callBegan(flood);
     flood.bytesRead += 2 * MIB;
-    frames.look();
+    frames.check();
     expect(flood.isClosed).toBe(true);
   });
 
@@ -94,7 +94,7 @@ describe('which connections are closed', () => {
     for (let looks = 0; looks < 10; looks += 1) {
       for (const flood of floods) flood.bytesRead += 30 * KIB;
       pinging.bytesRead += 17;
-      frames.look();
+      frames.check();
     }
     expect([floods.every(({ isClosed }) => isClosed), pinging.isClosed]).toEqual([true, false]);
     pinging.destroy();
@@ -103,16 +103,16 @@ describe('which connections are closed', () => {
   it('and an address that has flooded gets its next connections one at a time, for a while', () => {
     const { frames, connection } = fixture();
     connection().bytesRead += 2 * MIB;
-    frames.look();
+    frames.check();
     const begun: string[] = [];
     const admit = (remoteAddress: string) =>
       frames.admit(Object.assign(new FakeSocket(), { remoteAddress }), () =>
         begun.push(remoteAddress),
       );
     for (const address of ['10.0.0.1', '10.0.0.1', '10.0.0.2']) admit(address);
-    frames.look();
+    frames.check();
     expect(begun).toEqual(['10.0.0.2', '10.0.0.1']);
-    for (let looks = 0; looks < 101; looks += 1) frames.look();
+    for (let looks = 0; looks < 101; looks += 1) frames.check();
     admit('10.0.0.1');
     expect(begun).toHaveLength(4);
   });
@@ -124,7 +124,7 @@ describe('which connections are closed', () => {
       frames.callBegan(honest);
       honest.bytesRead += 50 * MIB + 30 * KIB;
       frames.contentArrived(honest, 50 * MIB);
-      frames.look();
+      frames.check();
     }
     expect(honest.isClosed).toBe(false);
     honest.destroy();
@@ -139,7 +139,7 @@ describe('which connections are closed', () => {
         frames.contentArrived(honest, 20);
         honest.bytesRead += 20 + 1_000;
       }
-      frames.look();
+      frames.check();
     }
     expect(honest.isClosed).toBe(false);
     honest.destroy();
@@ -154,7 +154,7 @@ describe('which connections are closed', () => {
         frames.callCutShort(honest);
         honest.bytesRead += 64 * KIB;
       }
-      frames.look();
+      frames.check();
     }
     expect(honest.isClosed).toBe(false);
     honest.destroy();
@@ -167,7 +167,7 @@ describe('which connections are closed', () => {
     const framesPerLook = (100 * MIB) / 10 / (16 * KIB);
     for (let looks = 0; looks < 1_000; looks += 1) {
       honest.bytesRead += framesPerLook * updateBytes;
-      frames.look();
+      frames.check();
     }
     expect(honest.isClosed).toBe(false);
     honest.destroy();

@@ -267,7 +267,7 @@ function answeredCall(priority: Priority | undefined) {
   };
   const transfer = new Transfer(stream, host, priority, priority === undefined);
   transfer.arrived();
-  transfer.answered(1);
+  transfer.responded(1);
   return { stream, places, transfer };
 }
 
@@ -289,7 +289,7 @@ describe('the grace of a gRPC answer', () => {
     vi.advanceTimersByTime(1_100);
     expect([places.size, vi.getTimerCount()]).toEqual([0, 0]);
     stream.hasData = true;
-    transfer.answered(1);
+    transfer.responded(1);
     expect(places.size).toBe(1);
   });
 

@@ -1,7 +1,7 @@
 // How much may be in flight: new work is refused at the bound, progress has a tenth more room (P8).
 
 import { describe, expect, it } from 'vitest';
-import { FewAtATime } from '../../../../src/server/http/pacing.ts';
+import { ConcurrencyLimit } from '../../../../src/server/http/pacing.ts';
 import { Admission, CrowdedError } from '../../../../src/server/listener/admission.ts';
 
 function admission(): Admission {
@@ -55,7 +55,7 @@ describe('requests that are much work', () => {
   const here = { isGone: () => false };
 
   it('P8: are served a few at a time, in their order, and refused when too many wait', async () => {
-    const lists = new FewAtATime({ atOnceMax: 2, waitingMax: 3 });
+    const lists = new ConcurrencyLimit({ atOnceMax: 2, waitingMax: 3 });
     const begun: number[] = [];
     const ends: (() => void)[] = [];
     const answers = [0, 1, 2, 3, 4].map((number) =>
@@ -77,7 +77,7 @@ describe('requests that are much work', () => {
   });
 
   it('P8: are left out when their client has gone, or failed, and the next one is served', async () => {
-    const lists = new FewAtATime({ atOnceMax: 1, waitingMax: 9 });
+    const lists = new ConcurrencyLimit({ atOnceMax: 1, waitingMax: 9 });
     const failing = lists.serve(here, () => Promise.reject(new Error('failed')));
     let isServed = false;
     const gone = lists.serve({ isGone: () => true }, () => {

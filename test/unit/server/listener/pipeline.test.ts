@@ -9,11 +9,11 @@ function pipelineOf(authorizer: object, protocol: object) {
 
 it('RP1: a handler gets only the engine that the permit allows, and its outcome is reported', async () => {
   const permit = {} as never;
-  const authorizer = { engineFor: vi.fn(() => 'restricted'), answered: vi.fn() };
+  const authorizer = { engineFor: vi.fn(() => 'restricted'), onResponse: vi.fn() };
   const protocol = { handle: (_: unknown, engine: unknown) => engine, codeOf: () => 'CODE' };
   expect(await pipelineOf(authorizer, protocol).execute({ permit })).toBe('restricted');
   expect(authorizer.engineFor).toHaveBeenCalledWith(permit, 'the engine');
-  expect(authorizer.answered).toHaveBeenCalledWith(permit, 'CODE');
+  expect(authorizer.onResponse).toHaveBeenCalledWith(permit, 'CODE');
 });
 
 it.each([

@@ -6,9 +6,9 @@ describe('exceptions from the log level', () => {
   it('each end at their own time, and give way to the setting as it is then', () => {
     let nowMs = 0;
     const levels = new LogLevels('info', () => nowMs);
-    levels.except({ modules: [{ module: 'raft', level: 'debug' }], forMs: 10 });
-    levels.except({ modules: [{ module: 'all', level: 'error' }], gid: 'g', forMs: 20 });
-    levels.usual = 'warn';
+    levels.setOverride({ modules: [{ module: 'raft', level: 'debug' }], forMs: 10 });
+    levels.setOverride({ modules: [{ module: 'all', level: 'error' }], gid: 'g', forMs: 20 });
+    levels.configured = 'warn';
     const allowed = () => [
       levels.allows('raft', 'debug'),
       levels.allows('txn', 'debug', 'g'),
@@ -27,7 +27,7 @@ describe('exceptions from the log level', () => {
   it('follow the 64 gids that were named last', () => {
     const levels = new LogLevels('info', () => 0);
     for (const gid of [...Array(64).keys(), 0, 64])
-      levels.except({ modules: [], gid: String(gid), forMs: 1 });
+      levels.setOverride({ modules: [], gid: String(gid), forMs: 1 });
     expect(['0', '1', '2', '64'].map((gid) => levels.follows(gid))).toEqual([
       true,
       false,

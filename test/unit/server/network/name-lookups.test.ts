@@ -2,10 +2,10 @@
 
 import type { LookupFunction } from 'node:net';
 import { expect, it } from 'vitest';
-import { NameLookups, type Question } from '../../../../src/server/network/name-lookups.ts';
+import { type DnsProbe, NameLookups } from '../../../../src/server/network/name-lookups.ts';
 
 /** Servers answer the question about a name at once, but for names that begin with "silent". */
-const atOnce: Question = (name, done) => done(!name.startsWith('silent'));
+const atOnce: DnsProbe = (name, done) => done(!name.startsWith('silent'));
 
 function lookups(question = atOnce) {
   const asked: { name: string; answer: () => void; fail: (afterMs: number) => void }[] = [];

@@ -11,7 +11,7 @@ import {
 } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
 import { GrpcChannel } from '../../../../src/server/participants/grpc/channel.ts';
-import type { GrpcAnswer } from '../../../../src/server/participants/grpc/exchange.ts';
+import type { GrpcResult } from '../../../../src/server/participants/grpc/exchange.ts';
 import { FrameBudget } from '../../../../src/server/participants/grpc/frame-budget.ts';
 import { ThreadConnections } from '../../../../src/server/participants/http/thread-connections.ts';
 import {
@@ -279,11 +279,11 @@ describe('the connections of a gRPC target', () => {
       budget: new FrameBudget(clock),
       answerBytesMax: 1_000,
       connectTimeoutMs: 3_000,
-      breakOff: () => undefined,
+      abortCalls: () => undefined,
     });
     closing.push(() => channel.close());
     const call = () =>
-      new Promise<GrpcAnswer>((resolve, reject) => {
+      new Promise<GrpcResult>((resolve, reject) => {
         channel.take({
           write: (connection) => {
             connection.send({ ':method': 'POST', ':path': '/a/b' }, EMPTY, resolve);

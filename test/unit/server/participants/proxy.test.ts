@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
-import { Authority, createAuthority } from '../../../../src/cli/init/ca.ts';
+import { Ca, createCa } from '../../../../src/cli/init/ca.ts';
 import { proxyChoiceOf } from '../../../../src/server/config/index.ts';
 import { guardedRequest } from '../../../../src/server/egress/index.ts';
 import { answerOk, startGrpcService } from '../../../helpers/grpc-service.ts';
@@ -16,8 +16,8 @@ import { guardedCallers, served } from '../../../helpers/guarded-callers.ts';
 import { configWith } from '../fakes.ts';
 
 const VALIDITY = { nowMs: Date.now(), lifeMs: 86_400_000 };
-const CA = await createAuthority(VALIDITY);
-const ISSUED = await (await Authority.from(CA.certificate, CA.key)).issue(
+const CA = await createCa(VALIDITY);
+const ISSUED = await (await Ca.from(CA.certificate, CA.key)).issue(
   'api',
   'bank',
   ['bank.test'],

@@ -78,6 +78,6 @@ it('each status of a path is watched by itself, and distrust ends after an hour'
     policy.watchMsAfter(`/a?gid=${i}`, status, i),
   );
   expect(watches).toEqual([1, 1, 1, 0, 1]);
-  policy.answeredTwice('g', 0);
+  policy.onDuplicateResponse('g', 0);
   expect([policy.isDistrusted(3_599_999), policy.isDistrusted(3_600_000)]).toEqual([true, false]);
 });

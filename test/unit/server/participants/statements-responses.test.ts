@@ -3,7 +3,7 @@
 import { describe, expect, it } from 'vitest';
 import type { BranchCall } from '../../../../src/engine/targets/caller-port.ts';
 import { parseCallUrl } from '../../../../src/server/participants/http/call-url.ts';
-import { branchForm, readHttpAnswer } from '../../../../src/server/participants/http/form.ts';
+import { branchForm, classifyHttpResponse } from '../../../../src/server/participants/http/form.ts';
 
 describe('answers', () => {
   it.each([
@@ -14,7 +14,7 @@ describe('answers', () => {
     [200, '{"note":"failure, ongoing"}', 'success'],
     [200, '', 'success'],
   ] as const)('12.32: %i %s is %s, for the sake of old services', (status, text, kind) => {
-    expect(readHttpAnswer(status, text)).toBe(kind);
+    expect(classifyHttpResponse(status, text)).toBe(kind);
   });
 });
 

@@ -29,7 +29,7 @@ it('a connection to itself means that nobody listens, and leaves the port to the
         port,
         secrets: () => ({ keys: [], allowsUnsealed: true }),
         hello: () => Buffer.from('hello'),
-        judge: () => {
+        validate: () => {
           throw new Error('there is nobody to judge');
         },
       },
@@ -78,5 +78,5 @@ it('gives handshakes more time where the election timeout is longer', () => {
     handshakeMsMax: 50_000,
     idleMsMax: 20_000,
   });
-  expect(peerLimitsFor(50)).toEqual({ ...DEFAULT_PEER_LIMITS, farewellMs: 750 });
+  expect(peerLimitsFor(50)).toEqual({ ...DEFAULT_PEER_LIMITS, removedPeerGraceMs: 750 });
 });

@@ -193,7 +193,7 @@ describe('the peer network', () => {
   });
 
   it('bounds the connections of strangers, and the time they may take', async () => {
-    const a = await fixture.open(1, { limits: { strangersMax: 2, handshakeMsMax: 50 } });
+    const a = await fixture.open(1, { limits: { unauthenticatedMax: 2, handshakeMsMax: 50 } });
     const closed: number[] = [];
     const sockets = [0, 1, 2].map((position) => {
       const socket = connect(a.port, '127.0.0.1');

@@ -61,7 +61,7 @@ describe('a node that connects', () => {
     const { roster, hello, contact } = rosterOf(of([1, 2, 3]), of([1, 2, 3, 4]));
     const real = hello(4, { birthId: 'real' });
     expect(roster.birthIdFor(real)).toBe('real');
-    roster.heard(real);
+    roster.recordHello(real);
     expect(contact(4)?.birthId).toBe('real');
     expect(roster.birthIdFor(hello(4, { birthId: 'third' }))).toBe('real');
   });
@@ -76,7 +76,7 @@ describe('a node that connects', () => {
     const { roster, hello, contact } = rosterOf(of([1, 2, 3]), of([1, 3]));
     expect(contact(2)).toBeDefined();
     expect(roster.exclusionOf(hello(2))).toBeUndefined();
-    roster.heard(hello(2));
+    roster.recordHello(hello(2));
     roster.follow({ committed: of([1, 3]), current: of([1, 3]) });
     expect(roster.exclusionOf(hello(2))?.code).toBe('removed');
     expect(contact(2)).toBeUndefined();
@@ -92,7 +92,7 @@ describe('a node that connects', () => {
   it('is one of at most 32 that the configuration does not know', () => {
     const { roster, hello } = rosterOf(of([1]));
     for (let id = 2; id < 100; id += 1) {
-      if (roster.birthIdFor(hello(id)) !== undefined) roster.heard(hello(id));
+      if (roster.birthIdFor(hello(id)) !== undefined) roster.recordHello(hello(id));
     }
     expect(roster.contacts()).toHaveLength(32);
   });
@@ -108,7 +108,7 @@ describe('a member is looked for', () => {
     ['only where an override says', [[2, 'proxy:1']], ['proxy']],
   ] as const)('%s', (_where, overrides, hosts) => {
     const { roster, hello, contact } = rosterOf(of([1, 2]), of([1, 2]), new Map(overrides));
-    roster.heard(hello(2, { address: 'moved:1' }));
+    roster.recordHello(hello(2, { address: 'moved:1' }));
     expect(contact(2)?.addresses.map(({ host }) => host)).toEqual(hosts);
   });
 

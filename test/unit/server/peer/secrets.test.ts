@@ -12,10 +12,10 @@ import {
 } from '../../../../src/server/peer/handshake.ts';
 import {
   DEFAULT_PEER_LIMITS,
+  JoinListener,
   plainTcp,
   probe,
   probeSecrets,
-  WaitingRoom,
   waitingSecrets,
 } from '../../../../src/server/peer/index.ts';
 import { DEFAULT_TRUST } from '../../../../src/server/peer/secrets.ts';
@@ -179,7 +179,7 @@ describe('a stranger', () => {
   });
 
   it('cannot keep a member out by holding every place', async () => {
-    const one = await open(1, { limits: { ...limits, strangersMax: 8 } });
+    const one = await open(1, { limits: { ...limits, unauthenticatedMax: 8 } });
     const held = Array.from({ length: 9 }, () =>
       connect({ host, port: one.port, localAddress: '127.0.0.2' })
         .on('error', () => undefined)
@@ -226,7 +226,7 @@ describe('a node that waits', () => {
   ])('with %j, asked with %j from nearby: %s, is %s', async (own, other, isNear, kind) => {
     const deps = { sockets: plainTcp(), clock: new ManualClock(), limits: DEFAULT_PEER_LIMITS };
     const address = { host, port: await freePort() };
-    const room = new WaitingRoom(
+    const room = new JoinListener(
       deps,
       { birthId: 'birth-9', clusterVersionMax: 5, expect: 0 },
       {

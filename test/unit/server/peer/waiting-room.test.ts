@@ -6,9 +6,9 @@ import { dial } from '../../../../src/server/peer/dialer.ts';
 import { encodeHello } from '../../../../src/server/peer/handshake.ts';
 import {
   DEFAULT_PEER_LIMITS,
+  JoinListener,
   plainTcp,
   probe,
-  WaitingRoom,
 } from '../../../../src/server/peer/index.ts';
 import { freePort } from '../../../helpers/free-ports.ts';
 import { ManualClock } from '../../../helpers/manual-clock.ts';
@@ -32,7 +32,7 @@ async function offer(toBirthId: string, formerClusterId?: string): Promise<reado
   const deps = { sockets: plainTcp(), clock: new ManualClock(), limits: DEFAULT_PEER_LIMITS };
   const address = { host: '127.0.0.1', port: await freePort() };
   const taken: Identity[] = [];
-  const room = new WaitingRoom(
+  const room = new JoinListener(
     deps,
     { ...SELF, formerClusterId },
     {
@@ -46,9 +46,9 @@ async function offer(toBirthId: string, formerClusterId?: string): Promise<reado
   onTestFinished(() => room.close());
   await room.listen(address);
   const hello = () => encodeHello({ ...HELLO, toBirthId });
-  const judge = () => expect.unreachable('a node that waits welcomes nobody');
+  const validate = () => expect.unreachable('a node that waits welcomes nobody');
   await new Promise((ended) => {
-    dial(deps, { ...address, hello, judge, secrets }, { opened: ended, failed: ended });
+    dial(deps, { ...address, hello, validate, secrets }, { opened: ended, failed: ended });
   });
   return taken;
 }
@@ -69,7 +69,7 @@ describe('a node that waits', () => {
     const deps = { sockets: plainTcp(), clock: new ManualClock(), limits: DEFAULT_PEER_LIMITS };
     const address = { host: '127.0.0.1', port: await freePort() };
     const metCluster = vi.fn();
-    const room = new WaitingRoom(deps, SELF, {
+    const room = new JoinListener(deps, SELF, {
       secretsFor: secrets,
       admitted: vi.fn(),
       metCluster,
@@ -79,9 +79,9 @@ describe('a node that waits', () => {
     const greet = (key: string) =>
       new Promise((ended) => {
         const hello = () => encodeHello({ ...HELLO, toBirthId: 'wiped' });
-        const judge = () => expect.unreachable('a node that waits welcomes nobody');
+        const validate = () => expect.unreachable('a node that waits welcomes nobody');
         const own = () => ({ keys: [key], allowsUnsealed: false });
-        dial(deps, { ...address, hello, judge, secrets: own }, { opened: ended, failed: ended });
+        dial(deps, { ...address, hello, validate, secrets: own }, { opened: ended, failed: ended });
       });
     expect(await probe(deps, address, secrets())).toMatchObject({ kind: 'waiting' });
     await greet('another');

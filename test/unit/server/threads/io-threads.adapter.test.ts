@@ -40,7 +40,7 @@ const HOLDABLE = `import { Socket } from 'node:net';
 const lookup: LookupFunction = (_name, _options, done) =>
   setImmediate(done, null, [{ address: '127.0.0.1', family: 4 }]);
 const PORTS = { clock: realClock, random: seededRandom(1), egress: OPEN_EGRESS, lookup };
-const PATIENT = {
+const LONG_TIMEOUTS = {
   ...DEFAULT_PARTICIPANTS_CONFIG,
   connectTimeoutMs: 30_000,
   sendDelayMsMax: 30_000,
@@ -56,7 +56,7 @@ async function caller(gate: WriteGate, prelude: string, fatal?: (cause: Error) =
       tlsThreadFile: threadFile,
       ioThreads: ioThreads(1, { gate, threadFile }, fatal),
     },
-    PATIENT,
+    LONG_TIMEOUTS,
   );
   onTestFinished(() => http.close());
   return (url: string, mayWrite = () => true, payload = Buffer.from('{}')) =>
@@ -124,7 +124,7 @@ it('sends no gRPC call by TLS unless the thread finds the lease', async () => {
   const grpcTls = { authorities: undefined, certificates: undefined, privateKey: undefined };
   const grpc = new GrpcCaller(
     { ...PORTS, gate, tlsThreadFile: await trustingThread() },
-    { ...PATIENT, grpcTls },
+    { ...LONG_TIMEOUTS, grpcTls },
   );
   onTestFinished(() => grpc.close());
   const kindOf = async (path: string) => {
@@ -298,7 +298,7 @@ it('P8: counts a connection that was reset until the main thread has dealt with 
   const heard: FromThread[] = [];
   const thread = new SocketThread(
     { sendDelayMsMax: 0, threadFile: SOCKET_THREAD },
-    { name: 'I/O', isShared: false, hear: (one) => heard.push(one), died: () => undefined },
+    { name: 'I/O', isShared: false, onMessage: (one) => heard.push(one), died: () => undefined },
   );
   onTestFinished(() => thread.close());
   thread.start();

@@ -70,8 +70,8 @@ export async function callerWith(targets: readonly object[], contents: Contents 
     tlsThreadFile: await trustingThread(),
     sign: keys?.signAs(() => 'cluster-1'),
   };
-  const patient = { connectTimeoutMs: 30_000, sendDelayMsMax: 30_000, watchMs: 0 };
-  const config = { ...DEFAULT_PARTICIPANTS_CONFIG, ...patient };
+  const longTimeouts = { connectTimeoutMs: 30_000, sendDelayMsMax: 30_000, watchMs: 0 };
+  const config = { ...DEFAULT_PARTICIPANTS_CONFIG, ...longTimeouts };
   const http = new HttpCaller({ ...ports, ioThreads: THREADS_OF_CALLERS }, config);
   const grpc = new GrpcCaller(ports, config);
   const inner = new ProtocolCaller({

@@ -7,8 +7,8 @@ import { expect, it } from 'vitest';
 import { choose } from '../../../../../src/server/participants/discovery/endpoint.ts';
 import { Endpoints } from '../../../../../src/server/participants/discovery/endpoints.ts';
 import {
-  findPlaces,
   type Instance,
+  resolveTarget,
   srvServiceOf,
 } from '../../../../../src/server/participants/index.ts';
 import { ManualClock } from '../../../../helpers/manual-clock.ts';
@@ -29,7 +29,7 @@ async function listing(...first: Instance[]) {
     { addressRefreshMs: 5_000, countMax: 4, settled: () => undefined, dropped: () => undefined },
   );
   const answer = async (...instances: Instance[]) => {
-    endpoints.doubt();
+    endpoints.invalidate();
     endpoints.refreshIfDue();
     questions.shift()?.(instances);
     await nextTurn();
@@ -39,10 +39,13 @@ async function listing(...first: Instance[]) {
   const turns = (count: number) =>
     Array.from(
       { length: count },
-      () => choose(endpoints.list, clock.monotonicMs())?.place.port,
+      () => choose(endpoints.list, clock.monotonicMs())?.resolved.port,
     ).join('');
   const refuses = (port: number) =>
-    endpoints.report(endpoints.list.find(({ place }) => place.port === port)!, 'unreachable');
+    endpoints.report(
+      endpoints.list.find(({ resolved: place }) => place.port === port)!,
+      'unreachable',
+    );
   return { clock, endpoints, questions, answer, turns, refuses };
 }
 
@@ -111,8 +114,10 @@ it.each([
       addresses.map((address) => ({ address, family: isIP(address) })),
     );
   };
-  const { places } = await findPlaces({ lookup: system }, target, []);
-  expect(places.map(({ address, priority }) => `${address} ${priority}`)).toEqual(wanted);
+  const { resolvedAddresses } = await resolveTarget({ lookup: system }, target, []);
+  expect(resolvedAddresses.map(({ address, priority }) => `${address} ${priority}`)).toEqual(
+    wanted,
+  );
 });
 
 it.each([

@@ -2,8 +2,8 @@
 
 import { describe, expect, it } from 'vitest';
 import { httpBranchError } from '../../../../../src/client/branch-outcome.ts';
-import { readHttpAnswer } from '../../../../../src/server/participants/http/form.ts';
-import { readJsonRpcAnswer } from '../../../../../src/server/participants/http/json-rpc-caller.ts';
+import { classifyHttpResponse } from '../../../../../src/server/participants/http/form.ts';
+import { classifyJsonRpcResponse } from '../../../../../src/server/participants/http/json-rpc-caller.ts';
 import { callTo, closeAll, service } from '../../../../helpers/raw-grpc.ts';
 import { branchCall, callOnce } from '../../../../helpers/scheduler-http.ts';
 import { rawService, response, secureCallers } from '../../../../helpers/secure-callers.ts';
@@ -31,7 +31,10 @@ it.each([
   [500, 'no money. FAILURE', 'failure'],
   [400, 'ONGOING', 'ongoing'],
 ] as const)('%i with %s is %s, to the server and to the client', (status, text, kind) => {
-  expect([readHttpAnswer(status, text), readJsonRpcAnswer(status, text)]).toEqual([kind, kind]);
+  expect([classifyHttpResponse(status, text), classifyJsonRpcResponse(status, text)]).toEqual([
+    kind,
+    kind,
+  ]);
   const answer = { status, text, bytes: Buffer.from(text), assentCode: undefined };
   expect(httpBranchError(answer, 'url')?.name).toBe(CLIENT_ERRORS[kind]);
 });

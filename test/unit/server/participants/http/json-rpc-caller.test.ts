@@ -7,8 +7,8 @@ import {
   parseCallUrl,
 } from '../../../../../src/server/participants/http/call-url.ts';
 import {
+  classifyJsonRpcResponse,
   jsonRpcForm,
-  readJsonRpcAnswer,
 } from '../../../../../src/server/participants/http/json-rpc-caller.ts';
 import {
   DEFAULT_PARTICIPANTS_CONFIG,
@@ -176,7 +176,7 @@ describe('the answer (docs/protocol.md §4.4)', () => {
     [200, 'not json', 'unknown'],
     [200, '[]', 'unknown'],
   ] as const)('4.4, 12.3 status %i with %s is %s', (status, text, kind) => {
-    expect(readJsonRpcAnswer(status, text)).toBe(kind);
+    expect(classifyJsonRpcResponse(status, text)).toBe(kind);
   });
 
   it('12.3 the codes of failure and ongoing are recognised', async () => {

@@ -221,7 +221,7 @@ function shortTurns() {
   let nowMs = 0;
   const clock = { ...realClock, monotonicMs: () => (nowMs += 5) };
   const turns = new FairTurns({ ...clock, defer: (run) => void deferred.push(run) });
-  turns.mayGoOn({ target: 'another', goOn: () => undefined, isWaiting: false });
+  turns.mayContinue({ target: 'another', proceed: () => undefined, isWaiting: false });
   const pass = (): void => {
     for (const run of deferred.splice(0)) run();
   };
@@ -309,10 +309,10 @@ it('sends the same to services with TLS', async () => {
   await once(server, 'listening');
   // By name: an address is none in TLS.
   const origin = `https://localhost:${(server.address() as AddressInfo).port}`;
-  const patient = { connectTimeoutMs: 30_000, sendDelayMsMax: 30_000 };
+  const longTimeouts = { connectTimeoutMs: 30_000, sendDelayMsMax: 30_000 };
   const threads = new ThreadConnections({
     clock: realClock,
-    ...patient,
+    ...longTimeouts,
     authorities: pem('authority.pem').toString(),
     threadFile: SOCKET_THREAD,
   });

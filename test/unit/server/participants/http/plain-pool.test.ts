@@ -107,7 +107,7 @@ describe('a connection', () => {
     pools.push(p);
     await called(p);
     nextTurn();
-    turns.mayGoOn({ target: 'another', goOn: () => undefined, isWaiting: false });
+    turns.mayContinue({ target: 'another', proceed: () => undefined, isWaiting: false });
     nowMs += 5;
     s.sockets[0]?.write(OK);
     await until(() => s.sockets[0]?.destroyed === true);

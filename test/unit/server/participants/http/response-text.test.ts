@@ -1,17 +1,17 @@
 import { expect, it } from 'vitest';
 import {
-  AnswerMemory,
-  AnswerText,
+  ResponseMemory,
+  ResponseText,
 } from '../../../../../src/server/participants/http/response-text.ts';
 
 const BEGINNING_BYTES = 100;
 
 function answerOf(
   pieces: readonly string[],
-  how: { readonly whole?: boolean; readonly memory?: AnswerMemory } = {},
-): AnswerText {
-  const memory = how.memory ?? new AnswerMemory(1 << 20);
-  const answer = new AnswerText(memory, BEGINNING_BYTES, how.whole === true);
+  how: { readonly whole?: boolean; readonly memory?: ResponseMemory } = {},
+): ResponseText {
+  const memory = how.memory ?? new ResponseMemory(1 << 20);
+  const answer = new ResponseText(memory, BEGINNING_BYTES, how.whole === true);
   for (const piece of pieces) expect(answer.add(Buffer.from(piece))).toBe(true);
   return answer;
 }
@@ -56,7 +56,7 @@ it('keeps none of the bytes that it was given, which may be overwritten', () => 
 });
 
 it('takes no more memory than all answers have together, and gives all of it back', () => {
-  const memory = new AnswerMemory(250);
+  const memory = new ResponseMemory(250);
   const first = answerOf(['x'.repeat(200), 'x'.repeat(100)], { whole: true, memory });
   const second = answerOf(['x'.repeat(90)], { whole: true, memory });
   expect(second.add(Buffer.from('x'.repeat(61)))).toBe(false);
@@ -69,6 +69,6 @@ it('takes no more memory than all answers have together, and gives all of it bac
 });
 
 it('a short answer always has room', () => {
-  const memory = new AnswerMemory(0);
+  const memory = new ResponseMemory(0);
   expect(answerOf(['FAIL', 'URE'], { whole: true, memory }).toString()).toBe('FAILURE');
 });

@@ -7,7 +7,7 @@ import { Pool } from 'undici';
 import { expect, it, vi } from 'vitest';
 import type { ThreadConnections } from '../../../../../src/server/participants/http/thread-connections.ts';
 import { SocketThread, sharedNowMs } from '../../../../../src/server/threads/index.ts';
-import type { OfConnection, ToThread } from '../../../../../src/server/threads/messages.ts';
+import type { ConnectionMessage, ToThread } from '../../../../../src/server/threads/messages.ts';
 import { SOCKET_THREAD, threadModule } from '../../../../helpers/socket-thread.ts';
 import {
   closeAfterEach,
@@ -33,17 +33,17 @@ function threadTo(origin: string, program = SOCKET_THREAD) {
     sendDelayMsMax: SEND_DELAY_MS_MAX,
     threadFile: program,
   };
-  const messages: OfConnection[] = [];
+  const messages: ConnectionMessage[] = [];
   const ignore = (): void => undefined;
   const thread = new SocketThread(options, {
     name: 'TLS',
     isShared: false,
-    hear: ignore,
+    onMessage: ignore,
     died: ignore,
   });
-  thread.add(1, { hear: (message) => messages.push(message), destroy: ignore, once: ignore });
+  thread.add(1, { onMessage: (message) => messages.push(message), destroy: ignore, once: ignore });
   ends.push(() => thread.close());
-  const heard = async (kind: OfConnection['kind']): Promise<OfConnection> => {
+  const heard = async (kind: ConnectionMessage['kind']): Promise<ConnectionMessage> => {
     await expect.poll(() => messages.map((message) => message.kind)).toContain(kind);
     return messages.find((message) => message.kind === kind)!;
   };
@@ -273,7 +273,7 @@ it('has a request of HTTP/2 checked, also if earlier frames are confirmed before
   // As a session does.
   process.nextTick(() => stream.write('request'));
   stream.beginRequest();
-  stream.hear({ kind: 'written', id: 1 });
+  stream.onMessage({ kind: 'written', id: 1 });
   await new Promise(setImmediate);
   const checked = writes().find(({ begins }) => begins !== undefined);
   expect(String(checked?.bytes)).toContain('request');
@@ -287,8 +287,8 @@ it('keeps the policy that allowed a waiting request of HTTP/2, whatever arrives 
   stream.beginRequest();
   stream.write('request');
   version.mockReturnValue(2);
-  stream.hear({ kind: 'read', id: 1, bytes: Buffer.from('frame'), requestsSent: 0 });
-  stream.hear({ kind: 'written', id: 1 });
+  stream.onMessage({ kind: 'read', id: 1, bytes: Buffer.from('frame'), requestsSent: 0 });
+  stream.onMessage({ kind: 'written', id: 1 });
   await new Promise(setImmediate);
   expect(writes().map(({ begins }) => begins?.policyVersion)).toEqual([undefined, 1]);
 });
@@ -298,6 +298,6 @@ it('P8: shows a backlog of short frames that a service of HTTP/2 does not read',
   for (let count = 0; count < 1_000; count += 1) stream.write(Buffer.alloc(1_000));
   expect(writes().length).toBeLessThan(100);
   expect(stream.writableLength).toBeGreaterThan(900_000);
-  stream.hear({ kind: 'written', id: 1 });
+  stream.onMessage({ kind: 'written', id: 1 });
   expect(writes().at(-1)?.bytes.length).toBeGreaterThan(100_000);
 });
