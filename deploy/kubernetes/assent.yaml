@@ -564,7 +564,7 @@ metadata:
     app.kubernetes.io/component: record
     app.kubernetes.io/instance: assent
     app.kubernetes.io/name: assent
-  name: assent-record-25b554ce
+  name: assent-record-881c02e4
   namespace: assent
 spec:
   backoffLimit: 20
@@ -774,7 +774,7 @@ data:
     /** The cluster version that has managed membership. */
     export const MANAGEMENT_VERSION = 7;
     /** From the values that are about to be applied. */
-    export interface Wish {
+    export interface DesiredState {
       /** The peer address of each possible pod, by ordinal. */
       readonly addresses: readonly string[];
       readonly replicas: number;
@@ -800,21 +800,21 @@ data:
       | { readonly kind: 'wait' | 'refuse'; readonly reason: string };
     const FORCE_ROLLOUT = 'If this upgrade is the repair, set unsafeUpgrade';
     const FORCE_SCALE_DOWN = 'If `assent member list` does not have it, set unsafeScaleDown';
-    export function nextStep(wish: Wish, pods: Pods, cluster: Cluster): Step {
+    export function nextStep(desired: DesiredState, pods: Pods, cluster: Cluster): Step {
       const isManaged = cluster.declared.length > 0;
-      const manages = wish.manage === 'auto' ? isManaged : wish.manage;
+      const manages = desired.manage === 'auto' ? isManaged : desired.manage;
       if (isManaged && !manages) return { kind: 'unmanage' };
       if (manages && cluster.clusterVersion < MANAGEMENT_VERSION) {
         const reason = 'upgrade and run `assent upgrade finalize` before you set membership.manage';
         return { kind: 'refuse', reason };
       }
-      const staying = wish.addresses.slice(0, wish.replicas);
+      const staying = desired.addresses.slice(0, desired.replicas);
       const mustDeclare = manages && staying.toSorted().join() !== cluster.declared.toSorted().join();
-      const { unhealthy, tolerance } = healthOf(wish, pods, cluster);
+      const { unhealthy, tolerance } = healthOf(desired, pods, cluster);
       const leaving = cluster.members.find(
-        ({ address = '' }) => wish.addresses.indexOf(address) >= wish.replicas,
+        ({ address = '' }) => desired.addresses.indexOf(address) >= desired.replicas,
       );
-      if (leaving !== undefined && wish.guardsScaleDown) {
+      if (leaving !== undefined && desired.guardsScaleDown) {
         const isMember = `${leaving.address ?? ''} is still a member`;
         if (!manages) {
           const reason = `${isMember}: run \`assent member remove\` first, or set membership.manage`;
@@ -829,8 +829,8 @@ data:
       const isOnlyLastDown =
         unhealthy.length > 0 &&
         unhealthy.every(({ address }) => address === staying.at(-1)) &&
-        !pods.some(({ ordinal, isReady }) => isReady && ordinal === wish.replicas - 1);
-      if (wish.guardsRollout && tolerance < 1 && !isOnlyLastDown) {
+        !pods.some(({ ordinal, isReady }) => isReady && ordinal === desired.replicas - 1);
+      if (desired.guardsRollout && tolerance < 1 && !isOnlyLastDown) {
         const why = statesOf(unhealthy) || 'it has too few voters';
         const reason = `the cluster would not survive a restart: ${why}. ${FORCE_ROLLOUT}`;
         return { kind: 'wait', reason };
@@ -838,20 +838,20 @@ data:
       return { kind: mustDeclare ? 'declare' : 'proceed' };
     }
     /** For a cluster that cannot be asked: it is new, down or in maintenance, or wants other credentials. */
-    export function blindStep(wish: Wish, pods: Pods, problem: string): Step {
+    export function blindStep(desired: DesiredState, pods: Pods, problem: string): Step {
       const last = pods.at(-1)?.ordinal ?? -1;
-      if (last >= wish.replicas && wish.guardsScaleDown) {
-        const pod = wish.addresses[last] ?? '';
+      if (last >= desired.replicas && desired.guardsScaleDown) {
+        const pod = desired.addresses[last] ?? '';
         return { kind: 'wait', reason: `${pod} may be a member (${problem}). ${FORCE_SCALE_DOWN}` };
       }
       const ready = pods.filter(({ isReady }) => isReady).length;
       // Without a ready pod, an upgrade can stop nothing, and is likely to be the repair.
-      if (!wish.guardsRollout || ready === 0) return { kind: 'proceed' };
-      if (ready >= wish.replicas && wish.manage === 'auto') return { kind: 'proceed' };
+      if (!desired.guardsRollout || ready === 0) return { kind: 'proceed' };
+      if (ready >= desired.replicas && desired.manage === 'auto') return { kind: 'proceed' };
       return { kind: 'wait', reason: `${problem}. ${FORCE_ROLLOUT}` };
     }
     /** A terminating pod still serves for a while, but its member is as good as down. */
-    function healthOf({ addresses }: Wish, pods: Pods, { members, tolerance }: Cluster) {
+    function healthOf({ addresses }: DesiredState, pods: Pods, { members, tolerance }: Cluster) {
       const works = ({ state }: Member): boolean => state === 'well' || state === 'older';
       const unready = pods.filter(({ isReady }) => !isReady).map(({ ordinal }) => addresses[ordinal]);
       const doomed = members.filter((member) => works(member) && unready.includes(member.address));
@@ -874,9 +874,15 @@ data:
     // running release, which the new values may be about to change.
     import { randomBytes } from 'node:crypto';
     import { apply, exec, get, type Pod, podsOf } from './kubernetes.mts';
-    import { blindStep, type Cluster, MANAGEMENT_VERSION, nextStep, type Wish } from './plan.mts';
+    import {
+      blindStep,
+      type Cluster,
+      type DesiredState,
+      MANAGEMENT_VERSION,
+      nextStep,
+    } from './plan.mts';
     import { refuse, retry } from './retry.mts';
-    interface Input extends Wish {
+    interface Input extends DesiredState {
       readonly name: string;
       readonly timeoutSeconds: number;
       /** Empty if the values name a Secret. */

@@ -7,11 +7,11 @@ import { grpcBranchError, httpBranchError, httpStepError } from './branch-outcom
 import { isHttpUrl, splitGrpcUrl } from './branch-url.ts';
 import { AttemptError } from './coordinator/failover.ts';
 import type { GrpcCall, GrpcChannels, GrpcResponse } from './coordinator/grpc-channels.ts';
-import type { HttpResponse } from './coordinator/http-answer.ts';
 import { type HttpRequest, sendHttp } from './coordinator/http-request.ts';
+import type { HttpResponse } from './coordinator/http-response.ts';
 import type { Targets } from './credentials/targets.ts';
+import type { ClientDeps } from './deps.ts';
 import { BranchError, CancelledError, messageOf } from './errors.ts';
-import type { ClientDeps } from './ports.ts';
 import { isSameRoute } from './signature/token.ts';
 import type { WorkerSigner } from './signature/worker-signer.ts';
 

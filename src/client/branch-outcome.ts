@@ -4,7 +4,7 @@
 
 import type { GrpcResponse } from './coordinator/grpc-channels.ts';
 import { GrpcStatus } from './coordinator/grpc-status.ts';
-import type { HttpResponse } from './coordinator/http-answer.ts';
+import type { HttpResponse } from './coordinator/http-response.ts';
 import {
   BranchError,
   type DtmError,

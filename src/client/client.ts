@@ -1,5 +1,6 @@
 // The client: its configuration, and the entry point of every pattern.
 
+import { checkClientOptions, type FieldsOf } from './arguments.ts';
 import type { Branch } from './branch.ts';
 import { BranchCaller, NO_GRPC } from './branch-caller.ts';
 import type { Context, Started, StartOptions } from './context.ts';
@@ -17,6 +18,7 @@ import {
 import type { SecretSource } from './credentials/secret.ts';
 import type { TargetCredentials } from './credentials/shared/entry.ts';
 import { Targets } from './credentials/targets.ts';
+import { type ClientDeps, SYSTEM_DEPS } from './deps.ts';
 import type { Signals, Workflow } from './durable/definition.ts';
 import { WorkflowHandle } from './durable/handle.ts';
 import { type ReplayOptions, type ReplayReport, replayWorkflows } from './durable/replay-check.ts';
@@ -25,9 +27,7 @@ import type { RemoteStartOptions } from './durable/start-request.ts';
 import { WorkflowWire } from './durable/wire.ts';
 import { Worker, type WorkerOptions } from './durable/worker.ts';
 import { UsageError, warn } from './errors.ts';
-import { checkClientOptions, type FieldsOf } from './given.ts';
 import { Msg, type MsgOptions } from './msg.ts';
-import { type ClientDeps, SYSTEM_DEPS } from './ports.ts';
 import { Saga, type SagaOptions } from './saga.ts';
 import { workerSignerOf } from './signature/worker-signer.ts';
 import { runTcc, Tcc } from './tcc.ts';

@@ -1,12 +1,12 @@
 // The context and helpers that all patterns share.
 
+import { checkStartOptions, type FieldsOf } from './arguments.ts';
 import type { BranchCaller } from './branch-caller.ts';
 import { Calls } from './calls.ts';
 import type { Clock } from './clock.ts';
 import type { CallOptions, Coordinator } from './coordinator/coordinator.ts';
 import { afterEffect, messageOf, RefusedError } from './errors.ts';
 import { newGid } from './gid.ts';
-import { checkStartOptions, type FieldsOf } from './given.ts';
 import { checkGid, type TransactionOptions, withOptionHeaders } from './transaction.ts';
 import type { TransactionType } from './transaction-record.ts';
 

@@ -1,6 +1,6 @@
 // Durations as people write them. Pure.
 
-import { refused } from './given.ts';
+import { refused } from './arguments.ts';
 
 /** Milliseconds, or a number with a unit, such as '30s' or '3d'. A day has 24 hours. */
 export type Duration = number | `${number}${'ms' | 's' | 'm' | 'h' | 'd'}`;

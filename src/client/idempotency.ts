@@ -2,8 +2,8 @@
 //
 // Source: docs/protocol.md §15.
 
+import { checkFields, checkObject, checkText, refused } from './arguments.ts';
 import { type Duration, durationMs } from './duration.ts';
-import { checkFields, checkObject, checkText, refused } from './given.ts';
 import type { FieldRule, FieldValue, JsonPointer } from './outcome-rule.ts';
 
 export interface KeyOptions {

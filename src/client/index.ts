@@ -2,14 +2,6 @@
 // participants. It imports no server code, and the application supplies the database and gRPC
 // drivers.
 
-export {
-  type BranchGrpcStatus,
-  type BranchHttpAnswer,
-  grpcBranchHandler,
-  grpcStatusOf,
-  httpAnswerOf,
-  serveBranch,
-} from './answer.ts';
 export type { Barrier } from './barrier/barrier.ts';
 export { MongoBarrier, mongoBarrier } from './barrier/mongodb.ts';
 export { mysqlBarrier } from './barrier/mysql.ts';
@@ -20,6 +12,14 @@ export { SqliteBarrier, sqliteBarrier } from './barrier/sqlite.ts';
 export { barrierSchema } from './barrier/table.ts';
 export { Branch, type BranchInfo, branchFromMetadata, branchFromQuery } from './branch.ts';
 export { BranchReply } from './branch-caller.ts';
+export {
+  type BranchGrpcStatus,
+  type BranchHttpAnswer,
+  grpcBranchHandler,
+  grpcStatusOf,
+  httpAnswerOf,
+  serveBranch,
+} from './branch-response.ts';
 export { type ClientOptions, DtmClient } from './client.ts';
 export type { StartOptions } from './context.ts';
 export type { CallOptions, Subscription } from './coordinator/coordinator.ts';

@@ -2,6 +2,7 @@
 //
 // Source: docs/protocol.md §10.4, §5.8.
 
+import { checkStep, checkText, checkUrl } from './arguments.ts';
 import { Branch } from './branch.ts';
 import { abortAfter, type Context, type Started, type StartOptions, started } from './context.ts';
 import type { CallOptions } from './coordinator/coordinator.ts';
@@ -16,7 +17,6 @@ import {
   RefusedError,
   UsageError,
 } from './errors.ts';
-import { checkStep, checkText, checkUrl } from './given.ts';
 import { LocalTransaction } from './local-transaction.ts';
 import { type Payload, payloadBytes } from './payload.ts';
 import { STEP_OPTIONS, type StepOptions, stepOptionsOnWire } from './step-options.ts';

@@ -2,11 +2,11 @@
 //
 // Source: docs/protocol.md §10.4, §5.7; `orders` and `concurrent` travel in custom_data (§1.3).
 
+import { checkDuration, checkStep, checkSteps, checkUrl } from './arguments.ts';
 import { type Context, type Started, type StartOptions, started } from './context.ts';
 import type { CallOptions } from './coordinator/coordinator.ts';
 import { HttpCoordinator } from './coordinator/http-coordinator.ts';
 import { RefusedError, UsageError } from './errors.ts';
-import { checkDuration, checkStep, checkSteps, checkUrl } from './given.ts';
 import { type Payload, payloadBytes } from './payload.ts';
 import { awaitSaga, type RunOptions, type SagaResult } from './saga-result.ts';
 import { type SagaStepOptions, STEP_OPTIONS, stepOptionsOnWire } from './step-options.ts';

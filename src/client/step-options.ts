@@ -5,8 +5,8 @@
 //
 // Source: docs/protocol.md §13.
 
+import { checkObject, checkStep, checkText, checkTexts } from './arguments.ts';
 import { UsageError } from './errors.ts';
-import { checkObject, checkStep, checkText, checkTexts } from './given.ts';
 import {
   type CallKeyOptions,
   idempotencyOnWire,

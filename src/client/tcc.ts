@@ -2,6 +2,7 @@
 //
 // Source: docs/protocol.md §10.4, §5.2 (nested branches register under their parent's id).
 
+import { checkCallable, checkStep, checkUrl, type FieldsOf } from './arguments.ts';
 import type { BranchReply } from './branch-caller.ts';
 import type { Calls } from './calls.ts';
 import {
@@ -15,7 +16,6 @@ import {
 } from './context.ts';
 import type { CallOptions } from './coordinator/coordinator.ts';
 import { BranchIds } from './gid.ts';
-import { checkCallable, checkStep, checkUrl, type FieldsOf } from './given.ts';
 import { type Payload, payloadBytes } from './payload.ts';
 
 export interface TccBranch extends CallOptions {

@@ -2,8 +2,8 @@
 //
 // Source: docs/protocol.md §1.3 (fields), §5.3 (options).
 
+import { checkText } from './arguments.ts';
 import { UsageError } from './errors.ts';
-import { checkText } from './given.ts';
 import { type OutcomeRule, outcomeOnWire } from './outcome-rule.ts';
 import type { TransactionType } from './transaction-record.ts';
 

@@ -2,6 +2,7 @@
 //
 // Source: docs/protocol.md §10.4, §10.1 (the service registers its branch itself).
 
+import { checkCallable, checkStep, checkUrl } from './arguments.ts';
 import type { BranchReply } from './branch-caller.ts';
 import type { Calls } from './calls.ts';
 import {
@@ -15,7 +16,6 @@ import {
 } from './context.ts';
 import type { CallOptions } from './coordinator/coordinator.ts';
 import { BranchIds } from './gid.ts';
-import { checkCallable, checkStep, checkUrl } from './given.ts';
 import { type Payload, payloadBytes } from './payload.ts';
 
 export interface XaBranch extends CallOptions {

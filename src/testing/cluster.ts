@@ -3,7 +3,6 @@
 import { type Duration, durationMs } from '../client/duration.ts';
 import { BranchError, DtmClient, FailureError, type TransactionRecord } from '../client/index.ts';
 import { MemoryApi } from './api.ts';
-import { type ProcessDeps, VirtualProcess } from './client-ports.ts';
 import { CLUSTER_URL } from './messages.ts';
 import { Network } from './network.ts';
 import { MemoryNode } from './node.ts';
@@ -23,6 +22,7 @@ import type {
   TestClientOptions,
   TestCluster,
 } from './types.ts';
+import { type ProcessDeps, VirtualProcess } from './virtual-process.ts';
 
 export const WITHIN = '90d';
 const STALL_TIMEOUT = '20s';

@@ -9,7 +9,7 @@ import { formatDirectory } from '../engine/log/index.ts';
 import type { Coordinator } from '../engine/operations/index.ts';
 import { LocalReplica } from '../engine/replica/index.ts';
 import { isFinal, type Transaction } from '../engine/transaction/index.ts';
-import { NO_PEERS, soleIdentity } from '../server/node/in-memory/alone.ts';
+import { NO_PEERS, soleIdentity } from '../server/node/in-memory/single-node.ts';
 import { MemoryFiles, MemoryKv } from '../server/node/in-memory/storage.ts';
 import { memoryCaller } from './caller.ts';
 import { connectionReset } from './messages.ts';

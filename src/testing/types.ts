@@ -229,7 +229,7 @@ export interface Scenario<State, Value = unknown, Client = DtmClient>
   readonly seed?: string;
   /** A transaction must end in this virtual time. Default: '90d'. */
   readonly within?: Duration;
-  /** It counts as stuck when a call is retried this often, with no new one in between. Default: 100. */
+  /** A transaction counts as stuck when a call is retried this often, with no new one in between. Default: 100. */
   readonly attemptsMax?: number;
 }
 

@@ -4,6 +4,7 @@
 
 import { Agent } from 'node:https';
 import type { SecureContext } from 'node:tls';
+import type { ClientDeps } from '../deps.ts';
 import {
   CancelledError,
   CoordinatorError,
@@ -11,7 +12,6 @@ import {
   RefusedError,
   UsageError,
 } from '../errors.ts';
-import type { ClientDeps } from '../ports.ts';
 import type { BranchRegistration, TransactionRequest } from '../transaction.ts';
 import {
   isJsonObject,
@@ -26,9 +26,9 @@ import type {
   WorkflowRecord,
 } from './coordinator.ts';
 import { Failover, type FailoverOptions } from './failover.ts';
-import { jsonOf, successText } from './http-answer.ts';
 import { registrationBody, transactionBody } from './http-body.ts';
 import { sendHttp, type Transport } from './http-request.ts';
+import { jsonOf, successText } from './http-response.ts';
 import { type HeaderSource, type Token, withToken } from './identity.ts';
 import { type Change, meaningOfRefusal, refusedOutcome } from './refusal.ts';
 import { compareTransaction } from './same-transaction.ts';

@@ -6,7 +6,7 @@ import { type Agent, type RequestOptions, request as requestHttps } from 'node:h
 import { messageOf, type Outcome } from '../errors.ts';
 import { isAggregateError, isError } from '../realms.ts';
 import { AttemptError } from './failover.ts';
-import { type HttpResponse, rawPartsOf } from './http-answer.ts';
+import { type HttpResponse, rawPartsOf } from './http-response.ts';
 
 export interface HttpRequest {
   readonly method: string;

@@ -2,8 +2,8 @@
 
 import { AttemptError } from '../coordinator/failover.ts';
 import { sendHttp } from '../coordinator/http-request.ts';
+import type { ClientDeps } from '../deps.ts';
 import { messageOf, warn } from '../errors.ts';
-import type { ClientDeps } from '../ports.ts';
 import { Certificate, type Connections } from './certificate.ts';
 import { Secret, type SecretDeps } from './secret.ts';
 import { AccessTokens, type TokenDeps } from './shared/access-tokens.ts';

@@ -5,9 +5,9 @@
 // credentials never refuse a step, because an earlier attempt may have succeeded.
 
 import type { GrpcCall, GrpcChannels, GrpcResponse } from '../coordinator/grpc-channels.ts';
-import type { HttpResponse } from '../coordinator/http-answer.ts';
 import type { HttpRequest } from '../coordinator/http-request.ts';
-import type { ClientDeps } from '../ports.ts';
+import type { HttpResponse } from '../coordinator/http-response.ts';
+import type { ClientDeps } from '../deps.ts';
 import { Credential, CredentialsError, type Grant } from './credential.ts';
 import { checkedTargets } from './options.ts';
 import type { TargetCredentials } from './shared/entry.ts';

@@ -5,9 +5,9 @@
 // the cuts are stored, so the way to make them never changes.
 
 import { createHash } from 'node:crypto';
+import { checkFields, checkObject, type FieldsOf, refused } from '../arguments.ts';
 import { transactionBody } from '../coordinator/http-body.ts';
 import { UsageError } from '../errors.ts';
-import { checkFields, checkObject, type FieldsOf, refused } from '../given.ts';
 import { checkGid } from '../transaction.ts';
 import {
   type ChildOptions,

@@ -12,13 +12,13 @@
 //   CM5. Without `allBranches`, continue-as-new abandons no branch that is half done, and no wait for
 //        a repeatable signal, which may have lost a race and then swallows a signal now and then.
 
+import { checkFields, checkObject, refused } from '../arguments.ts';
 import { UsageError } from '../errors.ts';
-import { checkFields, checkObject, refused } from '../given.ts';
 import { isWaived } from './changes.ts';
 import type { CommitOptions, Workflow } from './definition.ts';
 import { isMarker } from './patches.ts';
 import { hasEffect } from './steps.ts';
-import { type Deferred, deferred, type TakenStep } from './taken.ts';
+import { type Deferred, deferred, type TakenStep } from './taken-step.ts';
 import type { JournalRow, WorkflowEvent } from './wire.ts';
 
 const JOIN_FIRST =

@@ -1,9 +1,9 @@
 // What an application writes: a workflow's definition, and the steps that its function can take.
 
+import { checkFields, checkObject, checkTexts, type FieldsOf, refused } from '../arguments.ts';
 import type { Branch } from '../branch.ts';
 import { type Duration, durationMs } from '../duration.ts';
 import { UsageError } from '../errors.ts';
-import { checkFields, checkObject, checkTexts, type FieldsOf, refused } from '../given.ts';
 import type {
   CallKeyOptions,
   KeyOptions,

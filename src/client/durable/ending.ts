@@ -3,7 +3,7 @@
 import { failureIn } from '../errors.ts';
 import type { PromiseScope } from '../promise-scope.ts';
 import { reasonOf } from './errors.ts';
-import type { TakenStep } from './taken.ts';
+import type { TakenStep } from './taken-step.ts';
 
 export type Ending =
   /** `nextInput`: it continues as new. `allBranches`: the others go on until they only wait. */

@@ -1,6 +1,6 @@
 // The errors of typed workflows.
 
-import { jsonOf } from '../coordinator/http-answer.ts';
+import { jsonOf } from '../coordinator/http-response.ts';
 import {
   afterEffect,
   FailureError,
@@ -63,7 +63,7 @@ export function exhaustedText(step: string, { attempts, detail }: Exhaustion): s
 
 const NOT_FOUND = 'there is no workflow with the gid ';
 
-/** It was never started, or its retention is over. */
+/** The workflow was never started, or its retention is over. */
 export class WorkflowNotFoundError extends InvalidRequestError {
   constructor(gid: string, cause: InvalidRequestError) {
     super(NOT_FOUND + gid, cause.outcome, cause);

@@ -1,8 +1,8 @@
 // Sends the request of a step as the cluster would: it follows redirects, and decodes the body.
 
 import { type BranchCall, branchUrl } from '../branch-caller.ts';
-import type { HttpResponse } from '../coordinator/http-answer.ts';
 import type { HttpRequest } from '../coordinator/http-request.ts';
+import type { HttpResponse } from '../coordinator/http-response.ts';
 import { redacted } from '../credentials/shared/redaction.ts';
 import { decodedBody } from './content-coding.ts';
 import type { Redirection, ServiceResponse } from './response.ts';

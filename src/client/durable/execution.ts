@@ -11,8 +11,8 @@
 //   EX4. A result is in the checkpoint that is being filled when the function gets it. When that is
 //        full, the function gets no more.
 
+import { refused } from '../arguments.ts';
 import { NondeterminismError, UsageError } from '../errors.ts';
-import { refused } from '../given.ts';
 import { PromiseScope, untilBlocked } from '../promise-scope.ts';
 import { isPromise } from '../realms.ts';
 import type { Batch } from './batch.ts';
@@ -36,7 +36,7 @@ import { ReplayClock } from './replay-clock.ts';
 import { recordedValue, resultJson, whyUnrecorded } from './results.ts';
 import { REJECTED, REJECTED_DATA, settlementOf } from './settlement.ts';
 import { hasEffect, PATCH, patchStep, type Step } from './steps.ts';
-import { deferred, type TakenStep } from './taken.ts';
+import { deferred, type TakenStep } from './taken-step.ts';
 import { checkedBy, validateTwice } from './validation.ts';
 import { fromJson, type JournalRow, type ResultEvent, type WorkflowEvent } from './wire.ts';
 

@@ -1,9 +1,9 @@
 // A client's view of one durable workflow: signal it, cancel it, and get its status or result.
 
+import { checkText } from '../arguments.ts';
 import { type Clock, pause } from '../clock.ts';
 import type { CallOptions } from '../coordinator/coordinator.ts';
 import { afterEffect, CancelledError, GidTakenError, UsageError } from '../errors.ts';
-import { checkText } from '../given.ts';
 import type { InputOf } from '../schema.ts';
 import { checkGid } from '../transaction.ts';
 import { type SignalOptions, type Signals, signalOf, type Workflow } from './definition.ts';

@@ -1,8 +1,8 @@
 // Replays running workflows against the code that is about to be deployed. It only reads.
 
+import { checkFields, checkObject, type FieldsOf, refused } from '../arguments.ts';
 import type { CallOptions } from '../coordinator/coordinator.ts';
 import { messageOf, RefusedError } from '../errors.ts';
-import { checkFields, checkObject, type FieldsOf, refused } from '../given.ts';
 import { checkGid } from '../transaction.ts';
 import { Batch, EVENTS_MAX } from './batch.ts';
 import { type Workflow, workflowsByName } from './definition.ts';

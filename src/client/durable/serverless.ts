@@ -7,7 +7,7 @@
 //        back at once. So each request makes progress, and lasts one attempt longer at most.
 //   SL3. The cluster waits for that response, because a host may stop a request whose caller has left.
 
-import { refused } from '../given.ts';
+import { refused } from '../arguments.ts';
 
 export const SLICE_MS = 2_000;
 /**

@@ -1,8 +1,8 @@
 // The request that starts a typed workflow. Pure.
 
+import { checkUrl, type FieldsOf, refused } from '../arguments.ts';
 import type { CallOptions } from '../coordinator/coordinator.ts';
 import { durationMs } from '../duration.ts';
-import { checkUrl, type FieldsOf, refused } from '../given.ts';
 import type { TransactionOptions, TransactionRequest } from '../transaction.ts';
 import type { Workflow } from './definition.ts';
 import { CALLBACK_TIMEOUT_SECONDS } from './serverless.ts';

@@ -1,9 +1,9 @@
 // Starts a typed workflow from a process that does not run it.
 
+import { checkFields, checkObject, type FieldsOf } from '../arguments.ts';
 import type { Context } from '../context.ts';
 import { UsageError } from '../errors.ts';
 import { newGid } from '../gid.ts';
-import { checkFields, checkObject, type FieldsOf } from '../given.ts';
 import { checkGid } from '../transaction.ts';
 import { checkWorkflow, type Signals, type Workflow } from './definition.ts';
 import { WorkflowHandle } from './handle.ts';

@@ -1,7 +1,7 @@
 // Step names from ids that a name cannot hold. They are stored, so their form never changes.
 
 import { createHash } from 'node:crypto';
-import { refused } from '../given.ts';
+import { refused } from '../arguments.ts';
 
 const PREFIX = /^[A-Za-z][\w.-]{0,39}$/;
 /** Names are compared without their case, so an id with a capital letter is hashed too. */

@@ -1,10 +1,10 @@
 // Turns the arguments of `flow.call`, `step`, `sleep`, `waitFor` and `onRollback` into steps. Pure.
 
 import { createHash } from 'node:crypto';
+import { checkFields, checkObject, checkTexts, type FieldsOf, refused } from '../arguments.ts';
 import type { Branch } from '../branch.ts';
 import { type Duration, durationMs } from '../duration.ts';
 import { UsageError } from '../errors.ts';
-import { checkFields, checkObject, checkTexts, type FieldsOf, refused } from '../given.ts';
 import { idempotencyOnWire } from '../idempotency.ts';
 import { isDate } from '../realms.ts';
 import type { Schema } from '../schema.ts';

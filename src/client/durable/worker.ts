@@ -1,13 +1,13 @@
 // Runs typed workflows in this process: it starts them, and resumes them when the cluster calls
 // back. Any number of workers may serve one callback URL.
 
-import { type BranchHttpAnswer, httpAnswerOf } from '../answer.ts';
+import { checkFields, checkObject, type FieldsOf, refused } from '../arguments.ts';
 import { branchFromQuery, type QuerySource } from '../branch.ts';
+import { type BranchHttpAnswer, httpAnswerOf } from '../branch-response.ts';
 import type { Context } from '../context.ts';
 import type { CallOptions } from '../coordinator/coordinator.ts';
 import { OngoingError, UsageError } from '../errors.ts';
 import { newGid } from '../gid.ts';
-import { checkFields, checkObject, type FieldsOf, refused } from '../given.ts';
 import { checkGid } from '../transaction.ts';
 import { fanOutWorkflow } from './children.ts';
 import { type Signals, type Workflow, workflowsByName } from './definition.ts';

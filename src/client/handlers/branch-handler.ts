@@ -1,7 +1,7 @@
 // A branch endpoint with a typed payload, independent of any framework.
 
-import { type BranchHttpAnswer, httpAnswerOf, serveBranch } from '../answer.ts';
 import type { Branch, QuerySource } from '../branch.ts';
+import { type BranchHttpAnswer, httpAnswerOf, serveBranch } from '../branch-response.ts';
 import { failureIn, OngoingError, UsageError } from '../errors.ts';
 import { isSchema, type OutputOf, type Schema, typed, validate } from '../schema.ts';
 

@@ -3,10 +3,10 @@
 // Invariant: a callback is served whatever has become of its body, because the coordinator has the
 // workflow's input too.
 
-import { type BranchHttpAnswer, httpAnswerOf } from '../answer.ts';
+import { checkFields, checkObject, refused } from '../arguments.ts';
 import type { QuerySource } from '../branch.ts';
+import { type BranchHttpAnswer, httpAnswerOf } from '../branch-response.ts';
 import { messageOf, UsageError } from '../errors.ts';
-import { checkFields, checkObject, refused } from '../given.ts';
 import {
   type SignatureOptions,
   SignatureVerifier,

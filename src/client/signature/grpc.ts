@@ -1,8 +1,8 @@
 // Verifies the calls of a grpc-js service. It wraps the definition too, because the signature
 // covers the message's bytes, which a handler no longer has.
 
-import { type BranchGrpcStatus, grpcStatusOf } from '../answer.ts';
 import type { MetadataSource } from '../branch.ts';
+import { type BranchGrpcStatus, grpcStatusOf } from '../branch-response.ts';
 import { SignatureError, UsageError } from '../errors.ts';
 import { SIGNATURE_HEADER } from './token.ts';
 import { type SignatureOptions, SignatureVerifier } from './verifier.ts';

@@ -2,6 +2,7 @@
 // again, so that keys rotate without a restart.
 
 import { Agent } from 'node:https';
+import { checkFields } from '../arguments.ts';
 import { sendHttp } from '../coordinator/http-request.ts';
 import { secureContextOf } from '../coordinator/identity.ts';
 import {
@@ -11,7 +12,6 @@ import {
   type SecretSource,
 } from '../credentials/secret.ts';
 import { messageOf, UsageError } from '../errors.ts';
-import { checkFields } from '../given.ts';
 import { type Jwks, type Key, parseVerifyingKeys } from './keys.ts';
 
 export interface KeysUrl {

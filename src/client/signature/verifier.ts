@@ -2,10 +2,10 @@
 //
 // Invariant: the branch that a handler gets is the signed one. A URL that names another is rejected.
 
+import { checkFields, checkObject, type FieldsOf, refused } from '../arguments.ts';
 import { Branch } from '../branch.ts';
 import { SYSTEM_CLOCK } from '../clock.ts';
 import { SignatureError, warn } from '../errors.ts';
-import { checkFields, checkObject, type FieldsOf, refused } from '../given.ts';
 import { isUint8Array } from '../realms.ts';
 import { type KeyRing, type KeySource, keyRingOf } from './key-source.ts';
 import { audienceOf, isOrigin, type Key } from './keys.ts';

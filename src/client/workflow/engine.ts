@@ -4,19 +4,20 @@
 // Source: docs/protocol.md §10.5, §5.10, §3.5 (the callback over gRPC).
 
 import { randomUUID } from 'node:crypto';
-import { type BranchHttpAnswer, grpcStatusOf, httpAnswerOf } from '../answer.ts';
+import { checkText } from '../arguments.ts';
 import {
   branchFromMetadata,
   branchFromQuery,
   type MetadataSource,
   type QuerySource,
 } from '../branch.ts';
+import { type BranchHttpAnswer, grpcStatusOf, httpAnswerOf } from '../branch-response.ts';
 import { pause } from '../clock.ts';
 import type { Context } from '../context.ts';
 import type { CallOptions, WorkflowRecord } from '../coordinator/coordinator.ts';
 import { parseWorkflowData } from '../coordinator/grpc-messages.ts';
-import { jsonOf } from '../coordinator/http-answer.ts';
 import { HttpCoordinator } from '../coordinator/http-coordinator.ts';
+import { jsonOf } from '../coordinator/http-response.ts';
 import { gidTaken } from '../coordinator/refusal.ts';
 import {
   afterEffect,
@@ -31,7 +32,6 @@ import {
   RefusedError,
   UsageError,
 } from '../errors.ts';
-import { checkText } from '../given.ts';
 import { PromiseScope } from '../promise-scope.ts';
 import { isUint8Array } from '../realms.ts';
 import { checkGid, type TransactionOptions, type TransactionRequest } from '../transaction.ts';

@@ -7,6 +7,7 @@
 
 import { setMaxListeners } from 'node:events';
 import { setImmediate } from 'node:timers/promises';
+import { checkText } from '../arguments.ts';
 import { Branch } from '../branch.ts';
 import { type BranchCall, type BranchCaller, BranchReply } from '../branch-caller.ts';
 import { isHttpUrl } from '../branch-url.ts';
@@ -23,7 +24,6 @@ import {
   UsageError,
 } from '../errors.ts';
 import { BranchIds } from '../gid.ts';
-import { checkText } from '../given.ts';
 import { type Payload, payloadBytes } from '../payload.ts';
 import { unscoped } from '../promise-scope.ts';
 import { isUint8Array } from '../realms.ts';

@@ -5,7 +5,7 @@
 
 import { createHash } from 'node:crypto';
 import { isHttpUrl, splitGrpcUrl } from '../branch-url.ts';
-import { jsonOf } from '../coordinator/http-answer.ts';
+import { jsonOf } from '../coordinator/http-response.ts';
 
 const HASH_CHARS = 16;
 

@@ -48,7 +48,7 @@ export interface ForwardTransport {
 // The wire format: a validated command (not the client's request), and its outcome.
 
 const FORWARD_FORMAT = 1;
-/** The first byte of an RPC (operations/questions.ts), as opposed to a command. */
+/** The first byte of an RPC (operations/peer-rpc.ts), as opposed to a command. */
 export const RPC_FORMAT = 2;
 const REPLY_BYTES = 1 + 1 + 8 + 8 + 8;
 const REASONS = [

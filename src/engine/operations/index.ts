@@ -12,7 +12,7 @@ export {
   forwardComparisonResponse,
   forwardLateResult,
 } from './forwarding.ts';
-export { PeerRpc } from './questions.ts';
+export { PeerRpc } from './peer-rpc.ts';
 export type * from './types.ts';
 export type { Consensus } from './types.ts';
 export { unfinishedBecause } from './wait-rule.ts';

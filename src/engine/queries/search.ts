@@ -12,7 +12,7 @@ import { type IsHeld, matches, type TransactionFilter } from '../descriptions/in
 import type { Key, ListEntry, StateReader } from '../state/index.ts';
 import { readListed } from '../store/index.ts';
 import { isFinal, type Transaction } from '../transaction/index.ts';
-import { candidatesAfter } from './places.ts';
+import { candidatesAfter } from './candidates.ts';
 
 export interface Search {
   readonly filter: TransactionFilter;

@@ -33,7 +33,7 @@ import type { SchedulerConfig } from './config.ts';
 import { clockReadingsOf, keyedResult, verdictOf } from './keyed-calls.ts';
 import type { SchedulerDeps } from './ports.ts';
 import type { Run } from './run.ts';
-import { type Capacity, isLightRoute, TargetSlots } from './target-places.ts';
+import { type Capacity, isLightRoute, TargetSlots } from './target-slots.ts';
 
 export interface CallEvents {
   /** `result` is undefined if nothing was sent, or the result is lost. */

@@ -41,8 +41,8 @@ import {
 } from './keyed-calls.ts';
 import type { ProposeOutcome, SchedulerDeps } from './ports.ts';
 import { type LeaderCommand, needsNoRecording, type Outstanding, type Run } from './run.ts';
-import type { Capacity } from './target-places.ts';
-import { WidePacer } from './wide-turns.ts';
+import type { Capacity } from './target-slots.ts';
+import { WidePacer } from './wide-pacer.ts';
 
 /**
  * While cluster time is ahead of the wall clocks, they may be corrected at any moment. So a date is

@@ -33,7 +33,7 @@ import type { SchedulerDeps } from './ports.ts';
 import { ReadyQueue } from './ready-queue.ts';
 import { isFinal, Run } from './run.ts';
 import { Takeover } from './takeover.ts';
-import type { Capacity } from './target-places.ts';
+import type { Capacity } from './target-slots.ts';
 
 const RAMP_STEP_MS = 10;
 const SETTLE_POLL_MS = 5;

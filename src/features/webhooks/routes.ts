@@ -5,8 +5,8 @@ import { randomBytes } from 'node:crypto';
 import type { CheckedInputOf } from '../../contract/index.ts';
 import { MANAGEMENT_VERSION, PLATFORM_VERSION } from '../../engine/commands/index.ts';
 import { clusterVersionOf } from '../../raft/index.ts';
+import { withAudit } from '../../server/admin/audited.ts';
 import { ApiError, type Call, type Handlers } from '../../server/admin/call.ts';
-import { withAudit } from '../../server/admin/noted.ts';
 import { isPostableUrl } from '../../server/config/index.ts';
 import { newSigningSecret } from '../../server/egress/signed-poster.ts';
 import {

@@ -13,7 +13,7 @@ const UINT_BYTES = 8;
 const HEADER_BYTES = 2 + 4 * UINT_BYTES;
 const APPEND_HEADER_BYTES = 4 * UINT_BYTES + 4;
 
-const LACKS_ROOM = 1;
+const LOW_DISK_SPACE = 1;
 const RECOVERING = 2;
 
 const KIND_CODES = {
@@ -289,16 +289,16 @@ function readAppendResponse(reader: ByteReader, envelope: Envelope): Message {
 type Flags = Pick<HeartbeatResponse, 'lacksRoom' | 'recovering'>;
 
 function flagsOf({ lacksRoom, recovering }: Flags): number {
-  return (lacksRoom ? LACKS_ROOM : 0) | (recovering ? RECOVERING : 0);
+  return (lacksRoom ? LOW_DISK_SPACE : 0) | (recovering ? RECOVERING : 0);
 }
 
 function readFlags(reader: ByteReader): Flags {
   const flags = reader.u8();
-  if (flags === 0 || flags > (LACKS_ROOM | RECOVERING)) {
+  if (flags === 0 || flags > (LOW_DISK_SPACE | RECOVERING)) {
     throw new CodecError('malformed', `flags ${flags}, which are never written`);
   }
   return {
-    ...((flags & LACKS_ROOM) !== 0 && { lacksRoom: true }),
+    ...((flags & LOW_DISK_SPACE) !== 0 && { lacksRoom: true }),
     ...((flags & RECOVERING) !== 0 && { recovering: true }),
   };
 }

@@ -86,7 +86,7 @@ export function isCrossSite({ headers }: Arrival, mustProve: boolean): boolean {
   return page !== undefined && !(URL.canParse(page) && new URL(page).host === host);
 }
 
-/** Why a request is not from a local process. Undefined does not prove that it is (locals.ts). */
+/** Why a request is not from a local process. Undefined does not prove that it is (local-admins.ts). */
 export function nonLocalReasonOf(arrival: Arrival): string | undefined {
   const { headers } = arrival;
   if (!isLoopback(peerOf(arrival))) return `it came from ${peerOf(arrival)}`;

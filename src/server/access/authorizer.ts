@@ -22,7 +22,7 @@ import { hasTwoHosts, isCrossSite, isFromBrowser, isKnownHost } from './arrival.
 import { AuditThrottle } from './audit-throttle.ts';
 import type { Identity } from './credentials.ts';
 import { ANONYMOUS, type Authentication, Identities } from './identities.ts';
-import { LocalAdmins } from './locals.ts';
+import { LocalAdmins } from './local-admins.ts';
 import type { ProviderDeps } from './provider.ts';
 import { derived, hashOf, secretOfCookie } from './secrets.ts';
 import type { OwnerCheck } from './socket-owners.ts';

@@ -9,7 +9,7 @@ import type { Arrival, Refusal } from '../listener/access-control.ts';
 import { isCallOfNode } from '../participants/http/call-headers.ts';
 import { Credentials, type Identity } from './credentials.ts';
 import { type InvalidCredentials, invalid, Jwts, NOT_VALID } from './jwt.ts';
-import type { LocalAdmins } from './locals.ts';
+import type { LocalAdmins } from './local-admins.ts';
 import type { ProviderDeps } from './provider.ts';
 import { hashOf, secretOfAuthorization, secretOfCookie, TOKEN_PREFIX } from './secrets.ts';
 

@@ -17,8 +17,8 @@ import {
 } from '../../raft/index.ts';
 import { refusalToAdd } from '../cluster/finding.ts';
 import { shownValue } from '../dtm/index.ts';
+import { withAudit } from './audited.ts';
 import { ApiError, type Call, type Handlers, opened, type V1Deps } from './call.ts';
-import { withAudit } from './noted.ts';
 
 /** The limit applies per endpoint, because each request polls other nodes. */
 const REQUESTS_MAX = 16;

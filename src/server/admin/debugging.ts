@@ -3,9 +3,9 @@
 
 import type { ResponseOf } from '../../contract/index.ts';
 import { membersOf } from '../../raft/index.ts';
+import { withAudit } from './audited.ts';
 import { ApiError, type Call, type Handlers } from './call.ts';
 import type { DebuggingName } from './debugging-handlers.ts';
-import { withAudit } from './noted.ts';
 
 /** The responses are large, and share their connections with the requests of clients. */
 const REQUESTS_MAX = 4;

@@ -7,8 +7,8 @@ import type { OperationOutcome } from '../../engine/operations/index.ts';
 import { requestsOptionsOf } from '../dtm/input-defaults.ts';
 import { requestSlice } from '../http/pacing.ts';
 import type { Stream } from '../http/stream.ts';
+import { auditAction } from './audited.ts';
 import { ApiError, type Call, type Handlers, opened } from './call.ts';
-import { auditAction } from './noted.ts';
 
 const PROGRESS_MS = 5_000;
 const SAVING = { action: 'backup.save', subject: 'cluster' };

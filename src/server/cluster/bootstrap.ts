@@ -1,5 +1,5 @@
 // Bootstrap: empty nodes discover each other through `cluster.seeds`. The first formats its
-// directory, starts, and admits the others like any new member (peer/waiting-room.ts).
+// directory, starts, and admits the others like any new member (peer/join-listener.ts).
 //
 // Invariants
 //   BT1. A cluster is bootstrapped only if the seeds are exactly `cluster.expect` nodes, and all are

@@ -88,7 +88,7 @@ export function checkPrintable(text: string, field: string): void {
 
 const METHOD = 'package.Service/Method';
 const ETCD_FORM = `etcd://host1:2379,host2:2379/name/${METHOD}, with up to seven hosts and no user or query, or etcd:///host1:2379,host2:2379?key=name/${METHOD}`;
-/** By scheme, for the message that refuses a malformed URL. */
+/** The expected form of each scheme, for the message that refuses a malformed URL. */
 const SERVICE_FORMS: ReadonlyMap<string, string> = new Map([
   ['etcd', ETCD_FORM],
   ['discov', ETCD_FORM],

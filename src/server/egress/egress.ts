@@ -21,7 +21,7 @@ import { type LiveSettings, ownHostsOf, proxyChoiceOf } from '../config/index.ts
 import type { Metrics } from '../metrics/index.ts';
 import type { MemberAddresses } from '../network/members.ts';
 import { serviceNames, srvServiceOf } from '../participants/discovery/dns.ts';
-import { type ResolverDeps, resolveTarget } from '../participants/discovery/places.ts';
+import { type ResolverDeps, resolveTarget } from '../participants/discovery/resolve.ts';
 import { parseGrpcUrl } from '../participants/grpc/request.ts';
 import { LISTED_PROTOCOL, outsideContainer, parseCallUrl } from '../participants/http/call-url.ts';
 import { PacedReading } from '../participants/index.ts';

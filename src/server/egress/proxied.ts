@@ -3,7 +3,7 @@
 import { connect, isIP, type Socket } from 'node:net';
 import { type buildConnector, errors } from 'undici';
 import { addressText, type HttpProxy } from '../../base/addresses.ts';
-import { instanceOf, resolvedOrUnknown } from '../participants/discovery/places.ts';
+import { instanceOf, resolvedOrUnknown } from '../participants/discovery/resolve.ts';
 import { Tunnel } from '../threads/index.ts';
 import type { Network } from './network.ts';
 

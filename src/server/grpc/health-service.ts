@@ -34,7 +34,7 @@ export class HealthService {
   readonly #health: Health;
   readonly #dtmService: string;
   readonly #watchers = new Map<Watch, Watcher>();
-  /** By the address of the client, the oldest first. */
+  /** The watchers of each client address, the oldest first. */
   readonly #byClient = new Map<string, Set<Watch>>();
   #timer: NodeJS.Timeout | undefined;
 

@@ -87,7 +87,7 @@ export class ApiServer {
   readonly #connections: Connections<Incoming>;
   readonly #https: Https | undefined;
   readonly #ioThreads: IoThreads | undefined;
-  /** By path: the routes that need no router. */
+  /** The routes that need no router, by path. */
   readonly #direct: ReadonlyMap<string, (exchange: Exchange) => void>;
   /** A separate queue, so that requests do not wait behind disconnects. */
   readonly #endTurns = new TurnQueue(systemClock);

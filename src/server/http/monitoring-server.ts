@@ -2,7 +2,7 @@
 // demands.
 //
 // Invariants: nothing else is served here. A connection carries one request, and the oldest
-// connection of the address with the most makes room for a new one,
+// connection of the address with the most is closed for a new one,
 // so that connections which are merely held open cannot make a probe fail.
 
 import type { Socket } from 'node:net';

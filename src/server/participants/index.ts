@@ -4,7 +4,7 @@ export { CredentialCaller } from './credentials/caller.ts';
 export { CredentialStore } from './credentials/store.ts';
 export type { Instance } from './discovery/directory.ts';
 export { srvServiceOf } from './discovery/dns.ts';
-export { resolveTarget } from './discovery/places.ts';
+export { resolveTarget } from './discovery/resolve.ts';
 export { PacedReading } from './fair-turns.ts';
 export { GrpcCaller } from './grpc/caller.ts';
 export { HttpCaller } from './http/caller.ts';

@@ -364,7 +364,7 @@ export class TargetTable<T extends Connections, C extends QueuedCall> {
   }
 }
 
-/** Of two idle targets, one that never responded goes first, then the least recently used. */
+/** Orders idle targets for eviction: one that never responded goes first, then the least recently used. */
 function isIdleEvictedBefore(
   one: Target<Connections, QueuedCall>,
   other: Target<Connections, QueuedCall>,
@@ -372,7 +372,7 @@ function isIdleEvictedBefore(
   return one.hasResponded === other.hasResponded ? one.lastUse < other.lastUse : !one.hasResponded;
 }
 
-/** Of two silent targets, one that never responded goes first, then the longer silent. */
+/** Orders silent targets for eviction: one that never responded goes first, then the longer silent. */
 function isSilentEvictedBefore(
   one: Target<Connections, QueuedCall>,
   other: Target<Connections, QueuedCall>,

@@ -1,8 +1,8 @@
 export { type DialDeps, plainTcp, type SocketFactory } from './dialer.ts';
 export type { JoiningNode, SelfIdentity } from './handshake.ts';
+export { JoinListener, type Probe, probe } from './join-listener.ts';
 export { DEFAULT_PEER_LIMITS, type PeerLimits, peerLimitsFor } from './limits.ts';
 export { mutualTls } from './mutual-tls.ts';
 export type { PeerObserver } from './peer.ts';
 export { PeerNetwork } from './peer-network.ts';
 export { type PeerTrust, probeSecrets, trustOf, waitingSecrets } from './secrets.ts';
-export { JoinListener, type Probe, probe } from './waiting-room.ts';

@@ -74,7 +74,7 @@ export interface PeerConnectivity {
 }
 
 const WARN_EVERY_MS = 1_000;
-/** The normal response to a probe (waiting-room.ts), so it is neither logged nor counted. */
+/** The normal response to a probe (join-listener.ts), so it is neither logged nor counted. */
 const PROBED: Refusal = { code: 'foreignCluster', message: 'this node belongs to a cluster' };
 
 export class PeerNetwork implements Transport, ForwardTransport {

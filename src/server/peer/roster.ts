@@ -4,7 +4,7 @@
 // members, nor their newest addresses, and one of them may be the leader. So each node announces
 // its address when it connects, and a node that is too new for the committed configuration is
 // trusted. That is safe because a directory gets its id only when the configuration that adds it is
-// committed (waiting-room.ts): a node with an id of this cluster is a member, or has been one.
+// committed (join-listener.ts): a node with an id of this cluster is a member, or has been one.
 
 import { crc32 } from 'node:zlib';
 import { type HostPort, parseAddress } from '../../base/addresses.ts';

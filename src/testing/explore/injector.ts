@@ -10,13 +10,14 @@
 import { inspect } from 'node:util';
 import type { MemoryCluster } from '../cluster.ts';
 import type { Failure, FailureKind } from '../types.ts';
+import type { Application } from './application.ts';
 import {
   cancelWorkflow,
   type Intercepted,
   interceptCode,
   interceptRequest,
   type Served,
-} from './passage.ts';
+} from './intercepted.ts';
 import {
   failuresAt,
   hasEvent,
@@ -25,9 +26,8 @@ import {
   type Operation,
   operationOf,
 } from './point.ts';
-import type { Application } from './program.ts';
 import type { Plan, PlannedFailure } from './seed.ts';
-import type { Line } from './story.ts';
+import type { Line } from './timeline.ts';
 import { failureText, happening, nameOf, sentence } from './words.ts';
 
 const OUTAGE_MS = 3_600_000;

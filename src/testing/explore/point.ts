@@ -2,7 +2,7 @@
 // changes a transaction. This file says which failures a real system can have at each. Pure.
 
 import type { CodeStep } from '../../client/clock.ts';
-import { jsonOf } from '../../client/coordinator/http-answer.ts';
+import { jsonOf } from '../../client/coordinator/http-response.ts';
 import type { WorkflowEvent } from '../../client/durable/wire.ts';
 import { CLUSTER_URL, purposeOf, type SentRequest } from '../messages.ts';
 import type { ServedProvider } from '../network.ts';

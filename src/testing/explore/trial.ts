@@ -9,11 +9,11 @@ import { durationText } from '../durations.ts';
 import type { TrackedTransaction } from '../records.ts';
 import { StandstillError } from '../time.ts';
 import type { Failure, Finding, Outcome, OutcomeCounts, Scenario } from '../types.ts';
+import { Application } from './application.ts';
 import { Injector } from './injector.ts';
-import { Application } from './program.ts';
 import { storedSecretIn } from './secrets.ts';
 import type { Plan, PlannedFailure } from './seed.ts';
-import { timelineOf } from './story.ts';
+import { timelineOf } from './timeline.ts';
 import { nameOf, shown } from './words.ts';
 
 const ATTEMPTS_MAX = 100;
@@ -93,7 +93,7 @@ function watchSecrets(
   return () => (found === undefined ? undefined : { kind: 'secret', text: `${found}, ${advice}` });
 }
 
-interface RunParts {
+interface TrialDeps {
   readonly scenario: Scenario<unknown>;
   readonly cluster: MemoryCluster;
   readonly program: Application;
@@ -104,17 +104,17 @@ interface RunParts {
 }
 
 class Run {
-  readonly #deps: RunParts;
+  readonly #deps: TrialDeps;
   /** The number of transactions that the setup has begun. */
   readonly #earlierCount: number;
   readonly #startMs: number;
   #value: unknown;
   #thrown: { readonly error: unknown } | undefined;
 
-  constructor(parts: RunParts) {
-    this.#deps = parts;
-    this.#earlierCount = parts.cluster.records.all.length;
-    this.#startMs = parts.cluster.time.nowMs;
+  constructor(deps: TrialDeps) {
+    this.#deps = deps;
+    this.#earlierCount = deps.cluster.records.all.length;
+    this.#startMs = deps.cluster.time.nowMs;
   }
 
   async trial(): Promise<Trial> {

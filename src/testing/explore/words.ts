@@ -1,6 +1,6 @@
 // Says in plain words what happened in a run. Pure.
 
-import { jsonOf } from '../../client/coordinator/http-answer.ts';
+import { jsonOf } from '../../client/coordinator/http-response.ts';
 import { durationText } from '../durations.ts';
 import type { FailureKind } from '../types.ts';
 import { hasEvent, type Operation } from './point.ts';

@@ -2,8 +2,8 @@
 // the real routes of a node. It can crash, and freeze for longer than its leases last.
 
 import { SYSTEM_CLOCK } from '../../../src/client/clock.ts';
-import type { HttpResponse } from '../../../src/client/coordinator/http-answer.ts';
 import type { HttpRequest } from '../../../src/client/coordinator/http-request.ts';
+import type { HttpResponse } from '../../../src/client/coordinator/http-response.ts';
 import { DtmClient, type Worker, type Workflow } from '../../../src/client/index.ts';
 import {
   type TransactionRoutesOptions,

@@ -89,7 +89,11 @@ export const GUARD_MUTANTS: readonly GuardMutant[] = [
     testFile: LOCAL,
     testName: 'is no admin, but may use the open routes',
     edits: [
-      { file: 'server/access/locals.ts', replace: "security.localAdmins === 'all'", by: 'true' },
+      {
+        file: 'server/access/local-admins.ts',
+        replace: "security.localAdmins === 'all'",
+        by: 'true',
+      },
     ],
   },
   {

@@ -49,7 +49,7 @@ export const OPERATING_MUTANTS: readonly Mutant[] = [
     knownSeed: 7,
     edits: [
       {
-        file: 'engine/operations/questions.ts',
+        file: 'engine/operations/peer-rpc.ts',
         replace: '(forward.clusterVersionMaxOf(id) ?? 0) < RPC_VERSION',
         by: 'false',
       },

@@ -140,7 +140,7 @@ export class MemoryKv implements OrderedKv {
     return this.#values.get(textOf(key));
   }
 
-  /** It ignores `bytesMax`, because the values are in memory anyway. */
+  /** Ignores `bytesMax`, because the values are in memory anyway. */
   range({ gte, lt, reverse, limit }: KvRange): Promise<readonly KvPair[]> {
     const pairs = this.#values.getRange(textOf(gte), textOf(lt));
     if (reverse === true) pairs.reverse();

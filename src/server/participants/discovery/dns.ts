@@ -6,7 +6,7 @@
 import dns from 'node:dns';
 import type { LookupFunction } from 'node:net';
 import type { Directory } from './directory.ts';
-import { instanceOf, type ResolverDeps } from './places.ts';
+import { instanceOf, type ResolverDeps } from './resolve.ts';
 
 /** A target's name includes the default port, so that port counts as absent. */
 const SRV_TARGET = /^(?:http:\/\/(_[\w.-]+)(?::80)?|(?:https:\/\/)?(_[\w.-]+)(?::443)?)$/;

@@ -17,7 +17,7 @@ import {
   type Resolution,
   type ResolverDeps,
   resolveTarget,
-} from './places.ts';
+} from './resolve.ts';
 
 export interface EndpointDeps extends ResolverDeps {
   readonly clock: Clock;

@@ -21,6 +21,7 @@ import type { ClientIdentity, Grant, GrantedCall, Sign } from '../grant.ts';
 import { markedForRedirect } from '../own-calls.ts';
 import { type Done, OutcomeReporter } from '../report-once.ts';
 import { QUEUE_FULL, TargetTable } from '../target-table.ts';
+import { HttpBalancer } from './balancer.ts';
 import {
   HttpCall,
   type HttpCallOwner,
@@ -42,7 +43,6 @@ import { PlainHttpPool } from './plain-pool.ts';
 import { ResponseDecoder } from './response-coding.ts';
 import { ResponseMemory } from './response-text.ts';
 import { ReusePolicy } from './reuse-policy.ts';
-import { HttpBalancer } from './spread.ts';
 import { ThreadConnections } from './thread-connections.ts';
 import { EXTENSION_MS, EXTENSIONS_MAX } from './tls-threads.ts';
 

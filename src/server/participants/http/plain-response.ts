@@ -30,7 +30,7 @@ const CARRIAGE_RETURN = 13;
 const SPACE = 32;
 const COLON = 58;
 
-/** By character code. 1: valid in a line. 2: also valid in a header name. */
+/** The class of each character code. 1: valid in a line. 2: also valid in a header name. */
 const CHARACTERS = Uint8Array.from({ length: 256 }, (_, code) => {
   if (/[!#$%&'*+.^_`|~0-9A-Za-z-]/.test(String.fromCharCode(code))) return 2;
   return code === TAB || (code >= SPACE && code !== 127) ? 1 : 0;

@@ -26,7 +26,7 @@ const IDLE_MS_MIN = 250;
 export class ReusePolicy {
   readonly #watchMs: number;
   readonly #caught: (gid: string | undefined) => void;
-  /** By path and status: how many connections were watched, and when the first watch ends. */
+  /** For each path and status: how many connections were watched, and when the first watch ends. */
   readonly #routes = new Map<string, { count: number; readonly untilMs: number }>();
   /** When each of the present watches ends, in order. */
   readonly #watchEndsMs: number[] = [];

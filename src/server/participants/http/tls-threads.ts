@@ -90,7 +90,7 @@ class TlsThread {
   readonly #isShared: boolean;
   readonly #classify: (target: string, verdict: Verdict | undefined) => void;
   readonly #served = new Map<number, TrackedConnection>();
-  /** By target: the number of connections, and those that are still connecting. */
+  /** For each target: the number of connections, and those that are still connecting. */
   readonly #counts = new Map<string, number>();
   readonly #opening = new Map<string, Set<TrackedConnection>>();
   #lastStall: { readonly target: string; readonly atMs: number } | undefined;

@@ -10,6 +10,7 @@ import { expect, it, onTestFinished, vi } from 'vitest';
 import { BranchCaller } from '../../../../src/client/branch-caller.ts';
 import { GrpcChannels } from '../../../../src/client/coordinator/grpc-channels.ts';
 import { Targets } from '../../../../src/client/credentials/targets.ts';
+import { SYSTEM_DEPS } from '../../../../src/client/deps.ts';
 import { exchange } from '../../../../src/client/durable/exchange.ts';
 import {
   BranchError,
@@ -18,7 +19,6 @@ import {
   fetchHandler,
   type TargetCredentials,
 } from '../../../../src/client/index.ts';
-import { SYSTEM_DEPS } from '../../../../src/client/ports.ts';
 import { startCluster } from '../../../../src/testing/index.ts';
 import { listen } from '../../../helpers/frameworks.ts';
 import { answerOk, answerStatus, startGrpcService } from '../../../helpers/grpc-service.ts';

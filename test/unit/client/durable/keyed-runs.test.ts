@@ -4,9 +4,9 @@ import { expect, it, onTestFinished, vi } from 'vitest';
 import * as steps from '../../../../src/client/durable/steps.ts';
 import { defineWorkflow, type Flow, fetchHandler } from '../../../../src/client/index.ts';
 import { Admin } from '../../../../src/engine/operations/index.ts';
-import { VirtualProcess } from '../../../../src/testing/client-ports.ts';
 import { startMemoryCluster } from '../../../../src/testing/cluster.ts';
 import { startCluster } from '../../../../src/testing/index.ts';
+import { VirtualProcess } from '../../../../src/testing/virtual-process.ts';
 import { S, workflowOf } from './world.ts';
 
 const CHARGE = { url: 'http://pay/charges', idempotency: 'key' } as const;

@@ -3,13 +3,13 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { RefusedError, type Worker, WorkflowFailedError } from '../../../../src/client/index.ts';
-import { VirtualProcess } from '../../../../src/testing/client-ports.ts';
 import { type MemoryCluster, startMemoryCluster } from '../../../../src/testing/cluster.ts';
 import {
   CLUSTER_URL,
   connectionReset,
   type SentRequest,
 } from '../../../../src/testing/messages.ts';
+import { VirtualProcess } from '../../../../src/testing/virtual-process.ts';
 import { CHILD, compile, HOUR_MS, type Program, programs, SERVICE } from './programs.ts';
 import { workflowOf } from './world.ts';
 

@@ -1,6 +1,7 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { BranchCaller } from '../../../../src/client/branch-caller.ts';
 import { GrpcChannels } from '../../../../src/client/coordinator/grpc-channels.ts';
+import { SYSTEM_DEPS } from '../../../../src/client/deps.ts';
 import { exchange } from '../../../../src/client/durable/exchange.ts';
 import { verdictOf } from '../../../../src/client/durable/response.ts';
 import {
@@ -8,7 +9,6 @@ import {
   expressMiddleware,
   generateWorkerKeys,
 } from '../../../../src/client/index.ts';
-import { SYSTEM_DEPS } from '../../../../src/client/ports.ts';
 import { workerSignerOf } from '../../../../src/client/signature/worker-signer.ts';
 import { listen } from '../../../helpers/frameworks.ts';
 

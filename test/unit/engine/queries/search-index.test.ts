@@ -1,4 +1,4 @@
-// The search by name and label: state/terms.ts TI1, state/terms.ts TI2, and queries/places.ts.
+// The search by name and label: state/terms.ts TI1, state/terms.ts TI2, and queries/candidates.ts.
 
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { takeCensus } from '../../../../src/engine/backup/census.ts';

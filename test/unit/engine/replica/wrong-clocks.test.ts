@@ -151,7 +151,7 @@ describe('a single node that started once with its clock five days ahead', () =>
       actor,
       reason: '',
     });
-    const asker = { actor: { ...actor, ...login }, reason: '' };
+    const requester = { actor: { ...actor, ...login }, reason: '' };
     const outcome = await execute({
       kind: 'submit',
       transaction: sagaInput('mine', 0),

@@ -3,7 +3,7 @@
 import { describe, expect, it } from 'vitest';
 import type { Cancel } from '../../../../src/base/ports.ts';
 import { createPatterns, type Pattern } from '../../../../src/engine/patterns/index.ts';
-import { WidePacer } from '../../../../src/engine/scheduler/wide-turns.ts';
+import { WidePacer } from '../../../../src/engine/scheduler/wide-pacer.ts';
 import type { TransactionInput } from '../../../../src/engine/transaction/index.ts';
 import { ManualClock } from '../../../helpers/scheduler-clock.ts';
 import {

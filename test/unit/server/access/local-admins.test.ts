@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { ruleOf, SocketOwners } from '../../../../src/server/access/index.ts';
-import { LocalAdmins } from '../../../../src/server/access/locals.ts';
+import { LocalAdmins } from '../../../../src/server/access/local-admins.ts';
 import { endOf } from '../../../../src/server/access/socket-table.ts';
 import { configWith, testApi } from '../fakes.ts';
 import { authorizerWith } from './authorizers.ts';

@@ -5,10 +5,10 @@
 
 import type { DtmClient, Worker, WorkflowEngine } from '../../client/index.ts';
 import { isPromise } from '../../client/realms.ts';
-import { VirtualProcess } from '../client-ports.ts';
 import type { MemoryCluster } from '../cluster.ts';
 import type { Sender } from '../messages.ts';
 import type { TestClientOptions } from '../types.ts';
+import { VirtualProcess } from '../virtual-process.ts';
 import { never } from '../work.ts';
 
 type Method = (...given: unknown[]) => unknown;

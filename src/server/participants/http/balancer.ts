@@ -8,9 +8,9 @@ import type { ParticipantsConfig } from '../config.ts';
 import type { Deadlines } from '../deadlines.ts';
 import type { Endpoint, Verdict } from '../discovery/endpoint.ts';
 import { type EndpointDeps, Endpoints } from '../discovery/endpoints.ts';
-import { RESOLVED_ADDRESSES_MAX } from '../discovery/places.ts';
+import { RESOLVED_ADDRESSES_MAX } from '../discovery/resolve.ts';
 import type { DispatchedCall, HttpConnections, Route, RoutedCall, Routes } from './call.ts';
-import { ConnectionRace, type RaceOwner } from './search.ts';
+import { ConnectionRace, type RaceOwner } from './connection-race.ts';
 
 interface BalancerDeps {
   readonly endpointDeps: EndpointDeps;

@@ -2,9 +2,9 @@
 
 import { randomUUID } from 'node:crypto';
 import type { Clock, CodeStep } from '../client/clock.ts';
-import { type HttpResponse, rawPartsOf } from '../client/coordinator/http-answer.ts';
 import { type HttpRequest, headersWith } from '../client/coordinator/http-request.ts';
-import type { ClientDeps } from '../client/ports.ts';
+import { type HttpResponse, rawPartsOf } from '../client/coordinator/http-response.ts';
+import type { ClientDeps } from '../client/deps.ts';
 import { isError } from '../client/realms.ts';
 import type { Sender } from './messages.ts';
 import type { Network } from './network.ts';
