@@ -20,7 +20,7 @@ const FIRST_STEP = 0.03;
 const FOUND_WITHIN = 0.75;
 /** The pause between probes: in successes for each failed call, and after a collapse in timeouts. */
 const HOLD_FACTOR = 25;
-/** The interval doubles while each probe finds the capacity again. */
+/** The hold time doubles while each probe finds the capacity again. */
 const HOLD_DOUBLINGS_MAX = 3;
 const HOLD_MS_MAX = 120_000;
 /** A limit that has held nothing back for this long is lifted. */

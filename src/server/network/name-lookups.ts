@@ -47,7 +47,7 @@ const SILENT_MAX = 2;
 const PROBES_MAX = 256;
 /** A lookup that fails sooner blocks nothing, so it does not count against the name. */
 const SLOW_MS = 1_000;
-/** By then the callers have timed out. A later call probes again. */
+/** After this time the callers have timed out. A later call probes again. */
 const WAIT_MS_MAX = 5_000;
 /** The size of the cache of name statuses. */
 const NAMES_MAX = 10_000;

@@ -322,7 +322,7 @@ export class Peer {
 export interface PeerObserver {
   connected(peer: NodeId, lane: Lane): void;
   disconnected(peer: NodeId, lane: Lane): void;
-  /** By either side. */
+  /** Either side has refused the handshake. */
   handshakeRefused(code: RefusalCode): void;
   /** A message found no open connection or a full queue. */
   dropped(peer: NodeId, lane: Lane): void;
