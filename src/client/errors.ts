@@ -1,7 +1,7 @@
 // The client's errors. Each has a stable code, and says whether the request may have taken effect.
 //
 // A FailureError comes only from a participant or from application code. The coordinator's
-// rejections are RefusedErrors, which never roll back a workflow or a message by themselves.
+// rejections are `RefusedError`s, which never roll back a workflow or a message by themselves.
 
 import { isAggregateError, isError, isUint8Array } from './realms.ts';
 import { refusalOf, type StepRefusal } from './step-refusal.ts';

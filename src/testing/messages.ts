@@ -13,7 +13,7 @@ export interface Sender {
   readonly isGone: () => boolean;
 }
 
-/** What a call of a service is for. A call with an idempotency key does not say that in its query. */
+/** The branch that a call belongs to. A call with an idempotency key omits that from its query. */
 export interface Purpose {
   readonly gid: string;
   readonly transactionType: string;

@@ -245,7 +245,7 @@ export interface OutcomeCounts {
 export interface Exploration {
   readonly runs: number;
   readonly outcomes: OutcomeCounts;
-  /** Every sequence of up to so many failures was tried. */
+  /** Every sequence of up to this many failures was tried. */
   readonly depth: number;
   /**
    * False if `depth` is less than was asked for. `summary` says why, and so does a process warning.

@@ -188,7 +188,7 @@ function showTraces(
       stack !== undefined &&
       view.section([
         `Stack trace of ${step}, try ${attempt}:`,
-        // Its line breaks are escaped by now, like all text from the cluster.
+        // The text's line breaks are escaped by now, like all text from the cluster.
         ...stack.split('\\n').map((frame) => `  ${frame}`),
       ]),
   );

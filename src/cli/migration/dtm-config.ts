@@ -103,7 +103,7 @@ function fileOf(path: string | undefined): (key: string) => string {
     prettyErrors: false,
   });
   const [error] = document.errors;
-  // Its message could quote the password.
+  // The error's message could quote the password.
   if (error !== undefined) throw fileFailure(path, `it is not valid YAML (${error.code})`);
   let all: unknown;
   try {

@@ -42,7 +42,9 @@ local function remember(key, value)
 end
 `;
 
-/** Prefix of a value that has the number which its call returned. dtm's clients only look for `rollback`. */
+/**
+ * Prefix of a barrier value that stores the call's result. dtm's clients only look for `rollback`.
+ */
 export const RESULT = 'op:';
 
 /**

@@ -56,7 +56,7 @@ const NOT_SENT = new Set([
   // The peer does not speak TLS, and the request is sent only after the handshake.
   'ERR_SSL_WRONG_VERSION_NUMBER',
   'ERR_SSL_PACKET_LENGTH_TOO_LONG',
-  // Its certificate was not accepted.
+  // The server's certificate was not accepted.
   'CERT_HAS_EXPIRED',
   'CERT_NOT_YET_VALID',
   'DEPTH_ZERO_SELF_SIGNED_CERT',

@@ -36,7 +36,7 @@ export interface Task {
   readonly key: IssuedKey | undefined;
   /** The time since the request whose response had `key`. */
   readonly waitedMs: number;
-  /** The step is listed in `changedSteps`. */
+  /** The step is listed in `changedSteps`, so its route may differ from the recorded one. */
   readonly isWaived?: boolean;
 }
 
@@ -177,7 +177,7 @@ function originOf(url: string): string {
 }
 
 /**
- * The request is the recorded one. Only headers come from today's code, as credentials rotate,
+ * The request is the recorded one. Only headers come from the current code, as credentials rotate,
  * unless they are meant for another origin.
  */
 function withKey(http: HttpCall, key: IssuedKey | undefined): HttpCall {

@@ -60,7 +60,7 @@ export function unknownCompensationOf(
 
 /**
  * In a rollback nothing is run again, so only the type of a step matters. But an added compensation
- * is made of today's payload, so that must be the one that was sent, whatever `changedSteps` says.
+ * uses the current payload, so that must be the one that was sent, whatever `changedSteps` says.
  */
 export function changeOf(
   workflow: Workflow,
@@ -153,7 +153,7 @@ export function missingOf(
   );
 }
 
-/** Why today's code cannot compensate the step, or undefined. */
+/** Why the current code cannot compensate the step, or undefined. */
 export function whyNotCompensable(
   { name, idempotency }: OpenStep,
   step: Step | undefined,

@@ -124,7 +124,7 @@ export class CommitPoints {
     return names;
   }
 
-  /** Without `await`, a commit would also cover the steps behind it. */
+  /** Without `await`, a commit would also cover the steps after it. */
   missingAwait(): UsageError | undefined {
     return this.#waiting.some(({ promise }) => !promise.isAwaited)
       ? new UsageError('flow.commit() must be awaited at once')

@@ -57,7 +57,9 @@ export interface CallStep extends ProviderRequestOptions {
   readonly refusedBy?: readonly ProviderRefusal[];
   /** With `idempotency`: a field of the response decides what a 2xx means. */
   readonly outcome?: ProviderOutcome;
-  /** Lets an HTML page, or any response behind a redirect, decide the step. It may be a login page. */
+  /**
+   * Lets an HTML page, or any response after a redirect, decide the step. It may be a login page.
+   */
   readonly trustAnyPage?: boolean;
   /** Sent by the cluster in a rollback. */
   readonly compensate?: CompensationCall;

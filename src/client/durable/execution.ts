@@ -119,7 +119,9 @@ export class Execution {
     );
   }
 
-  /** Returns the results that the function has not got. Call it when the execution is given up. */
+  /**
+   * Returns the results that the function has not received. Call it when the execution is given up.
+   */
   close(): readonly ResultEvent[] {
     this.#promises.close();
     return this.#fresh.splice(0);

@@ -45,7 +45,7 @@ export interface FlowHost extends Parent {
   /** The error for a branch that continue-as-new would abandon (CM5). */
   abandonedBranch(): Error | undefined;
   recorded(name: string): JournalRow | undefined;
-  /** Whether the function has taken the step, and has not got its result. */
+  /** Whether the function has taken the step, and has not received its result. */
   isPending(name: string): boolean;
 }
 

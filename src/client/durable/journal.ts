@@ -13,7 +13,7 @@ export class Journal {
   readonly recorded = new Map<string, JournalRow>();
   readonly results = new Map<string, Result>();
   readonly signals = new Map<string, string>();
-  /** Recorded results that the function has not got yet. */
+  /** Recorded results that the function has not received yet. */
   readonly undelivered: Result[] = [];
   /** The times of the recorded results. */
   readonly times = new Map<string, number>();

@@ -71,7 +71,7 @@ type BareRequest =
       readonly gid: string;
       readonly by: string;
       readonly reason: string;
-      /** If true, a repeated request gets dtm's response, and not as P6 promises. */
+      /** If true, a repeated request gets dtm's response instead of the idempotent one (P6). */
       readonly strict?: boolean;
     }
   | RegisterRequest

@@ -3,7 +3,7 @@
 import { attributed, type RepairContext } from '../commands/index.ts';
 import { REASON_BYTES_MAX, type Transaction, truncateText } from '../transaction/index.ts';
 
-/** The one exception to P3. Who did it, and why, is recorded. */
+/** Overrides a decision, which is otherwise final (P3). Who did it, and why, is recorded. */
 export function forceStopped(
   { definition, state }: Transaction,
   { by, reason }: Pick<RepairContext, 'by' | 'reason'>,

@@ -40,7 +40,7 @@ export function withUnsent(
   return withChangedKeys(stored, rows, (key) => (key.sender === term ? asUnsent(key) : key));
 }
 
-/** keyed-steps.ts IK1. */
+/** Records that calls with a key may be sent, before they are (keyed-steps.ts IK1). */
 export function withAnnounced(
   stored: Transaction,
   { announced }: KeyChanges,

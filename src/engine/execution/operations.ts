@@ -337,7 +337,9 @@ function prepareWorkflow(
     : error(`trans type '${input.type}' cannot be prepared as a workflow`);
 }
 
-/** Ends a transaction at once (the one exception to P3), and records who did it and why. */
+/**
+ * Ends a transaction at once (even against its decision, P3), and records who did it and why.
+ */
 function forceStop(context: OperationContext, request: Request<'forceStop'>): OperationResult {
   const stored = load(context, request.gid);
   if (stored === undefined) return unknownGid(request.gid);

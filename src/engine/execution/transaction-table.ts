@@ -446,7 +446,7 @@ export class TransactionTable {
     return terms.map((term) => termIndex(term, status, createTimeMs));
   }
 
-  /** state/terms.ts TI1. */
+  /** Only transactions created since the index began have search terms (state/terms.ts TI1). */
   #termsOf({ definition, state }: Transaction): readonly string[] {
     const terms = termsOf(definition);
     if (terms.length === 0) return terms;

@@ -7,10 +7,11 @@ export interface HistoryConfig {
   readonly runBytes: number;
   readonly fileTransactionsMax: number;
   readonly fileBytesMax: number;
-  /** A bucket's backlog is merged when it has so many files (merge-policy.ts). */
+  /** The number of small files with similar expiry that triggers a merge (merge-policy.ts). */
   readonly mergeCount: number;
   /**
-   * The width of the nearest buckets. Later ones span up to a 16th of the time until they begin.
+   * Files are bucketed by expiry time. This is the width of the buckets that expire soonest; later
+   * ones span up to a 16th of the time until they begin.
    */
   readonly fileSpanMs: number;
   readonly cacheBytesMax: number;

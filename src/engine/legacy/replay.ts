@@ -1,6 +1,6 @@
 // Replays the log entries that the stored state of 0.1 or 0.2 lacks. They hold commands, not
-// effects, and today's state machine accepts and rejects other ones than 0.2 did. So this folder
-// has the rules of 0.2 (commit b72f390), reduced to their effects. They must not follow today's.
+// effects, and the current state machine accepts and rejects others than 0.2 did. So this folder
+// has the rules of 0.2 (commit b72f390), reduced to their effects. They must not follow newer ones.
 
 import { topicOf } from '../patterns/index.ts';
 import { definitionKey, endedMs, type Key, stateKey, topicKey } from '../state/index.ts';

@@ -37,7 +37,9 @@ export class Tables {
     return definition && state && decodeTransaction(definition, state);
   }
 
-  /** No command depends on the due time, so today's pattern sets it, for today's scheduler. */
+  /**
+   * No command depends on the due time, so the current pattern sets it, for the current scheduler.
+   */
   save(transaction: Transaction, dueMs?: number): void {
     const { gid, type } = transaction.definition;
     const due = dueMs ?? PATTERNS[type]?.dueMs(transaction, this.timeMs);

@@ -19,7 +19,7 @@ async function filesAside({ files, directory }: WriterContext): Promise<readonly
   );
 }
 
-/** Moves aside the files of void segments that are still in the log's directory. */
+/** Moves aside the files of invalidated segments that are still in the log's directory. */
 export async function putAside(
   { files, directory }: WriterContext,
   voided: readonly VoidSegment[],

@@ -7,7 +7,7 @@ export interface LogConfig {
   readonly markIdleMs: number;
   /** Bytes of the newest entries that are in memory after opening. */
   readonly tailBytesMax: number;
-  /** Old segments are kept for followers only until the newer ones have so many bytes. */
+  /** Old segments are kept for followers only until the newer ones have this many bytes. */
   readonly trailingBytesMax: number;
   /** Segments are zero-filled in slices of this size, so that appends pass in between. */
   readonly zeroFillSliceBytes: number;

@@ -117,7 +117,7 @@ export class LogState {
   /**
    * Whether the entries after the snapshot are kept. A snapshot below the base occurs when replay
    * begins at a segment with a later base: either the entries were kept at its install, or that
-   * base is void.
+   * base is invalidated.
    */
   keepsEntriesAfter(meta: SnapshotMeta): boolean {
     return meta.index < this.base.index || this.termAt(meta.index) === meta.term;

@@ -35,7 +35,7 @@ export interface WriterContext {
   readonly logger: Logger;
 }
 
-/** Marks the segments whose base the record is about to make void. Call before applying it. */
+/** Marks the segments whose base the record is about to invalidate. Call before applying it. */
 export function voidBases(segments: readonly Segment[], record: LogRecord, state: LogState): void {
   let from: number;
   if (record.kind === 'truncate') from = record.from;

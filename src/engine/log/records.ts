@@ -21,7 +21,7 @@ import { asBuffer, readUint, writeUint } from './layout.ts';
 /** Records that the state on disk contains everything up to `appliedIndex`. */
 export interface FlushMark {
   readonly appliedIndex: LogIndex;
-  /** Number of the newest flush. The ledger of the state has no gap up to it. */
+  /** The sequence number of the newest flush. No earlier one is missing (store/ledger.ts). */
   readonly ledger: number;
   /** 64-bit digest of the state at `appliedIndex`. */
   readonly digest: bigint;
@@ -46,7 +46,7 @@ export interface EntryRecord {
 export type LogRecord =
   | EntryRecord
   | { readonly kind: 'hardState'; readonly hardState: HardState }
-  /** Entries at and above `from` are void. Nothing is overwritten. */
+  /** Entries at and above `from` are invalidated. Nothing is overwritten. */
   | { readonly kind: 'truncate'; readonly from: LogIndex }
   /** Proves that everything before it is complete. */
   | { readonly kind: 'mark' }
@@ -176,7 +176,7 @@ export function recordOf(fields: RecordFields): LogRecord {
   }
 }
 
-/** The lowest index that the records write or void; 0 when they touch none. */
+/** The lowest index that the records write or truncate; 0 when they touch none. */
 export function lowestIndexTouched(records: readonly LogRecord[]): LogIndex {
   let lowest = 0;
   for (const record of records) {

@@ -127,7 +127,7 @@ export class Replayer {
     if (stop.offset !== previous?.endOffset || previous.chain !== this.#chain) return false;
     const { state } = this;
     if (base.index === state.lastIndex && base.term === state.lastTerm) return true;
-    // A segment that was begun after damage may start from a snapshot whose record is void.
+    // A segment that was begun after damage may start from a snapshot whose record is invalidated.
     return installed?.meta.index === base.index && installed.generation > state.generation;
   }
 

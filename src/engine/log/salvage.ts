@@ -17,7 +17,7 @@ export class Salvage {
   hardState: HardState = { term: 0, vote: undefined };
   flushMark: FlushMark | undefined;
   installed: Installed | undefined;
-  /** Lowest index that a lost batch wrote or voided; undefined when none is known. */
+  /** Lowest index that a lost batch wrote or invalidated; undefined when none is known. */
   touchesFrom: number | undefined;
   readonly #seed: number;
 

@@ -1,5 +1,5 @@
 // The segment header. It repeats all that is needed to start reading the log there, so that older
-// segments can be deleted and corrupt ones voided.
+// segments can be deleted and corrupt ones invalidated.
 //
 // crc u32 over the rest of the extent · magic u32 · format u16 · zero u16 · sectors u32 · segment
 // u64 · body bytes u32 · zero u32 · body (JSON; metadata as base64 of its own codec) · padding
@@ -30,7 +30,10 @@ import {
 } from './layout.ts';
 import { decodeInstalled, encodeInstalled, type FlushMark, type Installed } from './records.ts';
 
-/** The segment that this one continues, and from which offset. Data after that offset is void. */
+/**
+ * The segment that this one continues, and from which offset. Data after that offset is
+ * invalidated.
+ */
 export interface PreviousSegment {
   readonly sequence: number;
   readonly endOffset: number;

@@ -13,7 +13,7 @@ import type { FileHandle, Files } from './ports.ts';
 /** How many segments are kept preallocated ahead of the active one. */
 const SEGMENTS_AHEAD = 2;
 /**
- * While none is ready, a segment is filled in so many slices. Each takes three event loop
+ * While none is ready, a segment is filled in this many slices. Each takes three event loop
  * iterations, in which a busy node appends more than a usual slice.
  */
 const URGENT_SLICES = 8;

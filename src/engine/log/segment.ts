@@ -16,7 +16,9 @@ export class Segment {
   readonly headerChain: number;
   /** Where the next batch goes. */
   endOffset: number;
-  /** Whether the log may start here. False if a truncation or snapshot voided the base entry. */
+  /**
+   * Whether the log may start here. False if a truncation or snapshot invalidated the base entry.
+   */
   baseIsLive = true;
   #readers = 0;
   #closing = false;

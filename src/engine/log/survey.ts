@@ -1,5 +1,5 @@
 // Determines which segment files form the log. Each header names the segment and offset that it
-// continues, so a segment started after corruption voids whatever it does not continue.
+// continues, so a segment started after corruption invalidates whatever it does not continue.
 //
 // A header may be incomplete only in a file without batches that is newer than the slots say
 // (log-writer.ts LW2).
@@ -27,7 +27,7 @@ export interface SurveyedFile {
 export interface Survey {
   /** The log, oldest first. Empty when its first segment cannot be read. */
   readonly path: readonly Segment[];
-  /** Non-empty files outside the log: voided by a later segment, or cut off by corruption. */
+  /** Non-empty files outside the log: invalidated by a later segment, or cut off by corruption. */
   readonly unlinked: readonly SurveyedFile[];
   /** Preallocated segments that were never used. */
   readonly blanks: readonly BlankSegment[];
@@ -88,7 +88,7 @@ async function eraseTornHeader(
   await handle.datasync();
 }
 
-/** The newest segment that continues `sequence`: a later one voids the earlier ones. */
+/** The newest segment that continues `sequence`: a later one invalidates the earlier ones. */
 function successorOf(sequence: number, found: readonly SurveyedFile[]): SurveyedFile | undefined {
   return found.findLast(
     (file) => file.sequence > sequence && file.parsed?.header.previous?.sequence === sequence,

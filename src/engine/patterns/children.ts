@@ -9,7 +9,7 @@
 import type { BranchProgress, Transaction, TransactionState } from '../transaction/index.ts';
 import { compensatedRows } from './journal.ts';
 
-/** CH3. */
+/** A parent ends only when all its children have (CH3). */
 export function hasOpenJoins({ definition, state }: Transaction): boolean {
   return definition.branches.some(
     ({ op }, row) => op === 'join' && state.branches[row]?.status === 'prepared',

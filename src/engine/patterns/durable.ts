@@ -92,7 +92,7 @@ function next(transaction: Transaction, nowMs: number, pending: UncommittedResul
   const actions = nextInTurn(transaction, nowMs, pending);
   const standalone = standaloneCompensations(transaction, 'compensate');
   if (standalone.length === 0 || actions.record !== undefined) return actions;
-  // DW7.
+  // An abandoned optional step is compensated while the workflow goes on (DW7).
   const idle = standalone.filter((row) => !pending.inflight.has(row));
   const atMs = (row: number): number => transaction.state.branches[row]?.retryAtMs ?? 0;
   const later = idle.map(atMs).filter((timeMs) => timeMs > nowMs);
@@ -283,7 +283,7 @@ export function returnedText({ state }: Transaction): string {
   return `this child workflow has returned its result, so only a rollback of its parent ${state.lineage?.parent?.gid} can undo it`;
 }
 
-/** DW3. */
+/** A rollback compensates every recorded step that no commit point has made final (DW3). */
 export function rollingBack(
   { definition, state }: Transaction,
   reason: string,

@@ -255,7 +255,7 @@ function resumed(
   };
   if (isFinal(state.status)) return transaction;
   if (definition.type === 'workflow') {
-    // Its client may be in the middle of a run.
+    // The workflow's client may be in the middle of a run.
     const retryAtMs = context.nowMs + definition.baseIntervalMs;
     return marked(transaction, (row) => isOwnCall(row) && { retryAtMs });
   }

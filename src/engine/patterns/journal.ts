@@ -96,7 +96,7 @@ export function pendingSignals({ definition, state }: Transaction): readonly Pen
   return [...signals.values()];
 }
 
-/** The signals that came after the end of a timer which the function has not got yet. */
+/** The signals that came after the end of a timer which the function has not received yet. */
 export function lateSignals(transaction: Transaction): readonly string[] {
   const endMs = openTimers(transaction)[0]?.endMs;
   if (endMs === undefined || endMs > transaction.state.updateTimeMs) return [];
@@ -197,7 +197,7 @@ export function needsWorker(transaction: Transaction): boolean {
   return awaitsReplay(transaction) || isWorkersTurn(transaction);
 }
 
-/** durable.ts DW6. */
+/** Whether a rollback waits for a replay, which may add compensations (durable.ts DW6). */
 export function awaitsReplay({ state }: Transaction): boolean {
   return state.status === 'aborting' && state.branches[OWN_CALL_ROW]?.wanted === true;
 }

@@ -1,5 +1,5 @@
-// The HTTP request of a keyed row, made of committed state alone (keyed-steps.ts IK5). The cluster
-// sends it, or hands it to the worker that does.
+// The HTTP request of a row with an idempotency key, built from committed state alone
+// (keyed-steps.ts IK5). The cluster sends it, or hands it to the worker that does.
 
 import {
   actionRowOf,
@@ -105,7 +105,10 @@ export function checkInputs(transaction: Transaction, row: number): void {
   if (call?.inputs !== undefined) providerRequestOf(transaction, row, call);
 }
 
-/** keyed-steps.ts IK6. `isFirst`: no earlier call with this key can have been sent. */
+/**
+ * The responses that count as a refusal (keyed-steps.ts IK6). `isFirst`: no earlier call with this
+ * key can have been sent.
+ */
 export function refusalsOf(
   { refusedBy = [] }: ProviderCall,
   isFirst: boolean,
@@ -116,12 +119,12 @@ export function refusalsOf(
   });
 }
 
-/** The statuses of `refusedBy` that refuse no repeat (keyed-steps.ts IK6). */
+/** The statuses of `refusedBy` that count only on a first attempt (keyed-steps.ts IK6). */
 export function firstOnlyRefusalsOf({ refusedBy = [] }: ProviderCall): readonly number[] {
   return AMBIGUOUS_ON_RETRY.filter((status) => refusedBy.includes(status));
 }
 
-/** keyed-steps.ts IK6. The call of an earlier leader may have arrived after its successor's. */
+/** The call of an earlier leader may have arrived after its successor's (keyed-steps.ts IK6). */
 export function mayBeResponseToRetry(
   { state }: Transaction,
   result: BranchResult,

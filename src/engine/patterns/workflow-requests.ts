@@ -9,7 +9,7 @@
 //        reason.
 //   WR3. A step whose start is recorded can record its end however full the workflow is. A start is
 //        always within the bounds, and admits at most four rows beyond them, each once (WR1): a
-//        short result, and without data its commit, its rollback and the mark of a doubt (P8).
+//        short result, and without data its commit, its rollback and its in-doubt marker (P8).
 
 import {
   type BranchOp,
@@ -64,7 +64,7 @@ export function renewLease(
   const retryAtMs = sign === 'progress' ? leasedMs : Math.max(leasedMs, row.retryAtMs ?? 0);
   const draft = draftOf(state);
   draft.intervalMs = intervalMs;
-  // Its expiry counts from here (workflow.ts WF1).
+  // The workflow's expiry counts from here (workflow.ts WF1).
   if (definition.queryPrepared === '') draft.updateTimeMs = nowMs;
   draft.branches = state.branches.with(OWN_CALL_ROW, { ...row, intervalMs, retryAtMs });
   return { definition, state: draft };

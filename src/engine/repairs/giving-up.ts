@@ -104,7 +104,7 @@ function aborted(stored: Transaction, context: RepairContext): Transaction | und
   return decide(stored, withLostActions(state, stored, decision), timeMs);
 }
 
-/** GU3. */
+/** Why the outcome may have been decided elsewhere, so that a job must not abort it (GU3). */
 function doubtOf(stored: Transaction, { state }: RepairContext): string | undefined {
   if (stored.state.type === 'msg')
     return 'the sender may have committed its own change, and then the message must be delivered';

@@ -150,7 +150,7 @@ export function planReverse(stored: Transaction, context: RepairContext): Plan {
   };
 }
 
-/** RO1. */
+/** A recorded call that obeys the decision proves that it was committed (RO1). */
 function hasActedOnDecision({ definition, state }: Transaction): boolean {
   const undoes = (op: BranchOp) => op === 'compensate' || op === twoPhaseOf(state.type)?.backward;
   return definition.branches.some(

@@ -186,7 +186,7 @@ function editedKey(
   return hasNewPayload ? replacementKey(kept, stored) : kept;
 }
 
-/** RR4. */
+/** A payload that may have taken effect is replaced only by force (RR4). */
 function riskOfNewPayload(
   stored: Transaction,
   { row, name }: Found,

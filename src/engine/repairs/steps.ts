@@ -87,7 +87,7 @@ export function planStepOutcome(
     if (draft.state.status === 'prepared') draft.planCallback(timeMs);
     return { ...plan, after: draft.transaction };
   }
-  // resolutions.ts RS1.
+  // An operator's outcome stays pending until a checkpoint appends it (resolutions.ts RS1).
   const pending = stored.state.branches.filter(({ details }) => details?.resolution !== undefined);
   if (pending.length >= PENDING_MAX && !pending.includes(progress))
     return impossible(`${PENDING_MAX} outcomes wait for its program already; try again shortly`);

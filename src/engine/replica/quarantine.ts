@@ -7,7 +7,7 @@ import type { Store } from '../store/index.ts';
 
 interface QuarantineDeps {
   readonly store: Store;
-  /** This leader is about to begin one (copies.ts). */
+  /** Whether this leader is about to begin a quarantine (copies.ts). */
   readonly isPending?: () => boolean;
   readonly released: () => void;
   readonly logger: Logger;
@@ -34,7 +34,8 @@ export class Quarantine {
   }
 
   /**
-   * To be called when an entry has written the origin. `refresh` does not detect a new quarantine.
+   * To be called when an entry has written the record of where the cluster's data came from.
+   * `refresh` does not detect a new quarantine.
    */
   read(): void {
     const { store, logger, fatal } = this.#deps;

@@ -61,7 +61,7 @@ export function hasSearchIndex(state: Pick<MutableState, 'get'>): boolean {
   return state.get(SEARCH_START_KEY) !== undefined;
 }
 
-/** TI2. Earlier commands of the same millisecond have written no keys. */
+/** Starts at the next millisecond: earlier commands of this one have written no keys (TI2). */
 export function startSearchIndex(state: MutableState, timeMs: number): void {
   if (!hasSearchIndex(state)) state.put(SEARCH_START_KEY, encodeWatermark(Math.floor(timeMs) + 1));
 }

@@ -439,7 +439,7 @@ export interface AbortRequest {
   /** The request's type, compared with the stored one (docs/protocol.md §12.12). */
   readonly type: string;
   readonly rollbackReason: string;
-  /** If true, a repeated request gets dtm's response, and not as P6 promises. */
+  /** If true, a repeated request gets dtm's response instead of the idempotent one (P6). */
   readonly strict?: boolean;
 }
 

@@ -1,4 +1,4 @@
-// The real destinations, gzip and random names. The simulator has its own.
+// The production `ExportIo`: S3 or a folder, gzip and random names. The simulator has its own.
 
 import { randomBytes } from 'node:crypto';
 import { promisify } from 'node:util';

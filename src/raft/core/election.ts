@@ -282,5 +282,5 @@ function isUpToDate(state: CoreState, lastLogIndex: LogIndex, lastLogTerm: Term)
   return lastLogIndex >= state.lastIndex;
 }
 
-/** After so many doublings, the election timeout is the limit anyway. */
+/** After this many doublings, the election timeout is the limit anyway. */
 const BACKOFF_DOUBLINGS_MAX = 6;

@@ -179,7 +179,7 @@ export function onSnapshotReceived(state: CoreState, from: NodeId, meta: Snapsho
     state.role === 'leader' ||
     state.installing !== undefined ||
     !isMember(meta.configuration, state.nodeId) ||
-    // Its sender was deposed while it flushed. No entry may be of a later term than this node.
+    // The sender was deposed while it flushed. No entry may be of a later term than this node.
     meta.term > state.term ||
     (meta.index <= state.commitIndex && known !== undefined && known !== meta.term);
   if (isWrong) {

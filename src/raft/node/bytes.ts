@@ -130,7 +130,7 @@ export class ByteReader {
     return this.raw(this.u32());
   }
 
-  /** Reads an item count, and checks that so many items of `itemBytesMin` fit into the rest. */
+  /** Reads an item count, and checks that that many items of `itemBytesMin` fit into the rest. */
   count(itemBytesMin: number): number {
     const count = this.u32();
     if (count * itemBytesMin > this.remaining) {

@@ -12,7 +12,7 @@ import { isLoopback } from '../config/checks.ts';
 import type { Arrival } from '../listener/access-control.ts';
 import { isCallOfNode } from '../participants/http/call-headers.ts';
 
-/** The server ignores further headers, so those of a proxy could be hidden behind so many. */
+/** The server ignores further headers, so those of a proxy could be hidden after this many. */
 export const HEADERS_MAX = 100;
 
 const PROXY_HEADERS = [

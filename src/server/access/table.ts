@@ -62,7 +62,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
   'POST /api/dtmsvr/startWorkflow': open('txn:write'),
   'POST /api/dtmsvr/checkpointWorkflow': open('txn:write'),
   'POST /api/dtmsvr/signalWorkflow': open('txn:write'),
-  // Its result and errors are payloads, which only the workflow's own clients may read.
+  // A workflow's result and errors are payloads, which only its own clients may read.
   'GET /api/dtmsvr/queryWorkflow': open('txn:write'),
   'GET /api/dtmsvr/all': open('txn:read'),
   'GET /api/dtmsvr/scanKV': open('txn:read'),

@@ -24,7 +24,7 @@ export type DtmKey = { readonly key: string } & (
   | {
       readonly kind: 'ignored';
       readonly because: string;
-      /** Its name in the environment would be one that means something else, such as HOST. */
+      /** The key's environment variable would mean something else, such as HOST. */
       readonly isFileOnly?: boolean;
     }
 );

@@ -1,6 +1,6 @@
 // Bounds the time and bytes of a call's messages in transit (P8): a request until its half-close (or
 // each streamed message), and a response until its stream ends.
-// Invariant: what is taken from the admission here is given back, at the latest when the stream
+// Invariant: bytes reserved from admission control are released, at the latest when the stream
 // closes.
 //
 // A stream beyond a bound is reset (`ENHANCE_YOUR_CALM`, `CANCEL`), as a response would not stop its
@@ -25,11 +25,13 @@ export interface TransferHost {
   /** Returns what is to be called when the message has arrived, or never will. */
   messageBegan(): () => void;
   contentArrived(bytes: number): void;
-  /** The client may still send bytes that nobody reads. */
+  /**
+   * Reports a stream that closed mid-request: the client may still send bytes that nobody reads.
+   */
   cutShort(): void;
 }
 
-/** Shorter responses are bounded by their number, those of the engine after `SEND_GRACE_MS`. */
+/** Shorter responses are limited by count, not bytes; the engine's only after `SEND_GRACE_MS`. */
 const LONG_RESPONSE_BYTES = 16 * 1024;
 /** Anyone may call the health service, and could otherwise use up the budget of all others. */
 const UNPRIORITIZED_BYTES_MAX = 8 * 1024;

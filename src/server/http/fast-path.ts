@@ -27,7 +27,7 @@ export interface FastPathDeps {
   readonly handlerOf: (url: string, socket: Socket) => ((exchange: Exchange) => void) | undefined;
 }
 
-/** Longer bodies are read in turns (request-body.ts). */
+/** Longer bodies are read in turn with those of other connections (request-body.ts). */
 const BODY_BYTES_MAX = 16 * 1_024;
 
 export class FastPath {
@@ -57,9 +57,11 @@ class FastConnection {
   readonly #parse: Feed;
   readonly #heads: SimpleHeads;
   readonly #deps: FastPathDeps;
-  /** The bytes that Node's parser still lacks of its request. Negative: no longer known (FP2). */
+  /** The bytes of its request that Node's parser still expects. Negative if unknown (FP2). */
   #owedBytes = 0;
-  /** Only after its first request does Node replace the headers' timeout with that of idleness. */
+  /**
+   * Node switches from the headers timeout to the keep-alive timeout only after a first request.
+   */
   #isNew = true;
   #isTaken = false;
   #isHeld = false;

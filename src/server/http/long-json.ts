@@ -9,7 +9,7 @@ const SHORT_LENGTH_MAX = 1024;
 /** A multiple of three: nothing is padded before the end. */
 const BASE64_PIECE_BYTES = (PIECE_LENGTH / 4) * 3;
 
-/** Text in parts, in their order. */
+/** A long text, held as a list of chunks. */
 export class PartedText {
   readonly parts: string[] = [];
   length = 0;

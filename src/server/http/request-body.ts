@@ -106,7 +106,7 @@ export function discardBeforeClosing(request: IncomingMessage, limits: DiscardLi
   // A request that was injected has no real connection.
   if (request.complete || !Reflect.has(socket, 'destroySoon') || socket.destroyed) return;
   const closeAfterResponse = socket.destroySoon.bind(socket);
-  // Node calls this behind a response with "Connection: close", and has no setting for it.
+  // Node calls this after a response with "Connection: close", and has no setting for it.
   socket.destroySoon = () => (request.complete ? closeAfterResponse() : void socket.end());
   const timeoutMs = Math.min(DISCARDING_MS_MAX, limits.sendTimeoutMs);
   const timer = setTimeout(() => socket.destroy(), timeoutMs);

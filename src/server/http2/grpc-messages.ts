@@ -5,7 +5,7 @@ import type { Http2Stream } from './stream.ts';
 
 /** Before each message: whether it is compressed, and its length in four bytes. */
 export const MESSAGE_PREFIX_BYTES = 5;
-/** A longer message is written by itself and not copied behind its prefix. */
+/** A longer message is written by itself and not copied after its prefix. */
 const COPIED_BYTES_MAX = 16 * 1024;
 
 /** Sends the only message of a stream, and ends it. */

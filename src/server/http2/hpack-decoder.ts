@@ -12,7 +12,7 @@ export interface HeaderLimits {
   readonly headerBytesMax: number;
 }
 
-/** Four bytes behind the prefix: more than any length or index, and still a small integer. */
+/** Four bytes after the prefix: more than any length or index, and still a small integer. */
 const INTEGER_SHIFT_MAX = 21;
 
 function invalid(what: string): ConnectionError {

@@ -59,7 +59,7 @@ const STEPS = Uint32Array.from({ length: 8 * TREE.length }, (_, at) => {
   return found | node;
 });
 
-/** Where a string may end: behind a symbol and a few bits that are all 1. */
+/** Where a string may end: after a symbol and a few bits that are all 1. */
 const LAST_NODES = [0];
 while (LAST_NODES.length <= PADDING_BITS_MAX) {
   LAST_NODES.push(TREE[2 * (LAST_NODES.at(-1) ?? 0) + 1] ?? 0);

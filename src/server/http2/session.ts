@@ -141,7 +141,7 @@ export abstract class Http2Session {
     writer.numbers(FRAME.windowUpdate, 0, RECEIVE_WINDOW_BYTES - DEFAULT_WINDOW_BYTES);
   }
 
-  /** Closes the connection behind the frames that were written. */
+  /** Closes the connection after the frames that were written. */
   protected finish(why: string): void {
     if (this.isClosed) return;
     this.host.writer.flush();

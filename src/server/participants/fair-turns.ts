@@ -87,7 +87,7 @@ export class FairTurns {
 }
 
 // ------------------------------------------------------------------------------------------------
-// Reads long HTTP responses in turns, so that they cannot stall the process. The first pieces are
+// Reads long HTTP responses round-robin, so they cannot stall the process. The first pieces are
 // small, because undici creates an error for every header past its limit within a piece: tens of
 // milliseconds for 64 KiB.
 

@@ -95,7 +95,7 @@ export function recordCheckpoint(
   return { result: success(draft.transaction), after: draft.transaction };
 }
 
-/** CP1, CP5. */
+/** Whether the checkpoint is a repeat, or from another run or generation (CP1, CP5). */
 function isStale(stored: Transaction, { run, seq, generation }: Checkpoint): boolean {
   if (leaseHolder(stored) !== run || seq <= (stored.state.lease?.seq ?? 0)) return true;
   return generation !== stored.state.lineage?.generation;
@@ -184,7 +184,7 @@ function record(draft: WorkflowDraft, event: WorkflowEvent): string | undefined 
 
 type Beginning = 'step' | 'sleep' | 'wait' | 'child';
 
-/** CP2. */
+/** Records nothing that could escape a rollback's compensations (CP2). */
 function recordProgress(
   draft: WorkflowDraft,
   event: Event<Beginning | 'cleanup' | 'commit' | 'started' | 'complete' | 'continue' | 'fail'>,
@@ -200,7 +200,7 @@ function recordProgress(
       return undefined;
     case 'complete':
       state.result = event.result;
-      // patterns/children.ts CH1.
+      // A child stays `prepared` until its parent decides (patterns/children.ts CH1).
       if (state.lineage?.parent === undefined) draft.succeed();
       else state.lineage = { ...state.lineage, hasReturned: true };
       return undefined;
@@ -442,7 +442,7 @@ function settleLease(
   planForLoss(draft);
 }
 
-/** CP4. */
+/** A run is not suspended while the journal has something that it has not seen (CP4). */
 function maySuspend(draft: WorkflowDraft, hasUnseenResults: boolean, isForced = false): boolean {
   const { transaction } = draft;
   if (transaction.state.status === 'prepared') return !hasUnseenResults;

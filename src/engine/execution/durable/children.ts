@@ -49,7 +49,7 @@ export function newChildren(
   const children = new Map<string, Transaction>();
   let draft: WorkflowDraft | undefined;
   for (const event of events) {
-    // checkpoint.ts CP2.
+    // Nothing is recorded once a rollback has begun (checkpoint.ts CP2).
     if (event.type === 'fail') break;
     if (event.type !== 'child') continue;
     draft ??= new WorkflowDraft(parent, context);
@@ -78,7 +78,7 @@ function problemOf(
   return isTaken ? takenText(gid) : undefined;
 }
 
-/** CS2. */
+/** A taken gid is an error, or the parent would adopt an unrelated transaction (CS2). */
 function takenText(gid: string): string {
   return `the gid ${gid} of the child belongs to another transaction`;
 }

@@ -90,7 +90,7 @@ function nextRun(context: OperationContext, ended: Transaction, input: string): 
   };
 }
 
-/** CN2. */
+/** The open rows that the next run inherits (CN2). */
 function openWork({ definition, state }: Transaction, generation: number): readonly Row[] {
   return definition.branches.flatMap((row, at): readonly Row[] => {
     const progress = state.branches[at];

@@ -193,7 +193,7 @@ export class WorkflowDraft {
     if (isOver) this.state.finishTimeMs = this.at.timeMs;
   }
 
-  /** patterns/durable.ts DW4. */
+  /** A refused step is compensated even if the workflow succeeds (patterns/durable.ts DW4). */
   closeRefusedSteps(): void {
     for (const [row, step] of compensatedRows(this.transaction.definition)) {
       const isOpenUndo = isCompensation(this.rows[row]?.op) && this.isOpen(row);

@@ -121,7 +121,7 @@ function rejectionOf(draft: WorkflowDraft, row: number): string {
   return `the workflow has rejected this signal: ${(progress && lastAttempt(progress))?.detail ?? ''}`;
 }
 
-/** SG2. */
+/** A signal that can no longer be delivered is refused (SG2). */
 function latenessOf(
   draft: WorkflowDraft,
   wait: number,

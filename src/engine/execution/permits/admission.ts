@@ -122,7 +122,7 @@ function admit(context: AdmissionContext, rows: readonly number[]): void {
     else if (isPaused || (retryAtMs ?? 0) > timeMs) setThrottle(draft, row, {}, retryAtMs);
     else due.push(row);
   }
-  // PA4.
+  // The rows that have waited longest go first (PA4).
   const sinceMs = (row: number): number => throttleOf(draft, row)?.sinceMs ?? timeMs + 1;
   due.sort((a, b) => sinceMs(a) - sinceMs(b));
   const worker = targetOfRow(transaction, OWN_CALL_ROW) + pathOfRow(transaction, OWN_CALL_ROW);
@@ -158,7 +158,7 @@ function takeTurn(context: AdmissionContext, queue: Queue, rows: readonly number
     wait(context, queue, rows.slice(count), { ticket, owed: Math.max(0, invited - count) });
 }
 
-/** `owed`: the permits for which it was invited, and has not got. */
+/** `owed` counts the permits that were offered to the workflow but not yet granted. */
 function wait(
   { state, draft, ledger, gid }: AdmissionContext,
   queue: Queue,

@@ -43,8 +43,8 @@ interface Account {
   readonly permits: readonly Claim[];
   readonly invitations: readonly Invitation[];
   /**
-   * By prefix: when the next call would start if all were evenly spaced (GCRA's theoretical arrival
-   * time).
+   * For each prefix, when the next call would start if all were evenly spaced (GCRA's theoretical
+   * arrival time).
    */
   readonly paces: readonly (readonly [prefix: string, atMs: number])[];
 }

@@ -130,7 +130,7 @@ export async function foundText(
   return text;
 }
 
-/** A page that grows too long ends early: the next one begins behind the last that is shown. */
+/** A page that grows too long ends early: the next one begins after the last that is shown. */
 export async function listText(
   page: { readonly transactions: readonly Transaction[]; readonly nextPosition: string },
   times: ViewTimes,

@@ -1,4 +1,5 @@
-// A directory lists a service's instances. endpoints.ts does the caching, policy and health.
+// A directory (DNS or a registry) lists a service's instances. endpoints.ts does the caching,
+// policy and health.
 
 export interface Instance {
   /** A name, or an address without brackets. */

@@ -20,7 +20,7 @@ const PAUSE_GROWTH_MAX = 8;
 const EJECTED_RANK = 2 ** 40;
 
 export interface ResolvedAddress {
-  /** The host as the directory or the URL names it. */
+  /** The host as service discovery or the URL names it. */
   readonly host: string;
   readonly address: string;
   readonly port: number;

@@ -44,7 +44,7 @@ const MISSED_MAX = 2;
 export class Endpoints {
   /** The endpoints that may be called. */
   list: readonly Endpoint[] = [];
-  /** Names and ports come from a directory, and not from the URL. */
+  /** Names and ports come from service discovery, and not from the URL. */
   readonly isFromDirectory: boolean;
   /** The URL has an IP address, so there are no lookups. */
   readonly #isFixed: boolean = false;

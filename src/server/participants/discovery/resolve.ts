@@ -44,7 +44,7 @@ export function protocolOf(target: string): string {
   return /^https?:(?=\/\/)/.exec(target)?.[0] ?? (isOnlyHttp(target) ? 'http:' : 'grpc:');
 }
 
-/** The host and port in the target itself, without a directory. */
+/** The host and port in the target itself, without service discovery. */
 export function instanceOf(target: string): Instance {
   const protocol = protocolOf(target);
   const url = new URL(protocol === 'grpc:' ? `grpc://${target}` : target);

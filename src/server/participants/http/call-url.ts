@@ -5,7 +5,7 @@ import type { BranchCall } from '../../../engine/targets/index.ts';
 import { parseServiceUrl, type ServiceUrl } from '../../../engine/transaction/index.ts';
 
 /**
- * The protocol in the parsed URL of a service from a directory. Such a URL has no host to check.
+ * The placeholder scheme of a URL that is resolved by service discovery, and has no host to check.
  */
 export const LISTED_PROTOCOL = 'listed:';
 /** The header that tells Dapr's sidecar where a proxied call goes. */
