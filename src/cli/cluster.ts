@@ -9,9 +9,9 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { EndpointName, InputOf, ResponseOf } from '../contract/index.ts';
 import { Failure, interruption, refusalOf } from './failure.ts';
 import { parsedOrUndefined } from './text.ts';
-import { bodyOf, type Credentials, NoResponse, piecesOf, send, type WireRequest } from './wire.ts';
+import { bodyOf, type Credentials, chunksOf, NoResponse, send, type WireRequest } from './wire.ts';
 
-interface Link {
+interface ConnectionOptions {
   readonly credentials: Credentials;
   readonly timeoutMs: number;
   readonly signal: AbortSignal;
@@ -36,21 +36,21 @@ const PAUSE_MS = 250;
 
 export class Cluster {
   readonly endpoints: readonly string[];
-  readonly #link: Link;
+  readonly #options: ConnectionOptions;
   /** The endpoint that responded last comes first. */
   #order: readonly string[];
 
-  constructor(endpoints: readonly string[], link: Link) {
+  constructor(endpoints: readonly string[], options: ConnectionOptions) {
     this.endpoints = [...new Set(endpoints)];
     this.#order = this.endpoints;
-    this.#link = link;
+    this.#options = options;
     // Each request listens to it. A debug bundle has more than ten at once, of which Node 20 would warn.
-    setMaxListeners(0, link.signal);
+    setMaxListeners(0, options.signal);
   }
 
   /** The same nodes, for requests that end with `signal`. */
   until(signal: AbortSignal): Cluster {
-    return new Cluster(this.#order, { ...this.#link, signal });
+    return new Cluster(this.#order, { ...this.#options, signal });
   }
 
   /** @throws Failure */
@@ -59,7 +59,7 @@ export class Cluster {
     input: InputOf<N>,
     { effect, workMs = 0, keepsAlive = false }: CallOptions = {},
   ): Promise<ResponseOf<N>> {
-    const request = { ...requestOf(name, input, this.#link.timeoutMs + workMs), keepsAlive };
+    const request = { ...requestOf(name, input, this.#options.timeoutMs + workMs), keepsAlive };
     const onlyReads = request.method === 'GET' || ('dryRun' in input && input.dryRun === true);
     return this.#request(
       request,
@@ -74,11 +74,11 @@ export class Cluster {
 
   /** For a response that is too large for memory, or endless. @throws Failure */
   open(path: string, input: object, workMs: number) {
-    const request = requestOf(`GET ${path}`, input, this.#link.timeoutMs + workMs);
+    const request = requestOf(`GET ${path}`, input, this.#options.timeoutMs + workMs);
     return this.#request(request, 'none', async (endpoint, response) => ({
       endpoint,
       headers: response.headers,
-      pieces: piecesOf(endpoint, response),
+      pieces: chunksOf(endpoint, response),
     }));
   }
 
@@ -87,7 +87,10 @@ export class Cluster {
     const all = await Promise.all(
       this.endpoints.map(async (endpoint): Promise<NodeResult<T>> => {
         try {
-          return { endpoint, answer: await query(new Cluster([endpoint], this.#link), endpoint) };
+          return {
+            endpoint,
+            answer: await query(new Cluster([endpoint], this.#options), endpoint),
+          };
         } catch (error) {
           if (!(error instanceof Failure) || error.exit === 'interrupted') throw error;
           return { endpoint, failure: error };
@@ -101,7 +104,7 @@ export class Cluster {
 
   /** Resolves to false if it was interrupted, which the next request reports. */
   pause(ms: number): Promise<boolean> {
-    return delay(ms, true, { signal: this.#link.signal }).catch(() => false);
+    return delay(ms, true, { signal: this.#options.signal }).catch(() => false);
   }
 
   async #request<T>(
@@ -109,7 +112,7 @@ export class Cluster {
     effect: CallOptions['effect'],
     read: (endpoint: string, response: IncomingMessage) => Promise<T>,
   ): Promise<T> {
-    const { credentials, signal, timeoutMs } = this.#link;
+    const { credentials, signal, timeoutMs } = this.#options;
     const untilMs = performance.now() + timeoutMs;
     let unknownOutcome: Failure | undefined;
     for (;;) {
@@ -153,7 +156,9 @@ export function reportsOf<T>(all: readonly NodeResult<T>[]) {
 
 /** Names the endpoint once. */
 export function problemAt(endpoint: string, { message }: Failure): string {
-  return LEAD.test(message) ? message.replace(LEAD, '') : `${endpoint}: ${message}`;
+  return MESSAGE_PREFIX.test(message)
+    ? message.replace(MESSAGE_PREFIX, '')
+    : `${endpoint}: ${message}`;
 }
 
 function requestOf(name: string, input: object, idleTimeoutMs: number): WireRequest {
@@ -195,9 +200,9 @@ async function failureIn(
 /** Returns undefined if this attempt has certainly changed nothing. */
 function unknownOutcomeOf(failure: Failure): Failure | undefined {
   if (failure.exit === 'outcomeUnknown') return failure;
-  const isOpen =
+  const mayHaveApplied =
     failure instanceof NoResponse ? failure.mayHaveArrived : failure.code === 'INTERNAL';
-  if (!isOpen) return undefined;
+  if (!mayHaveApplied) return undefined;
   return refusalOf(
     504,
     'OUTCOME_UNKNOWN',
@@ -207,12 +212,12 @@ function unknownOutcomeOf(failure: Failure): Failure | undefined {
 
 const UNREACHABLE = 'no node is reachable; ';
 const UNTRUSTED = 'a certificate was rejected; ';
-const LEAD = new RegExp(`^(${UNREACHABLE}|${UNTRUSTED})`);
+const MESSAGE_PREFIX = new RegExp(`^(${UNREACHABLE}|${UNTRUSTED})`);
 
 /** An error from one node says more than timeouts from the others. */
 function summaryOf(failures: readonly Failure[]): Failure {
-  const causes = failures.map(({ message }) => message.replace(LEAD, '')).join('; ');
-  const [lead, hint] = causes.includes(' certificate')
+  const causes = failures.map(({ message }) => message.replace(MESSAGE_PREFIX, '')).join('; ');
+  const [prefix, hint] = causes.includes(' certificate')
     ? [
         UNTRUSTED,
         'Pass the CA of the nodes in --ca or ASSENT_CA, and use a host name from their certificates. Pass a client certificate in --cert and --key.',
@@ -223,6 +228,6 @@ function summaryOf(failures: readonly Failure[]): Failure {
       ];
   return (
     failures.find(({ exit }) => exit !== 'unreachable') ??
-    new Failure('unreachable', 'UNREACHABLE', lead + causes, hint)
+    new Failure('unreachable', 'UNREACHABLE', prefix + causes, hint)
   );
 }

@@ -136,7 +136,7 @@ export function send(
 }
 
 /** @throws NoResponse if the response is truncated */
-export async function* piecesOf(
+export async function* chunksOf(
   endpoint: string,
   response: IncomingMessage,
 ): AsyncGenerator<Buffer> {
@@ -151,7 +151,7 @@ export async function* piecesOf(
 export async function bodyOf(endpoint: string, response: IncomingMessage): Promise<string> {
   const pieces: Buffer[] = [];
   let bytes = 0;
-  for await (const piece of piecesOf(endpoint, response)) {
+  for await (const piece of chunksOf(endpoint, response)) {
     pieces.push(piece);
     bytes += piece.length;
     if (bytes > RESPONSE_BYTES_MAX)

@@ -13,7 +13,7 @@ import {
   JsonRpcCaller,
   ProtocolCaller,
 } from '../server/participants/index.ts';
-import type { Purpose, ReceivedResponse, SentRequest } from './messages.ts';
+import type { BranchRef, ReceivedResponse, SentRequest } from './messages.ts';
 import { NO_LOOKUP } from './settings.ts';
 
 export interface CallerDeps {
@@ -57,7 +57,7 @@ export function memoryCaller(config: Config, deps: CallerDeps): ParticipantCalle
   return new ProtocolCaller({ http, grpc, 'json-rpc': new JsonRpcCaller(http, random) });
 }
 
-function purposeOfCall({ gid, type, branchId, op }: BranchCall): Purpose {
+function purposeOfCall({ gid, type, branchId, op }: BranchCall): BranchRef {
   return { gid, transactionType: type, branchId, op };
 }
 

@@ -14,7 +14,7 @@ export interface Sender {
 }
 
 /** The branch that a call belongs to. A call with an idempotency key omits that from its query. */
-export interface Purpose {
+export interface BranchRef {
   readonly gid: string;
   readonly transactionType: string;
   readonly branchId: string;
@@ -24,7 +24,7 @@ export interface Purpose {
 export interface SentRequest {
   readonly from: 'cluster' | 'program';
   readonly sender?: Sender;
-  readonly branch?: Purpose | undefined;
+  readonly branch?: BranchRef | undefined;
   /** The fault that an exploration injects at a provider. */
   readonly fault?: 'slow' | 'decline' | undefined;
   readonly method: string;
@@ -51,7 +51,7 @@ export function jsonReceived(status: number, value: unknown): ReceivedResponse {
   return { status, headers, body: Buffer.from(JSON.stringify(value)) };
 }
 
-export function purposeOf({ url, branch }: SentRequest): Purpose {
+export function branchRefOf({ url, branch }: SentRequest): BranchRef {
   const query = (name: string): string | undefined => url.searchParams.get(name) ?? undefined;
   return {
     gid: branch?.gid ?? query('gid') ?? '',

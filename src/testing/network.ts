@@ -4,10 +4,10 @@
 
 import { asError } from '../base/errors.ts';
 import {
+  branchRefOf,
   CLUSTER_URL,
   connectionRefused,
   connectionReset,
-  purposeOf,
   type ReceivedResponse,
   type SentRequest,
   textReceived,
@@ -28,7 +28,7 @@ export interface ServedProvider {
   handle(sent: SentRequest): Promise<ReceivedResponse>;
 }
 
-interface Served {
+interface ServedHandler {
   readonly handler: Handler;
   readonly provider?: ServedProvider;
 }
@@ -40,7 +40,7 @@ export class Network {
   intercept: ((sent: SentRequest) => Promise<ReceivedResponse>) | undefined;
   readonly #time: VirtualTime;
   readonly #cluster: Handler;
-  readonly #services = new Map<string, Served>();
+  readonly #services = new Map<string, ServedHandler>();
 
   constructor(time: VirtualTime, cluster: Handler) {
     this.#time = time;
@@ -102,7 +102,7 @@ export class Network {
   }
 
   /** The service with the longest prefix. */
-  #servedAt(url: string): Served | undefined {
+  #servedAt(url: string): ServedHandler | undefined {
     for (let end = url.length; end > 0; end = url.lastIndexOf('/', end - 1)) {
       const served = this.#services.get(url.slice(0, end));
       if (served !== undefined) return served;
@@ -112,7 +112,7 @@ export class Network {
 
   #record(sent: SentRequest): RecordedCall {
     const { from, method, url, headers, body } = sent;
-    const { gid, branchId, op } = purposeOf(sent);
+    const { gid, branchId, op } = branchRefOf(sent);
     const call = {
       from,
       url: url.origin + url.pathname,

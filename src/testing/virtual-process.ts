@@ -38,7 +38,7 @@ export class VirtualProcess implements ClientDeps {
       nowMs: () => deps.time.nowMs,
       wallMs: () => deps.time.wallMs,
       after: (delayMs, fire, kind) => this.#after(delayMs, fire, kind),
-      working: (work, step) => this.#working(work, step),
+      working: (work, step) => this.#runTracked(work, step),
     };
   }
 
@@ -110,19 +110,19 @@ export class VirtualProcess implements ClientDeps {
     return end;
   }
 
-  #working<T>(work: () => Promise<T>, step: CodeStep | undefined): Promise<T> {
+  #runTracked<T>(work: () => Promise<T>, step: CodeStep | undefined): Promise<T> {
     const { time, interceptStep } = this.#deps;
     const sender = this.#sender();
     const { isGone } = sender;
     if (isGone()) return never();
     const name = step === undefined ? 'the function of a transaction' : `step ${step.branchId}`;
-    const purpose = step && {
+    const branchRef = step && {
       gid: step.gid,
       transactionType: 'workflow',
       branchId: step.branchId,
       op: step.op,
     };
-    const run = (): Promise<T> => time.work.run(name, work, { isGone, step: purpose });
+    const run = (): Promise<T> => time.work.run(name, work, { isGone, step: branchRef });
     if (step === undefined || interceptStep === undefined) return run();
     return time.work.waitFor(interceptStep(step, sender, time.work.bind(run)));
   }

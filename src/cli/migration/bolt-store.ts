@@ -22,13 +22,13 @@ import {
   type DtmTopic,
   FENCES,
   fieldsOf,
-  type Head,
   type MarkWrite,
   markOf,
   PAGE,
   type StoredTransaction,
   type StoreMark,
   stageOf,
+  type TransactionSummary,
 } from './store.ts';
 
 const SUFFIXES = { moving: '.moving', open: '', moved: '.moved' } as const;
@@ -103,7 +103,7 @@ export class BoltStore implements DtmStore {
     return FENCES.find(({ open }) => open === status)?.[this.#stage] ?? status;
   }
 
-  async *heads(which: 'unfinished' | 'all'): AsyncGenerator<readonly Head[]> {
+  async *heads(which: 'unfinished' | 'all'): AsyncGenerator<readonly TransactionSummary[]> {
     // dtm's index has stale entries, but lacks no unfinished transaction.
     const bucket = which === 'all' ? 'global' : 'index';
     const seen = new Set<string>();
@@ -113,7 +113,7 @@ export class BoltStore implements DtmStore {
       const last = pairs.at(-1);
       if (last === undefined) return;
       from = Buffer.concat([last[0], Buffer.of(0)]);
-      const heads = pairs.flatMap(([key, value]): Head | [] => {
+      const heads = pairs.flatMap(([key, value]): TransactionSummary | [] => {
         if (which === 'all') return this.#head(key.toString(), value.toString());
         const gid = value.toString();
         const json = seen.has(gid) ? undefined : this.#view((view) => view.get('global', gid));
@@ -128,7 +128,7 @@ export class BoltStore implements DtmStore {
     }
   }
 
-  #head(gid: string, json: string): Head {
+  #head(gid: string, json: string): TransactionSummary {
     const head = headOf(gid, json);
     return { ...head, status: this.#staged(head.status) };
   }

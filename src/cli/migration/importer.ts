@@ -12,7 +12,7 @@ import type { DtmConfig } from './dtm-config.ts';
 import { storeName } from './open-store.ts';
 import { pair, pairingOf, requirePairable } from './pairing.ts';
 import { type Migration, reachedPhase, setPhase } from './phases.ts';
-import { type DtmStore, type Head, stageOf } from './store.ts';
+import { type DtmStore, stageOf, type TransactionSummary } from './store.ts';
 import { NOT_FENCED, type Problem, Transfer } from './transfer.ts';
 
 export type ImportReport = OutputOf<'import'>;
@@ -72,10 +72,10 @@ export class Importer {
   async check(which: 'unfinished' | 'all', progress: Progress): Promise<ImportReport> {
     const migration = await this.#cluster.call('GET /v1/migration', {});
     const { adopts = false } = this.#options;
-    const isTaken =
+    const isAdopting =
       adopts && (await pairingOf(this.#cluster, this.#store, migration)) === 'otherCluster';
-    if (!isTaken) await requirePairable(this.#cluster, this.#store, migration);
-    this.#importsMoved = isTaken || (adopts && (await this.#store.mark())?.isAdopted === true);
+    if (!isAdopting) await requirePairable(this.#cluster, this.#store, migration);
+    this.#importsMoved = isAdopting || (adopts && (await this.#store.mark())?.isAdopted === true);
     this.#topicCount = await this.#transfer.sendTopics({ keepOthers: true, dryRun: true });
     await this.#pass(which, 'checked', progress);
     return this.#report(false);
@@ -150,8 +150,8 @@ export class Importer {
     }
   }
 
-  async #page(all: readonly Head[], verb: Verb): Promise<void> {
-    const countsOf = ({ status }: Head): Counts =>
+  async #page(all: readonly TransactionSummary[], verb: Verb): Promise<void> {
+    const countsOf = ({ status }: TransactionSummary): Counts =>
       this.#counts[stageOf(status) === 'finished' ? 'finished' : 'unfinished'];
     const heads = all.filter((head) => {
       const isOld =
@@ -167,23 +167,27 @@ export class Importer {
       { gids },
       { effect: 'none', keepsAlive: true },
     );
-    this.#note(heads.flatMap((head, at) => this.#problemOf(head, found[at], verb) ?? []));
+    this.#addProblems(heads.flatMap((head, at) => this.#problemOf(head, found[at], verb) ?? []));
     const gidsThat = (areImported: boolean): readonly string[] =>
       gids.filter(
         (gid, at) => (found[at] === 'imported') === areImported && !this.#problems.has(gid),
       );
     const missing = gidsThat(false);
-    this.#note(await this.#transfer.send(missing, verb === 'checked'));
+    this.#addProblems(await this.#transfer.send(missing, verb === 'checked'));
     if (verb !== 'checked')
       this.#importedCount += missing.filter((gid) => !this.#problems.has(gid)).length;
-    if (verb !== 'imported') this.#note(await this.#transfer.send(gidsThat(true), true));
+    if (verb !== 'imported') this.#addProblems(await this.#transfer.send(gidsThat(true), true));
     for (const [at, head] of heads.entries()) {
       if (this.#problems.has(head.gid)) countsOf(head).invalid += 1;
       else if (found[at] === 'imported') countsOf(head).inAssent += 1;
     }
   }
 
-  #problemOf({ gid, status }: Head, found: Found | undefined, verb: Verb): Problem | undefined {
+  #problemOf(
+    { gid, status }: TransactionSummary,
+    found: Found | undefined,
+    verb: Verb,
+  ): Problem | undefined {
     const stage = stageOf(status);
     if (stage === 'moved' && found === 'absent' && !this.#importsMoved)
       return { gid, problem: MOVED_BUT_ABSENT };
@@ -191,7 +195,7 @@ export class Importer {
     return { gid, problem: verb === 'checked' ? IMPORTED_BUT_OPEN : NOT_FENCED };
   }
 
-  #note(problems: readonly Problem[]): void {
+  #addProblems(problems: readonly Problem[]): void {
     for (const { gid, problem } of problems) this.#problems.set(gid, problem);
     if (this.#problems.size <= PROBLEMS_MAX) return;
     const message = `more than ${numberText(PROBLEMS_MAX)} transactions cannot be imported, such as ${problems[0]?.gid ?? ''}: ${problems[0]?.problem ?? ''}`;

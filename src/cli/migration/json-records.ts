@@ -6,7 +6,7 @@ import {
   type DtmTopic,
   type Fields,
   fieldsOf,
-  type Head,
+  type TransactionSummary,
   topicOf,
   withRows,
 } from './store.ts';
@@ -25,7 +25,7 @@ function endOf(fields: Fields): number {
   return timeOf(finish_time ?? rollback_time ?? update_time ?? create_time) ?? 0;
 }
 
-export function headOf(gid: string, json: string): Head {
+export function headOf(gid: string, json: string): TransactionSummary {
   const fields = fieldsOf(json);
   return { gid, status: textOf(fields['status']), updateMs: endOf(fields) };
 }

@@ -9,13 +9,13 @@ import {
   type DtmTopic,
   FENCES,
   fieldsOf,
-  type Head,
   type MarkWrite,
   markOf,
   PAGE,
   type StoredTransaction,
   type StoreMark,
   stageOf,
+  type TransactionSummary,
 } from './store.ts';
 
 /** Fences a transaction and removes its expiry, unless dtm has changed it since it was read. */
@@ -78,7 +78,7 @@ export class RedisStore implements DtmStore {
     );
   }
 
-  async *heads(which: 'unfinished' | 'all'): AsyncGenerator<readonly Head[]> {
+  async *heads(which: 'unfinished' | 'all'): AsyncGenerator<readonly TransactionSummary[]> {
     const pages =
       which === 'all' ? this.#scan(this.#key('g', '')) : pagesOf(await this.#unfinishedGids());
     for await (const gids of pages) {

@@ -9,12 +9,12 @@ import {
   type DtmStore,
   type DtmTopic,
   FENCES,
-  type Head,
   type MarkWrite,
   markOf,
   PAGE,
   type StoredTransaction,
   type StoreMark,
+  type TransactionSummary,
   topicOf,
   withRows,
 } from './store.ts';
@@ -99,7 +99,7 @@ export class SqlStore implements DtmStore {
     return this.#db.timeOf(finish_time ?? rollback_time ?? update_time ?? create_time) ?? 0;
   }
 
-  async *heads(which: 'unfinished' | 'all'): AsyncGenerator<readonly Head[]> {
+  async *heads(which: 'unfinished' | 'all'): AsyncGenerator<readonly TransactionSummary[]> {
     const statuses = which === 'all' ? [] : FENCES.flatMap(({ open, moving }) => [open, moving]);
     const sql = `SELECT id, gid, status, create_time, update_time, finish_time, rollback_time FROM ${this.#globals}
       WHERE id > ? ${which === 'all' ? '' : `AND status IN (${marks(statuses)})`} ORDER BY id LIMIT ${PAGE}`;

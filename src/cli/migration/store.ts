@@ -11,7 +11,7 @@ export type DtmTopic = Pick<InputOf<'POST /v1/migration/topics'>, 'name' | 'subs
 
 export type Fields = Readonly<Record<string, unknown>>;
 
-export interface Head {
+export interface TransactionSummary {
   readonly gid: string;
   /** The stored status, which may be a fenced one. */
   readonly status: string;
@@ -42,7 +42,7 @@ export interface DtmStore {
   /** Writes the mark atomically and durably. */
   putMark(mark: StoreMark, how: MarkWrite): Promise<void>;
   /** Yields pages of at most `PAGE`. `unfinished` means neither finished nor moved. */
-  heads(which: 'unfinished' | 'all'): AsyncIterable<readonly Head[]>;
+  heads(which: 'unfinished' | 'all'): AsyncIterable<readonly TransactionSummary[]>;
   /** Reads at most `PAGE` gids, and omits those that do not exist. */
   read(gids: readonly string[]): Promise<readonly StoredTransaction[]>;
   statusOf(gid: string): Promise<string | undefined>;

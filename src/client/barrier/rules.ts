@@ -24,7 +24,7 @@ export const BARRIER_CALL = 'the call of a barrier';
 
 const UNDOING_OPS = ['cancel', 'compensate', 'rollback'];
 const ID_CHARS_MAX = 128;
-const WORD_CHARS_MAX = 45;
+const OP_CHARS_MAX = 45;
 
 /** A row of the barrier table; (gid, branchId, op, barrierId) is unique. */
 export interface BarrierRow {
@@ -62,8 +62,8 @@ function checkLengths({ gid, branchId, op, transactionType }: BarrierRow): void 
   if (gid.length > ID_CHARS_MAX || branchId.length > ID_CHARS_MAX) {
     throw new UsageError(`a barrier takes gids and branch ids of up to ${ID_CHARS_MAX} characters`);
   }
-  if (op.length > WORD_CHARS_MAX || transactionType.length > WORD_CHARS_MAX) {
-    throw new UsageError(`a barrier takes ops of up to ${WORD_CHARS_MAX} characters`);
+  if (op.length > OP_CHARS_MAX || transactionType.length > OP_CHARS_MAX) {
+    throw new UsageError(`a barrier takes ops of up to ${OP_CHARS_MAX} characters`);
   }
 }
 
@@ -142,13 +142,13 @@ export function xaRow(
   return row;
 }
 
-export interface Inserted {
+export interface InsertResult {
   readonly origin: boolean;
   readonly own: boolean;
 }
 
 /** Undefined if the handler should run. Throws for a message that is already decided. */
-export function skipReason(op: string, inserted: Inserted): SkipReason | undefined {
+export function skipReason(op: string, inserted: InsertResult): SkipReason | undefined {
   if (!inserted.own) {
     if (op === MSG_OP) throw new DuplicateError('the message was committed or refused before');
     return 'repeated';

@@ -138,8 +138,12 @@ async function runCode(
       branchId,
       op: isCleanup ? 'action' : op,
     });
-    const given = { attempt: number, signal, ...(task.key && { idempotencyKey: task.key.key }) };
-    const execute = async (): Promise<unknown> => await code(branch, given);
+    const stepContext = {
+      attempt: number,
+      signal,
+      ...(task.key && { idempotencyKey: task.key.key }),
+    };
+    const execute = async (): Promise<unknown> => await code(branch, stepContext);
     const value = await clock.working(() => branch.calls.within(execute), branch);
     return { kind: 'done', data: op === 'action' ? recordOfValue(value) : '' };
   } catch (error) {
@@ -252,7 +256,7 @@ function outcomeOf(response: ServiceResponse, http: HttpCall, keepsBody: boolean
       const body = text.trim() === '' ? '' : `: ${text.trim()}`;
       return {
         kind: 'unknown',
-        detail: `answered ${status}${doubtOf(response, http)}${body}`,
+        detail: `answered ${status}${whyInconclusive(response, http)}${body}`,
         retryAfter,
       };
     }
@@ -260,7 +264,7 @@ function outcomeOf(response: ServiceResponse, http: HttpCall, keepsBody: boolean
 }
 
 /** Explains why a status that looks like a result does not count as one. */
-function doubtOf(
+function whyInconclusive(
   { status, text, redirection }: ServiceResponse,
   { field, firstOnly }: HttpCall,
 ): string {

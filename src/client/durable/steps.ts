@@ -169,9 +169,9 @@ function checkRefusals(given: unknown, isKeyed: boolean): void {
     throw refused('refusedBy', 'a list of statuses from 400 to 599', given);
 }
 
-type Keyed = Extract<BeginEvent, { readonly type: 'step' }>['keyed'];
+type KeyedFields = Extract<BeginEvent, { readonly type: 'step' }>['keyed'];
 
-function keyedFieldsOf(given: CallStep, payload: string): Keyed {
+function keyedFieldsOf(given: CallStep, payload: string): KeyedFields {
   const { idempotency, method, encoding, headers, outcome, refusedBy = [] } = given;
   if (idempotency === undefined) {
     if (encoding !== undefined) throw new UsageError("encoding needs idempotency: 'key'");
@@ -322,7 +322,7 @@ function bodyOf(holder: { readonly payload?: unknown }, absent = '{}'): string {
   return toJson(holder.payload);
 }
 
-function undoOf(undo: Undo, stepBody: string, keyed: Keyed): Compensation {
+function undoOf(undo: Undo, stepBody: string, keyed: KeyedFields): Compensation {
   if (typeof undo !== 'object') throw refused('compensate', '{ url, payload }', undo);
   checkFields(checkObject(undo, 'compensate'), 'compensate', UNDO_FIELDS);
   const { url, method, encoding = keyed?.encoding, inputs, outcome } = undo;

@@ -9,8 +9,8 @@ import { SIGNATURE_HEADER } from '../signature/token.ts';
 import {
   type Body,
   CONSUMED,
-  type Head,
   NO_BODY,
+  type RequestHead,
   type RouteOptions,
   Router,
   type Routes,
@@ -67,7 +67,7 @@ export function expressMiddleware(routes: Routes, options: RouteOptions = {}): E
 }
 
 /** A signature covers the URL as it was before any mounting or rewriting. */
-function headOf(request: ExpressRequest, options: RouteOptions): Head {
+function headOf(request: ExpressRequest, options: RouteOptions): RequestHead {
   const { method = '', url = '', headers } = request;
   const original = options.signature && request.originalUrl;
   return { method, url: original ?? url, signature: headers[SIGNATURE_HEADER] };

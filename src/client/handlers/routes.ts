@@ -35,7 +35,7 @@ export interface RouteOptions {
 }
 
 /** A request without its body. `url` is the whole path and the query. */
-export type Head = Omit<SignedRequest, 'body'>;
+export type RequestHead = Omit<SignedRequest, 'body'>;
 
 export type Body =
   | { readonly kind: 'bytes'; readonly bytes: Uint8Array }
@@ -135,7 +135,7 @@ export class Router {
 
   async serve(
     route: Route,
-    head: Head,
+    head: RequestHead,
     body: Body,
     log?: ErrorListener,
   ): Promise<BranchHttpAnswer> {

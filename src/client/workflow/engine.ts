@@ -55,7 +55,7 @@ export interface WorkflowOptions {
   readonly transaction?: TransactionOptions;
 }
 
-interface Registered {
+interface RegisteredWorkflow {
   readonly execute: WorkflowFunction;
   readonly options: WorkflowOptions;
 }
@@ -72,7 +72,7 @@ const POLL_MS_MAX = 1_000;
 export class WorkflowEngine {
   readonly #context: Context;
   readonly #queryPrepared: string;
-  readonly #workflows = new Map<string, Registered>();
+  readonly #workflows = new Map<string, RegisteredWorkflow>();
   /**
    * The gids running in this engine: the only mutual exclusion if the coordinator has no leases.
    */
@@ -237,7 +237,7 @@ export class WorkflowEngine {
   }
 
   async #runIfLeased(
-    workflow: Registered,
+    workflow: RegisteredWorkflow,
     request: TransactionRequest,
     data: Uint8Array,
     options: CallOptions,
@@ -286,7 +286,7 @@ export class WorkflowEngine {
 
   async #runToEnd(
     run: WorkflowRun,
-    workflow: Registered,
+    workflow: RegisteredWorkflow,
     request: TransactionRequest,
     data: Uint8Array,
   ): Promise<Uint8Array> {

@@ -20,7 +20,7 @@ export class UnpackedFile implements ReadableFile {
   constructor(file: ReadableFile, layer: 'gzip' | 'age', keys: readonly BackupKey[]) {
     this.path = file.path;
     this.#file = file;
-    this.#begin = () => unpacked(layer, file.path, piecesOf(file), keys);
+    this.#begin = () => unpacked(layer, file.path, chunksOf(file), keys);
     this.#content = this.#begin();
   }
 
@@ -55,7 +55,7 @@ export class UnpackedFile implements ReadableFile {
   }
 }
 
-async function* piecesOf(file: ReadableFile): AsyncGenerator<Uint8Array, void> {
+async function* chunksOf(file: ReadableFile): AsyncGenerator<Uint8Array, void> {
   for (let offset = 0; ; ) {
     const piece = await file.readAt(offset, READ_BYTES);
     if (piece.length === 0) return;

@@ -10,7 +10,7 @@
 
 import { type Pattern, type Patterns, withKeyInDoubt } from '../patterns/index.ts';
 import {
-  type Parked,
+  type ParkedState,
   REASON_BYTES_MAX,
   type Transaction,
   type TransactionType,
@@ -44,7 +44,7 @@ export function withParked(
   const { definition, state } = transaction;
   const { timeMs } = by;
   const count = state.parked?.count;
-  const parked: Parked = {
+  const parked: ParkedState = {
     reason: truncateText(by.reason, REASON_BYTES_MAX),
     atMs: timeMs,
     untilMs: Math.max(timeMs + 1, by.untilMs ?? parkedUntilMs(count, timeMs)),

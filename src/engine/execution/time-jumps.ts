@@ -81,15 +81,15 @@ function restartProbation(state: MutableState, countsFromMs: number): void {
 
 /** The time that the expiry of a transaction which ended at `endedMs` is compared with. */
 export function retentionTimeMs(jumps: readonly TimeJump[], endedMs: number, now: Now): number {
-  let doubtedMs = 0;
+  let unconfirmedMs = 0;
   let outagesMs = 0;
   for (const { toMs, byMs, outage } of jumps) {
     if (endedMs >= toMs) continue;
     const counts =
       outage !== undefined && endedMs <= outage.sinceMs && now.timeMs >= outage.countsFromMs;
     if (counts) outagesMs += byMs;
-    else doubtedMs += byMs;
+    else unconfirmedMs += byMs;
   }
   // If the clocks have been set back since, the outages were shorter than they said.
-  return now.timeMs - doubtedMs - Math.min(outagesMs, now.aheadMs ?? 0);
+  return now.timeMs - unconfirmedMs - Math.min(outagesMs, now.aheadMs ?? 0);
 }

@@ -27,8 +27,8 @@ const MERGE_RETRY_MS = 10_000;
 const REPAIR_RETRY_MS_MIN = 100;
 const REPAIR_RETRY_MS_MAX = 5_000;
 /** Failing repairs take at most a tenth of the time, but are retried at least every minute. */
-const REPAIR_REST_FACTOR = 10;
-const REPAIR_REST_MS_MAX = 60_000;
+const REPAIR_PAUSE_FACTOR = 10;
+const REPAIR_PAUSE_MS_MAX = 60_000;
 
 export class Compactor {
   readonly #history: History;
@@ -78,10 +78,10 @@ export class Compactor {
     for (const damaged of this.#history.damaged) await this.#tryRepair(damaged);
     if (this.#history.damaged.length === 0) this.#failedRepairCount = 0;
     if (this.#history.damaged.length === 0 || this.#isStopped) return;
-    const restMs = REPAIR_REST_FACTOR * (clock.monotonicMs() - startedMs);
+    const pauseMs = REPAIR_PAUSE_FACTOR * (clock.monotonicMs() - startedMs);
     const delayMs = Math.max(
       backoffMs(this.#failedRepairCount, REPAIR_RETRY_MS_MIN, REPAIR_RETRY_MS_MAX),
-      Math.min(restMs, REPAIR_REST_MS_MAX),
+      Math.min(pauseMs, REPAIR_PAUSE_MS_MAX),
     );
     this.#failedRepairCount += 1;
     this.#cancelRetry = clock.after(delayMs, () => {

@@ -21,7 +21,7 @@ import {
   segmentSequence,
 } from './layout.ts';
 import type { FileHandle, Files } from './ports.ts';
-import type { Installed } from './records.ts';
+import type { InstalledSnapshot } from './records.ts';
 import { encodeSegmentHeader } from './segment-header.ts';
 import { fillWithZeroes } from './segment-supply.ts';
 import { SlotFile } from './slots.ts';
@@ -37,7 +37,7 @@ export interface FormatOptions {
    * Writes the initial state, after which the log starts, as after a snapshot. The generation is
    * never 0, or an empty node would adopt the leftovers of an interruption.
    */
-  readonly begin?: () => Promise<Installed>;
+  readonly begin?: () => Promise<InstalledSnapshot>;
 }
 
 export async function withNewFile(

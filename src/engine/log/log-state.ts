@@ -20,7 +20,7 @@ import {
 } from '../../raft/index.ts';
 import { EntryIndex } from './entry-index.ts';
 import { LogError } from './errors.ts';
-import type { EntryRecord, FlushMark, Installed, LogRecord } from './records.ts';
+import type { EntryRecord, FlushMark, InstalledSnapshot, LogRecord } from './records.ts';
 import type { SegmentHeader } from './segment-header.ts';
 import { newerHardState } from './slots.ts';
 
@@ -37,7 +37,7 @@ export class LogState {
   lastTimeMs: LogTimeMs;
   hardState: HardState;
   flushMark: FlushMark | undefined;
-  installed: Installed | undefined;
+  installed: InstalledSnapshot | undefined;
   generation: number;
   recovering: RecoveringInfo | undefined;
   #termRuns: TermRun[] = [];
@@ -123,7 +123,7 @@ export class LogState {
     return meta.index < this.base.index || this.termAt(meta.index) === meta.term;
   }
 
-  install(installed: Installed): void {
+  install(installed: InstalledSnapshot): void {
     const { meta } = installed;
     if (this.keepsEntriesAfter(meta)) {
       if (meta.index >= this.base.index) this.compactTo(meta);

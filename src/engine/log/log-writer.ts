@@ -36,7 +36,11 @@ export interface WriterContext {
 }
 
 /** Marks the segments whose base the record is about to invalidate. Call before applying it. */
-export function voidBases(segments: readonly Segment[], record: LogRecord, state: LogState): void {
+export function invalidateBases(
+  segments: readonly Segment[],
+  record: LogRecord,
+  state: LogState,
+): void {
   let from: number;
   if (record.kind === 'truncate') from = record.from;
   else if (record.kind !== 'installed') return;
@@ -93,7 +97,7 @@ export class LogWriter {
     active.endOffset += layout.extentBytes;
     this.#chain = batch.endChain;
     for (const { record, offset } of batch.placed) {
-      voidBases(this.#segments, record, this.state);
+      invalidateBases(this.#segments, record, this.state);
       this.state.apply(record, active.sequence, offset);
     }
     this.#isWriting = false;

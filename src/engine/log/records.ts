@@ -27,7 +27,7 @@ export interface FlushMark {
   readonly digest: bigint;
 }
 
-export interface Installed {
+export interface InstalledSnapshot {
   readonly meta: SnapshotMeta;
   readonly generation: number;
 }
@@ -51,7 +51,7 @@ export type LogRecord =
   /** Proves that everything before it is complete. */
   | { readonly kind: 'mark' }
   | { readonly kind: 'flushMark'; readonly mark: FlushMark }
-  | ({ readonly kind: 'installed' } & Installed)
+  | ({ readonly kind: 'installed' } & InstalledSnapshot)
   | { readonly kind: 'recovering'; readonly info: RecoveringInfo }
   | { readonly kind: 'recovered' };
 
@@ -100,7 +100,7 @@ function encodeFlushMark(mark: FlushMark): Uint8Array {
   return bytes;
 }
 
-export function encodeInstalled(installed: Installed): Uint8Array {
+export function encodeInstalled(installed: InstalledSnapshot): Uint8Array {
   const meta = encodeSnapshotMeta(installed.meta);
   const bytes = Buffer.alloc(8 + meta.length);
   writeUint(bytes, installed.generation, 0);
@@ -108,7 +108,7 @@ export function encodeInstalled(installed: Installed): Uint8Array {
   return bytes;
 }
 
-export function decodeInstalled(payload: Uint8Array): Installed {
+export function decodeInstalled(payload: Uint8Array): InstalledSnapshot {
   return {
     generation: readUint(asBuffer(payload), 0),
     meta: decodeSnapshotMeta(payload.subarray(8)),

@@ -7,8 +7,8 @@ import { decodeEntry, type Entry } from '../../raft/index.ts';
 import { type BatchHeader, type PlacedRecord, parseBatchHeader, parseRecords } from './batch.ts';
 import { SECTOR_BYTES } from './layout.ts';
 import { LogState } from './log-state.ts';
-import { voidBases } from './log-writer.ts';
-import type { Installed, LogRecord } from './records.ts';
+import { invalidateBases } from './log-writer.ts';
+import type { InstalledSnapshot, LogRecord } from './records.ts';
 import { SectorReader, type Segment } from './segment.ts';
 import type { SegmentHeader } from './segment-header.ts';
 
@@ -146,7 +146,7 @@ export class Replayer {
   }
 
   /** Drops the cached payloads if the snapshot replaces the log. */
-  #beforeInstall({ meta }: Installed): void {
+  #beforeInstall({ meta }: InstalledSnapshot): void {
     if (!this.state.keepsEntriesAfter(meta)) this.#tail.clear();
   }
 
@@ -165,7 +165,7 @@ export class Replayer {
       const { header, records } = reading;
       if (header.previousChain !== this.#chain) return stopAt(header, true);
       for (const placed of records) {
-        voidBases(this.#segments, placed.record, this.state);
+        invalidateBases(this.#segments, placed.record, this.state);
         if (placed.record.kind === 'installed') this.#beforeInstall(placed.record);
         this.state.apply(placed.record, segment.sequence, placed.offset);
         this.#tail.apply(placed.record);

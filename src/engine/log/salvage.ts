@@ -5,7 +5,7 @@
 
 import type { HardState } from '../../raft/index.ts';
 import { parseBatchHeader } from './batch.ts';
-import type { FlushMark, Installed, LogRecord } from './records.ts';
+import type { FlushMark, InstalledSnapshot, LogRecord } from './records.ts';
 import { readBatch } from './replay.ts';
 import { SectorReader } from './segment.ts';
 import type { SegmentHeader } from './segment-header.ts';
@@ -16,7 +16,7 @@ import { forEachWrittenSector } from './tail.ts';
 export class Salvage {
   hardState: HardState = { term: 0, vote: undefined };
   flushMark: FlushMark | undefined;
-  installed: Installed | undefined;
+  installed: InstalledSnapshot | undefined;
   /** Lowest index that a lost batch wrote or invalidated; undefined when none is known. */
   touchesFrom: number | undefined;
   readonly #seed: number;
@@ -68,7 +68,7 @@ export class Salvage {
     if (mark.appliedIndex >= (this.flushMark?.appliedIndex ?? 0)) this.flushMark = mark;
   }
 
-  #installed(installed: Installed): void {
+  #installed(installed: InstalledSnapshot): void {
     if (installed.generation > (this.installed?.generation ?? 0)) this.installed = installed;
   }
 }

@@ -28,7 +28,12 @@ import {
   SECTOR_BYTES,
   writeUint,
 } from './layout.ts';
-import { decodeInstalled, encodeInstalled, type FlushMark, type Installed } from './records.ts';
+import {
+  decodeInstalled,
+  encodeInstalled,
+  type FlushMark,
+  type InstalledSnapshot,
+} from './records.ts';
 
 /**
  * The segment that this one continues, and from which offset. Data after that offset is
@@ -47,7 +52,7 @@ export interface SegmentHeader {
   readonly base: SnapshotMeta;
   readonly generation: number;
   readonly flushMark: FlushMark | undefined;
-  readonly installed: Installed | undefined;
+  readonly installed: InstalledSnapshot | undefined;
   readonly recovering: RecoveringInfo | undefined;
   readonly previous: PreviousSegment | undefined;
 }

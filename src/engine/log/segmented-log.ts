@@ -26,7 +26,7 @@ import type { LogConfig } from './config.ts';
 import { errorCode, LogError } from './errors.ts';
 import { readEntries } from './log-reader.ts';
 import type { LogWriter } from './log-writer.ts';
-import { entryRecord, type FlushMark, type Installed, type LogRecord } from './records.ts';
+import { entryRecord, type FlushMark, type InstalledSnapshot, type LogRecord } from './records.ts';
 import type { SegmentSupply } from './segment-supply.ts';
 import type { SlotFile } from './slots.ts';
 import type { SpaceWatch } from './space.ts';
@@ -37,7 +37,7 @@ export const EXIT_NO_SPACE = 75;
 /** What the log records about the state on disk. */
 export interface LogMarks {
   readonly flushMark: FlushMark | undefined;
-  readonly installed: Installed | undefined;
+  readonly installed: InstalledSnapshot | undefined;
   /** The generation of the state in effect. */
   readonly generation: number;
 }

@@ -34,7 +34,7 @@ import type {
   MemberDescription,
   MembershipOutcome,
   MembershipRequest,
-  Unfinished,
+  UnfinishedOutcome,
 } from './types.ts';
 
 export type MembersConsensus = Pick<
@@ -63,8 +63,8 @@ interface StepContext {
  */
 const CATCH_UP_TIMEOUTS = 3;
 
-const ELECTION = unfinished('no majority of the voters follows a leader');
-const COMMIT = unfinished('a change of the members is not committed yet');
+const AWAITING_ELECTION = unfinished('no majority of the voters follows a leader');
+const AWAITING_COMMIT = unfinished('a change of the members is not committed yet');
 
 /** Reads the configuration linearizably. Returns undefined if no quorum confirms it in time. */
 export async function confirmedConfiguration(
@@ -97,10 +97,10 @@ export class LeaderSteps {
   ): Promise<MembershipOutcome> {
     const { raft, electionTimeoutMs } = this.#deps;
     const configuration = await confirmedConfiguration(raft, 2 * electionTimeoutMs);
-    if (configuration === undefined || !raft.leadership().isLeader) return ELECTION;
+    if (configuration === undefined || !raft.leadership().isLeader) return AWAITING_ELECTION;
     const isStillValid = (): boolean =>
       this.#isStillValid(configuration) && isCurrent(configuration);
-    if (isJoint(configuration) || !isStillValid()) return COMMIT;
+    if (isJoint(configuration) || !isStillValid()) return AWAITING_COMMIT;
     const outcome = await this.#execute(request, configuration, { leftMs, isStillValid });
     if (outcome.kind === 'refused') return outcome;
     return { ...outcome, id: subjectOf(request, configuration) };
@@ -125,7 +125,7 @@ export class LeaderSteps {
         return this.#change(step.change, configuration, context);
       case 'amend':
         raft.members.amend(step.amendment);
-        return COMMIT;
+        return AWAITING_COMMIT;
       case 'finalize':
         return this.#finalize(step, configuration);
       case 'handOver':
@@ -160,9 +160,9 @@ export class LeaderSteps {
       // The core accepts no other change while it waits, so start only if the wait will be short.
       if (members.some(({ role, state }) => role === 'learner' && state !== 'well')) return waiting;
       const successor = leaving.includes(nodeId) ? members.find(canLead) : undefined;
-      if (successor !== undefined && (await handOver(successor.id))) return ELECTION;
+      if (successor !== undefined && (await handOver(successor.id))) return AWAITING_ELECTION;
     }
-    if (!isStillValid()) return COMMIT;
+    if (!isStillValid()) return AWAITING_COMMIT;
     const result = raft.members.change(change);
     if (result.accepted) return { ...waiting, tolerance: result.tolerance };
     return refusalOf(result.reason, result.tolerance) ?? waiting;
@@ -195,7 +195,7 @@ export class LeaderSteps {
       );
     }
     if (this.#isStillValid(configuration)) this.#deps.raft.members.amend({ version, addresses });
-    return COMMIT;
+    return AWAITING_COMMIT;
   }
 
   /** A transfer briefly stalls all transactions, so it is tried only if needed, and only once. */
@@ -209,7 +209,7 @@ export class LeaderSteps {
     }
     // If all can lead, the Raft core chooses the best one.
     const successor = able.length === members.length ? to : able[0]?.id;
-    if (await handOver(successor)) return ELECTION;
+    if (await handOver(successor)) return AWAITING_ELECTION;
     return refused('no other node has taken over within an election timeout');
   }
 
@@ -224,6 +224,6 @@ function canLead({ role, state }: MemberDescription): boolean {
   return role === 'voter' && (state === 'well' || state === 'older');
 }
 
-function unfinished(message: string): Unfinished {
+function unfinished(message: string): UnfinishedOutcome {
   return { kind: 'unfinished', message };
 }

@@ -14,7 +14,7 @@ import {
   type NodeId,
   wasRemoved,
 } from '../../raft/index.ts';
-import type { Finalization, MembershipRequest, Refused } from './types.ts';
+import type { Finalization, MembershipRequest, RefusedOutcome } from './types.ts';
 
 export type RolesChange = Omit<MembersChange, 'catchUpMsMax'>;
 
@@ -24,7 +24,7 @@ export type Step =
   | { readonly kind: 'amend'; readonly amendment: Amendment }
   | Finalization
   | { readonly kind: 'handOver'; readonly to: NodeId | undefined }
-  | Refused;
+  | RefusedOutcome;
 
 /** From this cluster version on, the members can change, and nodes report their status. */
 const MEMBERS_VERSION = 2;
@@ -160,7 +160,7 @@ function addressTaken(
   configuration: Configuration,
   address: string,
   except: readonly (NodeId | undefined)[],
-): Refused | undefined {
+): RefusedOutcome | undefined {
   const owner = membersOf(configuration).find(
     (member) => member.address === address && !except.includes(member.nodeId),
   );
@@ -182,13 +182,13 @@ export function unreachableAddressError(addresses: readonly string[]): string | 
   return `the node at ${other} could not reach the one at ${local}, which is a loopback address`;
 }
 
-export function noSuchMember(configuration: Configuration, id: NodeId): Refused {
+export function noSuchMember(configuration: Configuration, id: NodeId): RefusedOutcome {
   const what = wasRemoved(configuration, id) ? 'was removed' : 'is not a member';
   const message = `node ${id} ${what}; the members are ${memberIds(configuration).join(', ')}`;
   return { kind: 'refused', code: 'NO_SUCH_MEMBER', message };
 }
 
-export function refused(message: string): Refused {
+export function refused(message: string): RefusedOutcome {
   return { kind: 'refused', code: 'CHANGE_REFUSED', message };
 }
 
@@ -196,8 +196,8 @@ export function refused(message: string): Refused {
 export function refusalOf(
   reason: ChangeRefusal,
   tolerance: FailureTolerance | undefined,
-): Refused | undefined {
-  const unsafe = (message: string): Refused => ({
+): RefusedOutcome | undefined {
+  const unsafe = (message: string): RefusedOutcome => ({
     kind: 'refused',
     code: 'CHANGE_UNSAFE',
     message,

@@ -35,7 +35,7 @@ export interface Finalization {
   readonly acceptsUnreachable?: boolean;
 }
 
-export interface Refused {
+export interface RefusedOutcome {
   readonly kind: 'refused';
   readonly code: 'NO_SUCH_MEMBER' | 'CHANGE_REFUSED' | 'CHANGE_UNSAFE';
   readonly message: string;
@@ -56,7 +56,7 @@ export interface Done {
 }
 
 /** The request is not fulfilled yet, though part of it may be, and a started step may finish. */
-export interface Unfinished {
+export interface UnfinishedOutcome {
   readonly kind: 'unfinished';
   /** Describes what the request waits for. */
   readonly message: string;
@@ -64,7 +64,7 @@ export interface Unfinished {
   readonly tolerance?: FailureTolerance | undefined;
 }
 
-export type MembershipOutcome = Done | Refused | Unfinished;
+export type MembershipOutcome = Done | RefusedOutcome | UnfinishedOutcome;
 
 interface DiskStats {
   readonly freeBytes: number;

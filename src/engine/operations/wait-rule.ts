@@ -49,7 +49,7 @@ export function isNotFinishedButIdle(transaction: Transaction, nowMs: number): b
 }
 
 /** Why a transaction is unfinished, as far as its state shows. This determines the response. */
-export type Unfinished =
+export type UnfinishedReason =
   /** A message with a delay is accepted, and is sent later (docs/protocol.md §12.21). */
   | { readonly kind: 'delayed' }
   /** How the last call of a blocking row ended. */
@@ -61,7 +61,7 @@ export type Unfinished =
   /** No call has ended without success. */
   | { readonly kind: 'running' };
 
-export function unfinishedBecause(transaction: Transaction): Unfinished {
+export function unfinishedBecause(transaction: Transaction): UnfinishedReason {
   if (isDelayed(transaction)) {
     return { kind: 'delayed' };
   }

@@ -17,7 +17,7 @@ import {
 } from '../descriptions/index.ts';
 import { isHeld as awaitsRelease } from '../execution/index.ts';
 import { committedSteps, isDurable, isRunning, openTimers } from '../patterns/index.ts';
-import { limitWords, type TransactionWait } from '../targets/index.ts';
+import { limitText, type TransactionWait } from '../targets/index.ts';
 import {
   awaitsOperator,
   awaitsPermit,
@@ -27,7 +27,7 @@ import {
   stepOptionsOf,
   type Transaction,
 } from '../transaction/index.ts';
-import { errorWords, rollbackWords, rowName, spanText, TYPE_NAMES } from './words.ts';
+import { errorTexts, rollbackText, rowName, spanText, TYPE_NAMES } from './words.ts';
 
 /** Why calls to a target are held back. */
 export type Hold =
@@ -80,7 +80,7 @@ export function explain(transaction: Transaction, queryContext: QueryContext): E
   const { nowMs } = queryContext;
   const subject = `The ${TYPE_NAMES[type]}${quoted(nameOfTransaction(transaction.definition))}`;
   if (isFinal(status))
-    return { cause: 'finished', sentence: `${subject} ${endWords(transaction, nowMs)}.` };
+    return { cause: 'finished', sentence: `${subject} ${endText(transaction, nowMs)}.` };
   const { event, ...wait } = waitOf(transaction, queryContext);
   const { waitsFor, untilMs, unblock } = wait;
   const clauses = [
@@ -97,13 +97,13 @@ function quoted(name: string | undefined): string {
   return name === undefined ? '' : ` ${JSON.stringify(name)}`;
 }
 
-function endWords(transaction: Transaction, nowMs: number): string {
+function endText(transaction: Transaction, nowMs: number): string {
   const { state } = transaction;
   const ago = `${spanText(nowMs - (state.finishTimeMs ?? state.rollbackTimeMs ?? state.updateTimeMs))} ago`;
   if (state.status === 'succeed') return `succeeded ${ago}, and waits for nothing`;
   if (state.forced !== undefined)
     return `was stopped by force ${ago}, so nothing more is called or undone`;
-  const why = rollbackWords(state.rollbackReason);
+  const why = rollbackText(state.rollbackReason);
   const last = committedSteps(transaction).at(-1);
   const kept = last === undefined ? '' : `, keeps its committed steps up to ${last}`;
   return `failed ${ago}${why === undefined ? '' : ` because ${why}`}${kept}, and waits for nothing`;
@@ -153,7 +153,7 @@ function queuedWait(transaction: Transaction, { nowMs, waits }: QueryContext): W
   const size = limit === 'adaptive' && adaptiveLimit !== null ? `, now ${adaptiveLimit} calls` : '';
   return withAlternatives(transaction, {
     cause: 'running',
-    waitsFor: `${callName(transaction, row, rows.length - 1)}, which has been queued for ${spanText(waitedMs)} because of ${limitWords(limit)}${size}`,
+    waitsFor: `${callName(transaction, row, rows.length - 1)}, which has been queued for ${spanText(waitedMs)} because of ${limitText(limit)}${size}`,
     unblock: 'its turn comes ("assent target show")',
   });
 }
@@ -237,7 +237,7 @@ function failingWait(transaction: Transaction, call: string, blocker: Blocker): 
       unblock: 'its turn comes within the limits of the target ("assent target show")',
     };
   }
-  const { what, fix } = errorWords(errorKind, blocker.target);
+  const { what, fix } = errorTexts(errorKind, blocker.target);
   return {
     cause: 'failing',
     waitsFor: `${call}, which ${what} at attempt ${attemptCount}`,
@@ -285,7 +285,7 @@ function ordinaryWait(transaction: Transaction, { nowMs, isLimited }: QueryConte
   if (isDurable(transaction)) return withAlternatives(transaction, durableWait(transaction, nowMs));
   const untilMs = next.waitUntilMs;
   return transaction.state.status === 'prepared'
-    ? { cause: 'client', waitsFor: 'its client', untilMs, ...clientWords(transaction) }
+    ? { cause: 'client', waitsFor: 'its client', untilMs, ...clientWaitText(transaction) }
     : { cause: 'delay', waitsFor: next.waitingFor(), untilMs, event: 'that is due' };
 }
 
@@ -323,7 +323,7 @@ function durableWait(transaction: Transaction, nowMs: number): Wait {
   };
 }
 
-function clientWords({ definition }: Transaction): Pick<Wait, 'event' | 'unblock'> {
+function clientWaitText({ definition }: Transaction): Pick<Wait, 'event' | 'unblock'> {
   const unblock = 'the client submits or aborts it';
   switch (definition.type) {
     case 'saga':

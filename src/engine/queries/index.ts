@@ -12,4 +12,4 @@ export { findRemains } from './remains.ts';
 export { countTransactions, searchTransactions } from './search.ts';
 export { sampleStuck } from './stuck-sample.ts';
 export type { Count } from './survey.ts';
-export { rollbackWords, spanText } from './words.ts';
+export { rollbackText, spanText } from './words.ts';

@@ -61,7 +61,7 @@ const ERRORS: Readonly<Record<string, readonly [string, string]>> = {
   ],
 };
 
-export function errorWords(
+export function errorTexts(
   errorKind: string,
   target: string,
 ): { readonly what: string; readonly fix: string } {
@@ -94,7 +94,7 @@ const ROLLBACKS: readonly (readonly [RegExp, string])[] = [
 ];
 
 /** Describes a reason without any text from a client or a participant, or returns undefined. */
-export function rollbackWords(reason: string): string | undefined {
+export function rollbackText(reason: string): string | undefined {
   return ROLLBACKS.find(([pattern]) => pattern.test(reason))?.[1];
 }
 

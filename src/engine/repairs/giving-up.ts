@@ -48,9 +48,9 @@ export function planAbort(stored: Transaction, context: RepairContext): Plan {
       `this ${type} was submitted, and some branches may have committed, so it can only go forward; retry it, or correct or resolve its branch`,
     );
   }
-  const doubt = doubtOf(stored, context);
-  if (doubt !== undefined && context.jobId !== undefined) {
-    return impossible(`${doubt}; find that out, and abort it on its own`);
+  const risk = riskOf(stored, context);
+  if (risk !== undefined && context.jobId !== undefined) {
+    return impossible(`${risk}; find that out, and abort it on its own`);
   }
   const wanted = wantedRows(after);
   const compensated = wanted
@@ -67,7 +67,7 @@ export function planAbort(stored: Transaction, context: RepairContext): Plan {
     ? `The ${type} fails at once, and none of its steps is called.`
     : `The ${type} is rolled back. What ran or may have run is undone in ${branchesText(compensated)}.`;
   const warnings = [
-    ...(doubt === undefined ? [] : [`Find out first whether this is right: ${doubt}.`]),
+    ...(risk === undefined ? [] : [`Find out first whether this is right: ${risk}.`]),
     ...(left.length === 0
       ? []
       : [`What ran in ${branchesText(left)} is NOT undone, because there is no URL for that.`]),
@@ -105,7 +105,7 @@ function aborted(stored: Transaction, context: RepairContext): Transaction | und
 }
 
 /** Why the outcome may have been decided elsewhere, so that a job must not abort it (GU3). */
-function doubtOf(stored: Transaction, { state }: RepairContext): string | undefined {
+function riskOf(stored: Transaction, { state }: RepairContext): string | undefined {
   if (stored.state.type === 'msg')
     return 'the sender may have committed its own change, and then the message must be delivered';
   return isFromOldCluster(state, stored)

@@ -38,10 +38,10 @@ export function planBulkRelease(
   if (!isUncertain(origin, stored)) return planRepair(stored, { action: 'release' }, context);
   // After a start on old data, cluster time can stay at that of the data for a quarter of an hour.
   const nowMs = context.timeMs + (context.behindMs ?? 0);
-  const doubt = mayBeUncommitted(origin, stored)
+  const risk = mayBeUncommitted(origin, stored)
     ? 'its last change may not have been committed'
-    : doubtOf(stored, options, nowMs);
-  if (doubt !== undefined) return impossible(doubt);
+    : riskOf(stored, options, nowMs);
+  if (risk !== undefined) return impossible(risk);
   const plan = planRepair(stored, { action: 'release' }, context);
   return plan.kind === 'refused'
     ? plan
@@ -49,7 +49,7 @@ export function planBulkRelease(
 }
 
 /** A preview groups by these texts, so they name nothing of the transaction. */
-function doubtOf(stored: Transaction, options: ReleaseOptions, nowMs: number): string | undefined {
+function riskOf(stored: Transaction, options: ReleaseOptions, nowMs: number): string | undefined {
   if (!isDurable(stored)) return 'it is not a typed workflow';
   if (hasRelatives(stored)) return 'its parent or a child may have gone on in the old cluster';
   if (!isSuspended(stored)) return 'it was not asleep, or was woken since';

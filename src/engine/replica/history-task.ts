@@ -33,8 +33,8 @@ const BUSY_INTERVAL_MS = 100;
  * The pause between steps for deferred transactions, as a multiple of a step's duration
  * (raft/node/proposals.ts).
  */
-const REST_FACTOR = 3;
-const REST_MS_MAX = 5_000;
+const PAUSE_FACTOR = 3;
+const PAUSE_MS_MAX = 5_000;
 /** An upgrade is noticed within this time. */
 const START_INTERVAL_MS = 1_000;
 /** Keeps a command of the longest gids below a megabyte. */
@@ -124,8 +124,8 @@ class HistoryTask implements RunningTask {
     if (result.kind === 'failed') return START_INTERVAL_MS;
     if (this.#migration === 'deferred')
       return Math.min(
-        REST_MS_MAX,
-        BUSY_INTERVAL_MS + REST_FACTOR * (clock.monotonicMs() - startedMs),
+        PAUSE_MS_MAX,
+        BUSY_INTERVAL_MS + PAUSE_FACTOR * (clock.monotonicMs() - startedMs),
       );
     if (pairs.length === 0 && after !== '')
       loggerOf('txn').info({}, 'the finished transactions are migrated to history files');

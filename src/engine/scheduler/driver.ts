@@ -40,7 +40,7 @@ import {
   withKeyChanges,
 } from './keyed-calls.ts';
 import type { ProposeOutcome, SchedulerDeps } from './ports.ts';
-import { type LeaderCommand, needsNoRecording, type Outstanding, type Run } from './run.ts';
+import { type LeaderCommand, needsNoRecording, type PendingCommand, type Run } from './run.ts';
 import type { Capacity } from './target-slots.ts';
 import { WidePacer } from './wide-pacer.ts';
 
@@ -341,7 +341,7 @@ export class Driver {
     if (run.proposeNotBeforeMs > nowMs) {
       return run.proposeNotBeforeMs;
     }
-    const outstanding: Outstanding = { command, index: undefined };
+    const outstanding: PendingCommand = { command, index: undefined };
     run.outstanding = outstanding;
     const leadershipId = this.#leadershipId;
     this.#deps.proposer.propose(command, (outcome) => {
@@ -352,7 +352,7 @@ export class Driver {
     return undefined;
   }
 
-  #proposedAs(run: Run, outstanding: Outstanding, outcome: ProposeOutcome): void {
+  #proposedAs(run: Run, outstanding: PendingCommand, outcome: ProposeOutcome): void {
     switch (outcome.kind) {
       case 'appended': {
         outstanding.index = outcome.index;

@@ -36,7 +36,7 @@ export type LeaderCommand = Extract<
 >;
 
 /** A command in progress: proposed, and not applied yet. */
-export interface Outstanding {
+export interface PendingCommand {
   readonly command: LeaderCommand;
   /** The log index, known once the command is appended. */
   index: number | undefined;
@@ -53,7 +53,7 @@ export class Run implements UncommittedResults {
   readonly inflight = new Set<number>();
   readonly held = new Map<number, BranchResult>();
 
-  outstanding: Outstanding | undefined;
+  outstanding: PendingCommand | undefined;
   /** Nothing is proposed before this time: the last proposal was refused. */
   proposeNotBeforeMs = Number.NEGATIVE_INFINITY;
   refusedCount = 0;

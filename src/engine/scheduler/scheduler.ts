@@ -45,7 +45,7 @@ const READY_RETRY_MS = 1000;
 /**
  * A transaction whose state is being read. If commands change it meanwhile, the newer state counts.
  */
-interface Loading {
+interface PendingLoad {
   latest: Transaction | undefined;
   readonly resumed: boolean;
 }
@@ -65,7 +65,7 @@ export class Scheduler {
    */
   #leadershipId = 0;
   readonly #runs = new SlotMap<string, Run>();
-  readonly #loading = new SlotMap<string, Loading>();
+  readonly #loading = new SlotMap<string, PendingLoad>();
   readonly #ready: ReadyQueue;
   /** The transactions that are due. Only their gids are in memory. */
   readonly #toLoad = new GidQueue();
@@ -462,7 +462,7 @@ export class Scheduler {
   }
 
   #load(gid: string, resumed: boolean): void {
-    const loading: Loading = { latest: undefined, resumed };
+    const loading: PendingLoad = { latest: undefined, resumed };
     const leadershipId = this.#leadershipId;
     this.#loading.set(gid, loading);
     this.#resumedCount += resumed ? 1 : 0;

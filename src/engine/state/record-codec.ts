@@ -12,7 +12,7 @@ import {
   type IdempotencyKey,
   type Lineage,
   OUTCOMES,
-  type Parked,
+  type ParkedState,
   PROTOCOLS,
   REPAIR_ACTIONS,
   type Repair,
@@ -248,11 +248,11 @@ type RepairFields = readonly [
   number | null,
 ];
 
-function packParked({ reason, atMs, untilMs, count }: Parked, baseMs: number): ParkedFields {
+function packParked({ reason, atMs, untilMs, count }: ParkedState, baseMs: number): ParkedFields {
   return [reason, atMs - baseMs, untilMs - baseMs, count];
 }
 
-function unpackParked([reason, at, until, count]: ParkedFields, baseMs: number): Parked {
+function unpackParked([reason, at, until, count]: ParkedFields, baseMs: number): ParkedState {
   return { reason, atMs: baseMs + at, untilMs: baseMs + until, count };
 }
 

@@ -27,8 +27,8 @@ import { toBytes, toKey } from './layout.ts';
 import type { SealedReader } from './sealed-reader.ts';
 
 /** Sleeps this multiple of each page's read time, to leave the disk to others. */
-const REST_FACTOR = 4;
-const REST_MS_MIN = 2;
+const PAUSE_FACTOR = 4;
+const PAUSE_MS_MIN = 2;
 /** The delay before a failed scan is retried, for example for lack of file descriptors. */
 const RETRY_MS = 60_000;
 
@@ -145,8 +145,8 @@ export class RecordFilter {
       from = `${last}\x00`;
       const tookMs = this.#clock.monotonicMs() - startedMs;
       await new Promise<void>((resolve) => {
-        const restMs = Math.max(REST_MS_MIN, REST_FACTOR * tookMs);
-        this.#cancel = this.#clock.after(restMs, resolve);
+        const pauseMs = Math.max(PAUSE_MS_MIN, PAUSE_FACTOR * tookMs);
+        this.#cancel = this.#clock.after(pauseMs, resolve);
       });
     }
     return false;

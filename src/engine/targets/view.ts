@@ -28,7 +28,7 @@ const DEGRADED_SHARE = 0.01;
 const AUTOMATIC_LIMITS: readonly WaitLimit[] = ['adaptive', 'connections', 'node'];
 const THROTTLED_MS = 100;
 
-const LIMIT_WORDS: Readonly<Record<WaitLimit, string>> = {
+const LIMIT_TEXTS: Readonly<Record<WaitLimit, string>> = {
   pause: 'a pause',
   circuit: 'the open circuit',
   concurrency: "an operator's concurrency limit",
@@ -39,8 +39,8 @@ const LIMIT_WORDS: Readonly<Record<WaitLimit, string>> = {
   node: "the node's capacity for running transactions",
 };
 
-export function limitWords(limit: WaitLimit): string {
-  return LIMIT_WORDS[limit];
+export function limitText(limit: WaitLimit): string {
+  return LIMIT_TEXTS[limit];
 }
 
 const NEVER_CALLED: LiveTarget = {
@@ -76,13 +76,13 @@ export function viewOfTarget(
   const clauses = [
     `${target} ${words}`,
     paused.length > 0 && `${paused.join(', ')} ${paused.length === 1 ? 'is' : 'are'} paused`,
-    live !== null && waitWords(live, health),
+    live !== null && waitText(live, health),
   ];
   const summary = `${clauses.filter(Boolean).join('; ')}.`;
   return { target, health, summary, pause, limits, paths, downSinceMs, live };
 }
 
-function waitWords({ waiting, waits = [] }: LiveTarget, health: TargetView['health']): string {
+function waitText({ waiting, waits = [] }: LiveTarget, health: TargetView['health']): string {
   const count = Math.max(
     waiting,
     waits.reduce((sum, wait) => sum + wait.count, 0),
@@ -91,7 +91,7 @@ function waitWords({ waiting, waits = [] }: LiveTarget, health: TargetView['heal
   const held = `${count === 1 ? '1 transaction is' : `${count} transactions are`} held back`;
   const [longest] = waits;
   if (longest === undefined || health === 'paused' || health === 'down') return held;
-  return `${held}, the longest for ${(longest.longestMs / 1_000).toFixed(1)} s by ${limitWords(longest.limit)}`;
+  return `${held}, the longest for ${(longest.longestMs / 1_000).toFixed(1)} s by ${limitText(longest.limit)}`;
 }
 
 type Verdict = readonly [TargetView['health'], string];
@@ -148,10 +148,10 @@ export function findTarget(
   const isComplete = hasScheme || /^[^/]*:\d+(?:\/|$)/.test(text.trim());
   if (isComplete && known.includes(name)) return { name, found: [name] };
   if (hasScheme) return { name, found: [] };
-  const given = (one: string): string =>
+  const stripped = (one: string): string =>
     one.replace(isComplete ? /^\w+:\/\// : /^\w+:\/\/|:\d+$/g, '');
   return {
     name: isComplete ? name : undefined,
-    found: known.filter((one) => given(one) === given(name)),
+    found: known.filter((one) => stripped(one) === stripped(name)),
   };
 }

@@ -375,7 +375,7 @@ export interface TransactionState {
   readonly intervalMs: number;
   readonly forced: { readonly by: string; readonly reason: string } | undefined;
   /** Set after an internal error, or at the retry limit. Never set for a finished transaction. */
-  readonly parked: Parked | undefined;
+  readonly parked: ParkedState | undefined;
   /** The operators' repairs, the oldest first. There are none below cluster version 3. */
   readonly repairs?: readonly Repair[] | undefined;
   /** Workflow: the run that may take steps. There is none below cluster version 5. */
@@ -419,7 +419,7 @@ export interface Repair {
   readonly payloadBefore: number | undefined;
 }
 
-export interface Parked {
+export interface ParkedState {
   readonly reason: string;
   readonly atMs: number;
   readonly untilMs: number;

@@ -6,7 +6,7 @@
 
 import { isUtf8 } from 'node:buffer';
 import { nameOfTransaction, type Transaction } from '../../engine/transaction/index.ts';
-import type { Expired } from './expired.ts';
+import type { ExpiredTransaction } from './expired.ts';
 
 const FORMAT = 1;
 const HIDDEN = '[redacted]';
@@ -20,7 +20,7 @@ export function headerRule(keptHeaders: string): (name: string) => boolean {
 
 /** A long line comes in pieces, so that it is never in memory as a whole. */
 export async function* archiveLine(
-  { transaction, payload }: Omit<Expired, 'stateHash'>,
+  { transaction, payload }: Omit<ExpiredTransaction, 'stateHash'>,
   isKept: (header: string) => boolean,
 ): AsyncGenerator<string, void> {
   const { branches, payloads } = transaction.definition;

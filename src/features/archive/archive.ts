@@ -7,10 +7,10 @@
 import { historyHorizonMs } from '../../engine/replica/index.ts';
 import { stateKey } from '../../engine/state/index.ts';
 import { archiveLine, headerRule } from './archive-line.ts';
-import { type Archived, expireArchived, purgeArchived } from './commands.ts';
+import { type ArchivedRef, expireArchived, purgeArchived } from './commands.ts';
 import type { ExportContext } from './context.ts';
 import { stampOf } from './destination.ts';
-import { type Expired, readExpired, readExpiredHistory } from './expired.ts';
+import { type ExpiredTransaction, readExpired, readExpiredHistory } from './expired.ts';
 import { archiveDueMs } from './status.ts';
 
 /** The size of a file, in transactions and in characters. */
@@ -31,7 +31,7 @@ const PURGE_LENGTH_MAX = 1_000;
 interface FileProgress extends Size {
   readonly max: Readonly<Size>;
   /** The transactions that were archived from the live state. */
-  readonly archived: Archived[];
+  readonly archived: ArchivedRef[];
   /** The expiry of the last record from the history. */
   historyUntilMs?: number;
   damage?: Error;
@@ -96,7 +96,7 @@ async function* content(
   yield await io.compress(text);
 }
 
-type Source = AsyncGenerator<Omit<Expired, 'stateHash'>>;
+type Source = AsyncGenerator<Omit<ExpiredTransaction, 'stateHash'>>;
 
 async function* fromHistory({ deps }: ExportContext, progress: FileProgress): Source {
   const { store, raft } = deps.replica;

@@ -42,7 +42,7 @@ export interface ExportRecord {
   } | null;
 }
 
-export type Archived = readonly [gid: string, stateHash: string];
+export type ArchivedRef = readonly [gid: string, stateHash: string];
 
 const RECORDS = new Catalog<ExportRecord>('safekeeping', 2);
 
@@ -74,7 +74,7 @@ export const purgeArchived = adminCommand({
   since: PLATFORM_VERSION,
   run(
     context: AdminContext,
-    { archived }: { readonly archived: readonly Archived[] },
+    { archived }: { readonly archived: readonly ArchivedRef[] },
   ): AdminOutcome<number> {
     const jumps = timeJumpsOf(context.state);
     let count = 0;

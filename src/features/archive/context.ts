@@ -15,7 +15,7 @@ const PACE = { workMs: 4, restMs: 2 };
 
 export interface ExportIo {
   /** @throws DestinationError if this node lacks the settings for it. */
-  destination(root: string, within: string, signal: AbortSignal): Destination;
+  destination(root: string, subpath: string, signal: AbortSignal): Destination;
   /** One gzip member. */
   compress(text: string, chunkSize?: number): Promise<Uint8Array>;
   /** Keeps two leaders from choosing the same file name. */

@@ -23,7 +23,7 @@ import { hashPayload, type Transaction } from '../../engine/transaction/index.ts
 const PAGE_LENGTH = 256;
 const PAGE_BYTES_MAX = 1024 * 1024;
 
-export interface Expired {
+export interface ExpiredTransaction {
   readonly transaction: Transaction;
   /**
    * The state is read before all else. So if it still has this hash later, nothing has changed
@@ -48,7 +48,7 @@ export async function* readExpired(
   reader: StateReader,
   nowMs: number,
   onDamaged: (gid: string) => void,
-): AsyncGenerator<Expired> {
+): AsyncGenerator<ExpiredTransaction> {
   let range = expiryRange(nowMs);
   for (;;) {
     const pairs = await reader.range({ ...range, limit: PAGE_LENGTH });
@@ -72,7 +72,7 @@ export async function* readExpired(
 export async function* readExpiredHistory(
   reader: StateReader,
   untilMs: number,
-): AsyncGenerator<Omit<Expired, 'stateHash'> & { readonly expiresMs: number }> {
+): AsyncGenerator<Omit<ExpiredTransaction, 'stateHash'> & { readonly expiresMs: number }> {
   for (let range = historyExpiryRange(untilMs); ; ) {
     const pairs = await reader.range({ ...range, limit: PAGE_LENGTH, bytesMax: PAGE_BYTES_MAX });
     for (const [, bytes] of pairs) {

@@ -23,13 +23,13 @@ const files = new NodeFiles();
 export class Folder implements Destination {
   readonly location: string;
   readonly #root: string;
-  readonly #within: string;
+  readonly #subpath: string;
   readonly #signal: AbortSignal;
 
-  constructor(root: string, within: string, signal: AbortSignal) {
-    this.location = join(root, within, '/');
+  constructor(root: string, subpath: string, signal: AbortSignal) {
+    this.location = join(root, subpath, '/');
     this.#root = root;
-    this.#within = within;
+    this.#subpath = subpath;
     this.#signal = signal;
   }
 
@@ -106,7 +106,7 @@ export class Folder implements Destination {
 
   async #make(folder: string): Promise<void> {
     let parent = this.#root;
-    for (const name of join(this.#within, folder).split('/')) {
+    for (const name of join(this.#subpath, folder).split('/')) {
       await this.#io(() => mkdir(join(parent, name), 0o700)).catch((error: unknown) => {
         const { code } = error as NodeJS.ErrnoException;
         if (code === 'ENOENT')

@@ -13,10 +13,10 @@ const compress = promisify(gzip);
 
 export function systemIo(settings: LiveSettings, egress: Egress): ExportIo {
   return {
-    destination: (root, within, signal) =>
+    destination: (root, subpath, signal) =>
       root.startsWith('s3://')
-        ? new Bucket(`${root.replace(/\/$/, '')}/${within}/`, settings.current.s3, egress, signal)
-        : new Folder(root, within, signal),
+        ? new Bucket(`${root.replace(/\/$/, '')}/${subpath}/`, settings.current.s3, egress, signal)
+        : new Folder(root, subpath, signal),
     compress: (text, chunkSize) => compress(text, { chunkSize }),
     randomName: () => randomBytes(4).toString('hex'),
   };

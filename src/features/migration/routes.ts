@@ -23,7 +23,7 @@ import {
 import { checkedRecord } from './records.ts';
 
 type Found = ResponseOf<'POST /v1/migration/lookup'>['found'][number];
-type Imported = ResponseOf<'POST /v1/migration/transactions'>;
+type ImportResponse = ResponseOf<'POST /v1/migration/transactions'>;
 
 const PATTERNS = createPatterns();
 /** Bounded, because each transaction is read in full. */
@@ -103,7 +103,7 @@ async function lookUp<T>(
 async function importRecords(
   { records: given, settings, dryRun }: CheckedInputOf<'POST /v1/migration/transactions'>,
   call: Call,
-): Promise<Imported> {
+): Promise<ImportResponse> {
   const { replica, deps } = call;
   if (replica.quarantine.isActive) {
     throw new ApiError('QUARANTINED', 'nothing is imported while the cluster is in quarantine');

@@ -84,9 +84,9 @@ interface Queue<Command> {
 /** How often waiting large commands poll for space in the log. */
 const SPACE_CHECK_MS = 20;
 /** The pause after a large command, as a multiple of the time that its commit took. */
-const REST_FACTOR = 3;
+const PAUSE_FACTOR = 3;
 /** Lets large transactions proceed when every commit is slow, as while a quorum is missing. */
-const REST_MS_MAX = 1_000;
+const PAUSE_MS_MAX = 1_000;
 
 export class Proposals<Command> {
   readonly #deps: ProposalsDeps<Command>;
@@ -99,7 +99,7 @@ export class Proposals<Command> {
   #lastLargeIndex: LogIndex = 0;
   /** When the last large entry was appended; undefined once it is committed. */
   #lastLargeAtMs: number | undefined;
-  #restUntilMs = 0;
+  #pausedUntilMs = 0;
   #cancelLargeTimer: Cancel | undefined;
   /** Small commands used up the last flush, so large ones go first in the next. */
   #isLargeNext = false;
@@ -148,7 +148,7 @@ export class Proposals<Command> {
     if (sinceMs !== undefined && !this.#deps.isUncommitted(this.#lastLargeIndex)) {
       const nowMs = this.#deps.clock.monotonicMs();
       const busyMs = nowMs - sinceMs - this.#deps.roundTripMs();
-      this.#restUntilMs = nowMs + Math.min(REST_FACTOR * busyMs, REST_MS_MAX);
+      this.#pausedUntilMs = nowMs + Math.min(PAUSE_FACTOR * busyMs, PAUSE_MS_MAX);
       this.#lastLargeAtMs = undefined;
     }
     this.schedule();
@@ -219,9 +219,9 @@ export class Proposals<Command> {
     if (!isWaiting || this.#deps.isUncommitted(this.#lastLargeIndex)) return;
     // If admission is closed, large commands are refused below instead of waiting.
     const isPreallocating = this.#deps.isPreallocating() && this.#deps.admissionOpen();
-    const restMs = this.#restUntilMs - this.#deps.clock.monotonicMs();
-    if (isPreallocating || restMs > 0) {
-      this.#tryLargeLater(isPreallocating ? SPACE_CHECK_MS : restMs);
+    const pauseMs = this.#pausedUntilMs - this.#deps.clock.monotonicMs();
+    if (isPreallocating || pauseMs > 0) {
+      this.#tryLargeLater(isPreallocating ? SPACE_CHECK_MS : pauseMs);
       return;
     }
     const { length } = this.#firstEntryOf(this.#large.proposals);
@@ -290,14 +290,14 @@ export class Proposals<Command> {
     }
     const proposals = this.#dropExpired(waiting);
     let capacityBytes = this.#deps.admissionCapacityBytes();
-    const fits = proposals.findIndex((proposal) => {
-      const without = capacityBytes <= 0;
+    const fittingCount = proposals.findIndex((proposal) => {
+      const isFull = capacityBytes <= 0;
       capacityBytes -= proposal.bytes;
-      return without;
+      return isFull;
     });
-    if (fits === -1) return proposals;
-    this.#refuse(proposals.slice(fits), 'overloaded');
-    return proposals.slice(0, fits);
+    if (fittingCount === -1) return proposals;
+    this.#refuse(proposals.slice(fittingCount), 'overloaded');
+    return proposals.slice(0, fittingCount);
   }
 
   /** Refuses the proposals that have waited too long. They must be in arrival order. */

@@ -2,7 +2,7 @@
 
 import { ENDPOINTS, type Endpoint, type EndpointName } from '../../contract/index.ts';
 import type { TopicRequests } from '../dtm/index.ts';
-import { PartedText } from '../http/long-json.ts';
+import { ChunkedText } from '../http/long-json.ts';
 import {
   type ApiResponse,
   errorResponse,
@@ -119,7 +119,7 @@ function chunkedIfLong(value: unknown): ApiResponse {
   const response = valueResponse(value);
   if (typeof response.body !== 'string' || response.body.length < CHUNKED_LENGTH_MIN)
     return response;
-  const body = new PartedText();
+  const body = new ChunkedText();
   body.add(response.body);
   return { ...response, body };
 }

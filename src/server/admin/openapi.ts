@@ -11,7 +11,7 @@ import {
   WORKFLOW_VIEW,
 } from '../../contract/index.ts';
 import { DEV_RULES, RULES } from '../access/index.ts';
-import { CASES } from '../http/cases.ts';
+import { SUBCODES } from '../http/subcodes.ts';
 import { ERROR_CODES } from '../listener/errors.ts';
 import type { Handlers } from './call.ts';
 
@@ -49,7 +49,7 @@ const NOT_DONE = {
           message: { type: 'string' },
           detail: { type: 'string' },
           dtm_result: { const: 'FAILURE' },
-          code: { type: 'string', examples: CASES },
+          code: { type: 'string', examples: SUBCODES },
         },
       },
     },

@@ -25,7 +25,7 @@ import {
   timerEndMs,
   valuesIn,
 } from '../../engine/patterns/index.ts';
-import { explain, holdOn, type QueryContext, rollbackWords } from '../../engine/queries/index.ts';
+import { explain, holdOn, type QueryContext, rollbackText } from '../../engine/queries/index.ts';
 import {
   awaitsOperator,
   awaitsPermit,
@@ -178,7 +178,7 @@ export function detailView(
   const { rollbackReason, forced, result } = state;
   const { nowMs } = queryContext;
   const reasonOf = (text: string): string =>
-    shown.texts || text === '' ? text : (rollbackWords(text) ?? HIDDEN);
+    shown.texts || text === '' ? text : (rollbackText(text) ?? HIDDEN);
   return {
     ...summaryView(transaction, queryContext),
     explanation: explanationView(transaction, queryContext),

@@ -13,10 +13,10 @@ export { isShownRow, shownLease, workflowProgresses } from './shown-rows.ts';
 export { TopicRequests } from './topic-requests.ts';
 export {
   isTransactionType,
-  type NamedTransaction,
   type RawOptions,
   type RawTransaction,
   TransactionInputs,
+  type TransactionRef,
 } from './transaction-input.ts';
 export {
   isWaitingSubmit,

@@ -56,7 +56,7 @@ export interface RawOptions {
 }
 
 /** abort, forceStop and resetNextCronTime need no more than this. */
-export interface NamedTransaction {
+export interface TransactionRef {
   readonly gid: string;
   readonly type: string;
   readonly rollbackReason: string;
@@ -98,7 +98,7 @@ export class TransactionInputs {
   }
 
   /** @throws InvalidRequestError */
-  named(raw: NamedTransaction): NamedTransaction {
+  named(raw: TransactionRef): TransactionRef {
     checkGid(raw.gid);
     if (raw.type.length > TYPE_LENGTH_MAX) throw wrongTransactionType(raw.type);
     return { ...raw, rollbackReason: shortReason(raw.rollbackReason) };

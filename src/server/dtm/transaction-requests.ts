@@ -23,7 +23,7 @@ import {
 import type { Ticket } from '../listener/ticket.ts';
 import { forbiddenUrlOf, refusalIfNew, refusalOfBranch } from './allowed-urls.ts';
 import type { RegistrationInput } from './registration-input.ts';
-import type { NamedTransaction } from './transaction-input.ts';
+import type { TransactionRef } from './transaction-input.ts';
 import { waitReply } from './wait-reply.ts';
 import { readBack, WorkflowRequests } from './workflow-requests.ts';
 
@@ -37,7 +37,7 @@ export interface RequestsOptions {
 const WOKEN_AT_ONCE = 20;
 
 /** The result of resetCronTime. */
-export interface Woken {
+export interface WakeResult {
   readonly count: number;
   readonly hasRemaining: boolean;
 }
@@ -120,7 +120,7 @@ export class TransactionRequests {
     return waitReply(await coordinator.waitResult(gid), gid, 'submit');
   }
 
-  async abort(coordinator: Coordinator, named: NamedTransaction, ticket: Ticket): Promise<Reply> {
+  async abort(coordinator: Coordinator, named: TransactionRef, ticket: Ticket): Promise<Reply> {
     const { gid, type, rollbackReason } = named;
     const request = { kind: 'abort', gid, type, rollbackReason, ...this.#strictness() } as const;
     const outcome = await this.#execute(coordinator, request);
@@ -133,7 +133,7 @@ export class TransactionRequests {
   }
 
   /** `by` is the requester, as it is recorded. */
-  async forceStop(coordinator: Coordinator, named: NamedTransaction, by: string): Promise<Reply> {
+  async forceStop(coordinator: Coordinator, named: TransactionRef, by: string): Promise<Reply> {
     const { gid, rollbackReason: reason } = named;
     const request = { kind: 'forceStop', gid, by, reason, ...this.#strictness() } as const;
     return operationReply(await this.#execute(coordinator, request), gid);
@@ -182,7 +182,7 @@ export class TransactionRequests {
     coordinator: Coordinator,
     afterMs: number,
     limit: number,
-  ): Promise<Reply<Woken>> {
+  ): Promise<Reply<WakeResult>> {
     const found = readReply(await coordinator.dueLaterThan(afterMs, limit));
     if (found.kind !== 'success') return found;
     const hasRemaining = found.value.length > limit;

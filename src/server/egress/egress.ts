@@ -23,7 +23,11 @@ import type { MemberAddresses } from '../network/members.ts';
 import { serviceNames, srvServiceOf } from '../participants/discovery/dns.ts';
 import { type ResolverDeps, resolveTarget } from '../participants/discovery/resolve.ts';
 import { parseGrpcUrl } from '../participants/grpc/request.ts';
-import { LISTED_PROTOCOL, outsideContainer, parseCallUrl } from '../participants/http/call-url.ts';
+import {
+  DISCOVERY_PROTOCOL,
+  outsideContainer,
+  parseCallUrl,
+} from '../participants/http/call-url.ts';
 import { PacedReading } from '../participants/index.ts';
 import { clusterPorts } from './cluster-ports.ts';
 import { type Destination, type Policy, type Step, stepsFor } from './decision.ts';
@@ -152,7 +156,7 @@ export class Egress implements EgressPolicy {
     const passed = this.#passed.get(url);
     if (passed === address || (passed !== undefined && address === '')) return undefined;
     // Such a URL has no host. The registry and each instance are checked when they are dialled.
-    if (address === '' && url.protocol === LISTED_PROTOCOL) return undefined;
+    if (address === '' && url.protocol === DISCOVERY_PROTOCOL) return undefined;
     const violation = this.#violationOf(url, address);
     if (violation === null) this.#passed.set(url, address);
     // An audited call is checked again with its address, and is counted then.

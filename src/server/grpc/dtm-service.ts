@@ -55,7 +55,7 @@ interface ActiveCall {
   readonly startedMs: number;
 }
 
-type Unadmitted = Omit<GrpcRequest, 'ticket'>;
+type UnadmittedRequest = Omit<GrpcRequest, 'ticket'>;
 
 const NO_BYTES = Buffer.alloc(0);
 /** The methods that take a DtmRequest, whose field 3 is a nested message (proto/dtmgimp.proto). */
@@ -153,7 +153,7 @@ export class DtmService {
 
   #admit(
     active: ActiveCall,
-    request: Unadmitted,
+    request: UnadmittedRequest,
     length: number,
     problem: string | undefined,
   ): void {
@@ -186,7 +186,7 @@ export class DtmService {
     else this.#pipeline.enqueue({ method, message, headers, permit, ticket }, finish);
   }
 
-  #respond(active: ActiveCall, { method, message }: Unadmitted, reply: Reply<object>): void {
+  #respond(active: ActiveCall, { method, message }: UnadmittedRequest, reply: Reply<object>): void {
     if (reply.kind === 'success') {
       this.#succeed(active, reply.value);
       return;

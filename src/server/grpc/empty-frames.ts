@@ -20,7 +20,7 @@ const SUSPECT_CHECKS = 100;
 const WINDOW_BYTES = 64 * 1024;
 
 /** What is needed of a socket. */
-interface Watched {
+interface WatchedSocket {
   readonly bytesRead: number;
   readonly remoteAddress?: string | undefined;
   destroy(): unknown;
@@ -30,7 +30,7 @@ interface Watched {
 interface Traffic {
   readonly client: string;
   /** The socket below TLS, whose records can be empty as well. */
-  readonly wire: Watched;
+  readonly wire: WatchedSocket;
   /** Bytes read up to the last check. */
   readBytes: number;
   /** Bytes of calls since the last check. */
@@ -40,11 +40,11 @@ interface Traffic {
 }
 
 /** What some connections without calls have sent since the last check. */
-type Senders = Map<Watched, number>;
+type Senders = Map<WatchedSocket, number>;
 
 export class EmptyFrames {
   readonly #headerBytesMax: number;
-  readonly #all = new Map<Watched, Traffic>();
+  readonly #all = new Map<WatchedSocket, Traffic>();
   /** Like `emptyBytes`, by address. The key undefined stands for the whole port. */
   #shared = new Map<string | undefined, number>();
   /** Throttled addresses, with the number of checks that their penalty still lasts. */
@@ -57,7 +57,7 @@ export class EmptyFrames {
   }
 
   /** Calls `begin` when a new connection may be read. */
-  admit(socket: Watched, begin: () => void): void {
+  admit(socket: WatchedSocket, begin: () => void): void {
     const client = clientOf(socket);
     if (!this.#suspects.has(client)) {
       begin();
@@ -67,7 +67,7 @@ export class EmptyFrames {
     socket.once('close', () => this.#delayed.delete(begin));
   }
 
-  watch(socket: Watched, wire = socket): void {
+  watch(socket: WatchedSocket, wire = socket): void {
     this.#all.set(socket, {
       client: clientOf(socket),
       wire,
@@ -84,16 +84,16 @@ export class EmptyFrames {
    * response causes. A client that fills this up with empty frames gains little: the call itself
    * costs about as much.
    */
-  callBegan(socket: Watched): void {
+  callBegan(socket: WatchedSocket): void {
     this.contentArrived(socket, this.#headerBytesMax);
   }
 
   /** Credits the rest of the call's content, which is in flight and arrives without an event. */
-  callCutShort(socket: Watched): void {
+  callCutShort(socket: WatchedSocket): void {
     this.contentArrived(socket, WINDOW_BYTES);
   }
 
-  contentArrived(socket: Watched, bytes: number): void {
+  contentArrived(socket: WatchedSocket, bytes: number): void {
     const traffic = this.#all.get(socket);
     if (traffic !== undefined) traffic.callBytes += bytes;
   }
@@ -114,7 +114,10 @@ export class EmptyFrames {
       if (traffic.emptyBytes > EMPTY_BYTES_MAX) this.#close(socket);
       else if (newBytes > 0 && callBytes === 0) {
         for (const key of [client, undefined]) {
-          groups.set(key, (groups.get(key) ?? new Map<Watched, number>()).set(socket, newBytes));
+          groups.set(
+            key,
+            (groups.get(key) ?? new Map<WatchedSocket, number>()).set(socket, newBytes),
+          );
         }
       }
     }
@@ -128,7 +131,7 @@ export class EmptyFrames {
     const before = this.#shared;
     this.#shared = new Map();
     for (const key of new Set([...before.keys(), ...groups.keys()])) {
-      const senders = groups.get(key) ?? new Map<Watched, number>();
+      const senders = groups.get(key) ?? new Map<WatchedSocket, number>();
       const factor = key === undefined ? PORT_FACTOR : ADDRESS_FACTOR;
       const allowedBytes = factor * EMPTY_BYTES_PER_CHECK;
       let emptyBytes = (before.get(key) ?? 0) - allowedBytes;
@@ -141,7 +144,7 @@ export class EmptyFrames {
     }
   }
 
-  #close(socket: Watched): void {
+  #close(socket: WatchedSocket): void {
     const client = this.#all.get(socket)?.client;
     if (client !== undefined) this.#suspects.set(client, SUSPECT_CHECKS);
     socket.destroy();

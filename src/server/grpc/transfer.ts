@@ -112,13 +112,13 @@ export class Transfer {
     if (this.#isOpenToAll) this.#sent = this.#host.messageBegan();
     const { sendTimeoutMs } = this.#host.limits;
     const graceMs = Math.min(SEND_GRACE_MS, sendTimeoutMs);
-    this.#unlessTaken(graceMs, () => {
+    this.#ifUnreadAfter(graceMs, () => {
       this.#sent ??= this.#host.messageBegan();
-      this.#unlessTaken(sendTimeoutMs - graceMs, () => stream.reset(ERROR.CANCEL));
+      this.#ifUnreadAfter(sendTimeoutMs - graceMs, () => stream.reset(ERROR.CANCEL));
     });
   }
 
-  #unlessTaken(delayMs: number, then: () => void): void {
+  #ifUnreadAfter(delayMs: number, then: () => void): void {
     // After the I/O that is due, in case the event loop was busy for the whole delay.
     const check = (): void => {
       if (this.#sendTimer === undefined) return;

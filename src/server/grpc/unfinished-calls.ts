@@ -14,7 +14,7 @@ interface Connection {
   destroy(): void;
 }
 
-interface Unfinished {
+interface ConnectionCalls {
   readonly connection: Connection;
   count: number;
   /** When a message last arrived whole, or the first of these calls began. */
@@ -23,7 +23,7 @@ interface Unfinished {
 
 export class UnfinishedCalls {
   readonly #clock: Clock;
-  readonly #connections = new Map<Connection, Unfinished>();
+  readonly #connections = new Map<Connection, ConnectionCalls>();
   readonly #extraMax: number;
   #extraCount = 0;
   #total = 0;
@@ -79,9 +79,12 @@ export class UnfinishedCalls {
  * Chooses the stalled connection with the most calls. But if all stalled ones together have fewer
  * than one other connection, they are not the cause, and that one is chosen.
  */
-function worstOf(all: Iterable<Unfinished>, stalledSinceMs: number): Unfinished | undefined {
-  let largest: Unfinished | undefined;
-  let largestStalled: Unfinished | undefined;
+function worstOf(
+  all: Iterable<ConnectionCalls>,
+  stalledSinceMs: number,
+): ConnectionCalls | undefined {
+  let largest: ConnectionCalls | undefined;
+  let largestStalled: ConnectionCalls | undefined;
   let stalledCount = 0;
   for (const one of all) {
     if (one.count > (largest?.count ?? 0)) largest = one;

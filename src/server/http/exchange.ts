@@ -4,7 +4,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { Readable } from 'node:stream';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { Arrival } from '../listener/access-control.ts';
-import type { PartedText } from './long-json.ts';
+import type { ChunkedText } from './long-json.ts';
 import {
   type BodyReader,
   type DiscardLimits,
@@ -29,7 +29,7 @@ export interface Exchange {
   /** To be called before the last response of a connection, if the body was not read to its end. */
   discardBody(limits: DiscardLimits): void;
   /** May add to `headers`. */
-  send(status: number, headers: Record<string, string>, body: string | PartedText): void;
+  send(status: number, headers: Record<string, string>, body: string | ChunkedText): void;
   /** For a handler that writes the response without `send`. */
   takeOver(): ServerResponse;
 }
@@ -68,7 +68,7 @@ export class DirectExchange extends ParsedExchange implements Exchange {
     return this.#response;
   }
 
-  send(status: number, headers: Record<string, string>, body: string | PartedText): void {
+  send(status: number, headers: Record<string, string>, body: string | ChunkedText): void {
     const whole = wholeText(body);
     const length = whole === undefined ? lengthOf(body) : Buffer.byteLength(whole);
     headers['content-length'] = String(length);
@@ -95,7 +95,7 @@ export class RoutedExchange extends ParsedExchange implements Exchange {
     return this.#reply.hijack().raw;
   }
 
-  send(status: number, headers: Record<string, string>, body: string | PartedText): void {
+  send(status: number, headers: Record<string, string>, body: string | ChunkedText): void {
     const reply = this.#reply.code(status).headers(headers);
     const whole = wholeText(body);
     if (whole !== undefined) void reply.send(whole);
@@ -107,17 +107,17 @@ export class RoutedExchange extends ParsedExchange implements Exchange {
 }
 
 /** Undefined: the body is long, and is written part by part, with backpressure. */
-export function wholeText(body: string | PartedText): string | undefined {
+export function wholeText(body: string | ChunkedText): string | undefined {
   if (typeof body === 'string') return body;
   const [only = ''] = body.parts;
   return body.parts.length <= 1 ? only : undefined;
 }
 
-export function lengthOf(body: string | PartedText): number {
+export function lengthOf(body: string | ChunkedText): number {
   if (typeof body === 'string') return Buffer.byteLength(body);
   return body.parts.reduce((sum, part) => sum + Buffer.byteLength(part), 0);
 }
 
-function* partsOf(body: string | PartedText): Generator<Buffer> {
+function* partsOf(body: string | ChunkedText): Generator<Buffer> {
   for (const part of typeof body === 'string' ? [body] : body.parts) yield Buffer.from(part);
 }

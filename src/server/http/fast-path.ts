@@ -13,7 +13,7 @@ import { type IncomingHttpHeaders, type Server, STATUS_CODES } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Connections } from '../listener/listening.ts';
 import { type Exchange, type Incoming, lengthOf, NOTHING, wholeText } from './exchange.ts';
-import type { PartedText } from './long-json.ts';
+import type { ChunkedText } from './long-json.ts';
 import type { Feed } from './parser-feed.ts';
 import { type BodyReader, takeWholeBody } from './request-body.ts';
 import { type SimpleHead, SimpleHeads } from './simple-head.ts';
@@ -58,13 +58,13 @@ class FastConnection {
   readonly #heads: SimpleHeads;
   readonly #deps: FastPathDeps;
   /** The bytes of its request that Node's parser still expects. Negative if unknown (FP2). */
-  #owedBytes = 0;
+  #remainingBytes = 0;
   /**
    * Node switches from the headers timeout to the keep-alive timeout only after a first request.
    */
   #isNew = true;
-  #isTaken = false;
-  #isHeld = false;
+  #isServing = false;
+  #isPaused = false;
 
   constructor(socket: Socket, parse: Feed, heads: SimpleHeads, deps: FastPathDeps) {
     this.socket = socket;
@@ -80,27 +80,27 @@ class FastConnection {
   read(bytes: Buffer): void {
     // After a CONNECT, Node frees the parser and destroys the socket, which still emits what it holds.
     if (this.socket.destroyed) return;
-    if (this.#isTaken) {
-      this.#isHeld = true;
+    if (this.#isServing) {
+      this.#isPaused = true;
       this.socket.pause().unshift(bytes);
       return;
     }
-    if (this.#owedBytes === 0) {
+    if (this.#remainingBytes === 0) {
       const head = this.#heads.read(bytes);
       if (head !== undefined && this.#take(head, bytes)) return;
-      if (head !== undefined) this.#owedBytes = head.headBytes + head.bodyBytes;
+      if (head !== undefined) this.#remainingBytes = head.headBytes + head.bodyBytes;
     }
     this.#isNew = false;
     const takenBytes = this.#parse(bytes);
-    this.#owedBytes -= takenBytes;
+    this.#remainingBytes -= takenBytes;
   }
 
   /** The response has left this process, or never will. */
   ended(request: Incoming): void {
     this.#deps.connections.requestEnded(this.socket, request);
-    this.#isTaken = false;
-    if (!this.#isHeld) return;
-    this.#isHeld = false;
+    this.#isServing = false;
+    if (!this.#isPaused) return;
+    this.#isPaused = false;
     this.socket.resume();
   }
 
@@ -113,7 +113,7 @@ class FastConnection {
     const serve = handlerOf(url, socket);
     if (serve === undefined || !connections.isIdle(socket)) return false;
     const exchange = new FastExchange(this, head, bytes.subarray(headBytes));
-    this.#isTaken = true;
+    this.#isServing = true;
     connections.requestBegan(socket, exchange);
     serve(exchange);
     return true;
@@ -157,7 +157,7 @@ class FastExchange implements Exchange, Incoming {
     throw new Error('a route of the fast path cannot stream its response');
   }
 
-  send(status: number, headers: Record<string, string>, body: string | PartedText): void {
+  send(status: number, headers: Record<string, string>, body: string | ChunkedText): void {
     let head = `HTTP/1.1 ${status} ${STATUS_CODES[status] ?? 'unknown'}\r\n`;
     for (const name in headers) head += `${name}: ${headers[name] ?? ''}\r\n`;
     head += `content-length: ${lengthOf(body)}\r\nDate: ${httpDate()}\r\n`;

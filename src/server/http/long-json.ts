@@ -10,7 +10,7 @@ const SHORT_LENGTH_MAX = 1024;
 const BASE64_PIECE_BYTES = (PIECE_LENGTH / 4) * 3;
 
 /** A long text, held as a list of chunks. */
-export class PartedText {
+export class ChunkedText {
   readonly parts: string[] = [];
   length = 0;
 
@@ -24,7 +24,7 @@ export class PartedText {
     }
   }
 
-  addAll(text: PartedText): void {
+  addAll(text: ChunkedText): void {
     for (const part of text.parts) this.add(part);
   }
 }
@@ -35,7 +35,7 @@ export class LongValue {
   /** The value itself, if it is a text that turned out to be short. */
   readonly shortText: string | undefined;
   readonly #pieces: () => Iterable<string>;
-  #text: PartedText | undefined;
+  #text: ChunkedText | undefined;
 
   constructor(lengthMin: number, pieces: () => Iterable<string>, shortText?: string) {
     this.shortText = shortText;
@@ -58,10 +58,10 @@ export class LongValue {
   }
 
   /** Made once, however often the value is shown; undefined when it is longer than `lengthMax`. */
-  async encoded(lengthMax: number, timeSlice: TimeSlice): Promise<PartedText | undefined> {
+  async encoded(lengthMax: number, timeSlice: TimeSlice): Promise<ChunkedText | undefined> {
     if ((this.#text?.length ?? this.lengthMin) > lengthMax) return undefined;
     if (this.#text !== undefined) return this.#text;
-    const text = new PartedText();
+    const text = new ChunkedText();
     for (const piece of this.#pieces()) {
       text.add(piece);
       if (text.length > lengthMax) return undefined;
@@ -79,8 +79,8 @@ export async function viewText(
   view: View,
   lengthMax: number,
   timeSlice: TimeSlice,
-): Promise<PartedText> {
-  const text = new PartedText();
+): Promise<ChunkedText> {
+  const text = new ChunkedText();
   const whole = shortViewText(view);
   if (whole !== undefined && whole.length <= lengthMax) {
     text.add(whole);

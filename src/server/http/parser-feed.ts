@@ -56,7 +56,7 @@ class ParserFeed {
   /** The request whose body is arriving. */
   #request: IncomingMessage | undefined;
   /** The remaining bytes of that body. Undefined: it is chunked. */
-  #owedBytes: number | undefined;
+  #remainingBytes: number | undefined;
   /** The current line has nothing but CR so far. */
   #isLineEmpty = true;
 
@@ -76,7 +76,7 @@ class ParserFeed {
         return at;
       }
       if (this.#phase === 'body') {
-        guessCount += this.#owedBytes === undefined ? 1 : 0;
+        guessCount += this.#remainingBytes === undefined ? 1 : 0;
         at = this.#feedBody(bytes, at, guessCount <= GUESSES_PER_READ_MAX);
       } else if (this.#phase === 'failed') {
         this.#feed(bytes.subarray(at));
@@ -124,22 +124,22 @@ class ParserFeed {
 
   /** Returns the end of the piece. A chunked body ends with an empty line. */
   #feedBody(bytes: Buffer, start: number, mayGuess: boolean): number {
-    const owed = this.#owedBytes;
+    const remaining = this.#remainingBytes;
     let end = bytes.length;
-    if (owed !== undefined) end = Math.min(end, start + owed);
+    if (remaining !== undefined) end = Math.min(end, start + remaining);
     else if (mayGuess) end = this.#endOfEmptyLine(bytes, start) ?? end;
     else this.#isLineEmpty = true;
     const next = this.#feed(bytes.subarray(start, end));
-    const left = owed === undefined ? 0 : owed - (end - start);
+    const left = remaining === undefined ? 0 : remaining - (end - start);
     this.#follow(next ?? this.#request, left > 0 ? left : undefined);
     return end;
   }
 
-  #follow(request: IncomingMessage | undefined, owedBytes: number | undefined): void {
+  #follow(request: IncomingMessage | undefined, remainingBytes: number | undefined): void {
     const isInBody = request?.complete === false;
     this.#phase = isInBody ? 'body' : 'between';
     this.#request = isInBody ? request : undefined;
-    this.#owedBytes = owedBytes;
+    this.#remainingBytes = remainingBytes;
   }
 
   #feed(piece: Buffer): IncomingMessage | undefined {

@@ -4,15 +4,15 @@
 
 import { ERROR_CODES, type ErrorCode } from '../listener/errors.ts';
 import { RETRY_LATER, type Reply } from '../listener/reply.ts';
-import { type Case, type CaseOf, caseOfTransaction } from './cases.ts';
 import { jsonText, jsonTextWithoutReservedWords } from './json-text.ts';
-import type { PartedText } from './long-json.ts';
+import type { ChunkedText } from './long-json.ts';
 import type { Stream } from './stream.ts';
+import { type Subcode, type SubcodeOf, subcodeOfTransaction } from './subcodes.ts';
 
 export interface ApiResponse {
   readonly status: number;
   /** JSON text; in parts where it may be long. */
-  readonly body: string | PartedText;
+  readonly body: string | ChunkedText;
   /** If present, the stream is sent instead of the body. */
   readonly stream?: Stream;
   readonly headers?: Readonly<Record<string, string>>;
@@ -37,7 +37,7 @@ export function valueResponse(value: unknown): ApiResponse {
 }
 
 /** `body`: JSON text, already without those words. */
-export function textResponse(body: PartedText): ApiResponse {
+export function textResponse(body: ChunkedText): ApiResponse {
   return { status: 200, body, code: undefined, retryAfterMs: undefined };
 }
 
@@ -52,7 +52,7 @@ function outcomeResponse(
   status: 409 | 425,
   word: 'FAILURE' | 'ONGOING',
   { message, detail }: { readonly message: string; readonly detail?: string },
-  code?: Case,
+  code?: Subcode,
 ): ApiResponse {
   const fields = jsonText({ dtm_result: word, message, code });
   const body =
@@ -66,7 +66,7 @@ function outcomeResponse(
 function plainErrorResponse(
   message: string,
   code: ErrorCode | undefined,
-  more: { readonly detail?: string | undefined; readonly code?: Case | undefined } = {},
+  more: { readonly detail?: string | undefined; readonly code?: Subcode | undefined } = {},
 ): ApiResponse {
   const body = jsonTextWithoutReservedWords({ message, code: more.code, detail: more.detail });
   return { status: ERROR_CODES.INVALID_REQUEST.http, body, code, retryAfterMs: undefined };
@@ -114,7 +114,7 @@ export function overloadedResponse(message: string): ApiResponse {
 export function replyResponse<T>(
   reply: Reply<T>,
   view?: (value: T) => ApiResponse,
-  caseOf: CaseOf = caseOfTransaction,
+  caseOf: SubcodeOf = subcodeOfTransaction,
 ): ApiResponse {
   switch (reply.kind) {
     case 'success':

@@ -58,11 +58,11 @@ export class HpackDecoder {
 
   #field(block: Buffer, first: number): Field {
     if (first >= 0x80) return this.#entry(this.#integer(block, 0x7f));
-    const isKept = first >= 0x40;
-    const index = this.#integer(block, isKept ? 0x3f : 0x0f);
+    const isIndexed = first >= 0x40;
+    const index = this.#integer(block, isIndexed ? 0x3f : 0x0f);
     const named = index === 0 ? undefined : this.#entry(index);
     const field = fieldOf(named?.name ?? this.#text(block), this.#text(block), named?.nameKind);
-    if (isKept) {
+    if (isIndexed) {
       this.#table.push(field);
       this.#tableBytes += sizeOf(field.name, field.value);
       this.#evict();

@@ -59,12 +59,12 @@ export class HpackEncoder {
       return;
     }
     const size = sizeOf(name, value);
-    const isKept = size <= this.#freeBytes && this.#repeated.has(name);
+    const isIndexed = size <= this.#freeBytes && this.#repeated.has(name);
     // The index 0: the name follows.
-    writeInteger(out, isKept ? KEPT : NEVER_KEPT, 0x0f, 0);
+    writeInteger(out, isIndexed ? KEPT : NEVER_KEPT, 0x0f, 0);
     writeText(out, name);
     writeText(out, value);
-    if (!isKept) return;
+    if (!isIndexed) return;
     this.#entries.set(name, (values ?? new Map<string, number>()).set(value, this.#entryCount));
     this.#entryCount += 1;
     this.#freeBytes -= size;

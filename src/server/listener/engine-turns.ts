@@ -7,7 +7,7 @@ import type { Cancel, Clock } from '../../base/ports.ts';
 /** The rest of a request's time is for its commit, as in the leader's own queue. */
 const QUEUED_SHARE = 0.8;
 
-interface Queued {
+interface QueuedRequest {
   readonly untilMs: number;
   readonly cancelTimer: Cancel;
   readonly resolve: (leftMs: number) => void;
@@ -15,7 +15,7 @@ interface Queued {
 
 export class EngineTurns {
   readonly #clock: Clock;
-  readonly #queue = new Set<Queued>();
+  readonly #queue = new Set<QueuedRequest>();
   #freeCount: number;
 
   constructor(clock: Clock, count: number) {

@@ -148,7 +148,7 @@ export interface ConnectionLimits {
 
 const CHECK_MS_MAX = 2_000;
 
-interface Open<Request> {
+interface OpenRequest<Request> {
   readonly request: Request;
   /** Called when the request's response has been sent. */
   done: (() => void) | undefined;
@@ -158,7 +158,7 @@ interface Open<Request> {
 
 interface Connection<Request> {
   /** The requests whose response has not been sent yet, in order. They are few and short-lived. */
-  readonly requests: Open<Request>[];
+  readonly requests: OpenRequest<Request>[];
   /** The request after whose response the connection is closed. */
   last: Request | undefined;
   /** Since when the client has left response data unread. */

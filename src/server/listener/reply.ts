@@ -13,20 +13,20 @@ export interface SuccessReply<T> {
   readonly value: T;
 }
 /** A response about the transaction; the message ends in the word FAILURE. */
-export interface FailureReply extends Explained {
+export interface FailureReply extends ReplyDetail {
   readonly kind: 'failure';
   readonly message: string;
 }
-export interface OngoingReply extends Explained {
+export interface OngoingReply extends ReplyDetail {
   readonly kind: 'ongoing';
   readonly message: 'ONGOING';
 }
 /** `message` is what dtm says, and clients look for. */
-interface Explained {
+interface ReplyDetail {
   /** What blocks the awaited transaction, or that the gid belongs to another one. */
   readonly detail?: string;
 }
-export interface ErrorReply extends Explained {
+export interface ErrorReply extends ReplyDetail {
   readonly kind: 'error';
   /**
    * A code from `ERROR_CODES`, which also says whether to retry and whether the request may have

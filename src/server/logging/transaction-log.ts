@@ -8,7 +8,7 @@ import type { AppliedEntry, OperationRequest } from '../../engine/commands/index
 import { errorKindOf } from '../../engine/descriptions/index.ts';
 import { gidsOf } from '../../engine/execution/index.ts';
 import type { Coordinator, OperationOutcome, WaitOutcome } from '../../engine/operations/index.ts';
-import { rollbackWords } from '../../engine/queries/index.ts';
+import { rollbackText } from '../../engine/queries/index.ts';
 import type { LocalReplica } from '../../engine/replica/index.ts';
 import type { EndedCall, TransactionObserver } from '../../engine/scheduler/index.ts';
 import type { BranchCall } from '../../engine/targets/index.ts';
@@ -155,7 +155,7 @@ function stateFields(transaction: Transaction | undefined) {
   if (transaction === undefined) return {};
   const { type, status, rollbackReason, dueMs, parked } = transaction.state;
   const dueAt = dueMs === undefined ? undefined : timeText(dueMs);
-  return { type, status, reason: rollbackWords(rollbackReason), dueAt, state: parked && 'parked' };
+  return { type, status, reason: rollbackText(rollbackReason), dueAt, state: parked && 'parked' };
 }
 
 function changeText(

@@ -9,7 +9,7 @@ import type { CallOutcome } from '../../engine/targets/index.ts';
 import { targetNameOf } from '../../engine/transaction/index.ts';
 import { Tally, Timing } from './hot-path.ts';
 
-type Ended = Exclude<CallOutcome, { kind: 'notSent' }>;
+type SentCallOutcome = Exclude<CallOutcome, { kind: 'notSent' }>;
 
 const TARGETS_MAX = 50;
 const IDLE_MS = 3_600_000;
@@ -46,7 +46,7 @@ export class TargetMetrics {
     this.#startAtZero('other');
   }
 
-  called(url: string, outcome: Ended): void {
+  called(url: string, outcome: SentCallOutcome): void {
     const target = this.#labelOf(targetNameOf(url));
     this.#calls.add([target, resultOf(outcome)]);
     this.#duration.record(outcome.durationMs, target);
@@ -79,7 +79,7 @@ export class TargetMetrics {
   }
 }
 
-function resultOf({ kind, detail }: Ended): (typeof RESULTS)[number] {
+function resultOf({ kind, detail }: SentCallOutcome): (typeof RESULTS)[number] {
   if (kind !== 'unknown') return kind;
   const errorKind = errorKindOf({ outcome: kind, detail }) ?? '';
   if (errorKind === 'timeout') return errorKind;

@@ -11,10 +11,10 @@ import { ConfigError } from '../config/index.ts';
 import {
   type NamedFile,
   type Reloadable,
+  type ReloadTiming,
   SecretFiles,
   UnusableFilesError,
   unusable,
-  type When,
 } from '../tls/index.ts';
 import type { Sign } from './grant.ts';
 
@@ -69,7 +69,7 @@ export class SigningKeys implements Reloadable {
     };
   }
 
-  reload(when: When): void {
+  reload(when: ReloadTiming): void {
     const { logger } = this.#deps;
     const files = this.#files;
     try {

@@ -15,7 +15,7 @@ import type { PeerLimits } from './limits.ts';
 
 type SendFrame = (frame: Buffer, written?: () => void) => boolean;
 
-interface Open {
+interface PendingForward {
   readonly done: (result: ForwardResult) => void;
   readonly expiresAtMs: number;
   written: boolean;
@@ -40,7 +40,7 @@ export class ForwardClient {
   readonly #clock: Clock;
   readonly #limits: PeerLimits;
   readonly #send: SendFrame;
-  readonly #open = new SlotMap<number, Open>();
+  readonly #open = new SlotMap<number, PendingForward>();
   #nextId = 1;
   #cancelSweep: Cancel | undefined;
 
@@ -61,7 +61,7 @@ export class ForwardClient {
       return;
     }
     const id = this.#nextId++;
-    const open: Open = {
+    const open: PendingForward = {
       done,
       expiresAtMs: this.#clock.monotonicMs() + this.#limits.forwardTimeoutMs,
       written: false,

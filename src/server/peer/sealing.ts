@@ -83,7 +83,7 @@ export class DialerHandshake {
   }
 }
 
-export type Received =
+export type HandshakeStep =
   | { readonly kind: 'challenge'; readonly frame: Buffer }
   | { readonly kind: 'hello'; readonly payload: Buffer }
   /** The dialer has another secret, or has not tried to prove one. */
@@ -99,7 +99,7 @@ export class ListenerHandshake {
   }
 
   /** @throws PeerError */
-  receive(type: number, payload: Buffer, secrets: Secrets): Received {
+  receive(type: number, payload: Buffer, secrets: Secrets): HandshakeStep {
     if (type !== (this.#nonces === undefined ? FRAME.hello : FRAME.sealed)) {
       throw new PeerError('unexpectedFrame', `frame ${type} as a greeting`);
     }
@@ -120,7 +120,7 @@ export class ListenerHandshake {
     return makeFrame(FRAME.sealed, seal(this.#key, IV.response, plain));
   }
 
-  #open(payload: Buffer, secrets: readonly string[], nonces: string): Received {
+  #open(payload: Buffer, secrets: readonly string[], nonces: string): HandshakeStep {
     const count = payload[0] ?? 0;
     const end = 1 + count * KEY_BYTES;
     if (count > KEYS_MAX || payload.length <= end) {

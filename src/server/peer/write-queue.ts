@@ -6,7 +6,7 @@ import { Buffer } from 'node:buffer';
 import type { Socket } from 'node:net';
 import type { Clock } from '../../base/ports.ts';
 
-interface Waiting {
+interface QueuedFrame {
   readonly frame: Buffer;
   readonly written: (() => void) | undefined;
 }
@@ -18,7 +18,7 @@ export class WriteQueue {
   readonly #socket: Socket;
   readonly #clock: Clock;
   readonly #bytesMax: number;
-  #waiting: Waiting[] = [];
+  #waiting: QueuedFrame[] = [];
   #waitingBytes = 0;
   #scheduled = false;
 

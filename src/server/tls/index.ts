@@ -11,5 +11,5 @@ export {
   UnusableFilesError,
   unusable,
 } from './material.ts';
-export { type Reloadable, SecretFiles, type When } from './secret-files.ts';
+export { type Reloadable, type ReloadTiming, SecretFiles } from './secret-files.ts';
 export { peerCertificateOf, REJECTIONS, type Rejection, rejectionOf } from './trust.ts';

@@ -7,20 +7,20 @@ import type { X509Certificate } from 'node:crypto';
 import { decodeTextFile } from '../../base/text-file.ts';
 import { type NamedFile, readBounded } from './material.ts';
 
-export type When = 'now' | 'whenSettled';
+export type ReloadTiming = 'now' | 'whenSettled';
 
 export class SecretFiles {
   readonly #isStrict: boolean;
   #before = new Map<string, string>();
   #current = new Map<string, string>();
-  #when: When = 'now';
+  #when: ReloadTiming = 'now';
   #hasChanged = false;
 
   constructor(isStrict: boolean) {
     this.#isStrict = isStrict;
   }
 
-  beginRound(when: When): void {
+  beginRound(when: ReloadTiming): void {
     this.#when = when;
     this.#before = this.#current;
     this.#current = new Map();
@@ -59,5 +59,5 @@ export interface Reloadable {
   readonly problem: string | undefined;
   readonly certificates: readonly X509Certificate[];
   readonly loadedAtMs: number;
-  reload(when: When): void;
+  reload(when: ReloadTiming): void;
 }

@@ -13,10 +13,10 @@ import type { Failure, FailureKind } from '../types.ts';
 import type { Application } from './application.ts';
 import {
   cancelWorkflow,
-  type Intercepted,
+  type InterceptedOperation,
   interceptCode,
   interceptRequest,
-  type Served,
+  type ServedResponse,
 } from './intercepted.ts';
 import {
   failuresAt,
@@ -44,7 +44,7 @@ export interface InjectorOptions {
   readonly untilMs: number;
 }
 
-interface PendingPoint extends Intercepted {
+interface PendingPoint extends InterceptedOperation {
   /** Identifies the operation. It is the same for all attempts, and in all runs. */
   readonly key: string;
   isOvertaken: boolean;
@@ -112,7 +112,7 @@ export class Injector {
     this.#cluster.interceptStep = undefined;
   }
 
-  #add(intercepted: Intercepted): void {
+  #add(intercepted: InterceptedOperation): void {
     const { kind, gid, branchId, op, url } = intercepted.operation;
     if (!this.#gids.includes(gid)) this.#gids.push(gid);
     if (kind === 'request' && op === 'startWorkflow') this.#typed.add(gid);
@@ -223,7 +223,7 @@ export class Injector {
     const { node, time, records } = this.#cluster;
     const { provider } = point.operation;
     const crashProgram = (): void => point.sender && this.#application.crash(point.sender);
-    const afterServing = (act: (served: Served) => void) => (): void =>
+    const afterServing = (act: (served: ServedResponse) => void) => (): void =>
       void this.#deliver(point).then((served) => {
         this.#report(`✗ ${text}`);
         act(served);
@@ -302,7 +302,7 @@ export class Injector {
     });
   }
 
-  #deliver(point: PendingPoint): Promise<Served> {
+  #deliver(point: PendingPoint): Promise<ServedResponse> {
     const { key, operation } = point;
     const served = this.#serve(point, happening(operation, this.#seen.has(key)));
     this.#seen.add(key);
@@ -314,7 +314,7 @@ export class Injector {
     return served;
   }
 
-  async #serve(point: PendingPoint, what: string): Promise<Served> {
+  async #serve(point: PendingPoint, what: string): Promise<ServedResponse> {
     const line = isBookkeeping(point.operation) ? undefined : this.#report(sentence(what));
     this.#served.add(point.key);
     const served = await point.serve();

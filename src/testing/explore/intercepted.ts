@@ -14,18 +14,18 @@ import {
 import { type Operation, operationOfStep } from './point.ts';
 import { shown } from './words.ts';
 
-export interface Served {
+export interface ServedResponse {
   /** Describes the response for the report. It is empty if there is nothing to report. */
   readonly text: string;
   /** Hands the response to the caller. */
   readonly respond: () => void;
 }
 
-export interface Intercepted {
+export interface InterceptedOperation {
   readonly operation: Operation;
   readonly sender: Sender | undefined;
   /** Never rejects. */
-  readonly serve: (fault?: SentRequest['fault']) => Promise<Served>;
+  readonly serve: (fault?: SentRequest['fault']) => Promise<ServedResponse>;
   /** Gives the caller an error that leaves the outcome unknown. */
   readonly disconnect: () => void;
   readonly refuse: () => void;
@@ -45,7 +45,7 @@ export function interceptRequest(
   sent: SentRequest,
   operation: Operation,
   { resolve, reject }: Caller<ReceivedResponse>,
-): Intercepted {
+): InterceptedOperation {
   const textOf = ({ status, body, thrown }: ReceivedResponse): string => {
     if (thrown !== undefined) return `the handler throws ${shown(String(thrown))}`;
     if (status === 200 && operation.kind !== 'call') return '';
@@ -81,7 +81,7 @@ export function interceptCode<T>(
   { library }: MemoryCluster,
   step: CodeStep & { readonly sender: Sender; readonly work: () => Promise<T> },
   { resolve, reject }: Caller<T>,
-): Intercepted {
+): InterceptedOperation {
   const breakOff = (): void => reject(new library.BranchError('made to fail by the test'));
   return {
     operation: operationOfStep(step),

@@ -4,7 +4,7 @@
 import type { CodeStep } from '../../client/clock.ts';
 import { jsonOf } from '../../client/coordinator/http-response.ts';
 import type { WorkflowEvent } from '../../client/durable/wire.ts';
-import { CLUSTER_URL, purposeOf, type SentRequest } from '../messages.ts';
+import { branchRefOf, CLUSTER_URL, type SentRequest } from '../messages.ts';
 import type { ServedProvider } from '../network.ts';
 import type { FailureKind } from '../types.ts';
 
@@ -54,7 +54,7 @@ export function operationOf(
   const body = bytes?.toString() ?? '';
   const shared = { from, url: url.origin + url.pathname, body };
   if (url.origin !== CLUSTER_URL || from === 'cluster') {
-    const { gid, transactionType, branchId, op } = purposeOf(sent);
+    const { gid, transactionType, branchId, op } = branchRefOf(sent);
     const isCallback =
       from === 'cluster' && transactionType === 'workflow' && branchId === OWN_BRANCH;
     const kind = isCallback ? 'callback' : 'call';

@@ -190,12 +190,14 @@ function reportOf(problem: Problem, plan: Plan, trial: Trial, repeats: boolean):
   const seed = seedOf(plan);
   const when =
     plan.length === 0 ? 'Without any failure' : `After ${counted(plan.length, 'failure')}`;
-  const doubt = repeats ? '' : '. A second run passed, so it depends on a race or on chance';
+  const flakinessNote = repeats
+    ? ''
+    : '. A second run passed, so it depends on a race or on chance';
   const paragraphs = [
     `${when}, ${problem.text}`,
     failures.map(({ text }) => `  ✗ ${text}`).join('\n'),
     story.length === 0 ? '' : `What happened:\n${timelineText(story)}`,
-    `Replay it with seed: '${seed}'${doubt}.`,
+    `Replay it with seed: '${seed}'${flakinessNote}.`,
   ];
   const message = paragraphs.filter((text) => text !== '').join('\n\n');
   return new ExplorationError(

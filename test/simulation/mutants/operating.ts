@@ -11,7 +11,7 @@ export const OPERATING_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'engine/members/leader-steps.ts',
-        replace: 'if (isJoint(configuration) || !isStillValid()) return COMMIT;',
+        replace: 'if (isJoint(configuration) || !isStillValid()) return AWAITING_COMMIT;',
         by: '',
       },
     ],

@@ -104,7 +104,7 @@ export class AccessTokens {
 
   async #fetch(): Promise<TokenResult> {
     const { clock, logger } = this.#deps;
-    await this.#turn();
+    await this.#waitForRateLimit();
     const found = await this.#requestToken().catch(
       (error: unknown) => `gave none: ${error instanceof Error ? error.message : String(error)}`,
     );
@@ -122,7 +122,7 @@ export class AccessTokens {
     return { problem };
   }
 
-  async #turn(): Promise<void> {
+  async #waitForRateLimit(): Promise<void> {
     const { clock, signal } = this.#deps;
     const waitMs = this.#nextFetchAtMs - clock.monotonicMs();
     if (waitMs <= 0 || signal.aborted) return;

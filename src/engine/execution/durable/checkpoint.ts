@@ -182,12 +182,14 @@ function record(draft: WorkflowDraft, event: WorkflowEvent): string | undefined 
   }
 }
 
-type Beginning = 'step' | 'sleep' | 'wait' | 'child';
+type BeginEventType = 'step' | 'sleep' | 'wait' | 'child';
 
 /** Records nothing that could escape a rollback's compensations (CP2). */
 function recordProgress(
   draft: WorkflowDraft,
-  event: Event<Beginning | 'cleanup' | 'commit' | 'started' | 'complete' | 'continue' | 'fail'>,
+  event: Event<
+    BeginEventType | 'cleanup' | 'commit' | 'started' | 'complete' | 'continue' | 'fail'
+  >,
 ): string | undefined {
   const { state } = draft;
   switch (event.type) {
@@ -217,7 +219,7 @@ function recordProgress(
   }
 }
 
-function begin(draft: WorkflowDraft, event: Event<Beginning>): string | undefined {
+function begin(draft: WorkflowDraft, event: Event<BeginEventType>): string | undefined {
   const { name } = event;
   if (draft.find(name, 'action', 'sleep', 'wait', 'child', 'compensate', 'rollback') >= 0)
     return `step ${name} is recorded already`;

@@ -4,10 +4,10 @@ import type { JsonLimits, Transaction } from '../../../engine/transaction/index.
 import { InvalidRequestError } from '../../listener/errors.ts';
 import { wellFormed } from '../../listener/text.ts';
 import {
-  type NamedTransaction,
   type RawRegistration,
   type RawTransaction,
   shownLease,
+  type TransactionRef,
   workflowProgresses,
 } from '../index.ts';
 import { rawStepsOfText } from '../json-body.ts';
@@ -93,7 +93,7 @@ export function rawTransaction(request: DtmRequest, limits: JsonLimits): RawTran
   };
 }
 
-export function namedTransaction(request: DtmRequest): NamedTransaction {
+export function namedTransaction(request: DtmRequest): TransactionRef {
   return {
     gid: request.Gid,
     type: request.TransType,

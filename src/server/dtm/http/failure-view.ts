@@ -1,7 +1,7 @@
 // Why a durable workflow has failed, derived from what is stored so that no SDK parses a reason
 // (docs/workflow-protocol.md). Pure.
 
-interface Stored {
+interface StoredFailure {
   readonly reason: string;
   readonly forced?: true | undefined;
   readonly committed?: readonly string[] | undefined;
@@ -18,7 +18,7 @@ export interface FailureView {
 const STATED = /^(failed|refused|exhausted|cancelled)(?:: |$)/;
 const STEP = /^step ([\w.:-]+) /;
 
-export function failureView(stored: Stored): FailureView {
+export function failureView(stored: StoredFailure): FailureView {
   const { forced, committed = [], generation = 1 } = stored;
   const [prefix = '', stated] = STATED.exec(stored.reason) ?? [];
   const reason = stored.reason.slice(prefix.length);
@@ -33,6 +33,6 @@ export function failureView(stored: Stored): FailureView {
 
 /** `data`: the report of a failed child (engine/execution/durable/child-reports.ts). */
 export function withFailureView(data: string): string {
-  const report = JSON.parse(data) as Stored;
+  const report = JSON.parse(data) as StoredFailure;
   return JSON.stringify({ ...report, failure: failureView(report) });
 }

@@ -7,7 +7,7 @@ import type { Actor } from '../../../engine/commands/index.ts';
 import { positionAfterTopic, type Topic, type TopicPage } from '../../../engine/state/index.ts';
 import { shownUrl } from '../../../engine/transaction/index.ts';
 import { jsonText } from '../../http/json-text.ts';
-import { LongValue, PartedText, type View, viewText } from '../../http/long-json.ts';
+import { ChunkedText, LongValue, type View, viewText } from '../../http/long-json.ts';
 import { requestSlice } from '../../http/pacing.ts';
 import type { Parameters } from '../../http/request-body.ts';
 import {
@@ -49,7 +49,7 @@ function topicView(topic: Topic, time: TimeFormat, actor: Actor): View {
 /** A page that grows too long ends early, and the next starts after its last topic. */
 async function pageText(page: TopicPage, time: TimeFormat, lengthMax: number, actor: Actor) {
   const timeSlice = requestSlice();
-  const kv = new PartedText();
+  const kv = new ChunkedText();
   for (const [at, topic] of page.topics.entries()) {
     // A topic is never truncated. The limits on subscriptions bound its size.
     const shown = await viewText(
@@ -68,8 +68,8 @@ async function pageText(page: TopicPage, time: TimeFormat, lengthMax: number, ac
   return { kv, nextPosition: page.nextPosition };
 }
 
-function kvResponse(kv: PartedText, rest: string): ApiResponse {
-  const text = new PartedText();
+function kvResponse(kv: ChunkedText, rest: string): ApiResponse {
+  const text = new ChunkedText();
   text.add('{"kv":[');
   text.addAll(kv);
   text.add(`]${rest}}`);

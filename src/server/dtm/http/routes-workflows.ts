@@ -2,9 +2,9 @@
 
 import { randomUUID } from 'node:crypto';
 import type { Checkpoint, Transaction } from '../../../engine/transaction/index.ts';
-import { caseOfWorkflow } from '../../http/cases.ts';
 import { type ApiResponse, replyResponse, valueResponse } from '../../http/response.ts';
 import { type ApiRequest, type Route, route, waitingRoute } from '../../http/route.ts';
+import { subcodeOfWorkflow } from '../../http/subcodes.ts';
 import type { Reply } from '../../listener/reply.ts';
 import { parseJson } from '../json-body.ts';
 import { checkGid, checkRun } from '../validation.ts';
@@ -99,5 +99,5 @@ function responseOf(
     hold(heldBytes(workflow));
     return valueResponse(view(workflow));
   };
-  return replyResponse(reply, success, caseOfWorkflow);
+  return replyResponse(reply, success, subcodeOfWorkflow);
 }

@@ -6,11 +6,11 @@ import { wellFormed } from '../../listener/text.ts';
 import {
   cleanGid,
   type InputLimits,
-  type NamedTransaction,
   type RawOptions,
   type RegistrationInput,
   registrationInput,
   TransactionInputs,
+  type TransactionRef,
 } from '../index.ts';
 import {
   BodyReader,
@@ -81,7 +81,7 @@ export class TransactionBodyReader {
   }
 
   /** @throws InvalidRequestError */
-  readNamed(text: string): NamedTransaction {
+  readNamed(text: string): TransactionRef {
     const fields = this.#fields.read(text);
     return this.#inputs.named({
       gid: this.#gid(readText(fields, 'gid')),

@@ -5,7 +5,7 @@ import type { TimeSlice } from '../../../base/time-slice.ts';
 import { positionAfter } from '../../../engine/state/index.ts';
 import type { Transaction } from '../../../engine/transaction/index.ts';
 import { jsonTextWithoutReservedWords } from '../../http/json-text.ts';
-import { base64Pieces, LongValue, PartedText, viewText } from '../../http/long-json.ts';
+import { base64Pieces, ChunkedText, LongValue, viewText } from '../../http/long-json.ts';
 import { requestSlice } from '../../http/pacing.ts';
 import { shownLease } from '../index.ts';
 import { maskedView } from './masked-view.ts';
@@ -46,7 +46,7 @@ function base64Length(byteLength: number): number {
 
 /** The rows, in the order of creation, as far as they fit; the number of the others is returned. */
 async function addBranches(
-  to: PartedText,
+  to: ChunkedText,
   transaction: Transaction,
   times: ViewTimes,
   lengthMax: number,
@@ -85,10 +85,10 @@ export async function queryText(
   transaction: Transaction,
   times: ViewTimes,
   lengthMax: number,
-): Promise<PartedText> {
+): Promise<ChunkedText> {
   const timeSlice = requestSlice();
   const shown = await viewText(transactionView(transaction, times), lengthMax / 3, timeSlice);
-  const text = new PartedText();
+  const text = new ChunkedText();
   text.add('{"branches":[');
   const lengthLeft = lengthMax - shown.length;
   const omittedCount = await addBranches(text, transaction, times, lengthLeft, timeSlice);
@@ -102,9 +102,9 @@ export async function queryText(
 export async function workflowText(
   transaction: Transaction,
   times: ViewTimes,
-): Promise<PartedText> {
+): Promise<ChunkedText> {
   const timeSlice = requestSlice();
-  const text = new PartedText();
+  const text = new ChunkedText();
   const lease = shownLease(transaction);
   text.add(lease === undefined ? '{' : `{"lease":${jsonTextWithoutReservedWords(lease)},`);
   text.add('"progresses":[');
@@ -122,8 +122,8 @@ export async function foundText(
   position: string,
   times: ViewTimes,
   lengthMax: number,
-): Promise<PartedText> {
-  const text = new PartedText();
+): Promise<ChunkedText> {
+  const text = new ChunkedText();
   text.add(`{"next_position":${jsonTextWithoutReservedWords(position)},"transactions":[`);
   text.addAll(await viewText(transactionView(transaction, times), lengthMax, requestSlice()));
   text.add(']}');
@@ -135,9 +135,9 @@ export async function listText(
   page: { readonly transactions: readonly Transaction[]; readonly nextPosition: string },
   times: ViewTimes,
   lengthMax: number,
-): Promise<PartedText> {
+): Promise<ChunkedText> {
   const timeSlice = requestSlice();
-  const list = new PartedText();
+  const list = new ChunkedText();
   let { nextPosition } = page;
   for (const [at, transaction] of page.transactions.entries()) {
     const shown = await viewText(transactionView(transaction, times), LISTED_LENGTH_MAX, timeSlice);
@@ -150,7 +150,7 @@ export async function listText(
     list.addAll(shown);
     await timeSlice.yieldIfOver();
   }
-  const text = new PartedText();
+  const text = new ChunkedText();
   text.add(`{"next_position":${jsonTextWithoutReservedWords(nextPosition)},"transactions":[`);
   text.addAll(list);
   text.add(']}');

@@ -12,10 +12,10 @@ import { ConfigError } from '../../config/index.ts';
 import {
   type NamedFile,
   type Reloadable,
+  type ReloadTiming,
   SecretFiles,
   UnusableFilesError,
   unusable,
-  type When,
 } from '../../tls/index.ts';
 import { type Credential, readCredential, type Sources } from './credential.ts';
 import { parseEntries } from './entries.ts';
@@ -62,7 +62,7 @@ export class CredentialStore implements Reloadable {
     return this.#byTarget.get(target);
   }
 
-  reload(when: When): void {
+  reload(when: ReloadTiming): void {
     const { logger } = this.#sources;
     const before = this.#all;
     const [problem] = this.#read(when);
@@ -82,7 +82,7 @@ export class CredentialStore implements Reloadable {
   }
 
   /** Returns the problems. */
-  #read(when: When): readonly string[] {
+  #read(when: ReloadTiming): readonly string[] {
     const { files } = this.#sources;
     const problems: string[] = [];
     const attempt = <T>(read: () => T): T | undefined => {

@@ -8,7 +8,7 @@ import { ClientSession, type Headers } from '../../http2/index.ts';
 import { TCP_KEEP_ALIVE_MS } from '../../threads/index.ts';
 import { ThreadStream } from '../http/thread-connections.ts';
 import { type ExchangeOwner, GrpcExchange, type GrpcResult } from './exchange.ts';
-import type { Budgeted, FrameBudget } from './frame-budget.ts';
+import type { BudgetedConnection, FrameBudget } from './frame-budget.ts';
 import { REPEATED_HEADERS } from './request.ts';
 
 /** Per connection. A server may allow only 100 (RFC 9113 §6.5.2), and may announce that late. */
@@ -40,7 +40,7 @@ export interface GrpcConnectionDeps {
   readonly ended: (connection: GrpcConnection, why: string) => void;
 }
 
-export class GrpcConnection implements Budgeted, ExchangeOwner {
+export class GrpcConnection implements BudgetedConnection, ExchangeOwner {
   readonly #deps: GrpcConnectionDeps;
   readonly #session: ClientSession;
   readonly #socket: Socket | ThreadStream;

@@ -9,7 +9,7 @@ const EMPTY_BYTES_PER_CHECK = 32 * 1024;
 /** The burst allowed beyond that allowance. */
 const EMPTY_BYTES_MAX = 256 * 1024;
 
-export interface Budgeted {
+export interface BudgetedConnection {
   /** Bytes read, minus those accounted to calls. It may shrink. */
   readonly unexplainedBytes: number;
   flooded(): void;
@@ -17,19 +17,19 @@ export interface Budgeted {
 
 export class FrameBudget {
   readonly #clock: Clock;
-  readonly #all = new Map<Budgeted, { seenBytes: number; excessBytes: number }>();
+  readonly #all = new Map<BudgetedConnection, { seenBytes: number; excessBytes: number }>();
   #cancelCheck: Cancel | undefined;
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
-  watch(connection: Budgeted): void {
+  watch(connection: BudgetedConnection): void {
     this.#all.set(connection, { seenBytes: 0, excessBytes: 0 });
     this.#cancelCheck ??= this.#clock.after(CHECK_MS, () => this.#check());
   }
 
-  forget(connection: Budgeted): void {
+  forget(connection: BudgetedConnection): void {
     this.#all.delete(connection);
     if (this.#all.size > 0) return;
     this.#cancelCheck?.();

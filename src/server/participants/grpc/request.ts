@@ -11,7 +11,12 @@ import type { Headers } from '../../http2/index.ts';
 import { srvServiceOf } from '../discovery/dns.ts';
 import type { Grant, GrantedCall } from '../grant.ts';
 import { CLUSTER_ID_KEY } from '../http/call-headers.ts';
-import { DAPR_APP_KEY, LISTED_PROTOCOL, outsideContainer, ParseCache } from '../http/call-url.ts';
+import {
+  DAPR_APP_KEY,
+  DISCOVERY_PROTOCOL,
+  outsideContainer,
+  ParseCache,
+} from '../http/call-url.ts';
 import type { DaprInvocation } from './messages.ts';
 
 export interface GrpcUrl {
@@ -61,7 +66,7 @@ export function parseGrpcUrl(given: string, dockerHost: boolean): GrpcUrl | stri
 
 function serviceGrpcUrl({ registry, target, service, path, isProxied }: ServiceUrl): GrpcUrl {
   // With the service's name as authority, a client could reach any host behind a proxy.
-  const listed = { target, authority: undefined, url: new URL(`${LISTED_PROTOCOL}//service`) };
+  const listed = { target, authority: undefined, url: new URL(`${DISCOVERY_PROTOCOL}//service`) };
   if (registry !== 'dapr') return { ...listed, method: path };
   if (isProxied === true) return { ...listed, method: path, daprApp: service };
   const invocation = { app: service, method: path.slice(1) };

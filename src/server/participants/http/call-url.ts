@@ -7,7 +7,7 @@ import { parseServiceUrl, type ServiceUrl } from '../../../engine/transaction/in
 /**
  * The placeholder scheme of a URL that is resolved by service discovery, and has no host to check.
  */
-export const LISTED_PROTOCOL = 'listed:';
+export const DISCOVERY_PROTOCOL = 'listed:';
 /** The header that tells Dapr's sidecar where a proxied call goes. */
 export const DAPR_APP_KEY = 'dapr-app-id';
 
@@ -85,7 +85,7 @@ function serviceCallUrl({ registry, service, path, target, isProxied }: ServiceU
   const isInvoked = registry === 'dapr' && isProxied !== true;
   const base = isInvoked ? `/v1.0/invoke/${service}/method` : '';
   const url = new URL(
-    `${LISTED_PROTOCOL}//service${base}${path.startsWith('/') ? '' : '/'}${path}`,
+    `${DISCOVERY_PROTOCOL}//service${base}${path.startsWith('/') ? '' : '/'}${path}`,
   );
   const daprApp = isProxied === true ? service : undefined;
   return { url, origin: target, prefix: prefixOf(url), authorization: undefined, daprApp };

@@ -36,7 +36,7 @@ import type { Grant, GrantedCall, Sign } from '../grant.ts';
 import type { Connections, QueuedCall, Target } from '../target.ts';
 import { type NotSent, QUEUE_FULL, type Reach } from '../target-table.ts';
 import { virtualHostIn, withHeaders, withSignature } from './call-headers.ts';
-import { LISTED_PROTOCOL } from './call-url.ts';
+import { DISCOVERY_PROTOCOL } from './call-url.ts';
 import { type HttpBody, type HttpForm, type HttpRequest, readByRule } from './form.ts';
 import { isResponseToCall, type Redirection } from './gateway-pages.ts';
 import type { RequestController, ResponseHandler } from './plain-connection.ts';
@@ -331,7 +331,11 @@ export class HttpCall implements RoutedCall, QueuedCall {
     const location = headers['location'];
     this.#location = Array.isArray(location) ? location[0] : location;
     // A redirect is relative to the instance that sends it.
-    if (location !== undefined && this.url.protocol === LISTED_PROTOCOL && this.route !== undefined)
+    if (
+      location !== undefined &&
+      this.url.protocol === DISCOVERY_PROTOCOL &&
+      this.route !== undefined
+    )
       this.url = new URL(this.route.endpoint.url.origin + this.path);
     this.#encoding = String(headers['content-encoding'] ?? '');
     const retryAfter = headers['retry-after'];

@@ -2,15 +2,15 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   base64Pieces,
+  type ChunkedText,
   LongValue,
-  type PartedText,
   textPieces,
   viewText,
 } from '../../../../src/server/http/long-json.ts';
 import { requestSlice } from '../../../../src/server/http/pacing.ts';
 
 const PIECE = 64 * 1024;
-const whole = (text: PartedText): string => text.parts.join('');
+const whole = (text: ChunkedText): string => text.parts.join('');
 
 describe('JSON text in pieces', () => {
   it('means the same, and shows no reserved word, wherever it is cut', () => {

@@ -3,7 +3,7 @@
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { defineWorkflow, WorkflowNotFoundError } from '../../../../../src/client/index.ts';
-import { CASES } from '../../../../../src/server/http/cases.ts';
+import { SUBCODES } from '../../../../../src/server/http/subcodes.ts';
 import { serve, startDevNode } from '../../node/dev-node.ts';
 
 async function start() {
@@ -83,5 +83,5 @@ it('the refusals of a signal', async () => {
 it('docs/errors.md lists them all', () => {
   const page = readFileSync(new URL('../../../../../docs/errors.md', import.meta.url), 'utf8');
   const [, section = ''] = /^## Cases of one status$(.*?)^## /ms.exec(page) ?? [];
-  expect(section.match(/(?<=^\| `)[A-Z_]+/gm)).toEqual(CASES);
+  expect(section.match(/(?<=^\| `)[A-Z_]+/gm)).toEqual(SUBCODES);
 });

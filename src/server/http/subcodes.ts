@@ -6,7 +6,7 @@
 
 import { type ErrorReply, type FailureReply, GID_TAKEN } from '../listener/reply.ts';
 
-export const CASES = [
+export const SUBCODES = [
   'NOT_FOUND',
   'GID_TAKEN',
   'OTHER_WORKFLOW',
@@ -16,10 +16,10 @@ export const CASES = [
   'SIGNAL_REJECTED',
 ] as const;
 
-export type Case = (typeof CASES)[number];
-export type CaseOf = (reply: FailureReply | ErrorReply) => Case | undefined;
+export type Subcode = (typeof SUBCODES)[number];
+export type SubcodeOf = (reply: FailureReply | ErrorReply) => Subcode | undefined;
 
-const WORKFLOW_CASES: readonly (readonly [RegExp, Case])[] = [
+const WORKFLOW_SUBCODES: readonly (readonly [RegExp, Subcode])[] = [
   [
     /^this (?:workflow is |is not a workflow named |transaction is not a durable)/,
     'OTHER_WORKFLOW',
@@ -32,7 +32,7 @@ const WORKFLOW_CASES: readonly (readonly [RegExp, Case])[] = [
 ];
 
 /** The message of a failure can be a user's rollback reason, so it decides nothing here. */
-export function caseOfTransaction(reply: FailureReply | ErrorReply): Case | undefined {
+export function subcodeOfTransaction(reply: FailureReply | ErrorReply): Subcode | undefined {
   if (reply.kind === 'failure')
     return reply.detail?.startsWith(GID_TAKEN) === true ? 'GID_TAKEN' : undefined;
   const isUnknown =
@@ -41,6 +41,8 @@ export function caseOfTransaction(reply: FailureReply | ErrorReply): Case | unde
 }
 
 /** On the routes of durable workflows, every message begins with the cluster's own words. */
-export function caseOfWorkflow(reply: FailureReply | ErrorReply): Case | undefined {
-  return caseOfTransaction(reply) ?? WORKFLOW_CASES.find(([form]) => form.test(reply.message))?.[1];
+export function subcodeOfWorkflow(reply: FailureReply | ErrorReply): Subcode | undefined {
+  return (
+    subcodeOfTransaction(reply) ?? WORKFLOW_SUBCODES.find(([form]) => form.test(reply.message))?.[1]
+  );
 }
