@@ -76,8 +76,8 @@ export const TARGET_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'engine/alerts/manager.ts',
-        replace: '      if (alert.endedMs === null)\n',
-        by: '      if (false)\n',
+        replace: 'if (alert.endedMs === null) this.#tally',
+        by: 'if (false) this.#tally',
       },
     ],
   },

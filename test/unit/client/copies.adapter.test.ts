@@ -124,8 +124,8 @@ it("knows an application's subclass of another copy's class, whatever its name",
 });
 
 it("knows the bytes of a service's failure that another copy has read", async () => {
-  const copy = await copyOf<{ AnsweredFailure: typeof ServiceFailure }>('src/client/errors.ts');
-  expect(new copy.AnsweredFailure('no', Buffer.from('no'))).toBeInstanceOf(ServiceFailure);
+  const copy = await copyOf<{ ServiceFailure: typeof ServiceFailure }>('src/client/errors.ts');
+  expect(new copy.ServiceFailure('no', Buffer.from('no'))).toBeInstanceOf(ServiceFailure);
   expect(new other.FailureError('no')).not.toBeInstanceOf(ServiceFailure);
 });
 

@@ -69,11 +69,11 @@ it('P8: a file system that hangs fails its calls, leaves other places alone, and
   execFileSync('mkfifo', [join(root, 'fifo')]);
   const source = new URL('../../../../src/base/hung-calls.ts', import.meta.url).href;
   const script = `import { open, stat } from 'node:fs/promises';
-    const { watched, exitProcess } = await import('${source}');
+    const { withHangTimeout, exitProcess } = await import('${source}');
     const tell = (call) => call.then(() => 'done', (error) => error.message).then(console.log);
-    await tell(watched('/mnt/a', 50, () => open(process.argv[1])));
-    await tell(watched('/mnt/a', 1e6, () => stat('.')));
-    await tell(watched('/mnt/b', 1e6, () => stat('.')));
+    await tell(withHangTimeout('/mnt/a', 50, () => open(process.argv[1])));
+    await tell(withHangTimeout('/mnt/a', 1e6, () => stat('.')));
+    await tell(withHangTimeout('/mnt/b', 1e6, () => stat('.')));
     exitProcess(75);`;
   const node = ['--import', 'tsx', '--input-type=module', '--eval', script, join(root, 'fifo')];
   const { stdout, signal } = spawnSync(process.execPath, node, {
