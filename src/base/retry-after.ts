@@ -9,7 +9,7 @@ export function retryAfterMsOf(
   wallMs: number,
 ): number {
   const text = ([header].flat()[0] ?? '').trim();
-  // One of the three forms of a date names no zone, and means GMT.
+  // The obsolete asctime date format names no zone, and means GMT.
   const date = /^[A-Z][a-z]{2}/.test(text) ? text.replace(/( GMT)?$/, ' GMT') : '';
   const waitMs = /^\d+$/.test(text) ? 1_000 * Number(text) : Date.parse(date) - wallMs;
   return waitMs > 0 ? Math.min(waitMs, RETRY_AFTER_MS_MAX) : 0;

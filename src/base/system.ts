@@ -1,7 +1,7 @@
 // The real clock and random numbers.
 
 import { randomInt } from 'node:crypto';
-// The global of this name is a getter, which would run on every clock read.
+// Imported, because the global `performance` is a getter, which would run on every clock read.
 import { performance } from 'node:perf_hooks';
 import type { Cancel, Clock, Random } from './ports.ts';
 

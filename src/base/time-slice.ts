@@ -69,9 +69,11 @@ const budgets = new WeakMap<SliceClock, Budget>();
 class Budget {
   scanCount = 0;
   readonly #clock: SliceClock;
-  /** Fewest slices first, since most requests are short; then oldest, so few are half done. */
+  /**
+   * Waiting requests: fewest slices first, since most are short; then oldest, so few are half done.
+   */
   readonly #requests: Waiter[] = [];
-  /** Round robin. */
+  /** Waiting background tasks, which are resumed round robin. */
   readonly #tasks: Waiter[] = [];
   #wasRequestLast = false;
 

@@ -32,7 +32,9 @@ const PAIR_HEAD_BYTES = 6;
 const FRAME_BYTES = 128 * 1024;
 /** Exceeds the largest record of a state. Nothing is allocated for a longer frame. */
 const FRAME_BYTES_MAX = RECORD_BYTES_MAX + FRAME_BYTES;
-/** No cluster gets this far, and a restored one can keep counting from here. */
+/**
+ * The limit of ids, indexes and times in a header. It leaves a restored cluster room to count on.
+ */
 const HEADER_NUMBER_MAX = 2 ** 47;
 
 export interface Header extends Pick<Source, 'clusterId' | 'nodeId' | 'meta'> {

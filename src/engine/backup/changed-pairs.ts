@@ -6,7 +6,7 @@ import type { StatePair } from '../store/index.ts';
 const NO_VALUE = new Uint8Array();
 
 export class ChangedPairs implements MutableState {
-  /** An undefined value marks a deleted key. */
+  /** The changed values by key. An undefined value marks a deleted key. */
   readonly #values = new Map<Key, Uint8Array | undefined>();
 
   get size(): number {

@@ -35,7 +35,10 @@ import { isWithin } from './census.ts';
 import type { Survivor } from './survivor.ts';
 import { BackupError, type DataDeps, type Source } from './types.ts';
 
-/** For the operator only. One gid per line, as a JSON string: it may have any character. */
+/**
+ * This file lists the uncertain gids for the operator: one per line, as a JSON string, because a
+ * gid may contain any character.
+ */
 export const UNCERTAIN_NAME = 'uncertain-gids';
 const FIRST_GENERATION = 1;
 const STATE_NAME = /^state-\d+$/;
@@ -51,7 +54,7 @@ async function ownNames({ files }: DataDeps, directory: string): Promise<readonl
   return (await files.list(directory)).filter(isOwnName);
 }
 
-/** What an interrupted bootstrap has left does not count. @throws {DATA_REFUSED} */
+/** Ignores the leftovers of an interrupted bootstrap. @throws {DATA_REFUSED} */
 export async function requireEmpty(deps: DataDeps, directory: string): Promise<void> {
   const names = await ownNames(deps, directory);
   if (names.length === 0 || (names.includes(FORMATTING_NAME) && !names.includes(IDENTITY_NAME)))

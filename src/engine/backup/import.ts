@@ -25,7 +25,7 @@ export type ImportRecord = { readonly transaction: Transaction } | { readonly to
 export interface Import {
   /** The index is at least 1. No transaction may name a later term, or be created later. */
   readonly position: Omit<SnapshotMeta, 'configuration'>;
-  /** Each gid and each topic once. */
+  /** The records must contain each gid and each topic at most once. */
   readonly records: AsyncIterable<ImportRecord>;
   /** Undefined if the records are complete, so the cluster starts without a quarantine. */
   readonly quarantine:

@@ -1,8 +1,9 @@
-// An incremental backup leaves out the history files that no longer change. Each is a part of its
-// own, in the format of a backup, and lies beside the backups that name it.
+// An incremental backup leaves out the history files that no longer change. Each of those is stored
+// as a separate file (a part), in the format of a backup, beside the backups that refer to it.
 //
-// Invariant: no backup names a part that has expired by its watermark, and watermarks only rise. So
-// such a part can be deleted once the oldest backup has passed it, whoever leads meanwhile.
+// Invariant: no backup refers to a part that has expired by its watermark, and watermarks only
+// rise. So a part can be deleted once the oldest backup's watermark has passed it, whoever leads
+// meanwhile.
 
 import { hash as digestOf } from 'node:crypto';
 import type { DividedImage } from '../store/index.ts';

@@ -20,7 +20,7 @@ export interface Packing {
   readonly recipients: readonly string[];
 }
 
-/** A secret key of age, or the key of one file, which its writer knows. */
+/** An age secret key, or the file key of one encrypted file, which its writer knows. */
 export type BackupKey = string | Uint8Array;
 
 const SLICE_BYTES = 256 * 1_024;

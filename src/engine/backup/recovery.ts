@@ -50,9 +50,11 @@ const HELD_AT_ONCE = 200;
 export interface QuarantineReport {
   readonly origin: Origin | undefined;
   readonly nowMs: number;
-  /** The earliest due first. After the quarantine, only those that are still held. */
+  /**
+   * The unfinished transactions, earliest due first. After the quarantine, only those still held.
+   */
   readonly unfinished: readonly InheritedTransaction[];
-  /** Empty after the last page. */
+  /** The cursor of the next page. Empty after the last page. */
   readonly nextPosition: string;
 }
 
@@ -151,7 +153,7 @@ export class Recovery {
     return failed ?? this.#repair(requester, { kind: 'releaseQuarantine' }, timeoutMs);
   }
 
-  /** Only a cluster that 0.8 has restored can be below that version. */
+  /** Whether the cluster version supports holds. Only a cluster restored by 0.8 can lack them. */
   get #canHold(): boolean {
     return this.#replica.admin.isAtLeast(INTEGRITY_VERSION);
   }
@@ -228,7 +230,7 @@ export class Recovery {
     const decided = await decide(read.value);
     if (decided.kind !== 'applied' || decided.result.kind !== 'success' || !this.#canHold)
       return decided;
-    // The operator who decided it has compared it with the services.
+    // Releases the hold too, because the operator has checked the transaction against the services.
     const released = await admin.propose(repairTransaction, { gid, action: 'release' }, requester);
     return released.kind === 'done'
       ? decided

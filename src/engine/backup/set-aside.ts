@@ -1,4 +1,5 @@
-// Shows the log and the state that a node has set aside (`*.damaged`) under their former names.
+// A view of a data directory in which the log and state that a node has set aside (`*.damaged`)
+// appear under their original names.
 
 import { DAMAGED_SUFFIX, type Files } from '../log/index.ts';
 import type { DataDeps } from './types.ts';

@@ -37,9 +37,10 @@ const SET_ASIDE_PROBLEM =
   'The node has set this state and its log aside, because it took the state for damaged.';
 
 /**
- * A node that waits for a snapshot may know less than what it has set aside, so the newer of the
- * two is used. If `readsHistory` is false, only the position is read, and `pairs` may then meet a
- * damaged file.
+ * Opens the newer of the current and the set-aside data, because a node that waits for a snapshot
+ * may have less than it has set aside. If `readsHistory` is false, only the position is read, and
+ * `pairs` may then hit a damaged file.
+ *
  * @throws {DATA_REFUSED} if there is no state; what `inspectLog` and `openImage` throw.
  */
 export async function openSurvivor(
@@ -102,7 +103,7 @@ async function survivorOf(
   }
 }
 
-/** Moves what damaged history files still have into `changes`. Resolves to a sentence for each. */
+/** Adds the readable records of damaged history files to `changes`. Returns a message per file. */
 async function salvageHistory(image: StoredImage, changes: ChangedPairs): Promise<string[]> {
   const problems: string[] = [];
   let bytes = 0;

@@ -29,7 +29,10 @@ export function encodeBlock(kind: BlockKind, content: Uint8Array): Buffer {
   return block;
 }
 
-/** A larger result is not worth the CPU time. Random bytes in base64 shrink to three quarters. */
+/**
+ * Compression to more than this fraction is not worth the CPU time. Random bytes in base64 shrink
+ * to three quarters.
+ */
 const DEFLATED_SHARE_MAX = 0.7;
 const SKIPPED_BLOCKS_MAX = 32;
 /** A smaller block hardly shrinks, whatever it holds. */
@@ -94,7 +97,8 @@ export function contentOfBlock(block: Buffer): Buffer {
 }
 
 /**
- * Each key is `text.slice(from, to)`. Several times as fast as `Pairs`, which makes each string.
+ * Visits each key as `text.slice(from, to)`. Several times as fast as `Pairs`, which allocates a
+ * string per key.
  */
 export function visitKeys(
   block: Buffer,

@@ -4,7 +4,7 @@
 import type { KeyHash } from '../../base/key-hash.ts';
 
 const LINE_BYTES = 64;
-/** One false positive in about 10,000 for each file. It costs the read of one block. */
+/** Gives about one false positive in 10,000 per file, which costs the read of one block. */
 const BYTES_PER_KEY = 3;
 const BITS_SET = 10;
 const MIX = 0x9e3779b1 | 0;

@@ -1,5 +1,5 @@
-// The background work on history files: repairs first, then merges in turn with filling the filter
-// of gids. One runs at a time, so that no record is copied twice.
+// The background work on history files: repairs first, then merges, alternating with filling the
+// gid filter. One job runs at a time, so that no record is copied twice.
 
 import { backoffMs } from '../../base/backoff.ts';
 import { messageOf } from '../../base/errors.ts';
@@ -125,7 +125,7 @@ export class Compactor {
       return (await this.#merge()) || isExtended;
     } catch (error) {
       if (error instanceof InvariantViolation) this.#fail(error);
-      // A file is marked as damaged now, and is not chosen again.
+      // An input has just been marked as damaged. It is not chosen again, so merging can continue.
       if (error instanceof HistoryDamage && this.#history.damaged !== damaged) return true;
       this.#mergesFromMs = clock.monotonicMs() + MERGE_RETRY_MS;
       if (!this.#isStopped)
@@ -164,7 +164,9 @@ export class Compactor {
     }
   }
 
-  /** Other errors are retried, but a bug could replace good files by wrong ones. */
+  /**
+   * A broken invariant is fatal instead of retried: a bug could replace good files by wrong ones.
+   */
   #fail(error: InvariantViolation): void {
     this.#isStopped = true;
     this.#deps.fatal(error, { component: 'history' });

@@ -16,20 +16,20 @@ import type { Pair } from './records.ts';
 export interface DamagedFile {
   readonly entry: FileEntry;
   readonly stats: FileStats;
-  /** Undefined if the file is lost, so it may have had any gid. */
+  /** Undefined if the file is lost. A lost file may have contained any gid. */
   readonly file: HistoryFile | undefined;
-  /** Names the path and the cause. */
+  /** A message with the file's path and the cause of the damage. */
   readonly reason: string;
 }
 
-/** For a lost file whose manifest was written before 0.15. */
+/** Placeholder statistics for a lost file whose manifest was written before 0.15. */
 export const UNKNOWN_STATS: FileStats = {
   transactionCount: -1,
   firstExpiryMs: 0,
   lastExpiryMs: 2 ** 48 - 2,
 };
 
-/** The keys by expiry that the file had. */
+/** The range of the expiry index that the file covered. */
 export function expiryRangeOf({ firstExpiryMs, lastExpiryMs }: FileStats): KeyRange {
   return { gte: keyByExpiry(firstExpiryMs, ''), lt: keyByExpiry(lastExpiryMs + 1, '') };
 }
@@ -43,7 +43,7 @@ export function mayHaveHad({ stats }: DamagedFile, range: KeyRange): boolean {
 
 export type SalvagedBlock =
   | { readonly kind: 'records'; readonly records: readonly Pair[] }
-  /** Keys by expiry whose records cannot be read. */
+  /** A range of the expiry index whose records cannot be read. */
   | { readonly kind: 'gap'; readonly range: KeyRange };
 
 /**

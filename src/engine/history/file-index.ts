@@ -90,12 +90,12 @@ export class FileIndex implements FileStats {
     return this.#bytes.length;
   }
 
-  /** Identifies the whole file, because the index has the checksums of all blocks. */
+  /** A hash that identifies the whole file, because the index has the checksums of all blocks. */
   hash(): string {
     return createHash('sha256').update(this.#bytes).digest('hex');
   }
 
-  /** For `blockCount`, where the index itself begins. */
+  /** The file offset of a block. For `blockCount`, it is the offset of the index itself. */
   offsetOf(block: number): number {
     return block === 0 ? 0 : this.#bytes.readUInt32BE(rowAt(block - 1));
   }
@@ -112,7 +112,9 @@ export class FileIndex implements FileStats {
     return this.#bytes.toString('latin1', this.#keyAt(block), this.#keyAt(block + 1));
   }
 
-  /** Lets a merge of files put off reading the block until its keys may be next. */
+  /**
+   * A lower bound of the block's keys, so that a merge can delay reading it until they may be next.
+   */
   lowerBoundOf(block: number): Key {
     const at = rowAt(block) + 19;
     const hint = this.#bytes.toString('latin1', at, at + this.#bytes.readUInt8(at - 1));
@@ -121,7 +123,7 @@ export class FileIndex implements FileStats {
     return before.startsWith(hint) ? before : hint;
   }
 
-  /** Covers the keys of the block, and none of its neighbours. */
+  /** A key range that covers the block's keys, and none of its neighbours' keys. */
   rangeOf(block: number): KeyRange {
     const lowerBound = this.lowerBoundOf(block);
     const isOfBefore = block > 0 && lowerBound <= this.lastKeyOf(block - 1);

@@ -14,7 +14,7 @@ export class HistoryFolder {
   #lastNumber: number;
   #orphansDeleted: Promise<void> | undefined;
 
-  /** `kept`: the numbers of the files that the manifest names. */
+  /** `manifestNumbers` are the numbers of the files that the manifest lists. */
   constructor(files: HistoryFiles, directory: string, kept: number[], config: HistoryConfig) {
     this.files = files;
     this.directory = directory;
@@ -24,7 +24,7 @@ export class HistoryFolder {
     this.#lastNumber = kept.reduce((max, number) => Math.max(max, number), 0);
   }
 
-  /** Deletes what a crash has left, once. */
+  /** Deletes the files that the manifest does not list, which a crash has left. Runs only once. */
   deleteOrphans(): Promise<void> {
     this.#orphansDeleted ??= this.#deleteOrphans().catch((error: unknown) => {
       this.#orphansDeleted = undefined;

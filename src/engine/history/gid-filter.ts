@@ -35,7 +35,7 @@ export class GidFilter {
   readonly #hash = new KeyHash();
   #current: CombinedFilter | undefined;
   #next: CombinedFilter | undefined;
-  /** The files of the list `of` that `#current` does not cover. */
+  /** Caches which files of the list `of` are not covered by `#current`. */
   #uncovered: { readonly of: readonly HistoryFile[]; readonly files: readonly HistoryFile[] } = {
     of: NONE,
     files: NONE,
@@ -64,7 +64,7 @@ export class GidFilter {
     return found;
   }
 
-  /** `output` has no gids but those of `inputs`. */
+  /** Marks a merge's `output` as covered if all `inputs` are, since it has only their gids. */
   merged(inputs: readonly HistoryFile[], output: HistoryFile): void {
     for (const combined of [this.#current, this.#next])
       if (inputs.every((file) => combined?.covered.has(file))) combined?.covered.add(output);

@@ -55,7 +55,7 @@ export class HistoryFile {
     return this.#handle.path;
   }
 
-  /** Keeps it readable, also once it is deleted, until `release`. */
+  /** Takes a reference, which keeps the file readable until `release`, even if it is deleted. */
   acquire(): this {
     this.#userCount += 1;
     return this;
@@ -107,7 +107,10 @@ export class HistoryFile {
     return failure;
   }
 
-  /** An aborted snapshot may still read. A closed descriptor may belong to another file by then. */
+  /**
+   * Holds a reference during the read: an aborted snapshot may still be reading, and a closed
+   * descriptor may belong to another file by then.
+   */
   async #using<T>(read: (handle: FileHandle) => Promise<T>): Promise<T> {
     if (this.#userCount === 0) throw new Error('it is closed');
     this.acquire();

@@ -26,7 +26,9 @@ import { scanFiles } from './scan.ts';
 
 export interface ManifestEntry {
   readonly entry: FileEntry;
-  /** What is missing if the file is lost. Undefined in manifests from before 0.15. */
+  /**
+   * The statistics show what is missing if the file is lost. Undefined in manifests before 0.15.
+   */
   readonly stats: FileStats | undefined;
 }
 
@@ -289,7 +291,9 @@ export class History {
     return { watermarkMs, files: [...kept, ...lost] };
   }
 
-  /** The batch is written. A merge or a repair may have ended since its manifest was made. */
+  /**
+   * Call once the flush's batch is written. A merge or repair may have ended since the manifest.
+   */
   commit({ watermarkMs }: Manifest): void {
     this.#add(this.#staged.splice(0));
     this.#flushedWatermarkMs = watermarkMs;
@@ -330,7 +334,7 @@ export class History {
     }
   }
 
-  /** `output` is durable, and has the records of `inputs`. Some of those may have expired since. */
+  /** Replaces `inputs` by their durable merge result. Some inputs may have expired meanwhile. */
   replace(inputs: readonly HistoryFile[], output: HistoryFile): void {
     this.#gids.merged(inputs, output);
     this.#retire(inputs);
@@ -344,7 +348,9 @@ export class History {
     this.onDamage(damaged);
   }
 
-  /** `outputs` are durable, and have the records of `damaged`. They may be the lost file itself. */
+  /**
+   * Replaces `damaged` by the durable files with its records, which may be the lost file, restored.
+   */
   repaired(damaged: DamagedFile, outputs: readonly HistoryFile[]): void {
     if (damaged.file !== undefined) this.#retire([damaged.file]);
     else this.#retireLost(damaged);
@@ -354,7 +360,7 @@ export class History {
     this.#hasUnflushedRepair = true;
   }
 
-  /** Views stay readable. */
+  /** Releases all files. Open views stay readable. */
   async close(): Promise<void> {
     const retired = this.#retired.splice(0).flatMap(({ file }) => file ?? []);
     await releaseAll([...this.#files, ...this.#staged.splice(0), ...retired]);

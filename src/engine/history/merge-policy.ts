@@ -22,9 +22,12 @@ export interface Mergeable {
 const GROWTH = 3;
 export const BACKLOG_MAX = 16;
 const INPUTS_MAX = 32;
-/** The index is encoded in one piece. Large records that compress well reach this first. */
+/**
+ * Bounds a file's index, which is encoded in one step. Files of large, compressible records reach
+ * this limit first.
+ */
 const FILE_BLOCKS_MAX = 32_768;
-/** A bucket is at most this share of the time until it begins. */
+/** A bucket's width is at most the time until it begins, divided by this number. */
 const BUCKETS_PER_DOUBLING = 16;
 /** A file counts as settled when this many times `mergeCount` newer ones were written. */
 const SETTLED_MERGES = 8;

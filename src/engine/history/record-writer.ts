@@ -22,7 +22,7 @@ export class RecordWriter {
     this.#pause = pause;
   }
 
-  /** The records that were added. */
+  /** The number of records added. */
   get count(): number {
     return this.#count;
   }

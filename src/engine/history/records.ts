@@ -47,7 +47,7 @@ export function byKey(a: Pair, b: Pair): number {
 /** Sorting more in one piece would hold up the event loop for over 10 ms. */
 const SORTED_KEYS_MAX = 16_384;
 
-/** One list for each file. Several, if the expiries lie in several buckets. */
+/** Splits the records into one list per output file, by expiry bucket and size limits. */
 export function divideByExpiry(
   records: Iterable<Pair>,
   nowMs: number,

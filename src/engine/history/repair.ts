@@ -14,7 +14,7 @@ import { HistoryFile } from './history-file.ts';
 import { RecordWriter } from './record-writer.ts';
 import type { Pair } from './records.ts';
 
-/** The records of a range of keys by expiry, from its start up to `end`. */
+/** One page of the records in a range of the expiry index, from the range's start up to `end`. */
 export interface RecordPage {
   readonly records: readonly Pair[];
   readonly end: Key;
@@ -92,7 +92,7 @@ async function copyAll(
       gte = page.end;
     }
   }
-  // With a second damaged file, some of the records that were counted may be that one's.
+  // With a second damaged file, some of the counted records may belong to that other file.
   const isCountProof = history.damaged.length === 1;
   return isComplete || (isCountProof && writer.count === damaged.stats.transactionCount);
 }

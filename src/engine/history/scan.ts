@@ -104,12 +104,12 @@ export class Cursors {
       .sort((a, b) => ((a.head ?? '') < (b.head ?? '') ? 1 : -1));
   }
 
-  /** The lowest head of the others. */
+  /** The second lowest head among the cursors. */
   get secondHead(): Key | undefined {
     return this.#sorted.at(-2)?.head;
   }
 
-  /** The cursor with the lowest head. Only the one that this has returned last may have moved. */
+  /** The cursor with the lowest head. Only the cursor returned last may have advanced since. */
   first(): Cursor | undefined {
     const sorted = this.#sorted;
     const moved = sorted.at(-1);

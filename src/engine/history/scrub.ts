@@ -27,7 +27,7 @@ export class HistoryScrub {
   readonly #history: History;
   readonly #deps: HistoryScrubDeps;
   readonly #pace: ScrubPace;
-  /** The files that are left in this pass, the next one last. */
+  /** The files that remain in this pass, in reverse order. */
   #unscrubbed: HistoryFile[] = [];
   /** The next file, opened by its path, and its next block. */
   #reopened: HistoryFile | undefined;
@@ -100,7 +100,7 @@ export class HistoryScrub {
   /** Resolves to the bytes that it has read, or to undefined if it is done with the file. */
   async #scrubNextRun(file: HistoryFile, bytesMax: number): Promise<number | undefined> {
     const history = this.#history;
-    // A merge or a repair reads all that it keeps of a file.
+    // Skips a file that was merged or is damaged: a merge or repair reads all that it keeps.
     if (!history.healthyFiles.includes(file)) return undefined;
     try {
       if (this.#reopened === undefined) {

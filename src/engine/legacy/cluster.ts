@@ -15,7 +15,7 @@ import type { InspectedLog } from '../log/index.ts';
 import { inspectLegacyLog } from './log-files.ts';
 import { readNodeState } from './node-state.ts';
 
-/** Its fields describe the node with the most up-to-date log. */
+/** The fields describe the node with the most up-to-date log. */
 export interface LegacyCluster extends Omit<Survivor, 'pairs'> {
   readonly directory: string;
   /** How many more directories a majority needs. */

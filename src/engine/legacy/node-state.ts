@@ -94,7 +94,7 @@ async function* recordsOf(image: StateImage, changes: Tables): AsyncGenerator<Im
     while (definition !== undefined && definition[0].slice(1) < name) {
       definition = await nextDefinition();
     }
-    // The census has reported a record that lacks its partner.
+    // The census has already reported this state without a definition.
     if (definition?.[0].slice(1) !== name) continue;
     yield { transaction: decodeTransaction(definition[1], value) };
   }

@@ -1,4 +1,4 @@
-// What a client's request changed in 0.2. A request that 0.2 rejected changes nothing.
+// Replays clients' requests by the rules of 0.2. A request that 0.2 rejected changes nothing.
 
 import { twoPhaseOf } from '../patterns/index.ts';
 import { isFinal, type Transaction, type WorkflowEnd } from '../transaction/index.ts';

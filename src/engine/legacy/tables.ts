@@ -38,7 +38,8 @@ export class Tables {
   }
 
   /**
-   * No command depends on the due time, so the current pattern sets it, for the current scheduler.
+   * Saves the transaction. No command depends on the due time, so the current version's pattern
+   * computes it, for the current scheduler.
    */
   save(transaction: Transaction, dueMs?: number): void {
     const { gid, type } = transaction.definition;

@@ -69,7 +69,7 @@ export interface PlacedRecord {
 }
 
 export interface EncodedBatch {
-  /** A view of the arena: valid until the next `encode`. */
+  /** A view of the encoder's reusable buffer, valid until the next `encode`. */
   readonly bytes: Uint8Array;
   readonly endChain: number;
   readonly placed: readonly PlacedRecord[];
@@ -219,7 +219,7 @@ export function parseBatchHeader(
 /** Whether the write was torn within its last sector (LB4). Older versions may not pad. */
 export function endsEarly(extent: Uint8Array, { recordsBytes, extentBytes }: BatchHeader): boolean {
   if (HEADER_BYTES + recordsBytes === extentBytes) return false;
-  // The padding has four bits in each byte, so no bit flip makes a zero of it.
+  // Each padding byte has four bits set, so no single bit flip turns it into zero.
   return extent[extentBytes - 1] === 0;
 }
 

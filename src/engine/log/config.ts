@@ -9,7 +9,7 @@ export interface LogConfig {
   readonly tailBytesMax: number;
   /** Old segments are kept for followers only until the newer ones have this many bytes. */
   readonly trailingBytesMax: number;
-  /** Segments are zero-filled in slices of this size, so that appends pass in between. */
+  /** Segments are zero-filled in slices of this size, so that appends can run in between. */
   readonly zeroFillSliceBytes: number;
   /** When less space than this is free, new transactions are refused. */
   readonly freeSpaceFloorBytes: number;

@@ -31,7 +31,7 @@ const IDENTITY_WRITTEN_NAME = 'identity.new';
 const SLICE_BYTES = 1024 * 1024;
 
 export interface FormatOptions {
-  /** Size of a segment file; the one that the log is opened with. */
+  /** The size of a segment file. It must be the size that the log is later opened with. */
   readonly segmentBytes: number;
   /**
    * Writes the initial state, after which the log starts, as after a snapshot. The generation is

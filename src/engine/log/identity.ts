@@ -15,7 +15,7 @@ export interface Identity {
   readonly nodeId: NodeId;
   /** A random id made by formatting. It tells a wiped directory from the one that has voted. */
   readonly birthId: string;
-  /** The voters that the cluster starts with, this node among them or not, with birth ids. */
+  /** The cluster's initial voters, with their birth ids. This node need not be one of them. */
   readonly voters: readonly Member[];
   /** The initial cluster version. Absent means 1. */
   readonly version?: number;

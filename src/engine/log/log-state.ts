@@ -115,9 +115,9 @@ export class LogState {
   }
 
   /**
-   * Whether the entries after the snapshot are kept. A snapshot below the base occurs when replay
-   * begins at a segment with a later base: either the entries were kept at its install, or that
-   * base is invalidated.
+   * Whether the entries after the snapshot are kept. A snapshot can be below the base when replay
+   * begins at a segment with a later base. Then either the entries were kept when the snapshot was
+   * installed, or that base has been invalidated.
    */
   keepsEntriesAfter(meta: SnapshotMeta): boolean {
     return meta.index < this.base.index || this.termAt(meta.index) === meta.term;

@@ -165,7 +165,7 @@ export class LogWriter {
     return this.#fits(active, SECTOR_BYTES) || this.#supply?.available === true;
   }
 
-  /** Whether the active segment has space for new work and for all that follows from it. */
+  /** Whether the active segment has space for new transactions and for all their later entries. */
   get hasAmpleSpace(): boolean {
     const active = this.#segments.at(-1);
     return active !== undefined && this.#fits(active, this.#context.config.segmentBytes / 4);

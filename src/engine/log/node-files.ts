@@ -31,7 +31,7 @@ function writeSync(descriptor: number, bytes: Uint8Array, offset: number): numbe
   return written;
 }
 
-/** An operation that reports by callback, as a promise. */
+/** Promisifies an operation that takes a callback. */
 function call<Result>(
   start: (done: (error: Error | null, result?: Result) => void) => void,
 ): Promise<Result> {

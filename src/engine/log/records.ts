@@ -126,7 +126,7 @@ export function recordFields(record: LogRecord): RecordFields {
     }
     case 'hardState': {
       const { term, vote } = record.hardState;
-      // The vote travels in the index field; node ids are positive.
+      // The vote is stored in the index field. Node ids are positive, so 0 means no vote.
       return { ...plain, kindCode, term, index: vote ?? 0 };
     }
     case 'truncate':

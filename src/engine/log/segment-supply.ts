@@ -35,7 +35,7 @@ export interface SupplyOptions {
 /** A size, or a function that is called before each slice. */
 type SliceBytes = number | (() => number);
 
-/** Creates a file full of zeroes, synced, its name too; removes it again when that fails. */
+/** Creates a zero-filled file, and syncs it and its directory. Removes the file on failure. */
 export async function createZeroed(
   options: Omit<SupplyOptions, 'sliceBytes'> & { readonly sliceBytes: SliceBytes },
   path: string,

@@ -86,7 +86,7 @@ export class SegmentedLog implements LogStorage {
     this.#armMark();
   }
 
-  /** What a core starts from. Meant for the time before the first append. */
+  /** The recovered state from which the Raft core starts. Valid only before the first append. */
   opened(): OpenedLog {
     const { writer, slots, nodeId } = this.#deps;
     const { state } = writer;
@@ -226,7 +226,8 @@ export class SegmentedLog implements LogStorage {
   surplusIndex(indexMax: LogIndex): LogIndex | undefined {
     const { writer, config, space } = this.#deps;
     const { trailingBytesMax, segmentBytes } = config;
-    // Keep some even below the floor, so that a slightly lagging follower needs no snapshot.
+    // Keeps one segment even on a nearly full disk, so a slightly lagging follower needs no
+    // snapshot.
     const keptBytes = space.belowFloor
       ? Math.min(segmentBytes, trailingBytesMax)
       : trailingBytesMax;

@@ -23,7 +23,7 @@ export interface SlotFields {
 }
 
 const MAGIC = 0x4153534c;
-/** Far enough apart that one bad page of a disk does not take both. */
+/** The slots are far enough apart that one bad disk page does not destroy both. */
 const SLOT_DISTANCE_BYTES = 8192;
 
 /** The newer of two hard states: a higher term, or the same term with a vote. */

@@ -25,7 +25,7 @@ export interface SurveyedFile {
 }
 
 export interface Survey {
-  /** The log, oldest first. Empty when its first segment cannot be read. */
+  /** The chain of segments that form the log, oldest first. Empty if the first cannot be read. */
   readonly path: readonly Segment[];
   /** Non-empty files outside the log: invalidated by a later segment, or cut off by corruption. */
   readonly unlinked: readonly SurveyedFile[];
@@ -48,7 +48,9 @@ interface FoundFile extends SurveyedFile {
   readonly isBlank: boolean;
 }
 
-/** Looks for a batch header. The slots cannot prove that there is none: the newer may be lost. */
+/**
+ * Looks for a batch header. The slots cannot prove that there is none: the newer slot may be lost.
+ */
 function hasBatch(head: Uint8Array, segment: number, identity: Identity): boolean {
   const seed = identitySeed(identity);
   for (let offset = SECTOR_BYTES; offset + SECTOR_BYTES <= head.length; offset += SECTOR_BYTES) {

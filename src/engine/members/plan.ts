@@ -176,7 +176,7 @@ function promotion(
   if (stateMs < timing.promoteAfterMs) {
     return { reason: `node ${id} is promoted after ${seconds(timing.promoteAfterMs)} of health` };
   }
-  // A full set of voters can change only by a swap.
+  // With the maximum number of voters, a learner can be promoted only by swapping out a voter.
   const isFull = voters.length >= VOTERS_MAX;
   const swapped = isFull ? leaving.find(({ nodeId }) => voters.includes(nodeId)) : undefined;
   const replaces = (predecessor ?? swapped)?.nodeId;

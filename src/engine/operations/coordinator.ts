@@ -69,7 +69,7 @@ export interface CoordinatorDeps {
   readonly isQuarantined: () => boolean;
   /** Whether the applied cluster version supports options in headers. */
   readonly supportsHeaderOptions: () => boolean;
-  /** Whether sagas submitted here get the option. Requires that every leader supports it. */
+  /** Whether sagas submitted here get `commitEachResult`. Every possible leader must support it. */
   readonly commitsEachResult?: () => boolean;
   /** Whether the applied cluster version supports workflow leases. */
   readonly supportsLeases: () => boolean;

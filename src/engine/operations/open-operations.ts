@@ -395,7 +395,7 @@ function priorityOf(request: OperationRequest): Priority {
   }
 }
 
-/** For other types a submit ends a prepare. Without one, TCC and XA have no branches. */
+/** For other types, a submit follows a prepare, without which TCC and XA have no branches. */
 function isNewBySubmit(type: TransactionType): boolean {
   return type === 'saga' || type === 'msg';
 }

@@ -18,7 +18,10 @@ const PATTERNS = createPatterns();
 
 const IDLE_MS_MIN = 500;
 
-/** The client waits for what is recorded, not for what an earlier leader may have called. */
+/**
+ * No uncommitted results: the client waits for what is recorded, not for what an earlier leader may
+ * have called.
+ */
 const ONLY_THE_LOG: UncommittedResults = {
   drivenSinceAccepted: true,
   started: new Set(),

@@ -34,7 +34,9 @@ export class Waits {
   readonly #waits = new SlotMap<string, Wait[]>();
   /** The transactions that are being read for waiters. True means that one changed meanwhile. */
   readonly #reading = new SlotMap<string, boolean>();
-  /** What the leader's own operations changed in this event loop iteration. Saves a read. */
+  /**
+   * Caches what the leader's own operations changed in this event loop iteration, to save a read.
+   */
   readonly #recent = new SlotMap<string, Recent>();
   #count = 0;
   /** Counts periods without a known leader. `#leaderMissing` is true during one. */
@@ -192,7 +194,7 @@ export class Waits {
   }
 }
 
-/** If its pattern throws, the transaction is not driven either: it is parked. */
+/** A transaction whose pattern throws counts as idle, because the scheduler parks it. */
 function isIdle(transaction: Transaction, nowMs: number): boolean {
   try {
     return isNotFinishedButIdle(transaction, nowMs);

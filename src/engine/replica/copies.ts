@@ -26,7 +26,7 @@ import type { Consensus } from '../operations/index.ts';
 import { COPIES_VERSION, type CopiedState, originOf } from '../state/index.ts';
 import type { Store } from '../store/index.ts';
 
-/** A boot of a node whose directory has the mark of a copy. */
+/** One boot of a node whose data directory is marked as a copy. */
 export interface Copy {
   readonly nodeId: NodeId;
   readonly bootId: number;
@@ -114,7 +114,7 @@ export class Copies {
     return { clusterId, index, timeMs };
   }
 
-  /** To be called when an entry has changed the origin. */
+  /** Call when an entry has changed the record of where the cluster's data came from. */
   originChanged(): void {
     const pending = this.#pending;
     if (pending === undefined || originOf(this.#deps.store.apply)?.index !== pending.index) return;

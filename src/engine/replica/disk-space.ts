@@ -7,7 +7,9 @@ import type { LogIndex } from '../../raft/index.ts';
 import type { SegmentedLog } from '../log/index.ts';
 import type { Store, StoreConfig } from '../store/index.ts';
 
-/** LevelDB merges four write buffers with what lies below them, before it deletes any of it. */
+/**
+ * LevelDB compacts four write buffers with the level below, before it deletes any of the inputs.
+ */
 const MERGED_WRITE_BUFFERS = 6;
 
 interface OnDisk {
@@ -43,7 +45,7 @@ export function manageDiskSpace(
   logger: Logger,
 ): void {
   const freeSpace = async (): Promise<void> => {
-    // While a state is rebuilt, the last flush mark is still that of the one before it.
+    // While a state is being rebuilt, the last flush mark still belongs to the previous state.
     const isMarked = (log.marks().flushMark?.appliedIndex ?? 0) <= store.flushedIndex;
     const index = isMarked ? log.surplusIndex(store.flushedIndex) : undefined;
     if (index !== undefined) {

@@ -1,6 +1,7 @@
-// How far the watermark may be raised. No command can check that for millions of records, so it is
-// computed here, from the applied state alone: its time and its jumps belong together, and what has
-// expired by then is final (state/history.ts HR3).
+// Computes how far the history's expiry watermark may be raised. No command can check that for
+// millions of records, so it is computed here, from the applied state alone. That state's time is
+// consistent with its recorded time jumps, and what has expired by then is final (state/history.ts
+// HR3).
 
 import { type Now, retentionTimeMs, timeJumpsOf } from '../execution/index.ts';
 import { decodeHistoryRecord, historyExpiryRange, watermarkOf } from '../state/index.ts';
@@ -55,7 +56,7 @@ export async function firstExpiredMs({ apply, reader }: Store, now: Now): Promis
   return expiresMs <= retentionTimeMs(jumps, endedMs, now) ? expiresMs : null;
 }
 
-/** Holds for a record of any age, so retention goes on past records that cannot be read. */
+/** A horizon that is safe for a record of any age, so retention can pass unreadable records. */
 function safeHorizonMs(jumps: ReturnType<typeof timeJumpsOf>, now: Now): number {
   return now.timeMs - jumps.reduce((sum, { byMs }) => sum + byMs, 0);
 }

@@ -38,7 +38,10 @@ interface HistoryResponse {
 }
 
 const REQUEST_KIND = 'historyRecords';
-/** A page has at least one record, of any size. So a peer's timeout doubles when it gets tight. */
+/**
+ * A page has at least one record, of any size. So a peer's timeout doubles when a response takes
+ * more than half of it.
+ */
 const TIMEOUT_MS_MIN = 2_000;
 /** The peer network gives up on a response after this long. */
 const TIMEOUT_MS_MAX = 10_000;
@@ -49,7 +52,10 @@ export class HistoryPeers {
   readonly #deps: HistoryPeersDeps;
   /** This peer is tried first, so that a peer that hangs delays only one page. */
   #lastSupplier: NodeId | undefined;
-  /** Never lowered: a repair that fails begins anew, and must get past every large record. */
+  /**
+   * The timeout per peer. It is never lowered: a failed repair restarts, and must get past every
+   * large record.
+   */
   readonly #timeoutsMs = new Map<NodeId, number>();
   #isStopped = false;
 

@@ -1,5 +1,6 @@
-// The leader's work on the history: it starts it and the search index once the cluster version
-// allows, migrates what has ended before or was deferred, and raises the watermark.
+// The leader task for the history. It enables the history and the search index once the cluster
+// version allows, migrates transactions that ended earlier or were deferred, and raises the
+// watermark.
 
 import { asError } from '../../base/errors.ts';
 import type { Cancel } from '../../base/ports.ts';
@@ -49,7 +50,9 @@ class HistoryTask implements RunningTask {
   readonly #leader: Leader;
   readonly #timers = new Set<Cancel>();
   #isStopped = false;
-  /** `deferred`: it runs again for deferred transactions, or an earlier leader has begun it. */
+  /**
+   * `deferred` means a rerun for deferred transactions, or a migration begun by an earlier leader.
+   */
   #migration: 'upgrade' | 'done' | 'deferred' = 'deferred';
 
   constructor(deps: HistoryTaskDeps, leader: Leader) {
@@ -155,8 +158,8 @@ class HistoryTask implements RunningTask {
     const nowMs = this.#leader.nowMs();
     const firstMs = await firstExpiredMs(store, { timeMs: nowMs, aheadMs: aheadMs() });
     if (firstMs === null || this.#isStopped) return config.purgeIntervalMs;
-    // In an idle cluster the applied time lags. The command then moves that, and the next one
-    // deletes.
+    // In an idle cluster the applied time lags. This command then advances it, and the next one
+    // deletes the records.
     const wasIdle = store.apply.appliedTimeMs < firstMs;
     const untilMs = await historyHorizonMs(store, aheadMs());
     const isDone = await this.#expireUntil(untilMs);

@@ -1,7 +1,7 @@
 // Wires up the checks by which a replica detects that its own data is corrupt or stale.
 //
-// A damaged history file is repaired in place. Each other check ends in a mark in the data
-// directory and a restart (marks.ts).
+// A damaged history file is repaired in place. Any other failed check writes a marker file to the
+// data directory, and restarts the node (marks.ts).
 
 import { asError } from '../../base/errors.ts';
 import type { Fatal } from '../../base/ports.ts';
@@ -98,7 +98,7 @@ export function integrityChecks(
         replica.coordinator.start();
         if (!isCopy) return;
         logger.info({}, 'the copied data directory has caught up');
-        // If the mark stays, the next start is only as careful as this one.
+        // If the marker file stays, the next start merely repeats the checks for a copy.
         clearMark(files, directory, COPY_MARK).catch(() => undefined);
       },
       onRolledBack: (context) => restartWith(COPY_MARK, deps, directory, context),

@@ -1,5 +1,5 @@
-// Follows the migration to history files on every node. At its end, LevelDB is compacted: it gets
-// too few writes by then to do so itself, and would keep, and scan, all that has moved out.
+// Follows the migration to history files on every node, and compacts LevelDB at its end. LevelDB
+// gets too few writes by then to compact itself, and would keep and scan all the migrated keys.
 
 import { messageOf } from '../../base/errors.ts';
 import type { Logger } from '../../base/ports.ts';
@@ -40,7 +40,7 @@ export class MigrationWatch {
       this.#hasEnded = migrationCursorOf(state) === null;
       this.#version = migrationVersionOf(state);
     } catch (error) {
-      // The store has reported it if it is damage.
+      // If the error is corruption, the store has already reported it.
       if (!(error instanceof StoreError)) throw error;
     }
     if (this.isPending) return;

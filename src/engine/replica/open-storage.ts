@@ -75,7 +75,8 @@ export interface Storage extends OpenedSegmentedLog {
 const FOUND_WHILE_RUNNING = { reason: 'damaged', detail: 'found while it ran' } as const;
 
 /**
- * A copy may have missed many boots of its original. If it has missed more, it is detected again.
+ * The least boot id increment for a copied directory, which may have missed many boots of its
+ * original. If it has missed more, it is detected as a copy again.
  */
 const COPY_BOOT_STEP = 1_000;
 
@@ -132,7 +133,7 @@ export async function openStorage(
       { ...storeDeps(deps, directory, () => opened, node), spaceLow },
       config.store,
     );
-  // The read that left the mark may have been wrong, so the only copy is verified again.
+  // The read that caused the rebuild mark may have been wrong, so the only copy is verified again.
   if (!marked || !canRebuild) result = await withSpaceFreed(opened, () => tryStore(false));
   if (result?.kind === 'open' && marked) await clearMark(files, directory, REBUILD_MARK);
   if (result?.kind === 'stale' && !canRebuild) {
@@ -292,7 +293,7 @@ async function asideOf(files: Files, directory: string): Promise<readonly string
   return (await files.list(directory)).filter((name) => ASIDE_NAME.test(name));
 }
 
-/** The node has caught up since it set a state aside, so its present one must replace that one. */
+/** Whether the node has caught up since it set a state aside, which makes that state outdated. */
 function isAsideOutdated({ opened, marks }: OpenedSegmentedLog, names: readonly string[]): boolean {
   return (
     opened.recovering === undefined &&

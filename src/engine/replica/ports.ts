@@ -19,7 +19,7 @@ export interface ReplicaSelf {
   readonly bootId: number;
 }
 
-/** The half of a feature that needs no sockets, and so runs in the simulator. */
+/** The part of a feature that needs no sockets, and so runs in the simulator. */
 export interface EngineFeature extends MachineFeature {
   readonly leaderTasks?: readonly LeaderTask[];
   readonly observer?: TransactionObserver | undefined;
@@ -57,7 +57,7 @@ export interface ReplicaConfig extends StorageConfig {
   readonly coordinator: CoordinatorConfig;
   /** The configured addresses. A version 1 cluster records them when its upgrade is finalized. */
   readonly addresses?: ReadonlyMap<NodeId, string>;
-  /** `cluster.manage`. */
+  /** The setting `cluster.manage`. */
   readonly declaresInitialMembers?: boolean;
   /** If absent, this node has no zone, and prefers none. */
   readonly zones?: Zones;

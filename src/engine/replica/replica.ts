@@ -274,7 +274,7 @@ export class LocalReplica {
     else this.#deps.fatal(error, context);
   }
 
-  /** Contains an observer's error, which would otherwise end every node at the same entry. */
+  /** Catches an observer's error, which would otherwise crash every node at the same entry. */
   #observe(watch: () => void): void {
     try {
       watch();
@@ -298,7 +298,8 @@ export class LocalReplica {
       onApplied: (entry) => {
         this.#observe(() => this.#observer.beforeApplied(entry));
         for (const { gid, fault } of entry.faults) {
-          // The store has logged the file, and a lost one fails every new gid.
+          // Not logged: the store has reported the damaged file, and a lost file fails every new
+          // gid.
           if (isHistoryDamaged(fault)) continue;
           this.#loggerOf('txn').error(
             { gid, error: fault },

@@ -163,7 +163,7 @@ export class StateComparison {
       if (leaderId === nodeId) this.onResponse(nodeId, response);
       else send(leaderId, response);
     } catch (error) {
-      // The store has reported it if it is damage. A read that failed says nothing about what is
+      // The store has already reported any corruption. A failed read says nothing about what is
       // stored.
       if (error instanceof StoreError) return;
       fatal(asError(error), { index });

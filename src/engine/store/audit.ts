@@ -1,9 +1,10 @@
 // Checks on opening that a state is complete and matches the log.
 //
 // LevelDB can silently lose acknowledged writes: after a full disk, after a power failure between
-// two of its log files, and after a bit flip. A loss in the middle leaves a gap in the ledger. A
-// loss at the end shows against the log's last flush mark. A state older than the first log entry
-// cannot be brought up to date. In each case the state is `stale`: it is rebuilt and never used.
+// two of its log files, and after a bit flip. A loss in the middle leaves a gap in the numbered
+// list of flushes (ledger.ts). A loss at the end shows against the log's last flush mark. A state
+// older than the first log entry cannot be brought up to date. In each case the state is `stale`:
+// it is rebuilt and never used.
 
 import type { StoreConfig } from './config.ts';
 import { StoreError } from './errors.ts';
@@ -49,7 +50,7 @@ export interface IntactState {
   readonly kind: 'sound';
   /** Undefined for a new generation, to which nothing was ever flushed. */
   readonly meta: StateMeta | undefined;
-  /** JSON, as it was written; undefined with `meta`. */
+  /** The stored configuration as JSON. Undefined whenever `meta` is. */
   readonly configuration: Uint8Array | undefined;
   /** The scrub's saved position; undefined at the start. */
   readonly scrubPosition: Uint8Array | undefined;

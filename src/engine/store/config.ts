@@ -13,14 +13,17 @@ export interface StoreConfig {
   /** How often a waiting flush polls the durable log and the free space. */
   readonly flushPollMs: number;
   readonly readCacheBytesMax: number;
-  /** Ledger entries kept at least. */
+  /** The minimum number of entries kept in the list of flushes (ledger.ts). */
   readonly ledgerKeepMin: number;
   /** Bounds the batches in LevelDB's write-ahead logs. Doubling it halves write amplification. */
   readonly writeBufferBytes: number;
   /** Pairs and bytes read from LevelDB at a time by ranges, snapshots and audits. */
   readonly pageKeysMax: number;
   readonly pageBytesMax: number;
-  /** The scrub reads this much every so often, and pauses after each pass. No bytes: no scrub. */
+  /**
+   * Every interval, the scrub reads up to the key and byte limits. It pauses for `scrubRestMs`
+   * after each pass. A byte limit of 0 disables it.
+   */
   readonly scrubIntervalMs: number;
   readonly scrubKeysMax: number;
   readonly scrubBytesMax: number;

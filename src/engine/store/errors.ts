@@ -71,7 +71,7 @@ export function kvErrorCode(error: unknown): KvErrorCode {
 
 /** For an error that shows no corruption. Its message names the path and the cause. */
 export function unreadable(cause: unknown): StoreError {
-  // Clients see this one, so it names no path.
+  // Clients see this message, so it contains no path.
   if (kvErrorCode(cause) === 'KV_NO_RESOURCES') {
     const message = 'no file descriptors or no memory are left';
     return new StoreError('STATE_NO_RESOURCES', message, { cause });

@@ -167,7 +167,7 @@ export class Generation {
       spaceLow: this.#spaceLow,
       flush: () => this.flush(),
       fetcherFor: (damaged) => {
-        // No file has a record from after the last flush.
+        // No history file has a record newer than the last flush.
         const index = this.flushedIndex;
         return async (range) => {
           const page = await fetchHistory(range, index);

@@ -1,5 +1,6 @@
-// The ledger numbers all flushes without a gap. If LevelDB silently loses a batch from the middle
-// of its log (an unsynced file, a bit flip), the audit at the next start finds the gap.
+// The ledger is a list of recent flushes, stored in LevelDB and numbered without a gap. If LevelDB
+// silently loses a batch from the middle of its log (an unsynced file, a bit flip), the audit at
+// the next start finds the gap.
 //
 // Invariant
 //   LD1. Every batch that may still be in a log file of LevelDB has its entry in the ledger. There

@@ -103,7 +103,7 @@ export class LevelKvOpener implements CopyingKvOpener {
   }
 
   async openCopy(directory: string): Promise<OrderedKv> {
-    // LevelDB would mistake it for a new, empty store.
+    // LevelDB would mistake a directory without CURRENT for a new, empty store.
     if (!(await translated(readdir(directory))).includes('CURRENT'))
       throw withoutCurrent(directory);
     const scratch = await translated(mkdtemp(join(tmpdir(), 'assent-state-')));
@@ -335,7 +335,7 @@ async function translated<T>(operation: Promise<T>): Promise<T> {
 /** LevelDB identifies most of its errors only by their text. */
 export function classify(error: unknown): KvErrorCode {
   const text = describe(error);
-  // The text also names files, whose path can be anything.
+  // The patterns are narrow, because the text also contains file paths, which can be anything.
   const isUsedUp =
     /too many open files|cannot allocate memory|allocation failed/i.test(text) ||
     /\b(?:EMFILE|ENFILE|ENOMEM)\b/.test(text);

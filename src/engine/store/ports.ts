@@ -83,7 +83,7 @@ export interface Directories {
 /** Logged after a durable flush. At the next start it proves that the last flush is not lost. */
 export interface FlushMark {
   readonly appliedIndex: number;
-  /** Number of the flush in its generation's ledger. */
+  /** The flush's sequence number within its generation (ledger.ts). */
   readonly ledger: number;
   /** State digest at `appliedIndex`. */
   readonly digest: bigint;

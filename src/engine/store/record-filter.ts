@@ -43,9 +43,9 @@ export class RecordFilter {
    * it.
    */
   readonly #stored = new FingerprintSet();
-  /** For each page that is being read, what was deleted since that began (RF4). */
+  /** For each page being read, the keys that were deleted since the read began (RF4). */
   readonly #deletedMeanwhile = new Set<Set<Key>>();
-  /** Undefined until everything that LevelDB had at the start has been read. */
+  /** The filter in use. Undefined until everything that LevelDB had at the start has been read. */
   #complete: KeySet | undefined;
   /** The key count of `#complete` when its scan ended. */
   #countAtFirst = 0;

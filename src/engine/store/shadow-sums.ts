@@ -28,7 +28,7 @@ export class ShadowSums {
     this.#epoch = epoch;
   }
 
-  /** `ledger`: the number of the last flush in `kv`. */
+  /** `ledger` is the sequence number of the last flush in `kv`. */
   static async open(kv: OrderedKv, ledger: number): Promise<ShadowSums> {
     const sealed = await kv.get(EPOCH_KEY);
     const value = sealed && unseal(EPOCH_KEY, sealed);
@@ -48,7 +48,8 @@ export class ShadowSums {
   /** What must be written together with `change` (SH1). */
   changeFor(key: Key, change: KvOperation, isNew: boolean): KvOperation | undefined {
     if (isIndexKey(key) || (isNew && isRecordKey(key))) return undefined;
-    // Other keys count as new without a read, and may replace a removed transaction's.
+    // Other keys are marked as new without a read, so a removed transaction's shadow may still
+    // exist.
     if (change.type === 'del' || isNew) return { type: 'del', key: shadowKey(key) };
     const bytes = Buffer.allocUnsafe(NUMBER_BYTES + CHECKSUM_BYTES);
     bytes.writeUIntBE(this.#epoch, 0, NUMBER_BYTES);

@@ -19,7 +19,7 @@ import { ReadCache } from './sealed-reader.ts';
 /** A key that is in memory. An undefined value means that the key does not exist. */
 export type InMemoryValue = Pick<OverlayEntry, 'value'>;
 
-/** Values share blocks of this size when they are made here (state/format.ts). */
+/** Values encoded on this node share buffers of this size (state/format.ts). */
 const SHARED_BLOCK_BYTES = 16 * 1024;
 
 export class StateLayers {

@@ -396,7 +396,8 @@ async function openDirectory(
 ): Promise<OrderedKv | StaleState> {
   const path = generationPath(directory, generation);
   const isNew = !(await directories.list(directory)).includes(`state-${generation}`);
-  // An empty one would pass for the current generation, and let the next start delete the others.
+  // A new, empty directory would pass for the current generation, and the next start would delete
+  // the others.
   if (isNew && logBase.index > 0 && rebuild !== true)
     return { kind: 'stale', reason: 'behindLog', detail: 'it is missing', appliedIndex: 0 };
   try {

@@ -65,7 +65,9 @@ interface Sample {
 export class ClusterClock {
   #timeMs: LogTimeMs;
   #atMs: MonotonicMs;
-  /** How far cluster time is still from the agreed time. Positive: we are behind. */
+  /**
+   * The agreed time minus cluster time, which is still to be slewed away. Positive means behind.
+   */
   #errorMs = 0;
   /** When a majority last agreed; at first, when this node became the leader. */
   #agreedAtMs: MonotonicMs;
@@ -76,7 +78,7 @@ export class ClusterClock {
   #aheadUntilMs: LogTimeMs = 0;
   #behindMs = 0;
   #steadySinceMs: LogTimeMs;
-  /** Since when a majority has been more than a step ahead. */
+  /** Since when a majority of the clocks has been more than `STEP_MS_MAX` ahead. */
   #heldSinceMs: MonotonicMs | undefined;
   /** A jump that no entry has recorded yet. */
   #jump: ClockJump | undefined;
@@ -140,7 +142,7 @@ export class ClusterClock {
     return jump;
   }
 
-  /** Whether cluster time has been more than a step ahead of the clocks since the last call. */
+  /** Whether cluster time has been over `STEP_MS_MAX` ahead of the clocks since the last call. */
   takeWasAhead(): boolean {
     const wasAhead = this.#wasAhead;
     this.#wasAhead = this.#aheadMs > STEP_MS_MAX;

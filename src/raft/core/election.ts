@@ -45,7 +45,10 @@ export function openElections(state: CoreState): void {
   }
 }
 
-/** A node that is a learner in this log may lead, by a promotion that has not reached this disk. */
+/**
+ * Whether another node may be leading: a learner in this log may have been promoted by an entry
+ * that has not reached this disk.
+ */
 function mayHaveFollowed(state: CoreState): boolean {
   return state.configuration.learners.length > 0 && state.term > 0 && state.vote !== state.nodeId;
 }

@@ -32,7 +32,7 @@ import type {
   Term,
 } from './types.ts';
 
-/** Older versions refuse a flag that they do not know. */
+/** The first cluster version with the `recovering` flag. Older versions reject unknown flags. */
 const RECOVERING_FLAG_VERSION = 5;
 
 // ------------------------------------------------------------------------------------- the leader

@@ -25,7 +25,7 @@ export class RoundTimes {
   }
 }
 
-/** An entry sent to all nodes at once, to find the fastest (replication/spares.ts). */
+/** An entry sent to all nodes at once, to find the fastest followers (replication/spares.ts). */
 interface Race {
   readonly index: LogIndex;
   readonly startedAtMs: MonotonicMs;

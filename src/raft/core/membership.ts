@@ -58,7 +58,7 @@ export function highestId(configuration: Configuration): NodeId {
   return configuration.members.at(-1)?.nodeId ?? 0;
 }
 
-/** Whether `id` was removed for good. Not so for a new node, in configurations that predate it. */
+/** Whether `id` was removed permanently. False for a new node in configurations that predate it. */
 export function wasRemoved(configuration: Configuration, id: NodeId): boolean {
   return id <= highestId(configuration) && !isMember(configuration, id);
 }

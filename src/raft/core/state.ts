@@ -164,7 +164,8 @@ export class CoreState {
   isRemoved = false;
   transfer: Transfer | undefined;
   /**
-   * The leader's own ended transfers, or those of the last heartbeat; undefined before the first.
+   * The transfers that have ended: a leader's own, or those announced by the last heartbeat.
+   * Undefined before the first heartbeat.
    */
   endedTransfers: EndedTransfers | undefined;
   readonly forwarded = new ForwardedReads();

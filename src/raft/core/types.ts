@@ -76,7 +76,7 @@ export interface CommandsEntry extends EntryBase {
 export interface NoopEntry extends EntryBase {
   readonly kind: 'noop';
 }
-/** Is in force from when it is appended, unless it is truncated (thesis §4.1). */
+/** A configuration takes effect as soon as it is appended, unless it is truncated (thesis §4.1). */
 export interface ConfigurationEntry extends EntryBase {
   readonly kind: 'configuration';
   readonly configuration: Configuration;
@@ -236,7 +236,7 @@ export type RaftEvent =
     }
   | { readonly kind: 'readIndex'; readonly readId: number }
   | { readonly kind: 'transferLeadership'; readonly to: NodeId | undefined }
-  /** Whether this node's log has space for new work has changed. */
+  /** Reports a change in whether this node's log has space for new work. */
   | { readonly kind: 'room'; readonly hasSpace: boolean }
   /** The connection to another node broke, or a message to it was dropped. */
   | { readonly kind: 'unreachable'; readonly peer: NodeId }
@@ -281,7 +281,7 @@ export interface ClockJump {
   readonly outageSinceMs: LogTimeMs | undefined;
 }
 
-/** Something to append. Executed only once the core knows its position and has capacity. */
+/** A proposed entry. It is built only once the core knows its position and has capacity. */
 export interface EntryOffer {
   /** The estimated size. Once the entry is appended, its real size counts. */
   readonly bytes: number;

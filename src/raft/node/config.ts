@@ -10,13 +10,13 @@ export interface RaftNodeConfig extends RaftConfig {
   readonly commandBytesMax: number;
   /** Bytes of commands waiting to be appended, in each of the two priorities. */
   readonly queueBytesMax: number;
-  /** New transactions that have waited for so long to be appended are refused. */
+  /** New transactions are refused after waiting this long to be appended. */
   readonly admissionWaitMsMax: number;
   /** New transactions of at least this size are appended one commit at a time. */
   readonly largeCommandBytesMin: number;
   /** Entries are made for this long at a time, so that heartbeats are served in between. */
   readonly appendSliceMsMax: number;
-  /** The part of `uncommittedBytesMax` that is kept for commands about running transactions. */
+  /** The part of `uncommittedBytesMax` that is reserved for commands of running transactions. */
   readonly progressReserveBytes: number;
   /** Bytes of entries merged into one write of the log; one effect is always allowed. */
   readonly persistBytesMax: number;
@@ -25,7 +25,7 @@ export interface RaftNodeConfig extends RaftConfig {
   readonly applyEntriesMax: number;
   /** The applier lets I/O be served after working for this long. */
   readonly applySliceMsMax: number;
-  /** Reads and waits for an index that are open at once; beyond it new ones are refused. */
+  /** The limit of pending reads and waits for an index. Beyond it, new ones are refused. */
   readonly waitersMax: number;
   /** An unconfirmed read is retried after this long, until its caller's timeout. */
   readonly readRetryMs: number;

@@ -26,7 +26,7 @@ export interface PinLimits {
 }
 
 const LOG_BYTES_PER_SNAPSHOT_BYTE = 2;
-/** Readings are remembered this many times within the bound. */
+/** How many readings of the log are sampled per byte limit of the pin. */
 const READINGS_PER_BOUND = 32;
 
 export class LogPin {

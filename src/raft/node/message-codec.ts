@@ -119,7 +119,7 @@ function writeBody(writer: ByteWriter, message: Message): void {
     case 'heartbeatResponse':
       writer.uint(message.round);
       writer.uint(message.wallMs);
-      // Left out otherwise, so that versions 0.3 and 0.4 can read the message.
+      // The flags are omitted when zero, so that versions 0.3 and 0.4 can read the message.
       if (flagsOf(message) !== 0) writer.u8(flagsOf(message));
       return;
     case 'timeoutNow':
@@ -171,8 +171,8 @@ export function decodeMessage(bytes: Uint8Array): Message {
 type Envelope = Pick<Message, 'from' | 'to' | 'term' | 'fromBoot'>;
 
 // Object literals evaluate their properties in order, which is the order of the fields. Node 20
-// takes microseconds to add properties behind `...envelope`, so the two messages that every entry
-// needs name all of them.
+// takes microseconds to add properties after `...envelope`, so the append and its response, which
+// every entry needs, list all properties explicitly.
 function readBody(reader: ByteReader, kind: Message['kind'], envelope: Envelope): Message {
   switch (kind) {
     case 'preVote':

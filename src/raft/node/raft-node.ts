@@ -179,7 +179,7 @@ export class RaftNode<Command = Uint8Array> {
     });
   }
 
-  /** `done` runs once, asynchronously: with the position appended at, or why it surely was not. */
+  /** `done` runs once, asynchronously, with the appended position, or with a definite refusal. */
   propose(command: Command, bytes: number, priority: Priority, done: ProposeDone): void {
     this.#proposals.propose(command, bytes, priority, done);
   }

@@ -85,7 +85,7 @@ export class Snapshots {
 
   /** Returns how far the log can be compacted without harming a snapshot's receiver. */
   movePins(peers: readonly PeerStatus[]): LogIndex {
-    // To send another snapshot is better than to refuse transactions for want of space.
+    // Sending another snapshot is better than refusing transactions for lack of space.
     if (this.#deps.log.isSpaceLow()) this.#pins.clear();
     let index = Number.MAX_SAFE_INTEGER;
     for (const [to, pin] of this.#pins) {

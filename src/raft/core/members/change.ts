@@ -152,8 +152,8 @@ function changeRoles(state: CoreState, leader: LeaderState, change: PendingChang
 function checkReadiness(state: CoreState, leader: LeaderState, change: PendingChange): boolean {
   if (change.readinessCheck === undefined || state.nowMs >= change.readinessCheck.untilMs) {
     broadcastRound(state, leader);
-    // A transfer that fails takes as long, so no readiness check from before it counts afterwards
-    // (M4).
+    // A failed transfer also takes an election timeout, so no readiness check from before it counts
+    // afterwards (M4).
     const untilMs = state.nowMs + state.config.electionTimeoutMs;
     change.readinessCheck = { round: state.round, index: state.commitIndex, untilMs };
   }
@@ -183,7 +183,7 @@ function appendConfiguration(
     configuration,
   });
   trackMembers(state, leader);
-  // The spares were chosen for another majority.
+  // The followers that get delayed batches (replication/spares.ts) were chosen for the old quorum.
   endSparing(state, leader);
   // Entries and reads that wait may have the new majority already.
   advanceCommit(state, leader);

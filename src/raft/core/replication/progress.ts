@@ -41,7 +41,7 @@ export class Progress {
   /** Last time anything of this term arrived; the start of the leadership before that. */
   lastContactMs: MonotonicMs;
   hasResponded = false;
-  /** According to its last heartbeat response, its log has no space for new work. */
+  /** Whether the peer's last heartbeat response reported no log space for new work. */
   isSpaceLow = false;
   /** According to its last heartbeat response, the peer is recovering and does not vote. */
   isRecovering = false;
@@ -52,7 +52,9 @@ export class Progress {
   interestTo: LogIndex = 0;
   /** The highest commit index that was sent to the peer in an append. */
   commitSent: LogIndex = 0;
-  /** Set while the node is a spare: entries after this one can wait (spares.ts). */
+  /**
+   * Set while commits do not need this peer: entries after this index may be delayed (spares.ts).
+   */
   sparedAfterIndex: LogIndex | undefined;
   /** When a client of the node last waited for a commit or a read. */
   hadClientsAtMs: MonotonicMs = Number.NEGATIVE_INFINITY;

@@ -62,7 +62,9 @@ export function pacingDeadlineMs(leader: LeaderState): MonotonicMs {
   return deadlineMs;
 }
 
-/** Carries the commit index. A rejection reveals that earlier appends were lost. */
+/**
+ * Sends an empty append with the commit index. A rejection shows that earlier appends were lost.
+ */
 export function sendEmptyAppend(state: CoreState, peer: Progress): void {
   if (peer.state === 'snapshot') return;
   if (state.termIndex.termAt(peer.nextIndex - 1) === undefined) needSnapshot(state, peer);
@@ -231,8 +233,8 @@ function fetchFor(state: CoreState, peer: Progress): void {
 }
 
 function needSnapshot(state: CoreState, peer: Progress): void {
-  // A node discards a snapshot that does not name it. So a new one waits until its entry is applied
-  // here, and a removed one gets none.
+  // A node discards a snapshot that does not list it as a member. So a new member waits until its
+  // configuration entry is applied here, and a removed member gets no snapshot.
   const applied = state.configurations.at(state.appliedIndex);
   if (!isMember(applied, peer.nodeId) || !isMember(state.configuration, peer.nodeId)) {
     peer.becomeProbe(peer.nextIndex);
