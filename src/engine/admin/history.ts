@@ -37,7 +37,9 @@ export function migrationVersionOf(state: ReadableState): number | undefined {
   return HISTORY_MIGRATION.get(state, 'migration')?.version;
 }
 
-/** The proposer has checked the records against the jumps of time (replica/history-horizon.ts). */
+/**
+ * The proposer has checked the expiring records against time jumps (replica/history-horizon.ts).
+ */
 export function raiseWatermark({ state, timeMs }: AdminContext, untilMs: number): void {
   const watermarkMs = Math.floor(Math.min(untilMs, timeMs));
   if (watermarkMs > (watermarkOf(state) ?? -1))
@@ -61,8 +63,8 @@ export const expireHistory = adminCommand({
 });
 
 /**
- * Restarts no earlier than necessary, because live copies stay in the expiry index and would be
- * read again.
+ * The cursor from which the migration restarts. It is no earlier than necessary, because live
+ * copies stay in the expiry index and would be read again.
  */
 function restartCursorOf(state: ReadableState): string | null {
   if (migrationVersionOf(state) === undefined) return '';

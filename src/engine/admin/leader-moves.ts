@@ -15,7 +15,7 @@ const MINUTE_MS = 60_000;
 const HOLD_MS = 10 * MINUTE_MS;
 const PAUSE_MS_MIN = MINUTE_MS;
 const PAUSE_MS_MAX = 60 * MINUTE_MS;
-/** If no move is needed for so long after a pause, the next pause is the shortest again. */
+/** If no move is needed for this long after a pause, the pause is reset to its minimum. */
 const QUIET_MS = 10 * MINUTE_MS;
 
 interface LeaderMoves {

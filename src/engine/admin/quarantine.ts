@@ -4,7 +4,7 @@ import { type AdminOutcome, refuse } from '../commands/index.ts';
 import { COPIES_VERSION, originOf, revokeCopyQuarantine } from '../state/index.ts';
 import { adminCommand } from './command.ts';
 
-/** Unlike the ordinary release, it holds no transaction. */
+/** Unlike the ordinary release, this leaves no transaction waiting for a release of its own. */
 export const releaseMoved = adminCommand<null, null>({
   name: 'releaseMoved',
   needs: 'cluster:admin',

@@ -239,7 +239,7 @@ function save(
   return HISTORIES.put(state, target, events.slice(0, EVENTS_MAX));
 }
 
-/** The record to evict (TR1). */
+/** Prefers a record that no operator has changed, and spares any with a pause or a limit (TR1). */
 function targetToEvict(context: WriteContext): string | undefined {
   let unruled: string | undefined;
   for (const target of TARGETS.names(context.state)) {

@@ -15,7 +15,7 @@ import {
 } from '../transaction/index.ts';
 import type { AlertsConfig } from './types.ts';
 
-/** All further targets and kinds share one group, which has no target and this kind. */
+/** Beyond this many groups, all further targets and error kinds share one overflow group. */
 const GROUPS_MAX = 250;
 export const MANY = 'many';
 /** Beyond this, a group takes only the few members that it needs for its alert. */

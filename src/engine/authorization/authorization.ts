@@ -111,7 +111,10 @@ function isValid({ state, timeMs, aheadMs = 0 }: OperationContext, actor: Actor)
   return hasValidCredentials(state, actor, timeMs - aheadMs);
 }
 
-/** Work outside the state, such as a membership change, is authorized by this note. */
+/**
+ * Whether the audit note announces work outside the state, such as a membership change. Such a note
+ * also authorizes that work.
+ */
 function isBeginning(auditEvent: string): boolean {
   return (JSON.parse(auditEvent) as { readonly outcome?: string }).outcome === 'begun';
 }

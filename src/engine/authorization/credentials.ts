@@ -44,7 +44,7 @@ export const LOGINS = new Catalog<Login>('logins', 500);
 /** The name of the token in security.adminToken. Only a node with that setting can check it. */
 export const BOOTSTRAP_NAME = 'bootstrap';
 
-/** So that one actor cannot evict the sessions of all others. */
+/** This limit keeps one actor from evicting the sessions of all others. */
 const LOGINS_PER_ACTOR_MAX = 20;
 
 /** Whether the token and the login that authenticated the actor are still valid. */

@@ -91,7 +91,7 @@ type BareRequest =
     }
   | { readonly kind: 'unsubscribe'; readonly topic: string; readonly url: string }
   | { readonly kind: 'deleteTopic'; readonly topic: string }
-  /** Only ever sent in a restored cluster, so no node of 0.3 or 0.4 meets it. */
+  /** Only ever sent in a restored cluster, so no node of version 0.3 or 0.4 receives it. */
   | { readonly kind: 'releaseQuarantine' }
   /** Sets `next_cron_time` to now for each gid that exists. Others are not counted. */
   | {
@@ -196,7 +196,7 @@ export interface TimeJump {
 export interface ClockCheck {
   readonly isConfirmed: boolean;
   readonly wasAhead: boolean;
-  /** The end of a probation that begins now. */
+  /** The end of a probation period that begins now (execution/time-jumps.ts). */
   readonly countsFromMs: number;
 }
 

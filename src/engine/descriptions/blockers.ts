@@ -140,7 +140,7 @@ export function overdueAtMs({ definition, state }: Transaction): number {
 function overdueRows(transaction: Transaction, nowMs: number): ReadonlySet<number> {
   const lateMs = nowMs - overdueAtMs(transaction);
   if (lateMs < 0) return new Set();
-  // Some calls become due by time alone. They get just as long.
+  // Some calls become due by time alone. They get the same grace period.
   return new Set(plannedActions(transaction, transaction.state.updateTimeMs + lateMs)?.call);
 }
 

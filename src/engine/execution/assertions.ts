@@ -43,7 +43,7 @@ export function assertValidChange(before: Transaction, after: Transaction): void
   assertThat(isMonotonic(from, to), 'TA5: a counter of a transaction has decreased');
 }
 
-/** For two different statuses. */
+/** Whether the status may change in this way. The two statuses must differ. */
 function isLegalTransition(from: TransactionState, to: TransactionState): boolean {
   if (isFinal(from.status) || to.status === 'prepared') return false;
   if (from.status === 'prepared') return true;

@@ -52,7 +52,7 @@ export function withAnnounced(
   });
 }
 
-/** A result may have been lost (parking.ts PK1). */
+/** Marks the leader's keyed calls as possibly sent: a result may be lost (parking.ts PK1). */
 export function withKeysInDoubt(stored: Transaction): Transaction {
   return withChangedKeys(stored, stored.state.branches.keys(), (key) =>
     key.sender > 0 ? { ...key, sender: SENDER.anybody } : key,
@@ -207,7 +207,7 @@ function sleptUntilMs(
   return reachedMs;
 }
 
-/** Whether later steps had to wait for the row. They may follow from a step beside it instead. */
+/** Whether no step or timer overlapped the row, so that all later steps had to wait for it. */
 function ranAlone({ definition, state }: Transaction, row: number): boolean {
   const { createTimeMs = 0, finishTimeMs } = state.branches[row] ?? {};
   if (finishTimeMs === undefined) return false;

@@ -126,7 +126,10 @@ function cannotPrepare({ state }: Transaction, differsIn: string | undefined): O
   return failure(`current status '${state.status}', cannot prepare.`, differsIn);
 }
 
-/** Not a success, as the request is ignored. Not a failure, as its work may be done (P7). */
+/**
+ * Refuses a repeat with another schedule. That is no success, as the request is ignored, and no
+ * failure, as its work may be done (P7).
+ */
 function otherSchedule(input: TransactionInput, stored: Transaction): OperationResult | undefined {
   const field = differingSchedule(input, stored);
   if (field === undefined) return undefined;
@@ -220,7 +223,8 @@ function submitPrepared(
   const { subscribedBy } = definition.options;
   const { term } = context;
   const at = { timeMs: state.createTimeMs, term, submitted: true, principals, subscribedBy };
-  // A resumed import must still find it (features/migration/commands.ts MG2).
+  // An imported transaction keeps its retention, because a resumed import must still find it
+  // (features/migration/commands.ts MG2).
   const { retentionMs } = definition.options.isImported ? definition : defaults;
   const limits = retentionMs === defaults.retentionMs ? defaults : { ...defaults, retentionMs };
   const created = pattern.create(merged, limits, at);

@@ -50,7 +50,10 @@ export function subscribingPrincipal(context: AuthorContext): string | undefined
   return principal !== undefined && context.actor?.roles.includes('admin') ? ADMIN : principal;
 }
 
-/** PR5. `authors`: rows, each with its `subscribingPrincipal`. */
+/**
+ * Groups the rows by the principal that has subscribed their URL (PR5). `authors` has each row with
+ * its `subscribingPrincipal`.
+ */
 export function subscribedRows(
   authors: readonly (readonly [row: number, by: string | undefined])[],
 ): TransactionOptions['subscribedBy'] {

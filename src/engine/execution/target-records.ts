@@ -35,7 +35,7 @@ export interface PathRules extends CallRules {
 
 export interface TargetRecord extends CallRules {
   readonly target: string;
-  /** Since when the target's circuit has been open. */
+  /** When the target's circuit opened. Null while it is closed. */
   readonly downSinceMs: number | null;
   /** An operator has changed the record, so it is kept longer than automatic records. */
   readonly wasDirected: boolean;

@@ -330,7 +330,10 @@ export class TransactionTable {
     return stored;
   }
 
-  /** See state/history.ts HR3. */
+  /**
+   * Whether the cluster keeps a history, and the transaction has finished but not expired
+   * (state/history.ts HR3).
+   */
   #mayEnterHistory(transaction: Transaction): boolean {
     if ((expiresMs(transaction) ?? 0) <= this.#timeMs) return false;
     this.#hasHistory ||= watermarkOf(this.#state) !== undefined;
@@ -415,7 +418,8 @@ export class TransactionTable {
   }
 
   /**
-   * TT1. Most saves change neither the status nor the terms, so both sides share their term keys.
+   * Replaces the old index keys by the new ones (TT1). Most saves change neither the status nor the
+   * terms, so both sides share their term keys.
    */
   #writeIndexes(before: Transaction | undefined, after: Transaction): void {
     const name = gidBytes(after.definition.gid);

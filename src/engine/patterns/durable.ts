@@ -177,7 +177,10 @@ function replayWaitEndMs(transaction: Transaction): number | undefined {
   return Math.max(plannedMs, leasedUntilMs(transaction)) + REPLAY_WAIT_MS;
 }
 
-/** A callback that has resumed the workflow is superseded, so this one has not. */
+/**
+ * Turns a callback's success into an error. Had it resumed the workflow, its result would have been
+ * superseded.
+ */
 function asRecorded(result: BranchResult): BranchResult {
   return result.row === OWN_CALL_ROW && result.outcome === 'success'
     ? { ...result, outcome: 'unknown', detail: NOT_RESUMED }
@@ -278,7 +281,10 @@ function cancel(
   return { result: success(after), after };
 }
 
-/** children.ts CH1. The parent may have acted on its result. */
+/**
+ * Why a child that has returned cannot be aborted: its parent may have acted on its result
+ * (children.ts CH1).
+ */
 export function returnedText({ state }: Transaction): string {
   return `this child workflow has returned its result, so only a rollback of its parent ${state.lineage?.parent?.gid} can undo it`;
 }
@@ -302,7 +308,8 @@ export function rollingBack(
 }
 
 /**
- * DW6, for any change of any transaction. The worker's backoff ends, so that it is called first.
+ * Plans a replay if the change begins a durable workflow's rollback that may lack a compensation
+ * (DW6). The worker's backoff ends, so that it is called first.
  */
 export function withReplayPlanned(
   before: Transaction,

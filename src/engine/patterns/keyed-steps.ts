@@ -28,7 +28,7 @@ import { isCompensation } from './journal.ts';
 import type { NextActions, UncommittedResults } from './types.ts';
 import { leasedUntilMs } from './workflow-lease.ts';
 
-/** Only an operator ends this wait. */
+/** A wait of ten years, which in practice only an operator ends. */
 export const UNTIL_RESOLVED_MS = 3_650 * 86_400_000;
 
 export function hasKeys({ state }: Transaction): boolean {
@@ -192,7 +192,7 @@ function withKeyClosed(action: BranchProgress, closedMs: number): BranchProgress
   return { ...action, retryAtMs, key: { ...key, closedMs } };
 }
 
-/** Patterns plan by the compensation's row, so that has the retry time of an open action. */
+/** Copies an open action's retry time to its compensation, because patterns plan by that row. */
 function withRetryTimeOfAction(undo: BranchProgress, action: BranchProgress): BranchProgress {
   const own = undo.attemptCount === 0 && !awaitsPermit(undo) ? undefined : undo.retryAtMs;
   const retryAtMs = action.status === 'prepared' ? action.retryAtMs : own;

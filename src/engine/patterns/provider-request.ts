@@ -124,7 +124,10 @@ export function firstOnlyRefusalsOf({ refusedBy = [] }: ProviderCall): readonly 
   return AMBIGUOUS_ON_RETRY.filter((status) => refusedBy.includes(status));
 }
 
-/** The call of an earlier leader may have arrived after its successor's (keyed-steps.ts IK6). */
+/**
+ * Whether a refusal may have been the response to a retry, because the call of an earlier leader
+ * may have arrived after its successor's (keyed-steps.ts IK6).
+ */
 export function mayBeResponseToRetry(
   { state }: Transaction,
   result: BranchResult,

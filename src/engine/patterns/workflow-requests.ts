@@ -45,7 +45,7 @@ const STEP_OPS = [
   'business',
 ] as const satisfies readonly BranchOp[];
 
-/** WR3 holds from this cluster version on. */
+/** From this cluster version on, a started step can record its end beyond the bounds (WR3). */
 const STEP_END_VERSION = 10;
 /** Ends the branch id of the `business` row that marks a step as refused on a retry. */
 const DOUBTED = '-doubted';
@@ -122,7 +122,7 @@ export function registerStep(
   return (isExempt ? appendRows : addRows)(leased, request, [{ op, url: '', status }], timeMs);
 }
 
-/** WR3. The start of a step is its `business` row. */
+/** Whether the request ends a step whose start, its `business` row, is recorded (WR3). */
 function endsStartedStep(
   stored: Transaction,
   { branchId, payload }: RegisterRequest,
@@ -131,7 +131,7 @@ function endsStartedStep(
   if (payload.length > (op === 'action' ? SHORT_RESULT_BYTES_MAX : 0)) return false;
   if (op === 'business' && !branchId.endsWith(DOUBTED)) return false;
   const step = op === 'business' ? branchId.slice(0, -DOUBTED.length) : branchId;
-  // A mark is no start, or each would admit the next.
+  // An in-doubt marker does not count as a start, or each marker would admit another.
   return !step.endsWith(DOUBTED) && findRow(stored, step, 'business') !== undefined;
 }
 

@@ -70,7 +70,7 @@ export class Survey {
   readonly #weightMax: number;
   readonly #summaries = new Map<string, Summary>();
   readonly #unread = new Set<string>();
-  /** The gids of the summaries that fall under SU3. */
+  /** The gids of the sleeping transactions, which have a bound of their own (SU3). */
   readonly #asleep = new Set<string>();
   #hasDroppedAsleep = false;
   /** The total weight of the other summaries. */

@@ -148,7 +148,7 @@ function mayBeInFlight(
   return timeMs < lastSentMs + callTimeoutMs(stored.definition, row);
 }
 
-/** The old key may have a stored error, or be forgotten. */
+/** Replaces the key, because the provider may have stored an error under it, or forgotten it. */
 function withNewKey(
   { definition, state }: Transaction,
   row: number,

@@ -96,7 +96,10 @@ export function editableRows(transaction: Transaction): readonly number[] {
   });
 }
 
-/** RR3. No response to the callback of a workflow ends it. */
+/**
+ * The rows that can be marked as done, as their turn has come (RR3). A workflow's callback is never
+ * one, because no response ends it.
+ */
 export function resolvableRows(transaction: Transaction, nowMs: number): readonly number[] {
   const isUnkeyed = (row: number): boolean => transaction.state.branches[row]?.key === undefined;
   return [...rowsInTurn(transaction, nowMs).filter(isUnkeyed), ...rowsInDoubt(transaction)];
@@ -105,7 +108,7 @@ export function resolvableRows(transaction: Transaction, nowMs: number): readonl
 function rowsInTurn(transaction: Transaction, nowMs: number): readonly number[] {
   const { type, createTimeMs } = transaction.state;
   if (type === 'workflow') {
-    // steps.ts has the steps. Only the next compensation can be marked as done.
+    // Steps are resolved in steps.ts. Here, only the next compensation can be marked as done.
     const row = nextCompensation(transaction);
     return row === undefined || isFinal(transaction.state.status) ? [] : [row];
   }

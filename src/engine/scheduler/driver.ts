@@ -141,7 +141,7 @@ export class Driver {
     this.#wide.clear();
   }
 
-  /** The transaction has had an event. It is evaluated now or, if it is wide, in its turn. */
+  /** Evaluates the transaction after an event: at once, or paced if it has many rows. */
   drive(run: Run): void {
     if (!this.#leading) {
       return;

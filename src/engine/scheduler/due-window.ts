@@ -88,7 +88,7 @@ export class DueWindow {
     return this.#driven.size + this.#idle.size;
   }
 
-  /** True if there are as many entries as are left after some were dropped. */
+  /** Whether the window is nearly full: it has at least as many entries as an eviction leaves. */
   get isCrowded(): boolean {
     return this.#idle.size >= this.#keptAtBound;
   }

@@ -149,7 +149,7 @@ export class Run implements UncommittedResults {
 
   /** Nothing is in progress: the run waits only for a time or a command. */
   get isIdle(): boolean {
-    // A call whose result was lost is accounted for only once the transaction is parked.
+    // A faulted run may have lost a result, so it stays in memory until it is parked.
     const isToBeParked = this.fault !== undefined && !this.isFinal;
     return this.isSettled && !this.waitsForLease && !isToBeParked;
   }

@@ -36,7 +36,7 @@ export interface ListQuery {
   readonly position: string;
 }
 
-/** The ranges to read in one turn, `limit` + 1 keys of each. Undefined: invalid cursor. */
+/** The ranges to read in one tick, `limit` + 1 keys of each. Undefined: invalid cursor. */
 export function listRanges(query: ListQuery): readonly KeyRange[] | undefined {
   const types = query.type === undefined ? TRANSACTION_TYPES : [query.type];
   return rangesOf(query, 'listing', (status) => types.map((type) => listingPrefix(status, type)));

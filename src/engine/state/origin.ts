@@ -28,7 +28,7 @@ export interface Origin extends CopiedState {
   readonly beforeCopy?: CopiedState | null | undefined;
 }
 
-/** The record is read often. With more gids than these, all transactions count. */
+/** Bounded, because the record is read often. Beyond this, all gids count as uncommitted. */
 export const UNCOMMITTED_GIDS_MAX = 5_000;
 
 const ORIGIN_VERSION = 1;
@@ -107,8 +107,9 @@ export function releaseQuarantine(state: MutableState): OperationResult {
 }
 
 /**
- * A former leader is at most two steps ahead of the record (patterns/saga-compensation.ts SA3), but
- * the old cluster may have run all steps. So all are compensated, and the barriers sort it out.
+ * Makes a restored saga's rollback compensate all steps. A former leader is at most two steps ahead
+ * of the record (patterns/saga-compensation.ts SA3), but the old cluster may have run them all. The
+ * barriers skip the needless compensations.
  */
 export function withLostActions(
   state: Pick<MutableState, 'get'>,

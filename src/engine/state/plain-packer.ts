@@ -6,7 +6,7 @@
 const PACKED_BYTES_MAX = 0xffff;
 /** The longest that a number or a header can be. */
 const HEAD_BYTES_MAX = 9;
-/** Beyond every limit, so it ends all loops. */
+/** The offset that marks a value as unsupported. It exceeds every limit, so it ends all loops. */
 const DECLINED = 2 * PACKED_BYTES_MAX;
 
 const buffer = new ArrayBuffer(PACKED_BYTES_MAX + HEAD_BYTES_MAX);

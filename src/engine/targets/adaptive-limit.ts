@@ -16,7 +16,9 @@ const WINDOW_CALLS_MIN = 50;
 const WINDOW_PAUSE_MS = 60_000;
 const HEADROOM = 0.98;
 const FIRST_STEP = 0.03;
-/** An overload this close to a success has found the capacity. */
+/**
+ * The capacity counts as found if a call succeeded at this share of the overloading concurrency.
+ */
 const FOUND_WITHIN = 0.75;
 /** The pause between probes: in successes for each failed call, and after a collapse in timeouts. */
 const HOLD_FACTOR = 25;

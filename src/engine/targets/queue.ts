@@ -163,7 +163,9 @@ export class TargetQueue {
     return turnInMs;
   }
 
-  /** Returns the limit that holds back the route's backlog, or its line. */
+  /**
+   * Returns the limit that holds back the route's backlog or, without `isPaced`, its other calls.
+   */
   limitOf(route: Route, isPaced: boolean, nowMs: number): WaitLimit {
     if (this.#waitMs(route, true, isPaced, nowMs) > 0) return this.#limit;
     // No limit applies now, so the transaction's turn is about to come.

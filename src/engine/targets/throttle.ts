@@ -39,7 +39,7 @@ interface ThrottleDeps {
   readonly clock: Clock;
   readonly nowMs: () => number;
   readonly records: () => ReadonlyMap<string, TargetRecord>;
-  /** Has the transaction evaluated. A call of `evaluated` must follow. */
+  /** Makes the scheduler evaluate the transaction. A call of `evaluated` must follow. */
   readonly wake: (gid: string) => void;
   /** A target has gone down or come back. */
   readonly reachabilityChanged: () => void;

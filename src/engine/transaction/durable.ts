@@ -12,16 +12,14 @@ export const ADDED_COMPENSATION_VERSION = 10;
 /** From this cluster version on, a workflow may have commit points. */
 export const COMMIT_POINT_VERSION = 12;
 
-/**
- * From this cluster version on, a workflow may have a lineage, and its rows details (lineage.ts).
- */
+/** From this cluster version on, a workflow may store `Lineage` and `RowDetails` (lineage.ts). */
 export const LONG_WORKFLOWS_VERSION = 13;
 
 /** A compensation without a URL is code that the worker runs. */
 export interface Compensation {
   readonly url: string;
   readonly payload: string;
-  /** Present if its step has one. */
+  /** The idempotency options. Present if its step has an idempotency key. */
   readonly provider?: ProviderCall | undefined;
 }
 

@@ -14,7 +14,7 @@ export function samePayload(stored: Payload, given: Payload | undefined): boolea
   if (given === undefined || stored.length !== given.length) return false;
   if (stored === given) return true;
   if (stored instanceof Uint8Array && given instanceof Uint8Array) {
-    // A callback for each of 4 MiB would hold up the leader.
+    // A plain loop, because a callback for each byte of 4 MiB would block the leader.
     let at = 0;
     while (at < stored.length && stored[at] === given[at]) at += 1;
     return at === stored.length;

@@ -162,9 +162,9 @@ export interface OutcomeRule {
   readonly success?: readonly (number | string)[];
   readonly failure?: readonly (number | string)[];
   readonly ongoing?: readonly (number | string)[];
-  /** FAILURE and ONGOING in the body mean nothing. */
+  /** The words FAILURE and ONGOING in the response body are ignored. */
   readonly ignoresWords?: true;
-  /** Decides where the status says success. */
+  /** A field of the body that decides the outcome when the status means success. */
   readonly field?: {
     readonly path: string;
     readonly success?: readonly FieldValue[];
@@ -391,7 +391,8 @@ export interface WorkflowLease {
   /** The term in which the lease was granted, or last extended for a change of leader. */
   readonly term: number;
   /**
-   * Durable workflows only: the run's last checkpoint. Released, `untilMs` is 0 and `run` stays.
+   * The run's last checkpoint, in durable workflows only. When such a lease is released, `untilMs`
+   * becomes 0 and `run` stays.
    */
   readonly seq?: number;
 }

@@ -357,8 +357,8 @@ function recordStepResult(draft: WorkflowDraft, event: Event<'result'>): string 
 }
 
 /**
- * keyed-steps.ts IK6. Once the rollback repeats a call, the run's first attempt may arrive second.
- * Then only the repeat shows the outcome.
+ * Whether the rollback's repeat of the call may have reached the provider before the run's first
+ * attempt. Then only the repeat shows the outcome (keyed-steps.ts IK6).
  */
 function mayBeOvertaken(draft: WorkflowDraft, row: number): boolean {
   const { key } = draft.progressOf(row) ?? {};
@@ -428,7 +428,7 @@ function settleLease(
     lease(0);
     return;
   }
-  // A failed attempt is no progress: another step may still take every run down.
+  // A failed attempt is no progress: another step may still crash every run.
   if (events.some(({ type }) => type !== 'attempt')) draft.planCallback(undefined);
   // The replay that a rollback awaits (patterns/durable.ts DW6).
   if (last?.type === 'suspend' && last.unchecked !== true && awaitsReplay(transaction))

@@ -29,7 +29,7 @@ import { isParked } from '../parking.ts';
 import { isHeld, mayBeUncommitted, withHold } from '../uncertain.ts';
 import { WorkflowDraft } from './draft.ts';
 
-/** Bounds a recursion. */
+/** Bounds the nesting of child workflows, which may be recursive. */
 const DEPTH_MAX = 10;
 /** Bounds the children that one command notifies: each reads and writes its parent again. */
 const NOTIFIED_AT_ONCE_MAX = 32;
@@ -153,7 +153,7 @@ export function notifyChildren(context: Context, stored: Transaction): void {
       draft.close(row, 'succeed');
     else if (child.state.status === 'prepared') {
       const after = wanted ? cancelled(context, child, stored) : released(context, child);
-      // This spares the child a report of its own, which would save the parent again.
+      // Closing the join now saves the child's own report, which would write the parent again.
       if (after.state.status === 'succeed') draft.close(row, 'succeed');
       changes.push([child, after]);
     }
@@ -183,8 +183,8 @@ function withoutParent(context: Context, child: Transaction): Transaction {
 }
 
 /**
- * uncertain.ts U2. A child that had returned could only follow its parent, for which an operator
- * has decided.
+ * A held child stays held (uncertain.ts U2), unless it had returned: then it can only follow its
+ * parent, for which an operator has decided.
  */
 function stillHeld(before: Transaction, after: Transaction, timeMs: number): Transaction {
   if (!isHeld(before) || before.state.lineage?.hasReturned === true) return after;

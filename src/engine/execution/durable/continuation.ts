@@ -103,7 +103,7 @@ function openWork({ definition, state }: Transaction, generation: number): reado
   });
 }
 
-/** CN2. The next run counts its slots from 1. */
+/** The pending signals that the next run inherits (CN2). Their slots are renumbered from 1. */
 function openSignals(ended: Transaction): readonly Row[] {
   const counts = new Map<string, number>();
   return pendingSignals(ended).flatMap(({ name: slot, row: at }): readonly Row[] => {

@@ -283,7 +283,10 @@ export class WorkflowDraft {
   }
 }
 
-/** A provider has no barrier to close. */
+/**
+ * Whether the step was refused, and needs its compensation to close its barrier against late
+ * attempts. A provider has no barrier.
+ */
 export function needsClosing(step: BranchProgress | undefined): boolean {
   return step?.status === 'failed' && step.key === undefined;
 }

@@ -21,7 +21,8 @@ import { aheadUntilMsOf } from '../time-jumps.ts';
 import { type LogTime, WorkflowDraft } from './draft.ts';
 
 /**
- * keyed-steps.ts IK1 and keyed-steps.ts IK4, for the rows that the holder of the lease may run now.
+ * Records the keys of the rows that the lease holder may run now as possibly sent (keyed-steps.ts
+ * IK1), and withholds those that the provider may have forgotten (keyed-steps.ts IK4).
  */
 export function withKeysHandedOut(
   stored: ReadableState,

@@ -23,7 +23,10 @@ const LOST =
 /** Longer than after an error, because each run may take a worker down. */
 const BACKOFF_MS_MAX = 60 * 60_000;
 
-/** LR1. `untilMs`: when the lease expired. */
+/**
+ * Counts an attempt for all that the lost run may have begun (LR1). `untilMs` is when its lease
+ * expired.
+ */
 export function recordLostRun(draft: WorkflowDraft, untilMs: number): void {
   const { transaction } = draft;
   const { definition, state } = transaction;
@@ -44,7 +47,10 @@ export function recordLostRun(draft: WorkflowDraft, untilMs: number): void {
   draft.recordAttempt(OWN_CALL_ROW, { ...lost, intervalMs });
 }
 
-/** LR2. A lost run sends nothing more, so its backoff is planned whenever its lease is renewed. */
+/**
+ * Plans the backoff in case this run is lost too (LR2). A lost run sends nothing more, so this is
+ * done whenever its lease is renewed.
+ */
 export function planForLoss(draft: WorkflowDraft): void {
   const progress = draft.progressOf(OWN_CALL_ROW);
   if (progress === undefined || lastAttempt(progress)?.detail !== LOST) return;

@@ -37,7 +37,10 @@ export function hasSlots(draft: WorkflowDraft, name: string): boolean {
   return draft.rows.some(({ branchId }) => branchId.startsWith(name + SLOT_MARK));
 }
 
-/** SS1. `isRescue`: a wait takes the signal until its timeout is on record (signal.ts). */
+/**
+ * The next free slot for a signal of this name (SS1). With `isRescue`, a wait takes the signal
+ * until its timeout is on record (signal.ts).
+ */
 export function freeSlot(draft: WorkflowDraft, name: string, isRescue = false): string {
   const prefix = name + SLOT_MARK;
   let last = 0;
@@ -51,7 +54,7 @@ export function freeSlot(draft: WorkflowDraft, name: string, isRescue = false): 
   return `${prefix}${last + 1}`;
 }
 
-/** SS3. Why the signal that was just added cannot be taken now. */
+/** Why the signal that was just added does not fit into the queue (SS3), or undefined. */
 export function excessOfQueue(
   transaction: Transaction,
   added: string,
@@ -111,7 +114,7 @@ export function takenDataOf(
   return taken.find(([one]) => one === identity)?.[1];
 }
 
-/** SS2, for the next run. */
+/** The hashes of the consumed signals, by which the next run recognizes a repeat (SS2). */
 export function takenSignalsOf(transaction: Transaction): Continuation['takenSignals'] {
   const { definition, state } = transaction;
   const pending = new Set(pendingSignals(transaction).map(({ row }) => row));

@@ -25,7 +25,7 @@ export function recordTrace(
   });
 }
 
-/** TC1. The trace of a row that has ended is evicted. */
+/** Whether the row may keep a full stack trace (TC1). May evict that of a row that has ended. */
 function hasCapacity(draft: WorkflowDraft, row: number): boolean {
   const others = draft.state.branches.flatMap(({ details }, at) =>
     at !== row && details?.exception?.stack !== undefined ? [at] : [],

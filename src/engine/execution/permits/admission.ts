@@ -36,9 +36,9 @@ interface AdmissionContext {
 
 /** A run cannot be called back while it is live, so near the front of a queue it polls briefly. */
 const POLL = { placesMax: 4, msMin: 25, msMax: 500 };
-/** An invitation comes earlier, unless the queue has lost the workflow. */
+/** The retry time of a queued row. It is a fallback, in case the queue has lost the workflow. */
 const QUEUED_MS = 3_600_000;
-/** For a workflow that has found all queues full: a share of its wait so far. */
+/** The poll interval of a workflow that has found all queues full: a share of its wait so far. */
 const UNQUEUED = { share: 0.25, msMin: 2_000, msMax: 5 * 60_000 };
 
 /** After a request of the run that holds the lease, or has just given it up (PA2). */
@@ -130,7 +130,10 @@ function admit(context: AdmissionContext, rows: readonly number[]): void {
     takeTurn(context, ledger.queueOf(worker, JSON.parse(key) as readonly string[]), same);
 }
 
-/** PA3. `rows`: those that are due, and have the limits of this queue. */
+/**
+ * Grants permits to as many rows as may start, and queues the rest (PA3). `rows` are due, and have
+ * the limits of this queue.
+ */
 function takeTurn(context: AdmissionContext, queue: Queue, rows: readonly number[]): void {
   const { state, draft, ledger, gid, run, untilMs } = context;
   const { prefixes } = queue;

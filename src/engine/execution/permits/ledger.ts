@@ -56,11 +56,11 @@ export const PERMIT_ACCOUNTS = new Catalog<Account>('permits', TARGETS.countMax)
 /** The queues of each target at which workflows wait, in round-robin order. */
 export const PERMIT_QUEUES = new Catalog<readonly Queue[]>('permit-queues', TARGETS.countMax);
 
-/** Every change rewrites the account. */
+/** Bounded, because every change rewrites the whole account. */
 const PERMIT_HOLDERS_MAX = 1_000;
 const INVITATIONS_MAX = 64;
 const QUEUES_MAX = 64;
-/** As for the leader's own calls (targets/gate.ts). */
+/** The allowed burst, which is the same as for the leader's own calls (targets/gate.ts). */
 const BURST_MS = 50;
 /** An invitation comes this much ahead of its rate, because the callback takes time. */
 const LEAD_MS = 200;
@@ -182,7 +182,7 @@ export class PermitLedger {
     this.#permits = this.#permits.filter((one) => one.gid !== gid);
   }
 
-  /** PL2. `inMs`: when the workflow is expected. */
+  /** Reserves capacity for a workflow (PL2) that is expected in `inMs`. */
   invite(gid: string, { id, prefixes }: Queue, count: number, inMs = 0): void {
     if (this.#invitations.length >= 2 * INVITATIONS_MAX) return;
     const untilMs = this.#at.timeMs + inMs + INVITATION_MS;
