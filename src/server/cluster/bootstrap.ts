@@ -27,7 +27,7 @@ export type Round =
   /** A seed belongs to a cluster (BT3). */
   | { readonly kind: 'exists'; readonly reason: string };
 
-/** A name may stand for any number of addresses. */
+/** Bounds the probes, because a name may resolve to any number of addresses. */
 const PROBES_MAX = 32;
 
 export class BootstrapRounds {

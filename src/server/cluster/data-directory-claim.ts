@@ -25,7 +25,7 @@ class DataInUseError extends Error {
 export class DataDirectoryClaim {
   readonly #releases: (() => Promise<void>)[] = [];
 
-  /** `createsNoFile`: no file is created. @throws DataInUseError */
+  /** With `createsNoFile`, a missing lock file is not created. @throws DataInUseError */
   static async take(directory: string, createsNoFile = false): Promise<DataDirectoryClaim> {
     const claim = new DataDirectoryClaim();
     try {

@@ -69,7 +69,7 @@ export class DirectoryHome {
     return self;
   }
 
-  /** Outdates the copies that are made while the node runs, as soon as its log has grown. */
+  /** Renews the stamp whenever the log has grown, so that copies of a running node are detected. */
   follow(clock: Clock, logIndex: () => number, stampedIndex = -1): void {
     this.#cancel = clock.after(RENEWAL_MS, () => {
       const index = logIndex();
@@ -91,7 +91,7 @@ export class DirectoryHome {
 
   async #wasPutBack(): Promise<boolean> {
     const stamp = parseStamp(await textOf(this.#directory, STAMP_NAME));
-    // A stamp for another home has outlived a copy or a reset that an older release dealt with.
+    // A stamp for another `identity.home` predates a copy or reset that an older release handled.
     if (stamp?.home === crc32(this.#home)) {
       const { ino, birthtimeNs } = await statOf(this.#directory, STAMP_NAME);
       const isComparable = this.#hasBirthTimes && stamp.birthtimeNs !== 0n;
@@ -139,7 +139,7 @@ interface Stamp {
   /** The checksum of `identity.home`. */
   readonly home: number;
   readonly ino: bigint;
-  /** File systems reuse inodes at once, so this counts too. 0: unknown. */
+  /** Also compared, because file systems reuse inodes at once. 0: unknown. */
   readonly birthtimeNs: bigint;
 }
 

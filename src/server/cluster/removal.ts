@@ -16,7 +16,7 @@ import { BIRTH_NAME, ForeignDataError, writeDurably } from './directory-files.ts
 const REMOVED_NAME = 'removed';
 const ASIDE_NAME = /^removed-node-\d+$/;
 
-/** Whether it is what `moveAside` leaves of a directory, perhaps when it was interrupted. */
+/** Whether this file is a leftover of `moveAside`, finished or interrupted. */
 export function isLeftByRemoval(name: string): boolean {
   return name === REMOVED_NAME || ASIDE_NAME.test(name);
 }

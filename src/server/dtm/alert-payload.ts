@@ -13,7 +13,7 @@ export function alertBody(alert: Alert): string {
   const { example, message } = alert;
   return jsonText({
     branch: example.url,
-    // A receiver that knows only dtm's keys must not show the end as one more error.
+    // A receiver that knows only dtm's keys must not show the alert's end as another error.
     error: message.event === 'end' ? alert.summary : RESULT_HINT + example.detail,
     gid: example.gid,
     retry_count: example.retryCount,

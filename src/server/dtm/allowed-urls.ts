@@ -78,7 +78,7 @@ export function checkRegistrationAllowed(
 }
 
 /**
- * A branch does not say its protocol. That is read from its transaction only where a URL is
+ * A registration does not name its protocol. That is read from its transaction only if a URL is
  * forbidden for HTTP and means another service for gRPC.
  *
  * @throws InvalidRequestError

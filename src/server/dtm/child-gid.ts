@@ -17,7 +17,7 @@ export function childGidOf({ gid, generation }: ParentRun, step: string): string
   const whole = `${gid}~${generation === undefined ? '' : `${generation}.`}${step}`;
   if (whole.length <= GID_CHARS_MAX) return whole;
   const hash = createHash('sha256').update(whole).digest('hex').slice(0, HASH_CHARS);
-  // A token may be limited to a prefix.
+  // The start is kept, because a token may be limited to a gid prefix.
   const head = whole.slice(0, GID_CHARS_MAX - HASH_CHARS - 1).replace(/[\ud800-\udbff]$/, '');
   return `${head}~${hash}`;
 }

@@ -15,7 +15,7 @@ import { checkBytes, type InputLimits, mayBeJsonRpc, textOf } from './input-limi
 import { registrationInput } from './registration-input.ts';
 import { checkBranchHeaders, checkBranchUrl } from './validation.ts';
 
-/** An admin command is not held back as a large new transaction is, so it must be smaller. */
+/** Admin commands get no backpressure as large transactions do, so their limit is lower. */
 const PAYLOAD_BYTES_MAX = 1024 * 1024;
 
 /** @throws InvalidRequestError */
@@ -52,7 +52,7 @@ export function checkHeaderChanges(
   if (names.length === 0) throw new InvalidRequestError('headers must not be empty');
   if (new Set(names.map((name) => name.toLowerCase())).size < names.length)
     throw new InvalidRequestError('headers must not have a name twice');
-  // An empty Host is invalid, also where only the name counts.
+  // A removed header gets a placeholder value, because an empty Host would be invalid.
   const raw = new Map(names.map((name) => [name, changes[name] ?? 'none']));
   let kept: Readonly<Record<string, string>>;
   try {

@@ -175,7 +175,7 @@ function stepsOf(
   );
 }
 
-/** Without `idempotency`, these two common words in a step stay unknown keys, which dtm ignores. */
+/** Without `idempotency`, a step's `method` and `encoding` are ignored, as in dtm. */
 function mergedOptions(inHeader: JsonObject | undefined, inStep: JsonObject = {}): JsonObject {
   const all = { ...inHeader, ...inStep };
   if ((all['idempotency'] ?? undefined) !== undefined) return all;

@@ -1,8 +1,8 @@
-// A JSON body as dtm reads it: the rules of Go's decoder, on top of JSON.parse.
+// Parses a JSON body as dtm does: the rules of Go's decoder, on top of JSON.parse.
 //
-// Unknown keys are ignored; the keys we know match in any case; of several the last wins; null
-// leaves a field at its zero value; a value of a wrong type is an error that names field, value and
-// type. Ours beyond that: the text must be valid UTF-8, and depth and count of values are bounded.
+// Unknown keys are ignored, known keys are case-insensitive, and the last duplicate wins. Null
+// leaves a field at its zero value. A wrong type is an error that names field, value and type.
+// Unlike in dtm, the text must be valid UTF-8, and the depth and count of values are bounded.
 //
 // Source: docs/protocol.md §1.1.
 

@@ -32,7 +32,7 @@ export function newKeySeed(): string {
 
 interface RawProviderOptions {
   readonly idempotency: JsonObject;
-  /** Has `method` and `encoding`, whose names begin with `prefix`. */
+  /** The object with the fields `method` and `encoding`, whose names begin with `prefix`. */
   readonly holder: JsonObject;
   readonly path: string;
   readonly prefix?: string;
@@ -120,7 +120,7 @@ function checkProviderUrl(url: string, inputs: readonly string[], field: string)
   throw new InvalidRequestError(`${field} has the placeholder {${unknown.slice(0, 60)}}; ${known}`);
 }
 
-/** A form and inputs need fields. @throws InvalidRequestError */
+/** Form encoding and inputs both need a JSON object. @throws InvalidRequestError */
 export function checkObjectPayload(json: string, field: string): void {
   try {
     if (json.trim() === '' || (json.trimStart().startsWith('{') && JSON.parse(json))) return;

@@ -51,7 +51,7 @@ export function registrationInput(raw: RawRegistration, limits: InputLimits): Re
     checkPrintable(gid, 'gid');
     checkPrintable(branchId, 'branch_id');
   }
-  // The protocol of the transaction is not known here: what could be parsed later is bounded.
+  // The transaction's protocol is unknown here, so a payload that may be parsed later is bounded.
   if (urls.some(mayBeJsonRpc)) checkJsonBounds('data', textOf(raw.payload), limits);
   return { gid, branchId, registration, payload: raw.payload };
 }

@@ -88,7 +88,7 @@ export class TopicRequests {
   }
 }
 
-/** In dtm's words. */
+/** The first two messages are dtm's. */
 function checkTopicAndUrl(topic: string, url: string): void {
   if (topic === '') throw new InvalidRequestError('empty topic');
   if (url === '') throw new InvalidRequestError('empty url');

@@ -70,7 +70,7 @@ const TYPES: ReadonlySet<string> = new Set([
   'workflow',
 ] satisfies TransactionType[]);
 const PROTOCOLS: ReadonlySet<string> = new Set(['http', 'grpc', 'json-rpc'] satisfies Protocol[]);
-/** A longer word is no type; a shorter one is compared with what is stored. */
+/** Where a request only refers to a transaction, its type is compared with the stored one later. */
 const TYPE_LENGTH_MAX = 64;
 const TEN_YEARS_S = 315_360_000;
 const RETRIES_MAX = 1_000_000;

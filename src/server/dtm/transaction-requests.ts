@@ -148,7 +148,7 @@ export class TransactionRequests {
     return operationReply(await this.#execute(coordinator, request), branch.gid);
   }
 
-  /** Creates the workflow, or finds it in any status: as it then stands, with its progress. */
+  /** Creates the workflow, or finds it in any status. Returns its current state and progress. */
   async prepareWorkflow(
     coordinator: Coordinator,
     transaction: TransactionInput,
@@ -177,7 +177,7 @@ export class TransactionRequests {
     return operationReply(await this.#execute(coordinator, request), gid);
   }
 
-  /** Wakes at most `limit` of those that are due later than `afterMs` from now. */
+  /** Wakes at most `limit` transactions that are due later than `afterMs` from now. */
   async resetCronTime(
     coordinator: Coordinator,
     afterMs: number,

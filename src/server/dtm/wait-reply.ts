@@ -62,9 +62,9 @@ function progressDetail(transaction: Transaction): string | undefined {
 }
 
 /**
- * 409 does not mean rolled back: the transaction goes on. Undefined: no response of a service has
- * ended the wait. No node can tell from its state whether a call is slow or held back by a pause, a
- * limit or a backlog, so no business word fits (P7).
+ * The reply for a transaction that continues, so a 409 does not mean rolled back. Undefined: the
+ * wait did not end with a service's response. No node can tell from its state whether a call is
+ * slow or held back by a pause, a limit or a backlog, so neither FAILURE nor ONGOING fits (P7).
  */
 function unfinishedReply(
   { kind, transaction }: Extract<WaitOutcome, { readonly kind: 'notFinished' | 'timedOut' }>,

@@ -50,7 +50,7 @@ export interface Step {
   readonly message: string;
 }
 
-/** The text continues a sentence that begins with the destination. */
+/** A check's result. Its text continues a sentence that begins with the destination. */
 type Finding = readonly [passes: boolean, words: string];
 type Check = (policy: Policy, destination: Destination, meanings: readonly Address[]) => Finding;
 
@@ -124,7 +124,7 @@ function listed(rules: readonly Rule[], destination: Destination): Finding | und
 
 const CHECKS = { cluster, dangerous, deny, loopback, allow } as const;
 
-/** The policy that refuses only what no port could make right. */
+/** Relaxes the policy for an unknown port: it refuses only what is forbidden on every port. */
 function forAnyPort(policy: Policy, port: number): Policy {
   return {
     ...policy,

@@ -40,7 +40,7 @@ export interface EgressDeps {
   readonly dockerHost: boolean;
   /** Whether the cluster version is below this one, so that an older node may still lead. */
   readonly awaitsUpgrade?: (version: number) => boolean;
-  /** What was allowed so far may be refused from now on. */
+  /** Called when the policy has changed, so allowed destinations may now be refused. */
   readonly changed?: () => void;
   readonly clock: Clock;
   readonly metrics: Pick<Metrics, 'egressRefused'>;
@@ -113,7 +113,7 @@ export class Egress implements EgressPolicy {
     deps.settings.follow(() => this.#renew());
   }
 
-  /** For a client's URL, without a DNS lookup. The text follows the field's name. */
+  /** Why a client's URL is refused, without a DNS lookup. The text follows the field's name. */
   refusalOfText(text: string): string | undefined {
     let violation = this.#byText.get(text);
     if (violation === undefined) {
@@ -138,7 +138,10 @@ export class Egress implements EgressPolicy {
       : 'has a form that version 0.12 cannot call, and is refused until the upgrade of the cluster is finalized';
   }
 
-  /** An older leader would not send it. The text follows the name of the header. */
+  /**
+   * Refuses a Host header while an older node may lead, which would not send it. The text follows
+   * the header's name.
+   */
   refusalOfHost(): string | undefined {
     return this.#deps.awaitsUpgrade?.(IMPORT_VERSION) === true
       ? 'must not be set until the upgrade of the cluster is finalized'
@@ -188,7 +191,7 @@ export class Egress implements EgressPolicy {
     };
   }
 
-  /** Takes the steps of a registration and of a call, without counting them. */
+  /** Runs the checks of a registration and of a call, without counting them in metrics. */
   async explain(text: string): Promise<Explanation> {
     const hosts = this.#hostsOf(text);
     if (hosts === undefined) {

@@ -18,7 +18,7 @@ export class CallTurns {
   readonly #read = new Set<Connection>();
   /** The paused connections, the longest waiting first. */
   readonly #unread = new Set<Connection>();
-  /** Calls that have not begun, by connection. The first is the next to begin one. */
+  /** Queued calls by connection, in round-robin order. */
   readonly #waiting = new Map<Connection, (() => void)[]>();
   /** The time spent on calls in this event loop iteration. Undefined: there was none so far. */
   #spentMs: number | undefined;

@@ -39,7 +39,7 @@ interface Traffic {
   emptyBytes: number;
 }
 
-/** What some connections without calls have sent since the last check. */
+/** The bytes that each connection without calls has sent since the last check. */
 type Senders = Map<WatchedSocket, number>;
 
 export class EmptyFrames {

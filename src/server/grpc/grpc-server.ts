@@ -48,7 +48,7 @@ export interface GrpcServerDeps extends PipelineDeps, DtmServiceDeps {
   readonly httpPort: number;
   /** The services besides dtm's: health and reflection. */
   readonly others: readonly LibraryService[];
-  /** Ends what would keep connections open forever. */
+  /** Called on close, to end streams that would keep their connections open forever. */
   readonly closing: () => void;
 }
 

@@ -34,8 +34,8 @@ export class LibraryCall extends ServerInterceptingCall {
   #hasEnded = false;
 
   /**
-   * `duplex` is the library's view of the stream. `started` gets the metadata that the handler
-   * will.
+   * `duplex` is the library's view of the stream. `started` gets the same metadata object as the
+   * handler.
    */
   constructor(
     next: ServerInterceptingCallInterface,

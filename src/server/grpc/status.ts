@@ -103,7 +103,7 @@ function metadataOf({ errorCode, retryAfterMs }: CallStatus): Record<string, str
 function withDetail({ message, detail }: FailureReply): string {
   if (detail === undefined) return message;
   if (message !== NOT_FINISHED && !detail.startsWith(GID_TAKEN)) return message;
-  // If a service passed that word on, its coordinator would wait instead of rolling back.
+  // If a service passed ONGOING on, its coordinator would wait instead of rolling back.
   return `${message} (${detail.replaceAll('ONGOING', 'ongoing')})`;
 }
 

@@ -31,7 +31,10 @@ export interface TransferHost {
   cutShort(): void;
 }
 
-/** Shorter responses are limited by count, not bytes; the engine's only after `SEND_GRACE_MS`. */
+/**
+ * Shorter responses are limited by count, not bytes. Those of methods that use the engine count
+ * only after `SEND_GRACE_MS`.
+ */
 const LONG_RESPONSE_BYTES = 16 * 1024;
 /** Anyone may call the health service, and could otherwise use up the budget of all others. */
 const UNPRIORITIZED_BYTES_MAX = 8 * 1024;
@@ -49,7 +52,9 @@ export class Transfer {
   #responseBytes = 0;
   readonly #receiveTimer: NodeJS.Timeout | undefined;
   #sendTimer: NodeJS.Timeout | undefined;
-  /** While the client does not read a response, the call counts as unfinished again. */
+  /**
+   * Ends the count as an unfinished call, which lasts while the client does not read a response.
+   */
   #sent: (() => void) | undefined;
 
   /** `priority` is defined only for dtm's methods that use the engine. */

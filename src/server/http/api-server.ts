@@ -307,7 +307,8 @@ export class ApiServer {
     app.server.removeAllListeners('request');
     app.server.on('request', (request: IncomingMessage, response: ServerResponse) => {
       const { socket } = request;
-      // A client can pipeline a thousand requests. Those after the last cost almost nothing.
+      // A client can pipeline a thousand requests. Once the connection is closing, they are
+      // dropped.
       if (this.#connections.isEnding(socket)) {
         // Otherwise they would pile up until the last one is answered.
         this.#connections.pause(socket);
@@ -334,7 +335,7 @@ export class ApiServer {
     });
   }
 
-  /** For a request whose turn has come, whoever has parsed it. */
+  /** The handler of a direct route, shared by the fast path and Node's parser. */
   #handlerOf(route: Route): (exchange: Exchange) => void {
     const rule = ruleOf(route.method, route.path);
     return (exchange) => {
@@ -410,7 +411,7 @@ export class ApiServer {
     });
   }
 
-  /** A long response counts as in flight until its client has taken it, or is gone. */
+  /** A long response counts as in flight until its client has read it or disconnected. */
   #holdUntilTaken(request: Incoming, apiResponse: ApiResponse, priority: Priority): ApiResponse {
     if (typeof apiResponse.body === 'string') return apiResponse;
     const { length } = apiResponse.body;

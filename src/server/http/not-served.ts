@@ -78,7 +78,7 @@ export function registerUnknownRoutes(app: FastifyInstance, metrics: Metrics): v
   });
 }
 
-/** Also one whose last segment is a name, such as that of a topic. */
+/** Also matches a route whose last segment is a parameter, such as a topic's name. */
 function hasRoute(app: FastifyInstance, method: HTTPMethods, path: string): boolean {
   if (app.hasRoute({ url: path, method })) return true;
   const nameAt = path.lastIndexOf('/') + 1;
@@ -86,7 +86,7 @@ function hasRoute(app: FastifyInstance, method: HTTPMethods, path: string): bool
   return isNamed && app.hasRoute({ url: `${path.slice(0, nameAt)}:segment`, method });
 }
 
-/** As the header Allow lists them. */
+/** The methods that this URL accepts, formatted for the Allow header. */
 function methodsAt(app: FastifyInstance, url: string): string {
   if (url.endsWith('/')) return '';
   // Fastify gives null where it finds nothing, although its types do not say so.

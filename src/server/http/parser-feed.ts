@@ -13,7 +13,10 @@ import type { Socket } from 'node:net';
 const LF = 0x0a;
 const CR = 0x0d;
 const NOT_ASCII = /[\x80-\xff]/g;
-/** A chunked body may consist of empty lines. The rest of such a read is one piece. */
+/**
+ * Bounds the guesses at where a chunked body ends, since it may consist of empty lines. The rest of
+ * such a read is fed in one piece.
+ */
 const GUESSES_PER_READ_MAX = 64;
 
 /** The last request that the parser has created while it was fed the current piece. */
@@ -34,7 +37,7 @@ function noteBegun(request: IncomingMessage): void {
 /** `failed`: the parser has refused something, and takes no further request. */
 type Phase = 'between' | 'requestLine' | 'headers' | 'body' | 'failed';
 
-/** Returns how many of the bytes it took. The others are back in the socket. */
+/** Returns how many bytes were consumed. The rest is pushed back into the socket. */
 export type Feed = (bytes: Buffer) => number;
 
 /**

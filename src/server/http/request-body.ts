@@ -9,7 +9,7 @@ import { InvalidRequestError } from '../listener/errors.ts';
 
 /** Reading a body yields to others after this many bytes. Nearly every body is shorter. */
 const TURN_BYTES = 32 * 1024;
-/** Node reads 64 KiB of each at once, so this takes about a millisecond. */
+/** Node reads 64 KiB of each body at once, so this many take about a millisecond. */
 const BODIES_PER_TURN = 16;
 
 /** How much of a refused body is thrown away, beyond what a body may have, and for how long. */
@@ -20,7 +20,7 @@ const DISCARDING_MS_MAX = 5_000;
 const DEFAULT_LIMIT = 100;
 
 export type BodyOutcome =
-  /** `bytes` count as in flight until they are given back. */
+  /** `bytes` count as in flight until the caller releases them. */
   | { readonly kind: 'body'; readonly bytes: Buffer }
   | { readonly kind: 'tooLarge' | 'overloaded' }
   /** The client went away. */

@@ -36,7 +36,7 @@ export function valueResponse(value: unknown): ApiResponse {
   return { status: 200, body, code: undefined, retryAfterMs: undefined };
 }
 
-/** `body`: JSON text, already without those words. */
+/** `body` is JSON text in which FAILURE and ONGOING are already escaped. */
 export function textResponse(body: ChunkedText): ApiResponse {
   return { status: 200, body, code: undefined, retryAfterMs: undefined };
 }

@@ -1,5 +1,4 @@
-// What a route is, to the server that carries it: a name, a priority, and a function from a request
-// to a response. Nothing of the framework.
+// A route: a name, a priority, and a function from a request to a response. Independent of Fastify.
 
 import type { Priority } from '../../base/priority.ts';
 import type { Actor } from '../../engine/commands/index.ts';

@@ -1,5 +1,5 @@
-// Writes the frames of one connection. All that one event causes leaves in one write, before the
-// event loop goes on: what was checked when a request was made still holds when it is written.
+// Writes the frames of one connection. All frames of one event are flushed in one write before the
+// event loop continues, so a check made for a request still holds when it is written.
 
 import type { Writable } from 'node:stream';
 import { ByteBuffer } from './byte-buffer.ts';

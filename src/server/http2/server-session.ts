@@ -32,7 +32,7 @@ const CONTENT_LENGTH = /^\d{1,15}$/;
 export class ServerSession extends Http2Session {
   readonly #deps: ServerSessionDeps;
   #opened: { readonly stream: Http2Stream; readonly headers: Headers }[] = [];
-  /** What a GOAWAY has named as the last stream. A later one must not name more. */
+  /** The last stream id in our GOAWAY. A later GOAWAY must not name a higher one. */
   #lastServedId: number | undefined;
   /** The highest stream id that was passed to `opened`. */
   #lastReportedId = 0;

@@ -41,11 +41,11 @@ const RECEIVE_WINDOW_BYTES = 1024 * 1024;
 /** Well above what DATA frames alone can cause, or two peers could wait for each other. */
 const BACKLOG_BYTES_MAX = 256 * 1024;
 const FRAMES_PER_TURN_MAX = 1_000;
-/** Header blocks take time by their length. So many bytes of them count like a frame. */
+/** Decoding time grows with a header block's length. This many bytes count as one frame. */
 const BLOCK_BYTES_PER_FRAME = 64;
 /** The limit of pings and settings in one read. Each must be acknowledged. */
 const ACKS_PER_READ_MAX = 1_000;
-/** A shorter header block ends only its stream if it is beyond the limits. */
+/** An oversized header block shorter than this resets only its stream, not the connection. */
 const BLOCK_BYTES_MIN = 64 * 1024;
 const FRAME_BYTES_SETTING_MAX = 2 ** 24 - 1;
 /** The time for the peer to read the last frames. Closing with unread input would cause a reset. */

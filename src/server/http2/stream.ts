@@ -38,7 +38,7 @@ export class Http2Stream implements Sender {
   isRefused = false;
   /** Why the stream was closed early. */
   problem: string | undefined;
-  /** What the peer's `content-length` still promises. Undefined: it is not checked. */
+  /** The bytes still expected by the peer's `content-length`. Undefined: it is not checked. */
   owedBytes: number | undefined;
   readonly #host: StreamHost;
   #reader: StreamReader | undefined;
@@ -46,7 +46,7 @@ export class Http2Stream implements Sender {
   #unread: ByteBuffer | undefined;
   #last: Headers | undefined;
   #isEndReported = false;
-  /** What the peer has used of its window. */
+  /** The bytes of the receive window that the peer has used. */
   #receivedBytes = 0;
   /** The send window, minus the initial one. */
   #creditBytes = 0;

@@ -126,7 +126,7 @@ export class Admission {
     this.#waiting -= 1;
   }
 
-  /** False: refused, nothing taken. `taken`: what the same request holds already. */
+  /** Reserves bytes. False: refused. `taken`: the bytes that the same request already holds. */
   takeBytes(count: number, priority: Priority, taken = 0): boolean {
     const capacity = capacityOf(priority, this.#limits.inflightBytesMax);
     // When idle, a large one may take it all, so that the largest allowed body fits.

@@ -327,8 +327,8 @@ export class Connections<Request> {
   }
 
   /**
-   * Evicts idle connections first, from the address with the most. One over its share loses its
-   * own.
+   * Chooses the connection to evict: idle ones first, from the address with the most. A client that
+   * is over its share loses one of its own.
    */
   #displacedBy(client: string): Socket | undefined {
     const own = this.#shares.of(client);

@@ -1,6 +1,6 @@
-// What an admitted request holds until its response (admission.ts), and how its handler trades
-// that. Invariants: a request holds exactly one of a slot, an overflow slot and a waiting slot. A
-// refusal here comes before the engine has seen the request.
+// The slot that an admitted request holds until its response (admission.ts), which its handler may
+// exchange. Invariants: a request holds exactly one of a slot, an overflow slot and a waiting slot.
+// A refusal here comes before the engine has seen the request.
 
 import type { Priority } from '../../base/priority.ts';
 import { type Admission, CrowdedError } from './admission.ts';
@@ -48,7 +48,7 @@ export class AdmissionTicket implements Ticket {
   readonly #overflowBytes: number;
   #holds: 'slot' | 'overflow' | 'waiting';
 
-  /** `holds`: what the request has entered. */
+  /** `holds`: the kind of slot that the request was admitted to. */
   constructor(admission: Admission, holds: 'slot' | Overflow, observer?: WaitObserver) {
     this.#admission = admission;
     this.#holds = holds === 'slot' ? holds : 'overflow';

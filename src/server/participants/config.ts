@@ -17,7 +17,7 @@ export interface ParticipantsConfig {
   readonly answerBytesMax: number;
   /** Memory for the responses over HTTP that are arriving, all together. */
   readonly answersBytesMax: number;
-  /** What an outcome keeps of a response. */
+  /** The bytes of a response that an outcome keeps as its detail. */
   readonly detailBytesMax: number;
   readonly redirectsMax: number;
   readonly connectTimeoutMs: number;

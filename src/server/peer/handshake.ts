@@ -28,8 +28,8 @@ export interface SelfIdentity {
   /** The highest cluster version that the node supports. Nothing newer is sent to it. Absent: 1. */
   readonly clusterVersionMax?: number;
   /**
-   * The node's address and the checksum of its initial members, for peers that lack them
-   * (roster.ts).
+   * The node's address. With `origin`, the checksum of its cluster's initial members, it is for
+   * peers that do not know the node yet (roster.ts).
    */
   readonly address?: string | undefined;
   readonly origin?: number | undefined;

@@ -35,8 +35,9 @@ export interface InboundDeps {
 }
 
 /**
- * If a process dies with a ping unread, its kernel resets that connection, which is no proof of its
- * death (peer.ts). So each lane is pinged at its own interval, and hardly ever all at once.
+ * Factors for each lane's keepalive interval. If a process dies with a ping unread, its kernel
+ * resets that connection, which is no proof of its death (peer.ts). With different intervals, the
+ * lanes are hardly ever pinged all at once.
  */
 const KEEPALIVE_SHARES = { control: 1, append: 0.83, forward: 0.71, snapshot: 1 } as const;
 

@@ -38,7 +38,7 @@ import type { Secrets } from './sealing.ts';
 
 export interface PeerDeps {
   readonly self: () => SelfIdentity;
-  /** `emptyBirthId`: of the peer, if it may still wait to be admitted. */
+  /** `emptyBirthId` is the peer's birth id, if it may still be waiting to be admitted. */
   readonly secrets: (emptyBirthId: string | undefined) => Secrets;
   /** Refuses a node whose certificate is that of another. */
   readonly bound: (validated: Validated<SelfIdentity>, socket: Socket) => Validated<SelfIdentity>;
@@ -84,7 +84,8 @@ export class Peer {
   /** The peer has closed an inbound connection, and has opened none since. */
   #hasClosedGracefully = false;
   /**
-   * Kept per lane, because for a moment after the peer's restart they lead to different processes.
+   * The peer's highest cluster version. It is kept per lane, because for a moment after the peer's
+   * restart the lanes lead to different processes.
    */
   readonly #versionMax = { control: 1, append: 1, forward: 1 };
   /** The address at which the peer last responded. */

@@ -46,7 +46,7 @@ export interface Membership {
   readonly clusterVersion: number;
 }
 
-/** `emptyBirthId`: of the other node, if it may still wait to be admitted. */
+/** `emptyBirthId` is the other node's birth id, if it may still be waiting to be admitted. */
 export function memberSecrets(
   { secrets, isSecretOptional, isCertified }: PeerTrust,
   { clusterId, founding, clusterVersion }: Membership,

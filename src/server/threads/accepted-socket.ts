@@ -46,7 +46,7 @@ export class AcceptedSocket extends ThreadDuplex {
     else if (message.kind === 'closed') this.destroy(message.error && errorOf(message.error));
   }
 
-  /** Emits `timeout` whenever nothing was read or written for so long. 0 disables it. */
+  /** Emits `timeout` whenever nothing was read or written for `timeoutMs`. 0 disables it. */
   setTimeout(timeoutMs: number): this {
     clearTimeout(this.#idleTimer);
     this.#idleTimer =

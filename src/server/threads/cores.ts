@@ -6,7 +6,8 @@ import { availableParallelism } from 'node:os';
 const CGROUPS = '/sys/fs/cgroup';
 
 /**
- * Up to two cores are busy without I/O threads. Two threads move more than the main thread can use.
+ * The node keeps two cores busy without I/O threads. Two threads move more data than the main
+ * thread can process.
  */
 export function ioThreadsFor(cores: number): number {
   if (cores < 3) return 0;

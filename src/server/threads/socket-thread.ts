@@ -130,7 +130,7 @@ function timeHandshake(id: number, socket: TLSSocket, target: string, carrier: D
     const wasSlow = stallCount > stallsBefore;
     if (wasSlow || hasWorked) send({ kind: 'checked', id, target, wasSlow });
     if (!wasSlow || !isShared) return;
-    // Each of them would stall the other targets again. They are recreated in another thread.
+    // The target's other handshakes would stall this thread again, so they move to another one.
     for (const [other, name] of handshakes) if (name === target) other.destroy(heldUpError());
     dials.refuseAll(target);
   };
@@ -261,7 +261,7 @@ function listen({ host, port, backlog, connectionsMax }: ListenOptions): void {
     serve(lastAcceptedId, socket, false);
   });
   created.on('error', (cause) => {
-    // Otherwise one connection could not be accepted.
+    // While listening, an error only means that one connection could not be accepted.
     if (!created.listening) send({ kind: 'notListening', error: serializeError(cause) });
   });
   created.listen({ host, port, backlog }, () => {
@@ -271,8 +271,9 @@ function listen({ host, port, backlog, connectionsMax }: ListenOptions): void {
 }
 
 /**
- * The main thread writes a request only while this node may call services (docs/architecture.md
- * §Consensus). That may have ended since, and the other reasons for the call age too.
+ * The main thread writes a request only while this node holds the dispatch lease
+ * (docs/architecture.md §Consensus). The lease may have ended since, and the other conditions for
+ * the call may be stale too.
  */
 function maySend({ atMs, policyVersion }: RequestStart): boolean {
   return sharedNowMs() - atMs <= sendDelayMsMax && gate?.admits(policyVersion) !== false;

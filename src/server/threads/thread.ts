@@ -185,7 +185,7 @@ export class SocketThread {
       const cause = new Error(`the thread for ${this.#owner.name} was stuck for ${STUCK_MS} ms`);
       const terminated = terminate(running);
       this.#forget(running, cause);
-      // By then it is known whether an exit would wait for it.
+      // Only then is it known whether the thread hangs, and would block the process's exit.
       void terminated.then(() => {
         if (hungCount > HUNG_MAX) throw Object.assign(cause, { code: 'THREAD_ENDED' });
         this.#owner.died(cause);

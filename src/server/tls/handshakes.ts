@@ -23,11 +23,11 @@ export interface HandshakesOptions {
   readonly protocol: Pick<TlsOptions, 'ALPNProtocols' | 'minVersion'>;
   readonly timeoutMs: number;
   /**
-   * Beyond this limit, the busiest address's oldest connection is closed. Absent: the port's
-   * applies.
+   * Beyond this limit, the busiest address's oldest connection is closed. Absent: only the port's
+   * connection limit applies.
    */
   readonly pendingMax?: number;
-  /** Takes over a connection. `wire` is the one that the port had accepted. */
+  /** Takes over a connection. `wire` is the TCP socket below TLS. */
   readonly secured: (socket: TLSSocket, wire: Socket) => Retire;
   /** Takes over a connection that does not begin with a handshake. Absent: it is rejected. */
   readonly plain?: ((socket: Socket) => void) | undefined;

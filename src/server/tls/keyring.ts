@@ -92,7 +92,10 @@ export class Keyring {
     this.#retireStale();
   }
 
-  /** `material` is that of the handshake, and `presented` what the other side has presented in it. */
+  /**
+   * Tracks a connection. `material` was used in its handshake, and `presented` is the peer's
+   * certificate.
+   */
   watch(
     socket: TLSSocket,
     material: Material,

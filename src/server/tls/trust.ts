@@ -49,8 +49,9 @@ export function rejectionOf(
 }
 
 /**
- * All nodes have the same CAs and names in the end. So a node that would refuse its own certificate
+ * All nodes eventually have the same CAs and names. So a node that would refuse its own certificate
  * is about to be cut off, or to cut off the others.
+ *
  * @throws UnusableFilesError
  */
 export function requireOwnPeer(files: Files, material: Material, names: readonly string[]): void {

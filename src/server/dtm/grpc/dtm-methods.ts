@@ -32,7 +32,7 @@ export interface MethodsOptions {
   readonly topics: TopicRequests;
 }
 
-/** What a method's deserializer made; each method takes the message that is its own. */
+/** A decoded request. Each method reads only the fields of its own message type. */
 export type DtmMessage = DtmRequest & DtmBranchRequest & DtmTopicRequest;
 
 const EMPTY = {};

@@ -24,7 +24,7 @@ const PLAIN: ReadonlySet<string> = new Set([
 ]);
 const URLS: ReadonlySet<string> = new Set(['url', 'query_prepared', 'action', 'compensate']);
 
-/** An anonymous client gets so far only where the routes are as open as dtm's. */
+/** Anonymous clients reach this only if the routes need no authentication, as in dtm. */
 export function seesPayloads(actor: Actor): boolean {
   return actor.method === 'anonymous' || hasPermission(actor, 'payload:read');
 }

@@ -30,7 +30,7 @@ export interface TopicRoutesOptions {
 
 const CATEGORY = 'topics';
 
-/** All keys always; `v` is JSON text of an array (docs/protocol.md §1.5, §1.6). */
+/** Every key is always present. `v` is a JSON array as text (docs/protocol.md §1.5, §1.6). */
 function topicView(topic: Topic, time: TimeFormat, actor: Actor): View {
   const shown = seesPayloads(actor) ? String : shownUrl;
   return {

@@ -36,7 +36,7 @@ export function workflowRoutes(
     const isOutdated = hasSkippedTime() && raw?.events.some(({ type }) => type === 'started');
     const first = raw === undefined || isOutdated === true ? handOver() : raw;
     const reply = await requests.start(request.coordinator, transaction, first);
-    // The run has the input, and knows the callback's row.
+    // The worker already has the input and the first row, which is the callback.
     return responseOf(request, reply, viewFor(raw?.run, 1));
   }
 

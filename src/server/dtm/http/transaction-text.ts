@@ -18,7 +18,7 @@ export const LISTED_LENGTH_MAX = 64 * 1024;
 /** The space reserved for each row, without its payload. */
 const ROW_LENGTH = 1_024;
 
-/** What a transaction holds in memory, near enough: its payloads, its texts and its rows. */
+/** Estimates the memory of a transaction's payloads, texts and rows. */
 export function heldBytes({ definition, state }: Transaction): number {
   let bytes = definition.customData.length + state.result.length;
   for (const { length } of definition.payloads) bytes += length;
@@ -44,7 +44,7 @@ function base64Length(byteLength: number): number {
   return 4 * Math.ceil(byteLength / 3);
 }
 
-/** The rows, in the order of creation, as far as they fit; the number of the others is returned. */
+/** Appends the rows that fit, in creation order. Returns how many were omitted. */
 async function addBranches(
   to: ChunkedText,
   transaction: Transaction,

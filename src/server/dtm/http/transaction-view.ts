@@ -1,10 +1,9 @@
-// A transaction as dtm shows it in `query` and `all`: which keys, in which order, when present; and
-// behind dtm's keys those that say what it waits for, what went wrong last, and when the next try
-// is.
+// A transaction as dtm shows it in `query` and `all`: which keys, in which order, when present.
+// After dtm's keys come ours: what it waits for, its last error, and its next attempt.
 //
-// `id`, `create_time`, `update_time` and `concurrent` are always there; everything else only when
-// it is not empty, never null: C# clients fail on null (docs/protocol.md §1.5, §11.26–28, §11.40).
-// So what is too long for a response can be left out.
+// `id`, `create_time`, `update_time` and `concurrent` are always present. Other keys are omitted
+// when empty, and never null: C# clients fail on null (docs/protocol.md §1.5, §11.26–28, §11.40).
+// So a value that is too long for a response can be omitted too.
 
 import { describeTransaction, lastError, rowError } from '../../../engine/descriptions/index.ts';
 import {
@@ -87,7 +86,7 @@ function payloadsValue(payloads: readonly Payload[]): LongValue {
   });
 }
 
-/** The clock of the server: what a transaction waits for depends on the time. */
+/** How to render a view. It needs the clock, because what a transaction waits for depends on it. */
 export interface ViewTimes {
   readonly format: TimeFormat;
   readonly nowMs: () => number;

@@ -7,10 +7,13 @@ import {
   lacksPermit,
 } from '../../../engine/transaction/index.ts';
 
-/** The run's next checkpoint ends the step. */
+/** The wait for a step that an operator has resolved. The run's next checkpoint ends the step. */
 const RESOLVED_MS = 1_000;
 
-/** permits/admission.ts PA1, and durable/resolutions.ts RS2. */
+/**
+ * How long the worker must wait, and whether the step is queued for a permit (permits/admission.ts
+ * PA1, durable/resolutions.ts RS2).
+ */
 export function turnView(
   progress: BranchProgress | undefined,
   retryInMs: number,

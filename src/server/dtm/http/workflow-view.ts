@@ -144,7 +144,7 @@ function journalView(transaction: Transaction, known: number): readonly View[] {
       name: stepNameOf(name),
       status: progress?.status,
       data: dataOf(known + offset, at),
-      // So no client adds a compensation to a final step.
+      // Omitted for a committed step, so that no client adds a compensation to it.
       has_compensation:
         op === 'action' && !progress?.isCommitted ? compensated.has(name) : undefined,
       committed: progress?.isCommitted,

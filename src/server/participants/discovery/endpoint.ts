@@ -64,7 +64,7 @@ export class Endpoint {
     return listed + EJECTED_RANK * (this.health === 'failing' ? 1 : 2);
   }
 
-  /** For a probe, starts the next pause now, so that there is only one whatever its outcome. */
+  /** Records an attempt. A probe extends the ejection at once, so that only one probe is sent. */
   tried(nowMs: number): void {
     this.triedAtMs = nowMs;
     if (this.health === 'healthy' || this.isEjected(nowMs)) return;

@@ -71,7 +71,7 @@ export class Endpoints {
     this.list = [this.#endpointAt({ ...instance, address: instance.host })];
   }
 
-  /** Calls must wait for `settled`. */
+  /** A lookup is running, and calls must wait for `settled`. */
   get isAwaited(): boolean {
     return this.#isLookingUp && (this.list.length === 0 || this.#cancelLookupTimeout !== undefined);
   }

@@ -59,7 +59,7 @@ export class GrpcCall implements QueuedCall, ChannelCall {
   dispatchNumber = 0;
   isSettled = false;
   #startedAtMs = 0;
-  /** The lease was checked in this turn. */
+  /** True during `dispatch`, when the lease has just been checked. */
   #isAllowed = false;
   #refusalCount = 0;
   #extensionCount = 0;

@@ -1,5 +1,6 @@
-// The connections of one gRPC target that take calls, by address. An address gets *surplus*
-// connections while the streams of its others are all in use, and loses them when they are idle.
+// The usable connections of one gRPC target, by address. An address gets extra (*surplus*)
+// connections while all streams of its others are in use, and they are closed when idle.
+//
 // Invariant: a call takes the oldest connection that is free, so that the newer ones become idle.
 
 import type { Cancel, Clock } from '../../../base/ports.ts';

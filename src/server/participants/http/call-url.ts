@@ -123,7 +123,7 @@ export function escapeQuery(text: string): string {
     .replaceAll('%20', '+');
 }
 
-/** Sorted by name, as dtm sends them. */
+/** The query that identifies a branch call, sorted by name as dtm sends it. */
 export function branchQuery(call: BranchCall): string {
   return `branch_id=${escapeQuery(call.branchId)}&gid=${escapeQuery(call.gid)}&op=${escapeQuery(call.op)}&trans_type=${call.type}`;
 }

@@ -146,7 +146,10 @@ export class HttpCall implements RoutedCall, QueuedCall {
   #response: ResponseText | undefined;
   #responseBytes = 0;
   #redirection: Redirection | undefined;
-  /** Ends signing, or a service could get calls signed for another by redirecting them. */
+  /**
+   * A redirect has led to another route, so no further hop is signed. Otherwise a service could get
+   * calls signed for another one by redirecting them.
+   */
   #hasLeftRoute = false;
 
   constructor(
@@ -420,7 +423,7 @@ export class HttpCall implements RoutedCall, QueuedCall {
     const refusal = egress.refusal(isFromDirectory ? url : this.url, resolved.address);
     const host = virtualHostIn(this.headers);
     if (refusal !== undefined || host === undefined) return refusal;
-    // A gateway routes by it, so it must pass both by itself and as a name for this address.
+    // A gateway routes by Host, so it must pass the policy both alone and with this address.
     const named = new URL(url.origin);
     named.host = host;
     const asDialled = new URL(`${url.protocol}//${named.hostname}:${resolved.port}`);

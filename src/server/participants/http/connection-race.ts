@@ -18,7 +18,7 @@ export interface RaceOwner {
   readonly deadlines: Deadlines;
   readonly connectTimeoutMs: number;
   readonly routeTo: (endpoint: Endpoint) => Route;
-  /** Searches to resume when the lookup has settled. */
+  /** The races to resume when the lookup has settled. */
   readonly waiting: Set<ConnectionRace>;
   closedWith: Error | undefined;
 }

@@ -271,7 +271,7 @@ export class PlainHttpConnection implements RequestController {
 
   /** False: stop reading for now. */
   #read(length: number, buffer: Uint8Array): boolean {
-    // Not queued: by their turn there may be a request, and they would pass as its response.
+    // Unsolicited bytes are not queued, or they could pass as the response to a later request.
     if (!this.#isWritten) {
       this.close(new errors.SocketError('bytes that nobody asked for'));
       this.#onUnsolicited(Buffer.from(buffer.buffer, buffer.byteOffset, length));

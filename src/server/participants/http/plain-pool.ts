@@ -23,7 +23,10 @@ import type { ThreadConnections } from './thread-connections.ts';
 
 /** Closed this long before the service's keep-alive timeout, so that no request races with it. */
 const BEFORE_CLOSE_MS = 2000;
-/** Scans for expired connections are 1 ms apart per this many. Each is also checked when taken. */
+/**
+ * Scans for expired connections are 1 ms apart for every this many idle ones. Expiry is also
+ * checked on reuse.
+ */
 const SCANNED_PER_MS = 50;
 
 interface PoolDeps extends Pick<ConnectionDeps, 'clock' | 'turns' | 'lookup' | 'tls'> {

@@ -185,7 +185,7 @@ class Attempt {
   }
 }
 
-/** Emits `unasked` with bytes that came before the request that was written. */
+/** Emits `unasked` with unsolicited bytes, which arrived before the request was sent. */
 export class ThreadStream extends ThreadDuplex {
   readonly #isMultiplexed: boolean;
   /** How many requests the thread had sent when the connection ended. */

@@ -134,7 +134,7 @@ class TlsThread {
     });
   }
 
-  /** How much a new connection would share this thread. A target keeps to one thread. */
+  /** A load score: the least loaded thread gets a new connection. A target stays on one thread. */
   crowding(target: string): number {
     if (this.#opening.has(target)) return -1;
     const others = this.#counts.size - (this.#counts.has(target) ? 1 : 0);
