@@ -101,7 +101,7 @@ func (e *execution) checkInsertions() error {
 			return hash != "" && recorded == hash
 		})
 		if same >= 0 {
-			return e.nondeterminism("the new step %s does the same as the recorded step %s, and would repeat it. Keep the name, or list the old one in ChangedSteps", s.name, unreached[same].Name)
+			return e.nondeterminism("the new step %s does the same as the recorded step %s, and would repeat it. Keep the name, or list both names in ChangedSteps", s.name, unreached[same].Name)
 		}
 		if !e.def.isWaived(s.name) {
 			return e.nondeterminism("the new step %s comes before the recorded step %s. Put it behind flow.Patched, or deploy the code that recorded %s", s.name, next, next)

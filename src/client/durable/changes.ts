@@ -118,7 +118,7 @@ export function replacementBy(
     if (isRemovedFromCode(workflow, row))
       return `step ${row.name} is on record, but is missing from the code. ${REMEDY}`;
     if ('fingerprint' in begin && before.hash === partsOf(begin.fingerprint).hash)
-      return `the new step ${name} does the same as the recorded step ${row.name}, and would repeat it. Keep the name, or list the old one in changedSteps`;
+      return `the new step ${name} does the same as the recorded step ${row.name}, and would repeat it. Keep the name, or list both names in changedSteps`;
   }
   return undefined;
 }
