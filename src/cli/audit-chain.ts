@@ -11,7 +11,7 @@ export interface Bounds {
 export interface Anchor {
   readonly seq: number;
   readonly hash: string;
-  /** Where the record is known from, such as "--head". */
+  /** Where the anchor came from, such as "--head". */
   readonly knownFrom: string;
 }
 
@@ -19,7 +19,7 @@ export interface Anchor {
 export const RECORDS_KEPT = 250_000;
 
 export class Chain {
-  /** What the copy claims to hold. */
+  /** The range of records that the copy claims to hold. */
   readonly bounds: Bounds;
   readonly #anchors: readonly Anchor[];
   #seq: number;

@@ -8,7 +8,7 @@ import { Failure } from './failure.ts';
 const START = Buffer.from('ASSENTBK\x00\x01');
 const LENGTH_BYTES = 4;
 const HASH_BYTES = 32;
-/** The limit exceeds the largest record of a state (src/engine/store/config.ts). */
+/** The limit exceeds the largest record of the state store (src/engine/store/config.ts). */
 const FRAME_BYTES_MAX = 521 * 1_024 * 1_024;
 
 function damaged(what: string): Failure {

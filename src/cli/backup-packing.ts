@@ -8,7 +8,7 @@ import { usageFailure } from './failure.ts';
 
 type Pieces = AsyncIterable<Uint8Array>;
 
-/** @throws Failure, which quotes no key, because a secret one may have been given. */
+/** @throws Failure, which quotes no key, because the user may have passed a secret key. */
 export function encrypterFor(recipients: readonly string[]): Encrypter {
   const encrypter = new Encrypter();
   for (const [at, recipient] of recipients.entries()) {

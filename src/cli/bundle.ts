@@ -86,9 +86,7 @@ async function addCluster({ files, missing }: Contents, cluster: Cluster): Promi
   }
 }
 
-/**
- * Drops what an admin would get: services' responses, which may be anything, and code locations.
- */
+/** Drops the fields that only admins get: services' responses and code locations. */
 function withoutResponses(stuck: ResponseOf<'GET /v1/stuck'>): ResponseOf<'GET /v1/stuck'> {
   return {
     ...stuck,

@@ -13,7 +13,7 @@ export const FILES = {
   signingKeys: 'signing-keys.json',
 } as const;
 
-/** A file that a person may have saved: with CRLF, a BOM, or in UTF-16. @throws Failure */
+/** Reads a hand-edited file, which may have CRLF or a BOM, or be in UTF-16. @throws Failure */
 export function textIn(path: string): string {
   const bytes = contentOf(path);
   const encoding = { fffe: 'utf-16le', feff: 'utf-16be' }[bytes.toString('hex', 0, 2)];
@@ -33,7 +33,7 @@ export function endpointsIn(folder: string): string[] {
   }
 }
 
-/** Takes from the folder what the options and variables leave open. @throws Failure */
+/** Fills unset options with the values from the cluster's folder. @throws Failure */
 export function withFolder(
   globals: Globals,
   { environment }: Terminal,

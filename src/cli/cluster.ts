@@ -18,7 +18,10 @@ interface ConnectionOptions {
 }
 
 export interface CallOptions {
-  /** `repeatable`: idempotent. If unset, the method and `dryRun` decide. */
+  /**
+   * Whether the request may be resent: `none` is read-only, `repeatable` is idempotent, and `once`
+   * is neither. If unset, the method and `dryRun` decide.
+   */
   readonly effect?: 'none' | 'repeatable' | 'once';
   /** Extra time for the node to work, beyond the usual timeout. */
   readonly workMs?: number;
@@ -44,11 +47,12 @@ export class Cluster {
     this.endpoints = [...new Set(endpoints)];
     this.#order = this.endpoints;
     this.#options = options;
-    // Each request listens to it. A debug bundle has more than ten at once, of which Node 20 would warn.
+    // Every request listens to the signal. A debug bundle sends more than ten at once, which would
+    // make Node 20 print a warning.
     setMaxListeners(0, options.signal);
   }
 
-  /** The same nodes, for requests that end with `signal`. */
+  /** Returns a client for the same nodes whose requests are aborted by `signal`. */
   until(signal: AbortSignal): Cluster {
     return new Cluster(this.#order, { ...this.#options, signal });
   }
@@ -72,7 +76,7 @@ export class Cluster {
     );
   }
 
-  /** For a response that is too large for memory, or endless. @throws Failure */
+  /** Streams a response that is endless, or too large for memory. @throws Failure */
   open(path: string, input: object, workMs: number) {
     const request = requestOf(`GET ${path}`, input, this.#options.timeoutMs + workMs);
     return this.#request(request, 'none', async (endpoint, response) => ({
@@ -154,7 +158,7 @@ export function reportsOf<T>(all: readonly NodeResult<T>[]) {
   };
 }
 
-/** Names the endpoint once. */
+/** Formats a failure so that it names the endpoint exactly once. */
 export function problemAt(endpoint: string, { message }: Failure): string {
   return MESSAGE_PREFIX.test(message)
     ? message.replace(MESSAGE_PREFIX, '')

@@ -5,7 +5,10 @@ import { optionName } from './definition.ts';
 import { GLOBAL_OPTIONS } from './parameters.ts';
 import type { Definition } from './session.ts';
 
-/** The words that may come next, by the command so far, or by the command and an option that takes a value. */
+/**
+ * Maps each context to the words that may come next. A context is the command so far, optionally
+ * followed by an option that takes a value.
+ */
 function wordsByContext(commands: readonly Definition[]): [place: string, words: string][] {
   const contexts = new Map<string, readonly string[]>();
   const add = (context: string, words: readonly string[]) =>

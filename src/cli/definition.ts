@@ -4,7 +4,7 @@ import type { OutputName, OutputOf } from '../contract/command.ts';
 import type { Parameter, Parameters, Values } from './parameters.ts';
 import type { Definition } from './session.ts';
 
-/** Only infers the types of the input and the result. */
+/** An identity function that infers the types of the command's input and result. */
 export function command<N extends OutputName, A extends Parameters, O extends Parameters>(
   definition: Omit<
     Definition<NoInfer<ParsedValues<A> & ParsedValues<O>>, NoInfer<OutputOf<N>>>,

@@ -21,7 +21,7 @@ export type Exit = keyof typeof EXIT;
 export class Failure extends Error {
   override readonly name = 'Failure';
   readonly exit: Exit;
-  /** From docs/errors.md if a node responded, and otherwise from docs/cli.md. */
+  /** The error code: from docs/errors.md if a node responded, and otherwise from docs/cli.md. */
   readonly code: string;
   readonly hint: string | null;
 

@@ -63,7 +63,7 @@ export function duration(help: string): Parameter<number> {
   return parsed('duration', help, 'a duration such as 500ms, 90s, 5m, 2h or 7d', millisecondsOf);
 }
 
-/** A duration for a timer of this process. */
+/** A duration that is bounded, so that it fits a timer of this process. */
 export function period(help: string): Parameter<number> {
   return parsed('duration', help, 'a duration from 1ms to 24h, such as 10s', (word) => {
     const ms = millisecondsOf(word) ?? 0;

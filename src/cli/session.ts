@@ -70,7 +70,10 @@ export class Session {
       this.note(`Warning: ${open} has no TLS, so your token is sent in plaintext.`);
   }
 
-  /** The cluster of this folder, whatever endpoints and CA the environment names. @throws Failure */
+  /**
+   * Connects to this folder's cluster, ignoring the endpoints and the CA from the environment.
+   * @throws Failure
+   */
   clusterOf(clusterDir: string): Cluster {
     const globals = withFolder(
       { ...this.globals, clusterDir, ca: undefined },
@@ -169,7 +172,10 @@ export class Session {
     return line.trim();
   }
 
-  /** Applies backpressure from a slow reader. False: the reader has closed the pipe, as `head` does. */
+  /**
+   * Applies backpressure from a slow reader. Returns false if the reader has closed the pipe, as
+   * `head` does.
+   */
   async #print<T>(result: T, show: Show<T>): Promise<boolean> {
     const { stdout } = this.terminal;
     const footer = textOf(this.#input.dryRun === true && ['', NOTHING_CHANGED]);

@@ -12,7 +12,7 @@ export interface Terminal {
     readonly isTTY?: boolean;
     readonly setRawMode?: (isRaw: boolean) => unknown;
   };
-  /** Gets results, and nothing else. */
+  /** Only results are written to stdout. */
   readonly stdout: Output;
   readonly stderr: Output;
   readonly environment: Readonly<Record<string, string | undefined>>;

@@ -11,7 +11,7 @@ type Cell = string | number | null | undefined;
 
 const GAP = '  ';
 const LAST_COLUMN_MIN = 24;
-/** The library takes quadratic time in the number of rows. */
+/** Tables are rendered in batches, because the library's time is quadratic in the rows. */
 const ROWS_AT_ONCE = 25;
 const BORDERS =
   'top top-mid top-left top-right bottom bottom-mid bottom-left bottom-right left left-mid mid mid-mid right right-mid';
@@ -149,7 +149,7 @@ export class View {
     return WARNING.test(word) ? this.colors.yellow(word) : word;
   }
 
-  /** Such as "5m 3s ago" or "in 8s". */
+  /** Formats a relative time, such as "5m 3s ago" or "in 8s". */
   when(timeMs: number | null | undefined, nowMs = this.nowMs): string | null {
     if (timeMs === null || timeMs === undefined) return null;
     const span = durationText(Math.abs(timeMs - nowMs));

@@ -17,7 +17,7 @@ export interface WireRequest {
   readonly method: string;
   readonly path: string;
   readonly body?: string;
-  /** The idle timeout. */
+  /** How long the connection may be silent before the request fails. */
   readonly idleTimeoutMs: number;
   readonly keepsAlive?: boolean;
 }

@@ -6,7 +6,7 @@ import { dryRun, type Endpoints, NO_INPUT, reason, text } from './endpoint.ts';
 const time = z.int().min(0).describe('Unix time in milliseconds.');
 const count = z.int().min(0);
 
-// One bad record must not fail its batch, so the node checks the words and lengths itself.
+// One bad record must not fail its batch, so the node validates enum values and lengths itself.
 const record = z.strictObject({
   gid: z.string(),
   type: z.string(),

@@ -125,7 +125,8 @@ export const REPAIR_ENDPOINTS = {
     response: repaired,
   },
   'POST /v1/transactions/{gid}/edit-branch': {
-    // A new URL is sent the payload, and a dry run tells whether a guess of it is right.
+    // A new URL would receive the payload, and a dry run reveals whether a guessed payload is
+    // right.
     needs: 'payload:read',
     summary: 'Change the URL or payload of a pending call, and retry it.',
     input: z.strictObject({
@@ -144,7 +145,7 @@ export const REPAIR_ENDPOINTS = {
     response: repaired,
   },
   'POST /v1/transactions/{gid}/edit-headers': {
-    // A dry run tells whether a guess of a value is right.
+    // A dry run reveals whether a guessed header value is right.
     needs: 'payload:read',
     summary: 'Change the headers that are stored with a transaction, and retry it.',
     input: z.strictObject({

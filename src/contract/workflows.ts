@@ -1,5 +1,6 @@
-// The routes of durable workflows, for the OpenAPI file (docs/workflow-protocol.md). A node checks
-// their requests in server/dtm/workflow-input.ts, and a test holds real exchanges against these.
+// The routes of durable workflows, for the OpenAPI file (docs/workflow-protocol.md). A node
+// validates their requests in server/dtm/workflow-input.ts, and a test validates real traffic
+// against these schemas.
 
 import { z } from 'zod';
 
@@ -276,7 +277,7 @@ interface WorkflowRoute {
 
 const workflow = z.string().optional().describe('It must be the name of the workflow.');
 
-/** Each responds with `WORKFLOW_VIEW`. */
+/** Every route responds with `WORKFLOW_VIEW`. */
 export const WORKFLOW_ROUTES = {
   'POST /api/dtmsvr/startWorkflow': {
     summary: 'Create a workflow. Without `run` and `events`, a worker is called back at once.',

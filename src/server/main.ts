@@ -1,4 +1,4 @@
-// The entry point of a node: what its command line asks for, and how it ends.
+// The entry point of a node: runs the command, and maps errors to exit codes.
 
 import { readFileSync } from 'node:fs';
 import { decodeTextFile } from '../base/text-file.ts';

@@ -1,4 +1,4 @@
-// assent audit: who did what, and whether the log of that was tampered with.
+// assent audit: lists, exports and verifies the audit log.
 
 import type { OutputOf } from '../../contract/command.ts';
 import { command } from '../definition.ts';

@@ -10,7 +10,7 @@ import { leaderText } from './members.ts';
 
 type ClusterEvent = ResponseOf<'GET /v1/events'>;
 
-/** A node sends heartbeats far more often. */
+/** This timeout is far longer than a node's heartbeat interval. */
 const IDLE_TIMEOUT_MS = 30_000;
 const RECONNECT_MS = 500;
 
@@ -27,7 +27,7 @@ async function* eventsIn(pieces: AsyncIterable<Buffer>): AsyncGenerator<ClusterE
   }
 }
 
-/** Once connected, it reconnects after any outage. */
+/** Once the first connection has succeeded, the stream reconnects after any outage. */
 async function* follow(from: number | undefined, session: Session): AsyncGenerator<ClusterEvent> {
   let after = from;
   let state: 'new' | 'following' | 'lost' = 'new';

@@ -47,7 +47,7 @@ function preferenceText({ zone, reason }: NonNullable<Members['leaderPreference'
     : `The zone ${zone} is preferred for the leader, but ${reason}.`;
 }
 
-/** Only the leader can tell whether the change is safe. */
+/** Builds the confirmation text. Only the leader can tell whether the change is safe. */
 export async function planOf(sentence: string, { cluster }: Session, id?: number): Promise<string> {
   const { clusterId, members, leaderId, tolerance } = await cluster.call('GET /v1/members', {});
   const member = members.find((one) => one.id === id);

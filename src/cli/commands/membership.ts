@@ -39,7 +39,7 @@ async function membershipOf({ cluster }: Session): Promise<Membership> {
   }
 }
 
-/** Polls until nothing is missing. Elections and restarts meanwhile do not end it. */
+/** Polls until `missingOf` returns nothing. Elections and restarts do not end the wait. */
 function waitFor<T>(
   session: Session,
   waitMs: number,
@@ -86,7 +86,7 @@ function showMembership(
   ];
 }
 
-/** Nodes compare addresses in this spelling. */
+/** Normalizes an address as the nodes do before they compare it. */
 function keyOf(address: string): string {
   return address.toLowerCase().replace('.:', ':');
 }
@@ -95,7 +95,10 @@ function without(addresses: readonly string[], others: readonly string[]): reado
   return addresses.filter((address) => !others.map(keyOf).includes(keyOf(address)));
 }
 
-/** Nodes check the list too, but a preview of such a list would announce removals. @throws Failure */
+/**
+ * Nodes validate the list too, but the preview of an invalid list would announce removals. @throws
+ * Failure
+ */
 function checkList(addresses: readonly string[]): void {
   for (const [at, address] of addresses.entries()) {
     const port = /^(?:\[[^\]]+\]|[\w.-]+):([1-9]\d*)$/.exec(address)?.[1];

@@ -12,7 +12,7 @@ type Quarantine = ResponseOf<'GET /v1/quarantine'>;
 
 /** A node flushes its state to disk before it sends the first byte. */
 const BACKUP_IDLE_TIMEOUT_MS = 45_000;
-/** A node marks every uncertain transaction before it responds. */
+/** A release can take this long, because the node first marks every uncertain transaction. */
 const HOLDING_MS = 600_000;
 const NOT_QUARANTINED = 'The cluster is not in quarantine.';
 

@@ -55,7 +55,7 @@ function showRepaired(
 }
 
 /**
- * The repair is bound to its preview. With --yes none is requested: it would replace an earlier
+ * Binds the repair to its preview. With --yes no preview is requested: it would replace an earlier
  * --dry-run, to which the node binds the request.
  */
 async function withConfirmation(
@@ -248,7 +248,7 @@ const edit = command({
     const payloadBase64 = payloadOf(input);
     if ((url ?? payloadBase64) === undefined)
       throw usageFailure('give --url, --payload or --payload-file');
-    // Older nodes do not know the field.
+    // `force` is omitted unless it is set, because older nodes do not know the field.
     const edited = {
       gid,
       branchId,
@@ -265,7 +265,7 @@ const edit = command({
   show: showRepaired,
 });
 
-/** An error quotes no line, which may hold a secret. */
+/** Parses header lines. Errors never quote a line, because it may hold a secret. */
 function headersIn(lines: string): [string, string][] {
   return lines.split('\n').flatMap((line, at): [string, string][] => {
     if (line.trim() === '') return [];

@@ -33,7 +33,7 @@ async function frameOf(cluster: Cluster): Promise<Frame> {
   };
 }
 
-/** All three have the same scale, and only zero has the lowest bar. */
+/** Draws three sparklines on one scale. Only zero gets the lowest bar. */
 function flows({ history, perSecond }: Frame['overview'], { colors }: View): Lines {
   const seconds = history.slice(-SECONDS);
   const most = Math.max(

@@ -115,7 +115,7 @@ function deadLetterCommand(action: 'redeliver' | 'discard', summary: string, par
   });
 }
 
-/** Null removes the filter. */
+/** Returns null for `all`, which removes the filter. */
 function filterOf<T extends string>(words: readonly (T | 'all')[] | undefined) {
   return words?.includes('all') ? null : words?.filter((word): word is T => word !== 'all');
 }

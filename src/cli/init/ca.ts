@@ -41,7 +41,7 @@ const USAGES = { api: [serverAuth], peer: [serverAuth, clientAuth], client: [cli
 function alternativeNames(purpose: Purpose, names: readonly string[]): x509.JsonGeneralName[] {
   if (purpose !== 'peer')
     return names.map((value) => ({ type: isIP(value) ? 'ip' : 'dns', value }));
-  // These bind the certificate to its node (server/peer/binding.ts).
+  // These URIs bind the certificate to its node (server/peer/binding.ts).
   const bindings = names.map((name): x509.JsonGeneralName => {
     return { type: 'url', value: `assent://${/^\d+$/.test(name) ? 'node' : 'host'}/${name}` };
   });

@@ -52,7 +52,7 @@ async function createAbsent(path: string, files: Files): Promise<void> {
   await mkdir(dirname(part), { recursive: true });
   try {
     await writeTree(part, files);
-    // This fails if a folder with a file has appeared meanwhile.
+    // The rename fails if a non-empty folder has appeared meanwhile.
     await rename(part, path);
     await syncFolder(dirname(part));
   } finally {
@@ -95,7 +95,10 @@ export async function createFolder(path: string, files: Files, hint: string): Pr
   }
 }
 
-/** Atomically. The file keeps its owner and mode, so that a node can still read it. @throws Failure */
+/**
+ * Replaces a file atomically. It keeps its owner and mode, so that a node can still read it.
+ * @throws Failure
+ */
 export async function replaceInPlace(path: string, text: string): Promise<void> {
   let part: string | undefined;
   try {

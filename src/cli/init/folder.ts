@@ -173,7 +173,7 @@ export async function prepareAddition(
     }),
   );
   const write = async (): Promise<HostFolder[]> => {
-    // The first hosts alone must never bootstrap again, beside later ones that have the data.
+    // The initial hosts must never bootstrap again, because hosts added later may hold the data.
     for (const host of known) await rm(join(folder, 'hosts', host, MAY_BOOTSTRAP), { force: true });
     for (const { isKnown, path, files, text, endpoint } of planned) {
       const own = { 'node.yaml': text, [FILES.endpoints]: linesOf([endpoint]) };

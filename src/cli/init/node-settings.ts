@@ -3,7 +3,7 @@
 import { parseDocument } from 'yaml';
 import { addressOf } from './host-name.ts';
 
-/** install.sh creates it. */
+/** install.sh creates this file. */
 const BOOTSTRAP_FILE = '/var/lib/assent/bootstrap';
 
 /** gRPC and the peers use the two ports after `httpPort`. */
@@ -49,7 +49,10 @@ export interface LaterSettings {
   readonly peerAddress: string;
 }
 
-/** Another host's settings, with its operator's edits, for a node that only joins. @throws Error */
+/**
+ * Adapts another host's settings, including the operator's edits, for a node that only joins.
+ * @throws Error
+ */
 export function laterSettings(host: string, model: string): LaterSettings {
   const document = parseDocument(model);
   const [error] = document.errors;

@@ -15,7 +15,10 @@ export function firstKeys(algorithm: Algorithm, worker?: string): Jwks {
   return { keys: [generateKey(algorithm, worker), generateKey(algorithm, worker)] };
 }
 
-/** A file with one key only gains a next one, which nobody knows yet. */
+/**
+ * Rotates the keys. A file with a single key only gains a next key, because no service knows that
+ * one yet.
+ */
 export function rotated({ keys }: Jwks, algorithm: Algorithm | undefined): Jwks {
   const [current, next] = keys;
   if (current === undefined) throw new Error('a key set has no key');

@@ -41,7 +41,10 @@ export class BoltStore implements DtmStore {
   #stage: keyof typeof SUFFIXES;
   #fencedTxid: bigint | undefined;
 
-  /** An interrupted import goes first, even if dtm has made a new file since. @throws Failure */
+  /**
+   * The file of an interrupted import takes precedence, even if dtm has created a new file since.
+   * @throws Failure
+   */
   constructor(path: string) {
     this.#path = path;
     const stages = ['moving', 'open', 'moved'] as const;
@@ -159,7 +162,7 @@ export class BoltStore implements DtmStore {
 
   fence(): Promise<void> {
     if (this.#stage === 'moved') return Promise.resolve();
-    // Node cannot ask for this kind of lock. Without the tool, `seal` notices a running dtm.
+    // Node has no API for flock. If the `flock` tool is missing, `seal` detects a running dtm.
     const flock = ['--nonblock', '--shared', '--conflict-exit-code', String(LOCKED_EXIT)];
     const fd = openSync(this.#name, 'r');
     const { status } = spawnSync('flock', [...flock, '3'], {
@@ -210,8 +213,8 @@ function firstOf(pairs: Iterable<Pair>): readonly Pair[] {
 }
 
 /**
- * Reads by position. A prefix scan would stop at the rows of another gid, such as order10 in
- * order1.
+ * Reads a gid's rows by index. A prefix scan would stop early at the rows of another gid: those of
+ * order10 sort among those of order1.
  */
 function rowsOf(view: BoltView, gid: string): readonly string[] {
   const rows: string[] = [];

@@ -83,7 +83,7 @@ export function readDtmConfig(
     settings: {
       timeoutToFailMs: 1_000 * (count('TimeoutToFail', 35) || 35),
       retryIntervalMs: 1_000 * (count('RetryInterval', 10) || 10),
-      // 0 is no timeout.
+      // In dtm, 0 means no timeout.
       requestTimeoutMs: 1_000 * (count('RequestTimeout', 3) || 3_600),
       hasLateResults: isSql && count('UpdateBranchSync', 0) === 0,
     },
@@ -91,7 +91,10 @@ export function readDtmConfig(
   };
 }
 
-/** The text at a path such as `Store.Host`. A password such as 007 stays as it is written. */
+/**
+ * Returns a lookup by key, such as `Store.Host`. Values stay strings, so a password such as 007 is
+ * unchanged.
+ */
 function fileOf(path: string | undefined): (key: string) => string {
   if (path === undefined) return () => '';
   const bytes = contentOf(path);
@@ -109,7 +112,7 @@ function fileOf(path: string | undefined): (key: string) => string {
   try {
     all = document.toJS() ?? {};
   } catch {
-    // So could this one, if the password begins with `*` and has no quotes.
+    // This error could quote the password too, if it begins with `*` and is unquoted.
     throw fileFailure(path, 'it is not valid YAML (BAD_ALIAS)');
   }
   if (typeof all !== 'object')

@@ -1,6 +1,7 @@
 // `assent import dtm`: check, pair, fence, import, verify, seal.
 //
-// It keeps no position. It imports what the cluster lacks, so any interrupted run can be repeated.
+// The importer keeps no checkpoint. It imports what the cluster lacks, so an interrupted run can be
+// repeated.
 
 import type { OutputOf } from '../../contract/command.ts';
 import type { ResponseOf } from '../../contract/index.ts';
@@ -216,7 +217,7 @@ export class Importer {
   }
 }
 
-/** The leader checks this too, but only after the fence. */
+/** Rejects an import while the router sends to dtm. The leader checks this only after the fence. */
 function requireNoTraffic({ phase, router }: Migration): void {
   const isHeld = ['hold', 'assent'].includes(phase) && router?.phase === phase;
   if (router?.isLive !== true || isHeld || phase === 'import') return;

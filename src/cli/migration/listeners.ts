@@ -1,4 +1,5 @@
-// The router's two ports. They read a whole request, and write the response that they are given.
+// The router's HTTP and gRPC listeners. They buffer each request, forward it, and send the
+// response.
 
 import { once } from 'node:events';
 import * as http from 'node:http';
@@ -67,7 +68,7 @@ export class Listeners {
     return { http: await bind(this.#http, ports.http), grpc: await bind(this.#grpc, ports.grpc) };
   }
 
-  /** Lets the requests in flight end. */
+  /** Drains the requests in flight, and closes the listeners. */
   async close(): Promise<void> {
     const closed = [this.#http, this.#grpc].map(
       (server) => new Promise((done) => server.close(done)),
@@ -142,7 +143,7 @@ export class Listeners {
   }
 }
 
-/** This header also tells a node that the request is not from its own machine. */
+/** Adds X-Forwarded-For, which also keeps a node from treating the request as local. */
 function forwarded(
   headers: http.IncomingHttpHeaders,
   address = 'unknown',
@@ -151,7 +152,10 @@ function forwarded(
   return { ...endToEnd(headers), 'x-forwarded-for': hops };
 }
 
-/** Clients take these two words, anywhere in a response, for the outcome of the transaction. */
+/**
+ * Lowercases FAILURE and ONGOING: dtm's clients take these words, anywhere in a response, for the
+ * transaction's outcome.
+ */
 function failureText(error: unknown): string {
   const cause = messageOf(error).replace(/FAILURE|ONGOING/g, (word) => word.toLowerCase());
   return `the outcome is unknown, so retry with the same gid: ${cause}`;

@@ -20,7 +20,7 @@ export type Pairing =
   /** Another cluster has taken the store's transactions, or this one has forgotten them. */
   | 'otherCluster';
 
-/** What shows whether a migration without an id, as 0.13 and 0.14 began it, is about this store. */
+/** Evidence of whether a migration without an id (begun by 0.13 or 0.14) belongs to this store. */
 export interface Evidence {
   readonly hasOpen: boolean;
   readonly hasMoving: boolean;
@@ -62,7 +62,7 @@ async function evidenceOf(
   return { hasOpen: stages.has('open'), hasMoving: stages.has('moving'), hasImported };
 }
 
-/** Changes nothing. */
+/** Determines the pairing without changing anything. */
 export async function pairingOf(
   cluster: Cluster,
   store: DtmStore,
@@ -103,9 +103,11 @@ export async function firstPhaseOf(
 }
 
 /**
- * Repeatable. Until the upgrade to 0.15 is finalized, the cluster cannot record the id, and the mark
- * stays unconfirmed.
- * @param adopts whether a store is taken from another cluster
+ * Pairs the store with the cluster, idempotently. Until the upgrade to 0.15 is finalized, the
+ * cluster cannot record the id, and the mark stays unconfirmed.
+ *
+ * @param adopts whether to take the store over from another cluster
+ *
  * @throws Failure
  */
 export async function pair(cluster: Cluster, store: DtmStore, adopts = false): Promise<StoreMark> {

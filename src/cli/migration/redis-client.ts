@@ -24,7 +24,7 @@ export async function connectRedis(settings: StoreSettings): Promise<RedisClient
         redisOptions: options,
         lazyConnect: true,
         slotsRefreshTimeout: TIMEOUT_MS,
-        // While no node responds, a command fails, and does not wait without a bound.
+        // While no node responds, commands fail instead of queueing indefinitely.
         enableOfflineQueue: false,
       })
     : new driver.Redis({ ...options, host, port, lazyConnect: true });

@@ -1,5 +1,6 @@
-// dtm's keys on Redis: PREFIX_g_GID is a transaction, _b_GID its rows, _s_GID its status once more,
-// and _u the schedule. The fence moves a gid from there into the set _moving. _assent is the mark.
+// dtm's keys on Redis: PREFIX_g_GID is a transaction, _b_GID its rows, _s_GID a copy of its status,
+// and _u the schedule. Fencing moves a gid from the schedule into the set _moving. The key _assent
+// holds the pairing mark (pairing.ts).
 
 import type { StoreSettings } from './dtm-config.ts';
 import { headOf, recordOf, topicOfJson } from './json-records.ts';
@@ -55,7 +56,7 @@ export class RedisStore implements DtmStore {
     return `${this.#prefix}_${kind}_${name}`;
   }
 
-  /** What follows the prefix in each key, once, although SCAN may repeat a key. */
+  /** Yields the keys with this prefix, stripped of it and deduplicated: SCAN may repeat a key. */
   async *#scan(prefix: string): AsyncGenerator<readonly string[]> {
     const match = `${prefix.replace(/[*?[\]\\]/g, '\\$&')}*`;
     const seen = new Set<string>();
@@ -102,7 +103,8 @@ export class RedisStore implements DtmStore {
       const [json, rows, hasStatus] = replies.slice(3 * at) as [string | null, string[], number];
       if (json === null) return [];
       const record = recordOf(gid, json, rows);
-      // A retry renews only the transaction itself. Without its rows it would succeed at once.
+      // dtm's retries extend only the transaction's own TTL, so its rows can expire. Without them
+      // it would succeed at once.
       const hasLostRows =
         rows.length === 0 && (hasStatus === 0 || ['saga', 'msg'].includes(record.type));
       const isLost = hasLostRows && stageOf(record.status) !== 'finished';

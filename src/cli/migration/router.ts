@@ -26,7 +26,7 @@ export interface RouterOptions {
   readonly dtm: ByProtocol<string>;
   readonly assent: ByProtocol<readonly string[]>;
   readonly ca: Buffer | undefined;
-  /** For clients that send no credentials. */
+  /** The token that is added to requests without credentials. */
   readonly serviceToken: string | undefined;
 }
 

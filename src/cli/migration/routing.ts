@@ -24,7 +24,7 @@ export interface RoutingDeps {
 interface Pin {
   readonly side: Side;
   inFlight: number;
-  /** A request got no response, and may take effect until then. */
+  /** After a request without a response, the time until which it may still take effect. */
   untilMs: number;
 }
 

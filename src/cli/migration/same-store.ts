@@ -6,10 +6,13 @@ import { type DtmStore, fieldsOf, stageOf } from './store.ts';
 import type { Upstream } from './upstream.ts';
 
 const SAMPLE = 20;
-/** The router does not report while it waits. */
+/** The wait is short, because the router sends no status reports meanwhile. */
 const WAIT_MS_MAX = 3_000;
 
-/** A dtm that is down does not keep new gids from Assent. @throws if the store lacks one of its gids */
+/**
+ * Passes if dtm is down, so that new gids can still go to Assent. @throws if the store lacks one of
+ * dtm's gids
+ */
 export async function requireSameStore(store: DtmStore, dtm: Upstream): Promise<void> {
   const path = `/api/dtmsvr/all?limit=${SAMPLE}`;
   const response = await Promise.race([

@@ -12,7 +12,7 @@ export interface Database {
   query(sql: string, values?: readonly (string | number)[]): Promise<readonly Row[]>;
   /** Quotes a name such as `dtm.trans_global`. */
   table(name: string): string;
-  /** Null for NULL. */
+  /** Converts a column value to Unix milliseconds, and NULL to null. */
   timeOf(value: unknown): number | null;
   close(): Promise<void>;
 }

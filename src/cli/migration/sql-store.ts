@@ -1,5 +1,5 @@
-// dtm's tables on MySQL and PostgreSQL. The mark is a row of `kv`. Before dtm 1.17, which brought
-// that table, it gets one of its own.
+// dtm's tables on MySQL and PostgreSQL. The pairing mark (pairing.ts) is a row of `kv`. Before dtm
+// 1.17, which added that table, the mark gets a table of its own.
 
 import type { StoreSettings } from './dtm-config.ts';
 import type { Database, Row } from './sql-dialects.ts';
@@ -116,7 +116,7 @@ export class SqlStore implements DtmStore {
   }
 
   async read(gids: readonly string[]): Promise<readonly StoredTransaction[]> {
-    // The status first: rows can still be added while it is prepared.
+    // The status is read before the rows, because rows can still be added while it is `prepared`.
     const globals = await this.#db.query(
       `SELECT * FROM ${this.#globals} WHERE gid IN (${marks(gids)})`,
       gids,

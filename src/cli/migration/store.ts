@@ -21,11 +21,11 @@ export interface TransactionSummary {
 /** A transaction as it is stored, so `record.status` may be a fenced one. */
 export interface StoredTransaction {
   readonly record: DtmRecord;
-  /** Why it cannot be imported. */
+  /** Why the transaction cannot be imported. */
   readonly problem?: string | undefined;
 }
 
-/** Says which migration has taken the store (pairing.ts). */
+/** A marker in dtm's store that records which migration owns it (pairing.ts). */
 export interface StoreMark {
   readonly id: string;
   readonly clusterId: string;
@@ -74,7 +74,7 @@ export function stageOf(status: string): Stage {
   return stages.find((stage) => FENCES.some((one) => one[stage] === status)) ?? 'unknown';
 }
 
-/** The status that dtm had given it. */
+/** Maps a fenced status back to dtm's original status. */
 export function unfenced(status: string): string {
   return FENCES.find(({ moving, moved }) => status === moving || status === moved)?.open ?? status;
 }

@@ -3,7 +3,7 @@
 import { gunzipSync } from 'node:zlib';
 import type { Subject } from './routing.ts';
 
-/** Nothing else is passed on: from the router's address, /v1 could count as local. */
+/** Only these paths are forwarded: a /v1 request from the router's address could count as local. */
 const HTTP_PATH =
   /^\/api\/(?:ping|json-rpc|dtmsvr\/(\w+)|dtmsvr\/(topic)\/(?!(?:\.|%2e){1,2}$)[^/\\]+)$/i;
 const GRPC_PATH = /^\/(?:dtmgimp\.Dtm\/(\w+)|grpc\.health\.v1\.Health\/Check)$/;

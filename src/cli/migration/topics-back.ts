@@ -1,4 +1,4 @@
-// Gives dtm the topics that Assent has, through dtm's API, for the way back.
+// Copies Assent's topics to dtm through dtm's API, to roll a migration back.
 
 import type { ResponseOf } from '../../contract/index.ts';
 import type { Cluster } from '../cluster.ts';
@@ -38,7 +38,7 @@ export async function copyTopicsBack(
     const [old, fresh] = [urlsIn(present, topic), urlsIn(wanted, topic)];
     if (JSON.stringify(old) === JSON.stringify(fresh)) continue;
     hasChanged = true;
-    // Not by deleting the topic: dtm's cache would then take the new one for an old version.
+    // Deleting the topic instead would make dtm's cache take the recreated one for an old version.
     for (const url of old)
       await query('GET', `unsubscribe?${new URLSearchParams({ topic, url }).toString()}`);
     for (const one of wanted.find(({ name }) => name === topic)?.subscribers ?? []) {

@@ -14,7 +14,7 @@ export interface Problem {
 }
 
 const BATCH_BYTES = 256 * 1_024;
-/** Clocks differ by less, and time zones by more. */
+/** The tolerance for future timestamps: more than clock skew, and less than a time zone error. */
 const AHEAD_MS_MAX = 10 * 60_000;
 
 export const NOT_FENCED = 'dtm has changed it after the fence, so dtm is still running';

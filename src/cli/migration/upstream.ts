@@ -23,10 +23,10 @@ export interface Response extends Message {
 export const BODY_BYTES_MAX = 64 * 1_024 * 1_024;
 const IDLE_TIMEOUT_MS = 60_000;
 const CONNECT_MS_MAX = 2_000;
-/** Longer than an election takes. */
+/** Retries last longer than an election. */
 const RETRY_MS_MAX = 10_000;
 const RETRY_PAUSE_MS = 50;
-/** Shorter than a node keeps an idle connection. */
+/** The keep-alive timeout is shorter than a node's. */
 const IDLE_MS = 4_000;
 const GRPC_UNKNOWN_OUTCOME = '4';
 const GRPC_UNAVAILABLE = '14';
@@ -56,7 +56,7 @@ export async function bodyOf(
   return Buffer.concat(pieces);
 }
 
-/** Whether another node may do better, and whether this one may have acted. */
+/** Classifies a retryable response: `refused` had no effect, and `unknown` may have had one. */
 function failureKindOf({ status, headers, trailers }: Response): 'refused' | 'unknown' | undefined {
   const code = (trailers ?? headers)['grpc-status'];
   if (status === 503 || code === GRPC_UNAVAILABLE) return 'refused';
@@ -133,7 +133,7 @@ export class Upstream {
         agent,
         timeout: CONNECT_MS_MAX,
       });
-      // This replaces the other timeout once it is connected.
+      // This timeout replaces the connect timeout once the socket is connected.
       sent.setTimeout(IDLE_TIMEOUT_MS);
       sent.on('timeout', () => sent.destroy(new Error(`${origin} did not respond in time`)));
       sent.on('error', reject);

@@ -12,7 +12,7 @@ import { isLoopback } from '../config/checks.ts';
 import type { Arrival } from '../listener/access-control.ts';
 import { isCallOfNode } from '../participants/http/call-headers.ts';
 
-/** The server ignores further headers, so those of a proxy could be hidden after this many. */
+/** The server ignores headers beyond this count, so a client could push a proxy's headers out. */
 export const HEADERS_MAX = 100;
 
 const PROXY_HEADERS = [
@@ -73,9 +73,9 @@ export function isFromBrowser({ headers }: Arrival): boolean {
 }
 
 /**
- * Over plain HTTP a browser sends neither of the two headers with a GET, and some GETs of dtm
- * change something. For these, `mustProve` makes a page foreign unless its `Referer` shows
- * otherwise.
+ * Over plain HTTP a browser sends neither Origin nor Sec-Fetch-Site with a GET, and some of dtm's
+ * GETs change state. For those, `requiresReferer` treats a request as cross-site unless its
+ * `Referer` shows otherwise.
  */
 export function isCrossSite({ headers }: Arrival, mustProve: boolean): boolean {
   const { host, origin, referer = '', 'sec-fetch-site': site } = headers;
@@ -103,7 +103,7 @@ export function nonLocalReasonOf(arrival: Arrival): string | undefined {
   return isCall ? 'it is a step of a transaction' : undefined;
 }
 
-/** Whether it has the query of a branch call, which survives a proxy that replaces headers. */
+/** Whether the URL has the query of a branch call, which survives a proxy that replaces headers. */
 export function hasQueryOfCall(target: string): boolean {
   if (!target.includes('branch_id=')) return false;
   const [path = ''] = target.split('?', 1);

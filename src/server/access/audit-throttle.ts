@@ -70,7 +70,10 @@ export class AuditThrottle {
     return this.#payloadReads.take('', this.#deps.nowMs());
   }
 
-  /** Whether an anonymous change gets a record. If not, it is counted: dtm would not refuse it. */
+  /**
+   * Whether an anonymous change gets an audit record. Over the limit it is only counted, and not
+   * rejected, because dtm would accept it.
+   */
   takeRecord(actor: Actor, operation: string): boolean {
     if (this.#perKind.take(operation, this.#deps.nowMs()) === 0) return true;
     this.audit(actor, { action: 'audit.omit', subject: operation });

@@ -27,7 +27,7 @@ import type { ProviderDeps } from './provider.ts';
 import { derived, hashOf, secretOfCookie } from './secrets.ts';
 import type { OwnerCheck } from './socket-owners.ts';
 
-/** Every request comes here, so all properties are named (CONTRIBUTING.md). */
+/** Runs for every request, so it lists the properties instead of spreading (CONTRIBUTING.md). */
 export function actorAt(address: string, identity: Identity): Actor {
   const { method, name, roles, gidPrefix, expiresAtMs, secretHash, loginHash } = identity;
   return { method, name, roles, address, gidPrefix, expiresAtMs, secretHash, loginHash };
@@ -108,7 +108,10 @@ export class Authorizer {
     return denial === undefined ? undefined : forbidden(denial);
   }
 
-  /** Routine anonymous requests, and changes without an audit record, go to the leader unsigned. */
+  /**
+   * Routine anonymous requests, and changes without an audit record, go to the leader without an
+   * actor.
+   */
   engineFor({ rule, actor }: Permit, engine: Coordinator): Coordinator {
     if (actor.method === 'anonymous' && rule.needs === 'txn:write') return engine;
     const acting = actingAs(engine, this.#replica, { actor, reason: '' });
@@ -133,7 +136,8 @@ export class Authorizer {
   /** Whether the request that opened a stream of /v1 would still be accepted. */
   isStillAllowed(actor: Actor, arrival: Arrival): boolean {
     if (!this.identities.credentials.isValid(actor)) return false;
-    // A stream that a new list shuts out is ended, unless its owner turns out to be trusted.
+    // A stream that a new address list excludes is ended, unless its socket's owner turns out to be
+    // trusted.
     const lists = this.#lists();
     return this.#reachesV1(lists, arrival) || this.#locals.lookUp(arrival) !== undefined;
   }

@@ -71,7 +71,7 @@ export class Credentials {
   /** Applies this node's current settings. A login without a role counts as ended. */
   rolesOfLogin({ method, roles, grounds }: Login): readonly Role[] {
     if (method !== 'jwt') return roles;
-    // A login that 0.8 has made has only its roles.
+    // A login created by release 0.8 has only its roles, and no claims (`grounds`).
     if (grounds === undefined) {
       return roles.filter((role) => this.#jwtGrants.some((grant) => grant.role === role));
     }

@@ -109,7 +109,7 @@ export class Identities {
 
   /**
    * Runs a costly check, unless the address has failed too often. Known credentials skip this, so a
-   * client with an old token cannot lock out its neighbours.
+   * client with an old token cannot lock out others at the same address.
    */
   async attempt(
     address: string,
@@ -165,7 +165,7 @@ export class Identities {
   }
 
   /**
-   * A node presents its own certificate in calls that any client can cause, so there it is ignored.
+   * Ignores the certificate on a node's branch calls, because any client can make a node send one.
    */
   #certified({ socket, headers }: Arrival): Identity | undefined {
     const identity = this.credentials.certificate(socket);

@@ -42,7 +42,7 @@ const ALGORITHMS = 'RS256 RS384 RS512 PS256 PS384 PS512 ES256 ES384 ES512 EdDSA 
 /** Enough for a thousand groups that are named by GUIDs. */
 const BEARER_LENGTH_MAX = 64 * 1_024;
 const TOLERANCE_S = 30;
-/** A signature costs more than a saga, so a JWT is checked only once in this time. */
+/** Verifying a signature costs more than running a saga, so the result is cached this long. */
 const CHECKED_MS = 60_000;
 
 export class Jwts {
@@ -104,7 +104,7 @@ export class Jwts {
     return identity;
   }
 
-  /** Where the browser that holds `secret` logs in. */
+  /** The provider's login URL for the browser that holds `secret`. */
   async loginUrl(secret: string): Promise<string | Refusal> {
     const endpoint = await this.#provider.urlOf('authorization_endpoint');
     if (endpoint === undefined) return PROVIDER_DOWN;
@@ -148,7 +148,7 @@ export class Jwts {
     if (hasRoles && hasName) return this.#identityOf(claims);
     const info = await this.#provider.userInfo(accessToken);
     if (info === 'none') return this.#identityOf(claims);
-    // A name is not worth a failed login.
+    // A login does not fail just because the user's name is unavailable.
     if (info === 'failed') return hasRoles ? this.#identityOf(claims) : PROVIDER_DOWN;
     return info['sub'] === claims.sub
       ? this.#identityOf(mergedClaims(claims, info))
@@ -223,7 +223,7 @@ export class Jwts {
   #identityOf(claims: JWTPayload): Identity {
     const { jwtIssuer: issuer, jwtRolesClaim: claim } = this.#security;
     const groups = new Set(groupsOf(claims, claim));
-    // Only these are kept in a session, however many groups the user has.
+    // A session keeps only the groups that grant a role, however many the user has.
     const values = this.#grants.map((grant) => grant.name).filter((one) => groups.has(one));
     return {
       method: 'jwt',

@@ -111,7 +111,7 @@ export class Provider {
     return typeof url === 'string' && isSafeUrl(url) ? url : undefined;
   }
 
-  /** An id that is not known may be that of a new key. */
+  /** An unknown key id triggers a refetch, because the provider may have rotated its keys. */
   async keys(wantedId: string | undefined): Promise<KeySet | undefined> {
     return (await this.#keys.get(({ ids }) => wantedId === undefined || ids.includes(wantedId)))
       ?.set;

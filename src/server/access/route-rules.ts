@@ -3,7 +3,7 @@
 import type { RouteRule } from '../listener/access-control.ts';
 import { DEV_RULES, RULES, type Rule } from './table.ts';
 
-/** dtm changes things by GET, too. */
+/** dtm's routes with these permissions change state, even with GET. */
 const CHANGING: readonly unknown[] = ['txn:operate', 'topic:write'] satisfies Rule['needs'][];
 
 /** For a request that gets "not found" in any case. */

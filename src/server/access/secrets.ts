@@ -21,7 +21,7 @@ export function derived(secret: string, purpose: 'csrf' | 'state' | 'nonce' | 'v
   return createHmac('sha256', secret).update(purpose).digest('hex');
 }
 
-/** Basic is what HTTP libraries make of `http://name:token@host`. The name means nothing. */
+/** HTTP libraries turn `http://name:token@host` into Basic auth. The user name is ignored. */
 export function secretOfAuthorization(header: string): string {
   const [, scheme = '', value = ''] = /^(bearer|basic) +(\S+)$/i.exec(header) ?? [];
   if (scheme.toLowerCase() !== 'basic') return value;

@@ -1,7 +1,7 @@
 // Finds the owner of a loopback connection's other end, through /proc.
 //
-// Invariants: what cannot be found out counts against the client. One lookup runs at a time and
-// serves all connections that waited for it, so clients can occupy one thread of the pool at most.
+// Invariants: a lookup that cannot determine the owner denies the client. One lookup runs at a time
+// and serves all waiting connections, so clients can occupy at most one thread of libuv's pool.
 
 import { createReadStream } from 'node:fs';
 import { readdir, readlink } from 'node:fs/promises';

@@ -9,12 +9,12 @@ export interface SocketRow {
   readonly remote: string;
   readonly isListening: boolean;
   readonly uid: number;
-  /** 0: no process holds the socket. Its uid is then shown as 0, whoever has made it. */
+  /** The inode is 0 if no process holds the socket. The uid is then 0 too, whoever created it. */
   readonly inode: number;
 }
 
 const LISTEN = '0A';
-/** A word of an address is printed in the byte order of the machine. */
+/** The kernel prints each 32-bit word of an address in host byte order. */
 const IS_LITTLE_ENDIAN = endianness() === 'LE';
 const MAPPED_PREFIX = `${'0'.repeat(16)}${IS_LITTLE_ENDIAN ? 'FFFF0000' : '0000FFFF'}`;
 
@@ -22,7 +22,7 @@ function unmapped(end: string): string {
   return end.startsWith(MAPPED_PREFIX) ? end.slice(MAPPED_PREFIX.length) : end;
 }
 
-/** Undefined for the heading. */
+/** Returns undefined for the header line. */
 export function rowOf(line: string): SocketRow | undefined {
   const [, local = '', remote = '', state, , , , uid, , inode] = line.trim().split(/ +/, 10);
   if (!local.includes(':') || inode === undefined) return undefined;

@@ -5,7 +5,7 @@ import { AUDIT_LOG, type AuditRecord } from '../../engine/admin/index.ts';
 import { requestSlice } from '../http/pacing.ts';
 import type { Handlers } from './call.ts';
 
-/** A page ends after looking at this many records, or at this length. */
+/** A page ends after this many scanned records, or at `PAGE_LENGTH_MAX` characters. */
 const SCANNED_MAX = 5_000;
 const PAGE_LENGTH_MAX = 1_024 * 1_024;
 

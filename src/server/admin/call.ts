@@ -98,7 +98,7 @@ export class Call {
     return hasPermission(this.actor, permission);
   }
 
-  /** Await it before showing payloads. @throws ApiError if the read cannot be audited. */
+  /** Await this before returning payloads. @throws ApiError if the read cannot be audited. */
   async auditPayloadRead(gid: string, reason: string | undefined): Promise<void> {
     if (!this.replica.admin.isAvailable) return;
     const waitMs = this.deps.authorizer.auditThrottle.takePayloadRead();
@@ -134,7 +134,10 @@ export class Call {
     return actingAs(replica.coordinator, replica, { actor, reason });
   }
 
-  /** Runs `load` when this node has applied all that was committed before. @throws ApiError */
+  /**
+   * A linearizable read: runs `load` once this node has applied all earlier commits. @throws
+   * ApiError
+   */
   async read<T>(load: (state: ReadableState) => T | Promise<T>): Promise<T> {
     const { coordinator, admin } = this.replica;
     const read = await coordinator.readNewest(async () => load(admin.state));

@@ -25,7 +25,7 @@ function awaitedChildren({ definition, state }: Transaction, rows: Iterable<numb
   return gids;
 }
 
-/** `rows`: the positions of those in the response. */
+/** `rows` are the indexes of the parent's rows that the response includes. */
 export async function childViews(
   parent: Transaction,
   rows: readonly number[],

@@ -253,7 +253,7 @@ async function admission(
     throw new ApiError('CHANGE_REFUSED', message);
   }
   const added = membersOf(configuration).findLast((member) => member.address === address);
-  // The address of a voter that is down must not get a response as if a node had been added there.
+  // Adding the address of a voter that is down must not succeed as if a node had been added.
   const isDead = found.kind === 'unreachable' && configuration.voters.includes(added?.nodeId ?? 0);
   if (added !== undefined && added.nodeId !== placement.replaces && !isDead) {
     return { kind: 'add', address, birthId: added.birthId, id: added.nodeId, ...placement };

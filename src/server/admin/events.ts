@@ -19,11 +19,11 @@ import { requestSlice } from '../http/pacing.ts';
 import { ApiError, type Call, type Handlers } from './call.ts';
 
 const CLIENTS_MAX = 200;
-/** So that one viewer cannot take all slots. It does not apply to admins. */
+/** The cap keeps one viewer from taking all slots. It does not apply to admins. */
 const CLIENTS_PER_ACTOR_MAX = 50;
 const ROUND_MS = 250;
 const HEARTBEAT_MS = 10_000;
-/** Limits on the log entries behind one event. */
+/** Limits on the log entries that one event covers. */
 const ENTRIES_MAX = 500;
 const ENTRY_BYTES_MAX = 512 * 1024;
 /** A client that lags further is faster if it rereads the state. */
@@ -124,7 +124,10 @@ class Rounds {
   }
 }
 
-/** Brings its clients to the same index, so that they share reads in the next round. */
+/**
+ * One polling round. It brings its clients to the same index, so that they share reads in the next
+ * round.
+ */
 class Round {
   readonly #replica: LocalReplica;
   readonly #endIndex: number;
@@ -153,7 +156,10 @@ class Round {
     return reading;
   }
 
-  /** A client may come from a node that is ahead, but a never-committed index is foreign. */
+  /**
+   * A client may come from a node that is ahead. But an index that was never committed is not from
+   * this cluster's log.
+   */
   async #isForeign(index: number): Promise<boolean> {
     const { store, coordinator } = this.#replica;
     if (index <= store.appliedIndex) return false;

@@ -11,7 +11,7 @@ import type { Directory } from '../participants/discovery/directory.ts';
 import type { Certificates } from '../tls/index.ts';
 import type { Handlers } from './call.ts';
 
-/** The node's services. Not callable at once: a feature is created before the replica opens. */
+/** The node's services. Do not call them during creation, which precedes the replica's opening. */
 export interface FeatureDeps {
   readonly settings: LiveSettings;
   readonly egress: Egress;

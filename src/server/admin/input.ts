@@ -45,7 +45,10 @@ export function checkedInput(
   return data;
 }
 
-/** Ignored input could be a `dryRun` or part of a filter. The changes of 0.5 take neither. */
+/**
+ * Rejects input that would be ignored, because it could be a `dryRun` or part of a filter. The
+ * endpoints from 0.5 (`takesQuery`) have neither.
+ */
 function refuseUnread({ parameters, arrival: { headers } }: ApiRequest, isPost: boolean): void {
   const hasBody = Number(headers['content-length']) > 0 || 'transfer-encoding' in headers;
   if (hasBody && !isPost) {
@@ -72,7 +75,7 @@ function bodyOf(request: ApiRequest, valuesMax: number): object {
   throw new ApiError('BAD_REQUEST', `the body must be a JSON object, got ${shownValue(body)}`);
 }
 
-/** A schema would drop this key silently, and the request would seem to have succeeded. */
+/** A schema would silently drop `__proto__`, and the request would seem to have succeeded. */
 function namesPrototype(value: unknown): boolean {
   if (typeof value !== 'object' || value === null) return false;
   return Object.hasOwn(value, '__proto__') || Object.values(value).some(namesPrototype);

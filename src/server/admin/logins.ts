@@ -36,8 +36,8 @@ export function loginHandlers() {
 
     'POST /v1/login': async (_input, call) => {
       const { actor, deps, request } = call;
-      // A cookie must not renew itself, and nothing would end the login of a machine or a
-      // certificate.
+      // A cookie must not renew itself, and a login based on a local connection or a certificate
+      // could not be revoked with it.
       if (request.arrival.headers.authorization === undefined) {
         throw new ApiError(
           'BAD_REQUEST',

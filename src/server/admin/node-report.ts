@@ -23,7 +23,7 @@ export interface ReportDeps extends Pick<V1Deps, 'status' | 'health' | 'settings
   readonly origins: LoadedConfig['origins'] | undefined;
 }
 
-/** A disk that hangs may be why the bundle is taken. */
+/** The disk query has a timeout, because a hung disk may be why the bundle is taken. */
 const DISK_MS_MAX = 3_000;
 const SAMPLE_EVERY_US = 2_000;
 const PROFILE_LENGTH_MAX = 8_000_000;

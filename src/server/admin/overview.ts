@@ -1,4 +1,4 @@
-// Serves what is stuck, and the state of the whole cluster at a glance.
+// Serves the stuck transactions, the rate history and the cluster overview.
 
 import type { ResponseOf } from '../../contract/index.ts';
 import { differencesOf } from '../../engine/members/index.ts';

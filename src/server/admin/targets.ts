@@ -112,7 +112,9 @@ function checkedPrefix(text: string): string {
   throw new ApiError('BAD_REQUEST', `path must be ${PREFIX_FORM}, got ${shownValue(text)}`);
 }
 
-/** A new leader does not know a target before the next attempt of what is stuck on it. */
+/**
+ * Adds the targets of stuck transactions, which a new leader does not know until it retries them.
+ */
 async function withStuckTargets(names: readonly string[], call: Call): Promise<string[]> {
   const { groups } = await call.replica.monitor.count();
   return [...new Set([...names, ...groups.map(({ target }) => target).filter(Boolean)])];

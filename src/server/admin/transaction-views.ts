@@ -56,7 +56,7 @@ interface Visibility {
   readonly fromRow: number;
 }
 
-/** The rows of one response end with the one that reaches this length. */
+/** A page of rows ends once its JSON reaches this length. */
 const ROWS_LENGTH_MAX = 1_024 * 1_024;
 const HIDDEN = '[redacted]';
 
@@ -128,7 +128,7 @@ function nameOfStep(transaction: Transaction, row: number): string | undefined {
     : stepOptionsOf(definition, row)?.name;
 }
 
-/** The step and the response on which a member of a stuck group is stuck. */
+/** The step and the last response of one sample transaction of a stuck group. */
 export function exampleView(
   transaction: Transaction | undefined,
   group: Pick<StuckGroup, 'target' | 'route' | 'errorKind' | 'thrownAt'>,
@@ -294,8 +294,8 @@ function progressView(progress: Progress, awaited: boolean, shown: Visibility) {
       atMs: one.atMs,
       durationMs: one.durationMs,
       outcome: one.outcome,
-      // A wide transaction keeps only the text of its last attempt, and the kind is read from the
-      // text.
+      // A transaction with many rows keeps only the text of its last attempt, and the error kind is
+      // derived from the text.
       errorKind: one.outcome === 'unknown' && one.detail === '' ? null : (errorKindOf(one) ?? null),
       answer: shown.texts ? one.detail : null,
       stack: shown.texts ? stackOf(progress, one.attempt) : undefined,
@@ -304,7 +304,7 @@ function progressView(progress: Progress, awaited: boolean, shown: Visibility) {
   };
 }
 
-/** In a wide workflow, a row may keep only one frame. */
+/** In a workflow with many rows, a row may keep only one stack frame. */
 function stackOf({ details }: Progress, attempt: number): string | undefined {
   if (details?.exception?.attempt !== attempt) return undefined;
   const { stack, thrownAt } = details.exception;

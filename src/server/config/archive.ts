@@ -13,7 +13,7 @@ import { ms, parseSetting, YEAR_MS } from './values.ts';
 export type Schedule = (timeMs: number) => number;
 
 const INTERVAL = ms(0, 1_000, YEAR_MS, '');
-/** These characters mean the same in a URL and in XML. */
+/** Allows only characters that need no escaping in a URL or in XML. */
 const S3_DESTINATION = /^s3:\/\/[a-z\d][a-z\d.-]{1,61}[a-z\d](\/\w[\w.=-]*)*\/?$/;
 const DESTINATION_LENGTH_MAX = 512;
 const RECIPIENT = /^age1[a-z\d]{58}$/;
@@ -83,7 +83,7 @@ export function archiveProblems({ archive, backup, s3 }: Config): readonly strin
     );
   }
   const recipients = itemsOf(backup.recipients);
-  // Nothing but commas would turn the encryption off unnoticed.
+  // A list of only commas would silently turn encryption off.
   const isBlank = recipients.length === 0 && backup.recipients !== '';
   if (
     isBlank ||
@@ -118,7 +118,10 @@ const KEY_VARIABLES = {
   's3.sessionToken': ['AWS_SESSION_TOKEN'],
 };
 
-/** Call after all other sources, which take precedence. Parts of two keys are never mixed. */
+/**
+ * Call after all other sources, which take precedence. Credentials from the settings and from the
+ * environment are never mixed.
+ */
 export function readAwsEnvironment(
   environment: Readonly<Record<string, string | undefined>>,
   { assignments }: Findings,

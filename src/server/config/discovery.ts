@@ -90,7 +90,9 @@ export function discoveryDefaults(
   ]);
 }
 
-/** Where `k8s:///name` is looked for. The driver for ego names them in its target. */
+/**
+ * The namespaces in which `k8s:///name` is looked up. dtm's ego driver lists them in its target.
+ */
 export function usualNamespacesOf({ discovery: { target } }: Config): readonly string[] {
   const query = new URLSearchParams(/^k8s:[^?]*\?(.*)/.exec(target)?.[1]);
   const named = itemsOf(query.get('namespaces') ?? '').slice(0, NAMESPACES_MAX);
@@ -98,8 +100,8 @@ export function usualNamespacesOf({ discovery: { target } }: Config): readonly s
 }
 
 /**
- * For a URL without hosts: those that these settings give it, as `host:port`. A string says why
- * there are none.
+ * The registry hosts (`host:port`) that these settings supply for a URL without hosts, or an error
+ * message if there are none.
  */
 export function ownHostsOf(url: ServiceUrl, config: Config): readonly string[] | string {
   const { kubernetesApi, daprHttp, daprGrpc } = config.discovery;
@@ -136,7 +138,7 @@ function read(config: Config): OwnRegistry | string | undefined {
   if (service !== '' && endpoint === '') {
     return `discovery.endpoint must be set, because neither listen.advertisedAddress nor cluster.peers names the host of this node; for clients on this machine, that is 127.0.0.1:${port}`;
   }
-  // go-zero puts in an address of the machine.
+  // go-zero substitutes one of the machine's addresses for a missing host.
   const whole = framework === 'gozero' && given.kind !== 'etcd' ? withAnyHost(endpoint) : endpoint;
   if (service !== '' && !isEndpoint(whole, framework)) {
     return `discovery.endpoint must be the host:port at which clients reach the ${isSpring ? 'HTTP' : 'gRPC'} API of this node, not "${endpoint.slice(0, 80)}"`;

@@ -39,7 +39,7 @@ function ignored(because: string, ...keys: readonly string[]): readonly DtmKey[]
   return keys.map((key): DtmKey => ({ kind: 'ignored', key, because }));
 }
 
-/** Keys that articles about dtm show in their `conf.yml`, though dtm itself does not know them. */
+/** Keys that tutorials on dtm show in their `conf.yml`, though dtm itself does not know them. */
 function fromArticles(because: string, ...keys: readonly string[]): readonly DtmKey[] {
   return keys.map((key): DtmKey => ({ kind: 'ignored', key, because, isFileOnly: true }));
 }

@@ -45,7 +45,7 @@ export function equivalentAddresses(address: Address): readonly Address[] {
   const bytes = address.toByteArray();
   const carried = IPV4_EMBEDDINGS.filter(([range]) => isIn(address, range))
     .map(([, offsets]) => offsets.map((offset) => bytes[offset] ?? 0))
-    // These are the zeros of a prefix, as in ::1. No gateway sends anything there.
+    // A leading zero byte is only prefix padding, as in ::1. No gateway routes to such an address.
     .filter(([first]) => first !== 0);
   return [address, ...carried.map((octets) => new ipaddr.IPv4(octets))];
 }
@@ -79,7 +79,7 @@ export function isLoopbackAddress(address: Address): boolean {
   return LOOPBACK.some((range) => isIn(address, range));
 }
 
-/** RFC 6761 §6.3. */
+/** Whether the name is reserved for loopback (RFC 6761 §6.3). */
 export function isLoopbackName(name: string): boolean {
   return name === 'localhost' || name.endsWith('.localhost');
 }

@@ -13,7 +13,7 @@ export interface Rule {
   readonly portMax: number;
 }
 
-/** Every new host is compared with all of them (P8). */
+/** The lists are bounded, because every new host is matched against all rules (P8). */
 const RULES_MAX = 256;
 const PORT_MAX = 65_535;
 const WITH_PORTS = /^(?:\[([^\]]+)\]|([^:]+))(?::(\d{1,5})(?:-(\d{1,5}))?)?$/;

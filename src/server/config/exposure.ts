@@ -1,5 +1,5 @@
-// Warnings about settings that leave the peer port unprotected. A node logs this at its start, and
-// `assent check` shows it.
+// Warnings about settings that leave the peer port unprotected. A node logs them at startup, and
+// `assent check` shows them.
 
 import { isLoopback } from './checks.ts';
 import type { Config } from './schema.ts';

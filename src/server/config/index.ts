@@ -48,7 +48,7 @@ export interface ConfigSources {
 
 export interface LoadedConfig {
   readonly config: Config;
-  /** Where each setting that is not a default was made, by path. */
+  /** The source of each non-default setting, by path. */
   readonly origins: ReadonlyMap<string, string>;
   readonly warnings: readonly string[];
 }
@@ -90,7 +90,7 @@ function imply(
   chosen: ReadonlyMap<string, Assignment>,
   all: readonly Assignment[],
 ): void {
-  // A leftover of the deprecated name must not take TLS from the HTTP API.
+  // A leftover deprecated key must not disable TLS on the HTTP API.
   const names = all.filter(({ path }) => path === 'tls.certificatesFile').map(({ name }) => name);
   const isGrpcOnly = names.length > 0 && names.every((name) => name === GRPC_CERTIFICATES_KEY);
   if (isGrpcOnly && !chosen.has('tls.apis')) values.set('tls.apis', 'grpc');
@@ -100,10 +100,10 @@ function imply(
     values.set('listen.host', '0.0.0.0');
   const interval = 'transactions.retryIntervalMs';
   const limit = 'transactions.retryIntervalMsMax';
-  // dtm's backoff has no limit that the interval could exceed.
+  // dtm has no backoff limit, so its RetryInterval raises ours if needed.
   if (chosen.get(interval)?.name === 'RetryInterval' && !chosen.has(limit))
     values.set(limit, Math.max(Number(values.get(limit)), Number(values.get(interval))));
-  // Polaris has its access token there, which would be printed with the settings.
+  // dtm's Polaris driver keeps its access token in the endpoint, which would be printed.
   if (isUnknownDriver(values.get('discovery.driver'))) values.set('discovery.endpoint', '');
 }
 

@@ -89,7 +89,7 @@ function bypassOf(entry: string): Bypass {
   const address = addressOf(name)?.toString();
   const matches = (host: string): boolean => {
     if (address !== undefined) return addressOf(host)?.toString() === address;
-    // With a leading dot, it stands only for subdomains.
+    // A name with a leading dot matches only subdomains.
     return name.startsWith('.') ? host.endsWith(name) : `.${host}`.endsWith(`.${name}`);
   };
   return (host, port) => (onlyPort ?? port) === port && matches(host);

@@ -15,7 +15,7 @@ export interface RegistryTarget {
   readonly token?: string | undefined;
   /** The file with the ACL token, if `token` is not set. */
   readonly tokenFile?: string | undefined;
-  /** Paths, which may be empty. Undefined: plaintext. */
+  /** The TLS file paths, which may be empty. Undefined means plaintext. */
   readonly tls?: Readonly<Record<'caPath' | 'certPath' | 'certKeyPath', string>> | undefined;
   readonly nacos?: NacosOptions | undefined;
 }
@@ -170,7 +170,7 @@ interface ConsulSettings {
   readonly consulTokenFile: string;
 }
 
-/** `given` is the token from the target's query. */
+/** `queryValue` is the token from the target's query. */
 function tokenOf(
   kind: RegistryTarget['kind'],
   given: string | undefined,

@@ -19,7 +19,7 @@ function editDistance(left: string, right: string): number {
   return previous[right.length] ?? 0;
 }
 
-/** The known name that the fewest edits lead to, if at most `editsMax` do. */
+/** The known name with the smallest edit distance, if that is at most `editsMax`. */
 export function nearest(
   unknown: string,
   known: Iterable<string>,

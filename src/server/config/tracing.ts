@@ -110,7 +110,7 @@ class Variables {
     return undefined;
   }
 
-  /** The variable for traces, or else the one for all signals. */
+  /** Reads the traces-specific OTLP variable, or else the general one. */
   ofExporter(
     key: Key,
     end: string,
@@ -151,7 +151,7 @@ function collectorOf(variables: Variables, { assignments }: Findings): Environme
   const endpoint = variables.ofExporter('endpoint', 'ENDPOINT', undefined, withPath);
   const own = (key: Key) => assignments.findLast(({ path }) => path === `tracing.${key}`);
   const ownEndpoint = own('endpoint');
-  // The headers have the credentials for the collector of the platform, which no other one may see.
+  // The headers hold credentials for the platform's collector, which no other collector may see.
   if (ownEndpoint && endpoint && originOf(ownEndpoint.value) !== originOf(endpoint.value))
     return {};
   const named = ['TRACES_PROTOCOL', 'PROTOCOL']

@@ -132,7 +132,10 @@ class YamlReader {
     }
   }
 
-  /** An alias must stand for a scalar: a few lines of other aliases can expand without bound. */
+  /**
+   * Converts a node to plain values. Only aliases of scalars are allowed, because others can expand
+   * without bound.
+   */
   #plain(node: Node | null): unknown {
     if (node === null) return null;
     if (isScalar(node)) return node.value;

@@ -2,7 +2,7 @@
 // not accept waits in a bounded backlog.
 //
 // Invariants: no write throws or waits, except for `EXIT_WAIT_MS_MAX` at the exit. Each line is
-// written or counted as dropped, and none continues the rest of another.
+// written or counted as dropped, and no line is appended to a partly written one.
 
 export interface LogOutput {
   /** `line` ends with a line feed. */
@@ -19,7 +19,7 @@ export class DirectOutput implements LogOutput {
   readonly #write: (bytes: Buffer) => number;
   readonly #backlog: Buffer[] = [];
   #backlogBytes = 0;
-  /** The rest of a line that was begun. It is not dropped for a newer one. */
+  /** The remainder of a partly written line. It is never evicted for a newer line. */
   #rest: Buffer | undefined;
   /** The output ends with a part of a dropped line. */
   #isTorn = false;
@@ -36,7 +36,7 @@ export class DirectOutput implements LogOutput {
     this.#backlog.push(bytes);
     this.#backlogBytes += bytes.length;
     if (!this.#flush()) this.#retryLater();
-    // The oldest go first, because the last lines explain an exit.
+    // The oldest lines are dropped first, because the last ones explain an exit.
     while (this.#backlogBytes > BACKLOG_BYTES_MAX) {
       this.#next();
       this.#droppedCount += 1;

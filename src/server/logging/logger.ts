@@ -105,7 +105,7 @@ function bounded(value: unknown, isGid = false): unknown {
   return text.length > TEXT_LENGTH_MAX ? `${text.slice(0, TEXT_LENGTH_MAX)}…` : text;
 }
 
-/** JSON leaves these as they are, but a terminal acts on them. */
+/** JSON does not escape these control characters, but a terminal interprets them. */
 const CONTROLS = /[\u007f-\u009f\u200e\u200f\u2028-\u202e\u2066-\u2069]/g;
 
 function escapeControls(json: string): string {
@@ -152,7 +152,7 @@ export class NodeLog implements Logger {
   readonly info = this.#method('node', 'info');
   readonly warn = this.#method('node', 'warn');
   readonly error = this.#method('node', 'error');
-  /** Lines that an output did not take, once for each such output. */
+  /** Counts dropped lines, once for each output that dropped them. */
   readonly droppedCount: () => number;
   /** Set while tracing is on. */
   traceIdOf: ((gid: string) => string | undefined) | undefined;

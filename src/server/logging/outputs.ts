@@ -1,7 +1,7 @@
-// Opens the outputs of the log so that none can block the node (P8).
+// Opens the log outputs so that none can block the node (P8).
 //
-// A pipe, socket or terminal is written without blocking. A file cannot be, so a thread writes it,
-// unless it shares its file system with the data, which the node cannot outlive anyway.
+// Pipes, sockets and terminals get non-blocking writes. Files have none, so a thread writes them,
+// unless they share a file system with the data: if that hangs, the node stalls anyway.
 
 import {
   constants,
@@ -25,7 +25,7 @@ const STANDARD: ReadonlyMap<string, 1 | 2> = new Map([
   ['stderr', 2],
 ]);
 
-/** One for each descriptor, so that lines stay in order. */
+/** One output per descriptor, so that lines stay in order. */
 const standardOutputs = new Map<number, LogOutput>();
 
 /**
@@ -109,7 +109,8 @@ function withoutBlocking(descriptor: 1 | 2): number {
     // The inherited descriptor shares its flags with other processes, which may clear O_NONBLOCK.
     return openSync(`/proc/self/fd/${descriptor}`, O_WRONLY | O_NONBLOCK | O_NOCTTY);
   } catch {
-    // A socket, or it belongs to another user. Node has no public call for this, and undoes it at the exit.
+    // Reopening fails for a socket, or if another user owns the output. Node has no public API for
+    // non-blocking mode, and restores the mode at exit.
     const stream = descriptor === 1 ? process.stdout : process.stderr;
     const { _handle: handle } = stream as { _handle?: { setBlocking(isBlocking: boolean): void } };
     handle?.setBlocking(false);

@@ -16,7 +16,10 @@ const DAY_MS = 24 * 60 * MINUTE_MS;
 const FIRST_REPEAT_MS = 10 * MINUTE_MS;
 const LINES_PER_MINUTE_MAX = 60;
 const TRANSACTIONS_MAX = 4_096;
-/** Reasons that are logged again on change. With more, only time triggers a repeat. */
+/**
+ * A new reason is logged at once, up to this many per transaction. Then only time triggers a
+ * repeat.
+ */
 const REASONS_MAX = 5;
 const ADDRESS_LENGTH_MAX = 256;
 
@@ -66,7 +69,7 @@ export class StuckTransactions implements TransactionObserver {
     for (const { after } of changes) if (after !== undefined) this.changed(after);
   }
 
-  /** Takes a transaction as a command has left it. */
+  /** Observes a transaction's state after a command. */
   changed({ state: { gid, status } }: Transaction): void {
     if (status !== 'succeed' && status !== 'failed') return;
     if (this.#stuck.delete(gid) && this.#mayWrite(this.#clock.monotonicMs())) {

@@ -40,7 +40,7 @@ export class ThreadOutput implements LogOutput {
     this.#worker = new Worker(PROGRAM, { eval: true, workerData, name: 'log' });
     // Without the thread, the backlog fills, and lines are counted as dropped.
     this.#worker.on('error', () => undefined).unref();
-    // After the direct outputs, since it may end the process.
+    // This handler runs after those of the direct outputs, because it may kill the process.
     process.on('exit', () => this.#flushAtExit());
   }
 

@@ -94,7 +94,8 @@ export class TransactionLog implements TransactionObserver {
         changeText(before, after?.state.status),
       );
     }
-    // A leader may die before logging a decision. The lookup costs a read: single gids only.
+    // A leader may die before logging a decision. The lookup costs a read, so only traced gids get
+    // it.
     for (const gid of changedGids)
       if (this.#levels.follows(gid)) void this.#lookUp(gid, index, term);
   }

@@ -26,7 +26,7 @@ class ByLabels<T> {
     return next.of(values, from + 1);
   }
 
-  /** Removes all that has this value of the first label, and returns it. */
+  /** Removes and returns all entries whose first label has this value. */
   take(first: string): readonly T[] {
     const taken = this.of([first]).#all();
     this.#next.delete(first);
@@ -42,7 +42,7 @@ class ByLabels<T> {
 
 interface Series<L extends string> {
   readonly labels: Readonly<Partial<Record<L, string>>>;
-  /** Per bucket, and one more for what lies above all. */
+  /** One count per bucket, plus one for +Inf. */
   readonly counts: number[];
   sum: number;
   count: number;
@@ -71,11 +71,11 @@ export class Timing<L extends string = never> extends Histogram<L> {
     this.#blank = new Histogram({ ...metric, registers: [] });
     this.#labelNames = metric.labelNames;
     this.#bounds = metric.buckets;
-    // As prom-client does: what has no labels is exported before it is first observed.
+    // As in prom-client, a metric without labels is exported before its first observation.
     if (metric.labelNames.length === 0) this.#seriesOf([]);
   }
 
-  /** `values`: those of the labels, in the order of their names. */
+  /** `values` are the label values, in the order of the label names. */
   record(durationMs: number, ...values: readonly string[]): void {
     const seconds = durationMs / 1_000;
     const series = this.#seriesOf(values);
@@ -86,7 +86,7 @@ export class Timing<L extends string = never> extends Histogram<L> {
     series.count += 1;
   }
 
-  /** Ends the series whose first label has this value. */
+  /** Removes the series whose first label has this value. */
   forget(first: string): void {
     for (const one of this.#byLabels.take(first)) this.#series.splice(this.#series.indexOf(one), 1);
   }
@@ -168,7 +168,7 @@ export class Tally<L extends string> {
     this.#counts.push(slot.found);
   }
 
-  /** Ends the series whose first label has this value. */
+  /** Removes the series whose first label has this value. */
   forget(first: string): void {
     for (const one of this.#byLabels.take(first)) this.#counts.splice(this.#counts.indexOf(one), 1);
   }

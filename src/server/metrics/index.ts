@@ -28,7 +28,7 @@ export interface ApiObservation {
   readonly api: string;
   readonly status: number;
   readonly durationMs: number;
-  /** Code of a refusal or an error; undefined for a response of the log. */
+  /** The code of a rejection or an error. Undefined for a result that came through the Raft log. */
   readonly code: string | undefined;
 }
 
@@ -266,7 +266,7 @@ export class Metrics {
     this.#peerErrors.add([code]);
   }
 
-  /** dtm counts passes, not transactions; `ageMs` is the time since its creation. */
+  /** dtm counts processing passes, not transactions. `ageMs` is the transaction's age. */
   transactionProcessed(type: string, ok: boolean, ageMs: number): void {
     this.#dtmTransactions.add([type, ok ? 'ok' : 'fail']);
     this.#dtmHandled.record(ageMs, type);

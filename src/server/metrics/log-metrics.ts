@@ -29,7 +29,7 @@ export class LogMetrics {
     });
   }
 
-  /** Both are read at each scrape. */
+  /** `counts` and `droppedCount` are read at each scrape. */
   observe(counts: Readonly<Record<string, number>>, droppedCount: () => number): void {
     this.#droppedCount = droppedCount;
     this.#counts = counts;

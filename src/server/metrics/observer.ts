@@ -16,7 +16,7 @@ export function metricsObserver(metrics: Metrics, isLeader: () => boolean): Tran
       metrics.targets.called(unambiguousUrl(call.protocol, call.url), end);
     },
     applied({ changes, timeMs }) {
-      // Every node applies, but only the leader has processed.
+      // Every node applies the entry, but only the leader counts it as processed.
       if (!isLeader()) return;
       for (const { after } of changes) {
         if (after === undefined) continue;

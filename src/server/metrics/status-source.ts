@@ -16,7 +16,7 @@ export type StartupPhase =
 
 export interface StartupStatus {
   readonly phase: StartupPhase;
-  /** How far the phase is, 0 to 1. */
+  /** The progress of the phase, from 0 to 1. */
   readonly done: number;
   /** In the phase `waiting`, why this node has no cluster yet. */
   readonly reason?: string | undefined;
@@ -27,7 +27,7 @@ export interface LogStatus {
   /** Zero-filled segments waiting to be used. */
   readonly segmentsAhead: number;
   readonly bytes: number;
-  /** Undefined: it could not be measured. */
+  /** Undefined if the free space could not be measured. */
   readonly freeBytes?: number | undefined;
   /** False while new transactions are refused for lack of disk space. */
   readonly admissionOpen: boolean;
@@ -66,7 +66,7 @@ export interface StoreStatus {
 export interface SchedulerStatus {
   /** Transactions being driven now. */
   readonly running: number;
-  /** Due times in memory. */
+  /** The number of due times held in memory. */
   readonly due: number;
   readonly callsInflight: number;
   /** Transactions whose calls wait for the dispatch lease. */

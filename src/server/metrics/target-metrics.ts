@@ -27,7 +27,10 @@ const RESULTS = [
 export class TargetMetrics {
   readonly #calls: Tally<'target' | 'result'>;
   readonly #duration: Timing<'target'>;
-  /** A call only clears the time and the next scrape sets it, so that calls read no clock. */
+  /**
+   * The targets with their own series. A call only clears `idleSinceMs` and the next scrape sets
+   * it, so that calls read no clock.
+   */
   readonly #named = new Map<string, { idleSinceMs: number | undefined }>();
 
   constructor(registry: Registry) {

@@ -112,7 +112,7 @@ export class TransactionMetrics {
       labelNames,
       registers: [this.#registry],
       collect() {
-        // What is not known is left out: a zero would say that all is healthy.
+        // Unknown values are omitted, because a zero would look healthy.
         this.reset();
         this.remove({});
         for (const [labels, value] of read()) if (value !== undefined) this.set(labels, value);

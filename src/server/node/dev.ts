@@ -22,7 +22,7 @@ import type { Node } from './node.ts';
 import { runNode } from './run.ts';
 import { TIME_SKIPPING_PREFIX } from './time-skipping/data.ts';
 
-/** The name of the cluster tells the data of such a node from all other. */
+/** The cluster id distinguishes a dev node's data from any other. */
 const CLUSTER_ID = /^dev-mode-[0-9a-f]{16}$/;
 const STOP_SIGNALS = ['SIGINT', 'SIGTERM'] as const;
 const READY_POLL_MS = 10;
@@ -48,11 +48,11 @@ export function devDefaults({ skipsTime }: DevOptions = {}): ReadonlyMap<string,
     // Only Linux tells who owns a connection, and the console of a developer should open
     // everywhere.
     ['security.localAdmins', process.platform === 'linux' ? 'owner' : 'all'],
-    // Two of these files are filled with zeros before the first start.
+    // Segments are small, because two are zero-filled before the first start.
     ['log.segmentBytes', 16 * MIB],
-    // With more, the limit of open files of many shells would cause a warning.
+    // A higher limit would cause a warning under many shells' open-file limit.
     ['api.connectionsMax', 1_000],
-    // A test reads the result of a workflow after the skip in which it has ended.
+    // Results must outlive a time skip, because a test reads them afterwards.
     ...(skipsTime === true ? [['retention.finishedMs', 10 * YEAR_MS] as const] : []),
   ]);
 }
@@ -144,7 +144,7 @@ Press Ctrl+C to stop.
 `;
 }
 
-/** `loaded`: with `devDefaults`. */
+/** `loaded` must have been loaded with `devDefaults`. */
 export async function runDevNode(loaded: LoadedConfig, options: DevOptions): Promise<void> {
   requireAloneOnLoopback(loaded);
   // Until the node handles them, signals would end the process without deleting the temporary

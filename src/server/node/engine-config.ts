@@ -18,10 +18,7 @@ const ADMISSION_WAIT_SHARE = 0.8;
 /** Overhead around the largest body or entry: headers, lengths, options. */
 const ENTRY_OVERHEAD_BYTES = 1024 * 1024;
 
-/**
- * The scheduler, the alerts and the coordinator look up each setting that can change when they need
- * it.
- */
+/** The scheduler, the alerts and the coordinator read live settings on each use. */
 export function liveReplicaConfig(
   settings: LiveSettings,
   fixed: Partial<ReplicaConfig['scheduler']>,
@@ -117,8 +114,8 @@ function alertsConfig({ alerts, transactions }: Config): AlertsConfig {
 }
 
 /**
- * A leader calls services for four fifths of the shortest election timeout. This stays within the
- * rest.
+ * A leader's dispatch lease lasts four fifths of the shortest election timeout. The send delay must
+ * fit in the remaining fifth.
  */
 const SEND_DELAY_SHARE = 0.15;
 

@@ -50,7 +50,7 @@ export interface NodeDeps {
   readonly removed: () => void;
   /** An earlier node of this process was removed. This one waits to be added again. */
   readonly wasRemoved?: boolean;
-  /** `--dev --time-skipping`. */
+  /** Set by `--dev --time-skipping`. */
   readonly skipsTime?: boolean;
   readonly replicas: ReplicaFactory;
   readonly version: string;
@@ -252,7 +252,7 @@ export class Node {
     });
   }
 
-  /** Repeated calls join the first. */
+  /** Idempotent: repeated calls return the first call's promise. */
   stop(): Promise<void> {
     this.#stopping ??= this.#stop();
     return this.#stopping;
@@ -277,13 +277,14 @@ export class Node {
     this.#replica.engine?.preference.withdraw();
     logger.info({}, 'stopping');
     for (const feature of this.#features) await feature.drain?.();
-    // A removed node gets the log only briefly, and could not respond to what it accepted later.
+    // A removed node soon stops receiving the log, so it could not respond to requests accepted
+    // later.
     const hasDelay = drainDelayMs > 0 && !this.#isRemoved;
     const isBalanced = hasDelay || this.#health.isStandby;
     if (hasDelay) await delay(drainDelayMs);
     if (isBalanced) {
-      // New connections go elsewhere by now. Clients that have kept theirs must follow before
-      // anything is refused.
+      // The load balancer sends new connections elsewhere by now. Clients with keep-alive
+      // connections must move too, before any request is rejected.
       this.#api.closeIdleConnections();
     }
     await Promise.all([
@@ -320,9 +321,7 @@ function ioThreadsOf(deps: NodeDeps, gate: WriteGate): IoThreads | undefined {
   });
 }
 
-/**
- * A node that has no replica yet refuses requests for that reason, which lets clients try again.
- */
+/** False while there is no replica: requests are then rejected as STARTING, so clients retry. */
 function awaitsUpgrade(replica: LocalReplica | undefined, version: number): boolean {
   const state = replica?.store.apply;
   return state !== undefined && clusterVersionOf(state.configuration) < version;

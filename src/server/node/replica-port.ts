@@ -52,12 +52,13 @@ export interface Replica {
   /** Absent until the replica is open. */
   readonly engine?: LocalReplica;
   /**
-   * Rejects, before anything is opened or listens, where the data directory cannot be this node's.
+   * Locks the data directory, before anything opens or listens. Rejects if it cannot be this
+   * node's.
    */
   claim(): Promise<void>;
   /**
-   * An empty node first waits to be admitted. Opens log and state, starts consensus and the peer
-   * port. Rejects: the process ends.
+   * Opens the log and the state, and starts consensus and the peer port. An empty node first waits
+   * to be admitted. If this rejects, the process exits.
    */
   open(): Promise<Coordinator>;
   /** Resolves when another node leads, this one did not, or after `timeoutMs`. */

@@ -125,7 +125,7 @@ class ProcessReplica implements Replica {
     const clock = engineClock(this.#deps);
     const addresses = addressesOf(config);
     const callsMax = callsMaxOf(config, processLimits());
-    // A new leader's grace would hold back decisions that a test's first skip waits for.
+    // A new leader's grace period would delay timeouts that a test's first time skip waits for.
     const fixed = { callsMax, ...(skipper && { dueHorizonMs: SKIPPED_MS_MAX, timeoutGraceMs: 0 }) };
     const settings = { ...liveReplicaConfig(this.#deps.settings, fixed), addresses, version };
     if (this.#joining !== undefined) await this.#join(this.#joining);
@@ -231,7 +231,8 @@ class ProcessReplica implements Replica {
       if (newest === undefined) return;
       settings.adopt(newest.values);
       logger.info({ version: newest.version }, "this node has applied the cluster's settings");
-      // The change was checked together with the own settings of another node.
+      // The change was validated against another node's local settings, so it is checked again
+      // here.
       for (const warning of configProblems(settings.current))
         logger.warn({ warning }, 'configuration');
     });
@@ -266,7 +267,9 @@ class ProcessReplica implements Replica {
     };
   }
 
-  /** A voter has caught up, so the data of the member that it once was is of no more use. */
+  /**
+   * Deletes the data set aside from an earlier membership, once this node has caught up as a voter.
+   */
   #deleteAsideAsVoter({ identity, raft }: LocalReplica): void {
     const { config, logger } = this.#deps;
     let isDone = false;

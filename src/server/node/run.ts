@@ -1,5 +1,5 @@
-// The process of a node: its parts put together, signals, and errors that nobody caught. The only
-// composition root.
+// The process of a node: wires its components together, and handles signals and uncaught errors.
+// The only composition root.
 
 import { setFlagsFromString } from 'node:v8';
 import { asError } from '../../base/errors.ts';
@@ -24,9 +24,9 @@ import { reportToServiceManager, systemdNotify } from './service-manager.ts';
 const HEAP_GROWING_PERCENT = 240;
 
 /**
- * How many bytes of a function's code V8 runs before it optimizes the function. With its own
- * choice, which is more than three times this, code that runs once for each entry stays slow for
- * the first hundred thousand sagas.
+ * How many bytes of a function's code V8 runs before it optimizes the function. With V8's default,
+ * which is more than three times this, code that runs once per entry stays slow for the first
+ * hundred thousand sagas.
  */
 const INTERRUPT_BUDGET = 20_000;
 

@@ -36,8 +36,8 @@ export function systemdNotify(isStarted: boolean, status: string): Promise<unkno
 }
 
 /**
- * `isStarted` is 'later' if the node counts as started once this state has lasted. Running peers
- * respond sooner, and may refuse the node's data.
+ * `isStarted` is 'later' if the node counts as started only once this state has lasted a while.
+ * Running peers respond within that time, and may reject the node's data.
  */
 function stateOf({ startup, checks, knowsLeader }: NodeView): {
   isStarted: boolean | 'later';

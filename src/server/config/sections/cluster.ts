@@ -1,4 +1,4 @@
-// The settings of a node as a member of its cluster: who it is, consensus, and storage.
+// The settings of a node as a cluster member: identity, listeners, consensus and storage.
 
 import {
   bytes,

@@ -1,5 +1,4 @@
-// The settings of what clients and operators see of a node: its APIs, retention, its log and its
-// stop.
+// The settings of a node's APIs, retention, dtm compatibility, logging and shutdown.
 
 import {
   bytes,

@@ -1,4 +1,4 @@
-// The settings of the work on transactions: their defaults, the calls of services, and alerts.
+// The settings of transaction processing: defaults, calls to services, and alerts.
 
 import {
   bytes,

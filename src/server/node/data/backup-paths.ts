@@ -1,4 +1,4 @@
-// What the data commands read besides a backup: its secret keys, and the folder that it lies in.
+// Reads the secret keys of a backup, and finds backups in a folder, for the data commands.
 
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';

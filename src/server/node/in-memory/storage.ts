@@ -15,7 +15,7 @@ import {
 
 const FREE_BYTES = 2 ** 40;
 
-/** What a flush waits for. */
+/** Stands in for fsync: a flush waits for it. */
 type Sync = () => Promise<void>;
 
 class MemoryFile implements FileHandle {

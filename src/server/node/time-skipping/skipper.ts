@@ -37,7 +37,7 @@ export class TimeSkipper {
   readonly activity = new Activity();
   #lastTurn: Promise<unknown> = Promise.resolve();
 
-  /** Skips take turns. @throws ApiError */
+  /** Skips run one at a time. @throws ApiError */
   skip(replica: LocalReplica, skip: Skip): Promise<void> {
     const endMs = systemClock.monotonicMs() + skip.timeoutMs;
     const turn = this.#lastTurn.then(() => this.#skip(replica, skip, endMs));
