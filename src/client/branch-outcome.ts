@@ -35,8 +35,9 @@ const LAST_WORD_OF_MESSAGE =
 const SEARCHED_LENGTH_MAX = 4096;
 
 /**
- * An error page may come from a gateway, so a result word counts only in the forms that services
- * use. The server applies the same rule.
+ * Finds the result keyword, such as FAILURE, in an error response. An error page may come from a
+ * gateway, so a keyword counts only in the forms that services use. The server applies the same
+ * rule.
  */
 export function wordInError(status: number, text: string): string {
   const beginning = text.slice(0, SEARCHED_LENGTH_MAX);

@@ -29,7 +29,10 @@ export class Branch {
   readonly calls = new Calls();
   /** In `doAndSubmit`: the transaction that decides the message. @internal */
   local: LocalTransaction | undefined;
-  /** A parameter that the step's URL has too, whose value has taken the place of the caller's. @internal */
+  /**
+   * The name of a query parameter that the step's URL also has, so that its value hides the
+   * caller's. @internal
+   */
   ambiguous: string | undefined;
   #barriers = 0;
 
@@ -100,7 +103,8 @@ const SPECIAL_OPS = ['cancel', 'compensate', 'rollback', 'msg'];
 export function branchFromQuery(source: QuerySource): Branch {
   const values = parameters(source);
   const branch = branchFrom((name) => values(name)[0] ?? '');
-  // A message has one op for each branch, so its name matters only if a barrier acts on it.
+  // A message has only one op for each branch, so the op matters only if a barrier treats it
+  // specially.
   const isAnyOp = branch.transactionType === 'msg' && !SPECIAL_OPS.includes(branch.op);
   const keys = isAnyOp ? ['gid', 'branch_id'] : ['gid', 'branch_id', 'op'];
   branch.ambiguous = keys.find((name) => {

@@ -38,7 +38,9 @@ interface FailedCall extends Call {
 
 export class Calls {
   #state: 'unwatched' | 'running' | 'ended' = 'unwatched';
-  /** These promises never reject. */
+  /**
+   * The pending calls, each with a promise that resolves when the call settles, and never rejects.
+   */
   readonly #open = new Map<Call, Promise<void>>();
   readonly #failed: FailedCall[] = [];
   #fatal: Error | undefined;
@@ -80,7 +82,10 @@ export class Calls {
     this.#fatal ??= error;
   }
 
-  /** `check` runs if the function returns or refuses, and may throw in its place. */
+  /**
+   * Registers a check that runs if the function returns or refuses. Its error replaces that
+   * outcome.
+   */
   checkAtEnd(check: () => void): void {
     this.#checks.push(check);
   }

@@ -67,7 +67,10 @@ export interface ClientOptions extends Partial<FailoverOptions> {
   readonly signingKeys?: SecretSource;
   /** Credentials for the branch calls that this client makes itself. They are never stored. */
   readonly targets?: readonly TargetCredentials[];
-  /** Receives an error that another one masks. Default: a process warning. */
+  /**
+   * Receives an error that no caller gets, because another error masks it. Default: a process
+   * warning.
+   */
   readonly onHiddenError?: (error: unknown, doing: string) => void;
 }
 

@@ -7,7 +7,7 @@
  */
 export type TimerKind = 'timeout' | 'heartbeat' | 'poll';
 
-/** A step of a workflow that is code, or its compensation. */
+/** Identifies a workflow step, or a compensation, that runs the application's code. */
 export interface CodeStep {
   readonly gid: string;
   readonly branchId: string;

@@ -90,7 +90,10 @@ export function branchProtocolOf(
   return coordinator.protocol === 'grpc' ? 'grpc' : (options.branchProtocol ?? 'http');
 }
 
-/** Best-effort abort. The caller gets `cause`, and the coordinator's timeout is the fallback. */
+/**
+ * Best-effort abort after an error, which the caller rethrows. The coordinator's timeout is the
+ * fallback.
+ */
 export async function abortAfter(
   context: Context,
   transaction: Started,

@@ -46,7 +46,10 @@ export abstract class DtmError extends Error {
   }
 }
 
-/** Lets `instanceof` this class, but none of its subclasses, also accept what `isAlike` accepts. */
+/**
+ * Makes `instanceof` for this class, but not for its subclasses, also accept what `isAlike`
+ * accepts.
+ */
 export function recognize(type: object, isAlike: (value: unknown) => boolean): void {
   Object.defineProperty(type, Symbol.hasInstance, {
     value(this: object, value: unknown): boolean {
@@ -57,8 +60,8 @@ export function recognize(type: object, isAlike: (value: unknown) => boolean): v
 }
 
 /**
- * For an error that follows an effect of the same call. The request that failed may have done
- * nothing, but the call has.
+ * Changes the error's outcome from `none` to `unknown`, because the call has already had an effect,
+ * even if the request that failed had none.
  */
 export function afterEffect<Thrown>(error: Thrown): Thrown {
   if (isError(error) && 'outcome' in error && error.outcome === 'none')

@@ -1,6 +1,6 @@
-// Follows the local transaction of a message through the barrier calls on its branch.
+// Tracks the local transaction of a message through the barrier calls on its branch.
 //
-// Invariant: the call that counts has the first barrier id, which is the one that a check-back reads.
+// Invariant: the call that decides the message has the first barrier id, which a check-back reads.
 
 import { FailureError } from './errors.ts';
 import { isPromise } from './realms.ts';
@@ -29,7 +29,10 @@ export class LocalTransaction {
     return this.#hasOtherCalls;
   }
 
-  /** True once for the call that counts. A retry after a failure counts again. */
+  /**
+   * Returns true once for the call that decides the message, and again for its retry after a
+   * failure.
+   */
   takeFirstId(): boolean {
     const isFirst = this.#isFirstCall;
     this.#isFirstCall = false;
@@ -50,7 +53,10 @@ export class LocalTransaction {
     }
   }
 
-  /** `transact` must take its barrier id before it yields. `checkBack`: that of its barrier. */
+  /**
+   * Runs a barrier call and tracks its outcome. `transact` must take its barrier id before it
+   * yields. `checkBack` is the check-back of the same barrier.
+   */
   follow<T>(transact: () => T, checkBack: () => unknown): T {
     if (this.#state === 'open' || this.#state === 'committed') {
       this.#hasOtherCalls = true;

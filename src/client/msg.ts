@@ -155,7 +155,8 @@ export class Msg {
     local: LocalTransaction,
     queryPrepared: string,
   ): Promise<unknown> {
-    // Such a refusal says nothing of another call with this gid, whose debit may even be its cause.
+    // A refusal without a barrier says nothing about another call with this gid, whose debit may
+    // even be its cause.
     const isBareRefusal = local.state === 'unseen' && error instanceof FailureError;
     // But without a check-back URL, the timeout would deliver the message.
     if (isBareRefusal && queryPrepared === '') return await this.#abort(error, local);
@@ -230,7 +231,10 @@ export class Msg {
   }
 }
 
-/** The classes that mean "nothing was done" are replaced, because callers act on them. */
+/**
+ * Converts an error that follows the local commit. Classes that mean "nothing was done" are
+ * replaced, because callers act on them.
+ */
 function afterCommit(error: unknown): unknown {
   const message = `the local transaction has committed, but then: ${messageOf(error)}`;
   if (error instanceof GidTakenError) return new RefusedError(message, 'unknown', { cause: error });

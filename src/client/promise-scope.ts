@@ -15,11 +15,14 @@ let openCount = 0;
 let removeHooks: (() => void) | undefined;
 let isAdopting = false;
 
-/** `await`, `then` and the combinators all read a promise's `constructor`, and nothing else shows them. */
+/**
+ * Detects that a promise gets a handler: `await`, `then` and the combinators all read its
+ * `constructor`, and leave no other trace.
+ */
 const NOTES_HANDLER: PropertyDescriptor = {
   configurable: true,
   get(this: object): unknown {
-    // Without one, `then` makes a plain promise, and does not run the constructor of a subclass.
+    // Without a constructor, `then` makes a plain promise, and does not run that of a subclass.
     if (isAdopting) return undefined;
     handled.add(this);
     return (Object.getPrototypeOf(this) as object).constructor;
@@ -147,7 +150,7 @@ export class PromiseScope {
   }
 }
 
-/** A tick that is queued by a microtask runs when all microtasks have run. */
+/** Resolves when the microtask queue is empty: a tick queued by a microtask runs only then. */
 export function untilBlocked(): Promise<void> {
   return new Promise((resolve) => queueMicrotask(() => process.nextTick(resolve)));
 }

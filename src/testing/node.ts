@@ -82,8 +82,9 @@ export class MemoryNode {
   }
 
   /**
-   * Rejects if the node crashes first. A route may rest in real time while it writes a long
-   * response, so it is an activity, which waits only while it is in the engine.
+   * Rejects if the node crashes first. A route may pause in real time while it writes a long
+   * response, so it runs as an activity (work.ts), which holds virtual time except while it waits
+   * for the engine.
    */
   serve<T>(handle: (coordinator: Coordinator) => Promise<T>): Promise<T> {
     const incarnation = this.#incarnation;

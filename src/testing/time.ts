@@ -13,17 +13,20 @@ import { Work } from './work.ts';
 
 /** A node needs less to open its session. The test's time begins after that, at 0. */
 export const START_MS = 50;
-/** No lazy timer can end a request then, so they matter less. */
+/**
+ * While the application awaits nothing, lazy timers can end no request, so they may be this many
+ * times later.
+ */
 const UNAWAITED_FACTOR = 100;
 /**
- * With such timers the engine polls for its lease. Every leap ends that lease, so a call would never
- * be made if they were late.
+ * Timers up to this delay are never late. The engine polls for its lease with them, and each jump
+ * in time ends that lease, so it would otherwise never make a call.
  */
 const SHORT_MS_MAX = 20;
 /** When nothing is scheduled, lazy timers get this long to change that. */
 const IDLE_MS_MAX = 3_600_000;
 
-/** Skipping time cannot bring about what was waited for. */
+/** The error for a goal that skipping time cannot reach. */
 export class StandstillError extends Error {
   override readonly name = 'StandstillError';
   readonly reason: 'working' | 'idle' | 'limit';
@@ -102,7 +105,10 @@ export class VirtualTime {
     return this.#add(delayMs, { isExact, isStop: delayMs <= SHORT_MS_MAX, fire });
   }
 
-  /** For the kit's own housekeeping: a skip stops there, and lazy timers are on time again. */
+  /**
+   * A timer for the test kit's own housekeeping. A skip stops there, and lazy timers are on time
+   * again.
+   */
   stopAfter(delayMs: number, fire: () => void): void {
     const stopped = (): void => {
       this.noteEvent();
@@ -134,7 +140,10 @@ export class VirtualTime {
     this.#wake();
   }
 
-  /** The application waits for something that may need time, until the function is called. */
+  /**
+   * Notes that the application waits for something that may need time, until the returned function
+   * is called.
+   */
   beginWait(): () => void {
     let endWait: (() => void) | undefined = this.work.beginWait();
     this.#awaitedCount += 1;
@@ -145,7 +154,9 @@ export class VirtualTime {
     };
   }
 
-  /** What follows may depend on short timers, so they are on time again (VT3). */
+  /**
+   * Resets the idle time. What follows may depend on short timers, so they are on time again (VT3).
+   */
   noteEvent(): void {
     this.#eventfulAtMs = this.#nowMs;
   }

@@ -13,7 +13,7 @@ export class Activity {
   /** Names the activity in errors, such as "the handler of POST http://bank/debit". */
   readonly name: string;
   readonly parent: Activity | undefined;
-  /** The step whose code it is a part of. */
+  /** The workflow step whose code the activity runs, if any. */
   step: ActivityOptions['step'];
   waitCount = 0;
   /** The activity's process has crashed, so nothing that it begins has an effect. */
@@ -67,7 +67,7 @@ export class Work {
     );
   }
 
-  /** One of the activities that work. */
+  /** Any activity that is working and not waiting, or undefined. */
   get working(): Activity | undefined {
     return this.live.find(({ waitCount }) => waitCount === 0);
   }

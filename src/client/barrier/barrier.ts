@@ -59,7 +59,7 @@ export abstract class TransactionalBarrier<Connection> implements Barrier<Connec
     work: (entered: OpenCall<Connection>) => Promise<T>,
   ): Promise<T>;
 
-  /** Inserts the `refusalRows`. Returns false if the call has taken effect, or was compensated. */
+  /** Stores the call's refusal. Returns false if the call has taken effect, or was compensated. */
   protected abstract storeRefusal(own: BarrierRow): Promise<boolean>;
 
   call<T>(

@@ -80,7 +80,10 @@ export class MysqlSession<Connection extends MysqlConnection> implements SqlSess
     this.#hasSavepoint = false;
   }
 
-  /** Without autocommit, another transaction also begins implicitly when this one ends. */
+  /**
+   * Sets a savepoint, by which `isStillOpen` recognizes this transaction. Without autocommit, a new
+   * one begins implicitly when this one ends.
+   */
   async mark(): Promise<void> {
     await this.connection.query(`SAVEPOINT ${SAVEPOINT}`);
     this.#hasSavepoint = true;
@@ -105,7 +108,10 @@ export class MysqlSession<Connection extends MysqlConnection> implements SqlSess
     await this.#onResult(this.connection.query(this.#statements(row).storeResult(literal(text))));
   }
 
-  /** dtm's own script makes a table that ignores case, where the step `Pay` would skip `pay`. */
+  /**
+   * dtm's own DDL creates a case-insensitive table, where step `Pay` looks like a duplicate of
+   * `pay`.
+   */
   async checkDuplicate(row: BarrierRow): Promise<void> {
     const ids = "HEX(CONVERT(CONCAT(gid, ' ', branch_id) USING utf8mb4))";
     const found = await this.readLocking(row, ids);
@@ -117,7 +123,10 @@ export class MysqlSession<Connection extends MysqlConnection> implements SqlSess
     );
   }
 
-  /** A plain read would begin the snapshot, so the handler would miss what it has waited for. */
+  /**
+   * A plain read would start the snapshot, so the handler would miss commits that it then waits
+   * for.
+   */
   async readLocking(row: BarrierRow, column: string): Promise<string | undefined> {
     const select = `${this.#statements(row).select(column)} LOCK IN SHARE MODE`;
     return (await lastColumn(this.connection, select))[0];

@@ -26,7 +26,10 @@ export interface PgPool<Connection> extends ErrorSource {
   connect(): Promise<Connection>;
 }
 
-/** A setting that ends with the transaction. A savepoint would cost a subtransaction. */
+/**
+ * A transaction-local setting that marks the barrier's transaction. A savepoint would cost a
+ * subtransaction.
+ */
 const MARK = 'assent.barrier';
 const IN_FAILED_TRANSACTION = '25P02';
 

@@ -59,7 +59,9 @@ function keyOf({ transactionType, gid, branchId, op, barrierId }: BarrierRow): s
   return `${gid}-${step}-${op}-${barrierId}`;
 }
 
-/** dtm's clients know only `rollback` for a call that never ran, so this key tells a refusal from that. */
+/**
+ * dtm's clients write `rollback` for any call that never ran, so a separate key marks a refusal.
+ */
 function refusalKeyOf(row: BarrierRow): string {
   return `${keyOf(row)}-${REFUSED}`;
 }
@@ -137,7 +139,7 @@ export class RedisBarrier {
     return { kind: 'skipped', why };
   }
 
-  /** The refusal's key comes first, and counts only once the call's own key says `rollback`. */
+  /** The refusal's key is written first, and counts only once the call's own key is `rollback`. */
   async #storeRefusal(own: BarrierRow): Promise<boolean> {
     await this.#onServerOrCluster(() => this.#settle(refusalKeyOf(own), REFUSED));
     return (await this.#onServerOrCluster(() => this.#settle(keyOf(own), ROLLBACK))) === null;
@@ -188,7 +190,8 @@ export class RedisBarrier {
   async #adjustInCluster(adjustment: Adjustment): Promise<unknown> {
     const { key, own, origin } = adjustment;
     const name = keyOf(own);
-    // The compensated op may have changed an amount in another slot, so settle it separately first.
+    // The compensated op may have changed an amount in another slot, so claim its key separately
+    // first.
     if (origin !== undefined) {
       const done = (await this.#settle(keyOf(origin), ROLLBACK)) ?? ROLLBACK;
       if (done === ROLLBACK)

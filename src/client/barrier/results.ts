@@ -24,7 +24,7 @@ export function resultText(value: unknown): string {
   );
 }
 
-/** The first call gets its result from the text too, so that it cannot differ from a repeat's. */
+/** The first call also parses its result from the text, so that it cannot differ from a retry's. */
 export function resultIn(text: string): unknown {
   return (JSON.parse(text) as { readonly value?: unknown }).value;
 }

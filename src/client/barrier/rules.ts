@@ -33,7 +33,7 @@ export interface BarrierRow {
   readonly branchId: string;
   readonly op: string;
   readonly barrierId: string;
-  /** The op that inserted it, unless it stores a refusal. */
+  /** The op that inserted the row, or `REFUSED` or `ACTION_REFUSED` for a stored refusal. */
   readonly reason: string;
 }
 

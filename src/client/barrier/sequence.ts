@@ -21,7 +21,10 @@ import {
 
 export interface BarrierCall<T> {
   transact(rows: BarrierRows): T;
-  /** Keeps the call with this row from taking effect. Returns false if another request was first. */
+  /**
+   * Stores a refusal in this row, which blocks the call. Returns false if another request was
+   * first.
+   */
   storeRefusal(own: BarrierRow): boolean | Promise<boolean>;
   checkBack(): unknown;
   /** Set if `transact` returns no promise, so that the call cannot wait. */
@@ -68,7 +71,7 @@ export function runInSequence<T>(branch: Branch, call: BarrierCall<T>): T {
   }
 }
 
-/** Acts on the reason of a row that a call has found in place of its own. */
+/** Handles a stored refusal, for a call whose row already existed with this `reason`. */
 export function checkFoundRow(branch: Branch, own: BarrierRow, reason: unknown): void {
   const { op, barrierId, branchId, gid } = own;
   if (reason === ACTION_REFUSED) {

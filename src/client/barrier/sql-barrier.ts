@@ -23,7 +23,9 @@ export interface SqlSession<Connection> extends ResultRows<Connection> {
   /** Whether the row was inserted. Blocks while an open transaction holds the same row. */
   insert(row: BarrierRow): Promise<boolean>;
   readReason(row: BarrierRow): Promise<unknown>;
-  /** For a row that was not inserted. Throws if the collation took another row for it. */
+  /**
+   * Call it after an insert found a duplicate. Throws if the ids are equal only by the collation.
+   */
   checkDuplicate?(row: BarrierRow): Promise<void>;
   /** Marks the transaction before a handler runs, so that `isStillOpen` detects a new one. */
   mark?(): Promise<void>;
@@ -32,7 +34,7 @@ export interface SqlSession<Connection> extends ResultRows<Connection> {
   /** Throws unless the transaction has certainly committed. */
   commit(): Promise<void>;
   rollback(): Promise<void>;
-  /** `broken`: the connection must not be reused. */
+  /** Returns the connection to its pool, or closes it if it is `broken`. */
   release(broken: boolean): void;
 }
 

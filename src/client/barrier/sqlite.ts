@@ -141,7 +141,7 @@ export class SqliteBarrier<Database extends SqliteDatabase> {
     }
   }
 
-  /** A transaction that the handler has begun in its place lacks the savepoint. */
+  /** If the handler has ended the transaction and begun another, the savepoint is gone. */
   #isStillOpen(): boolean {
     try {
       this.#database.exec(`RELEASE ${SAVEPOINT}`);

@@ -64,7 +64,10 @@ export interface RunOptions {
   readonly signal?: AbortSignal | undefined;
   /** Shortens the timeout of each attempt. */
   readonly attemptTimeoutMs?: number | undefined;
-  /** Set if an attempt that succeeds leaves no listener on its signal, and no longer reads it. */
+  /**
+   * Lets the signal be reused. Set it if a successful attempt neither listens to nor reads it
+   * afterwards.
+   */
   readonly releasesSignal?: boolean | undefined;
 }
 

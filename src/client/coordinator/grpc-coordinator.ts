@@ -64,8 +64,9 @@ const TOO_LONG = /^(grpc: )?received message larger than max/i;
 type Refusal = Exclude<GrpcResponse, { readonly kind: 'ok' }>;
 
 /**
- * UNAVAILABLE without an Assent code may follow a request that was sent. With `waits`, dtm forwards
- * a branch's status while the transaction continues (docs/protocol.md §3.3).
+ * UNAVAILABLE without an Assent code may follow a request that was sent. If the request waits for
+ * its branches, dtm forwards a branch's status while the transaction continues (docs/protocol.md
+ * §3.3).
  */
 function outcomeOf({ code, details, assentCode }: Refusal, waits: boolean): Outcome {
   if (assentCode !== undefined) return OUTCOME_UNKNOWN.has(assentCode) ? 'unknown' : 'none';

@@ -22,15 +22,15 @@ export interface HttpRequest {
    */
   readonly avoidsFetch?: boolean | undefined;
   /**
-   * Set for a call of a service: the caller decodes the body, and a longer body is dropped. It
-   * implies `avoidsFetch`.
+   * Set for a call of a service. The body is returned undecoded, or dropped if it is longer than
+   * this. It implies `avoidsFetch`.
    */
   readonly rawBytesMax?: number | undefined;
   /** A redirect has led to another origin, now or before. */
   readonly hasLeftOrigin?: boolean | undefined;
   /** The URLs that have redirected to this one, in order. */
   readonly redirectedFrom?: readonly string[] | undefined;
-  /** Not sent. It tells the signer, and a test cluster, which step makes the call. */
+  /** The step that makes the call, for the signer and for a test cluster. It is not sent. */
   readonly branch?:
     | Readonly<Record<'gid' | 'transactionType' | 'branchId' | 'op', string> & { url?: string }>
     | undefined;

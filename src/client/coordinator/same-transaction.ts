@@ -53,7 +53,9 @@ function areEqual(left: unknown, right: unknown): boolean {
   return JSON.stringify(normalized(left)) === JSON.stringify(normalized(right));
 }
 
-/** Compares only the work. A retry may have other headers or options. */
+/**
+ * Compares only the type, the steps and the payloads. A retry may have other headers or options.
+ */
 export function compareTransaction(sent: JsonObject, shown: JsonObject): Comparison {
   if (sent['trans_type'] !== shown['trans_type']) return { kind: 'different', field: 'type' };
   let kind: 'same' | 'unclear' = 'same';

@@ -15,7 +15,7 @@ import { EVERYBODY, type Scope } from './shared/scope.ts';
 /** The credentials were missing or not accepted, which says nothing about earlier attempts. */
 export class CredentialsError extends AttemptError {}
 
-/** What one call is sent with. */
+/** The credentials with which one call is sent. */
 export interface Grant {
   /** The headers to add, by lowercase name. */
   readonly headers: Readonly<Record<string, string>>;

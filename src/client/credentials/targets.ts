@@ -112,7 +112,7 @@ function withoutSecrets(response: HttpResponse, spellings: readonly string[]): H
   return { ...response, bytes, text: bytes.toString() };
 }
 
-/** Protobuf has lengths, so a secret is overwritten in place. */
+/** Protobuf fields are length-prefixed, so a secret is overwritten in place. */
 function withoutSecretsInMessage(
   response: GrpcResponse & { kind: 'ok' },
   spellings: readonly string[],

@@ -23,7 +23,7 @@ export type AttemptEnd =
 export interface Task {
   readonly gid: string;
   readonly name: string;
-  /** The name, and from the workflow's second run on also the number of the run. */
+  /** The step's name. After a continue-as-new, the generation is appended. */
   readonly branchId: string;
   readonly op: 'action' | 'rollback';
   /** Set for a cleanup step. Its `op` is rollback, but a barrier sees it as an action. */
@@ -34,7 +34,7 @@ export interface Task {
   readonly work: Work;
   readonly keepsBody: boolean;
   readonly key: IssuedKey | undefined;
-  /** The time since the request whose response had `key`. */
+  /** The time since the request that fetched `key` was sent. */
   readonly waitedMs: number;
   /** The step is listed in `changedSteps`, so its route may differ from the recorded one. */
   readonly isWaived?: boolean;

@@ -3,12 +3,15 @@
 
 import type { WorkflowEvent } from './wire.ts';
 
-/** The protocol's limits. */
+/** The protocol's limits on the events and the child workflows in one checkpoint. */
 export const EVENTS_MAX = 1_000;
 const CHILDREN_MAX = 200;
 /** Well below the 1 MiB that proxies commonly allow. The last event may go beyond it. */
 const CHARS_MAX = 256 * 1024;
-/** `fail` and `suspend` go together, and so do the result of a wait and its `reject`. */
+/**
+ * Space is reserved for events that must share a checkpoint: `fail` with `suspend`, and the result
+ * of a wait with its `reject`.
+ */
 const LAST_EVENTS_MAX = 3;
 
 export class Batch {

@@ -42,7 +42,10 @@ export function addedCompensationOf(
     : undefined;
 }
 
-/** `unreached`: the steps without a compensation on record that a rollback's replay has not taken. */
+/**
+ * Why a rollback cannot tell whether a step now has a compensation, or undefined. `unreached` has
+ * the steps without a recorded compensation that the replay has not reached.
+ */
 export function unknownCompensationOf(
   workflow: Workflow,
   unreached: readonly JournalRow[],
@@ -59,8 +62,9 @@ export function unknownCompensationOf(
 }
 
 /**
- * In a rollback nothing is run again, so only the type of a step matters. But an added compensation
- * uses the current payload, so that must be the one that was sent, whatever `changedSteps` says.
+ * Describes how the step differs from its record, or returns undefined. In a rollback nothing is
+ * run again, so only the type of a step matters. But an added compensation uses the current
+ * payload, so that must be the one that was sent, whatever `changedSteps` says.
  */
 export function changeOf(
   workflow: Workflow,
@@ -106,7 +110,10 @@ export function shiftOfItems(changed: string, next: string): string {
   return `step ${changed} is on record with other items, so ${next} could repeat or miss some. changedSteps does not cover a fan-out until all its slices have started. Deploy the earlier code`;
 }
 
-/** `unreached`: the recorded steps that the function has not taken so far. */
+/**
+ * Detects a new step that replaces one of `unreached`, the recorded steps that the function has not
+ * taken so far.
+ */
 export function replacementBy(
   workflow: Workflow,
   { name, begin }: Step,

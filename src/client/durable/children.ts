@@ -28,7 +28,10 @@ const GID_CHARS_MAX = 128;
 const HASH_CHARS = 32;
 const CONCURRENCY = 10;
 const CONCURRENCY_MAX = 200;
-/** A child takes three rows of 2,000, and each change of one costs time in proportion to them. */
+/**
+ * The items per slice. A child takes three of the journal's 2,000 rows, and the cost of each change
+ * grows with the number of rows.
+ */
 const SLICE_ITEMS = { min: CONCURRENCY_MAX, max: 500 };
 const SLICES_WANTED_MAX = 500;
 const SLICE_CHARS_MAX = 128 * 1024;
@@ -71,12 +74,15 @@ export function childStep(
   };
 }
 
-/** No name has a `~`, and the record of an earlier run ends in `~2`. */
+/**
+ * The gid is unique: no step name contains `~`, and an earlier run's record ends in a number, as in
+ * `~2`.
+ */
 function gidOfChild({ gid, generation }: Parent, name: string): string {
   const whole = `${gid}~${generation === 1 ? '' : `${generation}.`}${name}`;
   if (whole.length <= GID_CHARS_MAX) return whole;
   const hash = createHash('sha256').update(whole).digest('hex').slice(0, HASH_CHARS);
-  // A token may be limited to a prefix.
+  // Keep the start of the gid, because a token may be limited to a gid prefix.
   const head = whole.slice(0, GID_CHARS_MAX - HASH_CHARS - 1).replace(/[\ud800-\udbff]$/, '');
   return `${head}~${hash}`;
 }

@@ -46,7 +46,7 @@ export function cutOff(name: string): UsageError {
 
 export class CommitPoints {
   readonly #waiting: Commit[] = [];
-  /** For each step, the one whose result made the function take it (execution.ts EX1). */
+  /** Maps each step to the step whose result made the function take it (execution.ts EX1). */
   readonly #causes = new Map<string, string | undefined>();
   #lastDelivered: string | undefined;
   /** The steps whose success the function has seen since the last commit. */
@@ -131,7 +131,10 @@ export class CommitPoints {
       : undefined;
   }
 
-  /** CM1. With an unhandled error nothing is committed, and the commit throws it. */
+  /**
+   * Settles the waiting commits (CM1). With an unhandled error nothing is committed, and they
+   * reject with it.
+   */
   settle(unhandled: readonly unknown[]): void {
     if (unhandled.length === 0) this.#unrecorded.push(...this.#succeeded.splice(0));
     for (const { resolve, reject } of this.#waiting.splice(0)) {
@@ -157,7 +160,9 @@ interface Replay {
   readonly taken: ReadonlyMap<string, TakenStep>;
 }
 
-/** CM3. Why a commit must not wait for the step `running`, or undefined. */
+/**
+ * Why a commit that a deploy has added must not wait for the step `running`, or undefined (CM3).
+ */
 export function delayByCommit(
   workflow: Workflow,
   running: string,
@@ -174,7 +179,8 @@ export function delayByCommit(
   const rows = [...recorded.values()];
   const at = rows.findIndex(isAhead);
   if (at < 0) return undefined;
-  // An inserted step may be what holds the function up. Strict mode has run only listed ones.
+  // The function may be waiting for an inserted step. Strict mode runs only those in
+  // `changedSteps`.
   const isOld = (name: string, row: number): boolean =>
     row < at || (workflow.strict === true && !isWaived(workflow, name));
   const old = new Set(rows.flatMap(({ name }, row) => (isOld(name, row) ? [name] : [])));

@@ -63,7 +63,7 @@ function isGzip(bytes: Buffer): boolean {
   return bytes[0] === 0x1f && bytes[1] === 0x8b;
 }
 
-/** The label is wrong if the body is plaintext. */
+/** Returns the bytes if they are plain text, in which case the Content-Encoding is wrong. */
 function ifText(bytes: Buffer): Buffer | undefined {
   return isUtf8(bytes) && !CONTROL.test(bytes.toString('latin1')) ? bytes : undefined;
 }

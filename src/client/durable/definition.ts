@@ -15,7 +15,7 @@ import type { JsonPointer } from '../outcome-rule.ts';
 import type { Payload } from '../payload.ts';
 import { type InputOf, isSchema, type OutputOf, type Schema, type Serialized } from '../schema.ts';
 
-/** For attempts without a result. A refusal is never retried. */
+/** The retries of attempts that end without a result. A refusal is never retried. */
 export interface RetryPolicy {
   /**
    * After this many attempts the workflow is rolled back, unless the step is `optional`. Default:

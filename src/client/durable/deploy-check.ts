@@ -33,7 +33,8 @@ export class DeployCheck {
     const workflow = this.#workflow;
     const unreached = notTaken.filter(({ name }) => !isWaived(workflow, name));
     if (unreached.length === 0) return undefined;
-    // Workers with and without a patch would take each other's path for an insertion.
+    // A patch implies strict mode. Otherwise workers with and without it would mistake each other's
+    // steps for insertions.
     const hasPatch = hasMetPatch || [...this.#journal.recorded.values()].some(isMarker);
     const isStrict = workflow.strict === true || hasPatch;
     for (const step of added) {

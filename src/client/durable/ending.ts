@@ -6,7 +6,10 @@ import { reasonOf } from './errors.ts';
 import type { TakenStep } from './taken-step.ts';
 
 export type Ending =
-  /** `nextInput`: it continues as new. `allBranches`: the others go on until they only wait. */
+  /**
+   * `nextInput` is set for a continue-as-new. With `allBranches`, other branches run on until they
+   * only wait.
+   */
   | {
       readonly kind: 'returned';
       readonly result: string;
@@ -25,7 +28,9 @@ export function endingBy(error: unknown): Ending {
     : { kind: 'failed', reason: reasonOf(failure) };
 }
 
-/** What steps and helper functions have thrown that nothing has awaited, the decisive one first. */
+/**
+ * The errors of steps and helper functions that nothing has awaited. The first decides the ending.
+ */
 export function unhandledIn(
   taken: Iterable<TakenStep>,
   promises: PromiseScope,

@@ -144,7 +144,7 @@ recognize(
   (value) => value instanceof FailureError && 'gid' in value && 'kind' in value,
 );
 
-/** What a response, or the result of a child, says of a failure. */
+/** The fields that describe a failure, in a response or in the result of a child workflow. */
 export interface FailedView {
   readonly reason?: string;
   readonly forced?: true;
@@ -159,7 +159,7 @@ export interface FailedView {
   };
 }
 
-/** The node's own `failure` comes before what the error derives from the reason. */
+/** The node's structured `failure` overrides what the error parses from the reason. */
 export function workflowFailure(gid: string, view: FailedView): WorkflowFailedError {
   const { reason: stored = '', forced, committed, generation, failure } = view;
   const error = new WorkflowFailedError(gid, stored, forced === true, committed, generation);

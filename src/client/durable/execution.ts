@@ -40,7 +40,10 @@ import { deferred, type TakenStep } from './taken-step.ts';
 import { checkedBy, validateTwice } from './validation.ts';
 import { fromJson, type JournalRow, type ResultEvent, type WorkflowEvent } from './wire.ts';
 
-/** Bounds an execution's searches behind inserted steps, which never yield to the event loop. */
+/**
+ * Bounds how many inserted steps an execution skips, because skipping never yields to the event
+ * loop.
+ */
 const SKIPPED_MAX = 1_000;
 
 export class Execution {
@@ -111,7 +114,7 @@ export class Execution {
       throw new UsageError(`the input of workflow ${name} is invalid: ${input.problem}`);
     const execute = async (): Promise<string> =>
       resultJson(await run(this.#flow() as never, input.value as never));
-    // It stays true until the first `advance` is over.
+    // The flag stays set until the first `advance` is over.
     this.#isAdvancing = true;
     this.#promises.run(execute).then(
       (result) => this.end({ kind: 'returned', result }),
@@ -127,7 +130,7 @@ export class Execution {
     return this.#fresh.splice(0);
   }
 
-  /** The first ending stands, except that a return can still turn into a failure. */
+  /** Sets the ending. The first one wins, except that a return can still turn into a failure. */
   end(ending: Ending): void {
     if (
       this.#ending === undefined ||
@@ -137,7 +140,7 @@ export class Execution {
     this.#host.changed();
   }
 
-  /** A step of this run has ended. */
+  /** Queues the result of a step of this run for the function. */
   accept(result: ResultEvent): void {
     this.#fresh.push(result);
   }
@@ -178,7 +181,10 @@ export class Execution {
     return open;
   }
 
-  /** Call it when the function has ended and no step is running. */
+  /**
+   * Returns the final ending, after checking for skipped steps and missing awaits. Call it when the
+   * function has ended and no step is running.
+   */
   conclusion(ending: Ending): Ending {
     if (ending.kind === 'broken' || 'isEarly' in ending) return ending;
     const missing = missingOf(this.#workflow, this.#unreached());
@@ -192,7 +198,10 @@ export class Execution {
     return unhandled.length === 0 ? ending : endingBy(unhandled[0]);
   }
 
-  /** After `advance`: how it has ended, or the stop that lies ahead because it skips a step. */
+  /**
+   * The function's ending, or the nondeterminism error that it will meet because it skips a step.
+   * Call it after `advance`.
+   */
   async foreseenEnding(): Promise<Ending | undefined> {
     if (this.#ending !== undefined) return this.conclusion(this.#ending);
     const change = await this.#changeBy([]);
@@ -248,7 +257,7 @@ export class Execution {
       if (inserted !== undefined) await this.#skip(inserted, undefined);
       else if (!this.#commits.isWaiting) break;
       else {
-        // A deploy has added it, and it waits for a step that no longer runs.
+        // A deploy has added this commit, which waits for a step that no longer runs.
         this.#skippedCount += 1;
         this.#commits.settle([]);
         await this.#replayAll();
@@ -372,12 +381,15 @@ export class Execution {
     if (!isPatched) return false;
     void this.#take(step.name, () => step);
     const marker = this.#find(step.name);
-    // The function does not wait for it.
+    // The function does not await the marker.
     if (marker !== undefined) marker.isDelivered = true;
     return true;
   }
 
-  /** A replay skips that code, and would miss this step. */
+  /**
+   * Rejects a step taken inside another step's code. A replay skips that code, and would miss the
+   * step.
+   */
   #checkOutsideCode(name: string): void {
     if (!this.#isAdvancing && this.#host.isCodeRunning())
       this.#stop(new UsageError(`step ${name}: the code of a step cannot take steps`));
@@ -474,7 +486,7 @@ export class Execution {
     batch.add(result);
   }
 
-  /** `own`: the result, if it is in the batch that is being filled. */
+  /** `freshEvent` is the result's event, if that is in the batch that is being filled. */
   async #deliver(result: Result, own?: ResultEvent): Promise<void> {
     const { name } = result;
     const taken = this.#find(name);
@@ -495,7 +507,8 @@ export class Execution {
     else if ('ending' in settlement) this.end(settlement.ending);
     else {
       taken.refusal = settlement.failure;
-      // Without marking it as awaited. A step may be taken where the scope does not reach.
+      // Handle the rejection without marking it as awaited. The step may be outside the promise
+      // scope.
       void Promise.prototype.then.call(taken.promise, undefined, ignore);
       taken.reject(taken.refusal);
     }
@@ -507,7 +520,7 @@ export class Execution {
     this.#clock.noteDelivered(taken.step.name, own);
   }
 
-  /** Records the new steps, then gives one wait its signal. False: there is none to give. */
+  /** Records the new steps, then delivers a signal to one wait. Returns false if there is none. */
   async #deliverSignal(batch: Batch): Promise<boolean> {
     if (!(await this.#beginNewSteps(batch)) || this.#ending !== undefined) return false;
     // In the order of their arrival, which decides a race.
@@ -518,7 +531,7 @@ export class Execution {
       if (taken === undefined || schema === undefined || this.#journal.results.has(name)) continue;
       const checked = await checkedBy(schema, fromJson(data));
       const isValid = 'value' in checked;
-      // The wait for a repeatable signal ends with its slot, so that the next signal is not held up.
+      // An invalid repeatable signal also ends its wait, so that it does not block the next signal.
       if (isValid || name.includes('#')) {
         const end = isValid
           ? ({ status: 'succeed' } as const)

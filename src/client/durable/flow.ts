@@ -33,8 +33,9 @@ import { canonical, type JournalRow, toJson } from './wire.ts';
 export interface FlowHost extends Parent {
   readonly clock: ReplayClock;
   /**
-   * What `make` throws stops the execution, and the promise never settles. `isContinuation`: it goes on
-   * with what the function has begun, so it is taken also after that has returned.
+   * Takes the step that `make` builds. If `make` throws, the execution stops and the promise never
+   * settles. A continuation, such as the next slice of a fan-out, is taken even after the function
+   * has returned.
    */
   take(name: string, make: () => Step, isContinuation?: boolean): Promise<unknown>;
   /** Like `take`, for a call that is not a step. It also throws the error. */

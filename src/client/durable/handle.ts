@@ -56,7 +56,9 @@ interface HandleDeps {
   readonly run?: LocalRun;
 }
 
-/** `result` long-polls. After a minute it also pauses between polls, for a share of its age. */
+/**
+ * `result` long-polls. After a minute it also pauses between polls, for a share of the time waited.
+ */
 const PAUSE_AFTER_MS = 60_000;
 const PAUSE_SHARE = 0.02;
 const PAUSE_MS_MIN = 10;

@@ -52,7 +52,7 @@ export class Journal {
 
   /** For another replay from the start. A result of this run may have no time yet. */
   copy(): Journal {
-    // Whether a compensation can be added is no question of the order of steps.
+    // Every row claims a compensation, because the copy checks only the order of steps.
     const journal = Array.from(
       this.recorded.values(),
       (row): JournalRow => ({ ...row, has_compensation: true }),

@@ -23,8 +23,8 @@ export interface LookaheadDeps {
   /** The recorded steps that the function has not taken so far, in the order of the journal. */
   readonly unreached: readonly JournalRow[];
   /**
-   * The steps that are about to run. If there are none, nothing is stopped, so any doubt is
-   * reported.
+   * The steps that are about to run. If there are none, nothing is stopped, so every step that may
+   * be skipped is reported.
    */
   readonly newNames: readonly string[];
   readonly likelyResults: readonly (string | undefined)[];
@@ -32,9 +32,9 @@ export interface LookaheadDeps {
 }
 
 /**
- * The first recorded step that the function skips. If it ends before all of them at every
- * placeholder, also at that step's own result, the new step is a check, provided that the old name
- * is still in the code.
+ * The first recorded step that the function skips. Suppose it ends before all recorded steps with
+ * every placeholder, including that step's own result. Then the new step counts as an inserted
+ * guard, provided that the old name is still in the code.
  */
 export async function skippedStep(deps: LookaheadDeps): Promise<JournalRow | undefined> {
   const { workflow, unreached, likelyResults, replayWith } = deps;
@@ -73,7 +73,10 @@ export function nextToSkip<One extends Pending>(taken: readonly One[]): One | un
   return added.find(({ step }) => step.work !== undefined) ?? added.at(-1) ?? pending.at(-1);
 }
 
-/** A prefix that a new step has too may be all that is left of the old name. */
+/**
+ * Whether the source still has the name or its prefix. A prefix that a new step shares does not
+ * count.
+ */
 function isStillInCode({ workflow, newNames }: LookaheadDeps, name: string): boolean {
   const isOwnPrefix = (prefix: string): boolean =>
     name.startsWith(prefix) && !newNames.some((other) => other.startsWith(prefix));

@@ -13,8 +13,8 @@ export function isMarker({ data }: JournalRow): boolean {
 }
 
 /**
- * Whether no recorded step lies ahead of the function. One that a deploy has removed on purpose is
- * never taken, and lies behind once the function has the result of a later one.
+ * Whether the function has passed all recorded steps. A step that a deploy has removed on purpose
+ * is never taken, and counts as passed once the function has the result of a later one.
  */
 export function isAtEnd(
   workflow: Workflow,

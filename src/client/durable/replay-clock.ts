@@ -35,7 +35,7 @@ export class ReplayClock {
     this.#drawCount = 0;
   }
 
-  /** The batch is complete. Returns the event that it must have for the start, if any. */
+  /** Call it when the batch is complete. Returns the `started` event, if the batch needs one. */
   seal(): WorkflowEvent | undefined {
     if (this.#own !== undefined) this.#own.isSent = true;
     const event = this.#isStartRecorded ? undefined : this.#started;
@@ -65,7 +65,7 @@ export class ReplayClock {
 
   #resultMs(name: string): number | undefined {
     const { event, isSent } = this.#own ?? {};
-    // This worker's clock may be behind the cluster's, which has ended a sleep before.
+    // This worker's clock may lag the cluster's, which may have timed the end of an earlier sleep.
     if (event !== undefined && isSent === false && event.isUntimed !== true)
       event.now_ms ??= Math.max(this.#latestMs, this.#journal.latestMs, Math.floor(this.#wallMs()));
     return event?.now_ms ?? this.#journal.times.get(name);

@@ -10,7 +10,7 @@ import { fromJson, type ResultEvent, toJson } from './wire.ts';
 
 /** The prefix of the marker. No JSON text begins with it. */
 const UNRECORDED = '!unrecorded: ';
-/** The cluster takes a result of this length beyond the workflow's limits. */
+/** The cluster accepts a result of this length even if the workflow is over its size limits. */
 const SHORT_CHARS_MAX = 160;
 /** The most that a whole workflow can store. */
 const RESULT_CHARS_MAX = 4 * 1024 * 1024;

@@ -32,7 +32,7 @@ export interface RunDeps {
   readonly workflow: Workflow;
   readonly gid: string;
   readonly id: string;
-  /** The run closes this long after its first attempt began (SL2). */
+  /** A serverless run closes this long after its first attempt began (serverless.ts SL2). */
   readonly sliceMs: number | undefined;
   readonly onError: (error: unknown) => void;
 }
@@ -40,16 +40,16 @@ export interface RunDeps {
 /** The lease duration until the cluster has sent its own. */
 const LEASE_MS = 5_000;
 const HEARTBEATS_PER_LEASE = 6;
-/** A hung node times out early enough to renew at another. */
+/** A request times out after this fraction of the lease, in time to renew it at another node. */
 const ATTEMPTS_PER_LEASE = 4;
-/** Bounds a function that waits for something else than a step. */
+/** How long a function may wait for something other than a step. */
 const BLOCKED_MS_MAX = 60_000;
 /** A long journal is expensive to replay. So after starting a child, the run polls for its end. */
 const CHILD_POLL = { rowsMin: 100, msMin: 20, forMsPerRow: 10 };
-/** The cluster needs only the earliest. */
+/** A suspension lists at most this many retries, because the cluster needs only the earliest. */
 const RETRIES_NAMED_MAX = 5;
 const QUEUED_MS_MAX = 500;
-/** The cluster takes a result of this length beyond the workflow's limits. */
+/** The cluster accepts a result of this length even if the workflow is over its size limits. */
 const DETAIL_CHARS_MAX = 100;
 /** The longest backoff that the protocol allows. */
 const UNTIL_RETRIED_MS = 3_650 * 86_400_000;
@@ -163,7 +163,7 @@ export class Run {
     });
   }
 
-  /** After a response with the input and the whole journal. */
+  /** Restarts the function. Call it after a response with the input and the whole journal. */
   async #replay(): Promise<void> {
     await this.#execution.start(this.#view?.run?.input ?? '').catch((error: unknown) => {
       this.#execution.end({ kind: 'broken', error });
@@ -192,7 +192,10 @@ export class Run {
     await this.#sleep(this.#respondedMs + dueMs - this.#now());
   }
 
-  /** `holdsTimers`: the function may still take a signal, which no later timer must overtake. */
+  /**
+   * `holdsTimers` is true if the function may still take a signal, which no later timer must
+   * overtake.
+   */
   async #nextBatch(): Promise<{
     readonly events: readonly WorkflowEvent[];
     readonly holdsTimers: boolean;
@@ -262,7 +265,7 @@ export class Run {
     }
   }
 
-  /** What ends this run, if nothing is left to start (RU3). */
+  /** The events that end this run, if nothing is left to start (RU3). */
   async #lastEvents(hasEnded: boolean): Promise<readonly WorkflowEvent[]> {
     if ((this.#view?.status ?? 'prepared') !== 'prepared')
       return this.#lastEventsOfCompensation(hasEnded);
@@ -281,7 +284,8 @@ export class Run {
       if (steps.some(({ name }) => this.#isDue(name)) || this.#pollsFor(open)) return [];
       if (undo !== undefined && isImminent(undo)) return await this.#stopUnlessCompensable(undo);
     }
-    // The next run does not have the code of a compensation, and a child that has returned is not called back.
+    // Wait for open steps and compensations. The next run would lack a compensation's code, and a
+    // child workflow that has returned gets no callback.
     const mustWait = open.some(hasEffect) || undo !== undefined;
     if (ending !== undefined && !mustWait)
       return this.#eventsOf(this.#execution.conclusion(ending));
@@ -319,7 +323,8 @@ export class Run {
     if (this.#isClosing) return [{ ...this.#suspension(), force: true }];
     if (due === undefined && this.#mayStillReachSteps()) return [];
     if (hasEnded || due === undefined || !isImminent(due)) {
-      // The check may run the function past where it was, which no compensation in code must see.
+      // The check may advance the function, which no compensation in code must see, so force the
+      // suspension.
       const force = this.#execution.mayLackCompensation() ? { force: true as const } : {};
       const error = await this.#execution.checkCompensations();
       return error === undefined
@@ -341,7 +346,9 @@ export class Run {
     return this.#eventsOf({ kind: 'broken', error });
   }
 
-  /** A replay waits briefly for what is not a step, because its lease is not renewed. */
+  /**
+   * A replay waits only briefly for a promise that is not a step, because its lease is not renewed.
+   */
   #mayStillReachSteps(): boolean {
     if (!this.#execution.awaitsNoStep() || !this.#execution.mayLackCompensation()) return false;
     this.#blockedSinceMs ??= this.#now();
@@ -356,7 +363,7 @@ export class Run {
     if (ending.kind === 'failed')
       return [{ type: 'fail', reason: ending.reason }, this.#suspension()];
     const { error } = ending;
-    // Before the creation, the caller of `start` gets it.
+    // If the workflow is not created yet, the caller of `start` gets the error.
     if (this.#view !== undefined) this.#deps.onError(error);
     return [
       {
@@ -367,7 +374,10 @@ export class Run {
     ];
   }
 
-  /** A rollback may have begun meanwhile, which must not take this run for its replay. */
+  /**
+   * A rollback may have begun meanwhile. `unchecked` tells it that this run has not checked for
+   * added compensations.
+   */
   #suspension(retries: readonly string[] = []): WorkflowEvent & { readonly type: 'suspend' } {
     const unchecked = this.#execution.mayLackCompensation() ? { unchecked: true as const } : {};
     return { type: 'suspend', retries, ...unchecked };
@@ -471,7 +481,7 @@ export class Run {
 
   async #checkpoint(events: readonly WorkflowEvent[], holdsTimers: boolean): Promise<void> {
     try {
-      // For a run that has seen nothing, the cluster ends no timer ahead of a signal.
+      // If a run reports zero known rows, the cluster fires no timer ahead of a signal.
       this.#take(await this.#send(events, holdsTimers ? 0 : (this.#view?.run?.rows ?? 0)));
     } catch (error) {
       const isRejected =
@@ -486,7 +496,7 @@ export class Run {
    * so it starts over.
    */
   async #recover(events: readonly WorkflowEvent[], error: InvalidRequestError): Promise<void> {
-    // The events that end a run come on top of the limit.
+    // The events that end a run do not count towards the limit.
     const count = Math.min(events.length, this.#eventsMax);
     const isAlone = count === 1;
     const rejected = events.filter((event) => this.#isAttemptEnd(event));
@@ -585,10 +595,11 @@ function isImminent(open: OpenStep | undefined): boolean {
 /** What is recorded of an attempt whose end the cluster has rejected. */
 function substituteFor(end: AttemptEnd, { message }: InvalidRequestError): readonly AttemptEnd[] {
   if (end.type !== 'result') return [];
-  // Below cluster version 13 it is only the time that cannot be recorded.
+  // A cluster below version 13 rejects only the timestamp, so try again without it.
   const { now_ms: nowMs, ...untimed } = end;
   if (nowMs !== undefined) return [{ ...untimed, isUntimed: true }];
-  // Nodes before 0.15 take no result at all beyond the limits. Then only an operator repeats the step.
+  // Nodes before 0.15 accept no result at all beyond the limits. Then only an operator retries the
+  // step.
   return [
     shortened(end, message) ?? {
       type: 'attempt',

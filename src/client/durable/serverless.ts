@@ -11,7 +11,8 @@ import { refused } from '../arguments.ts';
 
 export const SLICE_MS = 2_000;
 /**
- * Covers a slice, and then a step with the default timeout of five minutes. Children inherit it.
+ * Covers `SLICE_MS`, and then a step with the default timeout of five minutes. Child workflows
+ * inherit it.
  */
 export const CALLBACK_TIMEOUT_SECONDS = 330;
 

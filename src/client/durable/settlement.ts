@@ -20,7 +20,9 @@ import { fromJson } from './wire.ts';
 
 /** The data of a wait's result if the repeatable signal in its slot was invalid. It is stored. */
 export const REJECTED_DATA = '"rejected"';
-/** What such a wait resolves with. The flow then waits for the next slot. */
+/**
+ * The value of a wait whose repeatable signal was invalid. The flow then waits for the next signal.
+ */
 export const REJECTED = Symbol('rejected');
 
 export type Settlement =
@@ -29,7 +31,9 @@ export type Settlement =
   /** An ending that the function cannot catch. */
   | { readonly ending: Ending };
 
-/** `signal`: the data for a wait. It is synchronous unless there is a schema. */
+/**
+ * `signal` is the signal's data, for a wait. The result is a promise only if the step has a schema.
+ */
 export function settlementOf(
   workflow: Workflow,
   { name, begin, schema, isOptional }: Step,

@@ -40,7 +40,7 @@ export async function startRemotely<Result, Declared extends Signals>(
   return new WorkflowHandle(gid, { wire, clock, newId: newRunId, workflow });
 }
 
-/** Creates the workflow, and leaves all of it to the callback. */
+/** Creates the workflow without running it. A worker runs it in a callback. */
 export async function startSuspended(
   wire: WorkflowWire,
   run: string,

@@ -2,10 +2,13 @@
 
 import { InvalidRequestError } from '../errors.ts';
 
-/** The place of the event, the path of its field, and the rest. */
+/** Captures the text before the event, its index, the path of its field, and the rest. */
 const ABOUT_EVENT = /^(.*?)events\[(\d+)\]((?:\.[^\s:]+)?)(.*)$/s;
 
-/** Anchored, because the rest of a path may be the user's name of a header or an input. */
+/**
+ * Maps wire fields to option names. The patterns are anchored, because the rest of a path may be
+ * the user's name of a header or an input.
+ */
 const OPTIONS: readonly (readonly [RegExp, string])[] = [
   // A compensation takes these from its step.
   [/^compensation\.(?=idempotency|headers)/, ''],
@@ -20,7 +23,7 @@ const OPTIONS: readonly (readonly [RegExp, string])[] = [
 
 const BEGINNINGS: readonly string[] = ['step', 'compensation', 'sleep', 'wait', 'child', 'cleanup'];
 
-/** Any other error is returned as it is. `events`: those of the request. */
+/** `events` are the events of the rejected request. Any other error is returned unchanged. */
 export function inTermsOfStep(
   error: unknown,
   events: readonly { readonly type: string; readonly name?: string }[],

@@ -156,12 +156,12 @@ function isOptional({ optional = false, retry }: Pick<CallStep, 'optional' | 're
   return optional;
 }
 
-/** Whether a commit point and the workflow's end wait for it. */
+/** Whether the step does work, so that a commit point and the workflow's end wait for it. */
 export function hasEffect({ begin }: Step): boolean {
   return begin.type === 'step' || begin.type === 'child';
 }
 
-/** The cluster checks the entries of a keyed call. */
+/** The cluster itself validates the entries for a call with an idempotency key. */
 function checkRefusals(given: unknown, isKeyed: boolean): void {
   const isStatus = (status: unknown): boolean =>
     typeof status === 'number' && Number.isInteger(status) && status >= 400 && status < 600;
@@ -287,7 +287,7 @@ export function patchStep(id: string): Step {
 
 export type WaitOptions = SignalKey & { readonly timeout?: Duration | Date | undefined };
 
-/** `slot`: how many waits for this repeatable signal there are with this one. */
+/** `slot` numbers the waits for a repeatable signal, from 1. */
 export function waitStep(
   workflow: Workflow,
   signal: string,
@@ -370,10 +370,11 @@ function retriesOf(policy: RetryPolicy): Retries {
 // A fingerprint is `kind:hash`, and ends in `:named` if the step's name stands in the function's
 // source. It is stored, so its form never changes. changes.ts reads it.
 
-/** Ends the kind of a step with an idempotency key. */
+/** The suffix of a fingerprint's kind, for a step with an idempotency key. */
 export const KEYED = '+key';
 /**
- * The fingerprint of a patch marker. A client before 0.17 takes it for a removed step, and stops.
+ * The fingerprint of a patch marker. A client before 0.17 mistakes it for a removed step, and
+ * stops.
  */
 export const PATCH = 'patch::named';
 

@@ -170,7 +170,7 @@ export interface RunView {
   readonly timer_in_ms?: number;
   /** Signals that arrived after the end of a timer whose result is not in the journal yet. */
   readonly late_signals?: readonly string[];
-  /** The compensation in code whose turn it is: in a rollback, or of an optional step. */
+  /** The compensation in code that is due next, in a rollback or for an optional step. */
   readonly compensation?: OpenStep;
 }
 

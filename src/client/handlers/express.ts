@@ -1,7 +1,7 @@
-// Routes as middleware for Express 4 and 5, in front of a body parser or behind one.
+// Routes as middleware for Express 4 and 5, before or after a body parser.
 //
-// Invariant: a request is served only after it has passed all middleware in front of this one. An
-// error handler skips them, authentication included, so it never serves a request itself.
+// Invariant: a request is served only after it has passed all earlier middleware. An error handler
+// skips that, authentication included, so it never serves a request itself.
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { isUint8Array } from '../realms.ts';

@@ -80,7 +80,7 @@ export class Router {
   readonly #onError: ErrorListener | undefined;
   readonly #verifier: SignatureVerifier | undefined;
 
-  /** `own`: further options, which the adapter reads itself. */
+  /** `adapterOptions` names further valid options, which the adapter reads itself. */
   constructor(routes: Routes, options: RouteOptions, own: Readonly<Record<string, true>> = {}) {
     const known = { bodyBytesMax: true, onError: true, signature: true, ...own } as const;
     checkFields(checkObject(options, 'options'), 'the options of the routes', known);

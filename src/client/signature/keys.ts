@@ -173,13 +173,13 @@ export function isOrigin(text: string): boolean {
 function addressOf(origin: string): string | undefined {
   const [, given = '', authority = ''] = ADDRESS.exec(origin) ?? [];
   const scheme = given.toLowerCase();
-  // Without a port, gRPC is called at that of HTTPS.
+  // gRPC has the same default port as HTTPS.
   const url = `${scheme === 'http' ? 'http' : 'https'}://${authority}`;
   if (!URL.canParse(url)) return undefined;
   return `${scheme}://${new URL(url).host.replace(/(?<=[^.])\.(?=:|$)/, '')}`;
 }
 
-/** The key of an HS256 root for the calls to one origin. */
+/** Derives the key for the calls to one origin from an HS256 root key. */
 export function derivedKey(root: Key, origin: string): Jwk & { readonly k: string } {
   const aud = audienceOf(origin);
   const derive = (purpose: string): string =>

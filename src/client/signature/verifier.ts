@@ -43,7 +43,7 @@ export interface VerifiedCall {
   readonly callers: readonly string[];
 }
 
-/** Without a body only for a receiver that ignores it. @internal */
+/** A request whose body may be missing, if the receiver ignores it. @internal */
 export type Received = Omit<SignedRequest, 'body'> & Pick<Expected, 'body'>;
 
 const OPTIONS: FieldsOf<SignatureOptions> = {

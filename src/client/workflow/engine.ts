@@ -61,7 +61,7 @@ interface RegisteredWorkflow {
 }
 
 const EXECUTE_METHOD = '/workflow.Workflow/Execute';
-/** Begins the reason of a workflow that was stopped without a rollback. */
+/** The prefix of the rollback reason of a workflow that was force-stopped. */
 const FORCED = 'force stopped by ';
 const NO_DATA = new Uint8Array();
 /** How long `execute` waits for another run of its gid, and its polling interval. */

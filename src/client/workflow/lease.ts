@@ -10,7 +10,7 @@ import { DtmError, LeaseLostError } from '../errors.ts';
 import type { TransactionRequest } from '../transaction.ts';
 
 const HEARTBEATS_PER_LEASE = 6;
-/** A hung node times out early enough to renew at another. */
+/** A request times out after this fraction of the lease, in time to renew it at another node. */
 const ATTEMPTS_PER_LEASE = 4;
 /** An unreleased lease expires anyway, so do not keep the caller waiting. */
 const RELEASE_TIMEOUT_MS = 2_000;

@@ -41,7 +41,8 @@ export class Progress {
 
   constructor(progresses: readonly WorkflowProgress[]) {
     const ids = new Set(progresses.map(({ branchId }) => branchId));
-    // The mark comes before the refusal, so after a crash between them a retry may have succeeded.
+    // The in-doubt row is written before the refusal, so after a crash between them a retry may
+    // have succeeded.
     for (const { branchId, status } of progresses)
       if (status === 'failed' && ids.has(branchId + IN_DOUBT_SUFFIX)) this.doubted.add(branchId);
     for (const { branchId, op, status, data } of progresses) {

@@ -292,12 +292,14 @@ export function stepBytes(value: StepValue): Uint8Array {
   );
 }
 
-/** Begins the record of a step that has succeeded with a result that cannot be recorded. */
+/** The prefix of the record of a step that has succeeded with a result that cannot be recorded. */
 const UNRECORDED = Buffer.from('\0assent: unrecorded\0');
-/** At three bytes each, a substitute stays within the 768 that even a full workflow records. */
+/**
+ * At three bytes per character, a substitute fits the 768 bytes that even a full workflow records.
+ */
 const CAUSE_CHARS_MAX = 200;
 
-/** Without any record, each callback would repeat the step's effect. */
+/** Never throws: without any record, each callback would repeat the step's effect. */
 function recordOf(value: StepValue): Uint8Array {
   try {
     return stepBytes(value);

@@ -91,7 +91,7 @@ export class MysqlXaResource<Connection extends MysqlConnection> implements XaRe
       // Without autocommit, a connection cannot end the XA transaction of another.
       await connection.query(`SET autocommit = 1, innodb_lock_wait_timeout = ${LOCK_WAIT_SECONDS}`);
       const wasPrepared = await this.#end(connection, branch, decision);
-      // A late action finds the rollback's row and stops.
+      // The rollback's barrier row blocks an action that arrives late.
       const reason = await (decision === 'rollback'
         ? settleRow(session, xaRow(branch, 'rollback'))
         : reasonAfterCommit(session, branch, wasPrepared)

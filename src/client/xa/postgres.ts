@@ -117,7 +117,7 @@ async function insertWithLockTimeout<Connection extends PgConnection>(
   return inserted;
 }
 
-/** A late action finds this row and stops. */
+/** Inserts the rollback's barrier row, which blocks an action that arrives late. */
 async function blockLatePhase<Connection extends PgConnection>(
   session: PostgresSession<Connection>,
   branch: XaBranchId,

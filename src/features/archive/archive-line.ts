@@ -18,7 +18,7 @@ export function headerRule(keptHeaders: string): (name: string) => boolean {
   return (name) => kept.has('*') || kept.has(name.toLowerCase());
 }
 
-/** A long line comes in pieces, so that it is never in memory as a whole. */
+/** Yields the line in chunks, so that a long one is never in memory as a whole. */
 export async function* archiveLine(
   { transaction, payload }: Omit<ExpiredTransaction, 'stateHash'>,
   isKept: (header: string) => boolean,

@@ -102,10 +102,10 @@ async function* fromHistory({ deps }: ExportContext, progress: FileProgress): So
   const { store, raft } = deps.replica;
   const untilMs = await historyHorizonMs(store, raft.timeAheadMs());
   for await (const expired of readExpiredHistory(store.reader, untilMs)) {
-    // The watermark cannot divide a millisecond.
+    // The deletion watermark is a time, so records with the same expiry must go into one file.
     if (isFull(progress) && expired.expiresMs > (progress.historyUntilMs ?? 0)) return;
     progress.historyUntilMs = expired.expiresMs;
-    // A live copy is newer, and is archived in its turn.
+    // If the transaction is also in the live state, that copy is newer, and is archived instead.
     if (store.apply.get(stateKey(expired.transaction.state.gid)) === undefined) yield expired;
   }
 }

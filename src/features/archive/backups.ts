@@ -47,7 +47,8 @@ export async function backUpIfDue(context: ExportContext, needsProbe: boolean): 
 }
 
 /**
- * Credentials that may not delete the file delete no older one either, and must still get backups.
+ * Deletes the file, and ignores a 403: credentials that may not delete remove no older backup
+ * either, and backups must go on.
  */
 async function discard({ destination }: ExportContext, { name }: StoredFile): Promise<void> {
   await destination.remove(name).catch((error: unknown) => {
@@ -61,8 +62,8 @@ function isEncrypted({ name }: StoredFile): boolean {
 
 function packingOf({ deps: { config, replica } }: ExportContext): Packing {
   const { compression, recipients } = config.backup;
-  // An older leader would overlook compressed backups, and delete their parts. It cannot meet
-  // recipients: only a cluster that is finalized accepts them.
+  // A leader of an older version would overlook compressed backups, and delete their parts.
+  // Encryption needs no such check: only a finalized cluster accepts recipients.
   const mayCompress =
     compression !== 'none' &&
     clusterVersionOf(replica.store.apply.configuration) >= MANAGEMENT_VERSION;

@@ -43,7 +43,10 @@ export class ExportContext {
    * secret key of a recipient.
    */
   readonly fileKeys = new Map<string, BackupKey>();
-  /** Encrypted parts are shared only within a run, because no other one could verify them. */
+  /**
+   * The id of this run's series of encrypted parts. No other run could verify them, so none shares
+   * them.
+   */
   series: string | undefined;
   #destination: Destination | undefined;
   readonly #timeSlice: TimeSlice;

@@ -26,8 +26,7 @@ const PAGE_BYTES_MAX = 1024 * 1024;
 export interface ExpiredTransaction {
   readonly transaction: Transaction;
   /**
-   * The state is read before all else. So if it still has this hash later, nothing has changed
-   * since.
+   * The hash of the state, which is read first. If it is the same later, nothing has changed since.
    */
   readonly stateHash: string;
   /** Reads a payload that is stored apart. */
@@ -68,7 +67,10 @@ export async function* readExpired(
   }
 }
 
-/** The records of the history that expire by `untilMs`, in that order. They have no parts. */
+/**
+ * Yields the history records that expire by `untilMs`, in order of expiry. Their payloads are
+ * inline.
+ */
 export async function* readExpiredHistory(
   reader: StateReader,
   untilMs: number,

@@ -13,8 +13,8 @@ import { type Destination, DestinationError, PROBE_NAME, type StoredFile } from 
 
 const PART = '.part-';
 /**
- * If the Raft log is on the same disk, its flushes may have to wait for all that is not flushed
- * here.
+ * Flush this often. If the Raft log is on the same disk, its flushes may wait for our unflushed
+ * data.
  */
 const UNFLUSHED_BYTES_MAX = 8 * 1_024 * 1_024;
 const CALL_MS_MAX = 60_000;
@@ -91,8 +91,8 @@ export class Folder implements Destination {
   }
 
   /**
-   * Removes all partial files, because intervening leaders may have had the folder on other
-   * machines.
+   * Removes all partial files, not just the last one: the leaders in between may have written to
+   * this path on other machines.
    */
   async cleanUp(): Promise<void> {
     for (const name of await this.#io(() => files.list(this.location))) {

@@ -18,7 +18,7 @@ export async function readBack(context: ExportContext, file: StoredFile): Promis
     const { problems } = await takeCensus(backup);
     // A part lacks the watermark, so its counts may differ by what had expired at its merge.
     if (backup.part !== undefined) return;
-    // The state itself lacks these records, so another backup would be no better.
+    // The live state has the same gaps, so another backup would be no better.
     for (const reason of problems) {
       logger.error({ file: path, reason }, 'the backup has incomplete transactions');
     }

@@ -23,7 +23,10 @@ export interface Credentials {
 type Source = Exclude<Config['s3']['credentials'], 'static'>;
 
 const TIMEOUT_MS = 5_000;
-/** An instance has new credentials by then, and it is longer than any request to the store. */
+/**
+ * Renew this long before the expiry. An instance has new credentials by then, and no request to the
+ * store takes as long.
+ */
 const RENEW_BEFORE_MS = 5 * 60_000;
 const RENEW_PAUSE_MS = 10_000;
 const ignore = (): void => undefined;
@@ -87,7 +90,7 @@ export class RoleCredentials {
       return this.#cached;
     } catch (error) {
       if (valid) return valid;
-      // The parser quotes the text, which has the secret.
+      // A JSON syntax error quotes the response, which contains the secret.
       const why = error instanceof SyntaxError ? 'its answer is malformed' : messageOf(error);
       throw new DestinationError(
         'UNAVAILABLE',

@@ -16,7 +16,7 @@ export const NOT_IMPLEMENTED = 501;
 const REQUEST_TIMEOUT_MS = 120_000;
 const RETRY_DELAYS_MS = [200, 1_000];
 const RESPONSE_BYTES_MAX = 4 * 1_024 * 1_024;
-/** A page of a list has 1,000 files, and a store may send each by itself. */
+/** A page of a listing has 1,000 files, and a store may send each in its own chunk. */
 const ELEMENTS_MAX = 10_000;
 const CHUNKS_MAX = 16_384;
 const HASHED_BYTES_MAX = 512 * 1_024;

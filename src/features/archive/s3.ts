@@ -15,10 +15,13 @@ import {
 /** S3 takes 10,000 parts, so a file can have 156 GiB. */
 const PART_BYTES = 16 * 1_024 * 1_024;
 const LIST_PAGES_MAX = 100;
-/** Bounds the total text of a listing, because each name keeps its whole page in memory. */
+/**
+ * Bounds the total text of a listing, because each name is a substring that keeps its whole page in
+ * memory.
+ */
 const LIST_LENGTH_MAX = 64 * 1_024 * 1_024;
 const ABORT_TIMEOUT_MS = 2_000;
-/** The key exists, or is being written. */
+/** The statuses which mean that the key exists, or is being written. */
 const TAKEN: readonly unknown[] = [409, 412];
 
 interface Part {

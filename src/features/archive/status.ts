@@ -34,8 +34,8 @@ export async function archiveDueMs(
   const historyMs = await firstExpiredMs(store, now);
   if (historyMs !== null) return Math.min(historyMs, liveMs ?? historyMs) + archive.intervalMs;
   if (liveMs === null) return null;
-  // A jump of time may hold up the history. A live copy behind it could be archived but not
-  // deleted, so files of it would follow each other without a pause.
+  // A time jump may delay the expiry of history records. A live copy that waits for its record
+  // could be archived but not deleted, so it would be archived again and again without a pause.
   const held = await store.reader.range({ ...historyExpiryRange(liveMs), limit: 1 });
   return held.length > 0 ? null : liveMs + archive.intervalMs;
 }

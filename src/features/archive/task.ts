@@ -17,14 +17,14 @@ import type { ExportConfig } from './status.ts';
 const STOP_MS = 1_000;
 
 export interface ExportTaskDeps extends Pick<ExportDeps, 'backup' | 'logger'> {
-  /** Returns another object after each change. */
+  /** Returns a new object after each change of the settings. */
   readonly config: () => ExportConfig;
   readonly replica: () => LocalReplica;
   readonly loadIo: () => Promise<ExportIo>;
 }
 
 interface LastRun {
-  /** The promise is undefined before the first run. */
+  /** Resolves when the last run has ended. It is undefined before the first run. */
   ended: Promise<void> | undefined;
 }
 

@@ -39,8 +39,8 @@ export interface LookupDeps {
 
 const REGISTRIES = { etcd: Etcd, consul: Consul, nacos: Nacos } as const;
 /**
- * The limit applies separately to this node's registry, to Kubernetes, and to all others together,
- * so that none starves another (P8).
+ * The limit on concurrent lookups. It applies separately to this node's registry, to Kubernetes,
+ * and to all others together, so that none starves another (P8).
  */
 const RUNNING_MAX = 128;
 const OTHERS_MAX = 64;

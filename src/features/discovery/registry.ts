@@ -44,8 +44,8 @@ const WEIGHT_MIN = 0.01;
 const WEIGHT_MAX = 65_535;
 export const INSTANCES_MAX = 256;
 /**
- * 256 instances in Consul have half as many values. Parsing a megabyte of brackets would take 0.1
- * s.
+ * The most JSON values to parse, twice those of 256 instances in Consul. Parsing a megabyte of
+ * brackets would take 100 ms.
  */
 const VALUES_MAX = 40_000;
 

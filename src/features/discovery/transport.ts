@@ -35,7 +35,7 @@ export interface RegistryResponse {
 
 /** Short enough to get past two silent members before a lease ends. */
 const TIMEOUT_MS = 2_000;
-/** A password is checked slowly on purpose. */
+/** A login takes longer, because password hashing is slow on purpose. */
 export const SIGN_IN_TIMEOUT_MS = 5_000;
 
 export class Transport {
@@ -85,7 +85,7 @@ export class Transport {
     }
   }
 
-  /** `message` continue a sentence that begins with the member. */
+  /** `message` continues a sentence that begins with the member. */
   error(member: string, message: string, isFinal = false): RegistryError {
     return new RegistryError(`${this.#product} at ${member} ${message}`, isFinal);
   }

@@ -43,7 +43,7 @@ export interface JobSpec extends JobWork {
   readonly id: string;
   readonly filter: TransactionFilter;
   readonly ratePerSecond: number;
-  /** How many were counted before the start, and when the newest of them was created. */
+  /** The number of matches before the start. `newestMs` is the creation time of the newest. */
   readonly total: number;
   readonly newestMs: number;
   /** The job changes at most this many transactions. */
@@ -63,7 +63,7 @@ export interface Job extends JobSpec {
   readonly stopped: { readonly by: string; readonly reason: string } | null;
   readonly cursor: string;
   readonly done: number;
-  /** How many of `done` count towards `notUndoneMax`. */
+  /** How many of the changed transactions count towards `notUndoneMax`. */
   readonly notUndone: number;
   readonly skipped: number;
   readonly failed: number;
@@ -205,7 +205,7 @@ export const advanceJob = adminCommand({
       RUNNING_JOBS.put(context.state, job.id, { ...job, total, cursor: to });
       return { kind: 'done', result: count };
     }
-    // The search has passed over those that ended, or ceased to match, before their turn.
+    // The rest count as skipped: they ended, or ceased to match, before the search reached them.
     const skipped = total - job.done - job.failed;
     return {
       ...end(context, { ...job, total, skipped, status: 'done' }, 'job.end'),
@@ -240,7 +240,8 @@ function repairOne(
   }
   const left = action === 'abort' ? (plan.notUndone ?? []) : [];
   const notUndone = job.notUndone + (left.length > 0 ? 1 : 0);
-  // The transaction must not use the allowance of one that was warned of and has ended meanwhile.
+  // A transaction without a warning in the preview must not use the allowance of one that had a
+  // warning and has ended meanwhile.
   const isUnwarned =
     left.length > 0 && membership === 'member' && job.notUndoneMax <= (members?.warnedCount ?? 0);
   if (notUndone > job.notUndoneMax || isUnwarned) {
@@ -248,7 +249,8 @@ function repairOne(
       `what may have run in ${branchesText(left)} cannot be undone, and that was agreed to for ${job.notUndoneMax} transactions; look at it, and abort it on its own`,
     );
   }
-  // A sleeper keeps the due time of its timer, so that the scheduler need not load it now.
+  // A sleeping workflow keeps the due time of its timer, so that the scheduler need not load it
+  // now.
   if (action === 'release') context.table.save(stored, plan.after, { opId: context.opId });
   else saveRepaired(context, stored, plan.after);
   return { ...job, done: job.done + 1, notUndone };

@@ -46,7 +46,10 @@ export async function checkRelease(
   return { terms: { oldClusterStoppedMs, includeWaiting: includeWaiting === true }, origin };
 }
 
-/** What was created in this cluster needs no release. A job stops at the newest that was counted. */
+/**
+ * Narrows the filter to restored transactions, because those created in this cluster need no
+ * release. A job stops at the newest that was counted.
+ */
 export function inheritedOf(filter: TransactionFilter, { timeMs }: Origin): TransactionFilter {
   return { ...filter, createdToMs: Math.min(filter.createdToMs ?? timeMs, Math.floor(timeMs)) };
 }

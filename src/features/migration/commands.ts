@@ -35,11 +35,14 @@ export const MIGRATION_ID_VERSION = 10;
 interface Migration {
   /** dtm's store records the same id (cli/migration/pairing.ts). */
   readonly id?: string;
-  /** The most that an import has moved a time of creation, if that is more than rounding. */
+  /**
+   * The largest amount by which an import has shifted a creation time, if that is more than
+   * rounding.
+   */
   readonly skewMs?: number | undefined;
   readonly phase: Phase;
   readonly router: (RouterReport & { readonly seenMs: number }) | null;
-  /** Since when unfinished records were imported from a store that still offers them. */
+  /** The time of the first import of unfinished records from a dtm store that is not sealed yet. */
   readonly unsealedSinceMs: number | null;
 }
 
@@ -74,7 +77,7 @@ function convert(
   return refusal === undefined || refusal.kind === 'success' ? converted : refusal.message;
 }
 
-/** Why a record cannot be imported, or null. `stored` has its gid. */
+/** Why a record cannot be imported, or null. `stored` is the existing transaction with its gid. */
 export function problemOf(
   record: ImportedRecord,
   stored: Transaction | undefined,

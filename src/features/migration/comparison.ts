@@ -1,5 +1,6 @@
-// Whether an imported transaction is the one that a record of dtm describes. Its gid does not prove
-// that: two stores can use the same one, and a copy of a store goes another way than its original.
+// Decides whether an imported transaction is the one that a record of dtm describes. The gid does
+// not prove that: two stores can use the same one, and a copy of a store diverges from its
+// original.
 
 import {
   isFinal,
@@ -14,9 +15,9 @@ export const CLOCK_SKEW_MS_MIN = 1_000;
 const NO_BYTES = new Uint8Array();
 
 /**
- * What differs, or undefined. `stored` may have gone on since its import.
- * @param given what the record would become now, and `createMs` when dtm created it
- * @param skewMs how far any import has moved a time, to fit it into cluster time
+ * Names what differs, or returns undefined. `stored` may have progressed since its import.
+ * `candidate` is what the record would become now, and `createMs` is when dtm created it. `skewMs`
+ * is the most that any import has shifted a time, to fit it into cluster time.
  */
 export function differenceOf(
   stored: Transaction,
@@ -48,7 +49,10 @@ function hasWorkOf(stored: Transaction, given: Transaction): boolean {
   });
 }
 
-/** Decisions and successes are final, so `stored` has all that dtm had. */
+/**
+ * Whether the stored state can follow from dtm's. Decisions and successes are final, so it must
+ * have all of them.
+ */
 function canFollow({ state }: Transaction, { state: given }: Transaction): boolean {
   const lacksSuccess = given.branches.some(
     ({ status }, row) => status === 'succeed' && state.branches[row]?.status !== 'succeed',

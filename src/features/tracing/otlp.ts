@@ -151,7 +151,7 @@ function definedAttributes(attributes: Attributes): Attributes {
   return given;
 }
 
-/** Half a character would make a collector refuse the whole batch. */
+/** Truncates the text. A lone surrogate would make a collector refuse the whole batch. */
 function bounded(text: string): string {
   return text.slice(0, TEXT_LENGTH_MAX).replace(/\p{Surrogate}/gu, '?');
 }

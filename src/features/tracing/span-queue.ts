@@ -12,7 +12,7 @@ const BATCH_MAX = 512;
 const BATCH_DELAY_MS = 200;
 const PAUSE_MS_MAX = 10_000;
 const FLUSH_MS_MAX = 1_000;
-/** A pause is longer by up to this share, so that nodes do not all return at once. */
+/** A backoff is longer by up to this share, so that nodes do not all retry at once. */
 const JITTER = 0.5;
 const REMARK_EVERY_MS = 60_000;
 

@@ -21,7 +21,7 @@ interface Execution {
   readonly kind: OperationRequest['kind'];
   readonly offered: TransactionTrace | undefined;
   readonly outcome: OperationOutcome;
-  /** Both are counted from the start of the request. */
+  /** The start and the end of the execution, relative to the start of the request. */
   readonly fromMs: number;
   readonly toMs: number;
 }

@@ -1,8 +1,8 @@
 // The spans that a leader makes of a transaction: its anchor, one for each attempt, and its end.
 //
-// A transaction can last for days, so no span stays open. All other spans are children of the
-// anchor, which is built from stored data alone. A leader that is killed loses its unsent spans, so
-// each later leader that works on the transaction sends the anchor again.
+// A transaction can last for days, so no span stays open. The anchor is a zero-length span, built
+// from stored data alone, which is the parent of all others. A leader that is killed loses its
+// unsent spans, so each later leader that works on the transaction sends the anchor again.
 
 import type { AppliedEntry } from '../../engine/commands/index.ts';
 import type { EndedCall, TransactionObserver } from '../../engine/scheduler/index.ts';
@@ -18,7 +18,7 @@ import {
 import { newSpanId, readContext, traceparentOf } from './context.ts';
 import type { Attributes, SpanDeps } from './span.ts';
 
-/** Beyond this, an anchor may be sent once more. */
+/** How many resent anchors are remembered. Beyond this, an anchor may be sent once more. */
 const REPEATED_ANCHORS_MAX = 50_000;
 
 interface Attempt {

@@ -224,7 +224,7 @@ export type DeliveryResult = readonly [queue: number, number: number, reason?: s
 
 interface Progress extends WebhookRef {
   readonly results: readonly DeliveryResult[];
-  /** Where queues begin when these results are recorded. */
+  /** The new lowest event number of each queue, once these results are recorded. */
   readonly firsts: readonly (readonly [queue: number, first: number])[];
   readonly isFailing: boolean;
   /** The hook's `restartedMs` at the time of these attempts. */
@@ -232,7 +232,7 @@ interface Progress extends WebhookRef {
   readonly notBeforeMs?: number | undefined;
 }
 
-/** What a former leader reports is still true, so it counts as well. */
+/** Records delivery results. Those of a former leader are still true, so they count as well. */
 function record(
   context: AdminContext,
   progress: Progress,
@@ -291,7 +291,7 @@ interface DeadLetterChoice {
   readonly through?: number | undefined;
 }
 
-/** What one command would do. No dead letter is below `first` afterwards. */
+/** Plans one redelivery or discard. No dead letter has a number below `first` afterwards. */
 export function planDeadLetters(outbox: Outbox, hook: Webhook, choice: DeadLetterChoice) {
   const { first, last, count } = outbox.bounds(DEAD_QUEUE);
   const { action, numbers } = choice;

@@ -42,12 +42,14 @@ export interface DeliveryDeps {
   readonly nowMs: () => number;
   readonly admin: Pick<Admin, 'state' | 'propose'>;
   readonly logger: Pick<Logger, 'info' | 'warn'>;
-  /** The state cannot be read. */
+  /** Reports a fatal error, such as state that cannot be read. */
   readonly fail: (error: unknown) => void;
 }
 
 const RECORD_MS = 50;
-/** A leader that cannot commit sends no more than this, because the next one sends it all again. */
+/**
+ * The most results that may await their commit, because the next leader sends those events again.
+ */
 const UNRECORDED_MAX = 4 * EVENTS_AT_ONCE_MAX;
 /** After this many failures in a row, the fault is taken to be the receiver's. */
 const FAILURES_MAX = 10;
@@ -224,8 +226,8 @@ export class Delivery {
     const { admin, clock, nowMs, fail } = this.#deps;
     const { id, name, restartedMs } = this.hook;
     const readers = [this.#new, ...this.#retries];
-    // A batch that was not recorded is the beginning of the next one, so what is closed here is
-    // never passed over.
+    // An unrecorded batch is sent again at the start of the next one, so closing its events here
+    // never skips one.
     const results = this.#results.slice(0, EVENTS_AT_ONCE_MAX);
     for (const [queue, number] of results) readers[queue - NEW_QUEUE]?.close(number);
     const firsts = readers.map(({ queue, first }) => [queue, first] as const);

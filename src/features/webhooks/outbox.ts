@@ -32,7 +32,8 @@ import {
 
 export interface Webhook {
   /**
-   * Names its outbox. It is random, so a hook inherits nothing from a former one of the same name.
+   * The id names the hook's outbox. It is random, so a hook inherits nothing from a former one of
+   * the same name.
    */
   readonly id: string;
   readonly name: string;
@@ -46,8 +47,8 @@ export interface Webhook {
   readonly eventsMax: number;
   readonly secret: string;
   /**
-   * The secret before the last rotation. It ends by the wall clock, because the cluster's time can
-   * be far behind after a restore.
+   * The secret before the last rotation. It expires by the wall clock, because the cluster's time
+   * can lag far after a restore.
    */
   readonly previous: { readonly secret: string; readonly expiresAtMs: number } | null;
   /** Events are collected, but not sent. `isGone` is true if the receiver has responded 410. */
@@ -87,18 +88,21 @@ export interface OutboxEntry {
 export interface DeliveryReport {
   readonly deliveredCount: number;
   readonly lastFailure: Failure | null;
-  /** True after so many failures in a row that the receiver is only probed. */
+  /** True if the receiver has failed repeatedly, and gets only one probe at a time. */
   readonly isFailing: boolean;
   /** Nothing is sent before this time, which comes from Retry-After. */
   readonly notBeforeMs?: number | undefined;
 }
 
-/** No event is below `first`. There can be gaps above it, because deliveries end in any order. */
+/**
+ * No event has a number below `first`. There can be gaps above it, because deliveries end in any
+ * order.
+ */
 type Queue = [first: number, last: number, count: number];
 type Head = [droppedCount: number, droppedAtMs: number | null, queues: Queue[]];
 
 export const DEAD_QUEUE = 0;
-/** The events of the queue N wait for their Nth attempt. */
+/** The queue of first attempts. The events of queue N wait for their Nth attempt. */
 export const NEW_QUEUE = 1;
 
 const OUTBOX_VERSION = 1;
@@ -198,7 +202,7 @@ export class Outbox<State extends ReadableState = ReadableState> {
     return true;
   }
 
-  /** The caller knows that no event is left below `first`. */
+  /** Advances the start of the queue. The caller knows that no event is left below `first`. */
   beginAt(queue: number, first: number): void {
     const bounds = this.#queue(queue);
     bounds[0] = Math.max(bounds[0], first);
@@ -247,7 +251,7 @@ export class Outbox<State extends ReadableState = ReadableState> {
 export class OutboxWriter implements StatusListener {
   #hooks: readonly Webhook[] | undefined;
 
-  /** The hooks may have changed. */
+  /** Drops the cached hooks, because they may have changed. */
   forget(): void {
     this.#hooks = undefined;
   }

@@ -1,7 +1,7 @@
 // The leader's cursor in one queue of an outbox.
 //
-// Invariant: every event below `#next` is either open or gone. So the queue begins at the lowest of
-// these numbers.
+// Invariant: every event below `#next` is either in `#open` or deleted. So the queue begins at the
+// lowest of these numbers.
 
 import { NEW_QUEUE, type Outbox, type StatusEvent } from './outbox.ts';
 
@@ -77,7 +77,10 @@ export class QueueReader {
     return this.#opened(last, letter.event);
   }
 
-  /** The event's result is recorded together with the next value of `first`, or before it. */
+  /**
+   * Stops tracking the event. Its result must be recorded with the next value of `first`, or before
+   * it.
+   */
   close(number: number): void {
     this.#open.delete(number);
   }

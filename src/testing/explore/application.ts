@@ -56,7 +56,7 @@ export class Application {
     const options = { onHiddenError, ...given };
     const client = this.#newClient(options);
     const inProgram = (): DtmClient => this.#newClient(options, this.#deps);
-    // The check of the callback would be a second transaction in every run.
+    // Skip the check of the callback, which would add a second transaction to every run.
     client.worker = (own) =>
       this.#worker(client, () => inProgram().worker({ ...own, verifyCallback: false }));
     client.workflows = (own) => this.#engine(() => inProgram().workflows(own));

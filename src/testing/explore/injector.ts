@@ -37,7 +37,7 @@ export const POINTS_MAX = 10_000;
 export interface InjectorOptions {
   readonly plan: Plan;
   readonly allow: (failure: Failure) => unknown;
-  /** Whether to collect `further`. */
+  /** Whether to collect the failures that could extend the plan, in `further`. */
   readonly looksFurther: boolean;
   readonly attemptsMax: number;
   /** The virtual time by which the run must end. */
@@ -194,7 +194,8 @@ export class Injector {
   }
 
   /**
-   * A pause needs that no call is in flight for that long, and that the run keeps half of its time.
+   * A pause as long as the provider's key lifetime requires that no call is in flight, and that
+   * half of the run's time is left afterwards.
    */
   #canPause({ provider }: Operation): boolean {
     const leftMs = this.#options.untilMs - this.#cluster.time.nowMs;
@@ -329,7 +330,10 @@ export class Injector {
   }
 }
 
-/** A signal usually comes when its workflow waits. It is early if it overtakes a step. */
+/**
+ * Orders the waiting points. Signals go last, as they usually come when their workflow waits. A
+ * signal is early if it overtakes a step.
+ */
 function inTurn(one: PendingPoint, other: PendingPoint): number {
   return (
     Number(one.isOvertaken) - Number(other.isOvertaken) ||

@@ -133,7 +133,7 @@ export function failuresAt(operation: Operation, now: RunState): readonly Failur
     'early-program-crash': crashes && recordsWhatHasRun(operation),
     'leader-crash': from === 'cluster' || kind === 'request',
     late: isCall,
-    // A provider's key makes that the same as `slow`.
+    // At a provider, the idempotency key makes this the same as `slow`.
     concurrent: isCall && !isProvided,
     ...failuresOfProvider(isProvided, now),
     arrival: isWork && now.hasLateCall,

@@ -86,7 +86,7 @@ export async function search(scenario: Scenario<unknown>): Promise<Exploration> 
   return { runs, outcomes, depth, isComplete: true, summary };
 }
 
-/** Throws at the first problem. `passed` gets every other run. */
+/** Throws at the first problem. `onPassed` gets every run without one. */
 async function tryAll(
   scenario: Scenario<unknown>,
   passed: (trial: Trial) => void,
@@ -108,7 +108,7 @@ async function tryAll(
       passed(trial);
       const why = GAPS[trial.course];
       if (why !== undefined) gap ??= { depth: length - 1, why: `${why} (seed '${seedOf(plan)}')` };
-      // One more than can run, so that the bound is noticed.
+      // Keep one plan more than can run, so that reaching `runsMax` is noticed.
       else
         for (const next of trial.further.slice(0, runsMax + 1 - longer.length))
           longer.push([...plan, next]);

@@ -7,7 +7,10 @@ import type { Transaction } from '../../engine/transaction/index.ts';
 
 const decoder = new TextDecoder();
 
-/** Says where the first one is, by its position in `secrets`. Undefined: there is none. */
+/**
+ * Describes where the first stored secret is, naming it by its index. Returns undefined if none is
+ * stored.
+ */
 export function storedSecretIn(
   transaction: Transaction,
   secrets: readonly string[],

@@ -77,7 +77,9 @@ export async function runTrial(
   }
 }
 
-/** Every version counts: the log keeps what a later one has dropped. */
+/**
+ * Checks every stored version of a transaction, because the log keeps what a later one has dropped.
+ */
 function watchSecrets(
   { node }: MemoryCluster,
   secrets: readonly string[],

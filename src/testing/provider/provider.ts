@@ -165,7 +165,10 @@ export class MemoryProvider implements Provider {
     return value instanceof Response ? await receivedOf(value) : jsonReceived(200, value ?? {});
   }
 
-  /** A slow call takes effect when one repeat has met its key in use, and the next one comes. */
+  /**
+   * Runs `work`. A slow call is held until the second retry, after the first has found its key in
+   * use, or for `delayMsMax`.
+   */
   #inTime(
     sent: SentRequest,
     key: string | undefined,

@@ -31,11 +31,14 @@ function partsOf(secret: string): readonly string[] {
     .toString()
     .split(':');
   const password = rest.join(':');
-  // Beside a password, the user is an account's name, which results may need.
+  // If there is a password, the user is only an account name, which results may need.
   return [secret, ...secret.split(/\s+/), password.length < SECRET_LENGTH_MIN ? user : password];
 }
 
-/** A long response is cut, so the beginning of a secret at its end is removed too. */
+/**
+ * Replaces the secrets in `text`. A long response is truncated, so a partial secret at its end is
+ * replaced too.
+ */
 export function redacted(text: string, spellings: readonly string[]): string {
   if (text.length < SECRET_LENGTH_MIN) return text;
   let result = text;

@@ -6,8 +6,8 @@ export const HEADER_VALUE = /^[ -~]*$/;
 const SECRET_LENGTH_MAX = 8_192;
 
 /**
- * The variable's name for an error. An odd name may be the secret itself, as after `env:
- * process.env.KEY`.
+ * Names the variable in an error. An unusual name is hidden, because it may be the secret itself,
+ * as with `env: process.env.KEY`.
  */
 export function shownVariable(name: string): string {
   return /^[A-Z_][A-Z\d_]*$/.test(name) ? `variable ${name}` : 'the variable that env names';
@@ -21,7 +21,7 @@ export function secretProblem(secret: string): string | undefined {
     : undefined;
 }
 
-/** "Bearer" means "Bearer ", whose space YAML drops unless it is quoted. */
+/** Adds the space after "Bearer" or "Basic", which YAML drops unless the prefix is quoted. */
 export function prefixed(prefix: string, text: string): string {
   return /^(?:bearer|basic)$/i.test(prefix) ? `${prefix} ${text}` : prefix + text;
 }

@@ -40,8 +40,8 @@ const TEXTS: readonly (readonly [RegExp, Refusal])[] = [
 ];
 
 /**
- * The longest valid list has half as many values. Parsing a megabyte of brackets would take a tenth
- * of a second.
+ * The most JSON values to parse, twice those of the longest valid list. Parsing a megabyte of
+ * brackets would take 100 ms.
  */
 const VALUES_MAX = 4_096;
 
