@@ -16,19 +16,19 @@ export function withHangTimeout<T>(
 ): Promise<T> {
   const hung = [...running].filter(({ isHung }) => isHung);
   const blocking =
-    hung.length >= HUNG_MAX ? hung[0] : hung.find((one) => one.resource === resource);
+    hung.length >= HUNG_MAX ? hung[0] : hung.find((other) => other.resource === resource);
   if (blocking !== undefined) return Promise.reject(hangError(blocking.resource));
-  const own = { resource, sinceMs: performance.now(), isHung: false };
-  running.add(own);
+  const pending = { resource, sinceMs: performance.now(), isHung: false };
+  running.add(pending);
   return new Promise((resolve, reject) => {
     const timer = setTimeout(() => {
-      own.isHung = true;
+      pending.isHung = true;
       reject(hangError(resource));
     }, timeoutMs);
     call()
       .finally(() => {
         clearTimeout(timer);
-        running.delete(own);
+        running.delete(pending);
       })
       .then(resolve, reject);
   });

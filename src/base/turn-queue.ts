@@ -19,11 +19,11 @@ export class TurnQueue {
 
   /** Runs `begin` now, or in a later event loop iteration. Requests start in FIFO order. */
   take(begin: () => void): void {
-    if (this.#waiting.length > 0 || this.#isOver()) this.#waiting.push(begin);
+    if (this.#waiting.length > 0 || this.#isSliceUsedUp()) this.#waiting.push(begin);
     else begin();
   }
 
-  #isOver(): boolean {
+  #isSliceUsedUp(): boolean {
     const nowMs = this.#clock.monotonicMs();
     if (this.#startedAtMs === undefined) {
       this.#startedAtMs = nowMs;
@@ -35,7 +35,7 @@ export class TurnQueue {
   #nextTurn(): void {
     this.#startedAtMs = undefined;
     let count = 0;
-    while (count < this.#waiting.length && !this.#isOver()) {
+    while (count < this.#waiting.length && !this.#isSliceUsedUp()) {
       this.#waiting[count]?.();
       count += 1;
     }

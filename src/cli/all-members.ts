@@ -26,6 +26,10 @@ export async function fromAllMembers<T extends MemberResponse>(
       if (error instanceof Failure && error.exit !== 'interrupted') return [];
       throw error;
     });
-  const late = direct.flatMap(({ answer }) => answer ?? []);
-  return { nodes: nodes.map((one) => late.find(({ nodeId }) => nodeId === one.nodeId) ?? one) };
+  const directResponses = direct.flatMap(({ answer }) => answer ?? []);
+  return {
+    nodes: nodes.map(
+      (member) => directResponses.find(({ nodeId }) => nodeId === member.nodeId) ?? member,
+    ),
+  };
 }

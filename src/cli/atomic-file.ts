@@ -11,20 +11,20 @@ export async function writeFileAtomically(
   content: string | AsyncIterable<string | Uint8Array>,
 ): Promise<void> {
   await refuseToReplace(path);
-  const part = `${path}.part-${randomBytes(4).toString('hex')}`;
+  const temporaryPath = `${path}.part-${randomBytes(4).toString('hex')}`;
   try {
-    await writeFile(part, content, { flag: 'wx', mode: 0o600, flush: true });
+    await writeFile(temporaryPath, content, { flag: 'wx', mode: 0o600, flush: true });
     // A link fails if the name was taken meanwhile. But some file systems have no links.
-    await link(part, path).catch(async () => {
+    await link(temporaryPath, path).catch(async () => {
       await refuseToReplace(path);
-      await rename(part, path);
+      await rename(temporaryPath, path);
     });
     const folder = await open(dirname(path));
     await folder.sync().finally(() => folder.close());
   } catch (error) {
     throw fileFailure(path, error);
   } finally {
-    await rm(part).catch(() => undefined);
+    await rm(temporaryPath).catch(() => undefined);
   }
 }
 

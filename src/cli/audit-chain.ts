@@ -52,16 +52,18 @@ export class Chain {
     const seq = this.#seq + 1;
     if (typeof record !== 'object' || record === null) return `record ${seq} cannot be read`;
     const { hash, ...fields } = record as Record<string, unknown>;
-    const own = createHash('sha256').update(canonicalJson(fields)).digest('hex');
-    if (own !== hash) return `record ${seq} was modified: its hash does not match`;
+    const computedHash = createHash('sha256').update(canonicalJson(fields)).digest('hex');
+    if (computedHash !== hash) return `record ${seq} was modified: its hash does not match`;
     if (fields['seq'] !== seq) return `record ${seq} is missing`;
     if (this.#hash !== undefined && fields['previousHash'] !== this.#hash)
       return `record ${seq} does not chain to the previous record: one of them was replaced`;
-    const other = this.#anchors.find((anchor) => anchor.seq === seq && anchor.hash !== own);
-    if (other !== undefined)
-      return `the records up to ${seq} are not those that ${other.knownFrom} knows`;
+    const conflicting = this.#anchors.find(
+      (anchor) => anchor.seq === seq && anchor.hash !== computedHash,
+    );
+    if (conflicting !== undefined)
+      return `the records up to ${seq} are not those that ${conflicting.knownFrom} knows`;
     this.#seq = seq;
-    this.#hash = own;
+    this.#hash = computedHash;
     return undefined;
   }
 

@@ -5,7 +5,7 @@
 import { createHash } from 'node:crypto';
 import { Failure } from './failure.ts';
 
-const START = Buffer.from('ASSENTBK\x00\x01');
+const MAGIC = Buffer.from('ASSENTBK\x00\x01');
 const LENGTH_BYTES = 4;
 const HASH_BYTES = 32;
 /** The limit exceeds the largest record of the state store (src/engine/store/config.ts). */
@@ -22,15 +22,15 @@ function damaged(what: string): Failure {
 
 /** Yields how many bytes it needs next, and is given them. */
 function* frameReader(): Generator<number, undefined, Buffer> {
-  let hash = yield START.length;
-  if (!hash.equals(START)) throw damaged('has an unsupported format');
+  let hash = yield MAGIC.length;
+  if (!hash.equals(MAGIC)) throw damaged('has an unsupported format');
   for (;;) {
-    const head = yield LENGTH_BYTES;
-    const length = head.readUInt32BE();
+    const lengthPrefix = yield LENGTH_BYTES;
+    const length = lengthPrefix.readUInt32BE();
     if (length > FRAME_BYTES_MAX) throw damaged('is corrupt');
     hash = createHash('sha256')
       .update(hash)
-      .update(head)
+      .update(lengthPrefix)
       .update(yield length)
       .digest();
     if (!hash.equals(yield HASH_BYTES)) throw damaged('is corrupt');
@@ -39,14 +39,14 @@ function* frameReader(): Generator<number, undefined, Buffer> {
 }
 
 /** Passes the chunks through. @throws Failure unless they form a complete backup */
-export async function* checkedBackup(pieces: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+export async function* checkedBackup(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
   const reader = frameReader();
   let needed = reader.next().value;
   let buffered: Buffer[] = [];
   let bufferedBytes = 0;
-  for await (const piece of pieces) {
-    buffered.push(piece);
-    bufferedBytes += piece.length;
+  for await (const chunk of chunks) {
+    buffered.push(chunk);
+    bufferedBytes += chunk.length;
     while (needed !== undefined && bufferedBytes >= needed) {
       const bytes = Buffer.concat(buffered);
       buffered = [bytes.subarray(needed)];
@@ -54,7 +54,7 @@ export async function* checkedBackup(pieces: AsyncIterable<Buffer>): AsyncGenera
       needed = reader.next(bytes.subarray(0, needed)).value;
     }
     if (needed === undefined && bufferedBytes > 0) throw damaged('has trailing data');
-    yield piece;
+    yield chunk;
   }
   if (needed !== undefined) throw damaged('is truncated');
 }

@@ -6,7 +6,7 @@ import { createGzip } from 'node:zlib';
 import { Encrypter, generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { usageFailure } from './failure.ts';
 
-type Pieces = AsyncIterable<Uint8Array>;
+type Chunks = AsyncIterable<Uint8Array>;
 
 /** @throws Failure, which quotes no key, because the user may have passed a secret key. */
 export function encrypterFor(recipients: readonly string[]): Encrypter {
@@ -25,12 +25,12 @@ export function encrypterFor(recipients: readonly string[]): Encrypter {
 }
 
 export async function packed(
-  pieces: Pieces,
+  chunks: Chunks,
   isCompressed: boolean,
   recipients: readonly string[],
-): Promise<Pieces> {
+): Promise<Chunks> {
   // An error reaches the reader through the stream.
-  const inner = isCompressed ? pipeline(pieces, createGzip(), () => undefined) : pieces;
+  const inner = isCompressed ? pipeline(chunks, createGzip(), () => undefined) : chunks;
   if (recipients.length === 0) return inner;
   const stream = Readable.toWeb(Readable.from(inner, { objectMode: false }), {
     strategy: { highWaterMark: 1 },

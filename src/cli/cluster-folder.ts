@@ -14,7 +14,7 @@ export const FILES = {
 } as const;
 
 /** Reads a hand-edited file, which may have CRLF or a BOM, or be in UTF-16. @throws Failure */
-export function textIn(path: string): string {
+export function readTextFile(path: string): string {
   const bytes = contentOf(path);
   const encoding = { fffe: 'utf-16le', feff: 'utf-16be' }[bytes.toString('hex', 0, 2)];
   return new TextDecoder(encoding).decode(bytes).replace(/\r\n?/g, '\n');
@@ -24,7 +24,7 @@ export function textIn(path: string): string {
 export function endpointsIn(folder: string): string[] {
   const file = `${folder}/${FILES.endpoints}`;
   try {
-    const lines = textIn(file).split('\n');
+    const lines = readTextFile(file).split('\n');
     return GLOBAL_OPTIONS.endpoints.read([lines.filter((line) => line.trim() !== '').join()]);
   } catch (error) {
     if (!(error instanceof Failure)) throw usageFailure(`each line of ${file} ${messageOf(error)}`);
@@ -37,11 +37,11 @@ export function endpointsIn(folder: string): string[] {
 export function withFolder(
   globals: Globals,
   { environment }: Terminal,
-  namesEndpoints: boolean,
+  hasExplicitEndpoints: boolean,
 ): Globals {
   const { clusterDir: folder } = globals;
   if (folder === undefined) return globals;
-  const endpoints = namesEndpoints ? globals.endpoints : endpointsIn(folder);
+  const endpoints = hasExplicitEndpoints ? globals.endpoints : endpointsIn(folder);
   // The folder's token goes only to nodes that the folder's CA vouches for.
   const isVerified = globals.ca === undefined && endpoints.every((one) => one.startsWith('https:'));
   const hasIdentity = Boolean(environment['ASSENT_TOKEN']) || globals.cert !== undefined;

@@ -27,12 +27,14 @@ export async function runCommand(
       // Loaded lazily: help and usage errors need neither the network nor tables.
       const { Session } = await import('./session.ts');
       const { withFolder } = await import('./cluster-folder.ts');
-      const namesEndpoints = Boolean(
+      const hasExplicitEndpoints = Boolean(
         optionWords(program, 'endpoints') ?? terminal.environment['ASSENT_ENDPOINTS'],
       );
-      const whole =
-        definition.ownsFolder === true ? globals : withFolder(globals, terminal, namesEndpoints);
-      code = EXIT[await new Session(terminal, whole, input).perform(definition)];
+      const effectiveGlobals =
+        definition.ownsFolder === true
+          ? globals
+          : withFolder(globals, terminal, hasExplicitEndpoints);
+      code = EXIT[await new Session(terminal, effectiveGlobals, input).perform(definition)];
     });
   }
   try {
@@ -126,10 +128,10 @@ function adviceOn(message: string, parser: Command): string | undefined {
   if (word === 'restore' && (parser.parent === null || parser.name() === 'backup'))
     return 'A backup is restored into a new cluster: run "assent-node data restore FILE" on the machine of its first node.';
   if (word === undefined || parser.parent !== null) return undefined;
-  const meant = ['status', 'health'].includes(word)
+  const candidates = ['status', 'health'].includes(word)
     ? ['check', 'top', 'member list']
     : COMMANDS.map(({ name }) => name).filter((name) => name.endsWith(` ${word}`));
-  const named = meant.slice(0, 3).map((name) => `"assent ${name}"`);
+  const named = candidates.slice(0, 3).map((name) => `"assent ${name}"`);
   return named.length === 0 ? undefined : `Did you mean ${named.join(' or ')}?`;
 }
 
@@ -139,14 +141,14 @@ function helpHint(parser: Command): string {
 }
 
 function optionWords(parser: Command, key: string): readonly string[] | undefined {
-  const given = parser.getOptionValue(key) as true | string[] | undefined;
-  return given === true ? [''] : given;
+  const rawValue = parser.getOptionValue(key) as true | string[] | undefined;
+  return rawValue === true ? [''] : rawValue;
 }
 
 function inputOf({ args = {}, options = {} }: Definition, parser: Command): object {
-  const given = parser.processedArgs as (string | string[] | undefined)[];
+  const rawValue = parser.processedArgs as (string | string[] | undefined)[];
   return {
-    ...valuesOf(args, parser, ({ key, at }) => [`<${key}>`, [given[at] ?? []].flat()]),
+    ...valuesOf(args, parser, ({ key, at }) => [`<${key}>`, [rawValue[at] ?? []].flat()]),
     ...valuesOf(options, parser, ({ key }) => [optionName(key), optionWords(parser, key) ?? []]),
   };
 }

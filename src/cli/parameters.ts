@@ -75,8 +75,8 @@ export function period(help: string): Parameter<number> {
 export function moment(help: string): Parameter<number> {
   return parsed('timestamp', help, 'a UTC timestamp such as 2026-12-17T09:30:00Z', (word) => {
     const ms = Date.parse(word);
-    const whole = word.replace(/(:\d\d)Z$/, '$1.000Z');
-    return ms >= 0 && new Date(ms).toISOString() === whole ? ms : undefined;
+    const normalized = word.replace(/(:\d\d)Z$/, '$1.000Z');
+    return ms >= 0 && new Date(ms).toISOString() === normalized ? ms : undefined;
   });
 }
 
@@ -93,7 +93,9 @@ export function choice<const C extends string>(
 ): Parameter<C> {
   const allowed = `one of ${choices.join(', ')}`;
   return {
-    ...parsed(placeholder, help, allowed, (word) => choices.find((one) => one === word)),
+    ...parsed(placeholder, help, allowed, (word) =>
+      choices.find((parameter) => parameter === word),
+    ),
     choices,
   };
 }
@@ -102,35 +104,39 @@ export function flag(help: string): Parameter<boolean> {
   return { help, isOptional: true, read: (words) => words.length > 0 };
 }
 
-export function optional<T>(one: Parameter<T>): Parameter<T | undefined> {
+export function optional<T>(parameter: Parameter<T>): Parameter<T | undefined> {
   return {
-    ...one,
+    ...parameter,
     isOptional: true,
-    read: (words) => (words.length === 0 ? undefined : one.read(words)),
+    read: (words) => (words.length === 0 ? undefined : parameter.read(words)),
   };
 }
 
-export function orElse<T>(fallback: string, one: Parameter<T>): Parameter<T> {
+export function orElse<T>(fallback: string, parameter: Parameter<T>): Parameter<T> {
   return {
-    ...one,
+    ...parameter,
     fallback,
     isOptional: true,
-    read: (words) => one.read(words.length === 0 ? [fallback] : words),
+    read: (words) => parameter.read(words.length === 0 ? [fallback] : words),
   };
 }
 
 /** An argument that takes all remaining words. */
-export function many<T>(one: Parameter<T>): Parameter<T[]> {
-  return { ...one, isMany: true, read: (words) => words.map((word) => one.read([word])) };
+export function many<T>(parameter: Parameter<T>): Parameter<T[]> {
+  return {
+    ...parameter,
+    isMany: true,
+    read: (words) => words.map((word) => parameter.read([word])),
+  };
 }
 
 /** An option whose values are separated by commas, or that is given several times. */
-export function list<T>(one: Parameter<T>, separator = /,/): Parameter<T[]> {
+export function list<T>(parameter: Parameter<T>, separator = /,/): Parameter<T[]> {
   const read = (words: readonly string[]): T[] =>
     words.length === 0
-      ? [one.read([])]
-      : words.flatMap((word) => word.split(separator)).map((word) => one.read([word.trim()]));
-  return { ...one, placeholder: `${one.placeholder ?? ''},…`, read };
+      ? [parameter.read([])]
+      : words.flatMap((word) => word.split(separator)).map((word) => parameter.read([word.trim()]));
+  return { ...parameter, placeholder: `${parameter.placeholder ?? ''},…`, read };
 }
 
 export const endpoint = parsed(
@@ -140,9 +146,9 @@ export const endpoint = parsed(
   (word) => {
     // The usual validation error would show the password.
     if (word.includes('@')) throw new RangeError('must not have a user or a password');
-    const whole = word.includes('://') ? word : `http://${word}`;
-    if (!/^https?:/.test(whole) || !URL.canParse(whole)) return undefined;
-    const { origin, href } = new URL(whole);
+    const normalized = word.includes('://') ? word : `http://${word}`;
+    if (!/^https?:/.test(normalized) || !URL.canParse(normalized)) return undefined;
+    const { origin, href } = new URL(normalized);
     return href === `${origin}/` ? origin : undefined;
   },
 );

@@ -40,7 +40,7 @@ export interface Definition<Input = object, Result = unknown> {
 
 type Show<T> = (value: T, view: View) => Lines;
 
-interface Consent {
+interface ConfirmationFlags {
   readonly dryRun?: boolean;
   readonly yes?: boolean;
 }
@@ -51,7 +51,7 @@ export class Session {
   readonly cluster: Cluster;
   readonly terminal: Terminal;
   readonly globals: Globals;
-  readonly #input: Consent;
+  readonly #input: ConfirmationFlags;
   #hasScreen = false;
   #keys: ReturnType<typeof watchKeys> | undefined;
 
@@ -63,11 +63,11 @@ export class Session {
     this.terminal = terminal;
     this.globals = globals;
     this.#input = input;
-    const open = endpoints.find((one) =>
+    const plaintextEndpoint = endpoints.find((one) =>
       /^http:\/\/(?!(127[\d.]+|localhost|\[::1\])(:|$))/.test(one),
     );
-    if (credentials.token !== undefined && open !== undefined)
-      this.note(`Warning: ${open} has no TLS, so your token is sent in plaintext.`);
+    if (credentials.token !== undefined && plaintextEndpoint !== undefined)
+      this.note(`Warning: ${plaintextEndpoint} has no TLS, so your token is sent in plaintext.`);
   }
 
   /**
@@ -88,20 +88,20 @@ export class Session {
     const input = this.#input;
     const plan = await definition.plan?.(input, this);
     if (plan !== undefined && input.dryRun === true) {
-      await this.#print({ plan }, (shown, view) => view.wrapped(shown.plan));
+      await this.#print({ plan }, (sanitized, view) => view.wrapped(sanitized.plan));
       return 'ok';
     }
     if (plan !== undefined && definition.needsConfirmation === true)
-      await this.confirm(plan, (shown, view) => view.wrapped(shown));
+      await this.confirm(plan, (sanitized, view) => view.wrapped(sanitized));
     const results = definition.run(input, this);
     let exit: Exit = 'ok';
     try {
       for await (const result of results instanceof Promise ? [results] : results) {
-        const isRead = await this.#print(result, (shown, view) =>
-          definition.show(shown, view, input),
+        const isReaderOpen = await this.#print(result, (sanitized, view) =>
+          definition.show(sanitized, view, input),
         );
         exit = definition.exit?.(result) ?? 'ok';
-        if (!isRead) break;
+        if (!isReaderOpen) break;
       }
     } finally {
       this.#keys?.release();
@@ -113,10 +113,10 @@ export class Session {
   /** Shows the preview, and returns if the user confirms. @throws Failure */
   async confirm<T>(preview: T, show: Show<T>): Promise<void> {
     const { stdin, stderr } = this.terminal;
-    const isAgreed = this.#input.yes === true;
-    const canAsk = !isAgreed && stderr.isTTY === true && stdin().isTTY === true;
+    const isConfirmed = this.#input.yes === true;
+    const canAsk = !isConfirmed && stderr.isTTY === true && stdin().isTTY === true;
     if (canAsk || !this.globals.json) stderr.write(`${this.#text(stderr, preview, show)}\n`);
-    if (isAgreed) return;
+    if (isConfirmed) return;
     if (!canAsk) {
       throw new Failure(
         'notConfirmed',

@@ -12,7 +12,7 @@ type Cell = string | number | null | undefined;
 const GAP = '  ';
 const LAST_COLUMN_MIN = 24;
 /** Tables are rendered in batches, because the library's time is quadratic in the rows. */
-const ROWS_AT_ONCE = 25;
+const ROWS_PER_BATCH = 25;
 const BORDERS =
   'top top-mid top-left top-right bottom bottom-mid bottom-left bottom-right left left-mid mid mid-mid right right-mid';
 const PLAIN = {
@@ -80,11 +80,11 @@ export class View {
     if (items.length === 0) return [];
     const heads = Object.keys(columns).map((head) => this.colors.dim(head.toUpperCase()));
     const cells = items.map((item) => Object.values(columns).map((cellOf) => cellOf(item)));
-    const whole = [heads, ...cells.map((row) => row.map(cellText))];
-    const left = widthsOf(whole)
+    const unwrappedRows = [heads, ...cells.map((row) => row.map(cellText))];
+    const left = widthsOf(unwrappedRows)
       .slice(0, -1)
       .reduce((rest, width) => rest - width - GAP.length, this.#columns);
-    const rows = whole.flatMap((row) =>
+    const rows = unwrappedRows.flatMap((row) =>
       wrapLines(row.at(-1) ?? '', Math.max(left, LAST_COLUMN_MIN)).map((line, at) => [
         ...row.slice(0, -1).map((cell) => (at === 0 ? cell : '')),
         line,
@@ -95,9 +95,9 @@ export class View {
       cells.some((row) => typeof row[at] === 'number') ? 'right' : 'left',
     );
     const lines: string[] = [];
-    for (let at = 0; at < rows.length; at += ROWS_AT_ONCE) {
+    for (let at = 0; at < rows.length; at += ROWS_PER_BATCH) {
       const table = new Table({ ...PLAIN, colWidths, colAligns });
-      table.push(...rows.slice(at, at + ROWS_AT_ONCE));
+      table.push(...rows.slice(at, at + ROWS_PER_BATCH));
       lines.push(...table.toString().split('\n'));
     }
     return lines.map((line) => line.trimEnd());

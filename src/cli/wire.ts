@@ -149,13 +149,13 @@ export async function* chunksOf(
 
 /** @throws NoResponse */
 export async function bodyOf(endpoint: string, response: IncomingMessage): Promise<string> {
-  const pieces: Buffer[] = [];
+  const chunks: Buffer[] = [];
   let bytes = 0;
-  for await (const piece of chunksOf(endpoint, response)) {
-    pieces.push(piece);
-    bytes += piece.length;
+  for await (const chunk of chunksOf(endpoint, response)) {
+    chunks.push(chunk);
+    bytes += chunk.length;
     if (bytes > RESPONSE_BYTES_MAX)
       throw new NoResponse(endpoint, 'its response is too large', true);
   }
-  return Buffer.concat(pieces).toString();
+  return Buffer.concat(chunks).toString();
 }

@@ -6,7 +6,7 @@ import { isDate } from './realms.ts';
 
 const SHOWN_CHARS_MAX = 80;
 
-function shown(value: unknown): string {
+function formatValue(value: unknown): string {
   if (typeof value === 'function') return 'a function';
   if (typeof value === 'symbol' || typeof value === 'bigint' || typeof value === 'number') {
     return String(value);
@@ -21,8 +21,8 @@ function shown(value: unknown): string {
   return text.length > SHOWN_CHARS_MAX ? `${text.slice(0, SHOWN_CHARS_MAX)}…` : text;
 }
 
-export function refused(option: string, allowed: string, value: unknown): UsageError {
-  return new UsageError(`${option} must be ${allowed}, got ${shown(value)}`);
+export function invalidOption(option: string, allowed: string, value: unknown): UsageError {
+  return new UsageError(`${option} must be ${allowed}, got ${formatValue(value)}`);
 }
 
 function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
@@ -30,7 +30,7 @@ function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
 }
 
 export function checkText(value: unknown, option: string, allowed = 'text'): void {
-  if (typeof value !== 'string') throw refused(option, allowed, value);
+  if (typeof value !== 'string') throw invalidOption(option, allowed, value);
 }
 
 /** An empty URL succeeds without a call, so it must be explicit. */
@@ -41,14 +41,18 @@ export function checkUrl(
 ): void {
   checkText(value, option, allowed);
   if (/^https?:/.test(value as string) && !URL.canParse(value as string)) {
-    throw refused(option, allowed, value);
+    throw invalidOption(option, allowed, value);
   }
 }
 
 /** The coordinator would also reject such a URL, but only the client can name the option to set. */
 export function checkCallable(url: string, option: string, protocol: string | undefined): void {
   if (url === '' || protocol !== 'http' || /^https?:\/\//.test(url)) return;
-  throw refused(option, "an HTTP URL, unless the transaction has branchProtocol: 'grpc'", url);
+  throw invalidOption(
+    option,
+    "an HTTP URL, unless the transaction has branchProtocol: 'grpc'",
+    url,
+  );
 }
 
 /** All field names of T, checked for exhaustiveness by the compiler. */
@@ -58,11 +62,11 @@ export type FieldsOf<T> = Readonly<Record<keyof T, true>>;
  * Rejects unknown fields: a step with `compensation` instead of `compensate` would never be undone.
  */
 export function checkFields(
-  given: object,
+  input: object,
   what: string,
   known: Readonly<Record<string, true>>,
 ): void {
-  const unknown = Object.keys(given).find((name) => !Object.hasOwn(known, name));
+  const unknown = Object.keys(input).find((name) => !Object.hasOwn(known, name));
   if (unknown === undefined) return;
   throw new UsageError(
     `${what}: unknown field "${unknown}"; there are ${Object.keys(known).join(', ')}`,
@@ -70,7 +74,7 @@ export function checkFields(
 }
 
 export function checkObject(value: unknown, option: string): Readonly<Record<string, unknown>> {
-  if (!isObject(value)) throw refused(option, 'an object', value);
+  if (!isObject(value)) throw invalidOption(option, 'an object', value);
   return value;
 }
 
@@ -83,24 +87,24 @@ export function checkTexts(value: unknown, option: string): void {
 
 function checkCount(value: unknown, option: string): void {
   if (value === undefined || (Number.isSafeInteger(value) && (value as number) >= 0)) return;
-  throw refused(option, 'a non-negative integer', value);
+  throw invalidOption(option, 'a non-negative integer', value);
 }
 
 /** Zero is valid only for a backoff (`isPause`), not for a timeout. */
 export function checkDuration(value: unknown, option: string, isPause = false): void {
   if (value === undefined || (isPause && value === 0)) return;
   if (typeof value === 'number' && value > 0 && Number.isFinite(value)) return;
-  throw refused(option, `a number of milliseconds ${isPause ? 'from' : 'above'} 0`, value);
+  throw invalidOption(option, `a number of milliseconds ${isPause ? 'from' : 'above'} 0`, value);
 }
 
 function checkOneOf(value: unknown, option: string, allowed: readonly string[]): void {
   if (value === undefined || allowed.includes(value as string)) return;
-  throw refused(option, allowed.join(' or '), value);
+  throw invalidOption(option, allowed.join(' or '), value);
 }
 
 /** Validates the options of a transaction of any pattern. */
-export function checkStartOptions(given: unknown, fields: Readonly<Record<string, true>>): void {
-  const options = checkObject(given, 'the options of a transaction');
+export function checkStartOptions(input: unknown, fields: Readonly<Record<string, true>>): void {
+  const options = checkObject(input, 'the options of a transaction');
   checkFields(options, 'the options of a transaction', fields);
   for (const option of [
     'timeoutToFailSeconds',
@@ -115,13 +119,13 @@ export function checkStartOptions(given: unknown, fields: Readonly<Record<string
   for (const option of ['waitResult', 'concurrent']) {
     const value = options[option];
     if (value !== undefined && typeof value !== 'boolean') {
-      throw refused(option, 'true or false', value);
+      throw invalidOption(option, 'true or false', value);
     }
   }
   const timeouts = checkObject(options['stepTimeoutSeconds'] ?? {}, 'stepTimeoutSeconds');
   for (const [call, seconds] of Object.entries(timeouts)) {
     if (!Number.isSafeInteger(seconds) || (seconds as number) < 1)
-      throw refused(`stepTimeoutSeconds.${call}`, 'a positive integer', seconds);
+      throw invalidOption(`stepTimeoutSeconds.${call}`, 'a positive integer', seconds);
   }
   checkTexts(options['branchHeaders'], 'branchHeaders');
   checkText(options['name'] ?? '', 'name');
@@ -134,27 +138,27 @@ export function checkStartOptions(given: unknown, fields: Readonly<Record<string
 function checkDeliverAt({ deliverAt, delaySeconds }: Readonly<Record<string, unknown>>): void {
   if (deliverAt === undefined) return;
   if (!isDate(deliverAt) || Number.isNaN(deliverAt.getTime()))
-    throw refused('deliverAt', 'a valid Date', deliverAt);
+    throw invalidOption('deliverAt', 'a valid Date', deliverAt);
   if (delaySeconds !== undefined)
     throw new UsageError('give delaySeconds or deliverAt, but not both');
 }
 
 export function checkSteps(value: unknown, option: string): void {
   if (Array.isArray(value)) return;
-  throw refused(option, 'a list of their numbers, such as [0, 1]', value);
+  throw invalidOption(option, 'a list of their numbers, such as [0, 1]', value);
 }
 
 /** Checks the field names of a step or branch. Its pattern checks the values. */
-export function checkStep<T extends object>(given: T, what: string, fields: FieldsOf<T>): void {
-  checkFields(checkObject(given, what), what, fields);
+export function checkStep<T extends object>(input: T, what: string, fields: FieldsOf<T>): void {
+  checkFields(checkObject(input, what), what, fields);
 }
 
-export function checkClientOptions(given: unknown, fields: Readonly<Record<string, true>>): void {
-  const options = checkObject(given, 'the options of DtmClient');
+export function checkClientOptions(input: unknown, fields: Readonly<Record<string, true>>): void {
+  const options = checkObject(input, 'the options of DtmClient');
   checkFields(options, 'the options of DtmClient', fields);
   const { endpoints } = options;
   if (!Array.isArray(endpoints) || endpoints.length === 0) {
-    throw refused(
+    throw invalidOption(
       'endpoints',
       "a list of at least one, such as ['http://127.0.0.1:36789']",
       endpoints,
@@ -174,5 +178,5 @@ export function checkClientOptions(given: unknown, fields: Readonly<Record<strin
     throw new UsageError('tls must be an object, which may have ca, cert and key');
   checkFields(tls, 'tls', { ca: true, cert: true, key: true });
   const plain = (endpoints as string[]).find((endpoint) => /^http:/i.test(endpoint));
-  if (plain !== undefined) throw refused('an endpoint', 'https:// where tls is given', plain);
+  if (plain !== undefined) throw invalidOption('an endpoint', 'https:// where tls is given', plain);
 }

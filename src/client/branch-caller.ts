@@ -106,8 +106,8 @@ export class BranchCaller {
     if (call.url === '') return new BranchReply(new Uint8Array());
     const controller = new AbortController();
     const stop = () => controller.abort(call.signal?.reason);
-    const late = new Error(`no response within ${this.timeoutMs} ms`);
-    const cancel = this.#deps.clock.after(this.timeoutMs, () => controller.abort(late));
+    const timeoutError = new Error(`no response within ${this.timeoutMs} ms`);
+    const cancel = this.#deps.clock.after(this.timeoutMs, () => controller.abort(timeoutError));
     call.signal?.addEventListener('abort', stop, { once: true });
     if (call.signal?.aborted === true) stop();
     try {
@@ -185,9 +185,9 @@ export class BranchCaller {
     const metadata = Object.fromEntries(
       parameters(call).map(([key, value]) => [`dtm-${key}`, value]),
     );
-    const send = (one: GrpcCall, channels = this.#channels): Promise<GrpcResponse> => {
+    const send = (grpcCall: GrpcCall, channels = this.#channels): Promise<GrpcResponse> => {
       const signature = this.#grpcSignature(call, channels.isSecure);
-      return channels.call({ ...one, metadata: { ...one.metadata, ...signature } });
+      return channels.call({ ...grpcCall, metadata: { ...grpcCall.metadata, ...signature } });
     };
     const request = {
       ...splitGrpcUrl(call.url),

@@ -22,15 +22,16 @@ const PHP_ONGOING = 425;
 export function httpBranchError(response: HttpResponse, url: string): DtmError | undefined {
   const { status, text } = response;
   const body = text.trim();
-  const words = status < 300 || status === 409 || status === 425 ? body : wordInError(status, body);
+  const words =
+    status < 300 || status === 409 || status === 425 ? body : keywordInError(status, body);
   if (status === 425 || words.includes('ONGOING')) return new OngoingError(body);
   if (status === 409 || words.includes('FAILURE')) return new FailureError(body);
-  return noResult(response, url);
+  return unexpectedStatusError(response, url);
 }
 
 const DTM_RESULT = /^\{.*?"dtm_result"\s*:\s*"(SUCCESS|FAILURE|ONGOING)"/s;
-const LAST_WORD = /(?:^|[\s:])(FAILURE|ONGOING)$/;
-const LAST_WORD_OF_MESSAGE =
+const TRAILING_KEYWORD = /(?:^|[\s:])(FAILURE|ONGOING)$/;
+const TRAILING_KEYWORD_OF_MESSAGE =
   /^\{.*?"(?:message|error)"\s*:\s*"(?:(?:[^"\\]|\\.)*[ :])?(FAILURE|ONGOING)"/s;
 const SEARCHED_LENGTH_MAX = 4096;
 
@@ -39,22 +40,25 @@ const SEARCHED_LENGTH_MAX = 4096;
  * gateway, so a keyword counts only in the forms that services use. The server applies the same
  * rule.
  */
-export function wordInError(status: number, text: string): string {
+export function keywordInError(status: number, text: string): string {
   const beginning = text.slice(0, SEARCHED_LENGTH_MAX);
   const stated = DTM_RESULT.exec(beginning)?.[1];
   if (stated !== undefined) return stated;
   if ((status !== 500 && status !== 400) || text.startsWith('<')) return '';
-  return (LAST_WORD_OF_MESSAGE.exec(beginning) ?? LAST_WORD.exec(text))?.[1] ?? '';
+  return (TRAILING_KEYWORD_OF_MESSAGE.exec(beginning) ?? TRAILING_KEYWORD.exec(text))?.[1] ?? '';
 }
 
 export function httpStepError(response: HttpResponse, url: string): DtmError | undefined {
   const { status, text, bytes } = response;
   if (status === 425) return new OngoingError(text);
   if (status === 409) return new ServiceFailure(text, bytes);
-  return noResult(response, url);
+  return unexpectedStatusError(response, url);
 }
 
-function noResult({ status, text }: HttpResponse, url: string): BranchError | undefined {
+function unexpectedStatusError(
+  { status, text }: HttpResponse,
+  url: string,
+): BranchError | undefined {
   if (status === 200) return undefined;
   const body = text.trim() === '' ? '' : `: ${text.trim()}`;
   return new BranchError(`${url} answered ${status}; only 200 means done${body}`);

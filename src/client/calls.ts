@@ -112,9 +112,9 @@ export class Calls {
         this.#failed.find(({ promise }) => promise === open.promise)?.error,
       );
     }
-    const overlooked = this.#failed.find(({ promise }) => !promise.isAwaited);
-    if (overlooked !== undefined) {
-      const { what, error } = overlooked;
+    const unawaited = this.#failed.find(({ promise }) => !promise.isAwaited);
+    if (unawaited !== undefined) {
+      const { what, error } = unawaited;
       const message = `the function returned although ${what} had failed: ${messageOf(error)}`;
       throw new UsageError(`an \`await\` is missing: ${message}`, error);
     }

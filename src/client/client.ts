@@ -3,7 +3,7 @@
 import { checkClientOptions, type FieldsOf } from './arguments.ts';
 import type { Branch } from './branch.ts';
 import { BranchCaller, NO_GRPC } from './branch-caller.ts';
-import type { Context, Started, StartOptions } from './context.ts';
+import type { Context, StartOptions, TransactionSpec } from './context.ts';
 import type { CallOptions, Coordinator, Subscription } from './coordinator/coordinator.ts';
 import { FAILOVER_DEFAULTS, type FailoverOptions } from './coordinator/failover.ts';
 import { type Credentials, GrpcChannels } from './coordinator/grpc-channels.ts';
@@ -144,13 +144,13 @@ export class DtmClient {
 
   /** Lets a TCC participant add nested branches to the same transaction. */
   tccWithin(branch: Branch): Tcc {
-    const transaction = nested(branch, 'tcc');
+    const transaction = parentTransaction(branch, 'tcc');
     const { branchId: parent, calls } = branch;
     return new Tcc(this.#contextOf(branch.dtm), transaction, { parent, calls });
   }
 
   xaWithin(branch: Branch): Xa {
-    const transaction = nested(branch, 'xa');
+    const transaction = parentTransaction(branch, 'xa');
     const { branchId: parent, calls } = branch;
     return new Xa(this.#contextOf(branch.dtm), transaction, { parent, calls });
   }
@@ -267,9 +267,9 @@ export class DtmClient {
    */
   #contextOf(dtm: string): Context {
     const { endpoints, protocol = 'http' } = this.#options;
-    const own = protocol === 'http' ? endpoints.map(httpEndpoint) : endpoints;
+    const ownEndpoints = protocol === 'http' ? endpoints.map(httpEndpoint) : endpoints;
     const address = dtm.includes('://') ? httpEndpoint(dtm) : dtm;
-    if (address === '' || own.includes(address)) return this.#context;
+    if (address === '' || ownEndpoints.includes(address)) return this.#context;
     const known = this.#foreign.get(address);
     if (known !== undefined) return known;
     if (this.#foreign.size >= FOREIGN_MAX) this.#foreign.clear();
@@ -280,7 +280,7 @@ export class DtmClient {
   }
 }
 
-function nested(branch: Branch, transactionType: TransactionType): Started {
+function parentTransaction(branch: Branch, transactionType: TransactionType): TransactionSpec {
   if (branch.transactionType === transactionType) {
     return { gid: branch.gid, transactionType, options: {} };
   }

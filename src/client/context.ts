@@ -54,7 +54,7 @@ const START_OPTIONS: FieldsOf<
   signal: true,
 };
 
-export interface Started {
+export interface TransactionSpec {
   readonly gid: string;
   readonly transactionType: TransactionType;
   readonly options: TransactionOptions;
@@ -68,7 +68,10 @@ export interface BranchContext {
   readonly signal?: AbortSignal | undefined;
 }
 
-export function started(transactionType: TransactionType, options: StartOptions): Started {
+export function transactionSpecOf(
+  transactionType: TransactionType,
+  options: StartOptions,
+): TransactionSpec {
   checkStartOptions(options, START_OPTIONS);
   return {
     gid: checkGid(options.gid ?? newGid()),
@@ -83,7 +86,7 @@ export function started(transactionType: TransactionType, options: StartOptions)
  */
 export function branchProtocolOf(
   { coordinator }: Context,
-  { options }: Started,
+  { options }: TransactionSpec,
   parent: string | undefined,
 ): string | undefined {
   if (parent !== undefined) return undefined;
@@ -96,7 +99,7 @@ export function branchProtocolOf(
  */
 export async function abortAfter(
   context: Context,
-  transaction: Started,
+  transaction: TransactionSpec,
   rollbackReason: string,
 ): Promise<void> {
   try {
@@ -113,7 +116,7 @@ export async function abortAfter(
  */
 export async function runAndSubmit<T>(
   context: Context,
-  transaction: Started,
+  transaction: TransactionSpec,
   execute: (calls: Calls) => Promise<T>,
   options: CallOptions,
 ): Promise<T> {

@@ -1,6 +1,6 @@
 // Durations as people write them. Pure.
 
-import { refused } from './arguments.ts';
+import { invalidOption } from './arguments.ts';
 
 /** Milliseconds, or a number with a unit, such as '30s' or '3d'. A day has 24 hours. */
 export type Duration = number | `${number}${'ms' | 's' | 'm' | 'h' | 'd'}`;
@@ -20,7 +20,7 @@ export function durationMs(duration: Duration, option: string): number {
   const ms =
     typeof duration === 'number' ? duration : Number(count) * (UNIT_MS[unit] ?? Number.NaN);
   if (ms >= 0 && ms <= DURATION_MS_MAX) return Math.ceil(ms);
-  throw refused(
+  throw invalidOption(
     option,
     "milliseconds or a text like '30s', '5m', '2h' or '3d', from 0 to 10 years",
     duration,

@@ -33,8 +33,8 @@ export type DtmErrorCode =
   | 'SIGNATURE_REJECTED'
   | 'USAGE';
 
-const FAILURE_WORD = ' FAILURE';
-const ONGOING_WORD = ' ONGOING';
+const FAILURE_SUFFIX = ' FAILURE';
+const ONGOING_SUFFIX = ' ONGOING';
 
 export abstract class DtmError extends Error {
   abstract readonly code: DtmErrorCode;
@@ -85,7 +85,7 @@ export class FailureError extends DtmError {
   readonly code = 'FAILURE';
 
   constructor(reason = '', cause?: unknown) {
-    super(withoutWord(reason, FAILURE_WORD), 'none', cause);
+    super(withoutSuffix(reason, FAILURE_SUFFIX), 'none', cause);
   }
 }
 
@@ -108,7 +108,7 @@ export class OngoingError extends DtmError {
   readonly code = 'ONGOING';
 
   constructor(message = '', cause?: unknown) {
-    super(withoutWord(message, ONGOING_WORD), 'unknown', cause);
+    super(withoutSuffix(message, ONGOING_SUFFIX), 'unknown', cause);
   }
 }
 
@@ -267,7 +267,7 @@ export class UsageError extends DtmError {
 }
 
 /** Strips the trailing result word (docs/protocol.md §5.12) for an error message. */
-function withoutWord(text: string, word: string): string {
+function withoutSuffix(text: string, word: string): string {
   const bare = word.trim();
   if (text === bare) return '';
   return text.endsWith(word) ? text.slice(0, -word.length) : text;
@@ -275,7 +275,7 @@ function withoutWord(text: string, word: string): string {
 
 /** The reason as dtm's clients write it, ending in FAILURE. */
 export function failureText(error: FailureError): string {
-  return error.message + FAILURE_WORD;
+  return error.message + FAILURE_SUFFIX;
 }
 
 export function messageOf(error: unknown): string {

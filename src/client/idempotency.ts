@@ -2,7 +2,7 @@
 //
 // Source: docs/protocol.md §15.
 
-import { checkFields, checkObject, checkText, refused } from './arguments.ts';
+import { checkFields, checkObject, checkText, invalidOption } from './arguments.ts';
 import { type Duration, durationMs } from './duration.ts';
 import type { FieldRule, FieldValue, JsonPointer } from './outcome-rule.ts';
 
@@ -55,14 +55,15 @@ const CALL_FIELDS = { lifetime: true, header: true, lookup: true } as const;
 
 /** The cluster checks the values. @throws UsageError */
 export function idempotencyOnWire(
-  given: 'key' | CallKeyOptions,
+  options: 'key' | CallKeyOptions,
   kind: 'call' | 'code',
 ): IdempotencyOnWire {
-  if (given === 'key') return {};
-  if (typeof given !== 'object') throw refused('idempotency', "'key' or an object", given);
+  if (options === 'key') return {};
+  if (typeof options !== 'object')
+    throw invalidOption('idempotency', "'key' or an object", options);
   const fields = kind === 'call' ? CALL_FIELDS : ({ lifetime: true } as const);
-  checkFields(checkObject(given, 'idempotency'), 'idempotency', fields);
-  const { header, lifetime, lookup } = given;
+  checkFields(checkObject(options, 'idempotency'), 'idempotency', fields);
+  const { header, lifetime, lookup } = options;
   return {
     header,
     lifetime_ms: msOf(lifetime, 'idempotency.lifetime'),

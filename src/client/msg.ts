@@ -4,7 +4,13 @@
 
 import { checkStep, checkText, checkUrl } from './arguments.ts';
 import { Branch } from './branch.ts';
-import { abortAfter, type Context, type Started, type StartOptions, started } from './context.ts';
+import {
+  abortAfter,
+  type Context,
+  type StartOptions,
+  type TransactionSpec,
+  transactionSpecOf,
+} from './context.ts';
 import type { CallOptions } from './coordinator/coordinator.ts';
 import {
   afterEffect,
@@ -43,7 +49,7 @@ export interface MsgOptions extends StartOptions {
 
 export class Msg {
   readonly #context: Context;
-  readonly #transaction: Started;
+  readonly #transaction: TransactionSpec;
   readonly #concurrent: boolean;
   readonly #customData: string | undefined;
   readonly #steps: Step[] = [];
@@ -52,7 +58,7 @@ export class Msg {
 
   constructor(context: Context, options: MsgOptions) {
     this.#context = context;
-    this.#transaction = started('msg', options);
+    this.#transaction = transactionSpecOf('msg', options);
     this.#concurrent = options.concurrent ?? false;
     this.#customData = deliveryText(options);
     if (this.#concurrent && context.coordinator.protocol === 'grpc') {
@@ -77,10 +83,10 @@ export class Msg {
   }
 
   /** Sends to the topic's subscribers at the time the message is prepared or submitted. */
-  addTopic(topic: string, ...given: readonly [payload?: Payload]): this {
+  addTopic(topic: string, ...args: readonly [payload?: Payload]): this {
     checkText(topic, 'topic');
     const action = `topic://${topic}`;
-    return this.add(given.length === 0 ? { action } : { action, payload: given[0] });
+    return this.add(args.length === 0 ? { action } : { action, payload: args[0] });
   }
 
   async prepare(queryPrepared: string, options: CallOptions = {}): Promise<void> {

@@ -16,7 +16,7 @@ const PLAIN_KEY = /^[\p{L}_$][\p{L}\p{N}_$]*$/u;
 type Holder = Readonly<Record<string, unknown>>;
 
 /** Why JSON cannot represent the value, or undefined if it can. */
-function whyNot(given: unknown, value: unknown): string | undefined {
+function whyNotJson(original: unknown, value: unknown): string | undefined {
   switch (typeof value) {
     case 'number':
       return Number.isFinite(value) ? undefined : String(value);
@@ -26,7 +26,7 @@ function whyNot(given: unknown, value: unknown): string | undefined {
     case 'bigint':
       return value === undefined ? 'undefined' : `a ${typeof value}`;
     case 'object':
-      return value === null ? whyNull(given) : whyNoObject(value);
+      return value === null ? whyNull(original) : whyNotJsonObject(value);
     case 'string':
     case 'boolean':
       return undefined;
@@ -34,11 +34,11 @@ function whyNot(given: unknown, value: unknown): string | undefined {
 }
 
 /** An invalid Date serializes as null. */
-function whyNull(given: unknown): string | undefined {
-  return given === null ? undefined : `an invalid ${nameOf(given)}`;
+function whyNull(original: unknown): string | undefined {
+  return original === null ? undefined : `an invalid ${nameOf(original)}`;
 }
 
-function whyNoObject(value: object): string | undefined {
+function whyNotJsonObject(value: object): string | undefined {
   if ('then' in value && typeof value.then === 'function') {
     return 'a promise: an `await` is missing';
   }
@@ -104,7 +104,7 @@ export function jsonText(
     return JSON.stringify(payload, function check(this: Holder, key: string, value: unknown) {
       if (this[key] === undefined && paths.isRecord(this)) return undefined;
       if (this[key] === undefined && inLists === 'null' && Array.isArray(this)) return null;
-      const why = whyNot(this[key], value);
+      const why = whyNotJson(this[key], value);
       if (why !== undefined) {
         const message = `${paths.path(what, this, key)} is ${why}`;
         throw new UsageError(`${message}. A ${what} is sent as JSON, which cannot represent this`);
@@ -121,8 +121,8 @@ export function jsonText(
 /**
  * A missing payload is sent as `null`, as by dtm's Go client, so that branches are always POSTed.
  */
-export function payloadBytes(given: { readonly payload?: Payload }): Uint8Array {
-  const payload = 'payload' in given ? given.payload : null;
+export function payloadBytes(original: { readonly payload?: Payload }): Uint8Array {
+  const payload = 'payload' in original ? original.payload : null;
   return isUint8Array(payload) ? payload : new TextEncoder().encode(jsonText(payload));
 }
 

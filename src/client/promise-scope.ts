@@ -19,7 +19,7 @@ let isAdopting = false;
  * Detects that a promise gets a handler: `await`, `then` and the combinators all read its
  * `constructor`, and leave no other trace.
  */
-const NOTES_HANDLER: PropertyDescriptor = {
+const CONSTRUCTOR_TRAP: PropertyDescriptor = {
   configurable: true,
   get(this: object): unknown {
     // Without a constructor, `then` makes a plain promise, and does not run that of a subclass.
@@ -137,7 +137,7 @@ export class PromiseScope {
     isAdopting = true;
     scopes.set(promise, this);
     try {
-      Reflect.defineProperty(promise, 'constructor', NOTES_HANDLER);
+      Reflect.defineProperty(promise, 'constructor', CONSTRUCTOR_TRAP);
       void Promise.prototype.then.call(promise, undefined, (error: unknown) => {
         this.#noteRejection(error, promise);
       });

@@ -3,7 +3,12 @@
 // Source: docs/protocol.md §10.4, §5.7; `orders` and `concurrent` travel in custom_data (§1.3).
 
 import { checkDuration, checkStep, checkSteps, checkUrl } from './arguments.ts';
-import { type Context, type Started, type StartOptions, started } from './context.ts';
+import {
+  type Context,
+  type StartOptions,
+  type TransactionSpec,
+  transactionSpecOf,
+} from './context.ts';
 import type { CallOptions } from './coordinator/coordinator.ts';
 import { HttpCoordinator } from './coordinator/http-coordinator.ts';
 import { RefusedError, UsageError } from './errors.ts';
@@ -27,7 +32,7 @@ export interface SagaOptions extends StartOptions {
 
 export class Saga {
   readonly #context: Context;
-  readonly #transaction: Started;
+  readonly #transaction: TransactionSpec;
   readonly #concurrent: boolean;
   readonly #steps: Step[] = [];
   readonly #payloads: Uint8Array[] = [];
@@ -35,7 +40,7 @@ export class Saga {
 
   constructor(context: Context, options: SagaOptions) {
     this.#context = context;
-    this.#transaction = started('saga', options);
+    this.#transaction = transactionSpecOf('saga', options);
     this.#concurrent = options.concurrent ?? false;
   }
 
@@ -100,7 +105,7 @@ export class Saga {
     }
     return await awaitSaga(
       this.#context,
-      (given) => coordinator.query(this.gid, given),
+      (queryOptions) => coordinator.query(this.gid, queryOptions),
       options,
       known,
     );

@@ -8,7 +8,7 @@ interface Issue {
   readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined;
 }
 
-type Validated<Output> =
+type ValidationResult<Output> =
   | { readonly value: Output; readonly issues?: undefined }
   | { readonly issues: readonly Issue[] };
 
@@ -16,7 +16,9 @@ export interface Schema<Input = unknown, Output = Input> {
   readonly '~standard': {
     readonly version: 1;
     readonly vendor: string;
-    readonly validate: (value: unknown) => Validated<Output> | Promise<Validated<Output>>;
+    readonly validate: (
+      value: unknown,
+    ) => ValidationResult<Output> | Promise<ValidationResult<Output>>;
     readonly types?: { readonly input: Input; readonly output: Output } | undefined;
   };
 }
@@ -33,7 +35,7 @@ export type Serialized<T> = T extends { toJSON(): infer Json }
 
 /** A type without validation. */
 export function typed<T>(): Schema<T, Serialized<T>> {
-  const validate = (value: unknown): Validated<Serialized<T>> => ({
+  const validate = (value: unknown): ValidationResult<Serialized<T>> => ({
     value: value as Serialized<T>,
   });
   return { '~standard': { version: 1, vendor: 'assent', validate } };

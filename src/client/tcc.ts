@@ -10,9 +10,9 @@ import {
   branchProtocolOf,
   type Context,
   runAndSubmit,
-  type Started,
   type StartOptions,
-  started,
+  type TransactionSpec,
+  transactionSpecOf,
 } from './context.ts';
 import type { CallOptions } from './coordinator/coordinator.ts';
 import { BranchIds } from './gid.ts';
@@ -35,13 +35,17 @@ const TCC_BRANCH: FieldsOf<TccBranch> = {
 
 export class Tcc {
   readonly #context: Context;
-  readonly #transaction: Started;
+  readonly #transaction: TransactionSpec;
   readonly #ids: BranchIds;
   readonly #protocol: string | undefined;
   readonly #calls: Calls;
   readonly #signal: AbortSignal | undefined;
 
-  constructor(context: Context, transaction: Started, { parent, calls, signal }: BranchContext) {
+  constructor(
+    context: Context,
+    transaction: TransactionSpec,
+    { parent, calls, signal }: BranchContext,
+  ) {
     this.#context = context;
     this.#transaction = transaction;
     this.#ids = new BranchIds(parent);
@@ -92,7 +96,7 @@ export async function runTcc<T>(
   execute: (tcc: Tcc) => Promise<T>,
   options: StartOptions,
 ): Promise<T> {
-  const transaction = started('tcc', options);
+  const transaction = transactionSpecOf('tcc', options);
   const run = async (calls: Calls) =>
     await execute(new Tcc(context, transaction, { calls, signal: options.signal }));
   return await runAndSubmit(context, transaction, run, options);

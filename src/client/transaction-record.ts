@@ -73,25 +73,25 @@ function textOf(value: unknown): string {
   return typeof value === 'string' ? value : '';
 }
 
-function branchOf(shown: unknown): BranchRecord[] {
-  if (!isJsonObject(shown)) return [];
-  const status = oneOf(BRANCH_STATUSES, shown['status']);
+function branchOf(json: unknown): BranchRecord[] {
+  if (!isJsonObject(json)) return [];
+  const status = oneOf(BRANCH_STATUSES, json['status']);
   if (status === undefined) return [];
-  const { attempt_count: attemptCount, next_attempt_time: nextAttemptTime, bin_data: data } = shown;
-  const responseStatus = shown['response_status'];
+  const { attempt_count: attemptCount, next_attempt_time: nextAttemptTime, bin_data: data } = json;
+  const responseStatus = json['response_status'];
   return [
     {
-      branchId: textOf(shown['branch_id']),
-      op: textOf(shown['op']),
-      url: textOf(shown['url']),
+      branchId: textOf(json['branch_id']),
+      op: textOf(json['op']),
+      url: textOf(json['url']),
       status,
-      ...(shown['committed'] === true ? { committed: true as const } : {}),
+      ...(json['committed'] === true ? { committed: true as const } : {}),
       ...(typeof data === 'string' ? { payload: Buffer.from(data, 'base64') } : {}),
       ...(typeof attemptCount === 'number' ? { attemptCount } : {}),
-      ...textField('lastError', shown['last_error']),
-      ...textField('name', shown['name']),
+      ...textField('lastError', json['last_error']),
+      ...textField('name', json['name']),
       ...(typeof responseStatus === 'number' ? { responseStatus } : {}),
-      ...textField('responseBody', shown['response_body']),
+      ...textField('responseBody', json['response_body']),
       ...(typeof nextAttemptTime === 'string'
         ? { nextAttemptTime: new Date(nextAttemptTime) }
         : {}),

@@ -10,9 +10,9 @@ import {
   branchProtocolOf,
   type Context,
   runAndSubmit,
-  type Started,
   type StartOptions,
-  started,
+  type TransactionSpec,
+  transactionSpecOf,
 } from './context.ts';
 import type { CallOptions } from './coordinator/coordinator.ts';
 import { BranchIds } from './gid.ts';
@@ -26,13 +26,17 @@ export interface XaBranch extends CallOptions {
 
 export class Xa {
   readonly #context: Context;
-  readonly #transaction: Started;
+  readonly #transaction: TransactionSpec;
   readonly #ids: BranchIds;
   readonly #protocol: string | undefined;
   readonly #calls: Calls;
   readonly #signal: AbortSignal | undefined;
 
-  constructor(context: Context, transaction: Started, { parent, calls, signal }: BranchContext) {
+  constructor(
+    context: Context,
+    transaction: TransactionSpec,
+    { parent, calls, signal }: BranchContext,
+  ) {
     this.#context = context;
     this.#transaction = transaction;
     this.#ids = new BranchIds(parent);
@@ -76,7 +80,7 @@ export async function runXa<T>(
   execute: (xa: Xa) => Promise<T>,
   options: StartOptions,
 ): Promise<T> {
-  const transaction = started('xa', options);
+  const transaction = transactionSpecOf('xa', options);
   const run = async (calls: Calls) =>
     await execute(new Xa(context, transaction, { calls, signal: options.signal }));
   return await runAndSubmit(context, transaction, run, options);

@@ -18,7 +18,7 @@ const expiresInMs = z
   .min(1)
   .max(3_650 * DAY_MS)
   .optional();
-const changing = { reason: reason.optional(), dryRun };
+const changeFields = { reason: reason.optional(), dryRun };
 
 const token = z.object({
   name: z.string(),
@@ -91,7 +91,7 @@ export const ACCESS_ENDPOINTS = {
         .optional()
         .describe('Restricts a service to gids with this prefix.'),
       expiresInMs: expiresInMs.describe('If omitted, the token does not expire.'),
-      ...changing,
+      ...changeFields,
     }),
     response: issued,
   },
@@ -107,14 +107,14 @@ export const ACCESS_ENDPOINTS = {
         .default(HOUR_MS)
         .describe('How long the current secret stays valid.'),
       expiresInMs: expiresInMs.describe('Defaults to the lifetime of the current secret.'),
-      ...changing,
+      ...changeFields,
     }),
     response: issued,
   },
   'POST /v1/tokens/{name}/revoke': {
     needs: 'security:admin',
     summary: 'Revoke a token and its logins immediately.',
-    input: z.strictObject({ name, ...changing }),
+    input: z.strictObject({ name, ...changeFields }),
     response: z.object({ token, index: raftIndex.nullable() }),
   },
   'GET /v1/login': {
@@ -164,7 +164,7 @@ export const ACCESS_ENDPOINTS = {
     summary: 'Revoke a login and its event streams on every node.',
     input: z.strictObject({
       id: z.string().regex(/^[0-9a-f]{16}$/, 'must be 16 hex digits'),
-      ...changing,
+      ...changeFields,
     }),
     response: z.object({ login, index: raftIndex.nullable() }),
   },

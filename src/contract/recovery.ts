@@ -4,7 +4,7 @@ import { z } from 'zod';
 import { type Endpoints, limit, reason } from './endpoint.ts';
 import { gid, transactionStatus, transactionType } from './filter.ts';
 
-const why = { reason: reason.optional() };
+const reasonField = { reason: reason.optional() };
 
 const destinationStatus = z.object({
   destination: z.string(),
@@ -31,7 +31,7 @@ export const RECOVERY_ENDPOINTS = {
       'Download a backup. The assent-backup-index header has its Raft index. It is compressed and encrypted as backup.compression and backup.recipients say, which the headers assent-backup-compression and assent-backup-recipients repeat.',
     stream: 'application/octet-stream',
     input: z.strictObject({
-      ...why,
+      ...reasonField,
       plain: z
         .boolean()
         .default(false)
@@ -107,14 +107,14 @@ export const RECOVERY_ENDPOINTS = {
     needs: 'cluster:admin',
     summary: 'Submit a restored prepared transaction, and release it.',
     takesQuery: true,
-    input: z.strictObject({ gid, ...why }),
+    input: z.strictObject({ gid, ...reasonField }),
     response: z.object({ gid: z.string(), status: z.literal('submitted') }),
   },
   'POST /v1/quarantine/abort': {
     needs: 'cluster:admin',
     summary: 'Abort a restored prepared TCC or XA transaction, and release it.',
     takesQuery: true,
-    input: z.strictObject({ gid, ...why }),
+    input: z.strictObject({ gid, ...reasonField }),
     response: z.object({ gid: z.string(), status: z.literal('aborting') }),
   },
   'POST /v1/quarantine/release': {
@@ -122,7 +122,7 @@ export const RECOVERY_ENDPOINTS = {
     summary: 'End the quarantine. Uncertain transactions stay on hold.',
     takesQuery: true,
     input: z.strictObject({
-      ...why,
+      ...reasonField,
       moved: z
         .boolean()
         .optional()

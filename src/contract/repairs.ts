@@ -4,7 +4,7 @@ import { z } from 'zod';
 import { dryRun, type Endpoints, raftIndex, reason, text } from './endpoint.ts';
 import { gid, transactionStatus } from './filter.ts';
 
-const givenReason = reason.refine((value) => value.trim() !== '', 'must not be empty');
+const requiredReason = reason.refine((value) => value.trim() !== '', 'must not be empty');
 
 const action = z.enum([
   'retry',
@@ -32,7 +32,7 @@ const branches = z.object({
   branchIds: z.array(z.string()).describe('The first ten.'),
 });
 
-const repaired = z.object({
+const repairResult = z.object({
   gid: z.string(),
   action,
   changed: z.boolean().describe('False if the transaction was already in the requested state.'),
@@ -83,13 +83,13 @@ export const REPAIR_ENDPOINTS = {
     needs: 'txn:operate',
     summary: 'Retry a transaction now, even if it is parked.',
     input: z.strictObject({ gid, reason: reason.optional(), planHash, dryRun }),
-    response: repaired,
+    response: repairResult,
   },
   'POST /v1/transactions/{gid}/abort': {
     needs: 'txn:operate',
     summary: 'Roll back a running saga or typed workflow, or an undecided transaction.',
     input: z.strictObject({ gid, reason: reason.optional(), planHash, dryRun }),
-    response: repaired,
+    response: repairResult,
   },
   'POST /v1/transactions/{gid}/signal': {
     needs: 'txn:operate',
@@ -111,7 +111,7 @@ export const REPAIR_ENDPOINTS = {
   'POST /v1/transactions/{gid}/discard': {
     needs: 'cluster:admin',
     summary: 'Remove a transaction with missing records. Its gid becomes reusable.',
-    input: z.strictObject({ gid, reason: givenReason, dryRun }),
+    input: z.strictObject({ gid, reason: requiredReason, dryRun }),
     response: z.object({
       gid: z.string(),
       keyCount: z.int().describe('Its index keys and parts.'),
@@ -122,7 +122,7 @@ export const REPAIR_ENDPOINTS = {
     needs: 'txn:operate',
     summary: 'Mark a transaction as failed, without compensating anything.',
     input: z.strictObject({ gid, reason: reason.optional(), planHash, dryRun }),
-    response: repaired,
+    response: repairResult,
   },
   'POST /v1/transactions/{gid}/edit-branch': {
     // A new URL would receive the payload, and a dry run reveals whether a guessed payload is
@@ -138,11 +138,11 @@ export const REPAIR_ENDPOINTS = {
         .boolean()
         .optional()
         .describe('Replace the payload even if a call with the old one may have taken effect.'),
-      reason: givenReason,
+      reason: requiredReason,
       planHash,
       dryRun,
     }),
-    response: repaired,
+    response: repairResult,
   },
   'POST /v1/transactions/{gid}/edit-headers': {
     // A dry run reveals whether a guessed header value is right.
@@ -168,11 +168,11 @@ export const REPAIR_ENDPOINTS = {
         .describe(
           "Also if a call with an idempotency key may have taken effect, or if the transaction gets a header that was a step's own.",
         ),
-      reason: givenReason,
+      reason: requiredReason,
       planHash,
       dryRun,
     }),
-    response: repaired,
+    response: repairResult,
   },
   'POST /v1/transactions/{gid}/resolve-branch': {
     needs: 'txn:operate',
@@ -193,11 +193,11 @@ export const REPAIR_ENDPOINTS = {
         .describe(
           'A step of a typed workflow can also be `refused`. So can a call with an idempotency key, which gets a new key after `not-done`. Default: `succeeded`.',
         ),
-      reason: givenReason,
+      reason: requiredReason,
       planHash,
       dryRun,
     }),
-    response: repaired,
+    response: repairResult,
   },
   'POST /v1/transactions/{gid}/add-branch': {
     needs: 'cluster:admin',
@@ -209,22 +209,22 @@ export const REPAIR_ENDPOINTS = {
       cancel: z.string().optional().describe('Cancel URL, for TCC.'),
       url: z.string().optional().describe('Branch URL, for XA.'),
       payloadBase64: z.string().optional().describe('At most 1 MiB.'),
-      reason: givenReason,
+      reason: requiredReason,
       planHash,
       dryRun,
     }),
-    response: repaired,
+    response: repairResult,
   },
   'POST /v1/transactions/{gid}/reverse': {
     needs: 'cluster:admin',
     summary: 'Reverse a possibly uncommitted decision that a recovery has kept.',
-    input: z.strictObject({ gid, reason: givenReason, planHash, dryRun }),
-    response: repaired,
+    input: z.strictObject({ gid, reason: requiredReason, planHash, dryRun }),
+    response: repairResult,
   },
   'POST /v1/transactions/{gid}/release': {
     needs: 'cluster:admin',
     summary: 'Release a restored transaction.',
     input: z.strictObject({ gid, reason: reason.optional(), planHash, dryRun }),
-    response: repaired,
+    response: repairResult,
   },
 } as const satisfies Endpoints;

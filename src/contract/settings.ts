@@ -4,13 +4,13 @@ import { z } from 'zod';
 import { dryRun, type Endpoints, NO_INPUT, raftIndex, reason, text } from './endpoint.ts';
 
 const value = z.union([text(4_096), z.number(), z.boolean()]);
-const shown = z.union([z.string(), z.number(), z.boolean()]);
+const displayValue = z.union([z.string(), z.number(), z.boolean()]);
 
 const change = z
-  .object({ name: z.string(), before: shown.nullable(), after: shown.nullable() })
+  .object({ name: z.string(), before: displayValue.nullable(), after: displayValue.nullable() })
   .describe('Null if there is no cluster-wide override.');
 
-const changing = {
+const changeFields = {
   basedOn: z
     .int()
     .min(0)
@@ -37,8 +37,8 @@ export const SETTINGS_ENDPOINTS = {
       settings: z.array(
         z.object({
           name: z.string(),
-          value: shown,
-          default: shown,
+          value: displayValue,
+          default: displayValue,
           source: z.enum(['default', 'node', 'cluster']),
           live: z.boolean().describe('Whether it can be changed without a restart.'),
           description: z.string(),
@@ -53,7 +53,7 @@ export const SETTINGS_ENDPOINTS = {
       values: z
         .record(text(100), value.nullable())
         .describe('By setting name. Null removes the cluster-wide override.'),
-      ...changing,
+      ...changeFields,
     }),
     response: changed,
   },
@@ -76,7 +76,7 @@ export const SETTINGS_ENDPOINTS = {
   'POST /v1/settings/rollback': {
     needs: 'settings:write',
     summary: 'Restore the values of an earlier version, as a new version. Version 0 sets nothing.',
-    input: z.strictObject({ version: z.int().min(0), ...changing }),
+    input: z.strictObject({ version: z.int().min(0), ...changeFields }),
     response: changed,
   },
 } as const satisfies Endpoints;

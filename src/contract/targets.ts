@@ -3,7 +3,7 @@
 import { z } from 'zod';
 import { dryRun, type Endpoints, limit, raftIndex, reason, text } from './endpoint.ts';
 
-const named = text(1_024)
+const targetName = text(1_024)
   .min(1)
   .describe('Target name, any of its URLs, or its host if that is unambiguous.');
 
@@ -134,7 +134,7 @@ const path = text(1_024)
   .min(1)
   .optional()
   .describe('Only the calls under this path prefix or gRPC service. * stands for one segment.');
-const changing = { target: named, path, reason: reason.optional(), dryRun };
+const changeFields = { target: targetName, path, reason: reason.optional(), dryRun };
 const force = z.boolean().default(false).describe('Accept a target that has never been called.');
 
 const changed = z.object({
@@ -153,7 +153,7 @@ export const TARGET_ENDPOINTS = {
   'GET /v1/targets/{target}': {
     needs: 'txn:read',
     summary: 'Get a target, with its open alerts and history.',
-    input: z.strictObject({ target: named }),
+    input: z.strictObject({ target: targetName }),
     response: target.extend({
       addresses: z
         .array(address)
@@ -186,7 +186,7 @@ export const TARGET_ENDPOINTS = {
     needs: 'txn:operate',
     summary: 'Pause calls to a target. Transaction timeouts keep running.',
     input: z.strictObject({
-      ...changing,
+      ...changeFields,
       forMs: z
         .int()
         .min(1)
@@ -200,13 +200,13 @@ export const TARGET_ENDPOINTS = {
   'POST /v1/targets/{target}/resume': {
     needs: 'txn:operate',
     summary: 'Resume calls to a target. Its backlog drains at a limited rate.',
-    input: z.strictObject(changing),
+    input: z.strictObject(changeFields),
     response: changed,
   },
   'POST /v1/targets/{target}/limits': {
     needs: 'txn:operate',
     summary: 'Set the limits of a target. Null removes a limit, and omitted limits are unchanged.',
-    input: z.strictObject({ ...changing, ...limits.partial().shape, force }),
+    input: z.strictObject({ ...changeFields, ...limits.partial().shape, force }),
     response: changed,
   },
   'GET /v1/alerts': {

@@ -5,7 +5,7 @@ import { cursor, dryRun, type Endpoints, limit, nextCursor, reason, text } from 
 
 const name = text(256).min(1);
 const url = text(4_096).min(1);
-const changing = { reason: reason.optional(), dryRun };
+const changeFields = { reason: reason.optional(), dryRun };
 
 const topic = z.object({
   name: z.string(),
@@ -46,19 +46,19 @@ export const TOPIC_ENDPOINTS = {
   'POST /v1/topics/{name}/subscribe': {
     needs: 'topic:write',
     summary: 'Add a subscriber, creating the topic if needed.',
-    input: z.strictObject({ name, url, remark: text(1_024).default(''), ...changing }),
+    input: z.strictObject({ name, url, remark: text(1_024).default(''), ...changeFields }),
     response: changed,
   },
   'POST /v1/topics/{name}/unsubscribe': {
     needs: 'topic:write',
     summary: 'Remove a subscriber. It still receives messages that were already accepted.',
-    input: z.strictObject({ name, url, ...changing }),
+    input: z.strictObject({ name, url, ...changeFields }),
     response: changed,
   },
   'DELETE /v1/topics/{name}': {
     needs: 'topic:write',
     summary: 'Delete a topic. New messages to it are rejected.',
-    input: z.strictObject({ name, ...changing }),
+    input: z.strictObject({ name, ...changeFields }),
     response: changed,
   },
 } as const satisfies Endpoints;

@@ -19,7 +19,7 @@ const stepName = z
   .describe(
     'The name of its step, in a saga or a message. In a typed workflow, null means the branch id.',
   );
-const naming = {
+const nameFields = {
   name: z.string().nullable().describe('The name that its client gave it, or that of a workflow.'),
   labels: texts,
 };
@@ -56,7 +56,7 @@ const activity = {
 
 const summary = z.object({
   gid: z.string(),
-  ...naming,
+  ...nameFields,
   type: transactionType,
   status: transactionStatus,
   ...activity,
@@ -246,7 +246,7 @@ export const TRANSACTION_ENDPOINTS = {
     input: z.strictObject({ gid }),
     response: explanation.extend({
       gid: z.string(),
-      ...naming,
+      ...nameFields,
       type: transactionType,
       status: transactionStatus,
       ...activity,

@@ -9,7 +9,7 @@ const DAY_MS = 86_400_000;
 const name = z
   .string()
   .regex(/^\w[\w.-]{0,63}$/, 'must be 1 to 64 letters, digits or _ . -, and not begin with . -');
-const changing = { reason: reason.optional(), dryRun };
+const changeFields = { reason: reason.optional(), dryRun };
 const index = raftIndex.nullable();
 const failure = z.object({ atMs: z.int(), reason: z.string() }).nullable();
 const url = z.string().describe('An http or https URL of at most 2,048 characters.');
@@ -75,7 +75,7 @@ const deadLetterAction = {
       .optional()
       .describe('Defaults to the oldest 1,000.'),
     through: z.int().min(0).optional().describe('Highest number to select.'),
-    ...changing,
+    ...changeFields,
   }),
   response: z.object({
     count: z.int(),
@@ -105,7 +105,7 @@ export const WEBHOOK_ENDPOINTS = {
       attemptsMax: attemptsMax.default(10),
       inflightMax: inflightMax.default(64),
       eventsMax: eventsMax.default(1_000_000),
-      ...changing,
+      ...changeFields,
     }),
     response: issued,
   },
@@ -122,20 +122,20 @@ export const WEBHOOK_ENDPOINTS = {
       attemptsMax: attemptsMax.optional(),
       inflightMax: inflightMax.optional(),
       eventsMax: eventsMax.optional(),
-      ...changing,
+      ...changeFields,
     }),
     response: z.object({ webhook, index }),
   },
   'POST /v1/webhooks/{name}/pause': {
     needs: 'txn:operate',
     summary: 'Stop sending. Events are still collected.',
-    input: z.strictObject({ name, ...changing }),
+    input: z.strictObject({ name, ...changeFields }),
     response: z.object({ webhook, index }),
   },
   'POST /v1/webhooks/{name}/resume': {
     needs: 'txn:operate',
     summary: 'End a pause and any backoff, and send the pending events.',
-    input: z.strictObject({ name, ...changing }),
+    input: z.strictObject({ name, ...changeFields }),
     response: z.object({ webhook, index }),
   },
   'POST /v1/webhooks/{name}/rotate': {
@@ -149,7 +149,7 @@ export const WEBHOOK_ENDPOINTS = {
         .max(90 * DAY_MS)
         .default(DAY_MS)
         .describe('How long events are also signed with the current secret.'),
-      ...changing,
+      ...changeFields,
     }),
     response: issued,
   },
@@ -162,7 +162,7 @@ export const WEBHOOK_ENDPOINTS = {
   'DELETE /v1/webhooks/{name}': {
     needs: 'security:admin',
     summary: 'Remove a webhook, with its pending events and dead letters.',
-    input: z.strictObject({ name, ...changing }),
+    input: z.strictObject({ name, ...changeFields }),
     response: z.object({ webhook, index }),
   },
   'GET /v1/webhooks/{name}/dead-letters': {

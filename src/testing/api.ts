@@ -13,7 +13,7 @@ import type { Route } from '../server/http/route.ts';
 import { InvalidRequestError } from '../server/listener/errors.ts';
 import { bodyText } from '../server/listener/text.ts';
 import { UNLIMITED } from '../server/listener/ticket.ts';
-import { type ReceivedResponse, type SentRequest, textReceived } from './messages.ts';
+import { type ReceivedResponse, type SentRequest, textResponse } from './messages.ts';
 import type { Settings } from './settings.ts';
 
 const TEST: Actor = { method: 'local', name: 'test', roles: ['admin'], address: '' };
@@ -43,7 +43,7 @@ export class MemoryApi {
     const route = this.#routes.find(
       ({ method, path }) => method === request.method && (path === pathname || path === general),
     );
-    if (route === undefined) return textReceived(404, `a test cluster does not serve ${pathname}`);
+    if (route === undefined) return textResponse(404, `a test cluster does not serve ${pathname}`);
     const { status, body, code } = await this.#respond(route, request, coordinator);
     return {
       status,

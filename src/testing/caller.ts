@@ -57,7 +57,7 @@ export function memoryCaller(config: Config, deps: CallerDeps): ParticipantCalle
   return new ProtocolCaller({ http, grpc, 'json-rpc': new JsonRpcCaller(http, random) });
 }
 
-function purposeOfCall({ gid, type, branchId, op }: BranchCall): BranchRef {
+function branchRefOfCall({ gid, type, branchId, op }: BranchCall): BranchRef {
   return { gid, transactionType: type, branchId, op };
 }
 
@@ -83,7 +83,7 @@ function exchange(origin: string, call: DispatchedCall, { send, isOver }: Caller
   const { method, path, headers, body } = call;
   send({
     from: 'cluster',
-    branch: call.call && purposeOfCall(call.call),
+    branch: call.call && branchRefOfCall(call.call),
     method,
     url: new URL(origin + path),
     headers: headers.flatMap((name, at) => (at % 2 === 0 ? [[name, headers[at + 1] ?? '']] : [])),

@@ -24,7 +24,7 @@ import type {
 } from './types.ts';
 import { type ProcessDeps, VirtualProcess } from './virtual-process.ts';
 
-export const WITHIN = '90d';
+export const DEFAULT_TIME_LIMIT = '90d';
 const STALL_TIMEOUT = '20s';
 
 export const CLUSTER_OPTIONS = ['services', 'settings', 'library', 'patience'];
@@ -115,8 +115,8 @@ export class MemoryCluster implements TestCluster, ProcessDeps {
     return this.#settled(this.time.work.run(name, work), untilMs, 'cluster');
   }
 
-  async #settled<T>(given: PromiseLike<T>, untilMs: number, needs: Goal['needs']): Promise<T> {
-    const promise = Promise.resolve(given);
+  async #settled<T>(thenable: PromiseLike<T>, untilMs: number, needs: Goal['needs']): Promise<T> {
+    const promise = Promise.resolve(thenable);
     const missing = (): string => 'the promise has not settled';
     await this.time.drive({ missing, isReached: () => false, untilMs, needs }, promise);
     return await promise;
@@ -162,7 +162,7 @@ export class MemoryCluster implements TestCluster, ProcessDeps {
 
   #limitOf(options: RunOptions): number {
     checkOptions(options, ['within']);
-    return this.time.nowMs + durationMs(options.within ?? WITHIN, 'within');
+    return this.time.nowMs + durationMs(options.within ?? DEFAULT_TIME_LIMIT, 'within');
   }
 }
 

@@ -42,11 +42,11 @@ export interface ReceivedResponse {
   readonly thrown?: Error;
 }
 
-export function textReceived(status: number, text: string): ReceivedResponse {
+export function textResponse(status: number, text: string): ReceivedResponse {
   return { status, headers: {}, body: Buffer.from(text) };
 }
 
-export function jsonReceived(status: number, value: unknown): ReceivedResponse {
+export function jsonResponse(status: number, value: unknown): ReceivedResponse {
   const headers = { 'content-type': 'application/json' };
   return { status, headers, body: Buffer.from(JSON.stringify(value)) };
 }

@@ -10,7 +10,7 @@ import {
   connectionReset,
   type ReceivedResponse,
   type SentRequest,
-  textReceived,
+  textResponse,
 } from './messages.ts';
 import { type Handler, handlerOf, prefixOf } from './services.ts';
 import type { VirtualTime } from './time.ts';
@@ -96,7 +96,7 @@ export class Network {
         .then(resolve, (error: unknown) => {
           // Respond with 500, as a web framework does.
           call.error = error;
-          resolve({ ...textReceived(500, 'Internal Server Error'), thrown: asError(error) });
+          resolve({ ...textResponse(500, 'Internal Server Error'), thrown: asError(error) });
         });
     });
   }

@@ -76,9 +76,9 @@ export class MemoryNode {
    */
   get nextDueMs(): number {
     const { replica } = this.#incarnation;
-    const lookMs = replica?.scheduler.nextWakeMs;
-    if (replica === undefined || lookMs === undefined) return this.#time.nowMs;
-    return this.#time.nowMs + lookMs - replica.raft.logTimeNowMs();
+    const wakeMs = replica?.scheduler.nextWakeMs;
+    if (replica === undefined || wakeMs === undefined) return this.#time.nowMs;
+    return this.#time.nowMs + wakeMs - replica.raft.logTimeNowMs();
   }
 
   /**
@@ -91,7 +91,7 @@ export class MemoryNode {
     const { work } = this.#time;
     const route = async (): Promise<T> => {
       const { coordinator } = await work.waitFor(this.#opened);
-      return await handle(waitedFor(coordinator, work));
+      return await handle(withTrackedWaits(coordinator, work));
     };
     return new Promise((resolve, reject) => {
       const reset = (): void => reject(connectionReset());
@@ -194,14 +194,12 @@ export class MemoryNode {
   }
 }
 
-function waitedFor(coordinator: Coordinator, work: Work): Coordinator {
-  type Method = (...given: unknown[]) => Promise<unknown>;
+function withTrackedWaits(coordinator: Coordinator, work: Work): Coordinator {
+  type Method = (...args: unknown[]) => Promise<unknown>;
   return new Proxy(coordinator, {
     get:
       (target, name) =>
-      (...given: unknown[]) =>
-        work.waitFor(
-          work.outside(() => (Reflect.get(target, name) as Method).apply(target, given)),
-        ),
+      (...args: unknown[]) =>
+        work.waitFor(work.outside(() => (Reflect.get(target, name) as Method).apply(target, args))),
   });
 }

@@ -38,15 +38,15 @@ export class Records {
   }
 
   changed(gid: string, change: { readonly isNew: boolean; readonly hasEnded: boolean }): void {
-    let begun = this.#newest.get(gid);
-    if (begun === undefined || (change.isNew && begun.hasEnded)) {
-      begun = { gid, hasEnded: false };
-      this.all.push(begun);
-      this.#newest.set(gid, begun);
+    let tracked = this.#newest.get(gid);
+    if (tracked === undefined || (change.isNew && tracked.hasEnded)) {
+      tracked = { gid, hasEnded: false };
+      this.all.push(tracked);
+      this.#newest.set(gid, tracked);
     }
-    if (begun.hasEnded || !change.hasEnded) return;
-    begun.hasEnded = true;
-    if (this.#uncopied.push(begun) === 1)
+    if (tracked.hasEnded || !change.hasEnded) return;
+    tracked.hasEnded = true;
+    if (this.#uncopied.push(tracked) === 1)
       this.#deps.time.stopAfter(COPY_DELAY_MS, () => void this.copyEnded());
   }
 
@@ -61,7 +61,9 @@ export class Records {
     if (batch.length === 0) return;
     // Otherwise a long skip would leap over the housekeeping that deletes them.
     time.stopAfter(retentionMs, () => undefined);
-    const copies = batch.map((begun) => (begun.copy = time.work.outside(() => query(begun.gid))));
+    const copies = batch.map(
+      (tracked) => (tracked.copy = time.work.outside(() => query(tracked.gid))),
+    );
     await Promise.allSettled(copies);
   }
 }

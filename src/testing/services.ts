@@ -80,11 +80,11 @@ function ofServer(server: HttpServer): Handler {
   };
 }
 
-function overLoopback(given: string | URL, name: string): Handler {
-  const to = URL.canParse(String(given)) ? new URL(given) : undefined;
+function overLoopback(target: string | URL, name: string): Handler {
+  const to = URL.canParse(String(target)) ? new URL(target) : undefined;
   if (to?.protocol !== 'http:' || !LOOPBACK.test(to.hostname) || to.href !== `${to.origin}/`) {
     throw new TypeError(
-      `the service at ${name} must be on loopback and have no path, such as http://127.0.0.1:3000, got ${String(given)}`,
+      `the service at ${name} must be on loopback and have no path, such as http://127.0.0.1:3000, got ${String(target)}`,
     );
   }
   const host = to.hostname.replace(/^\[|\]$/g, '');

@@ -43,14 +43,14 @@ export interface Settings {
 let last: { readonly key: string; readonly settings: Settings } | undefined;
 
 /** @throws ConfigError */
-export function settingsOf(given: ClusterOptions['settings'] = {}): Settings {
-  const key = JSON.stringify(given);
-  if (last?.key !== key) last = { key, settings: load(given) };
+export function settingsOf(overrides: ClusterOptions['settings'] = {}): Settings {
+  const key = JSON.stringify(overrides);
+  if (last?.key !== key) last = { key, settings: load(overrides) };
   return last.settings;
 }
 
-function load(given: NonNullable<ClusterOptions['settings']>): Settings {
-  const flags = new Map(Object.entries(given).map(([path, value]) => [path, String(value)]));
+function load(overrides: NonNullable<ClusterOptions['settings']>): Settings {
+  const flags = new Map(Object.entries(overrides).map(([path, value]) => [path, String(value)]));
   const { config } = loadConfig({ file: undefined, environment: {}, flags, defaults: DEFAULTS });
   const usual = replicaConfig(config);
   const replica = {

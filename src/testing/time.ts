@@ -77,7 +77,7 @@ export class VirtualTime {
   readonly #deps: TimeDeps;
   readonly #startMs = Date.now();
   #nowMs = -START_MS;
-  #eventfulAtMs = -START_MS;
+  #lastEventAtMs = -START_MS;
   /** The timers, in the order of their creation. */
   readonly #timers = new Set<Timer>();
   readonly #drivers = new Set<Driver>();
@@ -85,7 +85,7 @@ export class VirtualTime {
   #awaitedCount = 0;
   #deferredCount = 0;
   #hasActivity = false;
-  #isTurnPlanned = false;
+  #isTickScheduled = false;
   #realTimer: NodeJS.Timeout | undefined;
   #failure: Error | undefined;
 
@@ -158,7 +158,7 @@ export class VirtualTime {
    * Resets the idle time. What follows may depend on short timers, so they are on time again (VT3).
    */
   noteEvent(): void {
-    this.#eventfulAtMs = this.#nowMs;
+    this.#lastEventAtMs = this.#nowMs;
   }
 
   /** Lets time pass until the goal is reached, or `early` settles. @throws StandstillError */
@@ -189,20 +189,20 @@ export class VirtualTime {
 
   #wake(): void {
     this.#hasActivity = true;
-    if (this.#isTurnPlanned || this.#failure !== undefined) return;
-    this.#isTurnPlanned = true;
+    if (this.#isTickScheduled || this.#failure !== undefined) return;
+    this.#isTickScheduled = true;
     clearTimeout(this.#realTimer);
-    this.work.outside(() => setImmediate(() => this.#turn()));
+    this.work.outside(() => setImmediate(() => this.#tick()));
   }
 
   /** Acts only after a whole turn of the event loop in which nothing happened. */
-  #turn(): void {
+  #tick(): void {
     if (this.#hasActivity || this.#deferredCount > 0) {
       this.#hasActivity = false;
-      setImmediate(() => this.#turn());
+      setImmediate(() => this.#tick());
       return;
     }
-    this.#isTurnPlanned = false;
+    this.#isTickScheduled = false;
     if (this.#failure === undefined && this.#act()) this.#wake();
   }
 
@@ -223,7 +223,7 @@ export class VirtualTime {
     }
     if (this.onIdle?.() === true) return true;
     const nextMs = first?.atMs ?? Number.POSITIVE_INFINITY;
-    return this.#drivers.size > 0 ? this.#skip(nextMs) : this.#flow(nextMs);
+    return this.#drivers.size > 0 ? this.#skip(nextMs) : this.#advanceInRealTime(nextMs);
   }
 
   #skip(nextMs: number): boolean {
@@ -235,14 +235,14 @@ export class VirtualTime {
       late.end(
         new StandstillError('limit', `${late.missing()} in the time that \`within\` allows`),
       );
-    } else return this.#leap(drivers, nextMs);
+    } else return this.#jump(drivers, nextMs);
     return true;
   }
 
-  #leap(drivers: readonly Driver[], nextMs: number): boolean {
+  #jump(drivers: readonly Driver[], nextMs: number): boolean {
     const exactMs = this.#firstTimer(({ isExact }) => isExact)?.atMs ?? Number.POSITIVE_INFINITY;
     const dueMs = Math.min(exactMs, this.#deps.nextDueMs());
-    const idleMs = this.#nowMs - this.#eventfulAtMs;
+    const idleMs = this.#nowMs - this.#lastEventAtMs;
     if (dueMs === Number.POSITIVE_INFINITY && drivers.every(({ needs }) => needs !== 'time')) {
       const isKnown = drivers.every(({ needs }) => needs === 'cluster');
       const isOver = idleMs >= IDLE_MS_MAX || !(isKnown || this.#awaitedCount > 0);
@@ -265,7 +265,7 @@ export class VirtualTime {
   }
 
   /** Nobody skips time. It passes at its real speed while the application waits for it. */
-  #flow(nextMs: number): boolean {
+  #advanceInRealTime(nextMs: number): boolean {
     if (this.#awaitedCount === 0 || nextMs === Number.POSITIVE_INFINITY) return false;
     this.#realTimer = setTimeout(() => {
       this.#nowMs = nextMs;

@@ -57,7 +57,7 @@ export const BUGS: readonly Bug[] = [
   {
     what: 'a strict workflow runs an inserted step',
     file: `${CLIENT}/durable/changes.ts`,
-    from: 'if (next === undefined || isWaived(workflow, name)) return undefined;',
+    from: 'if (next === undefined || isListedAsChanged(workflow, name)) return undefined;',
     to: 'if (next?.name !== name) return undefined;',
     caughtBy: 'deploys: an inserted step stops it',
     symptom: /calls: reserve charge check/,

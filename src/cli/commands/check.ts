@@ -17,11 +17,11 @@ const DAY_MS = 86_400_000;
 const EXPIRY_WARNING_MS = 21 * DAY_MS;
 const EXPIRY_PROBLEM_MS = 3 * DAY_MS;
 /** The count of dropped events cannot be reset, so a drop is a problem only for this long. */
-const LOSS_PROBLEM_MS = 3_600_000;
+const RECENT_DROP_MS = 3_600_000;
 /** Below this cluster version, a node may lack the endpoints for the archive, backups and webhooks. */
 const PLATFORM_VERSION = 4;
 
-const NEXT = {
+const NEXT_COMMANDS = {
   endpoints: 'raft status',
   cluster: 'member list',
   transactions: 'stuck',
@@ -108,7 +108,7 @@ function checkWebhooks(
     const { name, waiting, deadLetters, lastDroppedMs } = hook;
     if (lastDroppedMs !== null) {
       const loss = `${name} has dropped ${counted(hook.dropped, 'event')}, the last at ${timeText(lastDroppedMs)}.`;
-      (nowMs - lastDroppedMs < LOSS_PROBLEM_MS ? problems : warnings).push(loss);
+      (nowMs - lastDroppedMs < RECENT_DROP_MS ? problems : warnings).push(loss);
     }
     if (2 * waiting > hook.eventsMax) problems.push(`${name} is more than half full.`);
     if (hook.paused) warnings.push(`${name} is paused.`);
@@ -150,15 +150,15 @@ function checkCertificates(nodes: readonly NodeCertificates[], nowMs: number): F
   const expiry = Number.isFinite(endMs)
     ? `The earliest expiry is ${timeText(endMs)}.`
     : 'None is in use.';
-  const within = (ms: number) => (endMs - nowMs < ms ? [expiry] : []);
+  const ifExpiresWithin = (ms: number) => (endMs - nowMs < ms ? [expiry] : []);
   const problems = uses.flatMap(({ endpoint, problem }) =>
     problem === null ? [] : [`${endpoint}: ${problem}.`],
   );
   return finding(
     'certificates',
     expiry,
-    [...problems, ...within(EXPIRY_PROBLEM_MS)],
-    within(EXPIRY_WARNING_MS),
+    [...problems, ...ifExpiresWithin(EXPIRY_PROBLEM_MS)],
+    ifExpiresWithin(EXPIRY_WARNING_MS),
   );
 }
 
@@ -203,7 +203,7 @@ const check = command({
     return { healthy: checks.every(({ state }) => state !== 'problem'), checks };
   },
   show({ checks }, view) {
-    const open = checks.filter(({ state }) => state !== 'ok');
+    const notOk = checks.filter(({ state }) => state !== 'ok');
     return [
       checks.map(({ name, state, message }) =>
         view.wrapped(
@@ -211,8 +211,10 @@ const check = command({
           `${view.state(state)}${' '.repeat(9 - state.length)}${name.padEnd(14)}`,
         ),
       ),
-      open.length === 0 && ['', 'The cluster is healthy.'],
-      view.next(Object.fromEntries(open.map(({ name }) => [`See the ${name}`, NEXT[name]]))),
+      notOk.length === 0 && ['', 'The cluster is healthy.'],
+      view.next(
+        Object.fromEntries(notOk.map(({ name }) => [`See the ${name}`, NEXT_COMMANDS[name]])),
+      ),
     ];
   },
   exit: ({ healthy }) => (healthy ? 'ok' : 'unhealthy'),

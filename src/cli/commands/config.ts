@@ -91,7 +91,7 @@ function showChanged({ changes, index, version }: ChangeResponse, view: View): L
 async function change(
   { dryRun, reason }: Values<typeof CHANGE_OPTIONS>,
   session: Session,
-  send: (how: {
+  send: (changeFields: {
     reason: string | undefined;
     dryRun?: true;
     basedOn?: number;
@@ -118,10 +118,10 @@ const set = command({
   options: CHANGE_OPTIONS,
   prints: ['POST /v1/settings'],
   run: (input, session) =>
-    change(input, session, (how) =>
+    change(input, session, (changeFields) =>
       session.cluster.call('POST /v1/settings', {
         values: Object.fromEntries(input.settings),
-        ...how,
+        ...changeFields,
       }),
     ),
   show: showChanged,
@@ -136,8 +136,8 @@ const unset = command({
   prints: ['POST /v1/settings'],
   run(input, session) {
     const values = Object.fromEntries(input.names.map((name) => [name, null]));
-    return change(input, session, (how) =>
-      session.cluster.call('POST /v1/settings', { values, ...how }),
+    return change(input, session, (changeFields) =>
+      session.cluster.call('POST /v1/settings', { values, ...changeFields }),
     );
   },
   show: showChanged,
@@ -168,8 +168,11 @@ const rollback = command({
   options: CHANGE_OPTIONS,
   prints: ['POST /v1/settings/rollback'],
   run: (input, session) =>
-    change(input, session, (how) =>
-      session.cluster.call('POST /v1/settings/rollback', { version: input.version, ...how }),
+    change(input, session, (changeFields) =>
+      session.cluster.call('POST /v1/settings/rollback', {
+        version: input.version,
+        ...changeFields,
+      }),
     ),
   show: showChanged,
 });

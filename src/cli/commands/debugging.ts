@@ -47,8 +47,8 @@ const OVERRIDE = parsed(
   `MODULE=LEVEL, or LEVEL for all modules. The modules are ${MODULES.join(', ')}.`,
   `LEVEL or MODULE=LEVEL, with one of the levels ${LEVELS.join(', ')} and one of the modules ${MODULES.join(', ')}`,
   (word) => {
-    const [, named = 'all', wanted] = /^(?:(\w+)=)?(\w+)$/.exec(word) ?? [];
-    const module = (['all', ...MODULES] as const).find((one) => one === named);
+    const [, givenName = 'all', wanted] = /^(?:(\w+)=)?(\w+)$/.exec(word) ?? [];
+    const module = (['all', ...MODULES] as const).find((one) => one === givenName);
     const level = LEVELS.find((one) => one === wanted);
     return module && level && { module, level };
   },
@@ -226,11 +226,11 @@ const bundle = command({
     reason: optional(REASON),
   },
   prints: ['bundle'],
-  async run({ file: named, profile: profileMs, node, reason }, { cluster }) {
+  async run({ file: givenName, profile: profileMs, node, reason }, { cluster }) {
     const { bundleOf } = await import('../bundle.ts');
     const { writeFileAtomically } = await import('../atomic-file.ts');
     const file =
-      named ?? `assent-debug-${new Date().toISOString().replace(/[-:]|\.\d+/g, '')}.tar.gz`;
+      givenName ?? `assent-debug-${new Date().toISOString().replace(/[-:]|\.\d+/g, '')}.tar.gz`;
     let saved: OutputOf<'bundle'> = { file, bytes: 0, nodeIds: [], missing: [] };
     async function* content() {
       const reports = await fromAllMembers(cluster, node, (at, nodeIds) =>

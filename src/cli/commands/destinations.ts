@@ -5,26 +5,26 @@ import { command } from '../definition.ts';
 import { counted, durationText, timeText } from '../text.ts';
 
 type Status = ResponseOf<'GET /v1/backup/status'>;
-type Use = 'archive' | 'backup';
+type DestinationKind = 'archive' | 'backup';
 
 /** The same grace period as in the alert rules. */
 const OVERDUE_MS_MAX = 3_600_000;
-const HOLDS = {
+const HOLD_MESSAGES = {
   upgrade: 'Nothing is written before the upgrade is finalized.',
   quarantine: 'Nothing is written during the quarantine.',
 };
-const OFF = {
+const DISABLED_MESSAGES = {
   archive: 'There is no archive, because archive.destination is not set.',
   backup: 'No backups are scheduled, because backup.destination is not set.',
 };
 
 /** Returns undefined if no destination is set. */
-export function conditionOf(status: Status, use: Use) {
-  const { nowMs, hold, [use]: own } = status;
-  if (own === null) return undefined;
-  const { last, problem, dueMs } = own;
+export function conditionOf(status: Status, use: DestinationKind) {
+  const { nowMs, hold, [use]: destinationStatus } = status;
+  if (destinationStatus === null) return undefined;
+  const { last, problem, dueMs } = destinationStatus;
   const ago = (timeMs: number) => durationText(nowMs - timeMs);
-  if (hold !== null) return { state: 'warning', message: HOLDS[hold] } as const;
+  if (hold !== null) return { state: 'warning', message: HOLD_MESSAGES[hold] } as const;
   if (problem !== null) {
     const message = `It has been failing for ${ago(problem.sinceMs)}, last on node ${problem.nodeId}: ${problem.message}.`;
     return { state: 'problem', message } as const;
@@ -37,13 +37,13 @@ export function conditionOf(status: Status, use: Use) {
   return { state, message: 'No file has been written yet.' } as const;
 }
 
-function purposeOf({ backup }: Status, use: Use, destination: string): string {
+function purposeOf({ backup }: Status, use: DestinationKind, destination: string): string {
   return use === 'backup' && backup !== null
     ? `${backup.incremental ? 'Incremental backups' : 'Backups'} go to ${destination} on the schedule "${backup.schedule}", and ${counted(backup.keep, 'is', 'are')} kept.${backup.recipients ? ' They are encrypted.' : ''}`
     : `Transactions go to ${destination} before they are deleted.`;
 }
 
-function statusCommand(use: Use, summary: string) {
+function statusCommand(use: DestinationKind, summary: string) {
   return command({
     name: `${use} status`,
     summary,
@@ -51,9 +51,9 @@ function statusCommand(use: Use, summary: string) {
     prints: ['GET /v1/backup/status'],
     run: (_input, { cluster }) => cluster.call('GET /v1/backup/status', {}),
     show(status, view) {
-      const own = status[use];
-      if (own === null) return OFF[use];
-      const { destination, last, dueMs } = own;
+      const destinationStatus = status[use];
+      if (destinationStatus === null) return DISABLED_MESSAGES[use];
+      const { destination, last, dueMs } = destinationStatus;
       return [
         purposeOf(status, use, destination),
         view.wrapped(conditionOf(status, use)?.message ?? ''),

@@ -40,8 +40,8 @@ function validityOf(days: number, { terminal }: Session): Validity {
 }
 
 function requireDistinct(hosts: readonly string[]): void {
-  const twice = hosts.find((one, at) => hosts.indexOf(one) !== at);
-  if (twice !== undefined) throw usageFailure(`the host ${twice} is named twice`);
+  const duplicate = hosts.find((one, at) => hosts.indexOf(one) !== at);
+  if (duplicate !== undefined) throw usageFailure(`the host ${duplicate} is named twice`);
 }
 
 function showFolders({ hosts }: OutputOf<'hostFolders'>, view: View): Lines {

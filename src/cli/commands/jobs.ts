@@ -21,11 +21,11 @@ function countsText({ done, skipped, failed, total }: Job): string {
 }
 
 /** Resolves when the job has ended. @throws Failure */
-export function watch(begun: Job, session: Session): Promise<Job> {
+export function watch(startedJob: Job, session: Session): Promise<Job> {
   const { cluster, terminal, globals } = session;
-  const { id } = begun;
+  const { id } = startedJob;
   return session.withProgress(async (progress) => {
-    let job = begun;
+    let job = startedJob;
     let outageNote = '';
     let lastResponseMs = terminal.nowMs();
     while (job.status === 'running') {

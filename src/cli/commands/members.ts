@@ -149,8 +149,8 @@ export const MEMBER_COMMANDS = [
         `The node at ${address} will receive a snapshot, ${learner ? 'but no' : 'and then a'} vote.`,
         session,
       ),
-    run: ({ address, learner, ...how }, session) =>
-      awaitChange(how, session, (fields, callOptions) =>
+    run: ({ address, learner, ...options }, session) =>
+      awaitChange(options, session, (fields, callOptions) =>
         session.cluster.call('POST /v1/members', { address, learner, ...fields }, callOptions),
       ),
     ...CONFIRMED_CHANGE,
@@ -164,11 +164,11 @@ export const MEMBER_COMMANDS = [
     prints: ['DELETE /v1/members/{id}'],
     plan: ({ id }, session) =>
       planOf('It will be removed, and can never rejoin with its data.', session, id),
-    run: ({ id, ...how }, session) =>
-      awaitChange(how, session, (fields, callOptions) =>
+    run: ({ id, ...options }, session) =>
+      awaitChange(options, session, (fields, callOptions) =>
         session.cluster.call(
           'DELETE /v1/members/{id}',
-          { id, acceptNoTolerance: how.acceptNoTolerance, ...fields },
+          { id, acceptNoTolerance: options.acceptNoTolerance, ...fields },
           callOptions,
         ),
       ),
@@ -188,8 +188,8 @@ export const MEMBER_COMMANDS = [
         session,
         id,
       ),
-    run: ({ id, address, ...how }, session) =>
-      awaitChange(how, session, (fields, callOptions) =>
+    run: ({ id, address, ...options }, session) =>
+      awaitChange(options, session, (fields, callOptions) =>
         session.cluster.call(
           'POST /v1/members/{id}/replace',
           { id, address, ...fields },
@@ -206,8 +206,8 @@ export const MEMBER_COMMANDS = [
     options: changeOptions('5m'),
     prints: ['POST /v1/members/{id}/promote'],
     plan: ({ id }, session) => planOf('It will become a voter.', session, id),
-    run: ({ id, ...how }, session) =>
-      awaitChange(how, session, (fields, callOptions) =>
+    run: ({ id, ...options }, session) =>
+      awaitChange(options, session, (fields, callOptions) =>
         session.cluster.call('POST /v1/members/{id}/promote', { id, ...fields }, callOptions),
       ),
     ...CONFIRMED_CHANGE,
@@ -220,11 +220,11 @@ export const MEMBER_COMMANDS = [
     options: { acceptNoTolerance, ...changeOptions('30s') },
     prints: ['POST /v1/members/{id}/demote'],
     plan: ({ id }, session) => planOf('It will become a learner.', session, id),
-    run: ({ id, ...how }, session) =>
-      awaitChange(how, session, (fields, callOptions) =>
+    run: ({ id, ...options }, session) =>
+      awaitChange(options, session, (fields, callOptions) =>
         session.cluster.call(
           'POST /v1/members/{id}/demote',
-          { id, acceptNoTolerance: how.acceptNoTolerance, ...fields },
+          { id, acceptNoTolerance: options.acceptNoTolerance, ...fields },
           callOptions,
         ),
       ),
@@ -242,8 +242,8 @@ export const MEMBER_COMMANDS = [
     prints: ['POST /v1/members/{id}/address'],
     plan: ({ id, address }, session) =>
       planOf(`The other nodes will connect to it at ${address}.`, session, id),
-    run: ({ id, address, acceptUnreachable, ...how }, session) =>
-      awaitChange(how, session, (fields, callOptions) =>
+    run: ({ id, address, acceptUnreachable, ...options }, session) =>
+      awaitChange(options, session, (fields, callOptions) =>
         session.cluster.call(
           'POST /v1/members/{id}/address',
           { id, address, acceptUnreachable, ...fields },

@@ -45,7 +45,7 @@ function waitFor<T>(
   waitMs: number,
   read: () => Promise<T>,
   missingOf: (value: T) => readonly string[],
-  timeUp: (missing: string) => Failure,
+  timeoutFailure: (missing: string) => Failure,
 ): Promise<T> {
   const untilMs = performance.now() + waitMs;
   return session.withProgress(async (progress) => {
@@ -61,7 +61,7 @@ function waitFor<T>(
         if (isFirst && error.exit === 'unreachable') throw error;
         missing = error.message;
       }
-      if (performance.now() >= untilMs) throw timeUp(missing);
+      if (performance.now() >= untilMs) throw timeoutFailure(missing);
       progress.update(missing);
       await session.cluster.pause(POLL_MS);
     }
@@ -173,10 +173,10 @@ const apply = command({
         .map(({ address, reason: why }) => `${address}: ${why}`);
     };
     const hint = 'The leader goes on. "assent member status" shows how far it has come.';
-    const timeUp = (missing: string): Failure =>
+    const timeoutFailure = (missing: string): Failure =>
       new Failure('outcomeUnknown', 'CHANGE_UNFINISHED', `the time is up; ${missing}`, hint);
     const read = (): Promise<Membership> => session.cluster.call('GET /v1/membership', {});
-    return waitFor(session, wait, read, missingOf, timeUp);
+    return waitFor(session, wait, read, missingOf, timeoutFailure);
   },
   show: showMembership,
 });

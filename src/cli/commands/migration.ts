@@ -37,7 +37,7 @@ const STORE_OPTIONS = {
   ),
 };
 
-const PHASES: Readonly<Record<Migration['phase'], string>> = {
+const PHASE_DESCRIPTIONS: Readonly<Record<Migration['phase'], string>> = {
   dtm: 'All requests go to dtm.',
   split: 'New gids go to Assent, and those that dtm has stay with dtm.',
   hold: "New gids go to Assent, and requests for dtm's gids wait. Stop dtm, and run the import.",
@@ -46,7 +46,7 @@ const PHASES: Readonly<Record<Migration['phase'], string>> = {
   back: 'New gids go to dtm, and those that Assent has stay with Assent.',
 };
 
-const ADOPTION =
+const ADOPTION_WARNING =
   ' What the other cluster has imported starts again from the status that dtm had, and may end differently.';
 
 async function openDtm(options: Values<typeof STORE_OPTIONS>, { terminal }: Session) {
@@ -110,11 +110,11 @@ const importDtm = command({
     ...CHANGE_OPTIONS,
   },
   prints: ['import'],
-  async run({ finishedWithin, skipInvalid, adopt, reason, dryRun, ...where }, session) {
+  async run({ finishedWithin, skipInvalid, adopt, reason, dryRun, ...storeOptions }, session) {
     const { cluster, terminal } = session;
     await cluster.call('POST /v1/migration/lookup', { gids: [] }, { effect: 'none' });
     const { Importer } = await import('../migration/importer.ts');
-    const { config, store, fail } = await openDtm(where, session);
+    const { config, store, fail } = await openDtm(storeOptions, session);
     const finishedSinceMs = finishedWithin === undefined ? 0 : terminal.nowMs() - finishedWithin;
     const options = { skipInvalid, adopts: adopt, finishedSinceMs, reason };
     const importer = new Importer(cluster, store, config, options);
@@ -123,8 +123,8 @@ const importDtm = command({
         importer.check(dryRun ? 'all' : 'unfinished', progress),
       );
       if (dryRun || (checked.problems.length > 0 && !skipInvalid)) return checked;
-      const plan = `${checked.store} has ${counted(checked.unfinished.inStore, 'unfinished transaction')}. dtm must be stopped. It will never work on them again.${adopt ? ADOPTION : ''}`;
-      await session.confirm(plan, (shown, view) => view.wrapped(shown));
+      const plan = `${checked.store} has ${counted(checked.unfinished.inStore, 'unfinished transaction')}. dtm must be stopped. It will never work on them again.${adopt ? ADOPTION_WARNING : ''}`;
+      await session.confirm(plan, (sanitized, view) => view.wrapped(sanitized));
       return await session.withProgress((progress) => importer.run(progress));
     } catch (error) {
       return fail(error);
@@ -151,7 +151,7 @@ function showMigration({ id, phase, router }: Migration, view: View): Lines {
         problem: router.problem === null ? undefined : sentenceOf(router.problem),
       }),
     }),
-    router?.isLive === true && ['', view.wrapped(PHASES[reached])],
+    router?.isLive === true && ['', view.wrapped(PHASE_DESCRIPTIONS[reached])],
   ];
 }
 
@@ -195,7 +195,7 @@ const serve = command({
   },
   prints: ['GET /v1/migration'],
   async *run(
-    { dtm, dtmGrpc, grpcEndpoints, host, port, grpcPort, serviceTokenFile, ...where },
+    { dtm, dtmGrpc, grpcEndpoints, host, port, grpcPort, serviceTokenFile, ...storeOptions },
     session,
   ) {
     const { cluster, globals, terminal } = session;
@@ -211,7 +211,7 @@ const serve = command({
         serviceTokenFile === undefined ? undefined : contentOf(serviceTokenFile).toString().trim(),
     };
     const { Router } = await import('../migration/router.ts');
-    const { config, store, fail } = await openDtm(where, session);
+    const { config, store, fail } = await openDtm(storeOptions, session);
     try {
       yield* new Router(cluster, store, config, options, migration).run();
     } catch (error) {
@@ -221,7 +221,7 @@ const serve = command({
   show: ({ phase, router }) =>
     router?.problem
       ? `The phase ${phase} is not reached: ${router.problem}`
-      : `${router?.phase ?? phase}: ${PHASES[router?.phase ?? phase]}`,
+      : `${router?.phase ?? phase}: ${PHASE_DESCRIPTIONS[router?.phase ?? phase]}`,
 });
 
 function phaseCommand(phase: 'split' | 'hold' | 'back', summary: string) {

@@ -39,8 +39,8 @@ export const RAFT_COMMANDS = [
     prints: ['POST /v1/raft/transfer-leader'],
     plan: ({ to }, session) =>
       planOf(`${to === undefined ? 'Another voter' : 'It'} will become the leader.`, session, to),
-    run: ({ to, ...how }, session) =>
-      awaitChange(how, session, (fields, callOptions) =>
+    run: ({ to, ...options }, session) =>
+      awaitChange(options, session, (fields, callOptions) =>
         session.cluster.call(
           'POST /v1/raft/transfer-leader',
           { to, ...fields },
@@ -55,13 +55,13 @@ export const RAFT_COMMANDS = [
     prints: ['GET /v1/members'],
     run: (_input, { cluster }) => cluster.call('GET /v1/members', {}),
     show({ members, clusterVersion }, view) {
-      const late = members
+      const notUpgraded = members
         .filter(({ clusterVersionMax = 0 }) => clusterVersionMax <= clusterVersion)
         .map(({ id }) => id);
       const waiting =
-        late.length === members.length
+        notUpgraded.length === members.length
           ? 'No reachable node supports a higher one.'
-          : `Not upgraded yet, or unreachable: node ${late.join(', ')}.`;
+          : `Not upgraded yet, or unreachable: node ${notUpgraded.join(', ')}.`;
       return [
         view.table(members, {
           node: ({ id }) => String(id),
@@ -69,8 +69,8 @@ export const RAFT_COMMANDS = [
           'max version': ({ clusterVersionMax }) => clusterVersionMax,
         }),
         '',
-        `The cluster version is ${clusterVersion}. ${late.length === 0 ? 'All nodes are ready for a higher one.' : waiting}`,
-        view.next({ Finalize: late.length === 0 && 'upgrade finalize' }),
+        `The cluster version is ${clusterVersion}. ${notUpgraded.length === 0 ? 'All nodes are ready for a higher one.' : waiting}`,
+        view.next({ Finalize: notUpgraded.length === 0 && 'upgrade finalize' }),
       ];
     },
   }),
@@ -85,8 +85,8 @@ export const RAFT_COMMANDS = [
     needsConfirmation: true,
     plan: (_input, session) =>
       planOf('The cluster version will be raised. Nodes cannot be downgraded afterwards.', session),
-    run: ({ acceptUnreachable, ...how }, session) =>
-      awaitChange(how, session, (fields, callOptions) =>
+    run: ({ acceptUnreachable, ...options }, session) =>
+      awaitChange(options, session, (fields, callOptions) =>
         session.cluster.call(
           'POST /v1/upgrade/finalize',
           { acceptUnreachable, ...fields },

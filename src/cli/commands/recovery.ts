@@ -13,7 +13,7 @@ type Quarantine = ResponseOf<'GET /v1/quarantine'>;
 /** A node flushes its state to disk before it sends the first byte. */
 const BACKUP_IDLE_TIMEOUT_MS = 45_000;
 /** A release can take this long, because the node first marks every uncertain transaction. */
-const HOLDING_MS = 600_000;
+const RELEASE_TIMEOUT_MS = 600_000;
 const NOT_QUARANTINED = 'The cluster is not in quarantine.';
 
 const save = command({
@@ -31,17 +31,17 @@ const save = command({
     reason: optional(REASON),
   },
   prints: ['backup'],
-  run: ({ file, reason, compress, recipients: given }, session) =>
+  run: ({ file, reason, compress, recipients: givenRecipients }, session) =>
     session.withProgress(async (progress) => {
       const { checkedBackup } = await import('../backup-frames.ts');
       const { writeFileAtomically } = await import('../atomic-file.ts');
       const { encrypterFor, packed } = await import('../backup-packing.ts');
-      encrypterFor(given ?? []);
+      encrypterFor(givenRecipients ?? []);
       const saved = { file, endpoint: '', index: 0, bytes: 0, compressed: false, encrypted: false };
       async function* content() {
         const { endpoint, headers, pieces } = await openPlainBackup(session.cluster, reason);
         const recipients =
-          given ??
+          givenRecipients ??
           String(headers['assent-backup-recipients'] ?? '')
             .split(',')
             .filter(Boolean);
@@ -49,14 +49,14 @@ const save = command({
         saved.index = Number(headers['assent-backup-index']);
         saved.compressed = compress || headers['assent-backup-compression'] === 'gzip';
         saved.encrypted = recipients.length > 0;
-        for await (const piece of await packed(
+        for await (const chunk of await packed(
           checkedBackup(pieces),
           saved.compressed,
           recipients,
         )) {
-          saved.bytes += piece.length;
+          saved.bytes += chunk.length;
           progress.update(`${(saved.bytes / 2 ** 20).toFixed(1)} MiB from ${endpoint}`);
-          yield piece;
+          yield chunk;
         }
       }
       await writeFileAtomically(file, content());
@@ -106,8 +106,8 @@ async function quarantineOf(cluster: Cluster): Promise<Quarantine> {
 }
 
 function forecastText({ unfinished }: Quarantine): string {
-  const count = (fate: string) =>
-    numberText(unfinished.filter(({ onRelease }) => onRelease === fate).length);
+  const count = (outcome: string) =>
+    numberText(unfinished.filter(({ onRelease }) => onRelease === outcome).length);
   const heldCount = unfinished.filter(({ uncertain }) => uncertain).length;
   const held =
     heldCount === 0
@@ -192,7 +192,7 @@ const release = command({
   run: ({ reason, moved }, { cluster }) =>
     cluster.call('POST /v1/quarantine/release', moved ? { reason, moved } : { reason }, {
       effect: 'repeatable',
-      workMs: HOLDING_MS,
+      workMs: RELEASE_TIMEOUT_MS,
     }),
   show: () =>
     'The cluster is released. "assent quarantine status" lists the transactions that are still on hold.',

@@ -28,7 +28,7 @@ type RepairResponse = ResponseOf<'POST /v1/transactions/{gid}/retry'>;
 type JobResponse = ResponseOf<'POST /v1/jobs'>;
 
 /** A node counts all matches before it responds. For 100,000, a busy one takes over a minute. */
-const COUNTING_MS = 600_000;
+const COUNT_TIMEOUT_MS = 600_000;
 
 const OPTIONS = {
   ...FILTER_OPTIONS,
@@ -102,7 +102,7 @@ function showStarted(
 }
 
 /** A node returns the existing job for a known id, which would look as if the preview had run. */
-async function refuseTakenId(id: string, { cluster }: Session): Promise<void> {
+async function requireUnusedJobId(id: string, { cluster }: Session): Promise<void> {
   const { jobs } = await cluster.call('GET /v1/jobs', {});
   const job = jobs.find((one) => one.id === id);
   if (job === undefined) return;
@@ -114,7 +114,7 @@ async function refuseTakenId(id: string, { cluster }: Session): Promise<void> {
   );
 }
 
-async function changeMany(
+async function runBulkRepair(
   work: Pick<InputOf<'POST /v1/jobs'>, 'action' | 'oldClusterStoppedMs' | 'includeWaiting'>,
   input: Values<typeof OPTIONS>,
   session: Session,
@@ -122,18 +122,18 @@ async function changeMany(
   const { action } = work;
   const { cluster } = session;
   const { all, rate: ratePerSecond, reason, jobId: id = crypto.randomUUID().slice(0, 8) } = input;
-  if (input.jobId !== undefined) await refuseTakenId(id, session);
+  if (input.jobId !== undefined) await requireUnusedJobId(id, session);
   // An irreversible job changes only the transactions that its preview counted.
-  const isFinal = action !== 'retry';
+  const isIrreversible = action !== 'retry';
   const filter = await filterOf(
-    isFinal ? { ...input, olderThan: input.olderThan ?? 0 } : input,
+    isIrreversible ? { ...input, olderThan: input.olderThan ?? 0 } : input,
     session,
   );
-  const order = { ...work, ...filter, all, id, ratePerSecond, reason };
+  const jobRequest = { ...work, ...filter, all, id, ratePerSecond, reason };
   const preview = await cluster.call(
     'POST /v1/jobs',
-    { ...order, dryRun: true },
-    { workMs: COUNTING_MS },
+    { ...jobRequest, dryRun: true },
+    { workMs: COUNT_TIMEOUT_MS },
   );
   if (input.dryRun || preview.count === 0) return preview;
   await session.confirm(preview, showStarted);
@@ -141,12 +141,12 @@ async function changeMany(
     .call(
       'POST /v1/jobs',
       {
-        ...order,
-        countMax: isFinal ? preview.count : undefined,
+        ...jobRequest,
+        countMax: isIrreversible ? preview.count : undefined,
         notUndoneMax: preview.notUndoneCount,
         planHash: preview.planHash,
       },
-      { effect: 'repeatable', workMs: COUNTING_MS },
+      { effect: 'repeatable', workMs: COUNT_TIMEOUT_MS },
     )
     .catch((error: unknown) => {
       if (!(error instanceof Failure) || !['outcomeUnknown', 'interrupted'].includes(error.exit))
@@ -197,7 +197,7 @@ function repairCommand(action: Action, summary: string, example: string) {
       checkSelection(action, input);
       if (action !== 'retry' && reason === undefined && !input.dryRun)
         throw usageFailure('--reason must be given, because this cannot be undone');
-      if (gid === undefined) return changeMany({ action }, input, session);
+      if (gid === undefined) return runBulkRepair({ action }, input, session);
       if (action === 'retry')
         return session.cluster.call(endpoint, { gid, reason, dryRun: input.dryRun });
       return withConfirmation(session, input, (binding) =>
@@ -413,7 +413,11 @@ const release = command({
     const { gid, reason, oldClusterStopped: oldClusterStoppedMs, includeWaiting } = input;
     checkSelection('release', input);
     if (gid === undefined)
-      return changeMany({ action: 'release', oldClusterStoppedMs, includeWaiting }, input, session);
+      return runBulkRepair(
+        { action: 'release', oldClusterStoppedMs, includeWaiting },
+        input,
+        session,
+      );
     if (oldClusterStoppedMs !== undefined || includeWaiting)
       throw usageFailure('--old-cluster-stopped and --include-waiting need a filter, or --all');
     return withConfirmation(session, input, (binding) =>

@@ -119,8 +119,8 @@ const show = command({
   args,
   prints: ['GET /v1/targets/{target}'],
   run: (input, { cluster }) => cluster.call('GET /v1/targets/{target}', input),
-  show(shown, view) {
-    const { target, health, summary, live, steps, alerts, history } = shown;
+  show(details, view) {
+    const { target, health, summary, live, steps, alerts, history } = details;
     const latencies = Object.entries(live?.latencyMs ?? {}).map(
       ([name, ms]) => `${name} ${numberText(Math.round(ms))} ms`,
     );
@@ -129,7 +129,7 @@ const show = command({
         target: view.colors.bold(target),
         health: view.state(health),
         now: summary,
-        limits: limitsText(shown) || 'none',
+        limits: limitsText(details) || 'none',
         circuit: live?.circuit,
         calls:
           live && `${numberText(live.inflight)} in flight, ${numberText(live.waiting)} held back`,
@@ -147,12 +147,12 @@ const show = command({
           ].join(', '),
         latency: latencies.join(', '),
         'last response': view.when(live?.lastAnswerMs),
-        'look-up': shown.lookupError,
+        'look-up': details.lookupError,
       }),
-      view.section(pathTable(shown, view)),
-      view.section(routeTable(shown, view)),
+      view.section(pathTable(details, view)),
+      view.section(routeTable(details, view)),
       view.section(
-        view.table(shown.addresses ?? [], {
+        view.table(details.addresses ?? [], {
           address: ({ address }) => address,
           health: (one) => view.state(one.health),
           weight: ({ weight }) => Number(weight.toFixed(2)),
@@ -194,8 +194,9 @@ function showChanged(
   ];
 }
 
-function resumeHint({ target, pause: own, paths = [] }: Target): Record<string, string> {
-  const paused = own === null ? paths.findLast((one) => one.pause !== null)?.path : undefined;
+function resumeHint({ target, pause: targetPause, paths = [] }: Target): Record<string, string> {
+  const paused =
+    targetPause === null ? paths.findLast((one) => one.pause !== null)?.path : undefined;
   const what = paused === undefined ? 'Resume the target' : 'Resume the path';
   return { [what]: `target resume ${operand(target)}${pathOption(paused)}` };
 }
@@ -242,7 +243,7 @@ const resume = command({
   ],
 });
 
-function bound(help: string) {
+function limitOption(help: string) {
   return optional(
     parsed('n', help, 'a positive decimal number, or "none"', (word) => {
       if (word === 'none') return null;
@@ -259,21 +260,21 @@ const limits = command({
   args,
   options: {
     path,
-    rate: bound('Maximum calls per second.'),
-    concurrency: bound('Maximum concurrent calls.'),
-    releaseRate: bound('Calls per second at which its backlog drains.'),
+    rate: limitOption('Maximum calls per second.'),
+    concurrency: limitOption('Maximum concurrent calls.'),
+    releaseRate: limitOption('Calls per second at which its backlog drains.'),
     force,
     ...CHANGE_OPTIONS,
   },
   prints: ['POST /v1/targets/{target}/limits'],
   run({ target, rate, concurrency, releaseRate, reason, dryRun, ...more }, { cluster }) {
-    const given = { callsPerSecond: rate, concurrency, releasePerSecond: releaseRate };
-    if (Object.values(given).every((value) => value === undefined))
+    const newLimits = { callsPerSecond: rate, concurrency, releasePerSecond: releaseRate };
+    if (Object.values(newLimits).every((value) => value === undefined))
       throw usageFailure('give --rate, --concurrency or --release-rate');
     return cluster.call('POST /v1/targets/{target}/limits', {
       target,
       path: more.path,
-      ...given,
+      ...newLimits,
       reason,
       dryRun,
       force: more.force,

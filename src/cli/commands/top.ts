@@ -34,7 +34,7 @@ async function frameOf(cluster: Cluster): Promise<Frame> {
 }
 
 /** Draws three sparklines on one scale. Only zero gets the lowest bar. */
-function flows({ history, perSecond }: Frame['overview'], { colors }: View): Lines {
+function rateSparklines({ history, perSecond }: Frame['overview'], { colors }: View): Lines {
   const seconds = history.slice(-SECONDS);
   const most = Math.max(
     1,
@@ -98,7 +98,7 @@ export const TOP_COMMAND = command({
         stuck: `${bound}${numberText(stuck.count)}`,
       }),
       '',
-      flows(overview, view),
+      rateSparklines(overview, view),
       view.section(stuckTable(stuck.groups.slice(0, ROWS), nowMs, view)),
       stuck.groupCount > ROWS && `and ${counted(stuck.groupCount - ROWS, 'more group')}`,
       view.section(jobTable(jobs, view)),

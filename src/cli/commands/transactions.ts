@@ -15,7 +15,13 @@ import {
 } from '../text.ts';
 import { columnIfUsed, type Lines, type View } from '../view.ts';
 import { FILTER_OPTIONS, filterOf, GID } from './filter.ts';
-import { activityText, lineageFacts, relatives, rowNote, rowStatus } from './workflow-text.ts';
+import {
+  activityText,
+  lineageFacts,
+  relatedCommands,
+  rowNote,
+  rowStatus,
+} from './workflow-text.ts';
 
 type Summary = ResponseOf<'GET /v1/transactions'>['transactions'][number];
 type Detail = ResponseOf<'GET /v1/transactions/{gid}'>;
@@ -25,12 +31,12 @@ const PAGE_MAX = 1_000;
 /** An older node sends no labels. */
 function pairsText(
   pairs: Readonly<Record<string, string>> | undefined,
-  within: string,
-  between: string,
+  pairSeparator: string,
+  listSeparator: string,
 ): string {
   return Object.entries(pairs ?? {})
-    .map((pair) => pair.join(within))
-    .join(between);
+    .map((pair) => pair.join(pairSeparator))
+    .join(listSeparator);
 }
 
 function csvOf(transactions: readonly Summary[]): Lines {
@@ -99,7 +105,7 @@ const list = command({
         progress.update(`${numberText(transactions.length)} found among ${numberText(scanned)}`);
       }
     });
-    if (input.csv && answer.next !== null) session.note(moreAfter(answer.next));
+    if (input.csv && answer.next !== null) session.note(nextPageHint(answer.next));
     return answer;
   },
   show({ transactions, next, nowMs }, view, { csv }) {
@@ -121,27 +127,28 @@ const list = command({
           [view.colors.red(blocker.errorKind), blocker.target].filter(Boolean).join(' at '),
         ...columnIfUsed(transactions, 'labels', ({ labels }) => pairsText(labels, '=', ', ')),
       }),
-      next !== null && ['', moreAfter(next)],
+      next !== null && ['', nextPageHint(next)],
       view.next({ 'Show one': `txn show ${operand(sample.gid)}` }),
     ];
   },
 });
 
-function moreAfter(cursor: string): string {
+function nextPageHint(cursor: string): string {
   return `There may be more. Raise --limit, or add --cursor ${shellWord(cursor)}`;
 }
 
 /** Errors that suggest that the call itself is wrong, so that waiting does not help. */
-const WRONG_CALL =
+const PERMANENT_ERROR =
   /^(http_(3..|40[045]|41[0345]|422)|grpc_(unimplemented|not_found|invalid_argument)|dns|egress_denied|invalid_call|refused)$/;
 
 type Stuck = Pick<Summary, 'gid' | 'type' | 'obstacle'>;
 
 function corrections({ gid, type, obstacle: blocker }: Stuck, url: string | null | undefined) {
   if (blocker === null) return {};
-  const words = [gid, blocker.branchId ?? '', blocker.op ?? ''];
+  const stepArguments = [gid, blocker.branchId ?? '', blocker.op ?? ''];
   const step =
-    (words.some((word) => word.startsWith('-')) ? '-- ' : '') + words.map(shellWord).join(' ');
+    (stepArguments.some((word) => word.startsWith('-')) ? '-- ' : '') +
+    stepArguments.map(shellWord).join(' ');
   if (blocker.errorKind === 'outcome_unknown')
     return { 'Record the outcome': `txn resolve --outcome OUTCOME --reason WHY ${step}` };
   const result = {
@@ -150,7 +157,7 @@ function corrections({ gid, type, obstacle: blocker }: Stuck, url: string | null
       blocker.op === 'action' &&
       `txn resolve --response JSON --reason WHY ${step}`,
   };
-  if (!WRONG_CALL.test(blocker.errorKind)) return result;
+  if (!PERMANENT_ERROR.test(blocker.errorKind)) return result;
   return {
     ...result,
     'Check the policy':
@@ -201,8 +208,11 @@ function showRows(detail: Detail, view: View): Lines {
     row.stepName !== null && detail.rows[0]?.op === 'resume' ? { ...row, stepName: null } : row,
   );
   const attempts = rows
-    .flatMap(({ branchId, stepName, op, attempts: made }) =>
-      made.map((one) => ({ ...one, step: [branchId, stepName, op].filter(Boolean).join(' ') })),
+    .flatMap(({ branchId, stepName, op, attempts: rowAttempts }) =>
+      rowAttempts.map((one) => ({
+        ...one,
+        step: [branchId, stepName, op].filter(Boolean).join(' '),
+      })),
     )
     .sort((a, b) => a.atMs - b.atMs);
   return [
@@ -313,7 +323,7 @@ const show = command({
       ],
       view.next({
         ...remedies(detail, detail.rows[detail.obstacle?.row ?? -1]?.url),
-        ...relatives(detail),
+        ...relatedCommands(detail),
       }),
     ];
   },
@@ -328,7 +338,8 @@ const explain = command({
   run: (input, { cluster }) => cluster.call('GET /v1/transactions/{gid}/explanation', input),
   show: (explained, view) => [
     view.wrapped(explained.sentence),
-    WRONG_CALL.test(explained.obstacle?.errorKind ?? '') && `The URL is ${explained.url ?? ''}`,
+    PERMANENT_ERROR.test(explained.obstacle?.errorKind ?? '') &&
+      `The URL is ${explained.url ?? ''}`,
     view.next(remedies(explained, explained.url)),
   ],
 });

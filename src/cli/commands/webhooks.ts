@@ -26,7 +26,7 @@ const ATTEMPTS = integer('Attempts before an event becomes a dead letter.', 1, 2
 const CONCURRENCY = integer('Maximum concurrent requests to the receiver.', 1, 512);
 const CAPACITY = integer('Maximum number of pending events, and of dead letters.', 1, 10_000_000);
 /** How long a node waits for a receiver. */
-const TEST_MS = 15_000;
+const TEST_TIMEOUT_MS = 15_000;
 
 function filterText({ statuses, types, gidPrefix }: Webhook): string {
   return (
@@ -252,7 +252,7 @@ export const WEBHOOK_COMMANDS = [
     args,
     prints: ['POST /v1/webhooks/{name}/test'],
     run: ({ name }, { cluster }) =>
-      cluster.call('POST /v1/webhooks/{name}/test', { name }, { workMs: TEST_MS }),
+      cluster.call('POST /v1/webhooks/{name}/test', { name }, { workMs: TEST_TIMEOUT_MS }),
     show: ({ problem }) =>
       problem === null
         ? 'The receiver accepted the test event.'

@@ -80,7 +80,7 @@ export function rowNote(row: Row, nowMs: number, view: View): string {
 }
 
 /** Suggests commands that show related workflows. */
-export function relatives({ awaitedChildren, earlierRuns, runOf }: Detail) {
+export function relatedCommands({ awaitedChildren, earlierRuns, runOf }: Detail) {
   const show = (gid: string | undefined) => gid && `txn show ${operand(gid)}`;
   return {
     'See the stuck child': show(awaitedChildren?.find(({ stuckGid }) => stuckGid)?.stuckGid),

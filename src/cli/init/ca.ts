@@ -28,7 +28,7 @@ export interface Validity {
   readonly lifeMs: number;
 }
 
-export type Purpose = 'api' | 'peer' | 'client';
+export type CertificateUsage = 'api' | 'peer' | 'client';
 
 const ALGORITHM = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' } as const;
 /** A machine whose clock is behind must not refuse a new certificate. */
@@ -38,7 +38,10 @@ const COMMON_NAME_LENGTH_MAX = 64;
 const { serverAuth, clientAuth } = x509.ExtendedKeyUsage;
 const USAGES = { api: [serverAuth], peer: [serverAuth, clientAuth], client: [clientAuth] };
 
-function alternativeNames(purpose: Purpose, names: readonly string[]): x509.JsonGeneralName[] {
+function alternativeNames(
+  purpose: CertificateUsage,
+  names: readonly string[],
+): x509.JsonGeneralName[] {
   if (purpose !== 'peer')
     return names.map((value) => ({ type: isIP(value) ? 'ip' : 'dns', value }));
   // These URIs bind the certificate to its node (server/peer/binding.ts).
@@ -94,20 +97,20 @@ export class Ca {
     const privateKey = privateKeyOf(key);
     if (privateKey.asymmetricKeyDetails?.namedCurve !== 'prime256v1')
       throw new Error('it is not an ECDSA P-256 key');
-    const own = (
+    const signer = (
       certificates.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? []
     )
       .map((pem) => new X509Certificate(pem))
       .find((one) => one.ca && one.checkPrivateKey(privateKey));
-    if (own === undefined) throw new Error('it is not the key of the CA certificate beside it');
+    if (signer === undefined) throw new Error('it is not the key of the CA certificate beside it');
     const der = privateKey.export({ type: 'pkcs8', format: 'der' });
     const signingKey = await webcrypto.subtle.importKey('pkcs8', der, ALGORITHM, false, ['sign']);
-    return new Ca(new x509.X509Certificate(own.toString()), signingKey);
+    return new Ca(new x509.X509Certificate(signer.toString()), signingKey);
   }
 
   /** The certificate expires no later than the CA. @throws Error if the CA has expired */
   async issue(
-    purpose: Purpose,
+    purpose: CertificateUsage,
     subject: string,
     names: readonly string[],
     { nowMs, lifeMs }: Validity,

@@ -10,19 +10,19 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { OutputOf } from '../../contract/command.ts';
 import { writeFileAtomically } from '../atomic-file.ts';
-import { endpointsIn, FILES, textIn } from '../cluster-folder.ts';
+import { endpointsIn, FILES, readTextFile } from '../cluster-folder.ts';
 import { Failure, fileFailure } from '../failure.ts';
 import {
   Ca,
+  type CertificateUsage,
   createCa,
   type IssuedCertificate,
   namesIn,
-  type Purpose,
   type Validity,
 } from './ca.ts';
 import { createFolder, exists, type Files, replaceFiles, replaceInPlace } from './files.ts';
 import { addressOf, hostOf } from './host-name.ts';
-import { firstSettings, laterSettings } from './node-settings.ts';
+import { bootstrapSettings, joiningSettings } from './node-settings.ts';
 import { firstKeys, keysText } from './signing-keys.ts';
 
 export type HostFolder = OutputOf<'hostFolders'>['hosts'][number];
@@ -31,7 +31,7 @@ const CA_LIFE_MS = 3_650 * 86_400_000;
 // This relative path holds from both src/cli/init and dist/cli/init.
 const SYSTEMD = fileURLToPath(new URL('../../../deploy/systemd', import.meta.url));
 /** While a host's folder has this file, install.sh lets an empty machine bootstrap. */
-const MAY_BOOTSTRAP = 'bootstrap';
+const BOOTSTRAP_MARKER = 'bootstrap';
 
 async function withFileErrors<T>(path: string, work: () => T | Promise<T>): Promise<T> {
   try {
@@ -44,10 +44,10 @@ async function withFileErrors<T>(path: string, work: () => T | Promise<T>): Prom
 function caIn(folder: string): Promise<Ca> {
   const key = join(folder, FILES.authorityKey);
   const file = join(folder, FILES.authority);
-  const certificates = textIn(file);
+  const certificates = readTextFile(file);
   if (!certificates.includes('-----END CERTIFICATE-----'))
     throw fileFailure(file, 'it has no certificate in PEM format');
-  return withFileErrors(key, () => Ca.from(certificates, textIn(key)));
+  return withFileErrors(key, () => Ca.from(certificates, readTextFile(key)));
 }
 
 function pairFiles(name: string, { certificate, key }: IssuedCertificate): Files {
@@ -69,7 +69,7 @@ async function certificatesOf(
 
 function systemdFiles(): Files {
   const names = ['install.sh', 'assent.service', 'sysusers.conf', 'reserve-ports.sh'];
-  return Object.fromEntries(names.map((name) => [name, textIn(join(SYSTEMD, name))]));
+  return Object.fromEntries(names.map((name) => [name, readTextFile(join(SYSTEMD, name))]));
 }
 
 function linesOf(lines: readonly string[]): string {
@@ -102,26 +102,26 @@ export async function initialize(
     [FILES.endpoints]: linesOf(hosts.map(endpointOf)),
     '.gitignore': '*\n',
   };
-  const made: HostFolder[] = [];
+  const hostFolders: HostFolder[] = [];
   for (const host of hosts) {
     const { files, notAfterMs } = await withFileErrors(folder, () =>
       certificatesOf(ca, host, names, validity),
     );
-    const own = {
+    const hostFiles = {
       ...shared,
       ...files,
       ...systemdFiles(),
       [FILES.endpoints]: linesOf([endpointOf(host)]),
-      'node.yaml': firstSettings(host, hosts, httpPort),
-      [MAY_BOOTSTRAP]: '',
+      'node.yaml': bootstrapSettings(host, hosts, httpPort),
+      [BOOTSTRAP_MARKER]: '',
     };
-    for (const [name, text] of Object.entries(own)) all[join('hosts', host, name)] = text;
-    made.push({ host, folder: join(folder, 'hosts', host), notAfterMs });
+    for (const [name, text] of Object.entries(hostFiles)) all[join('hosts', host, name)] = text;
+    hostFolders.push({ host, folder: join(folder, 'hosts', host), notAfterMs });
   }
   const hint =
     'For that cluster, use "assent host add" or "assent cert renew". For another one, name a new folder in --cluster-dir.';
   await createFolder(folder, all, hint);
-  return made;
+  return hostFolders;
 }
 
 /** @throws Failure */
@@ -140,10 +140,12 @@ async function hostsIn(folder: string): Promise<readonly [string, ...string[]]> 
 
 function namesOfHost(folder: string, host: string): Promise<readonly string[]> {
   const file = join(folder, 'hosts', host, 'api.pem');
-  return withFileErrors(file, () => namesIn(textIn(file)).filter((name) => hostOf(name) !== host));
+  return withFileErrors(file, () =>
+    namesIn(readTextFile(file)).filter((name) => hostOf(name) !== host),
+  );
 }
 
-export interface Addition {
+export interface HostAddition {
   readonly peerAddresses: readonly string[];
   /** Writes the folders that are missing. @throws Failure */
   write(): Promise<HostFolder[]>;
@@ -154,30 +156,33 @@ export async function prepareAddition(
   folder: string,
   hosts: readonly string[],
   validity: Validity,
-): Promise<Addition> {
+): Promise<HostAddition> {
   const known = await hostsIn(folder);
   const ca = await caIn(folder);
   const names = await namesOfHost(folder, known[0]);
   // The folders of older releases have no signing keys.
   const keys = (await exists(join(folder, FILES.signingKeys))) ? [FILES.signingKeys] : [];
   const shared = Object.fromEntries(
-    [FILES.authority, FILES.token, ...keys].map((name) => [name, textIn(join(folder, name))]),
+    [FILES.authority, FILES.token, ...keys].map((name) => [name, readTextFile(join(folder, name))]),
   );
   const planned = await Promise.all(
     hosts.map(async (host) => {
       const isKnown = known.includes(host);
-      const model = join(folder, 'hosts', isKnown ? host : known[0], 'node.yaml');
-      const settings = await withFileErrors(model, () => laterSettings(host, textIn(model)));
+      const templatePath = join(folder, 'hosts', isKnown ? host : known[0], 'node.yaml');
+      const settings = await withFileErrors(templatePath, () =>
+        joiningSettings(host, readTextFile(templatePath)),
+      );
       const issued = await withFileErrors(folder, () => certificatesOf(ca, host, names, validity));
       return { host, isKnown, path: join(folder, 'hosts', host), ...settings, ...issued };
     }),
   );
   const write = async (): Promise<HostFolder[]> => {
     // The initial hosts must never bootstrap again, because hosts added later may hold the data.
-    for (const host of known) await rm(join(folder, 'hosts', host, MAY_BOOTSTRAP), { force: true });
+    for (const host of known)
+      await rm(join(folder, 'hosts', host, BOOTSTRAP_MARKER), { force: true });
     for (const { isKnown, path, files, text, endpoint } of planned) {
-      const own = { 'node.yaml': text, [FILES.endpoints]: linesOf([endpoint]) };
-      const all = { ...shared, ...files, ...systemdFiles(), ...own };
+      const hostFiles = { 'node.yaml': text, [FILES.endpoints]: linesOf([endpoint]) };
+      const all = { ...shared, ...files, ...systemdFiles(), ...hostFiles };
       if (!isKnown) await createFolder(path, all, 'Run the same command again.');
     }
     const endpoints = new Set([...endpointsIn(folder), ...planned.map((one) => one.endpoint)]);
@@ -207,8 +212,11 @@ export async function renew(
   for (const host of hosts.length === 0 ? known : hosts) {
     const allNames = [...(await namesOfHost(folder, host)), ...names];
     const issued = await withFileErrors(folder, () => certificatesOf(ca, host, allNames, validity));
-    const own = { ...issued.files, [FILES.authority]: textIn(join(folder, FILES.authority)) };
-    for (const [name, text] of Object.entries(own)) all[join('hosts', host, name)] = text;
+    const hostFiles = {
+      ...issued.files,
+      [FILES.authority]: readTextFile(join(folder, FILES.authority)),
+    };
+    for (const [name, text] of Object.entries(hostFiles)) all[join('hosts', host, name)] = text;
     renewed.push({ host, folder: join(folder, 'hosts', host), notAfterMs: issued.notAfterMs });
   }
   await replaceFiles(folder, all);
@@ -231,7 +239,7 @@ export async function putSigningKeys(
     for (const host of hosts)
       await replaceInPlace(
         join(folder, 'hosts', host, 'install.sh'),
-        textIn(join(SYSTEMD, 'install.sh')),
+        readTextFile(join(SYSTEMD, 'install.sh')),
       );
   }
   await replaceFiles(folder, all);
@@ -253,7 +261,11 @@ async function createFiles(folder: string, files: Files): Promise<void> {
  */
 export async function issue(
   folder: string,
-  wanted: { readonly purpose: Purpose; readonly name: string; readonly hosts: readonly string[] },
+  wanted: {
+    readonly purpose: CertificateUsage;
+    readonly name: string;
+    readonly hosts: readonly string[];
+  },
   validity: Validity,
 ): Promise<OutputOf<'issued'>> {
   const { purpose, name, hosts } = wanted;

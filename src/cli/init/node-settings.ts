@@ -7,7 +7,11 @@ import { addressOf } from './host-name.ts';
 const BOOTSTRAP_FILE = '/var/lib/assent/bootstrap';
 
 /** gRPC and the peers use the two ports after `httpPort`. */
-export function firstSettings(host: string, hosts: readonly string[], httpPort: number): string {
+export function bootstrapSettings(
+  host: string,
+  hosts: readonly string[],
+  httpPort: number,
+): string {
   const peerAddress = (one: string): string => addressOf(one, httpPort + 2);
   return `# The settings of one node. docs/configuration.md lists all.
 node:
@@ -43,7 +47,7 @@ participants:
 `;
 }
 
-export interface LaterSettings {
+export interface JoiningSettings {
   readonly text: string;
   readonly endpoint: string;
   readonly peerAddress: string;
@@ -53,8 +57,8 @@ export interface LaterSettings {
  * Adapts another host's settings, including the operator's edits, for a node that only joins.
  * @throws Error
  */
-export function laterSettings(host: string, model: string): LaterSettings {
-  const document = parseDocument(model);
+export function joiningSettings(host: string, template: string): JoiningSettings {
+  const document = parseDocument(template);
   const [error] = document.errors;
   if (error !== undefined) throw error;
   const addressAt = (key: string): string => {

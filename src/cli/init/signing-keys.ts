@@ -8,7 +8,7 @@ import {
   type Jwks,
   parseKeys,
 } from '../../client/signature/keys.ts';
-import { textIn } from '../cluster-folder.ts';
+import { readTextFile } from '../cluster-folder.ts';
 import { fileFailure } from '../failure.ts';
 
 export function firstKeys(algorithm: Algorithm, worker?: string): Jwks {
@@ -36,7 +36,7 @@ export function keysText(keys: Jwks): string {
 
 /** @throws Failure */
 export function keysIn(file: string): Jwks {
-  const text = textIn(file);
+  const text = readTextFile(file);
   try {
     if (
       parseKeys(text)

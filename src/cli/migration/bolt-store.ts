@@ -72,17 +72,17 @@ export class BoltStore implements DtmStore {
 
   putMark(mark: StoreMark, how: MarkWrite): Promise<void> {
     const path = this.#path + MARK_SUFFIX;
-    const draft = `${path}-${mark.id}`;
+    const temporaryPath = `${path}-${mark.id}`;
     if (how === 'ifAbsent' && existsSync(path)) return Promise.resolve();
     try {
-      writeFileSync(draft, JSON.stringify(mark), { flush: true });
+      writeFileSync(temporaryPath, JSON.stringify(mark), { flush: true });
       // Unlike a rename, a link fails if another import was faster.
-      (how === 'replace' ? renameSync : linkSync)(draft, path);
+      (how === 'replace' ? renameSync : linkSync)(temporaryPath, path);
       this.#syncFolder();
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== 'EEXIST') throw fileFailure(path, error);
     } finally {
-      rmSync(draft, { force: true });
+      rmSync(temporaryPath, { force: true });
     }
     return Promise.resolve();
   }
@@ -112,7 +112,7 @@ export class BoltStore implements DtmStore {
     const seen = new Set<string>();
     for (let from: Buffer = Buffer.alloc(0); ; ) {
       const start = from;
-      const pairs = this.#view((view) => firstOf(view.range(bucket, start)));
+      const pairs = this.#view((view) => firstPage(view.range(bucket, start)));
       const last = pairs.at(-1);
       if (last === undefined) return;
       from = Buffer.concat([last[0], Buffer.of(0)]);
@@ -206,7 +206,7 @@ function stillRunning(message: string): Failure {
   return new Failure('notPossible', 'NOT_POSSIBLE', message, 'Stop dtm, and run the import again.');
 }
 
-function firstOf(pairs: Iterable<Pair>): readonly Pair[] {
+function firstPage(pairs: Iterable<Pair>): readonly Pair[] {
   const first: Pair[] = [];
   for (const pair of pairs) if (first.push(pair) === PAGE) break;
   return first;

@@ -169,15 +169,16 @@ export class Importer {
       { effect: 'none', keepsAlive: true },
     );
     this.#addProblems(heads.flatMap((head, at) => this.#problemOf(head, found[at], verb) ?? []));
-    const gidsThat = (areImported: boolean): readonly string[] =>
+    const gidsByImported = (areImported: boolean): readonly string[] =>
       gids.filter(
         (gid, at) => (found[at] === 'imported') === areImported && !this.#problems.has(gid),
       );
-    const missing = gidsThat(false);
+    const missing = gidsByImported(false);
     this.#addProblems(await this.#transfer.send(missing, verb === 'checked'));
     if (verb !== 'checked')
       this.#importedCount += missing.filter((gid) => !this.#problems.has(gid)).length;
-    if (verb !== 'imported') this.#addProblems(await this.#transfer.send(gidsThat(true), true));
+    if (verb !== 'imported')
+      this.#addProblems(await this.#transfer.send(gidsByImported(true), true));
     for (const [at, head] of heads.entries()) {
       if (this.#problems.has(head.gid)) countsOf(head).invalid += 1;
       else if (found[at] === 'imported') countsOf(head).inAssent += 1;

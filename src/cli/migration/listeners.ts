@@ -84,16 +84,16 @@ export class Listeners {
   }
 
   async #withBody<T>(stream: AsyncIterable<Buffer>, use: (body: Buffer) => Promise<T>): Promise<T> {
-    let own = 0;
+    let requestBytes = 0;
     try {
       const body = await bodyOf(stream, (bytes) => {
-        own += bytes;
+        requestBytes += bytes;
         this.#bufferedBytes += bytes;
         if (this.#bufferedBytes > BUFFERED_BYTES_MAX) throw new Error('the router is overloaded');
       });
       return await use(body);
     } finally {
-      this.#bufferedBytes -= own;
+      this.#bufferedBytes -= requestBytes;
     }
   }
 
@@ -112,10 +112,10 @@ export class Listeners {
 
   async #serveGrpc(
     stream: http2.ServerHttp2Stream,
-    given: http2.IncomingHttpHeaders,
+    incoming: http2.IncomingHttpHeaders,
   ): Promise<void> {
-    const path = given[':path'] ?? '';
-    const headers = forwarded(given, stream.session?.socket.remoteAddress);
+    const path = incoming[':path'] ?? '';
+    const headers = forwarded(incoming, stream.session?.socket.remoteAddress);
     stream.on('error', () => undefined);
     const timer = setTimeout(() => stream.close(http2.constants.NGHTTP2_CANCEL), UPLOAD_MS_MAX);
     const pass = (body: Buffer): Promise<Response> => {

@@ -142,8 +142,8 @@ export class RedisStore implements DtmStore {
         const fields = fieldsOf(json);
         const status = FENCES.find((one) => one[from] === fields['status'])?.[to];
         if (status === undefined) return [];
-        const own = (['g', 's', 'b'] as const).map((kind) => this.#key(kind, gid));
-        const keys = [...own, `${this.#prefix}_u`, `${this.#prefix}_moving`];
+        const transactionKeys = (['g', 's', 'b'] as const).map((kind) => this.#key(kind, gid));
+        const keys = [...transactionKeys, `${this.#prefix}_u`, `${this.#prefix}_moving`];
         const changed = JSON.stringify({ ...fields, status });
         return this.#redis.eval(FENCE, keys.length, ...keys, json, changed, status, gid);
       });

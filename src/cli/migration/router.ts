@@ -89,11 +89,11 @@ export class Router {
       this.#routing.enter(phase);
       let migration = await this.#report(phase);
       await this.#listen();
-      let shown = '';
+      let lastState = '';
       do {
         const state = JSON.stringify([migration.router?.phase, migration.router?.problem]);
-        if (state !== shown) yield migration;
-        shown = state;
+        if (state !== lastState) yield migration;
+        lastState = state;
         migration = await this.#follow(migration);
       } while (await this.#cluster.pause(POLL_MS));
     } finally {
@@ -245,8 +245,9 @@ export class Router {
       const upstream = this.#upstreams[side][protocol];
       if (side === 'dtm') return upstream.once(request, protocol);
       const { serviceToken } = this.#options;
-      const own = serviceToken === undefined ? {} : { authorization: `Bearer ${serviceToken}` };
-      const headers = { ...own, ...request.headers };
+      const credentials =
+        serviceToken === undefined ? {} : { authorization: `Bearer ${serviceToken}` };
+      const headers = { ...credentials, ...request.headers };
       return upstream.retrying({ ...request, headers }, protocol, subject !== 'topics');
     });
 }

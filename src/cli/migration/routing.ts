@@ -154,19 +154,19 @@ export class Routing {
       throw error;
     } finally {
       count(-1);
-      if (gid !== undefined && this.#pins.get(gid) === pin && this.#isSpent(pin))
+      if (gid !== undefined && this.#pins.get(gid) === pin && this.#isExpired(pin))
         this.#pins.delete(gid);
     }
   }
 
-  #isSpent({ inFlight, untilMs }: Pin): boolean {
+  #isExpired({ inFlight, untilMs }: Pin): boolean {
     return inFlight === 0 && this.#deps.nowMs() >= untilMs;
   }
 
   #pin(gid: string, pin: Pin): void {
     if (this.#pins.size >= PINS_MAX) {
       for (const [other, one] of this.#pins) {
-        if (this.#isSpent(one)) this.#pins.delete(other);
+        if (this.#isExpired(one)) this.#pins.delete(other);
         else if (one.inFlight === 0) break;
       }
     }

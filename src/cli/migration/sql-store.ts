@@ -30,7 +30,7 @@ function textOf(value: unknown): string {
   return typeof value === 'string' || typeof value === 'number' ? String(value) : '';
 }
 
-function marks(values: readonly unknown[]): string {
+function placeholders(values: readonly unknown[]): string {
   return values.map(() => '?').join();
 }
 
@@ -102,7 +102,7 @@ export class SqlStore implements DtmStore {
   async *heads(which: 'unfinished' | 'all'): AsyncGenerator<readonly TransactionSummary[]> {
     const statuses = which === 'all' ? [] : FENCES.flatMap(({ open, moving }) => [open, moving]);
     const sql = `SELECT id, gid, status, create_time, update_time, finish_time, rollback_time FROM ${this.#globals}
-      WHERE id > ? ${which === 'all' ? '' : `AND status IN (${marks(statuses)})`} ORDER BY id LIMIT ${PAGE}`;
+      WHERE id > ? ${which === 'all' ? '' : `AND status IN (${placeholders(statuses)})`} ORDER BY id LIMIT ${PAGE}`;
     for (let after = '-1'; ; ) {
       const rows = await this.#db.query(sql, [after, ...statuses]);
       yield rows.map((row) => ({
@@ -118,13 +118,13 @@ export class SqlStore implements DtmStore {
   async read(gids: readonly string[]): Promise<readonly StoredTransaction[]> {
     // The status is read before the rows, because rows can still be added while it is `prepared`.
     const globals = await this.#db.query(
-      `SELECT * FROM ${this.#globals} WHERE gid IN (${marks(gids)})`,
+      `SELECT * FROM ${this.#globals} WHERE gid IN (${placeholders(gids)})`,
       gids,
     );
     // The join lets the collation decide, as for dtm, whether ORDER1 is a row of order1.
     const branches = await this.#db.query(
       `SELECT g.id AS global_id, b.* FROM ${this.#globals} g JOIN ${this.#branches} b ON b.gid = g.gid
-        WHERE g.gid IN (${marks(gids)}) ORDER BY b.id`,
+        WHERE g.gid IN (${placeholders(gids)}) ORDER BY b.id`,
       gids,
     );
     const rowsById = new Map(globals.map(({ id }) => [id, [] as Row[]]));

@@ -57,10 +57,10 @@ export interface DtmStore {
 export const PAGE = 200;
 
 /** MySQL has 12 characters for a status. */
-const SHORT = { prepared: 'prep', submitted: 'sub', aborting: 'abort' } as const;
+const STATUS_ABBREVIATIONS = { prepared: 'prep', submitted: 'sub', aborting: 'abort' } as const;
 
 /** An unfinished status, as it is at each stage. */
-export const FENCES = Object.entries(SHORT).map(([open, short]) => ({
+export const FENCES = Object.entries(STATUS_ABBREVIATIONS).map(([open, short]) => ({
   open,
   moving: `moving-${short}`,
   moved: `moved-${short}`,
@@ -99,10 +99,10 @@ export function fieldsOf(json: string): Fields {
 /** Both rows of a branch have the same payload, which is sent once. */
 export function withRows(
   head: Omit<DtmRecord, 'payloads' | 'rows'>,
-  given: readonly DtmRow[],
+  sourceRows: readonly DtmRow[],
 ): DtmRecord {
   const payloads: string[] = [];
-  const rows = given.map(({ data, ...row }) => {
+  const rows = sourceRows.map(({ data, ...row }) => {
     if (data !== '' && data !== payloads.at(-1)) payloads.push(data);
     return { ...row, payload: data === '' ? null : payloads.length - 1 };
   });

@@ -43,17 +43,17 @@ export function endToEnd(headers: http.IncomingHttpHeaders): http.OutgoingHttpHe
 /** @throws if the body is too large or truncated */
 export async function bodyOf(
   stream: AsyncIterable<Buffer>,
-  took: (bytes: number) => void = () => undefined,
+  onChunk: (bytes: number) => void = () => undefined,
 ): Promise<Buffer> {
-  const pieces: Buffer[] = [];
+  const chunks: Buffer[] = [];
   let bytes = 0;
-  for await (const piece of stream) {
-    bytes += piece.length;
-    took(piece.length);
+  for await (const chunk of stream) {
+    bytes += chunk.length;
+    onChunk(chunk.length);
     if (bytes > BODY_BYTES_MAX) throw new Error(`a body has more than ${BODY_BYTES_MAX} bytes`);
-    pieces.push(piece);
+    chunks.push(chunk);
   }
-  return Buffer.concat(pieces);
+  return Buffer.concat(chunks);
 }
 
 /** Classifies a retryable response: `refused` had no effect, and `unknown` may have had one. */
@@ -165,20 +165,25 @@ export class Upstream {
   async #http2(origin: string, { path, headers, body }: Request): Promise<Response> {
     const stream = this.#session(origin).request({ ...headers, ':method': 'POST', ':path': path });
     let head: http2.IncomingHttpHeaders = {};
-    let tail: http2.IncomingHttpHeaders | undefined;
+    let receivedTrailers: http2.IncomingHttpHeaders | undefined;
     stream.once('response', (received) => {
       head = received;
     });
     stream.once('trailers', (received: http2.IncomingHttpHeaders) => {
-      tail = received;
+      receivedTrailers = received;
     });
     stream.setTimeout(IDLE_TIMEOUT_MS, () =>
       stream.destroy(new Error(`${origin} did not respond in time`)),
     );
     stream.end(body);
     const bytes = await bodyOf(stream);
-    if ((tail ?? head)['grpc-status'] === undefined)
+    if ((receivedTrailers ?? head)['grpc-status'] === undefined)
       throw new Error(`${origin} gave no gRPC status`);
-    return { status: 200, headers: endToEnd(head), body: bytes, trailers: tail && endToEnd(tail) };
+    return {
+      status: 200,
+      headers: endToEnd(head),
+      body: bytes,
+      trailers: receivedTrailers && endToEnd(receivedTrailers),
+    };
   }
 }

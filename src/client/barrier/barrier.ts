@@ -1,7 +1,7 @@
 // What the barriers on databases with asynchronous transactions share.
 
 import type { Branch } from '../branch.ts';
-import { resultIn, resultText, type StoredRow, storedResult, undoneRow } from './results.ts';
+import { parseResult, resultText, type StoredRow, storedResult, undoneRow } from './results.ts';
 import {
   BARRIER_CALL,
   type BarrierResult,
@@ -56,7 +56,7 @@ export abstract class TransactionalBarrier<Connection> implements Barrier<Connec
   protected abstract transact<T>(
     branch: Branch,
     rows: BarrierRows,
-    work: (entered: OpenCall<Connection>) => Promise<T>,
+    work: (call: OpenCall<Connection>) => Promise<T>,
   ): Promise<T>;
 
   /** Stores the call's refusal. Returns false if the call has taken effect, or was compensated. */
@@ -78,7 +78,7 @@ export abstract class TransactionalBarrier<Connection> implements Barrier<Connec
       if (why !== undefined) return storedResult(own, await rows.readStored(own)) as T;
       const text = resultText(await business(rows.connection));
       await rows.storeResult(own, text);
-      return resultIn(text) as T;
+      return parseResult(text) as T;
     });
   }
 
@@ -95,7 +95,7 @@ export abstract class TransactionalBarrier<Connection> implements Barrier<Connec
     });
   }
 
-  #start<T>(branch: Branch, work: (entered: OpenCall<Connection>) => Promise<T>): Promise<T> {
+  #start<T>(branch: Branch, work: (call: OpenCall<Connection>) => Promise<T>): Promise<T> {
     return branch.calls.start(
       BARRIER_CALL,
       async () =>

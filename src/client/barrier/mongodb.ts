@@ -126,7 +126,7 @@ export class MongoBarrier<Session extends MongoSession> extends TransactionalBar
   protected transact<T>(
     branch: Branch,
     rows: BarrierRows,
-    work: (entered: OpenCall<Session>) => Promise<T>,
+    work: (call: OpenCall<Session>) => Promise<T>,
   ): Promise<T> {
     return this.#inTransaction((session) => this.#run(session, branch, rows, work));
   }
@@ -189,7 +189,7 @@ export class MongoBarrier<Session extends MongoSession> extends TransactionalBar
     session: Session,
     branch: Branch,
     { origin, own }: BarrierRows,
-    work: (entered: OpenCall<Session>) => Promise<T>,
+    work: (call: OpenCall<Session>) => Promise<T>,
   ): Promise<T> {
     try {
       const rows = this.#rowsIn(session);

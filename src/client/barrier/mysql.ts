@@ -3,7 +3,7 @@
 import { UsageError } from '../errors.ts';
 import { isError } from '../realms.ts';
 import type { Barrier } from './barrier.ts';
-import { explainedError, type StoredRow } from './results.ts';
+import { type StoredRow, withMissingColumnHint } from './results.ts';
 import { type BarrierRow, endedEarly, SAVEPOINT } from './rules.ts';
 import { SqlBarrier, type SqlSession } from './sql-barrier.ts';
 import {
@@ -100,12 +100,14 @@ export class MysqlSession<Connection extends MysqlConnection> implements SqlSess
   }
 
   async readStored(row: BarrierRow): Promise<StoredRow> {
-    const result = await this.#onResult(this.readLocking(row, 'result'));
+    const result = await this.#queryResultColumn(this.readLocking(row, 'result'));
     return { result, reason: await this.readLocking(row, 'reason') };
   }
 
   async storeResult(row: BarrierRow, text: string): Promise<void> {
-    await this.#onResult(this.connection.query(this.#statements(row).storeResult(literal(text))));
+    await this.#queryResultColumn(
+      this.connection.query(this.#statements(row).storeResult(literal(text))),
+    );
   }
 
   /**
@@ -116,10 +118,10 @@ export class MysqlSession<Connection extends MysqlConnection> implements SqlSess
     const ids = "HEX(CONVERT(CONCAT(gid, ' ', branch_id) USING utf8mb4))";
     const found = await this.readLocking(row, ids);
     const stored = Buffer.from(found ?? '', 'hex').toString();
-    const given = `${row.gid} ${row.branchId}`;
-    if (found === undefined || stored === given) return;
+    const requested = `${row.gid} ${row.branchId}`;
+    if (found === undefined || stored === requested) return;
     throw new UsageError(
-      `the collation of ${this.#table} takes "${given}" for "${stored}". Run: ALTER TABLE ${this.#table} CONVERT TO CHARACTER SET utf8mb4 COLLATE utf8mb4_bin`,
+      `the collation of ${this.#table} takes "${requested}" for "${stored}". Run: ALTER TABLE ${this.#table} CONVERT TO CHARACTER SET utf8mb4 COLLATE utf8mb4_bin`,
     );
   }
 
@@ -132,11 +134,11 @@ export class MysqlSession<Connection extends MysqlConnection> implements SqlSess
     return (await lastColumn(this.connection, select))[0];
   }
 
-  async #onResult<T>(query: Promise<T>): Promise<T> {
+  async #queryResultColumn<T>(query: Promise<T>): Promise<T> {
     try {
       return await query;
     } catch (error) {
-      throw explainedError(error, this.#table, 'MEDIUMTEXT');
+      throw withMissingColumnHint(error, this.#table, 'MEDIUMTEXT');
     }
   }
 

@@ -3,7 +3,7 @@
 import { CommitUnknownError } from '../errors.ts';
 import { isError } from '../realms.ts';
 import type { Barrier } from './barrier.ts';
-import { explainedError, type StoredRow } from './results.ts';
+import { type StoredRow, withMissingColumnHint } from './results.ts';
 import { type BarrierRow, endedEarly } from './rules.ts';
 import { SqlBarrier, type SqlSession } from './sql-barrier.ts';
 import { barrierStatements, checkTable, DEFAULT_TABLE, insertValues, keyValues } from './table.ts';
@@ -82,19 +82,20 @@ export class PostgresSession<Connection extends PgConnection> implements SqlSess
   }
 
   async readStored(row: BarrierRow): Promise<StoredRow | undefined> {
-    return (await this.#onResult(this.#statements.select('reason, result'), keyValues(row)))
-      .rows[0];
+    return (
+      await this.#queryResultColumn(this.#statements.select('reason, result'), keyValues(row))
+    ).rows[0];
   }
 
   async storeResult(row: BarrierRow, text: string): Promise<void> {
-    await this.#onResult(this.#statements.storeResult(), [...keyValues(row), text]);
+    await this.#queryResultColumn(this.#statements.storeResult(), [...keyValues(row), text]);
   }
 
-  async #onResult(statement: string, values: unknown[]): Promise<PgResult> {
+  async #queryResultColumn(statement: string, values: unknown[]): Promise<PgResult> {
     try {
       return await this.connection.query(statement, values);
     } catch (error) {
-      throw explainedError(error, this.#table, 'TEXT');
+      throw withMissingColumnHint(error, this.#table, 'TEXT');
     }
   }
 

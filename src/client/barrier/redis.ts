@@ -115,7 +115,9 @@ export class RedisBarrier {
     return this.#start(branch, async (rows) => {
       const adjusted = await this.#adjust(branch, { key, amount, storesResult: true, ...rows });
       if (adjusted.kind === 'done') return adjusted.value;
-      const found = String(await this.#onServerOrCluster(() => this.#settle(keyOf(rows.own), '')));
+      const found = String(
+        await this.#onServerOrCluster(() => this.#setIfAbsent(keyOf(rows.own), '')),
+      );
       const number = found.startsWith(RESULT) ? Number(found.slice(RESULT.length)) : undefined;
       const stored = { reason: found, result: number === undefined ? null : resultText(number) };
       return storedResult(rows.own, stored) as number | undefined;
@@ -126,7 +128,7 @@ export class RedisBarrier {
     const { key, amount, own, origin } = adjustment;
     if (!Number.isSafeInteger(amount)) throw new UsageError(`${amount} is not an integer amount`);
     const reply = await this.#onServerOrCluster(() =>
-      this.#isCluster ? this.#adjustInCluster(adjustment) : this.#adjustAtOnce(adjustment),
+      this.#isCluster ? this.#adjustInCluster(adjustment) : this.#adjustOnSingleServer(adjustment),
     );
     if (reply === 'FAILURE') throw new FailureError(`the amount at ${key} does not suffice`);
     const inserted = { own: reply !== 'REPEATED', origin: reply === 'EMPTY' };
@@ -141,18 +143,18 @@ export class RedisBarrier {
 
   /** The refusal's key is written first, and counts only once the call's own key is `rollback`. */
   async #storeRefusal(own: BarrierRow): Promise<boolean> {
-    await this.#onServerOrCluster(() => this.#settle(refusalKeyOf(own), REFUSED));
-    return (await this.#onServerOrCluster(() => this.#settle(keyOf(own), ROLLBACK))) === null;
+    await this.#onServerOrCluster(() => this.#setIfAbsent(refusalKeyOf(own), REFUSED));
+    return (await this.#onServerOrCluster(() => this.#setIfAbsent(keyOf(own), ROLLBACK))) === null;
   }
 
   async #isRefused(row: BarrierRow): Promise<boolean> {
-    const read = (key: string) => this.#onServerOrCluster(() => this.#settle(key, ''));
+    const read = (key: string) => this.#onServerOrCluster(() => this.#setIfAbsent(key, ''));
     return (await read(refusalKeyOf(row))) !== null && (await read(keyOf(row))) === ROLLBACK;
   }
 
   async queryPrepared(branch: Branch): Promise<void> {
     const key = keyOf(checkBackRow(branch));
-    const found = await this.#onServerOrCluster(() => this.#settle(key, ROLLBACK));
+    const found = await this.#onServerOrCluster(() => this.#setIfAbsent(key, ROLLBACK));
     if ((found ?? ROLLBACK) === ROLLBACK) {
       throw new FailureError('the local transaction did not commit');
     }
@@ -181,7 +183,7 @@ export class RedisBarrier {
     }
   }
 
-  #adjustAtOnce(adjustment: Adjustment): Promise<unknown> {
+  #adjustOnSingleServer(adjustment: Adjustment): Promise<unknown> {
     const { key, own, origin } = adjustment;
     const rows = origin === undefined ? [own] : [own, origin];
     return this.#eval(ADJUST, [key, ...rows.map(keyOf)], argumentsOf(adjustment));
@@ -193,28 +195,28 @@ export class RedisBarrier {
     // The compensated op may have changed an amount in another slot, so claim its key separately
     // first.
     if (origin !== undefined) {
-      const done = (await this.#settle(keyOf(origin), ROLLBACK)) ?? ROLLBACK;
+      const done = (await this.#setIfAbsent(keyOf(origin), ROLLBACK)) ?? ROLLBACK;
       if (done === ROLLBACK)
-        return (await this.#settle(name, 'op')) === null ? 'EMPTY' : 'REPEATED';
+        return (await this.#setIfAbsent(name, 'op')) === null ? 'EMPTY' : 'REPEATED';
     }
     const slot = this.#slotOf(key);
     const isSameSlot = this.#slotOf(name) === slot;
     const found = await this.#eval(CLAIM, [name], [isSameSlot ? '' : `${POINTER}${slot}`]);
-    const home = found === null ? slot : slotIn(found);
-    if (home === undefined) return 'REPEATED';
-    if (home === slot) {
+    const storedSlot = found === null ? slot : slotIn(found);
+    if (storedSlot === undefined) return 'REPEATED';
+    if (storedSlot === slot) {
       return await this.#eval(
         ADJUST,
         [key, isSameSlot ? name : keyInSlot(slot, name)],
         argumentsOf(adjustment),
       );
     }
-    if ((await this.#eval(CLAIM, [keyInSlot(home, name)], [''])) !== null) return 'REPEATED';
+    if ((await this.#eval(CLAIM, [keyInSlot(storedSlot, name)], [''])) !== null) return 'REPEATED';
     throw new UsageError(`${name} was first tried with a key in another hash slot than ${key}`);
   }
 
   /** Sets a row to `value` if it is absent. Returns the old value, or null. */
-  async #settle(name: string, value: string): Promise<unknown> {
+  async #setIfAbsent(name: string, value: string): Promise<unknown> {
     const found = await this.#eval(CLAIM, [name], [value]);
     const slot = slotIn(found);
     return slot === undefined ? found : await this.#eval(CLAIM, [keyInSlot(slot, name)], [value]);

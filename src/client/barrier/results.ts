@@ -25,14 +25,14 @@ export function resultText(value: unknown): string {
 }
 
 /** The first call also parses its result from the text, so that it cannot differ from a retry's. */
-export function resultIn(text: string): unknown {
+export function parseResult(text: string): unknown {
   return (JSON.parse(text) as { readonly value?: unknown }).value;
 }
 
 /** What the call that wrote this row returned. An empty compensation has returned nothing. */
 export function storedResult(row: BarrierRow, stored: StoredRow | null | undefined): unknown {
   const { reason, result } = stored ?? {};
-  if (typeof result === 'string' && result.startsWith('{')) return resultIn(result);
+  if (typeof result === 'string' && result.startsWith('{')) return parseResult(result);
   if (originOf(row.op) !== undefined) return undefined;
   const name = `the ${row.op} of branch ${row.branchId} of ${row.gid}`;
   if (typeof reason === 'string' && originOf(reason) !== undefined) {
@@ -49,7 +49,7 @@ export function undoneRow({ op }: Branch, origin: BarrierRow | undefined): Barri
 }
 
 /** Adds the fix to the error of a table that has no `result` column, such as dtm's. */
-export function explainedError(
+export function withMissingColumnHint(
   error: unknown,
   table: string,
   type: 'TEXT' | 'MEDIUMTEXT',

@@ -49,7 +49,7 @@ export class SqlBarrier<Connection> extends TransactionalBarrier<Connection> {
   protected async transact<T>(
     branch: Branch,
     { origin, own }: BarrierRows,
-    work: (entered: OpenCall<Connection>) => Promise<T>,
+    work: (call: OpenCall<Connection>) => Promise<T>,
   ): Promise<T> {
     return await inTransaction(await this.#connect(), async (session) => {
       const originInserted = origin !== undefined && (await session.insert(origin));
@@ -84,7 +84,7 @@ export class SqlBarrier<Connection> extends TransactionalBarrier<Connection> {
     const session = await this.#connect();
     let broken = true;
     try {
-      const reason = await settleRow(session, row);
+      const reason = await insertIfAbsent(session, row);
       broken = false;
       checkBackResult(reason);
     } finally {
@@ -96,7 +96,7 @@ export class SqlBarrier<Connection> extends TransactionalBarrier<Connection> {
 /**
  * Inserts the row if it is absent, and returns its reason. After an error the session is broken.
  */
-export async function settleRow<Connection>(
+export async function insertIfAbsent<Connection>(
   session: SqlSession<Connection>,
   row: BarrierRow,
 ): Promise<unknown> {

@@ -5,12 +5,12 @@
 import type { Branch } from '../branch.ts';
 import { UsageError } from '../errors.ts';
 import {
-  explainedError,
-  resultIn,
+  parseResult,
   resultText,
   type StoredRow,
   storedResult,
   undoneRow,
+  withMissingColumnHint,
 } from './results.ts';
 import {
   type BarrierResult,
@@ -77,7 +77,7 @@ export class SqliteBarrier<Database extends SqliteDatabase> {
       if (why !== undefined) return this.#storedResult(own) as T;
       const text = resultText(checkSynchronous(business(this.#database)));
       this.#prepareForResult(this.#statements.storeResult()).run(text, ...keyValues(own));
-      return resultIn(text) as T;
+      return parseResult(text) as T;
     });
   }
 
@@ -135,9 +135,9 @@ export class SqliteBarrier<Database extends SqliteDatabase> {
       this.#database.exec('COMMIT');
       return result;
     } catch (error) {
-      const isDoubtful = decidesMessage(branch, error) && !this.#isStillOpen();
+      const hasEndedEarly = decidesMessage(branch, error) && !this.#isStillOpen();
       rollBack(this.#database);
-      throw isDoubtful ? endedEarly(error) : error;
+      throw hasEndedEarly ? endedEarly(error) : error;
     }
   }
 
@@ -160,7 +160,7 @@ export class SqliteBarrier<Database extends SqliteDatabase> {
     try {
       return this.#database.prepare(statement);
     } catch (error) {
-      throw explainedError(error, this.#table, 'TEXT');
+      throw withMissingColumnHint(error, this.#table, 'TEXT');
     }
   }
 

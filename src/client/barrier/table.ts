@@ -41,10 +41,12 @@ export function barrierStatements(
   literals?: { readonly insert: readonly string[]; readonly key: readonly string[] },
 ): BarrierStatements {
   const name = checkTable(table);
-  const mark = (at: number) => (dialect === 'postgres' ? `$${at + 1}` : '?');
-  const given = literals?.insert ?? COLUMNS.split(', ').map((_, at) => mark(at));
-  const values = `${name} (${COLUMNS}) VALUES (${given.join(', ')})`;
-  const where = KEY.split(', ').map((column, at) => `${column} = ${literals?.key[at] ?? mark(at)}`);
+  const placeholder = (at: number) => (dialect === 'postgres' ? `$${at + 1}` : '?');
+  const insertParameters = literals?.insert ?? COLUMNS.split(', ').map((_, at) => placeholder(at));
+  const values = `${name} (${COLUMNS}) VALUES (${insertParameters.join(', ')})`;
+  const where = KEY.split(', ').map(
+    (column, at) => `${column} = ${literals?.key[at] ?? placeholder(at)}`,
+  );
   const select = (columns: string) => `SELECT ${columns} FROM ${name} WHERE ${where.join(' AND ')}`;
   return {
     insert:
@@ -53,7 +55,7 @@ export function barrierStatements(
         : `INSERT INTO ${values} ON CONFLICT (${KEY}) DO NOTHING`,
     selectReason: select('reason'),
     select,
-    storeResult: (value = mark(where.length)) =>
+    storeResult: (value = placeholder(where.length)) =>
       `UPDATE ${name} SET result = ${value} WHERE ${where.join(' AND ')}`,
   };
 }

@@ -111,7 +111,7 @@ export class Failover {
       const endpoint = this.current;
       const requestedAtMs = clock.nowMs();
       try {
-        return await this.#once(attempt, {
+        return await this.#runAttempt(attempt, {
           endpoint,
           remainingMs,
           outcome,
@@ -145,7 +145,7 @@ export class Failover {
     }
   }
 
-  async #once<T>(
+  async #runAttempt<T>(
     attempt: (attempt: Attempt) => Promise<T>,
     context: {
       readonly endpoint: string;

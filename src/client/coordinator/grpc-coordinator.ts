@@ -42,7 +42,7 @@ const FAILOVER_STATUSES: ReadonlySet<number> = new Set([
   GrpcStatus.cancelled,
 ]);
 /** Statuses that mean the request was rejected without effect. */
-const NOT_DONE: ReadonlySet<number> = new Set([
+const NO_EFFECT_STATUSES: ReadonlySet<number> = new Set([
   GrpcStatus.invalidArgument,
   GrpcStatus.unimplemented,
   GrpcStatus.permissionDenied,
@@ -71,7 +71,7 @@ type Refusal = Exclude<GrpcResponse, { readonly kind: 'ok' }>;
 function outcomeOf({ code, details, assentCode }: Refusal, waits: boolean): Outcome {
   if (assentCode !== undefined) return OUTCOME_UNKNOWN.has(assentCode) ? 'unknown' : 'none';
   if (code === GrpcStatus.unavailable && NOT_SENT.test(details)) return 'none';
-  return (NOT_DONE.has(code) && !waits) || TOO_LONG.test(details) ? 'none' : 'unknown';
+  return (NO_EFFECT_STATUSES.has(code) && !waits) || TOO_LONG.test(details) ? 'none' : 'unknown';
 }
 
 /** Whether the request was rejected as invalid or too large. */
@@ -86,7 +86,7 @@ const METHODS = {
   abort: 'Abort',
 } as const satisfies Readonly<Record<Change, string>>;
 
-interface CallMeaning {
+interface ErrorMapping {
   /** Whether the request waits for branches. */
   readonly waits?: boolean;
   /** Builds the error for ABORTED. */
@@ -195,7 +195,7 @@ export class GrpcCoordinator implements Coordinator {
     name: string,
     message: Uint8Array,
     options: AttemptOptions,
-    { waits = false, refused = refusedCall }: CallMeaning = {},
+    { waits = false, refused = refusedCall }: ErrorMapping = {},
   ): Promise<Uint8Array> {
     const metadata = withToken(this.#metadata, this.#token);
     return this.#failover.run(

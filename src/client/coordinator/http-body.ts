@@ -13,7 +13,7 @@ import {
 type JsonObject = Record<string, unknown>;
 
 /** Omits undefined fields, because some servers treat null as a value. */
-function present(fields: JsonObject): JsonObject {
+function withoutUndefined(fields: JsonObject): JsonObject {
   return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined));
 }
 
@@ -30,7 +30,7 @@ function optionFields(options: TransactionOptions): JsonObject {
 
 export function transactionBody(request: TransactionRequest): JsonObject {
   const { options, payloads } = request;
-  return present({
+  return withoutUndefined({
     gid: request.gid,
     trans_type: request.transactionType,
     steps: request.steps,

@@ -30,7 +30,7 @@ import { registrationBody, transactionBody } from './http-body.ts';
 import { sendHttp, type Transport } from './http-request.ts';
 import { jsonOf, successText } from './http-response.ts';
 import { type HeaderSource, type Token, withToken } from './identity.ts';
-import { type Change, meaningOfRefusal, refusedOutcome } from './refusal.ts';
+import { type Change, errorOfRefusal, refusedOutcome } from './refusal.ts';
 import { compareTransaction } from './same-transaction.ts';
 import { parseWorkflowRecord } from './workflow-record.ts';
 
@@ -111,7 +111,7 @@ export class HttpCoordinator implements Coordinator {
     options: AttemptOptions = {},
   ): Promise<void> {
     const body = registrationBody(registration);
-    await this.#done({ method: 'POST', route: 'registerBranch', body, ...options });
+    await this.#expectSuccess({ method: 'POST', route: 'registerBranch', body, ...options });
   }
 
   async prepareWorkflow(
@@ -128,18 +128,26 @@ export class HttpCoordinator implements Coordinator {
   async subscribe(subscription: Subscription, options: CallOptions = {}): Promise<void> {
     const { topic, url, remark = '' } = subscription;
     const query = new URLSearchParams({ topic, url, remark });
-    await this.#done({ method: 'GET', route: `subscribe?${query.toString()}`, ...options });
+    await this.#expectSuccess({
+      method: 'GET',
+      route: `subscribe?${query.toString()}`,
+      ...options,
+    });
   }
 
   async unsubscribe(subscription: Subscription, options: CallOptions = {}): Promise<void> {
     const { topic, url } = subscription;
     const query = new URLSearchParams({ topic, url });
-    await this.#done({ method: 'GET', route: `unsubscribe?${query.toString()}`, ...options });
+    await this.#expectSuccess({
+      method: 'GET',
+      route: `unsubscribe?${query.toString()}`,
+      ...options,
+    });
   }
 
   async deleteTopic(topic: string, options: CallOptions = {}): Promise<void> {
     const route = `topic/${encodeURIComponent(topic)}`;
-    await this.#done({ method: 'DELETE', route, ...options });
+    await this.#expectSuccess({ method: 'DELETE', route, ...options });
   }
 
   /** Undefined for an unknown gid. HTTP only. */
@@ -170,7 +178,7 @@ export class HttpCoordinator implements Coordinator {
     const waits = change === 'submit' && request.options.waitResult === true;
     const body = transactionBody(request);
     try {
-      await this.#done({ method: 'POST', route: change, body, ...options });
+      await this.#expectSuccess({ method: 'POST', route: change, body, ...options });
     } catch (error) {
       if (!(error instanceof RefusedError)) throw error;
       const outcome = combineOutcomes(error.outcome, refusedOutcome(error.message, waits));
@@ -185,13 +193,13 @@ export class HttpCoordinator implements Coordinator {
       if (found === undefined) throw refusal;
       const { record, shown } = found;
       const comparison = compareTransaction(body, shown);
-      const meaning = meaningOfRefusal(
+      const refusalError = errorOfRefusal(
         change,
         waits,
         { refusal, earlier: error.outcome },
         { record, comparison },
       );
-      if (meaning !== undefined) throw meaning;
+      if (refusalError !== undefined) throw refusalError;
     }
   }
 
@@ -210,7 +218,7 @@ export class HttpCoordinator implements Coordinator {
   }
 
   /** Any server can return 200, so require `dtm_result`. */
-  async #done(call: RouteCall): Promise<void> {
+  async #expectSuccess(call: RouteCall): Promise<void> {
     const text = await this.#text(call);
     if (jsonOf(text)?.['dtm_result'] === 'SUCCESS') return;
     throw malformed(`no dtm_result in the response to ${call.route}: ${text.slice(0, 200)}`);

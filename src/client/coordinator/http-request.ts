@@ -77,12 +77,12 @@ const HINTS: ReadonlyMap<string, string> = new Map([
 
 function codesOf(error: unknown): readonly string[] {
   if (!isError(error)) return [];
-  const own = 'code' in error && typeof error.code === 'string' ? [error.code] : [];
+  const codes = 'code' in error && typeof error.code === 'string' ? [error.code] : [];
   // If the application loads its own undici, the errors may have no code.
-  if (own.length === 0 && error.name === 'HTTPParserError') own.push('HPE_INVALID_CONSTANT');
+  if (codes.length === 0 && error.name === 'HTTPParserError') codes.push('HPE_INVALID_CONSTANT');
   // A host with several addresses fails with the errors of all.
   const inner = isAggregateError(error) ? (error.errors as unknown[]) : [error.cause];
-  return [...own, ...inner.flatMap((each) => codesOf(each))];
+  return [...codes, ...inner.flatMap((each) => codesOf(each))];
 }
 
 function outcomeOf(error: unknown): Outcome {
@@ -101,9 +101,9 @@ function reasonText(reason: unknown): string {
 }
 
 /** The given headers override the defaults, case-insensitively. */
-export function headersWith(given: Readonly<Record<string, string>> = {}): Headers {
+export function headersWith(overrides: Readonly<Record<string, string>> = {}): Headers {
   const headers = new Headers({ 'content-type': 'application/json', accept: 'application/json' });
-  for (const [name, value] of Object.entries(given)) headers.set(name, value);
+  for (const [name, value] of Object.entries(overrides)) headers.set(name, value);
   return headers;
 }
 

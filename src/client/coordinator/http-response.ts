@@ -54,7 +54,7 @@ const INVALID_STATUSES: ReadonlySet<number> = new Set([400, 413, 431]);
  * Error codes with the outcome `none` (docs/errors.md). Older nodes send them only in the body,
  * where a proxy's response may have its own `code`.
  */
-const NOT_DONE_CODES: ReadonlySet<unknown> = new Set([
+const NO_EFFECT_CODES: ReadonlySet<unknown> = new Set([
   'RECEIVE_TIMEOUT',
   'NO_LEADER',
   'OVERLOADED',
@@ -101,7 +101,7 @@ function retryableOutcome(status: number, code: unknown): Outcome | undefined {
       return 'none';
     case 408:
     case 503:
-      return NOT_DONE_CODES.has(code) ? 'none' : 'unknown';
+      return NO_EFFECT_CODES.has(code) ? 'none' : 'unknown';
     case 502:
     case 504:
       return 'unknown';

@@ -24,10 +24,10 @@ export type HeaderSource = Headers | (() => Headers);
 /** @throws UsageError */
 export function secureContextOf(tls: TlsOptions): SecureContext {
   const pem = (name: keyof TlsOptions): Buffer | undefined => {
-    const given: unknown = tls[name];
-    if (given === undefined) return undefined;
-    const isContent = typeof given === 'string' || isUint8Array(given);
-    const bytes = isContent ? Buffer.from(given) : undefined;
+    const value: unknown = tls[name];
+    if (value === undefined) return undefined;
+    const isContent = typeof value === 'string' || isUint8Array(value);
+    const bytes = isContent ? Buffer.from(value) : undefined;
     if (bytes?.includes('-----BEGIN ') === true) return bytes;
     throw new UsageError(`tls.${name} must be the content of a PEM file, and not its name`);
   };
@@ -46,9 +46,9 @@ export function secureContextOf(tls: TlsOptions): SecureContext {
 export function withToken(source: HeaderSource, token: Token | undefined): Headers {
   const headers = typeof source === 'function' ? source() : source;
   if (token === undefined) return headers;
-  const given: unknown = typeof token === 'function' ? token() : token;
+  const value: unknown = typeof token === 'function' ? token() : token;
   // A token read from a file ends with a newline.
-  const secret = typeof given === 'string' ? given.trim() : '';
+  const secret = typeof value === 'string' ? value.trim() : '';
   if (/^[!-~]+$/.test(secret)) return { ...headers, authorization: `Bearer ${secret}` };
   throw new UsageError('token must be ASCII text without spaces, or a function that returns it');
 }

@@ -86,7 +86,7 @@ function isComparable(change: Change, { transactionType }: TransactionRecord): b
 }
 
 /** Undefined if the request has in fact succeeded. */
-export function meaningOfRefusal(
+export function errorOfRefusal(
   change: Change,
   waits: boolean,
   { refusal, earlier }: { readonly refusal: RefusedError; readonly earlier: Outcome },

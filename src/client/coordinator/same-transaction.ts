@@ -26,12 +26,17 @@ function isUnspecified(value: unknown): boolean {
 /**
  * The fields of a step that are compared, as in the cluster. The record has inputs as JSON text.
  */
-const WORK: ReadonlySet<string> = new Set(['action', 'compensate', 'inputs', 'compensate_inputs']);
+const COMPARED_FIELDS: ReadonlySet<string> = new Set([
+  'action',
+  'compensate',
+  'inputs',
+  'compensate_inputs',
+]);
 
-function workOf(step: unknown): unknown {
+function comparedFieldsOf(step: unknown): unknown {
   if (!isJsonObject(step)) return step;
   const work = Object.entries(step)
-    .filter(([key]) => WORK.has(key))
+    .filter(([key]) => COMPARED_FIELDS.has(key))
     .map(([key, value]) => {
       if (!key.endsWith('inputs')) return [key, value];
       const inputs: unknown = typeof value === 'string' ? JSON.parse(value) : value;
@@ -42,7 +47,7 @@ function workOf(step: unknown): unknown {
 
 /** Ignores key order, and whether an empty compensation is present. */
 function normalized(value: unknown): unknown {
-  if (Array.isArray(value)) return value.map((item) => normalized(workOf(item)));
+  if (Array.isArray(value)) return value.map((item) => normalized(comparedFieldsOf(item)));
   if (!isJsonObject(value)) return value;
   return Object.entries(value)
     .filter(([, field]) => !isUnspecified(field))
@@ -56,13 +61,13 @@ function areEqual(left: unknown, right: unknown): boolean {
 /**
  * Compares only the type, the steps and the payloads. A retry may have other headers or options.
  */
-export function compareTransaction(sent: JsonObject, shown: JsonObject): Comparison {
-  if (sent['trans_type'] !== shown['trans_type']) return { kind: 'different', field: 'type' };
+export function compareTransaction(sent: JsonObject, stored: JsonObject): Comparison {
+  if (sent['trans_type'] !== stored['trans_type']) return { kind: 'different', field: 'type' };
   let kind: 'same' | 'unclear' = 'same';
   for (const field of LISTS) {
     if (isUnspecified(sent[field])) continue;
-    if (shown[field] === undefined) kind = 'unclear';
-    else if (!areEqual(sent[field], shown[field])) return { kind: 'different', field };
+    if (stored[field] === undefined) kind = 'unclear';
+    else if (!areEqual(sent[field], stored[field])) return { kind: 'different', field };
   }
   return { kind };
 }

@@ -28,12 +28,12 @@ export class Certificate {
   #connections: Connections;
 
   /** @throws UsageError */
-  constructor(given: ClientCertificate, option: string, deps: SecretDeps) {
+  constructor(config: ClientCertificate, option: string, deps: SecretDeps) {
     this.#option = option;
     this.#deps = deps;
     this.#files = (['certificatesFile', 'privateKeyFile', 'authoritiesFile'] as const)
-      .filter((name) => given[name] !== undefined)
-      .map((name) => new Secret({ file: given[name] }, `${option}.${name}`, pemIn, deps));
+      .filter((name) => config[name] !== undefined)
+      .map((name) => new Secret({ file: config[name] }, `${option}.${name}`, pemIn, deps));
     this.#pems = this.#files.map((file) => file.get());
     this.#connections = this.#open();
   }
@@ -60,11 +60,11 @@ export class Certificate {
   #open(): Connections {
     const [cert = '', key = '', ca] = this.#pems;
     try {
-      const own = secureContextOf({ cert, key });
-      const secureContext = ca === undefined ? own : secureContextOf({ cert, key, ca });
+      const tokenContext = secureContextOf({ cert, key });
+      const secureContext = ca === undefined ? tokenContext : secureContextOf({ cert, key, ca });
       return {
         agent: new Agent({ secureContext, ...POOLING }),
-        tokenAgent: new Agent({ secureContext: own }),
+        tokenAgent: new Agent({ secureContext: tokenContext }),
         channels: new GrpcChannels(secureContext),
       };
     } catch (error) {

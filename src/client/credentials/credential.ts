@@ -8,7 +8,7 @@ import { Certificate, type Connections } from './certificate.ts';
 import { Secret, type SecretDeps } from './secret.ts';
 import { AccessTokens, type TokenDeps } from './shared/access-tokens.ts';
 import type { HeaderCredential, TargetCredentials } from './shared/entry.ts';
-import { spellingsOf } from './shared/redaction.ts';
+import { encodingsOf } from './shared/redaction.ts';
 import { prefixed, secretProblem } from './shared/rules.ts';
 import { EVERYBODY, type Scope } from './shared/scope.ts';
 
@@ -16,7 +16,7 @@ import { EVERYBODY, type Scope } from './shared/scope.ts';
 export class CredentialsError extends AttemptError {}
 
 /** The credentials with which one call is sent. */
-export interface Grant {
+export interface CallCredentials {
   /** The headers to add, by lowercase name. */
   readonly headers: Readonly<Record<string, string>>;
   /** The encodings in which a response may echo the secrets in `headers`. */
@@ -43,16 +43,16 @@ export class Credential implements Scope {
   /** @throws UsageError */
   constructor(entry: TargetCredentials & { pathPrefix: string }, option: string, deps: ClientDeps) {
     const { headers = {}, oauth2, clientCertificate } = entry;
-    const reading = { nowMs: () => deps.clock.nowMs(), onProblem: warn };
+    const secretDeps = { nowMs: () => deps.clock.nowMs(), onProblem: warn };
     this.target = entry.target;
     this.pathPrefix = entry.pathPrefix;
     this.#headers = Object.entries(headers).map(([name, source]) => [
       name.toLowerCase(),
-      headerOf(source, `${option}.headers.${name}`, reading),
+      headerOf(source, `${option}.headers.${name}`, secretDeps),
     ]);
     this.#certificate =
       clientCertificate &&
-      new Certificate(clientCertificate, `${option}.clientCertificate`, reading);
+      new Certificate(clientCertificate, `${option}.clientCertificate`, secretDeps);
     const tokenDeps = tokenDepsOf(deps, this.#certificate);
     this.#accessTokens =
       oauth2 &&
@@ -60,12 +60,12 @@ export class Credential implements Scope {
         oauth2.clientSecret,
         `${option}.oauth2.clientSecret`,
         (text) => new AccessTokens(oauth2, checked(text), undefined, tokenDeps),
-        reading,
+        secretDeps,
       );
   }
 
   /** @throws CredentialsError if there is no access token. */
-  async grant(): Promise<Grant> {
+  async grant(): Promise<CallCredentials> {
     const accessTokens = this.#accessTokens?.get();
     const access = await accessTokens?.get();
     if (access !== undefined && 'problem' in access)
@@ -93,7 +93,7 @@ function checked(secret: string): string {
 
 function secretHeader(prefix: string, secret: string): Header {
   const value = prefixed(prefix, secret);
-  return { value, spellings: spellingsOf(/^basic /i.test(value) ? [secret, value] : [secret]) };
+  return { value, spellings: encodingsOf(/^basic /i.test(value) ? [secret, value] : [secret]) };
 }
 
 function headerOf(
@@ -115,8 +115,8 @@ function tokenDepsOf({ clock, transport }: ClientDeps, certificate?: Certificate
     signal: new AbortController().signal,
     async request(url, { method, headers, body, timeoutMs, bytesMax: rawBytesMax }) {
       const abort = new AbortController();
-      const late = new Error(`no response within ${timeoutMs} ms`);
-      const cancel = clock.after(timeoutMs, () => abort.abort(late));
+      const timeoutError = new Error(`no response within ${timeoutMs} ms`);
+      const cancel = clock.after(timeoutMs, () => abort.abort(timeoutError));
       const agent = url.protocol === 'https:' ? certificate?.get().tokenAgent : undefined;
       const request = { method, url: url.href, headers, body, agent, rawBytesMax };
       try {

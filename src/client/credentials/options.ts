@@ -22,13 +22,13 @@ const WORKER_DIALECT: Dialect = {
 
 /** Validates the entries, and normalizes their `target` and `pathPrefix`. @throws UsageError */
 export function checkedTargets(
-  given: readonly TargetCredentials[],
+  targets: readonly TargetCredentials[],
 ): readonly (TargetCredentials & { readonly pathPrefix: string })[] {
-  const isList: boolean = Array.isArray(given);
+  const isList: boolean = Array.isArray(targets);
   const seen = new Set<string>();
   try {
-    ensure(isList && given.length <= ENTRIES_MAX, 'targets', `must list at most ${ENTRIES_MAX}`);
-    return given.map((one, at) => {
+    ensure(isList && targets.length <= ENTRIES_MAX, 'targets', `must list at most ${ENTRIES_MAX}`);
+    return targets.map((one, at) => {
       const entry = checkedEntry(one, `targets[${at}]`, WORKER_DIALECT);
       const scope = entry.target + entry.pathPrefix;
       ensure(!seen.has(scope), `targets[${at}]`, 'has the target and prefix of an earlier one');

@@ -8,7 +8,7 @@ import type { GrpcCall, GrpcChannels, GrpcResponse } from '../coordinator/grpc-c
 import type { HttpRequest } from '../coordinator/http-request.ts';
 import type { HttpResponse } from '../coordinator/http-response.ts';
 import type { ClientDeps } from '../deps.ts';
-import { Credential, CredentialsError, type Grant } from './credential.ts';
+import { type CallCredentials, Credential, CredentialsError } from './credential.ts';
 import { checkedTargets } from './options.ts';
 import type { TargetCredentials } from './shared/entry.ts';
 import { redacted } from './shared/redaction.ts';
@@ -24,8 +24,8 @@ export class Targets {
   readonly #credentials: readonly Credential[];
 
   /** @throws UsageError */
-  constructor(given: readonly TargetCredentials[], deps: ClientDeps) {
-    this.#credentials = checkedTargets(given)
+  constructor(targets: readonly TargetCredentials[], deps: ClientDeps) {
+    this.#credentials = checkedTargets(targets)
       .map((entry, at) => new Credential(entry, `targets[${at}]`, deps))
       .sort((one, other) => other.pathPrefix.length - one.pathPrefix.length);
   }
@@ -90,8 +90,8 @@ function credentialIn(choice: Choice<Credential> | undefined): Credential | unde
   return choice !== undefined && 'scope' in choice ? choice.scope : undefined;
 }
 
-function merged(own: Headers | undefined, { headers }: Grant): Headers {
-  const kept = Object.entries(own ?? {}).filter(
+function merged(callHeaders: Headers | undefined, { headers }: CallCredentials): Headers {
+  const kept = Object.entries(callHeaders ?? {}).filter(
     ([name]) => !Object.hasOwn(headers, name.toLowerCase()),
   );
   return { ...Object.fromEntries(kept), ...headers };

@@ -189,11 +189,11 @@ function withKey(http: HttpCall, key: IssuedKey | undefined): HttpCall {
   const { request, header = '', refused_by: refusedBy = [] } = key;
   const fixed = [header.toLowerCase(), 'content-type'];
   const headers = new Map(
-    Object.entries(request.headers).map((one) => [one[0].toLowerCase(), one]),
+    Object.entries(request.headers).map((header) => [header[0].toLowerCase(), header]),
   );
   const current = originOf(request.url) === originOf(http.url) ? http.headers : undefined;
-  for (const one of Object.entries(current ?? {}))
-    if (!fixed.includes(one[0].toLowerCase())) headers.set(one[0].toLowerCase(), one);
+  for (const header of Object.entries(current ?? {}))
+    if (!fixed.includes(header[0].toLowerCase())) headers.set(header[0].toLowerCase(), header);
   const sent = Object.fromEntries(headers.values());
   const field = key.outcome?.field;
   const firstOnly = FIRST_ATTEMPT_ONLY_STATUSES.filter((status) => http.refusedBy.includes(status));

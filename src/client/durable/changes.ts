@@ -20,7 +20,7 @@ function partsOf(fingerprint = ''): Readonly<Record<'kind' | 'hash' | 'named', s
   return { kind: kind.replace(KEYED, ''), hash, named };
 }
 
-export function isWaived({ changedSteps }: Workflow, name: string): boolean {
+export function isListedAsChanged({ changedSteps }: Workflow, name: string): boolean {
   return changedSteps?.includes(name) === true;
 }
 
@@ -54,7 +54,8 @@ export function unknownCompensationOf(
   // A step that was removed from the code has no compensation there either.
   const unknown = unreached.find(
     (row) =>
-      !isWaived(workflow, row.name) && (broken !== undefined || !isRemovedFromCode(workflow, row)),
+      !isListedAsChanged(workflow, row.name) &&
+      (broken !== undefined || !isRemovedFromCode(workflow, row)),
   );
   if (unknown === undefined) return undefined;
   const cause = broken === undefined ? '' : ` (${messageOf(broken.error)})`;
@@ -85,7 +86,7 @@ export function changeOf(
     (recorded.data ?? '').includes(KEYED) !== begin.fingerprint.includes(KEYED)
   )
     return `step ${name} has begun ${begin.keyed ? 'without' : 'with'} an idempotency key, and a repeat with${begin.keyed ? '' : 'out'} one could do its work twice. Deploy the earlier code until the step has ended`;
-  if (!isStrict && (isRollingBack || isWaived(workflow, name))) return undefined;
+  if (!isStrict && (isRollingBack || isListedAsChanged(workflow, name))) return undefined;
   const remedy = isStrict ? COMPENSATION_REMEDY : REMEDY;
   const [before, now] = [partsOf(recorded.data), partsOf(begin.fingerprint)];
   if (before.kind !== now.kind)
@@ -96,7 +97,7 @@ export function changeOf(
 }
 
 function changeOfChild(workflow: Workflow, step: Step, recorded: JournalRow): string | undefined {
-  return !hasOtherContent(step, recorded) || isWaived(workflow, step.name)
+  return !hasOtherContent(step, recorded) || isListedAsChanged(workflow, step.name)
     ? undefined
     : `step ${step.name} is on record with another workflow or input. If a random value or the time is used outside a step, that is the cause. ${REMEDY}`;
 }
@@ -120,7 +121,8 @@ export function replacementBy(
   unreached: readonly JournalRow[],
 ): string | undefined {
   for (const row of unreached) {
-    if ((row.op !== 'action' && row.op !== 'child') || isWaived(workflow, row.name)) continue;
+    if ((row.op !== 'action' && row.op !== 'child') || isListedAsChanged(workflow, row.name))
+      continue;
     const before = partsOf(row.data);
     if (isRemovedFromCode(workflow, row))
       return `step ${row.name} is on record, but is missing from the code. ${REMEDY}`;
@@ -139,7 +141,7 @@ export function insertionOf(
   { name }: Step,
   next: JournalRow | undefined,
 ): string | undefined {
-  if (next === undefined || isWaived(workflow, name)) return undefined;
+  if (next === undefined || isListedAsChanged(workflow, name)) return undefined;
   const why = workflow.strict === true ? '' : ', and a patch has made the workflow strict';
   return `the new step ${name} comes before the recorded step ${next.name}${why}. Put it behind flow.patched(), or deploy the code that recorded ${next.name}`;
 }
@@ -154,7 +156,7 @@ export function missingOf(
   workflow: Workflow,
   unreached: readonly JournalRow[],
 ): string | undefined {
-  const missing = unreached.find(({ name }) => !isWaived(workflow, name));
+  const missing = unreached.find(({ name }) => !isListedAsChanged(workflow, name));
   return (
     missing && `step ${missing.name} is on record, but the function ended without it. ${REMEDY}`
   );

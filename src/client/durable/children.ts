@@ -5,7 +5,7 @@
 // the cuts are stored, so the way to make them never changes.
 
 import { createHash } from 'node:crypto';
-import { checkFields, checkObject, type FieldsOf, refused } from '../arguments.ts';
+import { checkFields, checkObject, type FieldsOf, invalidOption } from '../arguments.ts';
 import { transactionBody } from '../coordinator/http-body.ts';
 import { UsageError } from '../errors.ts';
 import { checkGid } from '../transaction.ts';
@@ -63,7 +63,7 @@ export function childStep(
   checkFields(checkObject(options, 'its options'), 'its options', OPTIONS);
   if (options.callback !== undefined) checkCallback(options.callback);
   const { optional: isOptional = false } = options;
-  if (typeof isOptional !== 'boolean') throw refused('optional', 'true or false', isOptional);
+  if (typeof isOptional !== 'boolean') throw invalidOption('optional', 'true or false', isOptional);
   const gid = checkGid(options.gid ?? gidOfChild(parent, name));
   const fingerprint = fingerprintOf(parent.workflow, name, 'child', `${child.name} ${input}`);
   const start = transactionBody(startRequest(child, input, { ...options, gid }));
@@ -90,7 +90,7 @@ function gidOfChild({ gid, generation }: Parent, name: string): string {
 /** The items as JSON. @throws UsageError */
 export function itemsOf(child: Workflow, items: readonly unknown[]): readonly string[] {
   checkWorkflow(child);
-  if (!Array.isArray(items)) throw refused('items', 'a list', items);
+  if (!Array.isArray(items)) throw invalidOption('items', 'a list', items);
   return Array.from(items, (item) => toJson(item ?? null));
 }
 
@@ -102,7 +102,7 @@ export function slicesOf(
   checkFields(checkObject(options, 'its options'), 'its options', { concurrency: true });
   const { concurrency = CONCURRENCY } = options;
   if (!Number.isInteger(concurrency) || concurrency < 1 || concurrency > CONCURRENCY_MAX)
-    throw refused('concurrency', `a whole number from 1 to ${CONCURRENCY_MAX}`, concurrency);
+    throw invalidOption('concurrency', `a whole number from 1 to ${CONCURRENCY_MAX}`, concurrency);
   const wanted = Math.ceil(items.length / SLICES_WANTED_MAX);
   const countMax = Math.min(SLICE_ITEMS.max, Math.max(SLICE_ITEMS.min, wanted));
   const slices: (Slice & { readonly items: string[] })[] = [];

@@ -12,9 +12,9 @@
 //   CM5. Without `allBranches`, continue-as-new abandons no branch that is half done, and no wait for
 //        a repeatable signal, which may have lost a race and then swallows a signal now and then.
 
-import { checkFields, checkObject, refused } from '../arguments.ts';
+import { checkFields, checkObject, invalidOption } from '../arguments.ts';
 import { UsageError } from '../errors.ts';
-import { isWaived } from './changes.ts';
+import { isListedAsChanged } from './changes.ts';
 import type { CommitOptions, Workflow } from './definition.ts';
 import { isMarker } from './patches.ts';
 import { hasEffect } from './steps.ts';
@@ -33,12 +33,13 @@ interface Commit extends Deferred<void> {
 export function allBranchesOf(options: CommitOptions, what: string): boolean {
   checkFields(checkObject(options, what), what, { allBranches: true });
   const { allBranches = false } = options;
-  if (typeof allBranches !== 'boolean') throw refused('allBranches', 'true or false', allBranches);
+  if (typeof allBranches !== 'boolean')
+    throw invalidOption('allBranches', 'true or false', allBranches);
   return allBranches;
 }
 
 /** The error for a branch that continue-as-new would abandon (CM5). */
-export function cutOff(name: string): UsageError {
+export function abandonedBranchError(name: string): UsageError {
   return new UsageError(
     `flow.continueAsNew() would cut off another branch before ${name}, and make its earlier steps final. ${JOIN_FIRST}`,
   );
@@ -173,7 +174,7 @@ export function delayByCommit(
     row !== undefined &&
     takenAs(row.name) === undefined &&
     !isMarker(row) &&
-    !isWaived(workflow, row.name);
+    !isListedAsChanged(workflow, row.name);
   const next = undelivered.find(({ name }) => takenAs(name) ?? isAhead(recorded.get(name)));
   if (next !== undefined && takenAs(next.name) !== undefined) return undefined;
   const rows = [...recorded.values()];
@@ -182,7 +183,7 @@ export function delayByCommit(
   // The function may be waiting for an inserted step. Strict mode runs only those in
   // `changedSteps`.
   const isOld = (name: string, row: number): boolean =>
-    row < at || (workflow.strict === true && !isWaived(workflow, name));
+    row < at || (workflow.strict === true && !isListedAsChanged(workflow, name));
   const old = new Set(rows.flatMap(({ name }, row) => (isOld(name, row) ? [name] : [])));
   for (const { step, isDelivered } of taken.values())
     if (!isDelivered && !old.has(step.name)) return undefined;

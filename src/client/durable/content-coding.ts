@@ -16,9 +16,9 @@ type Compression = typeof GZIP | typeof BROTLI;
 
 const CODINGS_MAX = 4;
 /** Longer bodies are decompressed in the thread pool. */
-const QUICK_BYTES_MAX = 16 * 1024;
+const SYNC_BYTES_MAX = 16 * 1024;
 /** Compressions and ciphers that Node cannot undo. */
-const FOREIGN = /zstd|compress|lz|snappy|xz|zip|zlib|brotli|sdch|^dc[bz]$|^aes|^exi$/;
+const UNSUPPORTED_CODINGS = /zstd|compress|lz|snappy|xz|zip|zlib|brotli|sdch|^dc[bz]$|^aes|^exi$/;
 // biome-ignore lint/suspicious/noControlCharactersInRegex: they tell binary data from text.
 const CONTROL = /[\0-\x08\x0e-\x1f]/;
 
@@ -37,17 +37,17 @@ export async function decodedBody(
   for (const label of labels.reverse()) {
     if (bytes === undefined || bytes.length === 0) break;
     // A proxy may repeat the header without compressing again.
-    if (label !== previous || isGzip(bytes)) bytes = await undo(bytes, label, bytesMax);
+    if (label !== previous || isGzip(bytes)) bytes = await decode(bytes, label, bytesMax);
     previous = label;
   }
   return bytes;
 }
 
-async function undo(bytes: Buffer, label: string, bytesMax: number): Promise<Buffer | undefined> {
-  const unpack = async ([now, inPool]: Compression): Promise<Buffer | undefined> => {
+async function decode(bytes: Buffer, label: string, bytesMax: number): Promise<Buffer | undefined> {
+  const unpack = async ([decodeSync, inPool]: Compression): Promise<Buffer | undefined> => {
     try {
       const limit = { maxOutputLength: bytesMax };
-      return bytes.length <= QUICK_BYTES_MAX ? now(bytes, limit) : await inPool(bytes, limit);
+      return bytes.length <= SYNC_BYTES_MAX ? decodeSync(bytes, limit) : await inPool(bytes, limit);
     } catch {
       return undefined;
     }
@@ -56,7 +56,7 @@ async function undo(bytes: Buffer, label: string, bytesMax: number): Promise<Buf
   if (label === 'deflate')
     return (await unpack(ZLIB)) ?? ifText(bytes) ?? (await unpack(RAW_DEFLATE));
   if (label === 'br') return ifText(bytes) ?? (await unpack(BROTLI));
-  return FOREIGN.test(label) ? ifText(bytes) : bytes;
+  return UNSUPPORTED_CODINGS.test(label) ? ifText(bytes) : bytes;
 }
 
 function isGzip(bytes: Buffer): boolean {

@@ -1,6 +1,12 @@
 // What an application writes: a workflow's definition, and the steps that its function can take.
 
-import { checkFields, checkObject, checkTexts, type FieldsOf, refused } from '../arguments.ts';
+import {
+  checkFields,
+  checkObject,
+  checkTexts,
+  type FieldsOf,
+  invalidOption,
+} from '../arguments.ts';
 import type { Branch } from '../branch.ts';
 import { type Duration, durationMs } from '../duration.ts';
 import { UsageError } from '../errors.ts';
@@ -282,7 +288,7 @@ export function defineWorkflow<
   checkFields(checkObject(definition, 'a workflow'), 'a workflow', FIELDS);
   const { name, input, signals = {}, timeout, retryInterval, changedSteps = [], run } = definition;
   checkName(name, 'the name of a workflow');
-  if (typeof run !== 'function') throw refused('run', 'a function', run);
+  if (typeof run !== 'function') throw invalidOption('run', 'a function', run);
   if (input !== undefined) checkSchema(input, 'input');
   for (const [signal, schema] of Object.entries(checkObject(signals, 'signals'))) {
     checkName(signal, 'the name of a signal');
@@ -290,18 +296,19 @@ export function defineWorkflow<
   }
   for (const [option, value] of Object.entries({ timeout, retryInterval })) {
     if (value !== undefined && durationMs(value, option) === 0)
-      throw refused(option, 'above 0', value);
+      throw invalidOption(option, 'above 0', value);
   }
-  if (!Array.isArray(changedSteps)) throw refused('changedSteps', 'a list of names', changedSteps);
+  if (!Array.isArray(changedSteps))
+    throw invalidOption('changedSteps', 'a list of names', changedSteps);
   if (typeof (definition.strict ?? false) !== 'boolean')
-    throw refused('strict', 'true or false', definition.strict);
+    throw invalidOption('strict', 'true or false', definition.strict);
   checkTexts(definition.headers, 'headers');
   return { ...definition };
 }
 
 export function workflowsByName(workflows: readonly Workflow[]): ReadonlyMap<string, Workflow> {
   const given: unknown = workflows;
-  if (!Array.isArray(given)) throw refused('workflows', 'a list of workflows', given);
+  if (!Array.isArray(given)) throw invalidOption('workflows', 'a list of workflows', given);
   const byName = new Map<string, Workflow>();
   for (const workflow of workflows) {
     checkWorkflow(workflow);
@@ -313,16 +320,16 @@ export function workflowsByName(workflows: readonly Workflow[]): ReadonlyMap<str
 
 export function checkWorkflow(workflow: Workflow): void {
   if (typeof checkObject(workflow, 'a workflow')['run'] !== 'function')
-    throw refused('a workflow', 'the result of defineWorkflow', workflow);
+    throw invalidOption('a workflow', 'the result of defineWorkflow', workflow);
 }
 
 export function checkName(name: unknown, what: string): string {
   if (typeof name === 'string' && /^[A-Za-z][\w.:-]{0,99}$/.test(name)) return name;
-  throw refused(what, 'a letter, then at most 99 letters, digits and _ . : -', name);
+  throw invalidOption(what, 'a letter, then at most 99 letters, digits and _ . : -', name);
 }
 
 export function checkSchema(schema: unknown, option: string): void {
-  if (!isSchema(schema)) throw refused(option, 'a Standard Schema, or typed<T>()', schema);
+  if (!isSchema(schema)) throw invalidOption(option, 'a Standard Schema, or typed<T>()', schema);
 }
 
 /** The schema of a signal, and its name on the wire. @throws UsageError */
@@ -333,7 +340,7 @@ export function signalOf(
 ): { readonly name: string; readonly schema: Schema; readonly isRepeatable: boolean } {
   const schema = Object.hasOwn(signals, signal) ? signals[signal] : undefined;
   if (schema === undefined) {
-    throw refused(
+    throw invalidOption(
       'a signal',
       `one that the workflow declares (${Object.keys(signals).join(', ')})`,
       signal,

@@ -1,6 +1,6 @@
 // Decides whether new steps may run while the function has not taken all recorded ones. Pure.
 
-import { insertionOf, isWaived, replacementBy, skipOf } from './changes.ts';
+import { insertionOf, isListedAsChanged, replacementBy, skipOf } from './changes.ts';
 import type { Workflow } from './definition.ts';
 import type { Journal, Result } from './journal.ts';
 import { type Lookahead, skippedStep } from './lookahead.ts';
@@ -31,7 +31,7 @@ export class DeployCheck {
     hasMetPatch: boolean,
   ): Promise<string | undefined> {
     const workflow = this.#workflow;
-    const unreached = notTaken.filter(({ name }) => !isWaived(workflow, name));
+    const unreached = notTaken.filter(({ name }) => !isListedAsChanged(workflow, name));
     if (unreached.length === 0) return undefined;
     // A patch implies strict mode. Otherwise workers with and without it would mistake each other's
     // steps for insertions.

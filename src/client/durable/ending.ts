@@ -21,7 +21,7 @@ export type Ending =
   /** The workflow stays as it is, until the code is fixed. */
   | { readonly kind: 'broken'; readonly error: unknown };
 
-export function endingBy(error: unknown): Ending {
+export function endingOfError(error: unknown): Ending {
   const failure = failureIn(error);
   return failure === undefined
     ? { kind: 'broken', error }

@@ -84,7 +84,7 @@ export type WorkflowFailure =
 
 /** This is more than the cluster keeps of a reason. */
 const REASON_CHARS_MAX = 8_192;
-const STATED = /^(failed|refused|exhausted|cancelled)(?:: |$)/;
+const KIND_PREFIX = /^(failed|refused|exhausted|cancelled)(?:: |$)/;
 const STEP = /^step ([\w.:-]+) /;
 
 /**
@@ -107,7 +107,7 @@ export class WorkflowFailedError extends FailureError {
     committed: readonly string[] = [],
     generation = 1,
   ) {
-    const [prefix = '', stated] = STATED.exec(stored) ?? [];
+    const [prefix = '', prefixKind] = KIND_PREFIX.exec(stored) ?? [];
     const reason = stored.slice(prefix.length);
     const last = committed.at(-1);
     const start = generation === 1 ? '' : ` to the start of its run ${generation}`;
@@ -117,9 +117,10 @@ export class WorkflowFailedError extends FailureError {
     this.committed = committed;
     this.gid = gid;
     this.reason = reason;
-    const unstated = stored.startsWith('Timeout after') ? 'timeout' : 'cancelled';
-    this.kind = isForced ? 'stopped' : ((stated as WorkflowFailure | undefined) ?? unstated);
-    this.step = stated === 'refused' || stated === 'exhausted' ? STEP.exec(reason)?.[1] : undefined;
+    const defaultKind = stored.startsWith('Timeout after') ? 'timeout' : 'cancelled';
+    this.kind = isForced ? 'stopped' : ((prefixKind as WorkflowFailure | undefined) ?? defaultKind);
+    this.step =
+      prefixKind === 'refused' || prefixKind === 'exhausted' ? STEP.exec(reason)?.[1] : undefined;
     if (isForced || extent !== '') afterEffect(this);
   }
 }
@@ -170,6 +171,6 @@ export function workflowFailure(gid: string, view: FailedView): WorkflowFailedEr
 
 /** The rollback reason that a WorkflowFailedError is later made of. */
 export function reasonOf(error: FailureError): string {
-  const unrefused = error instanceof StepExhaustedError ? 'exhausted' : 'failed';
-  return `${error instanceof StepRefusedError ? 'refused' : unrefused}: ${error.message.slice(0, REASON_CHARS_MAX)}`;
+  const otherKind = error instanceof StepExhaustedError ? 'exhausted' : 'failed';
+  return `${error instanceof StepRefusedError ? 'refused' : otherKind}: ${error.message.slice(0, REASON_CHARS_MAX)}`;
 }

@@ -11,7 +11,7 @@
 //   EX4. A result is in the checkpoint that is being filled when the function gets it. When that is
 //        full, the function gets no more.
 
-import { refused } from '../arguments.ts';
+import { invalidOption } from '../arguments.ts';
 import { NondeterminismError, UsageError } from '../errors.ts';
 import { PromiseScope, untilBlocked } from '../promise-scope.ts';
 import { isPromise } from '../realms.ts';
@@ -19,14 +19,14 @@ import type { Batch } from './batch.ts';
 import {
   addedCompensationOf,
   changeOf,
-  isWaived,
+  isListedAsChanged,
   missingOf,
   unknownCompensationOf,
 } from './changes.ts';
-import { CommitPoints, cutOff, delayByCommit } from './commit-points.ts';
+import { abandonedBranchError, CommitPoints, delayByCommit } from './commit-points.ts';
 import { type CommitOptions, checkName, type Flow, type Workflow } from './definition.ts';
 import { DeployCheck } from './deploy-check.ts';
-import { type Ending, endingBy, unhandledIn } from './ending.ts';
+import { type Ending, endingOfError, unhandledIn } from './ending.ts';
 import { flowOf } from './flow.ts';
 import { type ExecutionHost, NO_HOST } from './host.ts';
 import { Journal, type JournalView, type Result } from './journal.ts';
@@ -37,7 +37,7 @@ import { recordedValue, resultJson, whyUnrecorded } from './results.ts';
 import { REJECTED, REJECTED_DATA, settlementOf } from './settlement.ts';
 import { hasEffect, PATCH, patchStep, type Step } from './steps.ts';
 import { deferred, type TakenStep } from './taken-step.ts';
-import { checkedBy, validateTwice } from './validation.ts';
+import { safeValidate, validateTwice } from './validation.ts';
 import { fromJson, type JournalRow, type ResultEvent, type WorkflowEvent } from './wire.ts';
 
 /**
@@ -55,9 +55,9 @@ export class Execution {
   readonly #journal: Journal;
   readonly #clock: ReplayClock;
   readonly #deploys: DeployCheck;
-  readonly #fresh: ResultEvent[] = [];
+  readonly #freshResults: ResultEvent[] = [];
   /** Compensations that a deploy has added to recorded steps. */
-  readonly #added: WorkflowEvent[] = [];
+  readonly #addedCompensations: WorkflowEvent[] = [];
   readonly #newCleanups: WorkflowEvent[] = [];
   readonly #promises = new PromiseScope((error) => this.#host.leftBehind(error));
   readonly #patches = new Map<string, boolean>();
@@ -118,7 +118,7 @@ export class Execution {
     this.#isAdvancing = true;
     this.#promises.run(execute).then(
       (result) => this.end({ kind: 'returned', result }),
-      (error: unknown) => this.end(endingBy(error)),
+      (error: unknown) => this.end(endingOfError(error)),
     );
   }
 
@@ -127,7 +127,7 @@ export class Execution {
    */
   close(): readonly ResultEvent[] {
     this.#promises.close();
-    return this.#fresh.splice(0);
+    return this.#freshResults.splice(0);
   }
 
   /** Sets the ending. The first one wins, except that a return can still turn into a failure. */
@@ -142,7 +142,7 @@ export class Execution {
 
   /** Queues the result of a step of this run for the function. */
   accept(result: ResultEvent): void {
-    this.#fresh.push(result);
+    this.#freshResults.push(result);
   }
 
   /** Returns false if only the cluster can order the signal among other signals and timers. */
@@ -195,7 +195,7 @@ export class Execution {
     if (ending.kind === 'failed') return ending;
     // A missing `await` must not let the workflow succeed without one of its steps.
     const unhandled = unhandledIn(this.#taken.values(), this.#promises);
-    return unhandled.length === 0 ? ending : endingBy(unhandled[0]);
+    return unhandled.length === 0 ? ending : endingOfError(unhandled[0]);
   }
 
   /**
@@ -226,7 +226,7 @@ export class Execution {
 
   /** Whether a deploy may have added a compensation that is in no checkpoint yet. */
   mayLackCompensation(): boolean {
-    return this.#added.length > 0 || this.#unreachedWithoutCompensation().length > 0;
+    return this.#addedCompensations.length > 0 || this.#unreachedWithoutCompensation().length > 0;
   }
 
   /** Whether the function has not ended, and waits for none of its steps. */
@@ -241,7 +241,7 @@ export class Execution {
       await this.#skipTo(name, () => true);
     if (this.#unrecordable !== undefined) return this.#unrecordable;
     const broken = this.#ending?.kind === 'broken' ? this.#ending : undefined;
-    if (broken !== undefined && this.#added.length > 0) return broken.error;
+    if (broken !== undefined && this.#addedCompensations.length > 0) return broken.error;
     const why = unknownCompensationOf(this.#workflow, this.#unreachedWithoutCompensation(), broken);
     return why && new NondeterminismError(this.#gid, why);
   }
@@ -289,50 +289,51 @@ export class Execution {
         try {
           return compute();
         } catch (error) {
-          return this.#stop(ofStep(name, error));
+          return this.#stop(withStepName(name, error));
         }
       },
       commit: (options) => this.#commit(options),
       patched: (id) => this.#patched(id),
       end: (ending) => this.end(ending),
       abandonedBranch: () =>
-        this.#isReal ? this.#commits.abandonedBranch(this.#taken.values()) : undefined,
+        this.#isLive ? this.#commits.abandonedBranch(this.#taken.values()) : undefined,
       recorded: (name) => this.#journal.recorded.get(name),
       isPending: (name) => this.#find(name)?.isDelivered === false,
     });
   }
 
   /** False in a replay that only looks for steps. */
-  get #isReal(): boolean {
+  get #isLive(): boolean {
     return !this.#journal.isRollingBack && this.#skippedCount === 0;
   }
 
   /** A branch that lost a race, or was not awaited, takes no further step and commits nothing. */
-  #mayGoOn(next: string, isContinuation = false): boolean {
+  #mayContinue(next: string, isContinuation = false): boolean {
     const ending = this.#ending;
     if (ending === undefined || this.#journal.isRollingBack) return true;
     if (ending.kind !== 'returned') return false;
     if (isContinuation || ending.allBranches === true) return true;
-    if (ending.nextInput !== undefined && this.#isReal) this.#stopAtCommit(cutOff(next));
+    if (ending.nextInput !== undefined && this.#isLive)
+      this.#stopAtCommit(abandonedBranchError(next));
     return false;
   }
 
   #commit(options: CommitOptions | undefined): Promise<void> {
     this.#checkOutsideCode('commit');
-    if (!this.#mayGoOn('its commit')) return new Promise(ignore);
+    if (!this.#mayContinue('its commit')) return new Promise(ignore);
     this.#host.changed();
     return this.#commits.request(options);
   }
 
   /** Passes the waiting commits (CM1). Returns false if none can be passed now. */
   #passCommits(): boolean {
-    if (!this.#commits.isWaiting || !this.#mayGoOn('its commit')) return false;
+    if (!this.#commits.isWaiting || !this.#mayContinue('its commit')) return false;
     const unawaited = this.#commits.missingAwait();
     if (unawaited !== undefined) return this.#stopAtCommit(unawaited);
     for (const { step, isDelivered } of this.#taken.values())
       if (hasEffect(step) && !isDelivered) return this.#waitAtCommit(step);
     const unhandled = unhandledIn(this.#taken.values(), this.#promises);
-    const isReal = unhandled.length === 0 && this.#isReal;
+    const isReal = unhandled.length === 0 && this.#isLive;
     const parallel = isReal ? this.#commits.parallelStep() : undefined;
     if (parallel !== undefined) return this.#stopAtCommit(parallel);
     this.#commits.settle(unhandled);
@@ -362,13 +363,13 @@ export class Execution {
    */
   #recordCommit(batch: Batch): void {
     if (!this.#commits.hasEvent || this.#journal.isRollingBack || batch.isFull) return;
-    if (this.#unreached().every(({ name }) => isWaived(this.#workflow, name)))
+    if (this.#unreached().every(({ name }) => isListedAsChanged(this.#workflow, name)))
       batch.add(this.#commits.takeEvent());
   }
 
   #patched(id: string): boolean {
     if (typeof id !== 'string' || !PATCH_ID.test(id))
-      this.#stop(refused('the id of a patch', 'at most 94 letters, digits and _ . : -', id));
+      this.#stop(invalidOption('the id of a patch', 'at most 94 letters, digits and _ . : -', id));
     const known = this.#patches.get(id);
     if (known !== undefined) return known;
     const step = patchStep(id);
@@ -407,7 +408,7 @@ export class Execution {
     // Only an exception ends a loop that counts up to a placeholder.
     if (this.#skippedCount > 0 && this.#taken.size > this.#journal.recorded.size + 2 * SKIPPED_MAX)
       this.#stop(new UsageError('the function takes too many new steps'));
-    if (!this.#mayGoOn(`step ${name}`, isContinuation)) return promise;
+    if (!this.#mayContinue(`step ${name}`, isContinuation)) return promise;
     try {
       checkName(name, 'its name');
       const step = make();
@@ -424,7 +425,7 @@ export class Execution {
       this.#taken.set(key, { step, promise, isBegun, isDelivered: isCleanup, ...settle });
       this.#host.changed();
     } catch (error) {
-      this.end({ kind: 'broken', error: ofStep(name, error) });
+      this.end({ kind: 'broken', error: withStepName(name, error) });
     }
     return promise;
   }
@@ -445,7 +446,7 @@ export class Execution {
       this.#unrecordable = new NondeterminismError(this.#gid, difference);
       throw this.#unrecordable;
     }
-    this.#added.push({ type: 'compensation', name, compensation });
+    this.#addedCompensations.push({ type: 'compensation', name, compensation });
   }
 
   #find(name: string): TakenStep | undefined {
@@ -474,7 +475,7 @@ export class Execution {
 
   /** Delivers a result of this run, and adds it to the batch (EX4). */
   async #deliverFresh(batch: Batch): Promise<boolean> {
-    const result = batch.isFull ? undefined : this.#fresh.shift();
+    const result = batch.isFull ? undefined : this.#freshResults.shift();
     if (result === undefined) return false;
     this.#record(result, batch);
     await this.#deliver(result, result);
@@ -487,11 +488,11 @@ export class Execution {
   }
 
   /** `freshEvent` is the result's event, if that is in the batch that is being filled. */
-  async #deliver(result: Result, own?: ResultEvent): Promise<void> {
+  async #deliver(result: Result, freshEvent?: ResultEvent): Promise<void> {
     const { name } = result;
     const taken = this.#find(name);
     if (taken === undefined) return;
-    this.#noteDelivered(taken, own);
+    this.#noteDelivered(taken, freshEvent);
     const row = this.#journal.recorded.get(name);
     const isOpen = row !== undefined && row.committed !== true && !isMarker(row);
     if (result.status === 'succeed' && hasEffect(taken.step) && isOpen)
@@ -514,10 +515,10 @@ export class Execution {
     }
   }
 
-  #noteDelivered(taken: TakenStep, own: ResultEvent | undefined): void {
+  #noteDelivered(taken: TakenStep, freshEvent: ResultEvent | undefined): void {
     taken.isDelivered = true;
     this.#commits.noteDelivered(taken.step.name);
-    this.#clock.noteDelivered(taken.step.name, own);
+    this.#clock.noteDelivered(taken.step.name, freshEvent);
   }
 
   /** Records the new steps, then delivers a signal to one wait. Returns false if there is none. */
@@ -529,7 +530,7 @@ export class Execution {
       const taken = this.#find(name);
       const schema = taken?.step.begin.type === 'wait' ? taken.step.schema : undefined;
       if (taken === undefined || schema === undefined || this.#journal.results.has(name)) continue;
-      const checked = await checkedBy(schema, fromJson(data));
+      const checked = await safeValidate(schema, fromJson(data));
       const isValid = 'value' in checked;
       // An invalid repeatable signal also ends its wait, so that it does not block the next signal.
       if (isValid || name.includes('#')) {
@@ -553,7 +554,7 @@ export class Execution {
   async #beginNewSteps(batch: Batch): Promise<boolean> {
     this.#recordCommit(batch);
     while (!batch.isFull && this.#ending?.kind !== 'broken') {
-      const event = this.#added.shift() ?? this.#nextCleanup();
+      const event = this.#addedCompensations.shift() ?? this.#nextCleanup();
       if (event === undefined) break;
       batch.add(event);
     }
@@ -592,14 +593,15 @@ export class Execution {
     endsAtInsertion: boolean,
   ): Promise<Lookahead> {
     let isGuessed = false;
-    await this.start(input).catch((error: unknown) => this.end(endingBy(error)));
+    await this.start(input).catch((error: unknown) => this.end(endingOfError(error)));
     await this.#replayAll();
     // The last recorded step is the most likely to be still missing.
     const wanted = this.#unreached().toReversed();
     while (this.#ending === undefined && this.#skippedCount < SKIPPED_MAX) {
       const next = nextToSkip([...this.#taken.values()]);
       if (next === undefined || wanted.every(({ name }) => this.#find(name) !== undefined)) break;
-      if (endsAtInsertion && !next.isBegun && !isWaived(this.#workflow, next.step.name)) break;
+      if (endsAtInsertion && !next.isBegun && !isListedAsChanged(this.#workflow, next.step.name))
+        break;
       const { schema, work, begin } = next.step;
       const hasValue =
         schema !== undefined || typeof work?.action === 'function' || begin.type === 'child';
@@ -617,7 +619,7 @@ export class Execution {
   }
 }
 
-function ofStep(name: string, error: unknown): unknown {
+function withStepName(name: string, error: unknown): unknown {
   return error instanceof UsageError
     ? new UsageError(`step ${name}: ${error.message}`, error)
     : error;

@@ -120,12 +120,12 @@ async function fanOut(
   host: FlowHost,
   name: string,
   child: Workflow,
-  given: readonly unknown[],
+  rawItems: readonly unknown[],
   options: FanOutOptions,
 ): Promise<unknown[]> {
   const slices = host.guarded(name, (): readonly Slice[] => {
     checkName(name, 'its name');
-    const items = itemsOf(child, given);
+    const items = itemsOf(child, rawItems);
     // Validate all items before the first child starts.
     if (host.recorded(`${name}:0`) === undefined)
       for (const [at, item] of items.entries()) checkInputSync(child, item, `item ${at}`);

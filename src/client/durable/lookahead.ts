@@ -57,7 +57,7 @@ export async function skippedStep(deps: LookaheadDeps): Promise<JournalRow | und
   return suspects.find((row) => passed.has(row) || isGone(row));
 }
 
-interface Pending {
+interface StepState {
   readonly step: Step;
   readonly isBegun: boolean;
   readonly isDelivered: boolean;
@@ -67,7 +67,7 @@ interface Pending {
  * The step that gets the next placeholder. A deadline must not win its race against the recorded
  * steps, so new work goes first, then the newest timer, and last what was open in the journal.
  */
-export function nextToSkip<One extends Pending>(taken: readonly One[]): One | undefined {
+export function nextToSkip<One extends StepState>(taken: readonly One[]): One | undefined {
   const pending = taken.filter(({ isDelivered }) => !isDelivered);
   const added = pending.filter(({ isBegun }) => !isBegun);
   return added.find(({ step }) => step.work !== undefined) ?? added.at(-1) ?? pending.at(-1);

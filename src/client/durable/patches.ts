@@ -1,7 +1,7 @@
 // Decides `flow.patched` for an id without a marker. Only true is recorded, so false must follow
 // from the journal in every later replay. Pure.
 
-import { isWaived } from './changes.ts';
+import { isListedAsChanged } from './changes.ts';
 import type { Workflow } from './definition.ts';
 import { PATCH } from './steps.ts';
 import type { JournalRow } from './wire.ts';
@@ -26,7 +26,7 @@ export function isAtEnd(
   for (const row of rows.toReversed()) {
     if (isMarker(row)) continue;
     const taken = takenAs(row.name);
-    const isListed = isWaived(workflow, row.name);
+    const isListed = isListedAsChanged(workflow, row.name);
     if (taken === undefined && !(isPassed && isListed)) return false;
     // A wait can get its signal before it is on record, and a listed step may have been inserted.
     if (row.op !== 'wait' && !isListed && taken?.isDelivered === true) isPassed = true;

@@ -1,6 +1,6 @@
 // Replays running workflows against the code that is about to be deployed. It only reads.
 
-import { checkFields, checkObject, type FieldsOf, refused } from '../arguments.ts';
+import { checkFields, checkObject, type FieldsOf, invalidOption } from '../arguments.ts';
 import type { CallOptions } from '../coordinator/coordinator.ts';
 import { messageOf, RefusedError } from '../errors.ts';
 import { checkGid } from '../transaction.ts';
@@ -47,7 +47,8 @@ export async function replayWorkflows(
 ): Promise<ReplayReport> {
   checkFields(checkObject(options, 'options'), 'the options of replayWorkflows', OPTIONS);
   const { gids, signal } = options;
-  if (gids !== undefined && !Array.isArray(gids)) throw refused('gids', 'a list of gids', gids);
+  if (gids !== undefined && !Array.isArray(gids))
+    throw invalidOption('gids', 'a list of gids', gids);
   const byName = workflowsByName(workflows);
   const findings: ReplayFinding[] = [];
   const counts = { replayedCount: 0, omittedCount: 0 };

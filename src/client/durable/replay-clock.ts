@@ -18,7 +18,7 @@ export class ReplayClock {
    * The last result, if this run has produced it. It can get a timestamp until its checkpoint is
    * sent.
    */
-  #own: { readonly event: ResultEvent; isSent: boolean } | undefined;
+  #freshResult: { readonly event: ResultEvent; isSent: boolean } | undefined;
   #started: (WorkflowEvent & { readonly type: 'started' }) | undefined;
   #isStartRecorded = false;
   #latestMs = 0;
@@ -29,15 +29,15 @@ export class ReplayClock {
     this.#wallMs = wallMs;
   }
 
-  noteDelivered(name: string, own?: ResultEvent): void {
+  noteDelivered(name: string, freshEvent?: ResultEvent): void {
     this.#lastName = name;
-    this.#own = own && { event: own, isSent: false };
+    this.#freshResult = freshEvent && { event: freshEvent, isSent: false };
     this.#drawCount = 0;
   }
 
   /** Call it when the batch is complete. Returns the `started` event, if the batch needs one. */
   seal(): WorkflowEvent | undefined {
-    if (this.#own !== undefined) this.#own.isSent = true;
+    if (this.#freshResult !== undefined) this.#freshResult.isSent = true;
     const event = this.#isStartRecorded ? undefined : this.#started;
     this.#isStartRecorded = true;
     return event;
@@ -64,7 +64,7 @@ export class ReplayClock {
   }
 
   #resultMs(name: string): number | undefined {
-    const { event, isSent } = this.#own ?? {};
+    const { event, isSent } = this.#freshResult ?? {};
     // This worker's clock may lag the cluster's, which may have timed the end of an earlier sleep.
     if (event !== undefined && isSent === false && event.isUntimed !== true)
       event.now_ms ??= Math.max(this.#latestMs, this.#journal.latestMs, Math.floor(this.#wallMs()));

@@ -3,7 +3,7 @@
 // The cluster reads a compensation's response by the same table (docs/protocol.md §4.4). This
 // package imports no server code, so test/unit/client/durable/responses.test.ts keeps both alike.
 
-import { wordInError } from '../branch-outcome.ts';
+import { keywordInError } from '../branch-outcome.ts';
 import type { ProviderRefusal } from '../idempotency.ts';
 import type { FieldRule } from '../outcome-rule.ts';
 import { isSignatureRejection } from '../signature/token.ts';
@@ -43,15 +43,15 @@ export interface ResponseRule {
   readonly firstOnly?: readonly number[];
 }
 
-const STATED_ONGOING = /"dtm_result\\?"\s*:\s*\\?"ONGOING\\?"/;
-const STATED_FAILURE = /"dtm_result\\?"\s*:\s*\\?"FAILURE\\?"/;
-const STATED = /^\{.*?"dtm_result"\s*:\s*"(?:SUCCESS|FAILURE|ONGOING)"/s;
+const DTM_RESULT_ONGOING = /"dtm_result\\?"\s*:\s*\\?"ONGOING\\?"/;
+const DTM_RESULT_FAILURE = /"dtm_result\\?"\s*:\s*\\?"FAILURE\\?"/;
+const DTM_RESULT = /^\{.*?"dtm_result"\s*:\s*"(?:SUCCESS|FAILURE|ONGOING)"/s;
 /**
  * Matches the result as a JSON field. Inside a string, such as echoed user text, the quotes are
  * escaped.
  */
-const STATED_IN_OBJECT = /(?<!\\)"dtm_result"\s*:\s*"(FAILURE|ONGOING)"/;
-const LAST_WORD = /(?:^"?|[\s:])(FAILURE|ONGOING)"?$/;
+const DTM_RESULT_FIELD = /(?<!\\)"dtm_result"\s*:\s*"(FAILURE|ONGOING)"/;
+const TRAILING_KEYWORD = /(?:^"?|[\s:])(FAILURE|ONGOING)"?$/;
 const HTML_PAGE = /^(?=<)(?:.*<(?:!doctype html|html)|<(?:head|body|meta|script|form))[\s>]/is;
 const SEARCHED_LENGTH_MAX = 4_096;
 /** Caps Retry-After, so that one wrong response does not hold a step for days. */
@@ -73,7 +73,7 @@ function verdictOfService(response: ServiceResponse, rule: ResponseRule): Verdic
   if (redirection !== undefined && !rule.trustAnyPage && !isFromService(redirection, body))
     return 'unknown';
   const isOk = status >= 200 && status < 300;
-  const word = isOk || isRefusal ? statedIn(body) : wordInError(status, body);
+  const word = isOk || isRefusal ? resultKeywordIn(body) : keywordInError(status, body);
   if (word === 'ONGOING') return 'ongoing';
   if (isRefusal) return 'failure';
   if (status === 425) return 'ongoing';
@@ -91,15 +91,15 @@ function verdictOfProvider(response: ServiceResponse, { refusedBy, field }: Resp
 }
 
 /** A word in the data of a success means nothing. It counts only in the forms that state a result. */
-function statedIn(body: string): string | undefined {
+function resultKeywordIn(body: string): string | undefined {
   if (!body.includes('FAILURE') && !body.includes('ONGOING')) return undefined;
   const json = objectIn(body);
   const topLevel = json?.['dtm_result'];
   if (topLevel === 'SUCCESS') return undefined;
   if (topLevel === 'FAILURE' || topLevel === 'ONGOING') return topLevel;
-  if (json !== undefined) return STATED_IN_OBJECT.exec(body)?.[1];
-  if (STATED_ONGOING.test(body)) return 'ONGOING';
-  return STATED_FAILURE.test(body) ? 'FAILURE' : LAST_WORD.exec(body)?.[1];
+  if (json !== undefined) return DTM_RESULT_FIELD.exec(body)?.[1];
+  if (DTM_RESULT_ONGOING.test(body)) return 'ONGOING';
+  return DTM_RESULT_FAILURE.test(body) ? 'FAILURE' : TRAILING_KEYWORD.exec(body)?.[1];
 }
 
 function objectIn(body: string): Readonly<Record<string, unknown>> | undefined {
@@ -116,7 +116,7 @@ function isHtmlPage(body: string): boolean {
 
 /** Whether the response after a redirect is the service's, and not a login page. */
 function isFromService({ from, to, lostBody }: Redirection, body: string): boolean {
-  if (STATED.test(body.slice(0, SEARCHED_LENGTH_MAX))) return true;
+  if (DTM_RESULT.test(body.slice(0, SEARCHED_LENGTH_MAX))) return true;
   if (lostBody || body.startsWith('<')) return false;
   const keptIds = ['gid', 'branch_id', 'op'].every(
     (id) => from.searchParams.get(id) === to.searchParams.get(id),

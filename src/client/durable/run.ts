@@ -16,7 +16,7 @@ import { InvalidRequestError, NondeterminismError, UsageError } from '../errors.
 import type { TransactionRequest } from '../transaction.ts';
 import { type AttemptEnd, attempt, type Task, thrownText } from './attempt.ts';
 import { Batch, EVENTS_MAX } from './batch.ts';
-import { isWaived, whyNotCompensable } from './changes.ts';
+import { isListedAsChanged, whyNotCompensable } from './changes.ts';
 import type { Workflow } from './definition.ts';
 import type { Ending } from './ending.ts';
 import { exhaustedText, WorkflowNotFoundError } from './errors.ts';
@@ -47,7 +47,7 @@ const BLOCKED_MS_MAX = 60_000;
 /** A long journal is expensive to replay. So after starting a child, the run polls for its end. */
 const CHILD_POLL = { rowsMin: 100, msMin: 20, forMsPerRow: 10 };
 /** A suspension lists at most this many retries, because the cluster needs only the earliest. */
-const RETRIES_NAMED_MAX = 5;
+const RETRIES_LISTED_MAX = 5;
 const QUEUED_MS_MAX = 500;
 /** The cluster accepts a result of this length even if the workflow is over its size limits. */
 const DETAIL_CHARS_MAX = 100;
@@ -99,7 +99,7 @@ export class Run {
       const first = { run: this.#deps.id, seq: 1, known: 0, events };
       this.#seq = 1;
       this.#noteSent();
-      this.#take(await this.#deps.wire.start(request, first, { signal }));
+      this.#applyResponse(await this.#deps.wire.start(request, first, { signal }));
     } catch (error) {
       this.#execution.close();
       throw error;
@@ -109,14 +109,15 @@ export class Run {
   /** `view`: the response that granted the lease, to a request made at `requestedMs`. */
   async resume(view: WorkflowView, requestedMs: number): Promise<void> {
     this.#noteSent(requestedMs);
-    this.#take(view);
+    this.#applyResponse(view);
     await this.#replay();
   }
 
   /** Never rejects. Resolves with the cluster's last response. */
   async drive(): Promise<WorkflowView | undefined> {
     try {
-      while (this.#view?.run !== undefined && !this.#halted.signal.aborted) await this.#turn();
+      while (this.#view?.run !== undefined && !this.#halted.signal.aborted)
+        await this.#runIteration();
     } catch (error) {
       // The lease expires, and the callback resumes the workflow.
       if (!this.#halted.signal.aborted) this.#deps.onError(error);
@@ -170,7 +171,7 @@ export class Run {
     });
   }
 
-  async #turn(): Promise<void> {
+  async #runIteration(): Promise<void> {
     if (this.#sliceEndMs !== undefined && this.#now() >= this.#sliceEndMs) this.#isClosing = true;
     const { events, holdsTimers } = await this.#nextBatch();
     if (this.#halted.signal.aborted) return;
@@ -386,7 +387,7 @@ export class Run {
   #earliestRetries(steps: readonly Step[]): readonly string[] {
     const inMs = (name: string): number => this.#open.get(name)?.retry_in_ms ?? 0;
     const names = steps.map(({ name }) => name);
-    return names.sort((a, b) => inMs(a) - inMs(b)).slice(0, RETRIES_NAMED_MAX);
+    return names.sort((a, b) => inMs(a) - inMs(b)).slice(0, RETRIES_LISTED_MAX);
   }
 
   /**
@@ -428,7 +429,7 @@ export class Run {
       work,
       keepsBody: schema !== undefined || isInput,
       key: open.idempotency,
-      isWaived: isWaived(this.#deps.workflow, name),
+      isWaived: isListedAsChanged(this.#deps.workflow, name),
     });
   }
 
@@ -482,7 +483,7 @@ export class Run {
   async #checkpoint(events: readonly WorkflowEvent[], holdsTimers: boolean): Promise<void> {
     try {
       // If a run reports zero known rows, the cluster fires no timer ahead of a signal.
-      this.#take(await this.#send(events, holdsTimers ? 0 : (this.#view?.run?.rows ?? 0)));
+      this.#applyResponse(await this.#send(events, holdsTimers ? 0 : (this.#view?.run?.rows ?? 0)));
     } catch (error) {
       const isRejected =
         error instanceof InvalidRequestError && !(error instanceof WorkflowNotFoundError);
@@ -506,13 +507,13 @@ export class Run {
     // What the cluster rejects would be rejected again, so it becomes the workflow's error.
     const isStopped = isAlone && !kept.some(({ type }) => type === 'result');
     if (isStopped && this.#running.size === 0 && this.#ended.length === 0) {
-      this.#take(await this.#send(this.#eventsOf({ kind: 'broken', error }), 0));
+      this.#applyResponse(await this.#send(this.#eventsOf({ kind: 'broken', error }), 0));
       return;
     }
     const view = await this.#send([], 0);
     this.#execution = this.#newExecution();
     if (isStopped) this.#execution.end({ kind: 'broken', error });
-    this.#take(view);
+    this.#applyResponse(view);
     if (view.run !== undefined) await this.#replay();
   }
 
@@ -540,7 +541,7 @@ export class Run {
     this.#sentWallMs = this.#deps.context.clock.wallMs() - (this.#now() - atMs);
   }
 
-  #take(view: WorkflowView): void {
+  #applyResponse(view: WorkflowView): void {
     const { run, ...rest } = view;
     const { status, generation } = view;
     // A response about another generation ends this run (RU5).

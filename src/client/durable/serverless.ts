@@ -7,7 +7,7 @@
 //        back at once. So each request makes progress, and lasts one attempt longer at most.
 //   SL3. The cluster waits for that response, because a host may stop a request whose caller has left.
 
-import { refused } from '../arguments.ts';
+import { invalidOption } from '../arguments.ts';
 
 export const SLICE_MS = 2_000;
 /**
@@ -31,9 +31,9 @@ let hasWarned = false;
  * on hosts that are always on, in builds and in tests, where an application may rely on running the
  * workflows that it starts.
  */
-export function isServerless(given: unknown): boolean {
-  if (given === undefined || typeof given === 'boolean') return given === true;
-  throw refused('serverless', 'true or false', given);
+export function isServerless(value: unknown): boolean {
+  if (value === undefined || typeof value === 'boolean') return value === true;
+  throw invalidOption('serverless', 'true or false', value);
 }
 
 /** Warns once per process, for a worker without the option. */

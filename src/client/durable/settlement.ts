@@ -1,9 +1,9 @@
 // What a recorded result means for the promise of its step. Pure.
 
 import { type FailureError, UsageError } from '../errors.ts';
-import { isWaived } from './changes.ts';
+import { isListedAsChanged } from './changes.ts';
 import type { Workflow } from './definition.ts';
-import { type Ending, endingBy } from './ending.ts';
+import { type Ending, endingOfError } from './ending.ts';
 import {
   type Exhaustion,
   type FailedView,
@@ -15,7 +15,7 @@ import {
 import type { Result } from './journal.ts';
 import { recordedValue, unrecordedError, whyUnrecorded } from './results.ts';
 import type { Step } from './steps.ts';
-import { checkedBy } from './validation.ts';
+import { safeValidate } from './validation.ts';
 import { fromJson } from './wire.ts';
 
 /** The data of a wait's result if the repeatable signal in its slot was invalid. It is stored. */
@@ -47,14 +47,16 @@ export function settlementOf(
     // A fallback would repeat the child's steps that remain in effect.
     return failure.outcome === 'none' || isOptional === true
       ? { failure }
-      : { ending: endingBy(failure) };
+      : { ending: endingOfError(failure) };
   }
   const why = whyUnrecorded(data);
   if (why !== undefined)
-    return isWaived(workflow, name) ? { value: undefined } : stopBy(unrecordedError(name, why));
+    return isListedAsChanged(workflow, name)
+      ? { value: undefined }
+      : stopBy(unrecordedError(name, why));
   const value = recordedValue(begin.type === 'wait' ? signal : data);
   if (schema === undefined) return { value };
-  return checkedBy(schema, value).then((checked) =>
+  return safeValidate(schema, value).then((checked) =>
     'value' in checked
       ? checked
       : stopBy(

@@ -23,8 +23,10 @@ const CLIENT_LOCATION = /^(?:.*? \()?(.*?)(?:durable[\\/]stack-trace\.[jt]s)?:\d
 /** Empty if what was thrown has no frames. It never throws. */
 export function traceOf(error: unknown): TraceFields {
   const traces = causesOf(error).map(framesOf);
-  const placed = traces.flat().filter((one) => HAS_POSITION.test(one) && !RUNTIME_FRAME.test(one));
-  const thrownAt = placed.find(isApplicationFrame) ?? placed[0];
+  const positionedFrames = traces
+    .flat()
+    .filter((one) => HAS_POSITION.test(one) && !RUNTIME_FRAME.test(one));
+  const thrownAt = positionedFrames.find(isApplicationFrame) ?? positionedFrames[0];
   const lines = traces.flatMap((frames, depth) =>
     frames.map((frame, at) => `${depth > 0 && at === 0 ? 'caused ' : ''}at ${shortened(frame)}`),
   );

@@ -1,6 +1,6 @@
 // The request that starts a typed workflow. Pure.
 
-import { checkUrl, type FieldsOf, refused } from '../arguments.ts';
+import { checkUrl, type FieldsOf, invalidOption } from '../arguments.ts';
 import type { CallOptions } from '../coordinator/coordinator.ts';
 import { durationMs } from '../duration.ts';
 import type { TransactionOptions, TransactionRequest } from '../transaction.ts';
@@ -28,7 +28,7 @@ export const START_OPTIONS: FieldsOf<WorkflowStartOptions> = {
 
 export function checkCallback(callback: string): void {
   checkUrl(callback, 'callback', 'the URL at which the cluster reaches this program');
-  if (!callback.includes('://')) throw refused('callback', 'a URL', callback);
+  if (!callback.includes('://')) throw invalidOption('callback', 'a URL', callback);
 }
 
 export function startRequest(

@@ -21,7 +21,14 @@ const OPTIONS: readonly (readonly [RegExp, string])[] = [
   [/^$/, 'its call'],
 ];
 
-const BEGINNINGS: readonly string[] = ['step', 'compensation', 'sleep', 'wait', 'child', 'cleanup'];
+const BEGIN_EVENT_TYPES: readonly string[] = [
+  'step',
+  'compensation',
+  'sleep',
+  'wait',
+  'child',
+  'cleanup',
+];
 
 /** `events` are the events of the rejected request. Any other error is returned unchanged. */
 export function inTermsOfStep(
@@ -31,8 +38,11 @@ export function inTermsOfStep(
   if (!(error instanceof InvalidRequestError)) return error;
   const [, before = '', at, path = '', after = ''] = ABOUT_EVENT.exec(error.message) ?? [];
   const event = events[Number(at)];
-  if (event === undefined || !BEGINNINGS.includes(event.type)) return error;
-  const option = OPTIONS.reduce((text, [wire, own]) => text.replace(wire, own), path.slice(1));
+  if (event === undefined || !BEGIN_EVENT_TYPES.includes(event.type)) return error;
+  const option = OPTIONS.reduce(
+    (text, [wire, optionName]) => text.replace(wire, optionName),
+    path.slice(1),
+  );
   const rest = after.replace('so refused_by lists', 'so refusedBy lists');
   const message = `step ${event.name}: ${before}${option}${rest}`;
   return new InvalidRequestError(message, error.outcome, error);

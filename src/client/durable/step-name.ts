@@ -1,7 +1,7 @@
 // Step names from ids that a name cannot hold. They are stored, so their form never changes.
 
 import { createHash } from 'node:crypto';
-import { refused } from '../arguments.ts';
+import { invalidOption } from '../arguments.ts';
 
 const PREFIX = /^[A-Za-z][\w.-]{0,39}$/;
 /** Names are compared without their case, so an id with a capital letter is hashed too. */
@@ -15,9 +15,9 @@ const HASH_CHARS = 32;
  */
 export function stepName(prefix: string, id: string | number | bigint): string {
   if (typeof prefix !== 'string' || !PREFIX.test(prefix))
-    throw refused('prefix', 'a letter, then at most 39 letters, digits and _ . -', prefix);
+    throw invalidOption('prefix', 'a letter, then at most 39 letters, digits and _ . -', prefix);
   if (typeof id !== 'string' && typeof id !== 'bigint' && !Number.isSafeInteger(id))
-    throw refused('id', 'a text or a whole number below 2⁵³', id);
+    throw invalidOption('id', 'a text or a whole number below 2⁵³', id);
   const text = String(id);
   if (PLAIN_ID.test(text)) return `${prefix}:${text}`;
   // UTF-8 would give all lone surrogates the same bytes.

@@ -1,7 +1,13 @@
 // Turns the arguments of `flow.call`, `step`, `sleep`, `waitFor` and `onRollback` into steps. Pure.
 
 import { createHash } from 'node:crypto';
-import { checkFields, checkObject, checkTexts, type FieldsOf, refused } from '../arguments.ts';
+import {
+  checkFields,
+  checkObject,
+  checkTexts,
+  type FieldsOf,
+  invalidOption,
+} from '../arguments.ts';
 import type { Branch } from '../branch.ts';
 import { type Duration, durationMs } from '../duration.ts';
 import { UsageError } from '../errors.ts';
@@ -43,7 +49,7 @@ export type Code = (branch: Branch, context: StepContext) => unknown;
 export interface Work {
   readonly action: HttpCall | Code;
   readonly compensate:
-    | Extract<StepOptions<unknown>['compensate'], (...given: never) => unknown>
+    | Extract<StepOptions<unknown>['compensate'], (...options: never) => unknown>
     | undefined;
   readonly retries: Retries;
   readonly isOptional?: boolean;
@@ -111,20 +117,21 @@ const DEFAULT_RETRIES = retriesOf({});
 export function callStep(
   workflow: Workflow,
   name: string,
-  given: CallStep & { readonly result?: Schema },
+  options: CallStep & { readonly result?: Schema },
 ): Step {
-  checkFields(checkObject(given, 'its options'), 'its options', CALL_FIELDS);
-  const { url, method = 'POST', headers, refusedBy = [], result, compensate, timeout } = given;
+  checkFields(checkObject(options, 'its options'), 'its options', CALL_FIELDS);
+  const { url, method = 'POST', headers, refusedBy = [], result, compensate, timeout } = options;
   const path = pathOf(url);
-  if (!METHODS.includes(method)) throw refused('method', `one of ${METHODS.join(', ')}`, method);
-  checkRefusals(refusedBy, given.idempotency !== undefined);
+  if (!METHODS.includes(method))
+    throw invalidOption('method', `one of ${METHODS.join(', ')}`, method);
+  checkRefusals(refusedBy, options.idempotency !== undefined);
   if (result !== undefined) checkSchema(result, 'result');
   checkTexts(headers, 'headers');
-  const body = bodyOf(given);
+  const body = bodyOf(options);
   // The host and the query are left out, because they differ between environments and hold
   // credentials.
   const content = `${method} ${path} ${result !== undefined} ${canonical(body)}`;
-  const keyed = keyedFieldsOf(given, body);
+  const keyed = keyedFieldsOf(options, body);
   const fingerprint = fingerprintOf(workflow, name, keyed ? `call${KEYED}` : 'call', content);
   const compensation = compensate === undefined ? undefined : undoOf(compensate, body, keyed);
   const all = (workflow.headers ?? headers) && { ...workflow.headers, ...headers };
@@ -139,18 +146,18 @@ export function callStep(
         body,
         headers: all,
         refusedBy,
-        trustAnyPage: given.trustAnyPage === true,
+        trustAnyPage: options.trustAnyPage === true,
       },
       compensate: undefined,
-      retries: given.retry === undefined ? DEFAULT_RETRIES : retriesOf(given.retry),
-      isOptional: isOptional(given),
+      retries: options.retry === undefined ? DEFAULT_RETRIES : retriesOf(options.retry),
+      isOptional: isOptional(options),
       timeoutMs: timeout === undefined ? undefined : timeoutMsOf(timeout),
     },
   };
 }
 
 function isOptional({ optional = false, retry }: Pick<CallStep, 'optional' | 'retry'>): boolean {
-  if (typeof optional !== 'boolean') throw refused('optional', 'true or false', optional);
+  if (typeof optional !== 'boolean') throw invalidOption('optional', 'true or false', optional);
   if (optional && retry?.maxAttempts === undefined)
     throw new UsageError('an optional step needs retry.maxAttempts');
   return optional;
@@ -162,23 +169,23 @@ export function hasEffect({ begin }: Step): boolean {
 }
 
 /** The cluster itself validates the entries for a call with an idempotency key. */
-function checkRefusals(given: unknown, isKeyed: boolean): void {
+function checkRefusals(options: unknown, isKeyed: boolean): void {
   const isStatus = (status: unknown): boolean =>
     typeof status === 'number' && Number.isInteger(status) && status >= 400 && status < 600;
-  if (!Array.isArray(given) || !(isKeyed || given.every(isStatus)))
-    throw refused('refusedBy', 'a list of statuses from 400 to 599', given);
+  if (!Array.isArray(options) || !(isKeyed || options.every(isStatus)))
+    throw invalidOption('refusedBy', 'a list of statuses from 400 to 599', options);
 }
 
 type KeyedFields = Extract<BeginEvent, { readonly type: 'step' }>['keyed'];
 
-function keyedFieldsOf(given: CallStep, payload: string): KeyedFields {
-  const { idempotency, method, encoding, headers, outcome, refusedBy = [] } = given;
+function keyedFieldsOf(options: CallStep, payload: string): KeyedFields {
+  const { idempotency, method, encoding, headers, outcome, refusedBy = [] } = options;
   if (idempotency === undefined) {
     if (encoding !== undefined) throw new UsageError("encoding needs idempotency: 'key'");
     if (outcome !== undefined) throw new UsageError("outcome needs idempotency: 'key'");
     return undefined;
   }
-  if (given.trustAnyPage === true)
+  if (options.trustAnyPage === true)
     throw new UsageError('trustAnyPage is not for a step with idempotency');
   const onWire = idempotencyOnWire(idempotency, 'call');
   return {
@@ -198,7 +205,7 @@ export function codeStep(
   execute: Code,
   options: StepOptions<unknown> = {},
 ): Step {
-  if (typeof execute !== 'function') throw refused('its code', 'a function', execute);
+  if (typeof execute !== 'function') throw invalidOption('its code', 'a function', execute);
   checkFields(checkObject(options, 'its options'), 'its options', STEP_FIELDS);
   const { compensate, retry, timeout = CODE_TIMEOUT_MS } = options;
   const isCode = typeof compensate === 'function';
@@ -207,7 +214,8 @@ export function codeStep(
   const keyed =
     idempotency === undefined ? undefined : { idempotency: idempotencyOnWire(idempotency, 'code') };
   // Only a worker can repeat the action, which a rollback must do first.
-  if (keyed && call) throw refused('compensate', 'code, in a step with idempotency', compensate);
+  if (keyed && call)
+    throw invalidOption('compensate', 'code, in a step with idempotency', compensate);
   const kind = keyed ? `code${KEYED}` : 'code';
   const fingerprint = fingerprintOf(workflow, name, kind, String(execute));
   const compensation = isCode ? { url: '', ...keyed } : call;
@@ -247,7 +255,7 @@ export function sleepUntilStep(name: string, date: Date): Step {
 
 function dateMs(date: Date, what: string): number {
   if (isDate(date) && !Number.isNaN(date.getTime())) return Math.max(0, date.getTime());
-  throw refused(what, 'a valid Date', date);
+  throw invalidOption(what, 'a valid Date', date);
 }
 
 export function cleanupStep(name: string, cleanup: Cleanup): Step {
@@ -312,21 +320,21 @@ function pathOf(url: unknown): string {
   const path =
     typeof url === 'string' ? /^https?:\/\/[^/?#]+([^?#]*)[^#]*$/.exec(url)?.[1] : undefined;
   if (path !== undefined && URL.canParse(url as string)) return path;
-  throw refused('url', 'an HTTP URL without a fragment', url);
+  throw invalidOption('url', 'an HTTP URL without a fragment', url);
 }
 
 /** A payload that is named but undefined is a mistake, such as a misspelt variable. */
 function bodyOf(holder: { readonly payload?: unknown }, absent = '{}'): string {
   if (!('payload' in holder)) return absent;
-  if (holder.payload === undefined) throw refused('payload', 'a JSON value', undefined);
+  if (holder.payload === undefined) throw invalidOption('payload', 'a JSON value', undefined);
   return toJson(holder.payload);
 }
 
 function undoOf(undo: Undo, stepBody: string, keyed: KeyedFields): Compensation {
-  if (typeof undo !== 'object') throw refused('compensate', '{ url, payload }', undo);
+  if (typeof undo !== 'object') throw invalidOption('compensate', '{ url, payload }', undo);
   checkFields(checkObject(undo, 'compensate'), 'compensate', UNDO_FIELDS);
   const { url, method, encoding = keyed?.encoding, inputs, outcome } = undo;
-  if (typeof url !== 'string' || url === '') throw refused('compensate.url', 'a URL', url);
+  if (typeof url !== 'string' || url === '') throw invalidOption('compensate.url', 'a URL', url);
   const payload = bodyOf(undo, stepBody);
   if (keyed === undefined) {
     if ((method ?? encoding ?? inputs ?? outcome) === undefined) return { url, payload };
@@ -341,13 +349,13 @@ function undoOf(undo: Undo, stepBody: string, keyed: KeyedFields): Compensation 
 
 function positiveMs(duration: Duration, option: string): number {
   const ms = durationMs(duration, option);
-  if (ms === 0) throw refused(option, 'above 0', duration);
+  if (ms === 0) throw invalidOption(option, 'above 0', duration);
   return ms;
 }
 
 function timeoutMsOf(timeout: Duration): number {
   const ms = positiveMs(timeout, 'timeout');
-  if (ms > TIMEOUT_MS_MAX) throw refused('timeout', 'at most 7 days', timeout);
+  if (ms > TIMEOUT_MS_MAX) throw invalidOption('timeout', 'at most 7 days', timeout);
   return ms;
 }
 
@@ -355,9 +363,9 @@ function retriesOf(policy: RetryPolicy): Retries {
   checkFields(checkObject(policy, 'retry'), 'retry', RETRY_FIELDS);
   const { maxAttempts = Number.POSITIVE_INFINITY, backoffCoefficient: coefficient = 2 } = policy;
   if (!(maxAttempts >= 1) || Math.floor(maxAttempts) !== maxAttempts)
-    throw refused('retry.maxAttempts', 'a whole number from 1', maxAttempts);
+    throw invalidOption('retry.maxAttempts', 'a whole number from 1', maxAttempts);
   if (!Number.isFinite(coefficient) || coefficient < 1)
-    throw refused('retry.backoffCoefficient', 'a number from 1', coefficient);
+    throw invalidOption('retry.backoffCoefficient', 'a number from 1', coefficient);
   const initialMs = positiveMs(policy.initialInterval ?? 1_000, 'retry.initialInterval');
   const maxMs = positiveMs(
     policy.maxInterval ?? Math.max(initialMs, BACKOFF_MS_MAX),

@@ -24,8 +24,8 @@ function textOf(value: unknown): string | undefined {
 }
 
 /** Treats an exception of the schema as a validation error. */
-export function checkedBy(...given: Parameters<typeof validate>): ReturnType<typeof validate> {
-  return validate(...given).catch((error: unknown) => ({ problem: messageOf(error) }));
+export function safeValidate(...args: Parameters<typeof validate>): ReturnType<typeof validate> {
+  return validate(...args).catch((error: unknown) => ({ problem: messageOf(error) }));
 }
 
 /**

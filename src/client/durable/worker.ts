@@ -1,7 +1,7 @@
 // Runs typed workflows in this process: it starts them, and resumes them when the cluster calls
 // back. Any number of workers may serve one callback URL.
 
-import { checkFields, checkObject, type FieldsOf, refused } from '../arguments.ts';
+import { checkFields, checkObject, type FieldsOf, invalidOption } from '../arguments.ts';
 import { branchFromQuery, type QuerySource } from '../branch.ts';
 import { type BranchHttpAnswer, httpAnswerOf } from '../branch-response.ts';
 import type { Context } from '../context.ts';
@@ -83,9 +83,14 @@ export class Worker {
     checkCallback(callback);
     const isList = Array.isArray(former) && former.every((url) => typeof url === 'string');
     if (!isList || former.length > FORMER_CALLBACKS_MAX)
-      throw refused('formerCallbacks', `a list of at most ${FORMER_CALLBACKS_MAX} URLs`, former);
-    if (!Array.isArray(workflows)) throw refused('workflows', 'a list of workflows', workflows);
-    if (!(runsMax >= 1)) throw refused('runsMax', 'a number from 1', runsMax);
+      throw invalidOption(
+        'formerCallbacks',
+        `a list of at most ${FORMER_CALLBACKS_MAX} URLs`,
+        former,
+      );
+    if (!Array.isArray(workflows))
+      throw invalidOption('workflows', 'a list of workflows', workflows);
+    if (!(runsMax >= 1)) throw invalidOption('runsMax', 'a number from 1', runsMax);
     this.#isServerless = isServerless(options.serverless);
     if (options.serverless === undefined) warnOfServerlessHost();
     this.#context = context;
@@ -163,8 +168,8 @@ export class Worker {
         if (run === undefined) throw new OngoingError('this worker is full or is shutting down');
         const { callback, formerCallbacks = [] } = this.#options;
         const callbacks = [callback, ...formerCallbacks];
-        const ask = { run, seq: 0, known: 0, events: [], workflow: name, callbacks };
-        view = await this.#wire.checkpoint(gid, ask, {});
+        const request = { run, seq: 0, known: 0, events: [], workflow: name, callbacks };
+        view = await this.#wire.checkpoint(gid, request, {});
         return view;
       });
       if (this.#isServerless) await resumed?.ended;
@@ -230,12 +235,12 @@ export class Worker {
   /** Never rejects, because a cancellation must not depend on it. */
   async #replay(gid: string, { signal }: CallOptions): Promise<void> {
     if (this.#byGid.has(gid)) return;
-    const ask = async (run: string | undefined): Promise<WorkflowView> =>
+    const request = async (run: string | undefined): Promise<WorkflowView> =>
       run === undefined
         ? { status: 'prepared' }
         : await this.#wire.checkpoint(gid, { run, seq: 0, known: 0, events: [] }, { signal });
     try {
-      await (await this.#resumeBy(gid, ask, { runsSteps: false }))?.ended;
+      await (await this.#resumeBy(gid, request, { runsSteps: false }))?.ended;
     } catch (error) {
       this.#context.onHiddenError(error, `replay of workflow ${gid} before its cancellation`);
     }

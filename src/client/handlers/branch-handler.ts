@@ -30,14 +30,14 @@ export function branchHandler(
   execute: (branch: Branch, payload: unknown) => unknown,
 ): BranchHandler;
 export function branchHandler(first: unknown, second?: unknown): BranchHandler {
-  const [schema, given] = second === undefined ? [typed(), first] : [first, second];
+  const [schema, handler] = second === undefined ? [typed(), first] : [first, second];
   // ArkType's schemas are functions too.
-  if (!isSchema(schema) || typeof given !== 'function' || isSchema(given)) {
+  if (!isSchema(schema) || typeof handler !== 'function' || isSchema(handler)) {
     throw new UsageError(
       'branchHandler takes a Standard Schema, which is optional, and a function',
     );
   }
-  const execute = given as (branch: Branch, payload: unknown) => unknown;
+  const execute = handler as (branch: Branch, payload: unknown) => unknown;
   return {
     async serve(query, payload, onError) {
       const invalid: string[] = [];

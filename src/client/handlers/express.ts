@@ -8,7 +8,7 @@ import { isUint8Array } from '../realms.ts';
 import { SIGNATURE_HEADER } from '../signature/token.ts';
 import {
   type Body,
-  CONSUMED,
+  CONSUMED_BODY,
   NO_BODY,
   type RequestHead,
   type RouteOptions,
@@ -87,7 +87,7 @@ function parsedBody({ body, rawBody }: ExpressRequest, length: number): Body {
   if (isUint8Array(rawBody)) return { kind: 'bytes', bytes: rawBody };
   if (isUint8Array(body)) return { kind: 'bytes', bytes: body };
   if (typeof body === 'string' && isUnparsed(body, length)) return { kind: 'text', text: body };
-  return body === undefined ? CONSUMED : { kind: 'parsed', value: body };
+  return body === undefined ? CONSUMED_BODY : { kind: 'parsed', value: body };
 }
 
 /**

@@ -4,7 +4,7 @@ import { SIGNATURE_HEADER } from '../signature/token.ts';
 import { badRequest } from './branch-handler.ts';
 import {
   type Body,
-  CONSUMED,
+  CONSUMED_BODY,
   checkPath,
   NO_BODY,
   type RouteOptions,
@@ -26,7 +26,7 @@ export function fetchHandler(
   const prefix = checkPath(options.prefix ?? '/', 'prefix');
   const bodyOf = async ({ body, bodyUsed }: Request): Promise<Body> => {
     if (body === null) return NO_BODY;
-    return bodyUsed ? CONSUMED : router.read(body);
+    return bodyUsed ? CONSUMED_BODY : router.read(body);
   };
   return async (request) => {
     const { method, url } = request;

@@ -3,7 +3,7 @@
 // Invariant: a callback is served whatever has become of its body, because the coordinator has the
 // workflow's input too.
 
-import { checkFields, checkObject, refused } from '../arguments.ts';
+import { checkFields, checkObject, invalidOption } from '../arguments.ts';
 import type { QuerySource } from '../branch.ts';
 import { type BranchHttpAnswer, httpAnswerOf } from '../branch-response.ts';
 import { messageOf, UsageError } from '../errors.ts';
@@ -47,13 +47,13 @@ export type Body =
 /** The coordinator sends a GET if there is no payload. */
 export const METHODS = ['GET', 'POST'];
 export const NO_BODY: Body = { kind: 'bytes', bytes: new Uint8Array() };
-export const CONSUMED: Body = {
+export const CONSUMED_BODY: Body = {
   kind: 'lost',
   status: 500,
   why: 'something in front of the handler has consumed the body',
 };
 
-const PARSED =
+const ALREADY_PARSED_MESSAGE =
   'a signature covers the bytes of the body, so these routes must come before the body parser';
 const BODY_BYTES_MAX = 4 * 1024 * 1024;
 /** A valid path has none of the characters that frameworks read as patterns. */
@@ -63,7 +63,7 @@ const UTF8 = new TextDecoder('utf-8', { fatal: true });
 
 export function checkPath(path: string, what: string): string {
   if (PATH.test(path)) return withoutEndSlash(path);
-  throw refused(what, "a path of letters, digits and _.~-/, such as '/reserve'", path);
+  throw invalidOption(what, "a path of letters, digits and _.~-/, such as '/reserve'", path);
 }
 
 function withoutEndSlash(path: string): string {
@@ -81,28 +81,37 @@ export class Router {
   readonly #verifier: SignatureVerifier | undefined;
 
   /** `adapterOptions` names further valid options, which the adapter reads itself. */
-  constructor(routes: Routes, options: RouteOptions, own: Readonly<Record<string, true>> = {}) {
-    const known = { bodyBytesMax: true, onError: true, signature: true, ...own } as const;
+  constructor(
+    routes: Routes,
+    options: RouteOptions,
+    adapterOptions: Readonly<Record<string, true>> = {},
+  ) {
+    const known = {
+      bodyBytesMax: true,
+      onError: true,
+      signature: true,
+      ...adapterOptions,
+    } as const;
     checkFields(checkObject(options, 'options'), 'the options of the routes', known);
     const { bodyBytesMax = BODY_BYTES_MAX, onError } = options;
     if (!Number.isSafeInteger(bodyBytesMax) || bodyBytesMax < 1) {
-      throw refused('bodyBytesMax', 'a positive integer', bodyBytesMax);
+      throw invalidOption('bodyBytesMax', 'a positive integer', bodyBytesMax);
     }
     this.#bodyBytesMax = bodyBytesMax;
     this.#onError = onError;
     // `signature: undefined` is probably a missing setting, so it must not leave the routes open.
     if ('signature' in options) this.#verifier = new SignatureVerifier(options.signature);
     checkObject(routes, 'routes');
-    for (const [given, route] of Object.entries(routes)) {
-      const path = checkPath(given, 'a route');
+    for (const [rawPath, route] of Object.entries(routes)) {
+      const path = checkPath(rawPath, 'a route');
       if (!isRoute(route)) {
-        throw refused(
-          `the route ${given}`,
+        throw invalidOption(
+          `the route ${rawPath}`,
           'a branchHandler, a worker or a workflow engine',
           route,
         );
       }
-      if (this.routes.has(path)) throw new UsageError(`the route ${given} is given twice`);
+      if (this.routes.has(path)) throw new UsageError(`the route ${rawPath} is given twice`);
       this.routes.set(path, route);
     }
   }
@@ -144,7 +153,7 @@ export class Router {
     if (body.kind === 'bytes') signed = body.bytes;
     else if (!('serveCallback' in route)) {
       if (body.kind === 'lost') return badRequest(body.status, body.why);
-      if (body.kind === 'parsed') return badRequest(500, PARSED);
+      if (body.kind === 'parsed') return badRequest(500, ALREADY_PARSED_MESSAGE);
       signed = body.text;
     }
     let query: QuerySource;

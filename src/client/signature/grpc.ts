@@ -30,11 +30,11 @@ export function verifiedGrpcService<
   Handlers extends object,
 >(definition: Definition, handlers: Handlers, signature: SignatureOptions): [Definition, Handlers] {
   const verifier = new SignatureVerifier(signature);
-  const given = handlers as Readonly<Record<string, Handler | undefined>>;
+  const handlersByName = handlers as Readonly<Record<string, Handler | undefined>>;
   const methods: Record<string, Method> = { ...definition };
   const verifying: Record<string, Handler> = {};
   for (const [name, method] of Object.entries(definition)) {
-    const handler = given[name] ?? given[method.originalName ?? name];
+    const handler = handlersByName[name] ?? handlersByName[method.originalName ?? name];
     if (handler === undefined) continue;
     if (method.requestStream || method.responseStream) {
       throw new UsageError(`${method.path} streams, and only unary calls are signed`);

@@ -47,9 +47,9 @@ export function keyRingOf(source: KeySource, option: string, deps: SecretDeps): 
     const secret = new Secret(source, option, parseVerifyingKeys, deps);
     return { keys: () => secret.get() };
   }
-  const given = Object(source) as Partial<Jwks & KeysUrl>;
-  if (given.url !== undefined) return new FetchedKeys(source as KeysUrl, option, deps);
-  if (given.keys === undefined) {
+  const fields = Object(source) as Partial<Jwks & KeysUrl>;
+  if (fields.url !== undefined) return new FetchedKeys(source as KeysUrl, option, deps);
+  if (fields.keys === undefined) {
     throw new UsageError(`${option} must be { file }, { env }, { url } or a JWKS`);
   }
   try {

@@ -57,7 +57,7 @@ const ADDRESS = /^(\w+):\/\/([^\s/\\?#@,*]+)\/?$/;
 /**
  * Matches the targets of a service registry, as src/engine/transaction/service-url.ts names them.
  */
-const LISTED_TARGET =
+const REGISTRY_TARGET =
   /^(?:etcd|discovery|consul|nacos|k8s|direct|daprhttp|daprgrpc):\/\/[\w.:,/?&=%[\]-]+$/;
 
 /** `source` is a key set or its JSON text. Throws an Error that says what is wrong with it. */
@@ -167,12 +167,12 @@ export function audienceOf(origin: string): string {
 
 /** Also the name of a registry's target, which can have a path and a query. */
 export function isOrigin(text: string): boolean {
-  return ADDRESS_SCHEME.test(text) ? addressOf(text) !== undefined : LISTED_TARGET.test(text);
+  return ADDRESS_SCHEME.test(text) ? addressOf(text) !== undefined : REGISTRY_TARGET.test(text);
 }
 
 function addressOf(origin: string): string | undefined {
-  const [, given = '', authority = ''] = ADDRESS.exec(origin) ?? [];
-  const scheme = given.toLowerCase();
+  const [, rawScheme = '', authority = ''] = ADDRESS.exec(origin) ?? [];
+  const scheme = rawScheme.toLowerCase();
   // gRPC has the same default port as HTTPS.
   const url = `${scheme === 'http' ? 'http' : 'https'}://${authority}`;
   if (!URL.canParse(url)) return undefined;

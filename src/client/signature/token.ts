@@ -152,7 +152,7 @@ export function signerOf(key: Key, issuer: string): Signer {
   };
 }
 
-export interface Expected {
+export interface VerifyOptions {
   readonly keys: readonly Key[];
   /** The origins under which this service is called, as `audienceOf` writes them. */
   readonly audience: readonly string[];
@@ -169,7 +169,7 @@ export type Verdict =
   | { readonly claims: Claims }
   | { readonly problem: string; readonly isKeyUnknown?: true };
 
-export function verifySignature(token: string | undefined, expected: Expected): Verdict {
+export function verifySignature(token: string | undefined, expected: VerifyOptions): Verdict {
   if (token === undefined || token === '') return { problem: 'the call has no Assent-Signature' };
   const parts = token.length > TOKEN_LENGTH_MAX ? null : TOKEN.exec(token);
   const [, head = '', payload = '', signature = ''] = parts ?? [];
@@ -214,8 +214,10 @@ function isSignedBy({ alg, verifying }: Key, input: string, signature: string): 
   if (alg === 'EdDSA') {
     return verify(null, Buffer.from(input), verifying, Buffer.from(signature, 'base64url'));
   }
-  const right = Buffer.from(mac(verifying, input));
-  return signature.length === right.length && timingSafeEqual(Buffer.from(signature), right);
+  const expectedMac = Buffer.from(mac(verifying, input));
+  return (
+    signature.length === expectedMac.length && timingSafeEqual(Buffer.from(signature), expectedMac)
+  );
 }
 
 const TEXTS = ['aud', 'method', 'path', 'gid', 'trans_type', 'branch_id', 'op', 'body_sha256'];
@@ -239,20 +241,20 @@ function timeProblem({ iat, exp }: Claims, nowS: number): string | undefined {
   return nowS > endS + CLOCK_SKEW_S ? 'the signature has expired: check the clocks' : undefined;
 }
 
-function requestProblem(claims: Claims, expected: Expected): string | undefined {
+function requestProblem(claims: Claims, expected: VerifyOptions): string | undefined {
   const { audience, method, path, body } = expected;
   if (!audience.includes(audienceOf(claims.aud))) {
     return `the call was signed for ${claims.aud}, which is not in the audience`;
   }
   if (claims.method !== method) return 'the call was signed for another method';
-  if (claims.path !== path && asFetchWrites(claims.path) !== path)
+  if (claims.path !== path && fetchEscapedPath(claims.path) !== path)
     return 'the call was signed for another path or query';
   const isSame = body === undefined || bodyDigest(body) === claims.body_sha256;
   return isSame ? undefined : 'the call was signed for another body';
 }
 
 /** A Fetch handler sees a path only after some of its characters were escaped. */
-function asFetchWrites(path: string): string {
+function fetchEscapedPath(path: string): string {
   if (!path.startsWith('/')) return path;
   const { pathname, search } = new URL(`http://host${path}`);
   return pathname + search;
@@ -266,7 +268,7 @@ function audienceProblem({ aud }: Claims, key: Key): string | undefined {
 function callerProblem(
   { sub, others = [] }: Claims,
   key: Key,
-  callers: Expected['callers'],
+  callers: VerifyOptions['callers'],
 ): string | undefined {
   if (key.sub !== undefined && sub !== key.sub) {
     return `the key "${key.kid}" signs only for ${key.sub}`;

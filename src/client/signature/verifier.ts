@@ -2,14 +2,14 @@
 //
 // Invariant: the branch that a handler gets is the signed one. A URL that names another is rejected.
 
-import { checkFields, checkObject, type FieldsOf, refused } from '../arguments.ts';
+import { checkFields, checkObject, type FieldsOf, invalidOption } from '../arguments.ts';
 import { Branch } from '../branch.ts';
 import { SYSTEM_CLOCK } from '../clock.ts';
 import { SignatureError, warn } from '../errors.ts';
 import { isUint8Array } from '../realms.ts';
 import { type KeyRing, type KeySource, keyRingOf } from './key-source.ts';
 import { audienceOf, isOrigin, type Key } from './keys.ts';
-import { type Claims, type Expected, verifySignature } from './token.ts';
+import { type Claims, type VerifyOptions, verifySignature } from './token.ts';
 
 export interface SignatureOptions {
   /** The cluster's keys, which vouch for any caller. */
@@ -44,7 +44,7 @@ export interface VerifiedCall {
 }
 
 /** A request whose body may be missing, if the receiver ignores it. @internal */
-export type Received = Omit<SignedRequest, 'body'> & Pick<Expected, 'body'>;
+export type IncomingRequest = Omit<SignedRequest, 'body'> & Pick<VerifyOptions, 'body'>;
 
 const OPTIONS: FieldsOf<SignatureOptions> = {
   keys: true,
@@ -70,16 +70,16 @@ export class SignatureVerifier {
     checkFields(checkObject(options, 'signature'), 'signature', OPTIONS);
     const { keys, workerKeys = {}, audience, callers, strippedPrefix = '' } = options;
     if (callers !== 'any' && !isNames(callers)) {
-      throw refused('signature.callers', "a list of the names of tokens, or 'any'", callers);
+      throw invalidOption('signature.callers', "a list of the names of tokens, or 'any'", callers);
     }
     const origins = [audience].flat();
     if (!isNames(origins) || !origins.every(isOrigin)) {
       const allowed =
         "the origin of this service, such as 'https://bank:8443' or 'grpc://bank:50051'";
-      throw refused('signature.audience', allowed, audience);
+      throw invalidOption('signature.audience', allowed, audience);
     }
     if (!/^(?:\/[^/?#]+)*$/.test(strippedPrefix)) {
-      throw refused('signature.strippedPrefix', "a path such as '/bank'", strippedPrefix);
+      throw invalidOption('signature.strippedPrefix', "a path such as '/bank'", strippedPrefix);
     }
     const deps = { nowMs: () => clock.nowMs(), onProblem: warn };
     const workers = Object.keys(checkObject(workerKeys, 'signature.workerKeys')).map((sub) => ({
@@ -120,7 +120,7 @@ export class SignatureVerifier {
   }
 
   /** @internal */
-  async claimsOf({ method, url, signature, body }: Received): Promise<Claims> {
+  async claimsOf({ method, url, signature, body }: IncomingRequest): Promise<Claims> {
     const token = signature?.toString();
     const check = async (isMissing: boolean) =>
       verifySignature(token, {

@@ -245,13 +245,15 @@ export class WorkflowEngine {
     const { coordinator, caller, clock } = this.#context;
     const runId = randomUUID();
     const requestedAtMs = clock.nowMs();
-    const asking = { ...request, requestExtra: { run: runId } };
-    const record = await coordinator.prepareWorkflow(asking, options).catch((error: unknown) => {
-      // This request is rejected only if the gid has other content.
-      if (!(error instanceof RefusedError)) throw error;
-      const message = `gid ${request.gid} belongs to another transaction, and nothing of this call was done (${error.message})`;
-      throw new GidTakenError(message, { cause: error });
-    });
+    const leaseRequest = { ...request, requestExtra: { run: runId } };
+    const record = await coordinator
+      .prepareWorkflow(leaseRequest, options)
+      .catch((error: unknown) => {
+        // This request is rejected only if the gid has other content.
+        if (!(error instanceof RefusedError)) throw error;
+        const message = `gid ${request.gid} belongs to another transaction, and nothing of this call was done (${error.message})`;
+        throw new GidTakenError(message, { cause: error });
+      });
     const granted = record.lease?.run === runId ? record.lease : undefined;
     const lease = new Lease(this.#context, request, granted, requestedAtMs);
     let isOwn = false;
@@ -383,11 +385,11 @@ function nameAndData(customData: string): readonly [string, string] | undefined 
 function checkIsOwn({ gid, customData = '' }: TransactionRequest, record: WorkflowRecord): void {
   const { transactionType } = record;
   if (transactionType !== '' && transactionType !== 'workflow') throw gidTaken(gid, record, 'type');
-  const own = nameAndData(customData);
+  const requested = nameAndData(customData);
   const recorded = nameAndData(record.customData);
-  if (own === undefined || recorded === undefined) return;
-  if (recorded[0] !== own[0]) throw gidTaken(gid, record, 'name');
-  if (recorded[1] !== own[1]) throw gidTaken(gid, record, 'data');
+  if (requested === undefined || recorded === undefined) return;
+  if (recorded[0] !== requested[0]) throw gidTaken(gid, record, 'name');
+  if (recorded[1] !== requested[1]) throw gidTaken(gid, record, 'data');
 }
 
 /** Undefined if the workflow has not finished. */

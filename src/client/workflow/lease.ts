@@ -18,7 +18,7 @@ const DEFAULT_RETRY_INTERVAL_SECONDS = 10;
 /** Part of the coordinator's error message. */
 const NOT_HELD = 'does not hold the lease';
 /** The request needs a branch id, so it uses the callback's. */
-const OWN_BRANCH = '00';
+const CALLBACK_BRANCH = '00';
 
 export class Lease {
   readonly #coordinator: Coordinator;
@@ -48,7 +48,7 @@ export class Lease {
     const intervalSeconds = seconds > 0 ? seconds : DEFAULT_RETRY_INTERVAL_SECONDS;
     this.#durationMs = granted?.durationMs ?? intervalSeconds * 1000;
     this.#renewed = { atMs: requestedAtMs, wallMs: this.#clock.wallMs() };
-    this.#planHeartbeat();
+    this.#scheduleHeartbeat();
   }
 
   /** Fires with a LeaseLostError. */
@@ -90,9 +90,9 @@ export class Lease {
   async release(): Promise<void> {
     this.stopHeartbeats();
     if (this.#run === undefined) return;
-    const late = new AbortController();
-    const cancel = this.#clock.after(RELEASE_TIMEOUT_MS, () => late.abort(), 'timeout');
-    await this.#send('release', { signal: late.signal }).catch(() => undefined);
+    const timeout = new AbortController();
+    const cancel = this.#clock.after(RELEASE_TIMEOUT_MS, () => timeout.abort(), 'timeout');
+    await this.#send('release', { signal: timeout.signal }).catch(() => undefined);
     cancel();
   }
 
@@ -103,7 +103,7 @@ export class Lease {
     );
   }
 
-  #planHeartbeat(): void {
+  #scheduleHeartbeat(): void {
     const { signal } = this.#heartbeats;
     if (signal.aborted) return;
     const beat = (): void => {
@@ -113,7 +113,7 @@ export class Lease {
           ? this.#coordinator.prepareWorkflow(this.#request, { signal })
           : this.#renew({ signal, attemptTimeoutMs });
       // After any error the next heartbeat tries again, and `confirm` holds steps back meanwhile.
-      const next = (): void => this.#planHeartbeat();
+      const next = (): void => this.#scheduleHeartbeat();
       sent.then(next, next);
     };
     const intervalMs = this.#durationMs / HEARTBEATS_PER_LEASE;
@@ -134,7 +134,7 @@ export class Lease {
     const { gid, transactionType } = this.#request;
     const fields = { op, ...this.fields };
     await this.#coordinator.registerBranch(
-      { gid, transactionType, branchId: OWN_BRANCH, payload: undefined, fields },
+      { gid, transactionType, branchId: CALLBACK_BRANCH, payload: undefined, fields },
       options,
     );
   }

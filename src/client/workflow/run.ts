@@ -246,19 +246,19 @@ export class WorkflowRun {
     const hasFailed = ({ branchId, always }: Phase2Item): boolean =>
       !always && this.#failedBranches.has(branchId);
     // Only its rollback keeps a late attempt of such a branch from taking effect.
-    const doubted = this.#items.rollback.filter(
+    const inDoubt = this.#items.rollback.filter(
       (item) => hasFailed(item) && progress.doubted.has(item.branchId),
     );
     if (phase === 'rollback') {
       const isUndone = (item: Phase2Item): boolean =>
-        options.compensateFailedBranch || !hasFailed(item) || doubted.includes(item);
+        options.compensateFailedBranch || !hasFailed(item) || inDoubt.includes(item);
       await this.#runPhase2('rollback', this.#items.rollback.filter(isUndone));
       return;
     }
-    await this.#runPhase2('rollback', doubted);
-    const isKept = ({ branchId }: Phase2Item): boolean =>
-      !doubted.some((item) => item.branchId === branchId);
-    await this.#runPhase2('commit', this.#items.commit.filter(isKept));
+    await this.#runPhase2('rollback', inDoubt);
+    const shouldCommit = ({ branchId }: Phase2Item): boolean =>
+      !inDoubt.some((item) => item.branchId === branchId);
+    await this.#runPhase2('commit', this.#items.commit.filter(shouldCommit));
   }
 
   async #runPhase2(phase: Phase2, items: readonly Phase2Item[]): Promise<void> {

@@ -17,7 +17,7 @@ import {
   openMysqlSession,
 } from '../barrier/mysql.ts';
 import { xaRow } from '../barrier/rules.ts';
-import { settleRow } from '../barrier/sql-barrier.ts';
+import { insertIfAbsent } from '../barrier/sql-barrier.ts';
 import { DEFAULT_TABLE } from '../barrier/table.ts';
 import { FailureError, UsageError } from '../errors.ts';
 import { checkOutcome, type XaBranchId, type XaResource, xidOf } from './resource.ts';
@@ -93,7 +93,7 @@ export class MysqlXaResource<Connection extends MysqlConnection> implements XaRe
       const wasPrepared = await this.#end(connection, branch, decision);
       // The rollback's barrier row blocks an action that arrives late.
       const reason = await (decision === 'rollback'
-        ? settleRow(session, xaRow(branch, 'rollback'))
+        ? insertIfAbsent(session, xaRow(branch, 'rollback'))
         : reasonAfterCommit(session, branch, wasPrepared)
       ).catch((error: unknown) => {
         throw hasErrno(error, LOCK_WAIT_TIMEOUT) ? stillLocked(branch, decision, error) : error;

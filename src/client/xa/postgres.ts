@@ -91,7 +91,7 @@ export class PostgresXaResource<Connection extends PgConnection> implements XaRe
           return false;
         },
       );
-      if (decision === 'rollback') await blockLatePhase(session, branch);
+      if (decision === 'rollback') await blockLateAction(session, branch);
       if (!wasPrepared) {
         checkOutcome(branch, decision, await committedReason(session, xaRow(branch, 'action')));
       }
@@ -118,7 +118,7 @@ async function insertWithLockTimeout<Connection extends PgConnection>(
 }
 
 /** Inserts the rollback's barrier row, which blocks an action that arrives late. */
-async function blockLatePhase<Connection extends PgConnection>(
+async function blockLateAction<Connection extends PgConnection>(
   session: PostgresSession<Connection>,
   branch: XaBranchId,
 ): Promise<void> {

@@ -46,12 +46,12 @@ export function refusalOfDiscard(
   state: Pick<AdminContext['state'], 'get'>,
   { gid, keys }: Remains,
 ): AdminOutcome<never> | undefined {
-  const shown = JSON.stringify(gid);
+  const quotedGid = JSON.stringify(gid);
   try {
     if (readNow(state, gid, 'withPayloads') !== undefined) {
       return refuse(
         'NOT_POSSIBLE',
-        `transaction ${shown} is intact; only one that lacks records can be discarded`,
+        `transaction ${quotedGid} is intact; only one that lacks records can be discarded`,
       );
     }
   } catch (error) {
@@ -59,5 +59,7 @@ export function refusalOfDiscard(
     if (error instanceof IncompleteTransactionError) return undefined;
     throw error;
   }
-  return keys.length > 0 ? undefined : refuse('NO_SUCH_THING', `there is no transaction ${shown}`);
+  return keys.length > 0
+    ? undefined
+    : refuse('NO_SUCH_THING', `there is no transaction ${quotedGid}`);
 }

@@ -90,7 +90,7 @@ export const restartHistoryMigration = adminCommand({
 /** A key of the expiry index, and its gid. */
 type Candidate = readonly [key: string, gid: string];
 
-interface Step extends Pick<Migration, 'version'> {
+interface MigrationBatch extends Pick<Migration, 'version'> {
   readonly candidates: readonly Candidate[];
 }
 
@@ -99,7 +99,7 @@ export const migrateHistory = adminCommand({
   name: 'migrateHistory',
   needs: 'cluster:admin',
   since: HISTORY_VERSION,
-  run({ state, table }: AdminContext, { candidates, version }: Step): AdminOutcome<null> {
+  run({ state, table }: AdminContext, { candidates, version }: MigrationBatch): AdminOutcome<null> {
     // A command from before the restart would move the cursor past large transactions.
     if (version !== migrationVersionOf(state)) return { kind: 'done', result: null };
     let after: string | null = null;

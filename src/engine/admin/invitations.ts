@@ -33,26 +33,26 @@ export const inviteWorkflows = adminCommand({
   ): AdminOutcome<null> {
     const { state, table } = context;
     for (const target of targets) {
-      const ledger = new PermitLedger(state, target, context);
+      const permits = new PermitLedger(state, target, context);
       for (let examined = 0; examined < EXAMINED_MAX && !table.hasReadEnough; examined += 1) {
-        const queue = ledger.nextQueue();
+        const queue = permits.nextQueue();
         if (queue === undefined) break;
-        inviteFirst(context, ledger, queue);
+        inviteFirst(context, permits, queue);
       }
-      ledger.save(state);
+      permits.save(state);
     }
     return { kind: 'done', result: null };
   },
 });
 
 /** An entry is dropped if its workflow has ended, or no longer waits there. */
-function inviteFirst(context: AdminContext, ledger: PermitLedger, queue: Queue): void {
+function inviteFirst(context: AdminContext, permits: PermitLedger, queue: Queue): void {
   const { state, table, timeMs } = context;
   const { id, prefixes, first } = queue;
   const gid = gidAt(state, queue, first) ?? '';
-  const share = Math.ceil(ledger.capacity(prefixes, 'inviter') / lengthOf(queue));
+  const share = Math.ceil(permits.capacity(prefixes, 'inviter') / lengthOf(queue));
   shift(state, queue);
-  const stored = loadIfWhole(context, gid);
+  const stored = loadIfIntact(context, gid);
   if (stored === undefined || isFinal(stored.state.status)) return;
   const draft = new WorkflowDraft(stored, context);
   const rows = rowsOfWorker(stored).filter((one) => throttleOf(draft, one)?.queue === id);
@@ -66,11 +66,11 @@ function inviteFirst(context: AdminContext, ledger: PermitLedger, queue: Queue):
   if (isSuspended && stored.state.status === 'prepared') draft.planCallback(timeMs);
   table.save(stored, draft.transaction);
   if (stored.state.parked === undefined && !isWorkerFailing(stored))
-    ledger.calledBack(gid, queue, invited);
+    permits.calledBack(gid, queue, invited);
 }
 
 /** One damaged workflow must not block the queue. */
-function loadIfWhole(context: AdminContext, gid: string): Transaction | undefined {
+function loadIfIntact(context: AdminContext, gid: string): Transaction | undefined {
   try {
     return load(context, gid);
   } catch (error) {

@@ -15,7 +15,7 @@ import { originOf } from '../state/index.ts';
 import { withoutFailure } from '../transaction/index.ts';
 import { adminCommand } from './command.ts';
 
-interface Input {
+interface SignalInput {
   readonly gid: string;
   readonly name: string;
   readonly data: string;
@@ -28,7 +28,7 @@ export const signalWorkflow = adminCommand({
   since: AUTHORING_VERSION,
   run(
     context: AdminContext,
-    { gid, name, data, rowsMax }: Input,
+    { gid, name, data, rowsMax }: SignalInput,
   ): AdminOutcome<{ readonly changed: boolean; readonly awaited: boolean }> {
     const stored = load(context, gid);
     if (stored === undefined)

@@ -9,9 +9,9 @@ import type { AdminContext } from '../execution/index.ts';
 import {
   allRulesOf,
   type CallRules,
+  defaultTargetRecord,
   isInForce,
   type PathRules,
-  plainTarget,
   TARGETS,
   type TargetLimits,
   type TargetRecord,
@@ -50,7 +50,7 @@ export function targetHistory(
   nowMs: number,
 ): readonly TargetEvent[] {
   const events = HISTORIES.get(state, target) ?? [];
-  const ends = allRulesOf(TARGETS.get(state, target) ?? plainTarget(target)).flatMap(
+  const ends = allRulesOf(TARGETS.get(state, target) ?? defaultTargetRecord(target)).flatMap(
     ({ pause, path }): TargetEvent[] => {
       const timeMs = pause?.untilMs ?? Number.POSITIVE_INFINITY;
       const detail = withPath(path, 'The time of the pause was over.');
@@ -74,17 +74,17 @@ export function changedTarget(
   path?: string,
 ): TargetRecord | undefined {
   if (path === undefined) return changedRules(before, change, context);
-  const own = pathRulesOf(before, path);
-  const after = changedRules(own, change, context);
-  if (after === own) return before;
-  const others = (before.paths ?? []).filter((one) => one !== own);
+  const pathRules = pathRulesOf(before, path);
+  const after = changedRules(pathRules, change, context);
+  if (after === pathRules) return before;
+  const others = (before.paths ?? []).filter((one) => one !== pathRules);
   // A rule that is not in force is kept while there is capacity, because it paces its backlog.
   const kept = others.length < PATHS_MAX ? others : others.filter(isInForce);
   return kept.length < PATHS_MAX ? { ...before, paths: [...kept, after] } : undefined;
 }
 
 function pathRulesOf({ paths = [] }: TargetRecord, path: string): PathRules {
-  const { pause, limits, backMs } = plainTarget('');
+  const { pause, limits, backMs } = defaultTargetRecord('');
   return paths.find((one) => one.path === path) ?? { path, pause, limits, backMs };
 }
 
@@ -217,7 +217,7 @@ function limitsText(limits: TargetLimits): string {
 }
 
 function load({ state, timeMs }: WriteContext, target: string): TargetRecord {
-  return targetAsOf(TARGETS.get(state, target) ?? plainTarget(target), timeMs);
+  return targetAsOf(TARGETS.get(state, target) ?? defaultTargetRecord(target), timeMs);
 }
 
 /** False: the limit is reached, and nothing was written. */
@@ -241,11 +241,11 @@ function save(
 
 /** Prefers a record that no operator has changed, and spares any with a pause or a limit (TR1). */
 function targetToEvict(context: WriteContext): string | undefined {
-  let unruled: string | undefined;
+  let withoutRules: string | undefined;
   for (const target of TARGETS.names(context.state)) {
     const record = load(context, target);
     if (!record.wasDirected) return target;
-    if (!allRulesOf(record).some(isInForce)) unruled ??= target;
+    if (!allRulesOf(record).some(isInForce)) withoutRules ??= target;
   }
-  return unruled;
+  return withoutRules;
 }

@@ -2,7 +2,7 @@
 
 import type { Alert } from '../admin/index.ts';
 import { spanText } from '../queries/index.ts';
-import { type Group, MANY } from './tally.ts';
+import { type Group, OVERFLOW_KIND } from './tally.ts';
 import type { AlertsConfig } from './types.ts';
 
 const SAMPLES_MAX = 5;
@@ -72,7 +72,7 @@ function endSummary(alert: Alert): string {
 }
 
 function problemTextOf({ target, errorKind }: Pick<Alert, 'target' | 'errorKind'>): string {
-  if (errorKind === MANY) return 'stuck on targets that are too many for an alert each';
+  if (errorKind === OVERFLOW_KIND) return 'stuck on targets that are too many for an alert each';
   if (errorKind !== 'parked') return `stuck on ${target} with ${errorKind}`;
   return target === '' ? 'parked' : `parked at ${target}`;
 }

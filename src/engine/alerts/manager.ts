@@ -58,7 +58,8 @@ export class AlertManager {
     this.#deps = deps;
     this.#config = config;
     this.#tally = new Tally(config);
-    const ended = (alert: Alert, outcome: AlertOutcome): void => this.#sent(alert, outcome);
+    const ended = (alert: Alert, outcome: AlertOutcome): void =>
+      this.#onDeliveryEnded(alert, outcome);
     this.#notifier =
       sender === undefined ? undefined : new Notifier({ clock, sender, ended }, config);
     deps.rpc.handleAsLeader('alerts', () => [...this.#alerts.values()]);
@@ -188,7 +189,7 @@ export class AlertManager {
     }
   }
 
-  #sent(alert: Alert, outcome: AlertOutcome): void {
+  #onDeliveryEnded(alert: Alert, outcome: AlertOutcome): void {
     if (!outcome.delivered) {
       this.#deps.logger.warn(
         { alert: alert.id, reason: outcome.reason },

@@ -17,7 +17,7 @@ import type { AlertsConfig } from './types.ts';
 
 /** Beyond this many groups, all further targets and error kinds share one overflow group. */
 const GROUPS_MAX = 250;
-export const MANY = 'many';
+export const OVERFLOW_KIND = 'many';
 /** Beyond this, a group takes only the few members that it needs for its alert. */
 const TRANSACTIONS_MAX = 200_000;
 const MEMBERS_MIN = 100;
@@ -68,8 +68,8 @@ export class Tally {
     const key = `${errorKind} ${target}`;
     let group = this.#groups.get(key);
     if (group !== undefined) return group;
-    if (this.#groups.size >= GROUPS_MAX && errorKind !== MANY && alertId === undefined) {
-      return this.groupOf({ target: '', errorKind: MANY, example });
+    if (this.#groups.size >= GROUPS_MAX && errorKind !== OVERFLOW_KIND && alertId === undefined) {
+      return this.groupOf({ target: '', errorKind: OVERFLOW_KIND, example });
     }
     group = {
       target,

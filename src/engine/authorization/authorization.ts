@@ -14,7 +14,7 @@ import type {
 import { isOwnGid, permissionDenial } from '../commands/index.ts';
 import { gidsOf, load, type OperationContext, runOperation } from '../execution/index.ts';
 import { originOf } from '../state/index.ts';
-import { type OperationResult, shownUrl } from '../transaction/index.ts';
+import { type OperationResult, redactedUrl } from '../transaction/index.ts';
 import { hasValidCredentials } from './credentials.ts';
 
 /** The permission for work outside the state, by the first word of its action. */
@@ -100,7 +100,7 @@ function runCommandIfAllowed(
   commands: AdminCommands,
 ): OperationResult {
   // What has happened is recorded even if the token was revoked meanwhile.
-  const isNote = request.name === 'note' && !isBeginning(request.input);
+  const isNote = request.name === 'note' && !announcesWork(request.input);
   if (!isNote && !isValid(context, request.actor)) return UNAUTHENTICATED;
   const denial = denialOfCommand(request, commands);
   if (denial !== undefined) return { kind: 'error', code: 'FORBIDDEN', message: denial };
@@ -115,12 +115,12 @@ function isValid({ state, timeMs, aheadMs = 0 }: OperationContext, actor: Actor)
  * Whether the audit note announces work outside the state, such as a membership change. Such a note
  * also authorizes that work.
  */
-function isBeginning(auditEvent: string): boolean {
+function announcesWork(auditEvent: string): boolean {
   return (JSON.parse(auditEvent) as { readonly outcome?: string }).outcome === 'begun';
 }
 
 function denialOfNote(auditEvent: string, actor: Actor): string | undefined {
-  if (!isBeginning(auditEvent)) return undefined;
+  if (!announcesWork(auditEvent)) return undefined;
   const [word = ''] = (JSON.parse(auditEvent) as AuditEvent).action.split('.');
   const needed = NOTE_PERMISSIONS.get(word);
   return needed && permissionDenial(actor, needed);
@@ -186,7 +186,7 @@ function topicProbe(
   const snapshot = (): unknown => {
     const all = topics.subscribersOf(topic);
     const concerned = all?.filter((one) => url === undefined || one === url);
-    return all && { subscribers: all.length, urls: concerned?.map((one) => shownUrl(one)) };
+    return all && { subscribers: all.length, urls: concerned?.map((one) => redactedUrl(one)) };
   };
   return { action, subject: topic, snapshot };
 }

@@ -58,7 +58,7 @@ export function hasValidCredentials(state: ReadableState, actor: Actor, nowMs: n
 }
 
 /** The token without its hashes. */
-export function shownToken({ secrets: [present, previous], ...fields }: Token) {
+export function redactedToken({ secrets: [present, previous], ...fields }: Token) {
   return {
     ...fields,
     expiresAtMs: present.expiresAtMs,
@@ -93,8 +93,8 @@ export const changeToken = adminCommand({
     const auditEvent = {
       action: `token.${token === null ? 'revoke' : verb}`,
       subject: name,
-      before: before && shownToken(before),
-      after: token && shownToken(token),
+      before: before && redactedToken(before),
+      after: token && redactedToken(token),
     };
     return { kind: 'done', result: null, auditEvent };
   },
@@ -109,10 +109,12 @@ export const logIn = adminCommand({
     { loginHash, expiresAtMs, grounds }: Pick<Login, 'loginHash' | 'expiresAtMs' | 'grounds'>,
   ): AdminOutcome<null> {
     const all = LOGINS.all(state);
-    const own = all.filter(({ method, name }) => method === actor.method && name === actor.name);
+    const actorLogins = all.filter(
+      ({ method, name }) => method === actor.method && name === actor.name,
+    );
     const expired = all.find((login) => login.expiresAtMs <= timeMs - aheadMs);
     const oldest = all.length >= LOGINS.countMax ? all[0] : undefined;
-    const ended = own.length >= LOGINS_PER_ACTOR_MAX ? own[0] : (expired ?? oldest);
+    const ended = actorLogins.length >= LOGINS_PER_ACTOR_MAX ? actorLogins[0] : (expired ?? oldest);
     if (ended !== undefined) LOGINS.delete(state, ended.loginHash);
     LOGINS.put(state, loginHash, { ...actor, loginHash, expiresAtMs, grounds });
     return { kind: 'done', result: null };

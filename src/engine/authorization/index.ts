@@ -8,8 +8,8 @@ export {
   type Login,
   logIn,
   logOut,
+  redactedToken,
   revokeLogin,
-  shownToken,
   TOKENS,
   type Token,
 } from './credentials.ts';

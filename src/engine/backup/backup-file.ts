@@ -108,14 +108,14 @@ export async function openBackup(
     );
   }
   const folder = path.slice(0, path.lastIndexOf('/') + 1);
-  const named = backup.increment?.parts ?? [];
+  const partNames = backup.increment?.parts ?? [];
   const present = new Set(
-    named.length === 0 ? [] : await files.list(folder.slice(0, -1) || `${folder}.`),
+    partNames.length === 0 ? [] : await files.list(folder.slice(0, -1) || `${folder}.`),
   );
   return {
     ...backup,
     // Not an error: after a disaster, the unfinished transactions must be restorable without it.
-    problems: named
+    problems: partNames
       .filter((name) => !present.has(name))
       .map(
         (name) =>
@@ -123,7 +123,7 @@ export async function openBackup(
       ),
     async *pairs() {
       yield* backup.pairs();
-      for (const [at, name] of named.filter((one) => present.has(one)).entries())
+      for (const [at, name] of partNames.filter((partName) => present.has(partName)).entries())
         yield* piecesOfPart(files, folder, name, FIRST_PART_POSITION + at, keys);
     },
   };
@@ -206,11 +206,11 @@ function headerOf(file: ReadableFile, { content }: Frame): Header {
   } catch {
     throw damaged(file, 'has a header that is not JSON');
   }
-  const check = (path: string, allowed: string, fits: (value: unknown) => boolean): void => {
+  const check = (path: string, allowed: string, isValid: (value: unknown) => boolean): void => {
     const value = path.split('.').reduce(fieldOf, header);
-    if (fits(value)) return;
-    const shown = value === undefined ? 'missing' : JSON.stringify(value).slice(0, 80);
-    throw damaged(file, `has a header in which ${path} is ${shown}, but must be ${allowed}`);
+    if (isValid(value)) return;
+    const valueText = value === undefined ? 'missing' : JSON.stringify(value).slice(0, 80);
+    throw damaged(file, `has a header in which ${path} is ${valueText}, but must be ${allowed}`);
   };
   check('clusterId', 'a non-empty string', (id) => typeof id === 'string' && id !== '');
   for (const path of ['nodeId', 'meta.index', 'meta.term', 'meta.timeMs']) {

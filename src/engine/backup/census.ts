@@ -68,10 +68,10 @@ export async function takeCensus(image: StateImage): Promise<Census> {
     else if (key === ORIGIN_KEY) origin = decodeOrigin(value);
   }
   const { definitions, states, listed } = count;
-  const timed = count.unfinished + count.finished;
-  const agrees = [states, listed, timed].every((other) => other === definitions);
-  const problem = `Records are missing: ${definitions} transactions have a definition, ${states} a state, ${listed} a place in the listing, and ${timed} a due time or an expiry.`;
-  const problems = [...(agrees ? [] : [problem]), ...history.problems];
+  const dueOrExpiryCount = count.unfinished + count.finished;
+  const countsMatch = [states, listed, dueOrExpiryCount].every((other) => other === definitions);
+  const problem = `Records are missing: ${definitions} transactions have a definition, ${states} a state, ${listed} a place in the listing, and ${dueOrExpiryCount} a due time or an expiry.`;
+  const problems = [...(countsMatch ? [] : [problem]), ...history.problems];
   if (count.parts !== count.partsNamed) {
     problems.push(
       `Large transactions name ${count.partsNamed} parts, and there are ${count.parts}.`,

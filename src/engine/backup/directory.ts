@@ -43,20 +43,20 @@ export const UNCERTAIN_NAME = 'uncertain-gids';
 const FIRST_GENERATION = 1;
 const STATE_NAME = /^state-\d+$/;
 /** The names that a node creates. The data directory may hold other files too. */
-const OWN_NAME =
+const NODE_FILE_NAME =
   /^(identity(\.new|\.home|\.tmp)?|birth|removed|slots|formatting|ballast|rebuild-state|rebuild-from-peer|diverged-log|unverified-copy|uncertain-gids|(segment-\d+\.log|state-\d+)(\.damaged)?)$/;
 
-export function isOwnName(name: string): boolean {
-  return OWN_NAME.test(name);
+export function isNodeFileName(name: string): boolean {
+  return NODE_FILE_NAME.test(name);
 }
 
-async function ownNames({ files }: DataDeps, directory: string): Promise<readonly string[]> {
-  return (await files.list(directory)).filter(isOwnName);
+async function nodeFileNames({ files }: DataDeps, directory: string): Promise<readonly string[]> {
+  return (await files.list(directory)).filter(isNodeFileName);
 }
 
 /** Ignores the leftovers of an interrupted bootstrap. @throws {DATA_REFUSED} */
 export async function requireEmpty(deps: DataDeps, directory: string): Promise<void> {
-  const names = await ownNames(deps, directory);
+  const names = await nodeFileNames(deps, directory);
   if (names.length === 0 || (names.includes(FORMATTING_NAME) && !names.includes(IDENTITY_NAME)))
     return;
   throw new BackupError(
@@ -71,7 +71,7 @@ export interface Target {
   readonly segmentBytes: number;
 }
 
-type Position = Omit<SnapshotMeta, 'configuration'>;
+type LogPosition = Omit<SnapshotMeta, 'configuration'>;
 type WriteState = (pairs: StateImage['pairs'], uncertainGids: readonly string[]) => Promise<void>;
 
 /** @throws {DATA_REFUSED}; what reading `source` throws. */
@@ -97,7 +97,7 @@ export async function bootstrapCluster(
 export async function createNode(
   deps: DataDeps,
   { directory, identity, segmentBytes }: Target,
-  { index, term, timeMs }: Position,
+  { index, term, timeMs }: LogPosition,
   fill: (writeState: WriteState) => Promise<void>,
 ): Promise<void> {
   const { files, opener, store } = deps;
@@ -129,7 +129,7 @@ async function writeUncertain(
 
 export function quarantinedOrigin(
   clusterId: string,
-  { index, timeMs }: Position,
+  { index, timeMs }: LogPosition,
   uncertainGids: readonly string[],
 ): Origin {
   const listed = uncertainGids.length > UNCOMMITTED_GIDS_MAX ? 'all' : uncertainGids;
@@ -162,14 +162,16 @@ async function* firstPairs(source: Source, newOrigin: Origin): AsyncGenerator<St
  */
 export async function resetDirectory(deps: DataDeps, directory: string): Promise<number> {
   const { files, opener } = deps;
-  const names = await ownNames(deps, directory);
+  const names = await nodeFileNames(deps, directory);
   for (const name of names) {
     if (STATE_NAME.test(name)) await requireUnlocked(opener, `${directory}/${name}`);
   }
   // With its marker, an interrupted reset would pass for an interrupted formatting.
   const first = [FORMATTING_NAME, IDENTITY_NAME];
   const others = names.filter((name) => !first.includes(name) && name !== SLOTS_NAME);
-  for (const name of [...first, ...others, SLOTS_NAME].filter((one) => names.includes(one))) {
+  for (const name of [...first, ...others, SLOTS_NAME].filter((fileName) =>
+    names.includes(fileName),
+  )) {
     if (name.startsWith('state-')) await files.removeDirectory(`${directory}/${name}`);
     else await files.remove(`${directory}/${name}`);
     await files.syncDirectory(directory);

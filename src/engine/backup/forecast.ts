@@ -21,10 +21,10 @@ export function forecastOf(transaction: Transaction, nowMs: number): Forecast {
   const next = isParked(transaction, nowMs)
     ? undefined
     : PATTERNS[type]?.next(transaction, nowMs, NO_UNCOMMITTED_RESULTS);
-  return { gid, type, status, ...meaningOf(transaction, next, nowMs) };
+  return { gid, type, status, ...describeNext(transaction, next, nowMs) };
 }
 
-function meaningOf(
+function describeNext(
   { definition, state }: Transaction,
   next: NextActions | undefined,
   nowMs: number,

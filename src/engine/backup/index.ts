@@ -2,14 +2,14 @@ export { type BackupFile, openBackup, readBackup } from './backup-file.ts';
 export { type Census, takeCensus } from './census.ts';
 export {
   bootstrapCluster,
-  isOwnName,
+  isNodeFileName,
   requireEmpty,
   resetDirectory,
   type Target,
   UNCERTAIN_NAME,
 } from './directory.ts';
 export { type ImportRecord, importCluster } from './import.ts';
-export { type BackupKey, isWrongRecipient, type Packing, packed, suffixOf } from './packing.ts';
+export { type BackupKey, isInvalidRecipient, type Packing, packed, suffixOf } from './packing.ts';
 export { expiryOfPart } from './part-names.ts';
 export { type Backup, Recovery } from './recovery.ts';
 export { openStoredState, openSurvivor, type Survivor } from './survivor.ts';

@@ -12,7 +12,7 @@ import { createGunzip, gzip } from 'node:zlib';
 import { messageOf } from '../../base/errors.ts';
 import { BackupError } from './types.ts';
 
-type Pieces = AsyncIterable<Uint8Array>;
+type Chunks = AsyncIterable<Uint8Array>;
 
 export interface Packing {
   readonly compression: 'none' | 'gzip';
@@ -39,7 +39,7 @@ export function suffixOf({ compression, recipients }: Packing): string {
 }
 
 /** Whether the recipient is not a valid age public key, for example because of a typo. */
-export async function isWrongRecipient(recipient: string): Promise<boolean> {
+export async function isInvalidRecipient(recipient: string): Promise<boolean> {
   const { Encrypter } = await import('age-encryption');
   try {
     new Encrypter().addRecipient(recipient);
@@ -50,18 +50,18 @@ export async function isWrongRecipient(recipient: string): Promise<boolean> {
 }
 
 /** `onKey` gets the key of this one file, with which it can be read back. */
-export function packed(pieces: Pieces, packing: Packing, onKey?: (key: BackupKey) => void): Pieces {
+export function packed(pieces: Chunks, packing: Packing, onKey?: (key: BackupKey) => void): Chunks {
   const inner = packing.compression === 'gzip' ? compressed(pieces) : pieces;
   return packing.recipients.length === 0 ? inner : encrypted(inner, packing.recipients, onKey);
 }
 
 /** A gzip file may consist of any number of members. */
-async function* compressed(pieces: Pieces): AsyncGenerator<Uint8Array, void> {
+async function* compressed(pieces: Chunks): AsyncGenerator<Uint8Array, void> {
   for await (const slice of sliced(pieces)) yield await compress(slice, GZIP);
 }
 
 async function* encrypted(
-  pieces: Pieces,
+  pieces: Chunks,
   recipients: readonly string[],
   onKey: ((key: BackupKey) => void) | undefined,
 ): AsyncGenerator<Uint8Array, void> {
@@ -81,7 +81,7 @@ async function* encrypted(
 export async function* unpacked(
   layer: 'gzip' | 'age',
   path: string,
-  pieces: Pieces,
+  pieces: Chunks,
   keys: readonly BackupKey[],
 ): AsyncGenerator<Uint8Array, void> {
   // A file that cannot be fetched must not be mistaken for a damaged one.
@@ -104,14 +104,14 @@ export async function* unpacked(
   }
 }
 
-function decompressed(pieces: Pieces): Pieces {
+function decompressed(pieces: Chunks): Chunks {
   // An error reaches the reader through the stream.
   return pipeline(pieces, createGunzip({ chunkSize: GZIP.chunkSize }), () => undefined);
 }
 
 async function* decrypted(
   path: string,
-  pieces: Pieces,
+  pieces: Chunks,
   keys: readonly BackupKey[],
 ): AsyncGenerator<Uint8Array, void> {
   const { Decrypter } = await import('age-encryption');
@@ -141,7 +141,7 @@ async function* decrypted(
   yield* content;
 }
 
-async function* sliced(pieces: Pieces): AsyncGenerator<Uint8Array, void> {
+async function* sliced(pieces: Chunks): AsyncGenerator<Uint8Array, void> {
   for await (const piece of pieces) {
     for (let at = 0; at < piece.length; at += SLICE_BYTES) {
       yield piece.subarray(at, at + SLICE_BYTES);

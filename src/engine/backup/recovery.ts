@@ -45,7 +45,7 @@ export interface InheritedTransaction extends Forecast {
   readonly uncommitted: boolean;
 }
 
-const HELD_AT_ONCE = 200;
+const HOLD_BATCH_SIZE = 200;
 
 export interface QuarantineReport {
   readonly origin: Origin | undefined;
@@ -72,7 +72,7 @@ export class Recovery {
     this.#isBackingUp = true;
     let backup: Backup | undefined;
     try {
-      const read = await this.#replica.coordinator.readNewest(() => this.#begin());
+      const read = await this.#replica.coordinator.readNewest(() => this.#openBackup());
       if (read.kind !== 'value') return read;
       backup = read.value;
       return backup === undefined
@@ -118,19 +118,19 @@ export class Recovery {
     timeoutMs: number,
     requester: Requester,
   ): Promise<OperationOutcome> {
-    return this.#settle(gid, requester, async (stored) => {
+    return this.#decideManually(gid, requester, async (stored) => {
       const { type, status } = stored.state;
       if (status === 'submitted') return { kind: 'applied', result: success(stored) };
       if (status !== 'prepared' || type === 'workflow')
         return invalidState('only a prepared saga, tcc, xa or msg can be submitted', stored);
-      const transaction = { ...AS_PREPARED, gid, type };
+      const transaction = { ...EMPTY_SUBMIT_FIELDS, gid, type };
       return this.#repair(requester, { kind: 'submit', transaction, defaults }, timeoutMs);
     });
   }
 
   /** Records the old cluster's rollback. A timeout could lose the race with a retried submit. */
   abort(gid: string, timeoutMs: number, requester: Requester): Promise<OperationOutcome> {
-    return this.#settle(gid, requester, async (stored) => {
+    return this.#decideManually(gid, requester, async (stored) => {
       const { type, status } = stored.state;
       if (status === 'aborting') return { kind: 'applied', result: success(stored) };
       if (status !== 'prepared' || (type !== 'tcc' && type !== 'xa'))
@@ -174,7 +174,7 @@ export class Recovery {
     const { coordinator, admin, store, raft } = this.#replica;
     const search = {
       filter: unfinishedOf({}),
-      limit: HELD_AT_ONCE,
+      limit: HOLD_BATCH_SIZE,
     };
     let cursor: string | undefined = '';
     while (cursor !== undefined) {
@@ -190,7 +190,7 @@ export class Recovery {
       if (read.value === undefined) throw new Error('a search has refused its own cursor');
       const origin = originOf(store.apply);
       let gids = read.value.transactions
-        .filter((one) => !isHeld(one) && isUncertain(origin, one))
+        .filter((transaction) => !isHeld(transaction) && isUncertain(origin, transaction))
         .map(({ state }) => state.gid);
       while (gids.length > 0) {
         const result = await admin.propose(holdInherited, { gids }, requester);
@@ -214,7 +214,7 @@ export class Recovery {
     );
   }
 
-  async #settle(
+  async #decideManually(
     gid: string,
     requester: Requester,
     decide: (stored: Transaction) => Promise<OperationOutcome>,
@@ -238,7 +238,7 @@ export class Recovery {
   }
 
   /** Undefined if the state on disk lags the applied one, and cannot be flushed now (RY1). */
-  async #begin(): Promise<Backup | undefined> {
+  async #openBackup(): Promise<Backup | undefined> {
     const { store, identity } = this.#replica;
     const { appliedIndex } = store;
     const image = await store.snapshot().catch((thrown: unknown) => {
@@ -266,7 +266,7 @@ export class Recovery {
   }
 }
 
-const AS_PREPARED = {
+const EMPTY_SUBMIT_FIELDS = {
   steps: undefined,
   payloads: undefined,
   queryPrepared: undefined,

@@ -4,7 +4,7 @@
 import { DAMAGED_SUFFIX, type Files } from '../log/index.ts';
 import type { DataDeps } from './types.ts';
 
-const RENAMED = /^(segment-\d+[.]log|state-\d+)(?=$|[/.])/;
+const SET_ASIDE_PREFIX = /^(segment-\d+[.]log|state-\d+)(?=$|[/.])/;
 
 /** Undefined if no state was set aside. Read-only: nothing must be written through it. */
 export async function setAsideView(
@@ -14,18 +14,19 @@ export async function setAsideView(
   const { files, opener } = deps;
   const names = await files.list(directory);
   const aside = names
-    .filter((name) => RENAMED.test(name) && name.endsWith(DAMAGED_SUFFIX))
+    .filter((name) => SET_ASIDE_PREFIX.test(name) && name.endsWith(DAMAGED_SUFFIX))
     .map((name) => name.slice(0, -DAMAGED_SUFFIX.length));
   const state = aside.find((name) => name.startsWith('state-'));
   if (state === undefined) return undefined;
-  const shown = [...names.filter((name) => !RENAMED.test(name)), ...aside].sort();
+  const visibleNames = [...names.filter((name) => !SET_ASIDE_PREFIX.test(name)), ...aside].sort();
   const prefix = `${directory}/`;
-  const real = (path: string): string =>
-    prefix + path.slice(prefix.length).replace(RENAMED, `$1${DAMAGED_SUFFIX}`);
+  const realPath = (path: string): string =>
+    prefix + path.slice(prefix.length).replace(SET_ASIDE_PREFIX, `$1${DAMAGED_SUFFIX}`);
   const refuse = (): Promise<never> => Promise.reject(new Error('set-aside files are read-only'));
   const view: Files = {
-    open: (path) => files.open(real(path), 'read'),
-    list: (path) => (path === directory ? Promise.resolve(shown) : files.list(real(path))),
+    open: (path) => files.open(realPath(path), 'read'),
+    list: (path) =>
+      path === directory ? Promise.resolve(visibleNames) : files.list(realPath(path)),
     freeBytes: () => files.freeBytes(directory),
     rename: refuse,
     remove: refuse,
@@ -33,7 +34,7 @@ export async function setAsideView(
     makeDirectory: refuse,
     syncDirectory: refuse,
   };
-  const copying = { open: refuse, openCopy: (path: string) => opener.openCopy(real(path)) };
+  const copying = { open: refuse, openCopy: (path: string) => opener.openCopy(realPath(path)) };
   return {
     deps: { ...deps, files: view, opener: copying },
     generation: Number(state.slice('state-'.length)),

@@ -52,7 +52,7 @@ export async function openSurvivor(
   const open = async (from: DataDeps, generation?: number): Promise<Survivor> =>
     survivorOf(from, directory, await inspectLog(from.files, directory, generation), readsHistory);
   if (aside === undefined) return open(deps);
-  const current = await open(deps).catch(ifRefused);
+  const current = await open(deps).catch(ignoreBackupError);
   const former = await open(aside.deps, aside.generation).catch(async (error: unknown) => {
     if (error instanceof BackupError && current !== undefined) return undefined;
     await current?.close();
@@ -67,7 +67,7 @@ export async function openSurvivor(
   return { ...former, problems: [SET_ASIDE_PROBLEM, ...former.problems] };
 }
 
-function ifRefused(error: unknown): undefined {
+function ignoreBackupError(error: unknown): undefined {
   if (error instanceof BackupError) return undefined;
   throw error;
 }

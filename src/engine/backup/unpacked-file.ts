@@ -10,36 +10,36 @@ const READ_BYTES = 256 * 1_024;
 export class UnpackedFile implements ReadableFile {
   readonly path: string;
   readonly #file: ReadableFile;
-  readonly #begin: () => AsyncGenerator<Uint8Array, void>;
+  readonly #openContent: () => AsyncGenerator<Uint8Array, void>;
   #content: AsyncGenerator<Uint8Array, void>;
   /** What has been unpacked from `#offset` on. */
-  #held: Uint8Array[] = [];
+  #buffered: Uint8Array[] = [];
   #offset = 0;
   #endOffset = 0;
 
   constructor(file: ReadableFile, layer: 'gzip' | 'age', keys: readonly BackupKey[]) {
     this.path = file.path;
     this.#file = file;
-    this.#begin = () => unpacked(layer, file.path, chunksOf(file), keys);
-    this.#content = this.#begin();
+    this.#openContent = () => unpacked(layer, file.path, chunksOf(file), keys);
+    this.#content = this.#openContent();
   }
 
   async readAt(offset: number, length: number): Promise<Uint8Array> {
     if (offset < this.#offset) {
       await this.#content.return();
-      this.#content = this.#begin();
-      [this.#held, this.#offset, this.#endOffset] = [[], 0, 0];
+      this.#content = this.#openContent();
+      [this.#buffered, this.#offset, this.#endOffset] = [[], 0, 0];
     }
     this.#dropBefore(offset);
     while (this.#endOffset < offset + length) {
       const { done, value } = await this.#content.next();
       if (done) break;
-      this.#held.push(value);
+      this.#buffered.push(value);
       this.#endOffset += value.length;
       this.#dropBefore(offset);
     }
     const bytes = Math.min(this.#endOffset, offset + length) - this.#offset;
-    return Buffer.concat(this.#held, bytes).subarray(offset - this.#offset);
+    return Buffer.concat(this.#buffered, bytes).subarray(offset - this.#offset);
   }
 
   async close(): Promise<void> {
@@ -47,10 +47,10 @@ export class UnpackedFile implements ReadableFile {
   }
 
   #dropBefore(offset: number): void {
-    for (let [first] = this.#held; first && this.#offset + first.length <= offset; ) {
+    for (let [first] = this.#buffered; first && this.#offset + first.length <= offset; ) {
       this.#offset += first.length;
-      this.#held.shift();
-      [first] = this.#held;
+      this.#buffered.shift();
+      [first] = this.#buffered;
     }
   }
 }

@@ -28,7 +28,7 @@ export {
   settingsDenial,
 } from './permissions.ts';
 export {
-  attributed,
+  attributionText,
   branchesText,
   bytesOfBase64,
   type Correction,

@@ -122,7 +122,7 @@ export function branchesText(branchIds: readonly string[]): string {
 }
 
 /** Such as "aborted by ann: the order was withdrawn". */
-export function attributed(
+export function attributionText(
   what: string,
   { by, reason }: Pick<RepairContext, 'by' | 'reason'>,
 ): string {

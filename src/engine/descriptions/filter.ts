@@ -65,10 +65,12 @@ function matchesNames(
   { name, labels = [] }: TransactionFilter,
   { definition }: Transaction,
 ): boolean {
-  const own = labelsOf(definition);
+  const storedLabels = labelsOf(definition);
   const hasLabel = (label: string): boolean => {
     const [key = ''] = label.split('=', 1);
-    return Object.hasOwn(own, key) && (label === key || label === `${key}=${own[key]}`);
+    return (
+      Object.hasOwn(storedLabels, key) && (label === key || label === `${key}=${storedLabels[key]}`)
+    );
   };
   return labels.every(hasLabel) && (name === undefined || name === nameOfTransaction(definition));
 }

@@ -101,8 +101,8 @@ export function advance(
   } catch (error) {
     if (!(error instanceof PatternFault)) throw error;
     // The leader retries what could not be recorded. That is no reason to park it for longer.
-    const isStill = isParked(stored, timeMs) && after.state.status === stored.state.status;
-    const parked = isStill ? after : withParked(after, { reason: error.reason, timeMs });
+    const staysParked = isParked(stored, timeMs) && after.state.status === stored.state.status;
+    const parked = staysParked ? after : withParked(after, { reason: error.reason, timeMs });
     if (parked !== stored) table.save(stored, parked);
     return error;
   }

@@ -43,7 +43,7 @@ const FULL_RETENTION_ROWS_MAX = 16;
 export function recordResult(
   progress: BranchProgress,
   result: BranchResult,
-  how: {
+  recording: {
     readonly timeMs: number;
     /** The number of rows in the transaction. */
     readonly rowCount: number;
@@ -56,10 +56,10 @@ export function recordResult(
 ): BranchProgress | undefined {
   if (progress.status !== 'prepared' || isRepeated(progress, result)) return undefined;
   const { outcome } = result;
-  const { ended } = how;
+  const { ended } = recording;
   // A failure that cannot end its row counts as an unknown error (docs/protocol.md §4.5).
   const isUnknown = ended === undefined && (outcome === 'unknown' || outcome === 'failure');
-  const retention = how.rowCount > FULL_RETENTION_ROWS_MAX ? SHORT_RETENTION : FULL_RETENTION;
+  const retention = recording.rowCount > FULL_RETENTION_ROWS_MAX ? SHORT_RETENTION : FULL_RETENTION;
   const bare: Attempt = {
     attempt: result.attempt,
     term: result.term,
@@ -67,17 +67,18 @@ export function recordResult(
     durationMs: result.durationMs,
     outcome,
     detail: truncateText(result.detail, retention.detailBytesMax),
-    retryAtMs: ended === undefined ? notBefore(result.retryAtMs, how.leasedUntilMs) : undefined,
+    retryAtMs:
+      ended === undefined ? notBefore(result.retryAtMs, recording.leasedUntilMs) : undefined,
   };
-  const attempt = withResponseOf(bare, result, how.dropsValues === true);
+  const attempt = withResponseOf(bare, result, recording.dropsValues === true);
   const { firstAttempts, lastAttempts } = progress;
   const early = firstAttempts.length < retention.firstMax;
   const earlier = retention.keepsTexts ? lastAttempts : lastAttempts.map(withoutText);
   const recorded: BranchProgress = {
     status: ended ?? 'prepared',
     createTimeMs: progress.createTimeMs,
-    updateTimeMs: how.timeMs,
-    finishTimeMs: ended === undefined ? undefined : how.timeMs,
+    updateTimeMs: recording.timeMs,
+    finishTimeMs: ended === undefined ? undefined : recording.timeMs,
     wanted: progress.wanted,
     retryAtMs: attempt.retryAtMs,
     intervalMs: result.intervalMs,

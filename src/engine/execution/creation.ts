@@ -105,15 +105,15 @@ export function refusalIfUncallable(
 ): OperationResult | undefined {
   const { protocol, branches, payloads, options } = transaction.definition;
   if (protocol === 'http') return undefined;
-  const ofHeaders = metadataProblem(options.branchHeaders);
-  const ofSteps = options.extensions && grpcProblemOfSteps(transaction.definition);
-  if (ofSteps !== undefined) return error(ofSteps);
-  if (protocol === 'grpc' && ofHeaders === undefined) return undefined;
+  const headersProblem = metadataProblem(options.branchHeaders);
+  const stepsProblem = options.extensions && grpcProblemOfSteps(transaction.definition);
+  if (stepsProblem !== undefined) return error(stepsProblem);
+  if (protocol === 'grpc' && headersProblem === undefined) return undefined;
   // All subscribers of a topic share one payload, which is parsed once.
   const parsed = new Set<unknown>();
   for (const [row, { url, branchId, payload: at = -1 }] of branches.entries()) {
     const transport = url === '' ? undefined : transportOf(protocol, url);
-    if (transport === 'grpc' && ofHeaders !== undefined) return error(ofHeaders);
+    if (transport === 'grpc' && headersProblem !== undefined) return error(headersProblem);
     if (transport !== 'json-rpc') continue;
     const payload = pattern.callOf?.(transaction, row).payload ?? payloads[at];
     // A payload that is stored apart was checked when it arrived.

@@ -1,6 +1,6 @@
 // A force stop ends a transaction at once, and undoes nothing.
 
-import { attributed, type RepairContext } from '../commands/index.ts';
+import { attributionText, type RepairContext } from '../commands/index.ts';
 import { REASON_BYTES_MAX, type Transaction, truncateText } from '../transaction/index.ts';
 
 /** Overrides a decision, which is otherwise final (P3). Who did it, and why, is recorded. */
@@ -14,7 +14,7 @@ export function forceStopped(
     reason: truncateText(reason, REASON_BYTES_MAX),
   };
   // An earlier rollback reason says more than the forced stop (docs/protocol.md §12.15).
-  const stopped = truncateText(attributed('force stopped', forced), REASON_BYTES_MAX);
+  const stopped = truncateText(attributionText('force stopped', forced), REASON_BYTES_MAX);
   return {
     definition,
     state: {

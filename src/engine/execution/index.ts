@@ -31,10 +31,10 @@ export { decodeResult, encodeResult, Sessions, sessionBootOf } from './sessions.
 export {
   allRulesOf,
   type CallRules,
+  defaultTargetRecord,
   isInForce,
   type PathRules,
   pauseOf,
-  plainTarget,
   TARGETS,
   type TargetLimits,
   type TargetRecord,

@@ -23,10 +23,10 @@ import { mayBeUncommitted } from './uncertain.ts';
 /** Every version of a transaction passes through here before it is stored. */
 export function withKeysSettled(
   state: Pick<MutableState, 'get'>,
-  given: Transaction,
+  original: Transaction,
   timeMs: number,
 ): Transaction {
-  const transaction = withKeysOfSteps(given);
+  const transaction = withKeysOfSteps(original);
   if (isFinal(transaction.state.status) || !hasKeys(transaction)) return transaction;
   return withCompensationsAligned(withRestoredKeys(state, transaction), timeMs);
 }
@@ -148,8 +148,8 @@ function startOf({ state }: Transaction, origin: Origin): RestoredStart | undefi
 
 function releasedMsOf(transaction: Transaction, origin: Origin): number | undefined {
   const later = (transaction.state.repairs ?? []).filter(({ atMs }) => atMs > origin.timeMs);
-  const own = (later.find(({ action }) => action === 'release') ?? later[0])?.atMs;
-  return startOf(transaction, origin)?.releasedMs ?? own;
+  const repairMs = (later.find(({ action }) => action === 'release') ?? later[0])?.atMs;
+  return startOf(transaction, origin)?.releasedMs ?? repairMs;
 }
 
 /** The earliest time at which the old cluster can have reached the row. Undefined: it never did. */

@@ -56,10 +56,10 @@ export function withPayloadAt(
   row: number,
   payload: number | undefined,
 ): TransactionDefinition {
-  const own = definition.branches[row];
+  const editedBranch = definition.branches[row];
   const branches = definition.branches.map((branch, at) => {
     const isOpenUndo = branch.op === 'compensate' && state.branches[at]?.status === 'prepared';
-    const follows = at === row - 1 && isOpenUndo && branch.payload === own?.payload;
+    const follows = at === row - 1 && isOpenUndo && branch.payload === editedBranch?.payload;
     return at === row || follows ? { ...branch, payload } : branch;
   });
   return { ...definition, branches };

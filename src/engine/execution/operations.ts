@@ -119,7 +119,7 @@ function prepare(
   if (stored.state.status !== 'prepared' || differsIn !== undefined) {
     return cannotPrepare(stored, differsIn);
   }
-  return otherSchedule(input, stored) ?? success(stored);
+  return refusalIfRescheduled(input, stored) ?? success(stored);
 }
 
 function cannotPrepare({ state }: Transaction, differsIn: string | undefined): OperationResult {
@@ -130,7 +130,10 @@ function cannotPrepare({ state }: Transaction, differsIn: string | undefined): O
  * Refuses a repeat with another schedule. That is no success, as the request is ignored, and no
  * failure, as its work may be done (P7).
  */
-function otherSchedule(input: TransactionInput, stored: Transaction): OperationResult | undefined {
+function refusalIfRescheduled(
+  input: TransactionInput,
+  stored: Transaction,
+): OperationResult | undefined {
   const field = differingSchedule(input, stored);
   if (field === undefined) return undefined;
   const message = `this transaction was accepted before with another ${field}, which stands. Its status is ${stored.state.status}. Do not send it again under a new gid`;
@@ -153,7 +156,7 @@ function submit(
     return applyOutcome(context, stored, endWorkflow(stored, input, { timeMs, strict }));
   }
   if (stored === undefined)
-    return lostPrepare(context, input) ?? create(context, input, defaults, true);
+    return refusalIfPrepareLost(context, input) ?? create(context, input, defaults, true);
   switch (stored.state.status) {
     case 'prepared':
       return submitPrepared(context, stored, input, defaults, requester?.isRescue === true);
@@ -174,7 +177,7 @@ function submit(
 /**
  * A submit without steps would succeed as a no-op, although a restore may have lost the prepare.
  */
-function lostPrepare(
+function refusalIfPrepareLost(
   { state }: OperationContext,
   { gid, type, steps = [] }: TransactionInput,
 ): OperationResult | undefined {
@@ -192,7 +195,7 @@ function refusalOfRepeat(
 ): OperationResult | undefined {
   const differsIn = differingWork(input, stored.definition);
   return differsIn === undefined
-    ? otherSchedule(input, stored)
+    ? refusalIfRescheduled(input, stored)
     : cannotSubmit(stored, false, differsIn);
 }
 
@@ -251,17 +254,17 @@ function submitPrepared(
 /** The rows were validated for the prepared protocol. With another, they might never succeed. */
 function protocolProblem(
   { branches, protocol: stored }: TransactionDefinition,
-  given: Protocol | undefined,
+  requested: Protocol | undefined,
 ): OperationResult | undefined {
-  if (given === undefined || given === stored) return undefined;
+  if (requested === undefined || requested === stored) return undefined;
   for (const { url } of branches) {
-    const problem = urlProblem(given, url);
+    const problem = urlProblem(requested, url);
     if (problem !== undefined) return error(`protocol: ${problem}`);
     // The payload was never checked for being JSON.
     if (
       url !== '' &&
-      given === 'json-rpc' &&
-      transportOf(given, url) !== transportOf(stored, url)
+      requested === 'json-rpc' &&
+      transportOf(requested, url) !== transportOf(stored, url)
     ) {
       return error(`protocol: ${url} was given to be called by ${stored}, and not by JSON-RPC`);
     }

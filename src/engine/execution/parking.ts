@@ -17,12 +17,12 @@ import {
   truncateText,
 } from '../transaction/index.ts';
 
-const FIRST_MS = 60_000;
-const LONGEST_MS = 86_400_000;
+const PARK_MS_MIN = 60_000;
+const PARK_MS_MAX = 86_400_000;
 
 /** Exponential backoff for a transaction that was parked `count` times in a row. */
 export function parkedUntilMs(count: number | undefined, nowMs: number): number {
-  return nowMs + Math.min(FIRST_MS * 2 ** Math.min(count ?? 0, 20), LONGEST_MS);
+  return nowMs + Math.min(PARK_MS_MIN * 2 ** Math.min(count ?? 0, 20), PARK_MS_MAX);
 }
 
 /** Whether the transaction is parked, and its parking has not expired. */

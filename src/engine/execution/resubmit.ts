@@ -88,9 +88,9 @@ function hasSameCustomData(input: TransactionInput, stored: Transaction): boolea
   const { customData, concurrent, orders } = stored.definition;
   if (input.customData === customData) return true;
   if (input.type === 'saga') {
-    const given = sagaOrderOf(input);
-    if (typeof given === 'string' || given.concurrent !== concurrent) return false;
-    return JSON.stringify([...given.orders]) === JSON.stringify([...orders]);
+    const requested = sagaOrderOf(input);
+    if (typeof requested === 'string' || requested.concurrent !== concurrent) return false;
+    return JSON.stringify([...requested.orders]) === JSON.stringify([...orders]);
   }
   if (input.type !== 'msg' || isSubmittedByCheckBack(stored)) return true;
   return (
@@ -134,12 +134,12 @@ function withExtensions(
   submit: TransactionInput,
 ): TransactionOptions {
   const stored = definition.options.extensions;
-  const given = submit.options.extensions;
-  if (given === undefined)
+  const requested = submit.options.extensions;
+  if (requested === undefined)
     return stored === undefined ? options : { extensions: stored, ...options };
   // With `strictResubmit` a submit may have other steps, which are ignored with their options.
   const fits = differingWork(submit, definition) === undefined;
-  const taken = Object.entries(given).filter(
+  const taken = Object.entries(requested).filter(
     ([key]) => (fits || key !== 'steps') && (key !== 'keySeed' || stored?.keySeed === undefined),
   );
   const extensions: Extensions = { ...stored, ...Object.fromEntries(taken) };
@@ -148,18 +148,18 @@ function withExtensions(
 
 function mergeOptions(
   stored: TransactionOptions,
-  given: Partial<TransactionOptions>,
+  requested: Partial<TransactionOptions>,
 ): TransactionOptions {
-  const headers = given.branchHeaders ?? {};
+  const headers = requested.branchHeaders ?? {};
   const merged = {
-    waitResult: given.waitResult === true || stored.waitResult,
-    timeoutToFailS: nonZero(given.timeoutToFailS) ?? stored.timeoutToFailS,
-    requestTimeoutS: nonZero(given.requestTimeoutS) ?? stored.requestTimeoutS,
-    retryIntervalS: nonZero(given.retryIntervalS) ?? stored.retryIntervalS,
-    retryLimit: nonZero(given.retryLimit) ?? stored.retryLimit,
-    retryCount: nonZero(given.retryCount) ?? stored.retryCount,
+    waitResult: requested.waitResult === true || stored.waitResult,
+    timeoutToFailS: nonZero(requested.timeoutToFailS) ?? stored.timeoutToFailS,
+    requestTimeoutS: nonZero(requested.requestTimeoutS) ?? stored.requestTimeoutS,
+    retryIntervalS: nonZero(requested.retryIntervalS) ?? stored.retryIntervalS,
+    retryLimit: nonZero(requested.retryLimit) ?? stored.retryLimit,
+    retryCount: nonZero(requested.retryCount) ?? stored.retryCount,
     branchHeaders: Object.keys(headers).length > 0 ? headers : stored.branchHeaders,
-    concurrent: given.concurrent === true || stored.concurrent,
+    concurrent: requested.concurrent === true || stored.concurrent,
   };
   return stored.isImported ? { isImported: true, ...merged } : merged;
 }
@@ -168,10 +168,10 @@ function nonZero(value: number | undefined): number | undefined {
   return value === 0 ? undefined : value;
 }
 
-function sameSteps(given: readonly StepInput[], stored: readonly StepInput[]): boolean {
+function sameSteps(requested: readonly StepInput[], stored: readonly StepInput[]): boolean {
   return (
-    given.length === stored.length &&
-    given.every(({ action, compensate }, at) => {
+    requested.length === stored.length &&
+    requested.every(({ action, compensate }, at) => {
       const other = stored[at];
       return other !== undefined && action === other.action && compensate === other.compensate;
     })
@@ -179,8 +179,8 @@ function sameSteps(given: readonly StepInput[], stored: readonly StepInput[]): b
 }
 
 /** dtm keeps the subscribers of a topic, but not its name. Its rows may also have expired. */
-function mayBeSameSteps(given: readonly StepInput[], stored: readonly StepInput[]): boolean {
-  const known = given.map((step, at) =>
+function mayBeSameSteps(requested: readonly StepInput[], stored: readonly StepInput[]): boolean {
+  const known = requested.map((step, at) =>
     topicOf(step) === undefined ? step : (stored[at] ?? step),
   );
   return stored.length === 0 || sameSteps(known, stored);

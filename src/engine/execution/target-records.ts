@@ -44,15 +44,15 @@ export interface TargetRecord extends CallRules {
 
 export const TARGETS = new Catalog<TargetRecord>('targets', 500);
 
-export function plainTarget(target: string): TargetRecord {
+export function defaultTargetRecord(target: string): TargetRecord {
   const limits = { callsPerSecond: null, concurrency: null, releasePerSecond: null };
   return { target, pause: null, limits, downSinceMs: null, backMs: 0, wasDirected: false };
 }
 
 export function targetAsOf(record: TargetRecord, nowMs: number): TargetRecord {
-  const own = rulesAsOf(record, nowMs);
-  if (own.paths === undefined) return own;
-  return { ...own, paths: own.paths.map((rules) => rulesAsOf(rules, nowMs)) };
+  const current = rulesAsOf(record, nowMs);
+  if (current.paths === undefined) return current;
+  return { ...current, paths: current.paths.map((rules) => rulesAsOf(rules, nowMs)) };
 }
 
 function rulesAsOf<Rules extends CallRules>(rules: Rules, nowMs: number): Rules {

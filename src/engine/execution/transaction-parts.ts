@@ -22,10 +22,10 @@ import {
   encodeProgressPart,
   encodeRowsPart,
   encodeStateHead,
+  INLINE_BYTES_MAX,
   IncompleteTransactionError,
   type Key,
   type MutableState,
-  NEAR_BYTES_MAX,
   PART_ROWS,
   type ProgressPart,
   packSteps,
@@ -56,15 +56,15 @@ const COPY_REVISION = 2 ** 30;
 
 export type IsLarge = (definition: TransactionDefinition) => boolean;
 
-interface Read<T> {
+interface Decoded<T> {
   readonly bytes: Uint8Array;
   readonly value: T;
 }
 
 interface CacheEntry {
-  readonly definition: Read<TransactionDefinition>;
-  readonly rows: readonly Read<RowsPart>[];
-  readonly progress: readonly Read<ProgressPart>[];
+  readonly definition: Decoded<TransactionDefinition>;
+  readonly rows: readonly Decoded<RowsPart>[];
+  readonly progress: readonly Decoded<ProgressPart>[];
   readonly bytes: number;
 }
 
@@ -117,8 +117,8 @@ export class TransactionParts {
     const old = known?.definition.bytes === definitionBytes ? known.definition.value : undefined;
     let definition = old ?? decodeDefinitionHead(definitionBytes);
     const steps = packSteps(definition.steps);
-    const rows: Read<RowsPart>[] = [];
-    const progress: Read<ProgressPart>[] = [];
+    const rows: Decoded<RowsPart>[] = [];
+    const progress: Decoded<ProgressPart>[] = [];
     let size = definitionBytes.length;
     let isSame = old !== undefined && partCount(head.extent) === known?.rows.length;
     for (let part = 0; part < partCount(head.extent); part += 1) {
@@ -179,7 +179,7 @@ export class TransactionParts {
     const known = this.#extents.get(gid);
     // A transaction that was not stored in parts has none yet.
     const old = known === undefined ? undefined : before;
-    const { definition, payloadParts } = this.#storeApart(after.definition, known);
+    const { definition, payloadParts } = this.#storeLargePayloads(after.definition, known);
     const { branches } = after.state;
     const extent: Extent = {
       rows: branches.length,
@@ -228,9 +228,9 @@ export class TransactionParts {
   #read<T>(
     gid: string,
     key: Key,
-    known: Read<T> | undefined,
+    known: Decoded<T> | undefined,
     decode: (bytes: Uint8Array) => T,
-  ): Read<T> {
+  ): Decoded<T> {
     const bytes = this.#state.get(key);
     if (bytes === undefined) throw new IncompleteTransactionError(gid, 'one of its parts');
     this.#budget.spend(1, bytes.length);
@@ -238,13 +238,13 @@ export class TransactionParts {
   }
 
   /** Gives each new larger payload a record of its own. */
-  #storeApart(
+  #storeLargePayloads(
     definition: TransactionDefinition,
     known: Extent | undefined,
   ): { readonly definition: TransactionDefinition; readonly payloadParts: number } {
     let payloadParts = known?.payloadParts ?? 0;
     const isApart = (payload: Payload): payload is Uint8Array =>
-      payload instanceof Uint8Array && payload.length > NEAR_BYTES_MAX;
+      payload instanceof Uint8Array && payload.length > INLINE_BYTES_MAX;
     if (!definition.payloads.some(isApart)) return { definition, payloadParts };
     const payloads = definition.payloads.map((payload): Payload => {
       if (!isApart(payload)) return payload;
@@ -257,7 +257,10 @@ export class TransactionParts {
   }
 }
 
-function joined<P, T>(parts: readonly Read<P>[], itemsOf: (part: P) => readonly T[]): readonly T[] {
+function joined<P, T>(
+  parts: readonly Decoded<P>[],
+  itemsOf: (part: P) => readonly T[],
+): readonly T[] {
   const all: T[] = [];
   for (const { value } of parts) all.push(...itemsOf(value));
   return all;

@@ -254,7 +254,7 @@ export class TransactionTable {
     if (this.#historyRecords(gid) !== undefined) return;
     if (isInParts(state)) {
       const large = this.#parts.load(gid, definition, state);
-      if (this.#mayEnterHistory(large)) this.#enterHistoryWhole(large, large);
+      if (this.#mayEnterHistory(large)) this.#enterHistoryFromParts(large, large);
       return;
     }
     const small = decodeTransaction(definition, state);
@@ -321,7 +321,7 @@ export class TransactionTable {
     if (leaves && this.#hasLargeHistory) {
       if (isDeferred(after)) markDeferredHistory(this.#state, expiresMs(after) ?? 0);
       else {
-        const whole = this.#enterHistoryWhole(before, after);
+        const whole = this.#enterHistoryFromParts(before, after);
         if (whole !== undefined) return whole;
       }
     }
@@ -341,7 +341,10 @@ export class TransactionTable {
   }
 
   /** Moves a large transaction. Undefined: it lacks a payload, and stays live to be discarded. */
-  #enterHistoryWhole(before: Transaction | undefined, after: Transaction): Transaction | undefined {
+  #enterHistoryFromParts(
+    before: Transaction | undefined,
+    after: Transaction,
+  ): Transaction | undefined {
     const definition = this.#parts.withPayloads(after.definition);
     if (definition === undefined) return undefined;
     this.#deps.budget.spend(this.#parts.remove(definition.gid));

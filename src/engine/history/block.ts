@@ -49,10 +49,12 @@ export class RecordBlocks {
       return encodeBlock('pairs', content);
     }
     const block = encodeBlock('deflatedPairs', content);
-    const isPoor =
+    const compressesPoorly =
       content.length >= SAMPLE_BYTES_MIN && block.length > DEFLATED_SHARE_MAX * content.length;
-    this.#skipCount = isPoor ? this.#backoffCount : 0;
-    this.#backoffCount = isPoor ? Math.min(SKIPPED_BLOCKS_MAX, 2 * this.#backoffCount + 1) : 0;
+    this.#skipCount = compressesPoorly ? this.#backoffCount : 0;
+    this.#backoffCount = compressesPoorly
+      ? Math.min(SKIPPED_BLOCKS_MAX, 2 * this.#backoffCount + 1)
+      : 0;
     return block;
   }
 }

@@ -148,10 +148,10 @@ export class Compactor {
       const merge = { inputs, watermarkMs, pause: () => this.#pause() };
       const output = await folder.write(count, (writer) => mergeInto(writer, merge, folder.config));
       // Inputs may share records after a repair, so their sum is no lower bound.
-      const isKept = ({ index }: HistoryFile): boolean =>
+      const isFullyMerged = ({ index }: HistoryFile): boolean =>
         index.firstExpiryMs <= watermarkMs ||
         index.transactionCount <= output.index.transactionCount;
-      assertThat(inputs.every(isKept), 'a merge keeps every unexpired transaction');
+      assertThat(inputs.every(isFullyMerged), 'a merge keeps every unexpired transaction');
       await folder.sync().catch(async (error: unknown) => {
         await output.release();
         await folder.remove(output.path);

@@ -35,7 +35,7 @@ export function expiryRangeOf({ firstExpiryMs, lastExpiryMs }: FileStats): KeyRa
 }
 
 /** Whether a lost file may have had keys in `range`. */
-export function mayHaveHad({ stats }: DamagedFile, range: KeyRange): boolean {
+export function mayOverlap({ stats }: DamagedFile, range: KeyRange): boolean {
   const records = expiryRangeOf(stats);
   const otherIndexes = { gte: keyByExpiry(2 ** 48 - 1, ''), lt: HISTORY_INDEXES.lt };
   return [records, otherIndexes].some(({ gte, lt }) => gte < range.lt && range.gte < lt);

@@ -126,8 +126,8 @@ export class FileIndex implements FileStats {
   /** A key range that covers the block's keys, and none of its neighbours' keys. */
   rangeOf(block: number): KeyRange {
     const lowerBound = this.lowerBoundOf(block);
-    const isOfBefore = block > 0 && lowerBound <= this.lastKeyOf(block - 1);
-    const gte = isOfBefore ? `${this.lastKeyOf(block - 1)}\x00` : lowerBound;
+    const overlapsPrevious = block > 0 && lowerBound <= this.lastKeyOf(block - 1);
+    const gte = overlapsPrevious ? `${this.lastKeyOf(block - 1)}\x00` : lowerBound;
     return { gte, lt: `${this.lastKeyOf(block)}\x00` };
   }
 

@@ -10,18 +10,23 @@ export class HistoryFolder {
   readonly files: HistoryFiles;
   readonly directory: string;
   readonly config: HistoryConfig;
-  readonly #kept: ReadonlySet<number>;
+  readonly #manifestNumbers: ReadonlySet<number>;
   #lastNumber: number;
   #orphansDeleted: Promise<void> | undefined;
 
   /** `manifestNumbers` are the numbers of the files that the manifest lists. */
-  constructor(files: HistoryFiles, directory: string, kept: number[], config: HistoryConfig) {
+  constructor(
+    files: HistoryFiles,
+    directory: string,
+    manifestNumbers: number[],
+    config: HistoryConfig,
+  ) {
     this.files = files;
     this.directory = directory;
     this.config = config;
-    this.#kept = new Set(kept);
+    this.#manifestNumbers = new Set(manifestNumbers);
     // A lost file keeps its number too.
-    this.#lastNumber = kept.reduce((max, number) => Math.max(max, number), 0);
+    this.#lastNumber = manifestNumbers.reduce((max, number) => Math.max(max, number), 0);
   }
 
   /** Deletes the files that the manifest does not list, which a crash has left. Runs only once. */
@@ -83,7 +88,7 @@ export class HistoryFolder {
       const number = numberOfName(name);
       if (number === undefined) continue;
       this.#lastNumber = Math.max(this.#lastNumber, number);
-      if (!this.#kept.has(number)) await this.files.remove(`${this.directory}/${name}`);
+      if (!this.#manifestNumbers.has(number)) await this.files.remove(`${this.directory}/${name}`);
     }
   }
 }

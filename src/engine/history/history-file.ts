@@ -29,7 +29,7 @@ export class HistoryFile {
   onDamage: (error: HistoryDamage) => void = () => undefined;
   readonly #handle: FileHandle;
   /** The reference count, including the owner's reference. */
-  #userCount = 1;
+  #refCount = 1;
 
   constructor(handle: FileHandle, entry: FileEntry, index: FileIndex) {
     this.#handle = handle;
@@ -57,14 +57,14 @@ export class HistoryFile {
 
   /** Takes a reference, which keeps the file readable until `release`, even if it is deleted. */
   acquire(): this {
-    this.#userCount += 1;
+    this.#refCount += 1;
     return this;
   }
 
   async release(): Promise<void> {
-    this.#userCount -= 1;
+    this.#refCount -= 1;
     // Everything was synced before, so a failure loses nothing.
-    if (this.#userCount === 0) await this.#handle.close().catch(() => undefined);
+    if (this.#refCount === 0) await this.#handle.close().catch(() => undefined);
   }
 
   /** The blocks from `from` up to `to`, as they are stored. @throws {HistoryDamage} */
@@ -72,7 +72,7 @@ export class HistoryFile {
     const offset = this.index.offsetOf(from);
     try {
       const length = this.index.offsetOf(to) - offset;
-      const bytes = await this.#using((handle) => handle.readAt(offset, length));
+      const bytes = await this.#withReference((handle) => handle.readAt(offset, length));
       return { bytes, blocks: this.#verified(bytes, from, to) };
     } catch (error) {
       throw this.#failure(error);
@@ -95,7 +95,7 @@ export class HistoryFile {
    */
   async readIndexBlock(): Promise<Buffer> {
     try {
-      return await this.#using((handle) => readIndexBlock(handle, this.entry));
+      return await this.#withReference((handle) => readIndexBlock(handle, this.entry));
     } catch (error) {
       throw this.#failure(error);
     }
@@ -111,8 +111,8 @@ export class HistoryFile {
    * Holds a reference during the read: an aborted snapshot may still be reading, and a closed
    * descriptor may belong to another file by then.
    */
-  async #using<T>(read: (handle: FileHandle) => Promise<T>): Promise<T> {
-    if (this.#userCount === 0) throw new Error('it is closed');
+  async #withReference<T>(read: (handle: FileHandle) => Promise<T>): Promise<T> {
+    if (this.#refCount === 0) throw new Error('it is closed');
     this.acquire();
     try {
       return await read(this.#handle);
@@ -123,9 +123,9 @@ export class HistoryFile {
 
   #verified(bytes: Uint8Array, from: number, to: number): readonly Buffer[] {
     const blocks = splitBlocks(bytes);
-    const isRight = (block: Buffer, at: number): boolean =>
+    const matchesIndex = (block: Buffer, at: number): boolean =>
       checksumOfBlock(block) === this.index.checksumOf(from + at);
-    if (blocks.length !== to - from || !blocks.every(isRight))
+    if (blocks.length !== to - from || !blocks.every(matchesIndex))
       throw new HistoryDamage(`blocks ${from} to ${to} are not those of the index`);
     return blocks;
   }

@@ -14,7 +14,7 @@
 
 import { assertThat } from '../../raft/index.ts';
 import type { Key, KeyRange } from '../state/index.ts';
-import { type DamagedFile, expiryRangeOf, mayHaveHad, UNKNOWN_STATS } from './damage.ts';
+import { type DamagedFile, expiryRangeOf, mayOverlap, UNKNOWN_STATS } from './damage.ts';
 import { HistoryDamage } from './errors.ts';
 import type { FileEntry, FileStats } from './file-index.ts';
 import type { HistoryFolder } from './folder.ts';
@@ -104,7 +104,7 @@ export class History {
   static async open(folder: HistoryFolder, manifest: Manifest): Promise<History> {
     const history = new History(folder, manifest.watermarkMs);
     try {
-      for (const named of manifest.files) await history.#open(named);
+      for (const listed of manifest.files) await history.#open(listed);
     } catch (error) {
       await history.close();
       throw error;
@@ -137,7 +137,9 @@ export class History {
   }
 
   get healthyFiles(): readonly HistoryFile[] {
-    return this.#files.filter((file) => !this.#damaged.some((one) => one.file === file));
+    return this.#files.filter(
+      (file) => !this.#damaged.some((candidate) => candidate.file === file),
+    );
   }
 
   get flushedWatermarkMs(): number {
@@ -170,7 +172,7 @@ export class History {
 
   /** @throws {HistoryDamage} if it is not found, and may be in a damaged block or file. */
   getSync(key: Key, watermarkMs: number): Uint8Array | undefined {
-    let damage = this.#lossAbove(watermarkMs);
+    let damage = this.#lossReason(watermarkMs);
     for (const file of this.#gids.candidates(this.#files, key)) {
       try {
         const record = this.#lookup.findSync(file, key, watermarkMs);
@@ -185,7 +187,7 @@ export class History {
 
   /** Throws like `getSync`. */
   async get(key: Key, watermarkMs: number): Promise<Uint8Array | undefined> {
-    let damage = this.#lossAbove(watermarkMs);
+    let damage = this.#lossReason(watermarkMs);
     const view = this.view(this.#gids.candidates(this.#files, key));
     try {
       for (const file of view.files) {
@@ -202,7 +204,9 @@ export class History {
 
   /** Reads the files as of the call. @throws {HistoryDamage} */
   async range(page: PageBounds, watermarkMs: number): Promise<readonly Pair[]> {
-    const lost = this.#lostAbove(watermarkMs).find((one) => mayHaveHad(one, page));
+    const lost = this.#unexpiredLostFiles(watermarkMs).find((candidate) =>
+      mayOverlap(candidate, page),
+    );
     if (lost !== undefined) throw new HistoryDamage(lost.reason);
     return (await this.#scan(this.#files, page, watermarkMs)).pairs;
   }
@@ -213,7 +217,7 @@ export class History {
     watermarkMs: number,
     except?: DamagedFile,
   ): Promise<ReadablePairs> {
-    const lost = this.#lostAbove(watermarkMs).filter((one) => one !== except);
+    const lost = this.#unexpiredLostFiles(watermarkMs).filter((candidate) => candidate !== except);
     const gaps = lost.map(({ stats }) => expiryRangeOf(stats));
     const files = this.#files.filter((file) => file !== except?.file);
     const scanned = await this.#scan(files, page, watermarkMs, (gap) => gaps.push(gap));
@@ -244,7 +248,7 @@ export class History {
       pairs.push([key, value]);
       return !isCut();
     };
-    const view = this.view(files.filter((file) => isKept(file.index, watermarkMs)));
+    const view = this.view(files.filter((file) => isUnexpired(file.index, watermarkMs)));
     try {
       await scanFiles(view.files, { gte, lt, watermarkMs, runBytes: 0 }, take, onGap);
       return { pairs, isCut: isCut() };
@@ -253,15 +257,17 @@ export class History {
     }
   }
 
-  #lostAbove(watermarkMs: number): readonly DamagedFile[] {
+  #unexpiredLostFiles(watermarkMs: number): readonly DamagedFile[] {
     return this.#damaged.filter(
-      ({ file, stats }) => file === undefined && isKept(stats, watermarkMs),
+      ({ file, stats }) => file === undefined && isUnexpired(stats, watermarkMs),
     );
   }
 
   /** The cause of the loss of an unexpired file, which may have held any gid. Undefined if none. */
-  #lossAbove(watermarkMs: number): string | undefined {
-    return this.#damaged.length === 0 ? undefined : this.#lostAbove(watermarkMs)[0]?.reason;
+  #lossReason(watermarkMs: number): string | undefined {
+    return this.#damaged.length === 0
+      ? undefined
+      : this.#unexpiredLostFiles(watermarkMs)[0]?.reason;
   }
 
   // ------------------------------------------------------------------------ the steps of a flush
@@ -283,8 +289,8 @@ export class History {
       entry,
       stats: index,
     }));
-    const kept = open.filter(({ stats }) => isKept(stats, watermarkMs));
-    const lost = this.#lostAbove(watermarkMs).map(({ entry, stats }) => ({
+    const kept = open.filter(({ stats }) => isUnexpired(stats, watermarkMs));
+    const lost = this.#unexpiredLostFiles(watermarkMs).map(({ entry, stats }) => ({
       entry,
       stats: stats === UNKNOWN_STATS ? undefined : stats,
     }));
@@ -297,22 +303,22 @@ export class History {
   commit({ watermarkMs }: Manifest): void {
     this.#add(this.#staged.splice(0));
     this.#flushedWatermarkMs = watermarkMs;
-    this.#retire(this.#files.filter(({ index }) => !isKept(index, watermarkMs)));
+    this.#retire(this.#files.filter(({ index }) => !isUnexpired(index, watermarkMs)));
     for (const damaged of this.#damaged)
-      if (!isKept(damaged.stats, watermarkMs)) this.#retireLost(damaged);
+      if (!isUnexpired(damaged.stats, watermarkMs)) this.#retireLost(damaged);
   }
 
   /** Deletes what the last manifest, which is durable, does not name (HF2). */
   async deleteRetired(manifest: Manifest): Promise<void> {
-    const named = new Set(manifest.files.map(({ entry }) => entry.number));
-    const unnamed = this.#retired.filter(({ entry }) => !named.has(entry.number));
+    const listed = new Set(manifest.files.map(({ entry }) => entry.number));
+    const unlisted = this.#retired.filter(({ entry }) => !listed.has(entry.number));
     const inUse = new Set(this.#files.map(({ entry }) => entry.number));
     assertThat(
-      unnamed.every(({ entry }) => !inUse.has(entry.number)),
+      unlisted.every(({ entry }) => !inUse.has(entry.number)),
       'no file in use is deleted (HF2)',
     );
-    this.#retired = this.#retired.filter(({ entry }) => named.has(entry.number));
-    for (const { entry, file } of unnamed) {
+    this.#retired = this.#retired.filter(({ entry }) => listed.has(entry.number));
+    for (const { entry, file } of unlisted) {
       await this.folder.remove(historyPath(this.folder.directory, entry.number));
       await file?.release();
     }
@@ -380,12 +386,12 @@ export class History {
 
   #retireLost(lost: DamagedFile): void {
     if (!this.#damaged.includes(lost)) return;
-    this.#damaged = this.#damaged.filter((one) => one !== lost);
+    this.#damaged = this.#damaged.filter((candidate) => candidate !== lost);
     this.#retired.push(lost);
   }
 }
 
-function isKept({ lastExpiryMs }: FileStats, watermarkMs: number): boolean {
+function isUnexpired({ lastExpiryMs }: FileStats, watermarkMs: number): boolean {
   return lastExpiryMs > watermarkMs;
 }
 

@@ -68,11 +68,11 @@ export class Lookup {
       if (stored === undefined) throw new Error('a read has given no block');
       pairs = this.#cache.get(name) ?? new Pairs(stored);
     }
-    this.#keep(name, pairs);
+    this.#addToCache(name, pairs);
     return pairs.get(key);
   }
 
-  #keep(name: string, pairs: Pairs): void {
+  #addToCache(name: string, pairs: Pairs): void {
     const { cacheBytesMax } = this.#config;
     // Caching a block this large would evict most of the others.
     if (pairs.bytes > cacheBytesMax / 2) return;

@@ -54,7 +54,7 @@ export function chooseMerge<File extends Mergeable>(
   const isOverLimit = backlogs.flat().length > BACKLOG_MAX;
   for (const backlog of backlogs) {
     if (backlog.length < config.mergeCount && !isOverLimit) break;
-    const inputs = fitting(backlog, bytesMax, config);
+    const inputs = fittingPrefix(backlog, bytesMax, config);
     if (inputs.length > 1) return inputs;
   }
   return [];
@@ -94,19 +94,19 @@ function backlogsOf<File extends Mergeable>(
     buckets.set(endMs, bucket);
   }
   return [...buckets.values()].map((bucket) => {
-    bucket.sort((a, b) => shareOf(a, config) - shareOf(b, config));
+    bucket.sort((a, b) => fullnessOf(a, config) - fullnessOf(b, config));
     let length = 0;
     let smaller = 0;
     for (const [at, file] of bucket.entries()) {
-      if (at > 0 && shareOf(file, config) <= GROWTH * smaller) length = at + 1;
-      smaller += shareOf(file, config);
+      if (at > 0 && fullnessOf(file, config) <= GROWTH * smaller) length = at + 1;
+      smaller += fullnessOf(file, config);
     }
     return bucket.slice(0, length);
   });
 }
 
 /** The longest prefix that fits into one file. Any two files do, because neither is half full. */
-function fitting<File extends Mergeable>(
+function fittingPrefix<File extends Mergeable>(
   files: readonly File[],
   bytesMax: number,
   config: HistoryConfig,
@@ -114,18 +114,18 @@ function fitting<File extends Mergeable>(
   let share = 0;
   let bytes = 0;
   return files.slice(0, INPUTS_MAX).filter((file) => {
-    share += shareOf(file, config);
+    share += fullnessOf(file, config);
     bytes += file.entry.bytes;
     return share <= 1 && bytes <= bytesMax;
   });
 }
 
 function isHalfFull(file: Mergeable, config: HistoryConfig): boolean {
-  return shareOf(file, config) >= 0.5;
+  return fullnessOf(file, config) >= 0.5;
 }
 
 /** The file's size as a fraction of the largest allowed. */
-function shareOf({ entry, index }: Mergeable, config: HistoryConfig): number {
+function fullnessOf({ entry, index }: Mergeable, config: HistoryConfig): number {
   return Math.max(
     index.transactionCount / config.fileTransactionsMax,
     entry.bytes / config.fileBytesMax,

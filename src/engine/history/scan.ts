@@ -28,7 +28,7 @@ export class Cursor {
     this.file = file;
     this.#scan = scan;
     this.block = file.index.seek(scan.gte);
-    this.#enter(this.block);
+    this.#enterBlock(this.block);
   }
 
   get isDecoded(): boolean {
@@ -49,7 +49,7 @@ export class Cursor {
   decode(stored: Buffer): void {
     const pairs = new Pairs(stored);
     this.#pairs = pairs;
-    this.#settle(pairs, pairs.seek(this.#scan.gte));
+    this.#advanceTo(pairs, pairs.seek(this.#scan.gte));
   }
 
   /** Returns the value of `head`, and advances. */
@@ -57,15 +57,15 @@ export class Cursor {
     const pairs = this.#pairs;
     if (pairs === undefined) throw new Error('the block is not decoded');
     const value = pairs.value(this.#position);
-    this.#settle(pairs, this.#position + 1);
+    this.#advanceTo(pairs, this.#position + 1);
     return value;
   }
 
   skipBlock(): void {
-    this.#enter(this.block + 1);
+    this.#enterBlock(this.block + 1);
   }
 
-  #settle(pairs: Pairs, from: number): void {
+  #advanceTo(pairs: Pairs, from: number): void {
     const { keys } = pairs;
     let position = from;
     while (position < keys.length && pairs.expiryMs(position) <= this.#scan.watermarkMs)
@@ -75,7 +75,7 @@ export class Cursor {
     else this.skipBlock();
   }
 
-  #enter(from: number): void {
+  #enterBlock(from: number): void {
     const { index } = this.file;
     let block = from;
     while (block < index.blockCount && index.lastExpiryMsOf(block) <= this.#scan.watermarkMs)

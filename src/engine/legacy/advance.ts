@@ -156,12 +156,12 @@ function decide(transaction: Transaction, decision: Decision, timeMs: number): T
 /** A saga compensates what the leader named, and every action that has an attempt on record. */
 function rowsToUndo(
   { definition, state }: Transaction,
-  named: readonly number[],
+  namedRows: readonly number[],
 ): readonly number[] {
   const backward = twoPhaseOf(state.type)?.backward;
   return definition.branches.flatMap(({ op }, row) => {
     const wasCalled = (state.branches[row + 1]?.attemptCount ?? 0) > 0;
-    return op === backward || (op === 'compensate' && (wasCalled || named.includes(row)))
+    return op === backward || (op === 'compensate' && (wasCalled || namedRows.includes(row)))
       ? [row]
       : [];
   });

@@ -39,7 +39,7 @@ export async function openLegacyCluster(
     for (const directory of directories) {
       const node = { directory, log: await inspectLegacyLog(deps.files, directory) };
       nodes.push(node);
-      for (const other of nodes.slice(0, -1)) requirePeers(other, node);
+      for (const other of nodes.slice(0, -1)) requireDistinctPeers(other, node);
     }
     if (nodes.length > 1) nodes.forEach(requireIntactLog);
     return await openNewest(deps, nodes);
@@ -48,7 +48,7 @@ export async function openLegacyCluster(
   }
 }
 
-function requirePeers(one: Node, other: Node): void {
+function requireDistinctPeers(one: Node, other: Node): void {
   const [left, right] = [one.log.identity, other.log.identity];
   const refuse = (what: string): BackupError =>
     new BackupError('DATA_REFUSED', `${one.directory} and ${other.directory} belong to ${what}`);

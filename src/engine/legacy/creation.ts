@@ -115,7 +115,7 @@ function idOf(position: number): string {
   return String(position + 1).padStart(2, '0');
 }
 
-function optionsOf(given: Partial<TransactionOptions>): TransactionOptions {
+function optionsOf(overrides: Partial<TransactionOptions>): TransactionOptions {
   return {
     waitResult: false,
     timeoutToFailS: 0,
@@ -125,7 +125,7 @@ function optionsOf(given: Partial<TransactionOptions>): TransactionOptions {
     retryCount: 0,
     branchHeaders: {},
     concurrent: false,
-    ...given,
+    ...overrides,
   };
 }
 

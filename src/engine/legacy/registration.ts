@@ -57,13 +57,13 @@ export function registerBranch(tables: Tables, request: Register): void {
 export function postponeCallback(
   workflow: Transaction,
   timeMs: number,
-  sign: 'progress' | 'run',
+  activity: 'progress' | 'run',
 ): Transaction {
   const { definition, state } = workflow;
   const row = state.branches[OWN_CALL_ROW];
   if (row === undefined) throw new Error(`workflow ${definition.gid} has no callback row`);
-  const intervalMs = sign === 'progress' ? definition.baseIntervalMs : row.intervalMs;
-  const retryAtMs = Math.max(timeMs + intervalMs, sign === 'run' ? (row.retryAtMs ?? 0) : 0);
+  const intervalMs = activity === 'progress' ? definition.baseIntervalMs : row.intervalMs;
+  const retryAtMs = Math.max(timeMs + intervalMs, activity === 'run' ? (row.retryAtMs ?? 0) : 0);
   const branches = state.branches.with(OWN_CALL_ROW, { ...row, intervalMs, retryAtMs });
   return withState(workflow, { intervalMs, branches });
 }
@@ -83,7 +83,7 @@ function rowsOf(registration: Registration): readonly NewRow[] {
       ];
     case 'workflow': {
       const { status } = registration;
-      const op = STEP_OPS.find((one) => one === registration.op);
+      const op = STEP_OPS.find((stepOp) => stepOp === registration.op);
       if (op === undefined || (status !== 'succeed' && status !== 'failed')) return [];
       return [{ op, url: '', status }];
     }

@@ -10,7 +10,7 @@ import {
   type TransactionOptions,
 } from '../transaction/index.ts';
 
-const NUMBERS = [
+const NUMERIC_OPTIONS = [
   'timeoutToFailS',
   'requestTimeoutS',
   'retryIntervalS',
@@ -42,7 +42,8 @@ export function stepsAgree(input: TransactionInput, stored: TransactionDefinitio
     );
   if (steps.length > 0 && !sameSteps) return false;
   return (
-    payloads.length === 0 || stored.payloads.every((one, at) => samePayload(one, payloads[at]))
+    payloads.length === 0 ||
+    stored.payloads.every((payload, at) => samePayload(payload, payloads[at]))
   );
 }
 
@@ -51,15 +52,15 @@ export function mergeSubmit(
   submit: TransactionInput,
 ): TransactionInput {
   const stored = definition.options;
-  const given = submit.options;
-  const headers = given.branchHeaders ?? {};
+  const submitted = submit.options;
+  const headers = submitted.branchHeaders ?? {};
   const options = {
     ...stored,
-    waitResult: given.waitResult === true || stored.waitResult,
-    concurrent: given.concurrent === true || stored.concurrent,
+    waitResult: submitted.waitResult === true || stored.waitResult,
+    concurrent: submitted.concurrent === true || stored.concurrent,
     branchHeaders: Object.keys(headers).length > 0 ? headers : stored.branchHeaders,
   };
-  for (const name of NUMBERS) options[name] = given[name] || stored[name];
+  for (const name of NUMERIC_OPTIONS) options[name] = submitted[name] || stored[name];
   return {
     gid: definition.gid,
     type: definition.type,
@@ -74,18 +75,18 @@ export function mergeSubmit(
   };
 }
 
-function optionsAgree(given: Partial<TransactionOptions>, stored: TransactionOptions): boolean {
-  const headers = Object.entries(given.branchHeaders ?? {});
+function optionsAgree(submitted: Partial<TransactionOptions>, stored: TransactionOptions): boolean {
+  const headers = Object.entries(submitted.branchHeaders ?? {});
   const sameHeaders =
     headers.length === Object.keys(stored.branchHeaders).length &&
     headers.every(([name, value]) => stored.branchHeaders[name] === value);
   return (
-    NUMBERS.every((name) => (given[name] || stored[name]) === stored[name]) &&
-    (given.concurrent !== true || stored.concurrent) &&
+    NUMERIC_OPTIONS.every((name) => (submitted[name] || stored[name]) === stored[name]) &&
+    (submitted.concurrent !== true || stored.concurrent) &&
     (headers.length === 0 || sameHeaders)
   );
 }
 
-function agrees(given: string | undefined, stored: string): boolean {
-  return given === undefined || given === '' || given === stored;
+function agrees(submitted: string | undefined, stored: string): boolean {
+  return submitted === undefined || submitted === '' || submitted === stored;
 }

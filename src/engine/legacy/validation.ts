@@ -94,12 +94,15 @@ function ordersOf(value: unknown): SagaOrder['orders'] | undefined {
 function canRun({ concurrent, orders }: SagaOrder, stepCount: number): boolean {
   if ([...orders].flat(2).some((step) => step < 0 || step >= stepCount)) return false;
   // A sequential saga has one possible order.
-  if (!concurrent) return [...orders].every(([step, before]) => before.every((one) => one < step));
+  if (!concurrent)
+    return [...orders].every(([step, before]) =>
+      before.every((prerequisite) => prerequisite < step),
+    );
   const waiting = new Map(orders);
   for (let size = -1; size !== waiting.size; ) {
     ({ size } = waiting);
     for (const [step, before] of waiting) {
-      if (!before.some((one) => waiting.has(one))) waiting.delete(step);
+      if (!before.some((prerequisite) => waiting.has(prerequisite))) waiting.delete(step);
     }
   }
   return waiting.size === 0;

@@ -6,7 +6,7 @@ import { DAMAGED_SUFFIX, segmentName, segmentSequence } from './layout.ts';
 import type { WriterContext } from './log-writer.ts';
 import type { FileHandle } from './ports.ts';
 
-export interface VoidSegment {
+export interface InvalidatedSegment {
   readonly sequence: number;
   readonly handle: FileHandle;
 }
@@ -22,11 +22,11 @@ async function filesAside({ files, directory }: WriterContext): Promise<readonly
 /** Moves aside the files of invalidated segments that are still in the log's directory. */
 export async function putAside(
   { files, directory }: WriterContext,
-  voided: readonly VoidSegment[],
+  invalidated: readonly InvalidatedSegment[],
 ): Promise<void> {
-  if (voided.length === 0) return;
+  if (invalidated.length === 0) return;
   const names = new Set(await files.list(directory));
-  for (const { sequence, handle } of voided) {
+  for (const { sequence, handle } of invalidated) {
     const name = segmentName(sequence);
     if (!names.has(name)) continue;
     await handle.close();
@@ -48,10 +48,10 @@ export async function dropOldAside(context: WriterContext): Promise<void> {
  */
 export async function dropLaterAside(
   context: WriterContext,
-  voided: readonly VoidSegment[],
+  invalidated: readonly InvalidatedSegment[],
 ): Promise<void> {
   const aside = await filesAside(context);
-  const later = voided
+  const later = invalidated
     .map(({ sequence }) => segmentName(sequence) + DAMAGED_SUFFIX)
     .filter((name) => aside.includes(name));
   const freeCount = context.config.damagedFilesMax - (aside.length - later.length);

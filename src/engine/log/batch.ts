@@ -106,11 +106,11 @@ export class BatchEncoder {
   encode(
     records: readonly LogRecord[],
     layout: BatchLayout,
-    place: BatchPosition,
+    batchPosition: BatchPosition,
     previousChain: number,
   ): EncodedBatch {
     assertThat(
-      place.offset > 0 && place.offset % SECTOR_BYTES === 0,
+      batchPosition.offset > 0 && batchPosition.offset % SECTOR_BYTES === 0,
       'a batch starts at a sector after the segment header',
     );
     const bytes = this.#buffer(layout.extentBytes);
@@ -119,7 +119,7 @@ export class BatchEncoder {
     let chain = previousChain;
     for (const [position, fields] of layout.fields.entries()) {
       const record = records[position];
-      if (record !== undefined) placed.push({ record, offset: place.offset + at });
+      if (record !== undefined) placed.push({ record, offset: batchPosition.offset + at });
       const end = writeRecord(bytes, at, fields, chain);
       chain = bytes.readUInt32BE(at);
       at = end;
@@ -132,7 +132,7 @@ export class BatchEncoder {
     assertThat(at < bytes.length, 'a batch ends with padding (LB4)');
     bytes.fill(PAD_BYTE, at);
     const endChain = crc32(bytes.subarray(at), chain);
-    this.#writeHeader(bytes, place, {
+    this.#writeHeader(bytes, batchPosition, {
       extentBytes: layout.extentBytes,
       recordCount: records.length,
       recordsBytes: layout.recordsBytes,
@@ -145,12 +145,12 @@ export class BatchEncoder {
     return { bytes, endChain, placed };
   }
 
-  #writeHeader(bytes: Buffer, place: BatchPosition, header: BatchHeader): void {
+  #writeHeader(bytes: Buffer, batchPosition: BatchPosition, header: BatchHeader): void {
     bytes.fill(0, 0, HEADER_BYTES);
     bytes.writeUInt32BE(MAGIC, 4);
     bytes.writeUInt16BE(FORMAT_VERSION, 8);
-    bytes.writeUInt32BE(place.offset / SECTOR_BYTES, 12);
-    writeUint(bytes, place.segment, 16);
+    bytes.writeUInt32BE(batchPosition.offset / SECTOR_BYTES, 12);
+    writeUint(bytes, batchPosition.segment, 16);
     bytes.writeUInt32BE(header.extentBytes / SECTOR_BYTES, 24);
     bytes.writeUInt32BE(header.recordCount, 28);
     bytes.writeUInt32BE(header.recordsBytes, 32);
@@ -195,7 +195,7 @@ function writeRecord(bytes: Buffer, at: number, fields: RecordFields, chain: num
 /** Returns undefined unless the header is valid at this position. @throws {UNKNOWN_FORMAT} */
 export function parseBatchHeader(
   bytes: Uint8Array,
-  place: BatchPosition,
+  batchPosition: BatchPosition,
   seed: number,
 ): BatchHeader | undefined {
   const buffer = asBuffer(bytes);
@@ -203,8 +203,8 @@ export function parseBatchHeader(
   if (crc32(buffer.subarray(4, HEADER_BYTES), seed) !== buffer.readUInt32BE(0)) return undefined;
   const format = buffer.readUInt16BE(8);
   if (format !== FORMAT_VERSION) throw new LogError('UNKNOWN_FORMAT', `batch of format ${format}`);
-  if (buffer.readUInt32BE(12) * SECTOR_BYTES !== place.offset) return undefined;
-  if (readUint(buffer, 16) !== place.segment) return undefined;
+  if (buffer.readUInt32BE(12) * SECTOR_BYTES !== batchPosition.offset) return undefined;
+  if (readUint(buffer, 16) !== batchPosition.segment) return undefined;
   return {
     extentBytes: buffer.readUInt32BE(24) * SECTOR_BYTES,
     recordCount: buffer.readUInt32BE(28),

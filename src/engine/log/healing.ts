@@ -101,8 +101,8 @@ export async function heal(
 ): Promise<LogWriter> {
   const { slots, logger } = context.writer;
   if (slots.damaged) {
-    const place = `${damage.file} at offset ${damage.offset}`;
-    throw new LogError('IDENTITY_LOST', `${place} and a slot are damaged: votes unknown`);
+    const location = `${damage.file} at offset ${damage.offset}`;
+    throw new LogError('IDENTITY_LOST', `${location} and a slot are damaged: votes unknown`);
   }
   const state = replay?.state ?? emptyState(context.writer);
   const info = await assess(damage, state, found, replay, context.seed);

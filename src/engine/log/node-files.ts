@@ -21,13 +21,13 @@ const SLOW_WRITE_MS = 2;
 const AVOID_SYNC_WRITES_MS = 500;
 
 /** Until when writes go to the thread pool. Global, because all files share the disk. */
-let isDiskBusyUntilMs = 0;
+let diskBusyUntilMs = 0;
 
 function writeSync(descriptor: number, bytes: Uint8Array, offset: number): number {
   const startedMs = performance.now();
   const written = fs.writeSync(descriptor, bytes, 0, bytes.length, offset);
   const endedMs = performance.now();
-  if (endedMs - startedMs >= SLOW_WRITE_MS) isDiskBusyUntilMs = endedMs + AVOID_SYNC_WRITES_MS;
+  if (endedMs - startedMs >= SLOW_WRITE_MS) diskBusyUntilMs = endedMs + AVOID_SYNC_WRITES_MS;
   return written;
 }
 
@@ -54,7 +54,7 @@ class NodeFileHandle implements FileHandle {
 
   async writeAt(offset: number, bytes: Uint8Array): Promise<void> {
     let written = 0;
-    if (bytes.length <= SYNC_WRITE_BYTES_MAX && performance.now() >= isDiskBusyUntilMs) {
+    if (bytes.length <= SYNC_WRITE_BYTES_MAX && performance.now() >= diskBusyUntilMs) {
       written = writeSync(this.#descriptor, bytes, offset);
     }
     while (written < bytes.length) {

@@ -181,8 +181,8 @@ async function usableBlanks(
   const { files } = opening.options;
   const usable: BlankSegment[] = [];
   for (const blank of found.blanks) {
-    const whole = (await blank.handle.size()) >= opening.config.segmentBytes;
-    if (whole && blank.sequence > active) {
+    const isFullSize = (await blank.handle.size()) >= opening.config.segmentBytes;
+    if (isFullSize && blank.sequence > active) {
       usable.push(blank);
       continue;
     }
@@ -213,8 +213,8 @@ export async function openLog(options: OpenLogOptions): Promise<OpenedSegmentedL
   const active = writer.segments.at(-1)?.sequence ?? 0;
   const firstSegment = writer.segments[0]?.sequence ?? slots.fields.firstSegment;
   // The state is not checked yet. If it is corrupt too, these may be the last copy: keep them.
-  const leftBehind = found.unlinked.filter(({ sequence }) => sequence < firstSegment);
-  await putAside(writerContext, leftBehind);
+  const skippedSegments = found.unlinked.filter(({ sequence }) => sequence < firstSegment);
+  await putAside(writerContext, skippedSegments);
   await slots.writeBoth({
     // A crash may have come between writing this header and the slots (log-writer.ts LW2).
     activeSegment: active,
@@ -225,11 +225,11 @@ export async function openLog(options: OpenLogOptions): Promise<OpenedSegmentedL
   });
   const kept = new Set(writer.segments.map((segment) => segment.sequence));
   const cutOff = found.path.filter((segment) => !kept.has(segment.sequence));
-  const voided = [...cutOff, ...found.unlinked];
-  await putAside(writerContext, voided);
+  const invalidated = [...cutOff, ...found.unlinked];
+  await putAside(writerContext, invalidated);
   if (state.recovering === undefined) {
-    if (leftBehind.length === 0) await dropOldAside(writerContext);
-  } else if (wasRecovering) await dropLaterAside(writerContext, voided);
+    if (skippedSegments.length === 0) await dropOldAside(writerContext);
+  } else if (wasRecovering) await dropLaterAside(writerContext, invalidated);
   const blanks = await usableBlanks(opening, found, active);
   await files.syncDirectory(directory);
   const next = Math.max(active, found.highestSequence) + 1;

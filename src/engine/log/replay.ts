@@ -195,9 +195,9 @@ export type BatchReadResult =
 
 /** The batch at `offset`, all checksums verified. @throws {UNKNOWN_FORMAT} */
 export async function readBatch(context: ReadContext, offset: number): Promise<BatchReadResult> {
-  const place = { segment: context.sequence, offset };
+  const position = { segment: context.sequence, offset };
   const sector = await context.reader.read(offset, SECTOR_BYTES);
-  const header = parseBatchHeader(sector, place, context.seed);
+  const header = parseBatchHeader(sector, position, context.seed);
   if (header === undefined) return { kind: 'none', header: undefined };
   const bytes = await context.reader.read(offset, header.extentBytes);
   const records = parseRecords(bytes, header, offset);

@@ -75,7 +75,7 @@ export class SegmentedLog implements LogStorage {
   #status: 'open' | 'closed' | 'failed' = 'open';
   #tail: readonly Entry[];
   /** Something was written since the last mark. */
-  #tailOpen = true;
+  #needsEndMark = true;
   #lastWriteMs: number;
   #cancelMark: Cancel | undefined;
 
@@ -320,15 +320,15 @@ export class SegmentedLog implements LogStorage {
     if (records.length === 0) return;
     await this.#deps.writer.write(records);
     this.#lastWriteMs = this.#deps.clock.monotonicMs();
-    this.#tailOpen = true;
+    this.#needsEndMark = true;
     this.#armMark();
   }
 
   async #mark(): Promise<void> {
     const { writer } = this.#deps;
-    if (!this.#tailOpen || !writer.hasSpace) return;
+    if (!this.#needsEndMark || !writer.hasSpace) return;
     await writer.write([{ kind: 'mark' }]);
-    this.#tailOpen = false;
+    this.#needsEndMark = false;
   }
 
   /** One timer for many writes: it checks the idle time when it fires. */
@@ -338,7 +338,7 @@ export class SegmentedLog implements LogStorage {
     const idleMs = clock.monotonicMs() - this.#lastWriteMs;
     this.#cancelMark = clock.after(Math.max(1, config.markIdleMs - idleMs), () => {
       this.#cancelMark = undefined;
-      if (!this.#tailOpen) return;
+      if (!this.#needsEndMark) return;
       if (clock.monotonicMs() - this.#lastWriteMs < config.markIdleMs) this.#armMark();
       else this.#enqueue(() => this.#mark());
     });

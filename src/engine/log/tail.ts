@@ -37,9 +37,9 @@ export async function forEachWrittenSector(
     const length = Math.min(CHUNK_BYTES, reader.sizeBytes - at);
     const chunk = await reader.read(at, length);
     if (ZEROES.subarray(0, length).equals(chunk)) continue;
-    for (let within = 0; within < length; within += SECTOR_BYTES) {
-      const sector = chunk.subarray(within, within + SECTOR_BYTES);
-      if (!ZEROES.subarray(0, sector.length).equals(sector)) visit(sector, at + within);
+    for (let offsetInChunk = 0; offsetInChunk < length; offsetInChunk += SECTOR_BYTES) {
+      const sector = chunk.subarray(offsetInChunk, offsetInChunk + SECTOR_BYTES);
+      if (!ZEROES.subarray(0, sector.length).equals(sector)) visit(sector, at + offsetInChunk);
     }
   }
 }
@@ -60,8 +60,8 @@ async function scanRest(context: ReadContext, from: number): Promise<TailScan> {
     writtenEnd = offset + SECTOR_BYTES;
     if (isThinSector(sector, 0)) return;
     hasData = true;
-    const place = { segment: context.sequence, offset };
-    if (parseBatchHeader(sector, place, context.seed) !== undefined) validBatch = true;
+    const position = { segment: context.sequence, offset };
+    if (parseBatchHeader(sector, position, context.seed) !== undefined) validBatch = true;
   });
   return { validBatch, hasData, writtenEnd };
 }
@@ -84,10 +84,10 @@ async function inspectTail(
   const sector = (await context.reader.read(offset, SECTOR_BYTES)).slice();
   const rest = await scanRest(context, offset + SECTOR_BYTES);
   if (rest.validBatch) return { kind: 'damaged' };
-  const isBegun = !isThinSector(sector, 0);
-  if (isBegun && !endsInHeader(sector)) return { kind: 'ambiguous' };
+  const hasFirstSector = !isThinSector(sector, 0);
+  if (hasFirstSector && !endsInHeader(sector)) return { kind: 'ambiguous' };
   // The batch's first sector is missing or torn, but later ones may have been written.
-  if (isBegun || rest.hasData) return { kind: 'torn', from: offset, to: rest.writtenEnd };
+  if (hasFirstSector || rest.hasData) return { kind: 'torn', from: offset, to: rest.writtenEnd };
   return { kind: 'clean' };
 }
 

@@ -24,7 +24,7 @@ import {
 } from '../admin/index.ts';
 import { changeToken, logIn, logOut, revokeLogin } from '../authorization/index.ts';
 
-const OWN: readonly AdminCommand[] = [
+const BUILT_IN_COMMANDS: readonly AdminCommand[] = [
   changeSettings,
   changeToken,
   logIn,
@@ -51,9 +51,9 @@ const OWN: readonly AdminCommand[] = [
 ];
 
 /** @throws if two commands have the same name. */
-export function commandsByName(ofFeatures: readonly AdminCommand[]): AdminCommands {
+export function commandsByName(featureCommands: readonly AdminCommand[]): AdminCommands {
   const commands = new Map<string, AdminCommand>();
-  for (const command of [...OWN, ...ofFeatures]) {
+  for (const command of [...BUILT_IN_COMMANDS, ...featureCommands]) {
     if (commands.has(command.name)) throw new Error(`two admin commands are named ${command.name}`);
     commands.set(command.name, command);
   }

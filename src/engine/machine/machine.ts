@@ -238,13 +238,13 @@ export class Execution {
     const isRefused = this.#position.isQuarantined === true && isFromClient(request);
     const run = (): OperationResult =>
       isRefused ? QUARANTINED : runIfAllowed(context, request, this.#deps.commands);
-    const result = this.#try(gidsOf(request)[0] ?? '', run) ?? this.#unchanged();
+    const result = this.#try(gidsOf(request)[0] ?? '', run) ?? this.#resultOfFault();
     if (request.kind === 'directive') forgetCaches(this.#deps);
     this.#sessions.remember(opId, result);
     this.#operations.push({ opId, result });
   }
 
-  #unchanged(): OperationResult {
+  #resultOfFault(): OperationResult {
     const fault = this.#faults.at(-1)?.fault;
     // The only result code for which nodes of every version respond with 503.
     if (fault instanceof DamagedRecordError)

@@ -59,7 +59,7 @@ export function candidatesOf(poll: Poll, earlier: readonly Candidate[]): readonl
     .filter((voter) => voter.zone === poll.zone && ineligibilityOf(voter, poll) === undefined)
     .map(
       ({ id, bootId }) =>
-        earlier.find((one) => one.id === id && one.bootId === bootId) ?? {
+        earlier.find((candidate) => candidate.id === id && candidate.bootId === bootId) ?? {
           id,
           bootId,
           eligibleSinceMs: poll.nowMs,

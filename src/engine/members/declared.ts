@@ -13,7 +13,7 @@ import type { MembershipRequest } from './types.ts';
 const DECLARED_MIN = 3;
 
 /** An address at which the cluster is not yet as declared. */
-export interface Pending {
+export interface PendingAddress {
   readonly address: string;
   /** False means that the member at this address is to be removed. */
   readonly isDeclared: boolean;
@@ -21,7 +21,7 @@ export interface Pending {
 }
 
 /** A declared address, and the members that are recorded there. */
-export interface Slot {
+export interface AddressSlot {
   readonly address: string;
   /** The newest member at the address. */
   readonly current: Member | undefined;
@@ -30,7 +30,7 @@ export interface Slot {
 }
 
 export interface Assignment {
-  readonly slots: readonly Slot[];
+  readonly slots: readonly AddressSlot[];
   /** The members that belong to no declared address. */
   readonly surplus: readonly Member[];
 }
@@ -41,7 +41,7 @@ function keyOf(address = ''): string {
 }
 
 function isDeclared(addresses: readonly string[], address: string | undefined): boolean {
-  return addresses.some((one) => keyOf(one) === keyOf(address));
+  return addresses.some((declared) => keyOf(declared) === keyOf(address));
 }
 
 export function assignmentOf(
@@ -50,11 +50,11 @@ export function assignmentOf(
 ): Assignment {
   const { voters } = configuration;
   const members = membersOf(configuration);
-  const slots = addresses.map((address): Slot => {
-    const there = members.filter((member) => keyOf(member.address) === keyOf(address));
-    const current = there.at(-1);
+  const slots = addresses.map((address): AddressSlot => {
+    const membersAtAddress = members.filter((member) => keyOf(member.address) === keyOf(address));
+    const current = membersAtAddress.at(-1);
     const isTakingOver = current !== undefined && !voters.includes(current.nodeId);
-    const voter = there.findLast(({ nodeId }) => voters.includes(nodeId));
+    const voter = membersAtAddress.findLast(({ nodeId }) => voters.includes(nodeId));
     return { address, current, predecessor: isTakingOver ? voter : undefined };
   });
   const isAssigned = (member: Member): boolean =>
@@ -62,7 +62,7 @@ export function assignmentOf(
   return { slots, surplus: members.filter((member) => !isAssigned(member)) };
 }
 
-export function hasVoter({ current }: Slot, voters: readonly NodeId[]): boolean {
+export function hasVoter({ current }: AddressSlot, voters: readonly NodeId[]): boolean {
   return current !== undefined && voters.includes(current.nodeId);
 }
 
@@ -72,7 +72,7 @@ export function hasVoter({ current }: Slot, voters: readonly NodeId[]): boolean 
 export function differencesOf(
   addresses: readonly string[],
   configuration: Configuration,
-): readonly Pending[] {
+): readonly PendingAddress[] {
   if (addresses.length === 0) return [];
   const { slots, surplus } = assignmentOf(addresses, configuration);
   return [
@@ -97,8 +97,10 @@ export function problemOfList(addresses: readonly string[]): string | undefined 
     return `declare ${DECLARED_MIN} to ${VOTERS_MAX} addresses, not ${addresses.length}`;
   }
   const keys = addresses.map(keyOf);
-  const twice = addresses.find((address, at) => keys.indexOf(keyOf(address)) < at);
-  return twice === undefined ? unreachableAddressError(addresses) : `${twice} is named twice`;
+  const duplicate = addresses.find((address, at) => keys.indexOf(keyOf(address)) < at);
+  return duplicate === undefined
+    ? unreachableAddressError(addresses)
+    : `${duplicate} is named twice`;
 }
 
 /** Returns why the reconciler would undo an operator's request, if it would. */

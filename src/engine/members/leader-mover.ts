@@ -54,12 +54,12 @@ export class LeaderMover {
   constructor(deps: LeaderMoverDeps) {
     this.#deps = deps;
     this.#earlierIndex = deps.raft.appliedIndex;
-    this.#pause();
+    this.#schedulePoll();
   }
 
   get status(): PreferenceStatus {
     const zone = this.#deps.zones.preferredZone;
-    if (!this.#isElsewhere) return { zone };
+    if (!this.#isOutsideZone) return { zone };
     return this.#last?.zone === zone
       ? this.#last
       : { zone, reason: 'its voters are being checked' };
@@ -70,15 +70,15 @@ export class LeaderMover {
     this.#cancelPause?.();
   }
 
-  get #isElsewhere(): boolean {
+  get #isOutsideZone(): boolean {
     const { zone, preferredZone } = this.#deps.zones;
     return preferredZone !== '' && preferredZone !== zone;
   }
 
-  #pause(): void {
+  #schedulePoll(): void {
     if (this.#isStopped) return;
     this.#cancelPause = this.#deps.clock.after(POLL_INTERVAL_MS, () => {
-      void this.#step().then(() => this.#pause());
+      void this.#step().then(() => this.#schedulePoll());
     });
   }
 
@@ -98,7 +98,7 @@ export class LeaderMover {
     const { raft, admin, clock, zones, steadyMs = STEADY_MS } = this.#deps;
     const earlier = this.#candidates;
     this.#candidates = [];
-    if (!this.#isElsewhere) return undefined;
+    if (!this.#isOutsideZone) return undefined;
     if (!admin.isAtLeast(ROUTES_VERSION)) return { reason: notFinalized(ROUTES_VERSION) };
     const voters = await this.#pollVoters(raft.members.view().current.voters);
     if (this.#isStopped || zones.preferredZone !== zone) return undefined;
@@ -117,7 +117,7 @@ export class LeaderMover {
         .filter((id) => id !== nodeId)
         .map(async (id) => {
           const response = await rpc.call(id, { kind: 'candidacy' }, electionTimeoutMs);
-          const peer = raft.status().peers.find((one) => one.nodeId === id);
+          const peer = raft.status().peers.find((candidate) => candidate.nodeId === id);
           if (response === undefined || peer === undefined) return [];
           const { matchIndex, clockOffsetMs } = peer;
           return { ...(response as Candidacy), id, matchIndex, clockOffsetMs };
@@ -145,8 +145,8 @@ export class LeaderMover {
     const voters = await this.#pollVoters([to]);
     const nowMs = clock.monotonicMs();
     const poll = { zone, voters, earlierIndex: this.#earlierIndex, nowMs, steadyMs: 0 };
-    const isSame = candidatesOf(poll, this.#candidates).some((one) =>
-      this.#candidates.includes(one),
+    const isSame = candidatesOf(poll, this.#candidates).some((candidate) =>
+      this.#candidates.includes(candidate),
     );
     return isSame && !this.#isStopped && zones.preferredZone === zone;
   }

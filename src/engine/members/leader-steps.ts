@@ -202,13 +202,13 @@ export class LeaderSteps {
   async #handOver(to: NodeId | undefined, { voters }: Configuration): Promise<MembershipOutcome> {
     const { nodeId, survey, handOver } = this.#deps;
     const members = await survey(to === undefined ? voters.filter((id) => id !== nodeId) : [to]);
-    const able = members.filter(canLead);
-    if (able.length === 0) {
+    const eligible = members.filter(canLead);
+    if (eligible.length === 0) {
       const states = members.map(({ id, state }) => `node ${id} is ${state}`).join(', ');
       return refused(`nobody can take over: ${states}`);
     }
     // If all can lead, the Raft core chooses the best one.
-    const successor = able.length === members.length ? to : able[0]?.id;
+    const successor = eligible.length === members.length ? to : eligible[0]?.id;
     if (await handOver(successor)) return AWAITING_ELECTION;
     return refused('no other node has taken over within an election timeout');
   }

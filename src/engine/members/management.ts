@@ -7,7 +7,7 @@ import { DECLARATION, type Declaration, declarationOf, declareMembers } from '..
 import { CLUSTER_ACTOR, MANAGEMENT_VERSION } from '../commands/index.ts';
 import type { Identity } from '../log/index.ts';
 import type { Admin, PeerRpc } from '../operations/index.ts';
-import { differencesOf, type Pending, problemOfList } from './declared.ts';
+import { differencesOf, type PendingAddress, problemOfList } from './declared.ts';
 import type { MembersConsensus } from './leader-steps.ts';
 import { type PlanReport, Reconciler, type ReconcilerDeps } from './reconciler.ts';
 
@@ -54,7 +54,7 @@ export class Management {
   async pending(
     { addresses, generation }: Declaration,
     configuration: Configuration,
-  ): Promise<readonly Pending[]> {
+  ): Promise<readonly PendingAddress[]> {
     const { raft, rpc, electionTimeoutMs } = this.#deps;
     const { leaderId } = raft.leadership();
     if (addresses.length === 0) return [];
@@ -62,11 +62,11 @@ export class Management {
       | PlanReport
       | undefined;
     const planned = report?.generation === generation ? report.pending : [];
-    const isPlanned = ({ address, isDeclared }: Pending): boolean =>
-      planned.some((one) => one.address === address && one.isDeclared === isDeclared);
+    const isPlanned = ({ address, isDeclared }: PendingAddress): boolean =>
+      planned.some((item) => item.address === address && item.isDeclared === isDeclared);
     return [
       ...planned,
-      ...differencesOf(addresses, configuration).filter((one) => !isPlanned(one)),
+      ...differencesOf(addresses, configuration).filter((item) => !isPlanned(item)),
     ];
   }
 

@@ -83,7 +83,9 @@ export class Members {
       (await this.configuration(electionTimeoutMs)) ?? raft.members.view().current;
     const members = await this.survey(memberIds(configuration));
     const isHealthy = (id: NodeId): boolean =>
-      members.some((one) => one.id === id && (one.state === 'well' || one.state === 'older'));
+      members.some(
+        (member) => member.id === id && (member.state === 'well' || member.state === 'older'),
+      );
     const halves = [configuration.voters, configuration.outgoing].filter((ids) => ids.length > 0);
     return {
       clusterVersion: clusterVersionOf(configuration),

@@ -126,7 +126,7 @@ function add(
 }
 
 function move(id: NodeId, address: string, configuration: Configuration): Step {
-  if (configuration.members.some((one) => one.nodeId === id && one.address === address)) {
+  if (configuration.members.some((member) => member.nodeId === id && member.address === address)) {
     return NONE;
   }
   const amendment = { addresses: new Map([[id, address]]) };

@@ -23,7 +23,7 @@ import {
   VOTERS_MAX,
 } from '../../raft/index.ts';
 import type { Declaration } from '../admin/index.ts';
-import { assignmentOf, hasVoter, type Pending, type Slot } from './declared.ts';
+import { type AddressSlot, assignmentOf, hasVoter, type PendingAddress } from './declared.ts';
 import type { MemberDescription, MembershipRequest, ProbeResult } from './types.ts';
 
 export interface PlanTiming {
@@ -74,12 +74,12 @@ export interface PlannedStep {
   readonly replacedBy?: string;
 }
 
-export interface PlanItem extends Pending {
+export interface PlanItem extends PendingAddress {
   /** The step is absent while the item has to wait. */
   readonly step?: PlannedStep;
 }
 
-type Move = Pick<PlanItem, 'reason' | 'step'>;
+type PlanDecision = Pick<PlanItem, 'reason' | 'step'>;
 
 /** Each step is safe by itself in this situation. Only one may be taken before the next plan. */
 export function plan(context: PlanContext): readonly PlanItem[] {
@@ -104,7 +104,11 @@ export function plan(context: PlanContext): readonly PlanItem[] {
 }
 
 /** Returns undefined if the address has a voter that responds. */
-function planSlot(context: PlanContext, slot: Slot, leaving: readonly Member[]): Move | undefined {
+function planSlot(
+  context: PlanContext,
+  slot: AddressSlot,
+  leaving: readonly Member[],
+): PlanDecision | undefined {
   const { current } = slot;
   if (current === undefined || context.viewOf(current.nodeId).state === 'unreachable') {
     return planVacancy(context, slot);
@@ -113,7 +117,7 @@ function planSlot(context: PlanContext, slot: Slot, leaving: readonly Member[]):
   return promotion(context, current, slot.predecessor, leaving);
 }
 
-function planVacancy(context: PlanContext, { address, current }: Slot): Move {
+function planVacancy(context: PlanContext, { address, current }: AddressSlot): PlanDecision {
   const { configuration, probeResultAt } = context;
   const found = probeResultAt(address);
   if (found?.kind !== 'empty') {
@@ -144,7 +148,7 @@ function replacement(
   address: string,
   { nodeId: id }: Member,
   { birthId, forMs }: { readonly birthId: string; readonly forMs: number },
-): Move {
+): PlanDecision {
   const lost = `node ${id} has lost its data`;
   if (Math.min(forMs, viewOf(id).stateMs) < timing.replaceAfterMs) {
     return { reason: `${lost}, and is replaced after ${seconds(timing.replaceAfterMs)}` };
@@ -170,7 +174,7 @@ function promotion(
   { nodeId: id, birthId, address = '' }: Member,
   predecessor: Member | undefined,
   leaving: readonly Member[],
-): Move {
+): PlanDecision {
   const { state, stateMs } = viewOf(id);
   if (state !== 'well') return { reason: `node ${id} is catching up` };
   if (stateMs < timing.promoteAfterMs) {
@@ -189,11 +193,15 @@ function promotion(
   return { reason, step: { action: 'member.promote', request } };
 }
 
-function planSurplus(context: PlanContext, { nodeId: id }: Member, slots: readonly Slot[]): Move {
+function planSurplus(
+  context: PlanContext,
+  { nodeId: id }: Member,
+  slots: readonly AddressSlot[],
+): PlanDecision {
   const { configuration, timing, viewOf } = context;
   const { state, roleMs } = viewOf(id);
   const isVoter = configuration.voters.includes(id);
-  const blocker = isVoter ? whyItKeepsItsVote(context, id, slots) : undefined;
+  const blocker = isVoter ? demotionBlocker(context, id, slots) : undefined;
   if (blocker !== undefined) return { reason: `node ${id} keeps its vote ${blocker}` };
   const isLive = state !== 'unreachable';
   if (isLive && !isVoter && roleMs < timing.removeAfterMs) {
@@ -207,10 +215,10 @@ function planSurplus(context: PlanContext, { nodeId: id }: Member, slots: readon
   return { reason: `node ${id} is being ${kind}d`, step };
 }
 
-function whyItKeepsItsVote(
+function demotionBlocker(
   { configuration: { voters }, viewOf }: PlanContext,
   id: NodeId,
-  slots: readonly Slot[],
+  slots: readonly AddressSlot[],
 ): string | undefined {
   const isHealthy = (one: NodeId): boolean => viewOf(one).state === 'well';
   // A mistyped address is unreachable, or resolves to this very member.

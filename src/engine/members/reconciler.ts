@@ -17,7 +17,7 @@ import {
 import { type Declaration, recordMemberStep } from '../admin/index.ts';
 import { CLUSTER_ACTOR } from '../commands/index.ts';
 import type { Admin } from '../operations/index.ts';
-import { assignmentOf, type Pending } from './declared.ts';
+import { assignmentOf, type PendingAddress } from './declared.ts';
 import type { Members } from './members.ts';
 import {
   type MemberView,
@@ -45,7 +45,7 @@ export interface ReconcilerDeps {
 
 export interface PlanReport {
   readonly generation: number;
-  readonly pending: readonly Pending[];
+  readonly pending: readonly PendingAddress[];
 }
 
 const ROUND_PAUSE_MS_MAX = 1_000;
@@ -74,7 +74,7 @@ export class Reconciler {
 
   constructor(deps: ReconcilerDeps) {
     this.#deps = deps;
-    this.#pause();
+    this.#scheduleRound();
   }
 
   stop(): void {
@@ -82,11 +82,11 @@ export class Reconciler {
     this.#cancelPause?.();
   }
 
-  #pause(): void {
+  #scheduleRound(): void {
     const { clock, electionTimeoutMs } = this.#deps;
     if (this.#isStopped) return;
     this.#cancelPause = clock.after(Math.min(electionTimeoutMs, ROUND_PAUSE_MS_MAX), () => {
-      void this.#reconcile().then(() => this.#pause());
+      void this.#reconcile().then(() => this.#scheduleRound());
     });
   }
 
@@ -137,7 +137,7 @@ export class Reconciler {
     const earlier = this.#sinceMs;
     this.#sinceMs = new Map();
     const atMs = clock.monotonicMs();
-    const heldMs = (...fact: readonly unknown[]): number => {
+    const unchangedForMs = (...fact: readonly unknown[]): number => {
       const key = JSON.stringify(fact);
       const sinceMs = earlier.get(key) ?? atMs;
       this.#sinceMs.set(key, sinceMs);
@@ -145,11 +145,14 @@ export class Reconciler {
     };
     const views = new Map<NodeId, MemberView>();
     for (const { id, role, state } of surveyed) {
-      const roleMs = heldMs(id, role, declaration.generation);
-      views.set(id, { state, stateMs: heldMs(id, state), roleMs });
+      const roleMs = unchangedForMs(id, role, declaration.generation);
+      views.set(id, { state, stateMs: unchangedForMs(id, state), roleMs });
     }
     const findings = new Map(
-      probed.map(({ address, found }) => [address, { ...found, forMs: heldMs(address, found) }]),
+      probed.map(({ address, found }) => [
+        address,
+        { ...found, forMs: unchangedForMs(address, found) },
+      ]),
     );
     return {
       configuration,

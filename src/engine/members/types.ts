@@ -43,7 +43,7 @@ export interface RefusedOutcome {
 }
 
 /** The request is fulfilled in a committed configuration. */
-export interface Done {
+export interface DoneOutcome {
   readonly kind: 'done';
   /** The node that the request was about. */
   readonly id?: NodeId | undefined;
@@ -64,7 +64,7 @@ export interface UnfinishedOutcome {
   readonly tolerance?: FailureTolerance | undefined;
 }
 
-export type MembershipOutcome = Done | RefusedOutcome | UnfinishedOutcome;
+export type MembershipOutcome = DoneOutcome | RefusedOutcome | UnfinishedOutcome;
 
 interface DiskStats {
   readonly freeBytes: number;

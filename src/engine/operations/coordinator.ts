@@ -24,7 +24,7 @@ import {
   type ComparisonHandler,
   type ForwardHandler,
   type ForwardTransport,
-  type LateResult,
+  type LateResultHandler,
   serveForwarding,
 } from './forwarding.ts';
 import { OpenOperations } from './open-operations.ts';
@@ -74,7 +74,7 @@ export interface CoordinatorDeps {
   /** Whether the applied cluster version supports workflow leases. */
   readonly supportsLeases: () => boolean;
   readonly isAtLeast: (clusterVersion: number) => boolean;
-  readonly onLateResult: LateResult;
+  readonly onLateResult: LateResultHandler;
   readonly onComparisonResponse: ComparisonHandler;
   readonly onRpc: ForwardHandler;
 }
@@ -307,14 +307,20 @@ function hasCommitPoint(request: OperationRequest): boolean {
   return eventsOf(request).some(({ type }) => type === 'commit');
 }
 
-const LONG_EVENTS: readonly string[] = ['child', 'cleanup', 'continue', 'exhausted', 'started'];
+const LONG_WORKFLOW_EVENTS: readonly string[] = [
+  'child',
+  'cleanup',
+  'continue',
+  'exhausted',
+  'started',
+];
 
 function usesLongWorkflow(request: OperationRequest): boolean {
   if (request.kind === 'changeWorkflow' && 'signal' in request.change)
     return request.change.signal.name.includes(SLOT_MARK);
   return eventsOf(request).some(
     (event) =>
-      LONG_EVENTS.includes(event.type) ||
+      LONG_WORKFLOW_EVENTS.includes(event.type) ||
       'untilMs' in event ||
       'nowMs' in event ||
       (event.type === 'wait' && event.name.includes(SLOT_MARK)),

@@ -118,14 +118,14 @@ export function decodeForwardReply(bytes: Uint8Array): ProposeResult {
 // follower refuses them and names the leader. It never forwards them again.
 
 /** Passes a call result from a former leader to the scheduler. */
-export type LateResult = (gid: string, result: BranchResult) => void;
+export type LateResultHandler = (gid: string, result: BranchResult) => void;
 
 export type ComparisonHandler = (from: NodeId, response: ComparisonResponse) => void;
 
 export function serveForwarding(
   forward: ForwardTransport,
   consensus: Consensus,
-  onLateResult: LateResult,
+  onLateResult: LateResultHandler,
   onComparisonResponse: ComparisonHandler,
   onRpc: ForwardHandler,
 ): void {

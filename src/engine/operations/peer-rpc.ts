@@ -26,7 +26,7 @@ interface PeerRpcDeps {
   readonly leaderTimeoutMs: number;
 }
 
-const UNKNOWN = {
+const UNKNOWN_RPC_RESPONSE = {
   kind: 'refused',
   code: 'CHANGE_REFUSED',
   message: 'the version of the leader does not know this request',
@@ -89,7 +89,7 @@ export class PeerRpc {
   }
 
   async #respondTo(rpcRequest: RpcRequest): Promise<object> {
-    return (await this.#handlers.get(rpcRequest.kind)?.(rpcRequest)) ?? UNKNOWN;
+    return (await this.#handlers.get(rpcRequest.kind)?.(rpcRequest)) ?? UNKNOWN_RPC_RESPONSE;
   }
 }
 

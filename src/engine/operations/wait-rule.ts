@@ -22,7 +22,7 @@ const IDLE_MS_MIN = 500;
  * No uncommitted results: the client waits for what is recorded, not for what an earlier leader may
  * have called.
  */
-const ONLY_THE_LOG: UncommittedResults = {
+const COMMITTED_ONLY: UncommittedResults = {
   drivenSinceAccepted: true,
   started: new Set(),
   inflight: new Set(),
@@ -45,7 +45,7 @@ export function isNotFinishedButIdle(transaction: Transaction, nowMs: number): b
   if (!endedWithoutResult || pattern === undefined) {
     return false;
   }
-  const actions = pattern.next(transaction, nowMs, ONLY_THE_LOG);
+  const actions = pattern.next(transaction, nowMs, COMMITTED_ONLY);
   const { call, record, waitUntilMs } = actions;
   if (call.length > 0 || record !== undefined) return false;
   return waitUntilMs === undefined || waitUntilMs - nowMs > IDLE_MS_MIN;

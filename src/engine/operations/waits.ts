@@ -21,7 +21,7 @@ interface Wait {
   last: Transaction | undefined;
 }
 
-interface Recent {
+interface RecentChange {
   transaction: Transaction | undefined;
   timeMs: number;
 }
@@ -37,7 +37,7 @@ export class Waits {
   /**
    * Caches what the leader's own operations changed in this event loop iteration, to save a read.
    */
-  readonly #recent = new SlotMap<string, Recent>();
+  readonly #recent = new SlotMap<string, RecentChange>();
   #count = 0;
   /** Counts periods without a known leader. `#leaderMissing` is true during one. */
   #leaderGaps = 0;
@@ -140,9 +140,9 @@ export class Waits {
   #read(gid: string): void {
     this.#load(gid).then(
       (transaction) => {
-        const isOld = this.#reading.get(gid) === true;
+        const isStale = this.#reading.get(gid) === true;
         this.#reading.delete(gid);
-        if (isOld) {
+        if (isStale) {
           if (this.#waits.get(gid) !== undefined) this.#readAgain(gid);
           return;
         }

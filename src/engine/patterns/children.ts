@@ -33,7 +33,7 @@ export function joinsToNotify(
     if (row === turn) slots = join.details?.concurrency ?? 1;
     else if (join.wanted && join.details?.concurrency === undefined) slots = 0;
     if (definition.branches[row]?.op !== 'join') continue;
-    const isDue = isDueAs(state, join, step, slots > 0);
+    const isDue = isJoinDue(state, join, step, slots > 0);
     if (join.wanted) slots -= 1;
     if (isDue && join.details?.isTold !== true) rows.push(row);
   }
@@ -41,7 +41,7 @@ export function joinsToNotify(
 }
 
 /** A join from an earlier run is its own `step`. */
-function isDueAs(
+function isJoinDue(
   { status }: TransactionState,
   join: BranchProgress,
   step: BranchProgress,

@@ -111,7 +111,7 @@ function nextInTurn(
   const { status } = transaction.state;
   const results = recordedResults(heldResults(transaction, pending)).map(asRecorded);
   const decision = results.length === 0 ? decisionOf(transaction, nowMs) : undefined;
-  if (results.length > 0 || decision !== undefined || hasFamilyWork(transaction, nowMs)) {
+  if (results.length > 0 || decision !== undefined || hasParentOrChildWork(transaction, nowMs)) {
     const record = { results, decision, retries: 0 };
     return {
       call: [],
@@ -156,7 +156,7 @@ export function dueJoins(transaction: Transaction, nowMs: number): readonly numb
 }
 
 /** Whether an orphan must stop or children must be notified (execution/durable/children.ts). */
-function hasFamilyWork(transaction: Transaction, nowMs: number): boolean {
+function hasParentOrChildWork(transaction: Transaction, nowMs: number): boolean {
   const { status, lineage } = transaction.state;
   if (lineage?.isOrphan === true && status === 'prepared') return true;
   return dueJoins(transaction, nowMs).length > 0;
@@ -256,7 +256,7 @@ function checkDecision(
 
 function dueMs(transaction: Transaction, nowMs: number): number | undefined {
   if (isFinal(transaction.state.status)) return undefined;
-  if (hasFamilyWork(transaction, nowMs)) return nowMs;
+  if (hasParentOrChildWork(transaction, nowMs)) return nowMs;
   const { branches } = transaction.state;
   const standalone = standaloneCompensations(transaction, 'compensate').map(
     (row) => branches[row]?.retryAtMs ?? 0,
@@ -317,9 +317,9 @@ export function withReplayPlanned(
   at: { readonly timeMs: number; readonly clusterVersion?: number | undefined },
 ): Transaction {
   const { definition, state } = after;
-  const own = state.branches[OWN_CALL_ROW];
+  const callbackProgress = state.branches[OWN_CALL_ROW];
   const hasBegun = before.state.status === 'prepared' && state.status === 'aborting';
-  if (!hasBegun || !isDurable(after) || own === undefined) return after;
+  if (!hasBegun || !isDurable(after) || callbackProgress === undefined) return after;
   if ((at.clusterVersion ?? 0) < ADDED_COMPENSATION_VERSION) return after;
   const compensated = new Set(compensatedRows(definition).map(([, step]) => step));
   const mayLackOne = definition.branches.some(
@@ -328,9 +328,9 @@ export function withReplayPlanned(
   if (!mayLackOne) return after;
   const draft = draftOf(state);
   draft.branches = state.branches.with(OWN_CALL_ROW, {
-    ...freshProgress(own.createTimeMs, definition.baseIntervalMs),
+    ...freshProgress(callbackProgress.createTimeMs, definition.baseIntervalMs),
     updateTimeMs: at.timeMs,
-    attemptCount: own.attemptCount,
+    attemptCount: callbackProgress.attemptCount,
     wanted: true,
   });
   return { definition, state: draft };

@@ -83,7 +83,7 @@ const NO_BYTES = new Uint8Array();
 /** SQL keeps whole seconds. */
 const ROUNDING_MS = 2_000;
 
-interface Shape {
+interface ImportedContent {
   readonly steps: readonly StepInput[];
   readonly payloads: readonly Uint8Array[];
   readonly branches: readonly BranchDefinition[];
@@ -130,11 +130,11 @@ function transactionOf(
   if (refusal !== undefined && refusal.kind !== 'success') return refusal.message;
   const at = { timeMs: createMs, term: 0, submitted: status !== 'prepared' };
   const created = pattern.create(input, defaultsOf(record, context, createMs, updateMs), at);
-  const own = created.definition.branches.filter((row) => isOwnCall(row));
+  const ownCallRows = created.definition.branches.filter((row) => isOwnCall(row));
   const { baseIntervalMs } = created.definition;
   const progress = record.rows.map((row) => progressOf(record, row, timeOf, baseIntervalMs));
   return resumed(record, context, {
-    definition: withRows(created.definition, [...own, ...shape.branches], shape.payloads),
+    definition: withRows(created.definition, [...ownCallRows, ...shape.branches], shape.payloads),
     state: {
       ...created.state,
       status,
@@ -142,7 +142,7 @@ function transactionOf(
       finishTimeMs: status === 'succeed' ? updateMs : undefined,
       rollbackTimeMs: status === 'failed' ? updateMs : undefined,
       result: record.result,
-      branches: [...created.state.branches.slice(0, own.length), ...progress],
+      branches: [...created.state.branches.slice(0, ownCallRows.length), ...progress],
     },
   });
 }
@@ -163,22 +163,22 @@ function defaultsOf(
   };
 }
 
-function shapeOf({ type, rows, payloads: encoded }: ImportedRecord): Shape | string {
-  const given = encoded.map(bytesOfBase64);
+function shapeOf({ type, rows, payloads: encoded }: ImportedRecord): ImportedContent | string {
+  const decoded = encoded.map(bytesOfBase64);
   const branches: BranchDefinition[] = [];
   for (const { branchId, op: word, url, payload } of rows) {
     const op = OPS[type].find((one) => one === word);
     if (op === undefined) return `branch ${branchId} has the op '${word}', which no ${type} has`;
     branches.push({ branchId, op, url, payload: payload ?? undefined });
   }
-  if (type !== 'saga' && type !== 'msg') return { steps: [], payloads: given, branches };
+  if (type !== 'saga' && type !== 'msg') return { steps: [], payloads: decoded, branches };
   // A step is a pair of rows, or the subscribers of a topic: 01-01, 01-02.
   const groups = new Map<string, BranchDefinition[]>();
   const stepRows: BranchDefinition[] = [];
   const payloads: Uint8Array[] = [];
   for (const row of branches) {
     const [id = ''] = row.branchId.split('-');
-    if (!groups.has(id)) payloads.push(given[row.payload ?? -1] ?? NO_BYTES);
+    if (!groups.has(id)) payloads.push(decoded[row.payload ?? -1] ?? NO_BYTES);
     const group = groups.get(id) ?? [];
     groups.set(id, group);
     group.push(row);

@@ -194,7 +194,7 @@ function withKeyClosed(action: BranchProgress, closedMs: number): BranchProgress
 
 /** Copies an open action's retry time to its compensation, because patterns plan by that row. */
 function withRetryTimeOfAction(undo: BranchProgress, action: BranchProgress): BranchProgress {
-  const own = undo.attemptCount === 0 && !awaitsPermit(undo) ? undefined : undo.retryAtMs;
-  const retryAtMs = action.status === 'prepared' ? action.retryAtMs : own;
+  const ownRetryAtMs = undo.attemptCount === 0 && !awaitsPermit(undo) ? undefined : undo.retryAtMs;
+  const retryAtMs = action.status === 'prepared' ? action.retryAtMs : ownRetryAtMs;
   return undo.wanted && undo.retryAtMs === retryAtMs ? undo : { ...undo, wanted: true, retryAtMs };
 }

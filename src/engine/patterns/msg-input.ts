@@ -62,9 +62,9 @@ export function parseDelivery(customData: string): DeliveryTime | string {
   if (parsed === null || (Array.isArray(parsed) && parsed.length === 0)) return AT_ONCE;
   if (typeof parsed !== 'object' || Array.isArray(parsed)) return 'is not a JSON object';
   // dtm's decoder matches keys in any case (docs/protocol.md §11.30).
-  const given = new Map(Object.entries(parsed).map(([key, value]) => [key.toLowerCase(), value]));
-  const delay: unknown = given.get('delay') ?? undefined;
-  const deliverAt: unknown = given.get('deliver_at') ?? undefined;
+  const fields = new Map(Object.entries(parsed).map(([key, value]) => [key.toLowerCase(), value]));
+  const delay: unknown = fields.get('delay') ?? undefined;
+  const deliverAt: unknown = fields.get('deliver_at') ?? undefined;
   if (delay !== undefined && deliverAt !== undefined) return 'has both delay and deliver_at';
   if (delay !== undefined) {
     if (!isIntegerIn(delay, 0, DELAY_S_MAX)) {

@@ -25,7 +25,12 @@ import {
 import { OWN_CALL_ROW, ownCall } from './attempts.ts';
 import { deliverAtMs, topicOf, validateMsg } from './msg-input.ts';
 import { checkBackAtMs, nextMsg } from './msg-next.ts';
-import { type CreatedAt, defaultTimeoutMs, NO_ORDERS, newTransaction } from './new-transaction.ts';
+import {
+  type CreationContext,
+  defaultTimeoutMs,
+  NO_ORDERS,
+  newTransaction,
+} from './new-transaction.ts';
 import type { Pattern, RequestOutcome } from './types.ts';
 
 const NO_REASON_GIVEN = 'aborted by its client';
@@ -47,7 +52,7 @@ export function createMsgPattern(): Pattern {
 function createMsg(
   input: TransactionInput,
   defaults: TransactionDefaults,
-  at: CreatedAt,
+  at: CreationContext,
 ): Transaction {
   const steps = input.steps ?? [];
   return newTransaction(input, defaults, at, {
@@ -64,7 +69,7 @@ function createMsg(
 }
 
 /** Ids have a suffix only where a step became several (docs/protocol.md §5.2). */
-function rowsOf(step: StepInput, number: number, at: CreatedAt): readonly BranchDefinition[] {
+function rowsOf(step: StepInput, number: number, at: CreationContext): readonly BranchDefinition[] {
   const branchId = String(number + 1).padStart(2, '0');
   const topic = topicOf(step);
   const urls = topic === undefined ? [step.action] : (at.subscribersOf?.(topic) ?? []);

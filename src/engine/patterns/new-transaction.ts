@@ -13,7 +13,7 @@ import {
   truncateText,
 } from '../transaction/index.ts';
 
-export interface CreatedAt {
+export interface CreationContext {
   readonly timeMs: number;
   readonly term: number;
   readonly submitted: boolean;
@@ -24,7 +24,7 @@ export interface CreatedAt {
 }
 
 /** The parts of a definition that a pattern derives from the input. */
-export interface Shape {
+export interface PatternFields {
   readonly steps: readonly StepInput[];
   readonly payloads: readonly Uint8Array[];
   readonly branches: readonly BranchDefinition[];
@@ -34,21 +34,23 @@ export interface Shape {
   readonly defaultTimeoutMs: number | undefined;
 }
 
-export const NO_ORDERS: Shape['orders'] = new Map();
+export const NO_ORDERS: PatternFields['orders'] = new Map();
 
 /** The result has no `dueMs`, which follows from the rest when the transaction is saved. */
 export function newTransaction(
   input: TransactionInput,
   defaults: TransactionDefaults,
-  at: CreatedAt,
-  shape: Shape,
+  at: CreationContext,
+  shape: PatternFields,
 ): Transaction {
   const { principals, subscribedBy } = at;
   const resolved = resolveOptions(input.options);
   const authored = principals === undefined ? resolved : { principals, ...resolved };
-  const given = subscribedBy === undefined ? authored : { subscribedBy, ...authored };
+  const baseOptions = subscribedBy === undefined ? authored : { subscribedBy, ...authored };
   const commitsEach = defaults.commitEachResult === true && input.type === 'saga';
-  const options: TransactionOptions = commitsEach ? { commitEachResult: true, ...given } : given;
+  const options: TransactionOptions = commitsEach
+    ? { commitEachResult: true, ...baseOptions }
+    : baseOptions;
   const limits: Limits = resolveLimits(options, defaults);
   const fresh = freshProgress(at.timeMs, limits.baseIntervalMs);
   return {
@@ -122,20 +124,20 @@ const RETENTION_MS_MIN = DAY_MS;
 const LIMIT_MS_MAX = 36_500 * DAY_MS;
 
 /** The options as given; absent ones are zero, false or empty. */
-function resolveOptions(given: Partial<TransactionOptions>): TransactionOptions {
+function resolveOptions(baseOptions: Partial<TransactionOptions>): TransactionOptions {
   const options = {
-    waitResult: given.waitResult ?? false,
-    timeoutToFailS: given.timeoutToFailS ?? 0,
-    requestTimeoutS: given.requestTimeoutS ?? 0,
-    retryIntervalS: given.retryIntervalS ?? 0,
-    retryLimit: given.retryLimit ?? 0,
-    retryCount: given.retryCount ?? 0,
-    branchHeaders: given.branchHeaders ?? {},
-    concurrent: given.concurrent ?? false,
+    waitResult: baseOptions.waitResult ?? false,
+    timeoutToFailS: baseOptions.timeoutToFailS ?? 0,
+    requestTimeoutS: baseOptions.requestTimeoutS ?? 0,
+    retryIntervalS: baseOptions.retryIntervalS ?? 0,
+    retryLimit: baseOptions.retryLimit ?? 0,
+    retryCount: baseOptions.retryCount ?? 0,
+    branchHeaders: baseOptions.branchHeaders ?? {},
+    concurrent: baseOptions.concurrent ?? false,
   };
-  const { extensions } = given;
+  const { extensions } = baseOptions;
   const extended = extensions === undefined ? options : { extensions, ...options };
-  return given.isImported ? { isImported: true, ...extended } : extended;
+  return baseOptions.isImported ? { isImported: true, ...extended } : extended;
 }
 
 interface Limits {

@@ -67,7 +67,7 @@ export function providerRequestOf(
   const { definition } = transaction;
   const { op, url = '' } = definition.branches[row] ?? {};
   const key = keyTextOf(transaction, row);
-  const shared = overridden(sentHeadersOf(definition, row), call.headers ?? {});
+  const shared = mergeHeaders(sentHeadersOf(definition, row), call.headers ?? {});
   const step = stepOptionsOf(definition, row);
   const field = call.field ?? (op === 'action' ? step?.outcome : step?.compensateOutcome)?.field;
   const rule = { isOfProvider: true, ignoresWords: true, ...(field && { field }) } as const;
@@ -91,9 +91,9 @@ export function providerRequestOf(
   const isForm = call.encoding === 'form';
   const own = { [call.header ?? KEY_HEADER]: key, ...(isForm && { 'Content-Type': FORM_TYPE }) };
   return {
-    url: filled(url, values, missingIn('URL')),
+    url: withPlaceholdersFilled(url, values, missingIn('URL')),
     method: call.method ?? 'POST',
-    headers: overridden(shared, own),
+    headers: mergeHeaders(shared, own),
     body: isForm ? encoder.encode(formOf(decoder.decode(json).trim() || '{}')) : json,
     outcomeRule: { ...rule, ...ruleOf(call, isFirst) },
   };
@@ -226,7 +226,7 @@ function missingInputText(
   return `the compensation of step ${definition.branches[row]?.branchId} lacks its input ${name} from the step's response: ${reason}. Put it into the ${part} with "assent txn edit"`;
 }
 
-function filled(
+function withPlaceholdersFilled(
   url: string,
   values: ReadonlyMap<string, string | undefined>,
   missing: (name: string) => Error,
@@ -239,7 +239,7 @@ function filled(
   });
 }
 
-function overridden(headers: Headers, own: Headers): Headers {
+function mergeHeaders(headers: Headers, own: Headers): Headers {
   const replaced = new Set(Object.keys(own).map((name) => name.toLowerCase()));
   const kept = Object.entries(headers).filter(([name]) => !replaced.has(name.toLowerCase()));
   return Object.fromEntries([...kept, ...Object.entries(own)]);

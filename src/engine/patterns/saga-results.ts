@@ -124,8 +124,10 @@ export function inputsProblem(
     const fields = fieldsOf(input.payloads?.[step] ?? new Uint8Array());
     if (fields === undefined) return `payloads[${step}] must be a JSON object to take inputs`;
     const earlier = stepsBefore(step, predecessors);
-    const own = input.options.extensions?.steps?.[step]?.compensatePayload;
-    const undoFields = (own !== undefined && fieldsOf(new TextEncoder().encode(own))) || fields;
+    const compensatePayload = input.options.extensions?.steps?.[step]?.compensatePayload;
+    const undoFields =
+      (compensatePayload !== undefined && fieldsOf(new TextEncoder().encode(compensatePayload))) ||
+      fields;
     for (const one of all) {
       const taken = one.isForAction ? fields : undoFields;
       const problem = taken.has(one.field.toLowerCase())

@@ -8,7 +8,7 @@ import type {
   TransactionInput,
 } from '../transaction/index.ts';
 import { resolvingFirst } from './keyed-steps.ts';
-import { type CreatedAt, newTransaction } from './new-transaction.ts';
+import { type CreationContext, newTransaction } from './new-transaction.ts';
 import { recordedCompensations } from './saga-compensation.ts';
 import { sagaOrderOf, validateSaga } from './saga-input.ts';
 import { nextAborting, nextFinished, nextPrepared, nextSubmitted } from './saga-next.ts';
@@ -44,7 +44,7 @@ export function createSagaPattern(): Pattern {
 function createSaga(
   input: TransactionInput,
   defaults: TransactionDefaults,
-  at: CreatedAt,
+  at: CreationContext,
 ): Transaction {
   const steps = input.steps ?? [];
   const order = sagaOrderOf(input);

@@ -13,7 +13,7 @@ import type {
   TransactionDefaults,
   TransactionInput,
 } from '../transaction/index.ts';
-import type { CreatedAt } from './new-transaction.ts';
+import type { CreationContext } from './new-transaction.ts';
 
 /** What the leader knows and the log does not contain yet. Rows are named by their positions. */
 export interface UncommittedResults {
@@ -60,7 +60,7 @@ export interface Pattern {
   /** Rejects input that could never finish (docs/protocol.md §12.13). */
   validate(input: TransactionInput): OperationResult | undefined;
   /** A new transaction from a prepare or a submit. */
-  create(input: TransactionInput, defaults: TransactionDefaults, at: CreatedAt): Transaction;
+  create(input: TransactionInput, defaults: TransactionDefaults, at: CreationContext): Transaction;
   next(transaction: Transaction, nowMs: number, pending: UncommittedResults): NextActions;
   /**
    * Whether the outcome `failure` ends a row of this op; else it is retried as an unknown error.

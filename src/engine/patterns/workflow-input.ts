@@ -24,7 +24,7 @@ export interface WorkflowCallback {
 }
 
 /** The op of the call if `custom_data` has no name. */
-const NAMELESS = 'workflow';
+const DEFAULT_NAME = 'workflow';
 
 /** The first thing wrong with a workflow as given, or undefined. */
 export function validateWorkflow(input: TransactionInput): OperationResult | undefined {
@@ -71,14 +71,14 @@ export function startsSameWorkflow(given: string, stored: string): boolean {
  * The callback's name and data, or what is wrong with the text. Keys match in any case, as in Go.
  */
 function parseWorkflowStart(customData: string): WorkflowStart | string {
-  if (customData.trim() === '') return { name: NAMELESS, data: '' };
+  if (customData.trim() === '') return { name: DEFAULT_NAME, data: '' };
   let parsed: unknown;
   try {
     parsed = JSON.parse(customData);
   } catch {
     return 'is not JSON';
   }
-  if (parsed === null) return { name: NAMELESS, data: '' };
+  if (parsed === null) return { name: DEFAULT_NAME, data: '' };
   if (typeof parsed !== 'object' || Array.isArray(parsed)) return 'is not a JSON object';
   let name = '';
   let data = '';
@@ -92,7 +92,7 @@ function parseWorkflowStart(customData: string): WorkflowStart | string {
       data = value;
     }
   }
-  return { name: name === '' ? NAMELESS : name, data };
+  return { name: name === '' ? DEFAULT_NAME : name, data };
 }
 
 // ------------------------------------------------------------------------------------------------

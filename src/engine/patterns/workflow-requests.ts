@@ -48,7 +48,7 @@ const STEP_OPS = [
 /** From this cluster version on, a started step can record its end beyond the bounds (WR3). */
 const STEP_END_VERSION = 10;
 /** Ends the branch id of the `business` row that marks a step as refused on a retry. */
-const DOUBTED = '-doubted';
+const IN_DOUBT_SUFFIX = '-doubted';
 
 /** Postpones the next callback from now. `progress` also resets its backoff. */
 export function renewLease(
@@ -129,10 +129,10 @@ function endsStartedStep(
   op: (typeof STEP_OPS)[number],
 ): boolean {
   if (payload.length > (op === 'action' ? SHORT_RESULT_BYTES_MAX : 0)) return false;
-  if (op === 'business' && !branchId.endsWith(DOUBTED)) return false;
-  const step = op === 'business' ? branchId.slice(0, -DOUBTED.length) : branchId;
+  if (op === 'business' && !branchId.endsWith(IN_DOUBT_SUFFIX)) return false;
+  const step = op === 'business' ? branchId.slice(0, -IN_DOUBT_SUFFIX.length) : branchId;
   // An in-doubt marker does not count as a start, or each marker would admit another.
-  return !step.endsWith(DOUBTED) && findRow(stored, step, 'business') !== undefined;
+  return !step.endsWith(IN_DOUBT_SUFFIX) && findRow(stored, step, 'business') !== undefined;
 }
 
 /** Ends a workflow (WR2). As in dtm, any but a prepared one is "not found". */

@@ -23,7 +23,7 @@ import type {
 import { heldResults, OWN_CALL_ROW, ownCall, recordedResults } from './attempts.ts';
 import { DURABLE } from './durable.ts';
 import { isDurable } from './journal.ts';
-import { type CreatedAt, NO_ORDERS, newTransaction } from './new-transaction.ts';
+import { type CreationContext, NO_ORDERS, newTransaction } from './new-transaction.ts';
 import type { NextActions, Pattern, UncommittedResults } from './types.ts';
 import { callbackOf, validateWorkflow } from './workflow-input.ts';
 import { acquireLease, leasedUntilMs } from './workflow-lease.ts';
@@ -58,7 +58,7 @@ export function createWorkflowPattern(): Pattern {
 function createWorkflow(
   input: TransactionInput,
   defaults: TransactionDefaults,
-  at: CreatedAt,
+  at: CreationContext,
 ): Transaction {
   // A new workflow is always prepared: there is nothing to submit before it has run.
   const created = newTransaction(
@@ -140,6 +140,6 @@ function dueMs(transaction: Transaction): number | undefined {
   return definition.queryPrepared === '' ? expiresAtMs(transaction) : callbackAtMs(transaction);
 }
 
-function actions(given: Partial<NextActions> & Pick<NextActions, 'waitingFor'>): NextActions {
-  return { call: [], record: undefined, waitUntilMs: undefined, ...given };
+function actions(fields: Partial<NextActions> & Pick<NextActions, 'waitingFor'>): NextActions {
+  return { call: [], record: undefined, waitUntilMs: undefined, ...fields };
 }

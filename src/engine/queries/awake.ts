@@ -27,12 +27,12 @@ export interface IndexScan extends KeyRange {
   readonly gidOf: (key: Key) => string;
 }
 
-export interface Kind {
+export interface StatusAndType {
   readonly status: TransactionStatus;
   readonly type: TransactionType;
 }
 
-export const UNFINISHED_KINDS: readonly Kind[] = TRANSACTION_STATUSES.filter(
+export const UNFINISHED_KINDS: readonly StatusAndType[] = TRANSACTION_STATUSES.filter(
   (status) => !isFinal(status),
 ).flatMap((status) => TRANSACTION_TYPES.map((type) => ({ status, type })));
 
@@ -42,12 +42,12 @@ const KEYS_AT_ONCE = 1_000;
 /** Bounds the memory for the gids. */
 const KEYS_MAX = 500_000;
 
-export function maySleep({ status, type }: Kind): boolean {
+export function maySleep({ status, type }: StatusAndType): boolean {
   return type === 'workflow' && status === 'prepared';
 }
 
 /** Scans newest first, so new transactions cannot prolong it. Retries do not move these keys. */
-export function listingScans(kind: Kind): readonly IndexScan[] {
+export function listingScans(kind: StatusAndType): readonly IndexScan[] {
   const ranges = listRanges({
     ...kind,
     createdFromMs: undefined,

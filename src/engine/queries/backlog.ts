@@ -18,10 +18,10 @@ import { readListed } from '../store/index.ts';
 import { isFinal, TRANSACTION_STATUSES, type Transaction } from '../transaction/index.ts';
 import {
   awakeGids,
-  type Kind,
   listingScans,
   maySleep,
   pagesOf,
+  type StatusAndType,
   UNFINISHED_KINDS,
 } from './awake.ts';
 import type { QueryContext } from './explanation.ts';
@@ -74,7 +74,7 @@ export async function countUnfinished(source: UnfinishedSource): Promise<readonl
 }
 
 async function countWorkflows(source: UnfinishedSource, timeSlice: TimeSlice): Promise<Counts> {
-  const workflows = await counted(source, timeSlice);
+  const workflows = await countedWorkflows(source, timeSlice);
   const oldestMs = await workflows.oldestMs();
   const oldestAgeMs = Math.max(0, source.queryContext().nowMs - oldestMs);
   return { count: workflows.count, oldestAgeMs };
@@ -82,7 +82,7 @@ async function countWorkflows(source: UnfinishedSource, timeSlice: TimeSlice): P
 
 async function countListed(
   source: BacklogSource,
-  kind: Kind,
+  kind: StatusAndType,
   timeSlice: TimeSlice,
 ): Promise<Counts> {
   const counts = { count: 0, oldestAgeMs: 0 };
@@ -161,10 +161,10 @@ async function* unfinished(source: UnfinishedSource): AsyncGenerator<Transaction
 /** If there are many workflows, all are read only if even more transactions are awake. */
 async function* candidatesOf(
   source: UnfinishedSource,
-  kind: Kind,
+  kind: StatusAndType,
   timeSlice: TimeSlice,
 ): AsyncGenerator<readonly string[]> {
-  const countMax = maySleep(kind) ? (await counted(source, timeSlice)).count : 0;
+  const countMax = maySleep(kind) ? (await countedWorkflows(source, timeSlice)).count : 0;
   if (countMax >= MANY_WORKFLOWS) {
     const { nowMs } = source.queryContext();
     const awake = await awakeGids(source.reader, { nowMs, countMax, timeSlice });
@@ -177,7 +177,10 @@ async function* candidatesOf(
     for await (const keys of pagesOf(source.reader, scan)) yield keys.map(scan.gidOf);
 }
 
-async function counted(source: UnfinishedSource, timeSlice: TimeSlice): Promise<OpenWorkflows> {
+async function countedWorkflows(
+  source: UnfinishedSource,
+  timeSlice: TimeSlice,
+): Promise<OpenWorkflows> {
   const workflows = source.workflows();
   while (!workflows.isComplete) {
     await workflows.step();

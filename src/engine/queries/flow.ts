@@ -3,7 +3,7 @@
 
 import type { TransactionStatus } from '../transaction/index.ts';
 
-interface Second {
+interface SecondCounts {
   readonly timeMs: number;
   begun: number;
   succeeded: number;
@@ -13,13 +13,13 @@ interface Second {
 const SECOND_MS = 1_000;
 const SECONDS_MAX = 120;
 
-function secondOf(timeMs: number): Second {
+function secondOf(timeMs: number): SecondCounts {
   return { timeMs: Math.floor(timeMs / SECOND_MS) * SECOND_MS, begun: 0, succeeded: 0, failed: 0 };
 }
 
 export class Flow {
   /** The seconds in which something happened, the oldest first. */
-  readonly #seconds: Second[] = [];
+  readonly #seconds: SecondCounts[] = [];
   readonly #knownFromMs: number;
 
   /** `appliedMs` is the time of the last entry that is not counted. */
@@ -45,11 +45,11 @@ export class Flow {
   }
 
   /** The whole seconds before `nowMs`, without gaps. */
-  history(nowMs: number): readonly Readonly<Second>[] {
+  history(nowMs: number): readonly Readonly<SecondCounts>[] {
     const endMs = secondOf(nowMs).timeMs;
     const fromMs = Math.max(this.#knownFromMs, endMs - SECONDS_MAX * SECOND_MS);
     const counted = new Map(this.#seconds.map((second) => [second.timeMs, second]));
-    const history: Second[] = [];
+    const history: SecondCounts[] = [];
     for (let timeMs = fromMs; timeMs < endMs; timeMs += SECOND_MS)
       history.push(counted.get(timeMs) ?? secondOf(timeMs));
     return history;

@@ -8,7 +8,7 @@ export {
 export { explain, holdOn, type QueryContext } from './explanation.ts';
 export { StateQueries } from './lists.ts';
 export { Monitor } from './monitor.ts';
-export { findRemains } from './remains.ts';
+export { findLeftoverKeys } from './remains.ts';
 export { countTransactions, searchTransactions } from './search.ts';
 export { sampleStuck } from './stuck-sample.ts';
 export type { Count } from './survey.ts';

@@ -64,7 +64,7 @@ export class StateQueries implements TransactionReads {
   }
 
   /** Skips the payloads that are stored separately, because no list shows them. */
-  async #readListed(gid: string): Promise<Read<Transaction | undefined>> {
+  async #readListed(gid: string): Promise<SizedValue<Transaction | undefined>> {
     const reader = this.#reader();
     let bytes = 0;
     const get = async (key: Key): Promise<Uint8Array | undefined> => {
@@ -115,7 +115,7 @@ export class StateQueries implements TransactionReads {
 const SLICE_LENGTH_MAX = 16;
 const SLICE_BYTES = 1024 * 1024;
 
-interface Read<T> {
+interface SizedValue<T> {
   readonly value: T;
   readonly bytes: number;
 }
@@ -123,7 +123,7 @@ interface Read<T> {
 /** Reads up to `limit` values or `bytesMax`, but at least one. `next` is short only at the end. */
 async function readBounded<T>(
   { limit, bytesMax }: { readonly limit: number; readonly bytesMax: number },
-  next: (length: number) => Promise<readonly Read<T>[]>,
+  next: (length: number) => Promise<readonly SizedValue<T>[]>,
 ): Promise<{ readonly values: readonly T[]; readonly isCut: boolean }> {
   const values: T[] = [];
   let bytes = 0;

@@ -7,7 +7,7 @@ const PAGE = { limit: 2_000, bytesMax: 1024 * 1024 };
 /** The largest transaction has fewer. */
 const KEYS_MAX = 50_000;
 
-export async function findRemains(reader: StateReader, gid: string): Promise<readonly Key[]> {
+export async function findLeftoverKeys(reader: StateReader, gid: string): Promise<readonly Key[]> {
   const name = gidBytes(gid);
   const found: Key[] = [];
   for (const { gte, lt } of remainsRanges()) {

@@ -193,12 +193,12 @@ export class Survey {
       const transaction = readSync(store.apply, gid);
       const summary = transaction && summaryOf(transaction, nowMs);
       this.#unread.delete(gid);
-      if (transaction && summary) this.#take(transaction, summary, nowMs);
+      if (transaction && summary) this.#addSummary(transaction, summary, nowMs);
       if (timeSlice.isOver) return;
     }
   }
 
-  #take({ state }: Transaction, summary: Summary, nowMs: number): void {
+  #addSummary({ state }: Transaction, summary: Summary, nowMs: number): void {
     const { gid, dueMs = 0 } = state;
     const isClear = summary.blockers.length + summary.ifHeld.length === 0;
     if (maySleep(state) && isClear && dueMs >= this.#horizonMs) return;

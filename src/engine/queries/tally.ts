@@ -58,7 +58,7 @@ interface TargetGroups {
 
 const ROUTE_NAMES_MAX = 64;
 const SAMPLES_MAX = 5;
-const REVIEW_MS_MIN = 1_000;
+const VALID_MS_MIN = 1_000;
 const NONE: readonly Blocker[] = [];
 
 /** Returns undefined if the transaction has ended. */
@@ -79,7 +79,7 @@ export function summaryOf(transaction: Transaction, nowMs: number): Summary | un
   const ifHeld = distinct(possible);
   // Time alone lets a first call become due, and then overdue.
   let validUntilMs = Number.POSITIVE_INFINITY;
-  if (ifHeld.length > 0) validUntilMs = Math.max(overdueAtMs(transaction), nowMs + REVIEW_MS_MIN);
+  if (ifHeld.length > 0) validUntilMs = Math.max(overdueAtMs(transaction), nowMs + VALID_MS_MIN);
   else if (possible.length === 0)
     validUntilMs = plannedActions(transaction, nowMs)?.waitUntilMs ?? validUntilMs;
   const name = possible.length === 0 ? undefined : nameOfTransaction(transaction.definition);

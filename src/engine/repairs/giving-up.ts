@@ -10,7 +10,7 @@
 //       who has looked at it.
 
 import {
-  attributed,
+  attributionText,
   branchesText,
   impossible,
   type Plan,
@@ -85,7 +85,7 @@ export function planAbort(stored: Transaction, context: RepairContext): Plan {
 function aborted(stored: Transaction, context: RepairContext): Transaction | undefined {
   const { gid, type, status } = stored.state;
   const { state, timeMs } = context;
-  const reason = attributed('aborted', context);
+  const reason = attributionText('aborted', context);
   if (type !== 'saga') {
     return PATTERNS[type]?.abort?.(
       stored,

@@ -12,7 +12,7 @@ import {
 import { mayHaveTakenEffect } from './effects.ts';
 
 /** Before steps had keys, applications stored one as a header. */
-const OWN_KEY_HEADER = /idempoten|^paypal-request-id$/;
+const MANUAL_KEY_HEADER = /idempoten|^paypal-request-id$/;
 
 export function lowerNames(headers: object): ReadonlySet<string> {
   return new Set(Object.keys(headers).map((name) => name.toLowerCase()));
@@ -24,8 +24,9 @@ export function overridingIds(
   names: ReadonlySet<string>,
 ): readonly string[] {
   const overriding = definition.branches.filter((_branch, row) => {
-    const own = state.branches[row]?.key?.call.headers ?? stepOptionsOf(definition, row)?.headers;
-    return [...lowerNames(own ?? {})].some((name) => names.has(name));
+    const stepHeaders =
+      state.branches[row]?.key?.call.headers ?? stepOptionsOf(definition, row)?.headers;
+    return [...lowerNames(stepHeaders ?? {})].some((name) => names.has(name));
   });
   return [...new Set(overriding.map(({ branchId }) => branchId))];
 }
@@ -54,7 +55,7 @@ export function riskOf(
   const repeated = stored.definition.branches.filter((_branch, row) =>
     mayBeRepeated(stored, edited, row, context),
   );
-  if (repeated.length === 0) return riskOfSpreading(stored, correction);
+  if (repeated.length === 0) return riskOfLeakingSecret(stored, correction);
   const steps = branchesText([...new Set(repeated.map(({ branchId }) => branchId))]);
   return `a call of ${steps} may have taken effect, and with other headers the provider may not recognize its repeat. Use force only if they select the same account and mean the same request, as a rotated API key does, or if that call had no effect`;
 }
@@ -73,12 +74,12 @@ function mayBeRepeated(
   );
   if (key !== undefined) return key.sinceMs !== undefined && changed.length > 0;
   return (
-    changed.some((name) => OWN_KEY_HEADER.test(name)) && mayHaveTakenEffect(stored, row, context)
+    changed.some((name) => MANUAL_KEY_HEADER.test(name)) && mayHaveTakenEffect(stored, row, context)
   );
 }
 
 /** A forgotten branchId would send the secret of one step to the services of all others. */
-function riskOfSpreading(
+function riskOfLeakingSecret(
   stored: Transaction,
   { branchId, headers }: HeaderCorrection,
 ): string | undefined {

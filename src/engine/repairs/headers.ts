@@ -48,7 +48,9 @@ export function planHeaders(
   if (op !== undefined && (branchId === undefined || stored.definition.type !== 'workflow'))
     return impossible("op is only for a workflow's step, which branchId must name");
   const edited =
-    branchId === undefined ? ofTransaction(stored, changes) : ofStep(stored, branchId, correction);
+    branchId === undefined
+      ? editTransactionHeaders(stored, changes)
+      : editStepHeaders(stored, branchId, correction);
   if ('kind' in edited) return edited;
   const step = branchId === undefined ? 'the transaction' : branchesText([branchId]);
   const whose = op === undefined ? step : `the ${op} of ${step}`;
@@ -92,7 +94,10 @@ function corrected(headers: Headers | undefined, changes: Changes): Headers | st
     : Object.fromEntries(all);
 }
 
-function ofTransaction(stored: Transaction, changes: Changes): Transaction | RefusedRepair {
+function editTransactionHeaders(
+  stored: Transaction,
+  changes: Changes,
+): Transaction | RefusedRepair {
   const { definition, state } = stored;
   const branchHeaders = corrected(definition.options.branchHeaders, changes);
   if (branchHeaders === undefined) return stored;
@@ -103,14 +108,14 @@ function ofTransaction(stored: Transaction, changes: Changes): Transaction | Ref
   };
 }
 
-function ofStep(
+function editStepHeaders(
   stored: Transaction,
   branchId: string,
   { op, headers: changes }: HeaderCorrection,
 ): Transaction | RefusedRepair {
   const { definition, state } = stored;
   if (definition.type === 'workflow')
-    return ofKeyedRows(stored, { branchId, op, headers: changes });
+    return editKeyedRowHeaders(stored, { branchId, op, headers: changes });
   const { steps, options } = definition;
   const at = /^(?:0[1-9]|[1-9]\d+)$/.test(branchId) ? Number(branchId) - 1 : steps.length;
   if (at >= steps.length) {
@@ -120,18 +125,21 @@ function ofStep(
         : `branchId must name one of its ${steps.length} steps, which are counted from 01`,
     );
   }
-  const own = steps.map((_step, index) => options.extensions?.steps?.[index] ?? {});
-  const headers = corrected(own[at]?.headers, changes);
+  const stepOptions = steps.map((_step, index) => options.extensions?.steps?.[index] ?? {});
+  const headers = corrected(stepOptions[at]?.headers, changes);
   if (headers === undefined) return stored;
   if (typeof headers === 'string') return impossible(headers);
-  const extensions = { ...options.extensions, steps: own.with(at, { ...own[at], headers }) };
+  const extensions = {
+    ...options.extensions,
+    steps: stepOptions.with(at, { ...stepOptions[at], headers }),
+  };
   return extensionsLength({ extensions }) > EXTENSIONS_LENGTH_MAX
     ? impossible(`the options of all steps can have at most ${EXTENSIONS_LENGTH_MAX} bytes`)
     : { definition: { ...definition, options: { ...options, extensions } }, state };
 }
 
 /** The action and the compensation of a workflow's step each have a copy. */
-function ofKeyedRows(
+function editKeyedRowHeaders(
   stored: Transaction,
   { branchId, op, headers: changes }: HeaderCorrection,
 ): Transaction | RefusedRepair {

@@ -2,7 +2,7 @@
 // provider.
 
 import {
-  attributed,
+  attributionText,
   impossible,
   type Plan,
   type PlannedRepair,
@@ -76,7 +76,7 @@ export function planKeyedOutcome(
   if (outcome === 'refused') {
     if (!isAction || stored.state.type === 'msg')
       return impossible(`the ${name} cannot be refused; use not-done to send it with a new key`);
-    const detail = attributed('marked as refused', context);
+    const detail = attributionText('marked as refused', context);
     const after = ended(
       stored,
       row,
@@ -92,7 +92,11 @@ export function planKeyedOutcome(
     return impossible(`the ${name} needs the provider's response, as JSON in response`);
   if (typeof values === 'string')
     return impossible(`the ${name} needs another response: ${values}`);
-  const result = { detail: attributed('marked as done', context), data: response ?? '', values };
+  const result = {
+    detail: attributionText('marked as done', context),
+    data: response ?? '',
+    values,
+  };
   const plan = planned(ended(stored, row, 'succeed', result, timeMs), 'counts as a success.');
   return { ...plan, shapesCalls: isResult || values !== undefined };
 }
@@ -110,12 +114,12 @@ function outcomeRefusal(
     return impossible('its program is running it, and may get the outcome; try again shortly');
   if (outcome === 'succeeded') return undefined;
   return response === undefined
-    ? refusalWhileSent(stored, row, name, context)
+    ? refusalWhileInFlight(stored, row, name, context)
     : impossible(`the ${name} takes a response only if it has succeeded`);
 }
 
 /** While a call is in flight, the provider cannot have confirmed that it had no effect. */
-export function refusalWhileSent(
+export function refusalWhileInFlight(
   stored: Transaction,
   row: number,
   name: string,

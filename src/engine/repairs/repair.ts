@@ -224,16 +224,18 @@ export function repairReport(
 
 /** For each repair, whether it would change the transaction now. */
 export function possibleRepairs(stored: Transaction, context: RepairContext) {
-  const ofRestored = isUncertain(originOf(context.state), stored)
+  const restoreActions = isUncertain(originOf(context.state), stored)
     ? (['release', 'reverse'] as const)
     : [];
-  const ofWhole = (['retry', 'abort', 'force-stop', ...ofRestored] as const).map((action) => {
-    const plan = planOf(stored, { action }, context);
-    const possible = plan.kind === 'planned' && plan.after !== stored;
-    const text = plan.kind === 'refused' ? plan.message : plan.summary;
-    return { action, possible, whyNot: possible ? null : text, branches: [] };
-  });
-  const ofRows = (action: Repair['action'], rows: readonly number[], whyNot: string) => ({
+  const transactionRepairs = (['retry', 'abort', 'force-stop', ...restoreActions] as const).map(
+    (action) => {
+      const plan = planOf(stored, { action }, context);
+      const possible = plan.kind === 'planned' && plan.after !== stored;
+      const text = plan.kind === 'refused' ? plan.message : plan.summary;
+      return { action, possible, whyNot: possible ? null : text, branches: [] };
+    },
+  );
+  const rowRepairs = (action: Repair['action'], rows: readonly number[], whyNot: string) => ({
     action,
     possible: rows.length > 0,
     whyNot: rows.length > 0 ? null : whyNot,
@@ -244,10 +246,10 @@ export function possibleRepairs(stored: Transaction, context: RepairContext) {
   });
   const ended = isFinal(stored.state.status) ? refuseAsEnded(stored).message : null;
   return [
-    ...ofWhole,
+    ...transactionRepairs,
     { action: 'edit-headers' as const, possible: ended === null, whyNot: ended, branches: [] },
-    ofRows('edit-branch', editableRows(stored), 'no call is to be made in its present status'),
-    ofRows(
+    rowRepairs('edit-branch', editableRows(stored), 'no call is to be made in its present status'),
+    rowRepairs(
       'resolve-branch',
       [
         ...resolvableRows(stored, context.timeMs),

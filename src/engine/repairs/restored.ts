@@ -7,7 +7,7 @@
 //        then it is final (P3).
 
 import {
-  attributed,
+  attributionText,
   bytesOfBase64,
   impossible,
   type LostBranch,
@@ -135,7 +135,7 @@ export function planReverse(stored: Transaction, context: RepairContext): Plan {
   if (!isDecided) return impossible(`this ${type} is ${status}, so it has no decision to reverse`);
   if (!mayBeUncommitted(originOf(context.state), stored) || hasActedOnDecision(stored))
     return impossible('its decision was committed, and is final');
-  const reason = attributed('reversed', context);
+  const reason = attributionText('reversed', context);
   const after =
     status === 'aborting'
       ? withRollbackReversed(stored, context)

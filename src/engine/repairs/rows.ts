@@ -11,7 +11,7 @@
 //   RR4. A payload that may have taken effect is replaced only by force.
 
 import {
-  attributed,
+  attributionText,
   branchesText,
   bytesOfBase64,
   type Correction,
@@ -49,14 +49,14 @@ import {
   transportOf,
 } from '../transaction/index.ts';
 import { mayHaveTakenEffect } from './effects.ts';
-import { planKeyedOutcome, refusalWhileSent, rowsInDoubt } from './keyed.ts';
+import { planKeyedOutcome, refusalWhileInFlight, rowsInDoubt } from './keyed.ts';
 import { planStepOutcome } from './steps.ts';
 
 /** Every correction stays in the transaction, with its payload (P8). */
 const CORRECTIONS_MAX = 32;
 const PAYLOAD_BYTES_MAX = 8 * 1024 * 1024;
 
-interface Found {
+interface FoundRow {
   readonly kind: 'found';
   readonly row: number;
   readonly branch: BranchDefinition;
@@ -66,7 +66,7 @@ interface Found {
 function find(
   { definition: { branches } }: Transaction,
   { branchId, op }: NamedRow,
-): Found | RefusedRepair {
+): FoundRow | RefusedRepair {
   const row = branches.findIndex((one) => one.branchId === branchId && one.op === op);
   const branch = branches[row];
   if (branch !== undefined)
@@ -135,7 +135,7 @@ export function planEdit(
   const isRisky = payload !== undefined && correction.force !== true;
   const risk = isRisky ? riskOfNewPayload(stored, found, context) : undefined;
   if (risk !== undefined) return impossible(risk);
-  const running = payload && refusalWhileSent(stored, row, name, context);
+  const running = payload && refusalWhileInFlight(stored, row, name, context);
   if (running !== undefined) return running;
   const { key } = stored.state.branches[row] ?? {};
   let { definition } = stored;
@@ -192,7 +192,7 @@ function editedKey(
 /** A payload that may have taken effect is replaced only by force (RR4). */
 function riskOfNewPayload(
   stored: Transaction,
-  { row, name }: Found,
+  { row, name }: FoundRow,
   context: RepairContext,
 ): string | undefined {
   const { key } = stored.state.branches[row] ?? {};
@@ -218,7 +218,7 @@ function newPayload(
 
 function editRefusal(
   stored: Transaction,
-  { row, branch, name }: Found,
+  { row, branch, name }: FoundRow,
   url: string,
 ): RefusedRepair | undefined {
   const { definition, state } = stored;
@@ -245,7 +245,7 @@ function editRefusal(
 
 function payloadRefusal(
   { definition, state }: Transaction,
-  { row, branch, name }: Found,
+  { row, branch, name }: FoundRow,
   payload: Uint8Array | undefined,
 ): RefusedRepair | undefined {
   if (payload === undefined) return undefined;
@@ -304,8 +304,12 @@ function responseProblem(
     : undefined;
 }
 
-export function planResolve(stored: Transaction, named: Resolution, context: RepairContext): Plan {
-  const found = find(stored, named);
+export function planResolve(
+  stored: Transaction,
+  resolution: Resolution,
+  context: RepairContext,
+): Plan {
+  const found = find(stored, resolution);
   if (found.kind === 'refused') return found;
   const { row, name } = found;
   const { state } = stored;
@@ -315,25 +319,25 @@ export function planResolve(stored: Transaction, named: Resolution, context: Rep
     return unchanged(stored, `the ${name} has succeeded already${awaitedText(stored, timeMs)}`);
   if (isFinal(state.status)) return refuseAsEnded(stored);
   if (progress?.key !== undefined)
-    return planKeyedOutcome(stored, { row, name, key: progress.key }, named, context);
+    return planKeyedOutcome(stored, { row, name, key: progress.key }, resolution, context);
   if (isDurable(stored) && found.branch.op === 'action')
-    return planStepOutcome(stored, found, named, context);
-  if ((named.outcome ?? 'succeeded') !== 'succeeded')
+    return planStepOutcome(stored, found, resolution, context);
+  if ((resolution.outcome ?? 'succeeded') !== 'succeeded')
     return impossible(`the ${name} has no idempotency key, so it can only be marked as succeeded`);
-  return planDone(stored, found, named, context);
+  return planDone(stored, found, resolution, context);
 }
 
 function planDone(
   stored: Transaction,
-  found: Found,
-  named: Resolution,
+  found: FoundRow,
+  resolution: Resolution,
   context: RepairContext,
 ): Plan {
   const { row, name } = found;
   const { definition, state } = stored;
   const { timeMs } = context;
   const progress = state.branches[row];
-  const values = valuesIn(definition, row, named.response ?? '');
+  const values = valuesIn(definition, row, resolution.response ?? '');
   const result = {
     ...(typeof values === 'object' ? { values } : {}),
     row,
@@ -343,7 +347,7 @@ function planDone(
     atMs: timeMs,
     durationMs: 0,
     outcome: 'success',
-    detail: attributed('marked as done', context),
+    detail: attributionText('marked as done', context),
     retryAtMs: undefined,
     intervalMs: definition.baseIntervalMs,
   } as const;
@@ -355,7 +359,7 @@ function planDone(
       `the transaction does not wait for a success of the ${name} now${awaitedText(stored, timeMs)}`,
     );
   }
-  const problem = responseProblem(named, values);
+  const problem = responseProblem(resolution, values);
   if (problem !== undefined) return impossible(`the ${name} ${problem}`);
   const after = retryNow(
     { definition, state: { ...state, branches: state.branches.with(row, done) } },
@@ -363,7 +367,7 @@ function planDone(
   );
   const summary = `The ${name} counts as a success and is not called again. The transaction goes on.`;
   const warning =
-    named.op === 'msg'
+    resolution.op === 'msg'
       ? 'The message is delivered, so its sender must have committed its own change.'
       : 'Its work must have been done in another way, and be noted in the barrier of the service. Otherwise a call that is on its way can still take effect, and a compensation finds nothing to undo.';
   const isCorrected = state.repairs?.some(
@@ -371,9 +375,10 @@ function planDone(
       one.action === 'edit-branch' && one.row === row && one.payloadBefore !== found.branch.payload,
   );
   const warnings = isCorrected === true ? [warning, CORRECTED_WARNING] : [warning];
-  const notUndone = state.status === 'aborting' ? [named.branchId] : [];
+  const notUndone = state.status === 'aborting' ? [resolution.branchId] : [];
   // Without principals, its calls get only what is open to everybody.
-  const isTrusted = named.hasCallSecrets === true && definition.options.principals !== undefined;
+  const isTrusted =
+    resolution.hasCallSecrets === true && definition.options.principals !== undefined;
   const shapesCalls = values !== undefined && isTrusted;
   return { kind: 'planned', after, summary, warnings, notUndone, row, shapesCalls };
 }

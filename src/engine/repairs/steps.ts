@@ -2,7 +2,7 @@
 // key, keyed.ts does that.
 
 import {
-  attributed,
+  attributionText,
   impossible,
   type Plan,
   type RepairContext,
@@ -23,11 +23,11 @@ import {
 /** Each pending outcome is stored with its response until a checkpoint takes it (P8). */
 const PENDING_MAX = 16;
 
-const MAY_STILL_ARRIVE =
+const LATE_ATTEMPT_WARNING =
   'An earlier attempt may still reach the service. If one is running and brings a result, that stands instead.';
-const MUST_FIT =
+const SCHEMA_WARNING =
   'The function gets the response as the result of the step. One that does not fit its schema stops the workflow, and cannot be replaced.';
-const NEEDS_BARRIER =
+const BARRIER_WARNING =
   'Its work must have been done, and be noted in the barrier of the service, or a compensation finds nothing to undo.';
 
 export function hasStepOutcomes({ clusterVersion = 0 }: RepairContext): boolean {
@@ -56,7 +56,7 @@ export function openStepRows(transaction: Transaction): readonly number[] {
 export function planStepOutcome(
   stored: Transaction,
   { row, name }: { readonly row: number; readonly name: string },
-  given: Resolution,
+  request: Resolution,
   context: RepairContext,
 ): Plan {
   const { timeMs, aheadMs = 0 } = context;
@@ -67,7 +67,7 @@ export function planStepOutcome(
   const progress = stored.state.branches[row];
   if (progress === undefined || !openStepRows(stored).includes(row))
     return impossible(`the ${name} has ended, or has been compensated`);
-  const resolution = resolutionOf(given, context);
+  const resolution = resolutionOf(request, context);
   if (typeof resolution === 'string') return impossible(`the ${name} ${resolution}`);
   const draft = new WorkflowDraft(stored, { timeMs, aheadMs, term: 0 });
   resolveStep(draft, row, resolution);
@@ -78,10 +78,12 @@ export function planStepOutcome(
   const plan = {
     kind: 'planned',
     summary: `The ${name} ${effectText(stored, row, isSuccess)}`,
-    warnings: isSuccess ? [NEEDS_BARRIER, MUST_FIT, MAY_STILL_ARRIVE] : [MAY_STILL_ARRIVE],
+    warnings: isSuccess
+      ? [BARRIER_WARNING, SCHEMA_WARNING, LATE_ATTEMPT_WARNING]
+      : [LATE_ATTEMPT_WARNING],
     row,
     shapesCalls: isSuccess,
-    hashedFields: [resolution.status, given.response],
+    hashedFields: [resolution.status, request.response],
   } as const;
   if (leaseHolder(stored) === undefined) {
     if (draft.state.status === 'prepared') draft.planCallback(timeMs);
@@ -109,14 +111,14 @@ function resolutionOf(
   if (outcome === 'not-done')
     return 'has no idempotency key to replace; use "assent txn retry" to run it again';
   if (outcome === 'refused') {
-    const detail = attributed('marked as refused', context);
+    const detail = attributionText('marked as refused', context);
     return response === undefined
       ? { status: 'failed', data: JSON.stringify({ body: detail }), detail }
       : 'takes a response only if it has succeeded';
   }
   // The cluster cannot tell whether the function uses the result.
   return response !== undefined && isReadableJson(response)
-    ? { status: 'succeed', data: response, detail: attributed('marked as done', context) }
+    ? { status: 'succeed', data: response, detail: attributionText('marked as done', context) }
     : 'needs its result, as JSON in response; give null if it has none';
 }
 

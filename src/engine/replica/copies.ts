@@ -54,8 +54,8 @@ export function areQuorum(copies: readonly Copy[], { voters, outgoing }: Configu
 /** Takes the valid part of a list that a peer has sent. */
 export function parseCopies(list: unknown): readonly Copy[] {
   if (!Array.isArray(list)) return [];
-  return (list as readonly (Partial<Copy> | null)[]).slice(0, MEMBERS_MAX).flatMap((one) => {
-    const { nodeId, bootId } = one ?? {};
+  return (list as readonly (Partial<Copy> | null)[]).slice(0, MEMBERS_MAX).flatMap((item) => {
+    const { nodeId, bootId } = item ?? {};
     return typeof nodeId === 'number' && typeof bootId === 'number' ? { nodeId, bootId } : [];
   });
 }

@@ -12,7 +12,7 @@ import type { Store, StoreConfig } from '../store/index.ts';
  */
 const MERGED_WRITE_BUFFERS = 6;
 
-interface OnDisk {
+interface DiskComponents {
   readonly log: SegmentedLog;
   readonly store: Store;
 }
@@ -25,11 +25,11 @@ export function diskStats(log: SegmentedLog) {
 }
 
 /** An estimate. If a flush meets a full disk after all, the process ends, and nothing is lost. */
-export function hasSpaceToFlush(disk: OnDisk, config: StoreConfig): boolean {
+export function hasSpaceToFlush(disk: DiskComponents, config: StoreConfig): boolean {
   return bytesLackingToFlush(disk, config) <= 0;
 }
 
-function bytesLackingToFlush({ log, store }: OnDisk, config: StoreConfig): number {
+function bytesLackingToFlush({ log, store }: DiskComponents, config: StoreConfig): number {
   if (!log.isSpaceLow()) return 0;
   const { overlayBytes, flushingBytes } = store.metrics();
   // A change is written twice: to LevelDB's own log, and then to a table.
@@ -39,7 +39,7 @@ function bytesLackingToFlush({ log, store }: OnDisk, config: StoreConfig): numbe
 
 /** Cleans up after every free-space check, without waiting for a flush that may never come. */
 export function manageDiskSpace(
-  { log, store }: OnDisk,
+  { log, store }: DiskComponents,
   config: StoreConfig,
   compact: (index: LogIndex) => Promise<unknown>,
   logger: Logger,

@@ -61,7 +61,7 @@ export class HistoryPeers {
 
   constructor(deps: HistoryPeersDeps) {
     this.#deps = deps;
-    deps.rpc.handle(REQUEST_KIND, ({ gte, lt }) => this.#supply(gte, lt));
+    deps.rpc.handle(REQUEST_KIND, ({ gte, lt }) => this.#serveRecords(gte, lt));
   }
 
   stop(): void {
@@ -111,7 +111,7 @@ export class HistoryPeers {
     return this.#isStopped;
   }
 
-  async #supply(gte: unknown, lt: unknown): Promise<HistoryResponse | undefined> {
+  async #serveRecords(gte: unknown, lt: unknown): Promise<HistoryResponse | undefined> {
     if (typeof gte !== 'string' || typeof lt !== 'string') return undefined;
     if (!isKeyByExpiry(gte) || !isKeyByExpiry(lt) || gte >= lt) return undefined;
     const { store } = this.#deps;
@@ -150,7 +150,7 @@ function recordsOf({ records }: HistoryResponse): readonly Pair[] {
 
 /** Merges pages up to the smallest end. If a gid was reused, the newer record wins. */
 function unionOf(responses: readonly HistoryResponse[]): RecordPage {
-  const [end = ''] = responses.map((one) => one.end).sort();
+  const [end = ''] = responses.map((response) => response.end).sort();
   const inPage = responses
     .flatMap(recordsOf)
     .filter(([key, record]) => keyByExpiry(expiryOfValue(record), key.slice(1)) < end)

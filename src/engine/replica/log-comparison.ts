@@ -31,6 +31,6 @@ export async function isFromRivalLeader(
   if (term === status.term && index > status.lastIndex) return true;
   if (index < log.stats().firstIndex || log.termAt(index) !== term) return false;
   // The log reports its own failures.
-  const [own] = await log.read(index, index + 1, 1).catch(() => []);
-  return own?.index === index && own.term === term && own.timeMs !== timeMs;
+  const [localEntry] = await log.read(index, index + 1, 1).catch(() => []);
+  return localEntry?.index === index && localEntry.term === term && localEntry.timeMs !== timeMs;
 }

@@ -119,8 +119,8 @@ export async function openStorage(
     result?.kind !== 'open' ||
     !hasSpaceToFlush({ log: opened.log, store: result.store }, config.store);
   const isLogSuspect = marked && (await hasMark(files, directory, FROM_PEER_MARK));
-  const holdsAll = opened.opened.recovered.base.index === 0 && !isLogSuspect;
-  const canRebuild = holdsAll || canRebuildFromPeer(opened);
+  const isLogComplete = opened.opened.recovered.base.index === 0 && !isLogSuspect;
+  const canRebuild = isLogComplete || canRebuildFromPeer(opened);
   const tryStore = (rebuild: boolean) =>
     openStore(
       { directory, generation: opened.marks.generation },
@@ -145,10 +145,14 @@ export async function openStorage(
     const { reason, detail } = result ?? FOUND_WHILE_RUNNING;
     wasStateDamaged = reason === 'damaged';
     logger.warn(
-      { reason, error: detail, from: holdsAll ? 'log' : 'peer' },
+      { reason, error: detail, from: isLogComplete ? 'log' : 'peer' },
       'the state must be rebuilt',
     );
-    opened = await discardState({ files, directory, names }, opened, holdsAll ? undefined : open);
+    opened = await discardState(
+      { files, directory, names },
+      opened,
+      isLogComplete ? undefined : open,
+    );
     result = await tryStore(true);
     if (result.kind === 'stale') throw new StoreError('STATE_UNREADABLE', result.detail);
     await clearMark(files, directory, REBUILD_MARK);
@@ -289,7 +293,7 @@ function hex(key: string): string {
 
 const ASIDE_NAME = /^state-\d+[.]damaged$/;
 
-async function asideOf(files: Files, directory: string): Promise<readonly string[]> {
+async function setAsideStateNames(files: Files, directory: string): Promise<readonly string[]> {
   return (await files.list(directory)).filter((name) => ASIDE_NAME.test(name));
 }
 
@@ -305,15 +309,15 @@ function isAsideOutdated({ opened, marks }: OpenedSegmentedLog, names: readonly 
 /** Moves the state out of the way. The first one set aside stays: a later one holds less. */
 async function setStateAside(files: Files, directory: string, generation: number): Promise<void> {
   const path = generationPath(directory, generation);
-  const isThere = (await files.list(directory)).some((name) => path === `${directory}/${name}`);
-  if (!isThere || (await asideOf(files, directory)).length > 0) return;
+  const exists = (await files.list(directory)).some((name) => path === `${directory}/${name}`);
+  if (!exists || (await setAsideStateNames(files, directory)).length > 0) return;
   await files.rename(path, `${path}.damaged`);
   await files.syncDirectory(directory);
 }
 
 /** Deletes the set-aside states, once the node has recovered. */
 async function dropStateAside(files: Files, directory: string): Promise<void> {
-  const names = await asideOf(files, directory);
+  const names = await setAsideStateNames(files, directory);
   for (const name of names) await files.removeDirectory(`${directory}/${name}`);
   if (names.length > 0) await files.syncDirectory(directory);
 }

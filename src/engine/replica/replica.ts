@@ -151,7 +151,7 @@ export class LocalReplica {
     const { transport, forward } = deps.connect({ identity, bootId: opened.bootId });
     const { clock, random, logger, raftObserver, features = [], observers = [] } = deps;
     this.#observer = combineObservers([
-      ...features.flatMap((one) => one.observer ?? []),
+      ...features.flatMap((feature) => feature.observer ?? []),
       ...observers,
     ]);
     const fatal: Fatal = (error, context) => this.#fatal(error, context);

@@ -255,11 +255,11 @@ export class StartCheck {
     });
     if (this.#phase !== 'checking') return;
     this.#deps.copies.note(this.#copies());
-    if (mustCompare) this.#compared(response['comparison']);
+    if (mustCompare) this.#onLogComparison(response['comparison']);
   }
 
   /** Handles the leader's comparison of the logs (SK4). An older leader sends none. */
-  #compared(comparison: unknown): void {
+  #onLogComparison(comparison: unknown): void {
     if (comparison === 'diverged') {
       this.stop();
       this.#phase = 'diverged';
@@ -353,7 +353,7 @@ export class StartCheck {
 }
 
 /** The order in which Raft compares logs (paper §5.4.1). */
-function isBehind(one: LogEnd, other: LogEnd): boolean {
-  if (one.lastLogTerm !== other.lastLogTerm) return one.lastLogTerm < other.lastLogTerm;
-  return one.lastLogIndex < other.lastLogIndex;
+function isBehind(left: LogEnd, right: LogEnd): boolean {
+  if (left.lastLogTerm !== right.lastLogTerm) return left.lastLogTerm < right.lastLogTerm;
+  return left.lastLogIndex < right.lastLogIndex;
 }

@@ -55,8 +55,8 @@ export function branchCall(
     timeoutMs: callTimeoutMs(definition, row),
     principals: principalsOf(transaction, row),
   };
-  const particular = pattern.callOf?.(transaction, row);
-  const plain = particular === undefined ? call : { ...call, ...particular };
+  const overrides = pattern.callOf?.(transaction, row);
+  const plain = overrides === undefined ? call : { ...call, ...overrides };
   const { key } = progressOf(transaction, row);
   if (key !== undefined) {
     const isFirst = key.sender === term;
@@ -64,7 +64,9 @@ export function branchCall(
     const isSource = isSourceRow(transaction, row);
     return { ...call, ...request, protocol: 'http', plainMethod: method, payload: body, isSource };
   }
-  return definition.options.extensions === undefined ? plain : extended(plain, transaction, row);
+  return definition.options.extensions === undefined
+    ? plain
+    : withExtensions(plain, transaction, row);
 }
 
 /** Returns the principals that authorize the call (execution/principals.ts PR5). */
@@ -75,7 +77,7 @@ function principalsOf({ definition }: Transaction, row: number): BranchCall['pri
   return principals.includes(by) ? principals : [...principals, by];
 }
 
-function extended(call: BranchCall, transaction: Transaction, row: number): BranchCall {
+function withExtensions(call: BranchCall, transaction: Transaction, row: number): BranchCall {
   const { definition } = transaction;
   return {
     gid: call.gid,
@@ -233,8 +235,8 @@ export function resultOf(
   const { repairSeq, generation } = call;
   const { values } = end;
   const status = end.kind === 'failure' || waitMs > 0 ? end.status : undefined;
-  const stated = status === undefined ? result : { status, ...result };
-  const whole = values === undefined ? stated : { values, ...stated };
-  const ofRun = generation === undefined ? whole : { ...whole, generation };
-  return repairSeq === undefined ? ofRun : { ...ofRun, repairSeq };
+  const withStatus = status === undefined ? result : { status, ...result };
+  const whole = values === undefined ? withStatus : { values, ...withStatus };
+  const withGeneration = generation === undefined ? whole : { ...whole, generation };
+  return repairSeq === undefined ? withGeneration : { ...withGeneration, repairSeq };
 }

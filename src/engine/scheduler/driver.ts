@@ -34,7 +34,7 @@ import type { SchedulerConfig } from './config.ts';
 import {
   type AdvanceCommand,
   clockReadingsOf,
-  gated,
+  gateKeyedCalls,
   notRepeatedResult,
   verdictOf,
   withKeyChanges,
@@ -70,7 +70,7 @@ export interface DriverEvents {
   wake(gid: string): void;
 }
 
-type ToRecord = NonNullable<NextActions['record']>;
+type RecordAction = NonNullable<NextActions['record']>;
 
 export class Driver {
   readonly #deps: SchedulerDeps;
@@ -221,7 +221,12 @@ export class Driver {
     const actions = this.#nextActions(run, pattern, nowMs);
     run.actions = actions;
     const gate = hasKeys(run.transaction)
-      ? gated(run, actions.call, this.#clockReadingsAt(nowMs), this.#config.callsPerTransactionMax)
+      ? gateKeyedCalls(
+          run,
+          actions.call,
+          this.#clockReadingsAt(nowMs),
+          this.#config.callsPerTransactionMax,
+        )
       : undefined;
     // Parked after its announcement, a call that cannot be made would count as possibly sent.
     for (const row of gate?.announced ?? NO_ROWS) checkInputs(run.transaction, row);
@@ -296,7 +301,7 @@ export class Driver {
   // ------------------------------------------------------------------------------- proposals
 
   /** Returns when to try again, if not now. */
-  #record(run: Run, record: ToRecord, nowMs: number, keys?: KeyChanges): number | undefined {
+  #record(run: Run, record: RecordAction, nowMs: number, keys?: KeyChanges): number | undefined {
     // A new leader delays decisions that come only from a timeout, so that a submit which waited
     // during the election comes first. That includes the sending of a message whose client gave no
     // URL to ask.
@@ -346,13 +351,13 @@ export class Driver {
     const leadershipId = this.#leadershipId;
     this.#deps.proposer.propose(command, (outcome) => {
       if (leadershipId === this.#leadershipId && run.outstanding === outstanding) {
-        this.#proposedAs(run, outstanding, outcome);
+        this.#onProposeOutcome(run, outstanding, outcome);
       }
     });
     return undefined;
   }
 
-  #proposedAs(run: Run, outstanding: PendingCommand, outcome: ProposeOutcome): void {
+  #onProposeOutcome(run: Run, outstanding: PendingCommand, outcome: ProposeOutcome): void {
     switch (outcome.kind) {
       case 'appended': {
         outstanding.index = outcome.index;
@@ -405,7 +410,7 @@ export class Driver {
   }
 }
 
-function heldRecord({ held }: Run): ToRecord {
+function heldRecord({ held }: Run): RecordAction {
   return { results: recordedResults([...held.values()]), decision: undefined, retries: 0 };
 }
 

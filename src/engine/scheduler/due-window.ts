@@ -90,10 +90,10 @@ export class DueWindow {
 
   /** Whether the window is nearly full: it has at least as many entries as an eviction leaves. */
   get isCrowded(): boolean {
-    return this.#idle.size >= this.#keptAtBound;
+    return this.#idle.size >= this.#sizeAfterEviction;
   }
 
-  get #keptAtBound(): number {
+  get #sizeAfterEviction(): number {
     return Math.ceil(this.#config.dueEntriesMax * 0.9);
   }
 
@@ -157,7 +157,7 @@ export class DueWindow {
     const before = this.#idle.get(gid);
     if (before === undefined || before.atMs !== atMs || before.dueMs !== dueMs) {
       this.#idle.set({ gid, atMs, dueMs });
-      this.#dropAtBound();
+      this.#evictIfFull();
       this.#arm();
     }
   }
@@ -193,11 +193,11 @@ export class DueWindow {
     return dueMs > passedMs && dueMs >= this.#readingToMs && dueMs >= (this.#rereadAtMs ?? 0);
   }
 
-  #dropAtBound(): void {
+  #evictIfFull(): void {
     if (this.#idle.size <= this.#config.dueEntriesMax) {
       return;
     }
-    const dropped = this.#idle.keepEarliest(this.#keptAtBound);
+    const dropped = this.#idle.keepEarliest(this.#sizeAfterEviction);
     let lowestMs = this.#horizonMs;
     let firstAtMs = Number.POSITIVE_INFINITY;
     for (const entry of dropped) {
@@ -235,7 +235,7 @@ export class DueWindow {
     this.#armedForMs = atMs;
     this.#cancelTimer = this.#deps.clock.after(Math.max(0, atMs - nowMs), () => {
       this.#cancelTimer = undefined;
-      this.#turn();
+      this.#onTimer();
     });
   }
 
@@ -245,7 +245,7 @@ export class DueWindow {
     this.#armedForMs = Number.POSITIVE_INFINITY;
   }
 
-  #turn(): void {
+  #onTimer(): void {
     const nowMs = this.#deps.nowMs();
     for (let count = 0; count < this.#config.pageSize; count += 1) {
       const first = this.#first();
@@ -296,7 +296,7 @@ export class DueWindow {
     const ended = page.next === undefined || last === undefined;
     this.#cursor = ended ? undefined : page.next;
     this.#horizonMs = ended ? toMs : last.dueMs;
-    this.#dropAtBound();
+    this.#evictIfFull();
     this.#refill();
     this.#arm();
   }

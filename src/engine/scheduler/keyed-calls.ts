@@ -53,7 +53,7 @@ export function verdictOf(transaction: Transaction, row: number, at: ClockReadin
 }
 
 /** `callsMax` bounds the announcements, since a change of leader puts each of them in doubt. */
-export function gated(
+export function gateKeyedCalls(
   run: Run,
   rows: readonly number[],
   at: ClockReadings,

@@ -7,7 +7,7 @@ import { GidQueue } from '../../base/unique-queue.ts';
 /** More than one, so that a recovered target is soon fully used. */
 const WOKEN_PER_CALL = 2;
 /** When its target has no slot left, a route may still use 1/16 of the free slots. */
-const LIGHT_ROUTE_PARTS = 16;
+const LIGHT_ROUTE_DIVISOR = 16;
 
 export interface Capacity {
   readonly transactions: number;
@@ -18,7 +18,7 @@ export interface Capacity {
  * Whether a route may exceed its target's slots, which another route that hangs may have used up.
  */
 export function isLightRoute(callCount: number, bytesEach: number, free: Capacity): boolean {
-  const count = LIGHT_ROUTE_PARTS * (callCount + 1);
+  const count = LIGHT_ROUTE_DIVISOR * (callCount + 1);
   return count <= free.transactions && count * bytesEach <= free.bytes;
 }
 

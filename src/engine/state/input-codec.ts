@@ -44,14 +44,14 @@ export function packInput(input: TransactionInput): readonly unknown[] {
     input.customData,
     input.rollbackReason,
     packPartialOptions(input.options),
-    ...rareFields(input),
+    ...optionalFields(input),
   ];
 }
 
 /** The number of fields before those of the trace. */
 const INPUT_FIELDS = 10;
 
-function rareFields({ workflowEnd, trace }: TransactionInput): readonly unknown[] {
+function optionalFields({ workflowEnd, trace }: TransactionInput): readonly unknown[] {
   const end = workflowEnd && packEnd(workflowEnd);
   if (trace !== undefined) return [end, ...packTrace(trace)];
   return end === undefined ? [] : [end];
@@ -193,14 +193,18 @@ export function unpackOptions(fields: readonly unknown[]): TransactionOptions {
     branchHeaders: headers === null ? {} : unflattenRecord(headers),
     concurrent: concurrent === true,
   };
-  const own = fields[8] === true ? { commitEachResult: true as const, ...options } : options;
-  const all = fields[9] === true ? { isImported: true as const, ...own } : own;
+  const withCommitMode =
+    fields[8] === true ? { commitEachResult: true as const, ...options } : options;
+  const all =
+    fields[9] === true ? { isImported: true as const, ...withCommitMode } : withCommitMode;
   const isExtended = typeof fields[EXTENSIONS_AT] === 'string';
-  const given = isExtended ? { extensions: unpackExtensions(fields), ...all } : all;
+  const withExtensions = isExtended ? { extensions: unpackExtensions(fields), ...all } : all;
   const principals = fields[PRINCIPALS_AT] as readonly string[] | undefined;
-  if (principals === undefined) return given;
+  if (principals === undefined) return withExtensions;
   const subscribedBy = fields[SUBSCRIBED_BY_AT] as TransactionOptions['subscribedBy'];
-  return subscribedBy ? { principals, subscribedBy, ...given } : { principals, ...given };
+  return subscribedBy
+    ? { principals, subscribedBy, ...withExtensions }
+    : { principals, ...withExtensions };
 }
 
 export function packDefaults(defaults: TransactionDefaults): readonly unknown[] {

@@ -31,7 +31,7 @@ export const PART_ROWS = 64;
 const WHOLE_ROWS_MAX = PART_ROWS;
 const WHOLE_BYTES_MAX = 16 * 1024;
 /** Smaller payloads are stored with the rows, because a record of their own would cost more. */
-export const NEAR_BYTES_MAX = 256;
+export const INLINE_BYTES_MAX = 256;
 
 const HEAD_VERSION = 2;
 const PART_VERSION = 1;

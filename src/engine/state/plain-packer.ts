@@ -7,7 +7,7 @@ const PACKED_BYTES_MAX = 0xffff;
 /** The longest that a number or a header can be. */
 const HEAD_BYTES_MAX = 9;
 /** The offset that marks a value as unsupported. It exceeds every limit, so it ends all loops. */
-const DECLINED = 2 * PACKED_BYTES_MAX;
+const UNSUPPORTED = 2 * PACKED_BYTES_MAX;
 
 const buffer = new ArrayBuffer(PACKED_BYTES_MAX + HEAD_BYTES_MAX);
 const bytes = new Uint8Array(buffer);
@@ -32,7 +32,7 @@ function writeArray(items: readonly unknown[], from: number): number {
     else if (item === undefined || item === null) at = write8(0xc0, at);
     else if (typeof item === 'boolean') at = write8(item ? 0xc3 : 0xc2, at);
     else if (Array.isArray(item)) at = writeArray(item, at);
-    else at = item instanceof Uint8Array ? writeBytes(item, at) : DECLINED;
+    else at = item instanceof Uint8Array ? writeBytes(item, at) : UNSUPPORTED;
   }
   return at;
 }
@@ -54,7 +54,7 @@ function writeNumber(value: number, from: number): number {
 
 function writeText(text: string, from: number): number {
   const { length } = text;
-  if (from + length > PACKED_BYTES_MAX) return DECLINED;
+  if (from + length > PACKED_BYTES_MAX) return UNSUPPORTED;
   const at = length < 0x20 ? write8(0xa0 | length, from) : writeLength(0xd9, length, from);
   let bits = 0;
   for (let position = 0; position < length; position += 1) {
@@ -62,12 +62,12 @@ function writeText(text: string, from: number): number {
     bits |= unit;
     bytes[at + position] = unit;
   }
-  return bits < 0x80 ? at + length : DECLINED;
+  return bits < 0x80 ? at + length : UNSUPPORTED;
 }
 
 function writeBytes(value: Uint8Array, from: number): number {
   const { length } = value;
-  if (from + length > PACKED_BYTES_MAX) return DECLINED;
+  if (from + length > PACKED_BYTES_MAX) return UNSUPPORTED;
   const at = writeLength(0xc4, length, from);
   bytes.set(value, at);
   return at + length;

@@ -17,9 +17,9 @@ import {
   decodeProgressPart,
   decodeRowsPart,
   decodeStateHead,
+  INLINE_BYTES_MAX,
   isInParts,
   isLarge,
-  NEAR_BYTES_MAX,
   partCount,
 } from './parts-codec.ts';
 import { decodeState, decodeTransaction } from './record-codec.ts';
@@ -40,7 +40,7 @@ export function* readingOf(
   payloads: WithPayloads,
 ): ReadGenerator<Transaction | undefined> {
   let revisionBefore: number | undefined;
-  let halfCount = 0;
+  let partialReadCount = 0;
   let mismatchBefore: string | undefined;
   for (;;) {
     const [definition, state] = yield [definitionKey(gid), stateKey(gid)];
@@ -49,8 +49,9 @@ export function* readingOf(
       return yield* readingOfHistory(gid, payloads);
     if (definition === undefined || state === undefined) {
       // The transaction may have been created or deleted between the two reads.
-      halfCount += 1;
-      if (halfCount === 3) throw new IncompleteTransactionError(gid, 'one of its two records');
+      partialReadCount += 1;
+      if (partialReadCount === 3)
+        throw new IncompleteTransactionError(gid, 'one of its two records');
       continue;
     }
     const hasParts = isInParts(state);
@@ -95,7 +96,7 @@ function* hasContinued(
   state: Uint8Array,
 ): ReadGenerator<boolean> {
   // Only workflows have a lease.
-  if (stateAlone(state).lease === undefined) return false;
+  if (decodeStateOnly(state).lease === undefined) return false;
   const [now] = yield [definitionKey(gid)];
   return now !== undefined && !samePayload(now, definition);
 }
@@ -117,7 +118,7 @@ function* readingOfHistory(
 function detached(payload: Payload, part: number): Payload {
   if (!(payload instanceof Uint8Array)) return payload;
   const { length } = payload;
-  return length > NEAR_BYTES_MAX
+  return length > INLINE_BYTES_MAX
     ? { length, hash: hashPayload(payload), part }
     : new Uint8Array(payload);
 }
@@ -178,18 +179,18 @@ function* joinPayloads({ definition, state }: Transaction): ReadGenerator<Transa
 }
 
 export function statusOfState(bytes: Uint8Array): TransactionStatus {
-  return stateAlone(bytes).status;
+  return decodeStateOnly(bytes).status;
 }
 
 export function endedMsOfState(bytes: Uint8Array): number {
-  return endedMs(stateAlone(bytes));
+  return endedMs(decodeStateOnly(bytes));
 }
 
 /**
  * Decodes a state without its definition. The gid and the type are not in it, and do not matter
  * here.
  */
-function stateAlone(bytes: Uint8Array): Transaction['state'] {
+function decodeStateOnly(bytes: Uint8Array): Transaction['state'] {
   const placeholder = { gid: '', type: 'saga' } as const;
   return isInParts(bytes)
     ? decodeStateHead(bytes).stateWith(placeholder, [])

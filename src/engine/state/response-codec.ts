@@ -21,6 +21,6 @@ export function withResponse<T extends Attempt>(
 ): T {
   if (fields.length <= from) return bare;
   const [status = null, values = null] = fields.slice(from) as unknown as ResponseFields;
-  const stated = status === null ? bare : { status, ...bare };
-  return values === null ? stated : { values: unflattenRecord(values), ...stated };
+  const withStatus = status === null ? bare : { status, ...bare };
+  return values === null ? withStatus : { values: unflattenRecord(values), ...withStatus };
 }

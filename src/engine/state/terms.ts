@@ -24,7 +24,10 @@ const hash = new KeyHash();
  * Cached, because every save needs the terms, and a workflow's name is inside JSON. The options
  * outlive changes of the rows.
  */
-const known = new WeakMap<TransactionOptions, { customData: string; terms: readonly string[] }>();
+const termsCache = new WeakMap<
+  TransactionOptions,
+  { customData: string; terms: readonly string[] }
+>();
 
 /** The distinct terms of a name and labels. A label without a value has no term. */
 export function termsFor(name: string | undefined, labels: readonly string[]): readonly string[] {
@@ -44,11 +47,11 @@ export function termsOf(definition: TransactionDefinition): readonly string[] {
   const { extensions } = options;
   if (type !== 'workflow' && (extensions?.name ?? extensions?.labels) === undefined)
     return NO_TERMS;
-  const cached = known.get(options);
+  const cached = termsCache.get(options);
   if (cached?.customData === customData) return cached.terms;
   const labels = Object.entries(labelsOf(definition)).map(([key, value]) => `${key}=${value}`);
   const terms = termsFor(nameOfTransaction(definition), labels);
-  known.set(options, { customData, terms });
+  termsCache.set(options, { customData, terms });
   return terms;
 }
 

@@ -193,7 +193,7 @@ export class Flusher {
           await this.#sleep(this.#config.flushIntervalMs);
         }
         if (this.#isOpen()) await this.#flushOnce();
-      } while (this.#isOpen() && this.#isWanted());
+      } while (this.#isOpen() && this.#isFlushDue());
     } catch (error) {
       this.#fail(asError(error));
     }
@@ -308,9 +308,9 @@ export class Flusher {
     return apply.appliedIndex > this.#flushed.index || history.hasUnflushedRepair;
   }
 
-  #isWanted(): boolean {
-    const isMuch = this.#components.layers.activeBytes >= this.#config.flushBytes;
-    return this.#isDirty() && (this.#urgent || isMuch);
+  #isFlushDue(): boolean {
+    const isOverThreshold = this.#components.layers.activeBytes >= this.#config.flushBytes;
+    return this.#isDirty() && (this.#urgent || isOverThreshold);
   }
 
   #nextIteration(): Promise<void> {

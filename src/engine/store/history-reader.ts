@@ -101,7 +101,7 @@ export class HistoryReader {
     const ends = [
       range.lt,
       ...(isCut ? [`${pairs.at(-1)?.[0] ?? ''}\x00`] : []),
-      ...firstKeyBeyond(all),
+      ...firstKeyAfterPage(all),
       ...ahead.map(({ gte, lt }) => (gte > range.gte ? gte : lt)),
     ];
     const [end = range.lt] = ends.sort();
@@ -141,7 +141,7 @@ function merged(stored: readonly Pair[], recent: readonly Pair[]): readonly Pair
 }
 
 /** The first key that does not fit into a page, if there is one. */
-function firstKeyBeyond(pairs: readonly Pair[]): readonly Key[] {
+function firstKeyAfterPage(pairs: readonly Pair[]): readonly Key[] {
   let bytes = 0;
   for (const [at, [key, value]] of pairs.entries()) {
     if (at >= RECORD_PAGE.limit || bytes >= RECORD_PAGE.bytesMax) return [key];

@@ -6,9 +6,9 @@ import type { OrderedKv } from './ports.ts';
 
 export class KvLease {
   readonly #kv: OrderedKv;
-  #users = 0;
+  #refCount = 0;
   #retired = false;
-  #idle: (() => void) | undefined;
+  #onIdle: (() => void) | undefined;
 
   constructor(kv: OrderedKv) {
     this.#kv = kv;
@@ -16,20 +16,20 @@ export class KvLease {
 
   /** The store; `release` must follow exactly once. @throws {STORE_CLOSED} */
   acquire(): OrderedKv {
-    if (this.#retired) throw closed();
-    this.#users += 1;
+    if (this.#retired) throw closedError();
+    this.#refCount += 1;
     return this.#kv;
   }
 
   /** For a synchronous read. @throws {STORE_CLOSED} */
   peek(): OrderedKv {
-    if (this.#retired && this.#users === 0) throw closed();
+    if (this.#retired && this.#refCount === 0) throw closedError();
     return this.#kv;
   }
 
   release(): void {
-    this.#users -= 1;
-    if (this.#users === 0) this.#idle?.();
+    this.#refCount -= 1;
+    if (this.#refCount === 0) this.#onIdle?.();
   }
 
   async use<T>(run: (kv: OrderedKv) => Promise<T>): Promise<T> {
@@ -44,11 +44,11 @@ export class KvLease {
   /** Accepts no new users, waits for the others, and closes the store. */
   async retire(): Promise<void> {
     this.#retired = true;
-    if (this.#users > 0) await new Promise<void>((resolve) => (this.#idle = resolve));
+    if (this.#refCount > 0) await new Promise<void>((resolve) => (this.#onIdle = resolve));
     await this.#kv.close();
   }
 }
 
-export function closed(): StoreError {
+export function closedError(): StoreError {
   return new StoreError('STORE_CLOSED', 'the state generation is closed');
 }

@@ -29,11 +29,11 @@ const DELETES_MAX = 1_000;
 export class Ledger {
   readonly #config: Pick<StoreConfig, 'ledgerKeepMin' | 'writeBufferBytes'>;
   /** Number of the last batch before this open. */
-  readonly #opened: number;
+  readonly #lastAtOpen: number;
   /** `bytesTotal` after each batch since the open. */
   #totals: number[] = [];
   /** How many of the oldest were forgotten from `#totals`. */
-  #forgotten = 0;
+  #trimmedCount = 0;
   #largestBatchBytes = 0;
   #last: number;
   #first: number;
@@ -44,7 +44,7 @@ export class Ledger {
     config: Pick<StoreConfig, 'ledgerKeepMin' | 'writeBufferBytes'>,
   ) {
     this.#config = config;
-    this.#opened = meta.ledger;
+    this.#lastAtOpen = meta.ledger;
     this.#last = meta.ledger;
     this.#first = meta.ledgerFirst;
     this.#bytesTotal = meta.bytesTotal;
@@ -75,7 +75,7 @@ export class Ledger {
         }),
       ),
     ];
-    while (operations.length <= DELETES_MAX && this.#mayForget(this.#first)) {
+    while (operations.length <= DELETES_MAX && this.#mayDelete(this.#first)) {
       operations.push({ type: 'del', key: ledgerKey(this.#first) });
       this.#first += 1;
     }
@@ -91,18 +91,18 @@ export class Ledger {
     };
   }
 
-  #mayForget(ledger: number): boolean {
+  #mayDelete(ledger: number): boolean {
     if (this.#last - ledger < this.#config.ledgerKeepMin) return false;
-    if (ledger <= this.#opened) return true;
-    const total = this.#totals[ledger - this.#opened - 1 - this.#forgotten] ?? 0;
-    const cover = 2 * (this.#config.writeBufferBytes + this.#largestBatchBytes);
-    return this.#bytesTotal - total > cover;
+    if (ledger <= this.#lastAtOpen) return true;
+    const total = this.#totals[ledger - this.#lastAtOpen - 1 - this.#trimmedCount] ?? 0;
+    const windowBytes = 2 * (this.#config.writeBufferBytes + this.#largestBatchBytes);
+    return this.#bytesTotal - total > windowBytes;
   }
 
   #trim(): void {
-    const spare = this.#first - this.#opened - 1 - this.#forgotten;
-    if (spare < DELETES_MAX) return;
-    this.#totals = this.#totals.slice(spare);
-    this.#forgotten += spare;
+    const trimmableCount = this.#first - this.#lastAtOpen - 1 - this.#trimmedCount;
+    if (trimmableCount < DELETES_MAX) return;
+    this.#totals = this.#totals.slice(trimmableCount);
+    this.#trimmedCount += trimmableCount;
   }
 }

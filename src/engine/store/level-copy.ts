@@ -36,12 +36,14 @@ export async function copyLevel(original: string, scratch: string): Promise<void
 export async function linkCheckpoint(original: string, checkpoint: string): Promise<void> {
   const current = await readFile(join(original, 'CURRENT'), 'latin1');
   const manifestPath = join(original, current.trim());
-  const taken = new Set<string>();
+  const seen = new Set<string>();
   for (let attempt = 0; attempt < CHECKPOINT_ATTEMPTS_MAX; attempt += 1) {
     const manifest = await readFile(manifestPath);
-    const names = (await readdir(original)).filter((name) => !taken.has(name));
-    for (const name of names) taken.add(name);
-    const results = await Promise.allSettled(names.map((name) => take(original, checkpoint, name)));
+    const names = (await readdir(original)).filter((name) => !seen.has(name));
+    for (const name of names) seen.add(name);
+    const results = await Promise.allSettled(
+      names.map((name) => copyOrLink(original, checkpoint, name)),
+    );
     for (const result of results) if (result.status === 'rejected') ifAbsent(0)(result.reason);
     // LevelDB deletes a file only after a manifest edit, so without one nothing is missing.
     if ((await stat(manifestPath)).size !== manifest.length) continue;
@@ -52,7 +54,7 @@ export async function linkCheckpoint(original: string, checkpoint: string): Prom
   throw new Error('LevelDB did not stop compacting for long enough');
 }
 
-async function take(original: string, checkpoint: string, name: string): Promise<void> {
+async function copyOrLink(original: string, checkpoint: string, name: string): Promise<void> {
   const from = join(original, name);
   if (LOG_NAME.test(name)) await copyFile(from, join(checkpoint, name));
   else if (TABLE_NAME.test(name)) await link(from, join(checkpoint, linkName(name)));

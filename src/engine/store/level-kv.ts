@@ -13,7 +13,7 @@ import type { StoreConfig } from './config.ts';
 import { copyLevel, ifAbsent, linkCheckpoint, TABLE_NAME } from './level-copy.ts';
 import {
   compactOnce,
-  hasCrashedSoon,
+  hasCrashedEarly,
   lacksCurrent,
   markClosed,
   markOpen,
@@ -76,12 +76,12 @@ export class LevelKvOpener implements CopyingKvOpener {
   }
 
   async open(directory: string): Promise<OrderedKv> {
-    await translated(requireAccess(directory));
-    if (await translated(lacksCurrent(directory))) throw withoutCurrent(directory);
-    await translated(requireReadableLogs(directory));
-    const isRepairNeeded = await translated(needsRepair(directory));
+    await withKvErrors(requireAccess(directory));
+    if (await withKvErrors(lacksCurrent(directory))) throw withoutCurrent(directory);
+    await withKvErrors(requireReadableLogs(directory));
+    const isRepairNeeded = await withKvErrors(needsRepair(directory));
     // A compaction would give corruption valid checksums, or abort the process repeatedly.
-    if (isRepairNeeded || (await translated(hasCrashedSoon(directory))))
+    if (isRepairNeeded || (await withKvErrors(hasCrashedEarly(directory))))
       await checkTables(directory);
     const db = await this.#openDb(directory);
     const kv = new LevelKv(db, directory, {
@@ -104,12 +104,12 @@ export class LevelKvOpener implements CopyingKvOpener {
 
   async openCopy(directory: string): Promise<OrderedKv> {
     // LevelDB would mistake a directory without CURRENT for a new, empty store.
-    if (!(await translated(readdir(directory))).includes('CURRENT'))
+    if (!(await withKvErrors(readdir(directory))).includes('CURRENT'))
       throw withoutCurrent(directory);
-    const scratch = await translated(mkdtemp(join(tmpdir(), 'assent-state-')));
+    const scratch = await withKvErrors(mkdtemp(join(tmpdir(), 'assent-state-')));
     const discard = () => rm(scratch, { recursive: true, force: true });
     try {
-      await translated(copyLevel(directory, scratch));
+      await withKvErrors(copyLevel(directory, scratch));
       // Check the original tables: compacting the copy gives corruption valid checksums.
       return new LevelKv(await this.#openDb(scratch), directory, { afterClose: discard });
     } catch (error) {
@@ -130,8 +130,8 @@ export class LevelKvOpener implements CopyingKvOpener {
       const db = await this.#openDb(path, CHECKPOINT_OPTIONS);
       const snapshot = db.snapshot();
       return {
-        range: (range) => translated(collect(db, range, snapshot)),
-        close: () => translated(db.close().finally(discard)),
+        range: (range) => withKvErrors(collect(db, range, snapshot)),
+        close: () => withKvErrors(db.close().finally(discard)),
       };
     } catch (error) {
       await discard().catch(() => undefined);
@@ -150,7 +150,7 @@ export class LevelKvOpener implements CopyingKvOpener {
       // The table check must read index blocks, and CPU time is scarcer than disk space.
       compression: false,
     });
-    await translated(db.open());
+    await withKvErrors(db.open());
     return db;
   }
 }
@@ -186,7 +186,7 @@ class LevelKv implements OrderedKv {
   get(key: Bytes): Promise<Bytes | undefined> {
     // The binding takes a snapshot for every asynchronous read.
     const leave = this.#fence.enter();
-    return translated(this.#db.get(key)).finally(leave);
+    return withKvErrors(this.#db.get(key)).finally(leave);
   }
 
   getSync(key: Bytes): Bytes | undefined {
@@ -210,7 +210,7 @@ class LevelKv implements OrderedKv {
     const snapshot = this.#db.snapshot();
     const leave = this.#fence.enter();
     return {
-      range: (range) => translated(collect(this.#db, range, snapshot)),
+      range: (range) => withKvErrors(collect(this.#db, range, snapshot)),
       close: () => snapshot.close().finally(leave),
     };
   }
@@ -243,11 +243,11 @@ class LevelKv implements OrderedKv {
       }
       sliceOperations += 1;
     }
-    await translated(batch.write({ sync }));
+    await withKvErrors(batch.write({ sync }));
   }
 
   compactOnce(compaction: KvCompaction, mayContinue: () => Promise<boolean>): Promise<void> {
-    return translated(compactOnce(this.#db, this.#directory, compaction, mayContinue));
+    return withKvErrors(compactOnce(this.#db, this.#directory, compaction, mayContinue));
   }
 
   checkFile(after: string | undefined): Promise<KvFileCheck> {
@@ -255,7 +255,7 @@ class LevelKv implements OrderedKv {
   }
 
   close(): Promise<void> {
-    return translated(this.#db.close().finally(this.#hooks.afterClose));
+    return withKvErrors(this.#db.close().finally(this.#hooks.afterClose));
   }
 }
 
@@ -265,13 +265,13 @@ async function checkTables(directory: string): Promise<void> {
 }
 
 async function checkNextTable(directory: string, after: string | undefined): Promise<KvFileCheck> {
-  const names = await translated(readdir(directory));
+  const names = await withKvErrors(readdir(directory));
   const file = names
     .filter((name) => TABLE_NAME.test(name) && (after === undefined || name > after))
     .sort()[0];
   if (file === undefined) return { kind: 'end' };
   // LevelDB may have replaced the file meanwhile.
-  const table = await translated(readFile(join(directory, file)).catch(ifAbsent(undefined)));
+  const table = await withKvErrors(readFile(join(directory, file)).catch(ifAbsent(undefined)));
   const problem = table === undefined ? undefined : await checkTable(table, nextTurn);
   if (problem !== undefined) {
     throw new LevelKvError('KV_CORRUPT', new Error(`${file} has ${problem}`));
@@ -288,9 +288,9 @@ async function collect(db: Db, range: KvRange, snapshot: DbSnapshot): Promise<re
   if (first.isEnd || last === undefined) return first.pairs;
   // LevelDB skips a table that it cannot read, and reports the error only at the end of an
   // iteration. So an iteration that stopped early is repeated up to its last key.
-  const ended = reverse ? { gte: last, lt } : { gte, lte: last };
+  const boundedRange = reverse ? { gte: last, lt } : { gte, lte: last };
   const count = first.pairs.length;
-  const { pairs } = await read(db.iterator({ ...options, ...ended }), count + 1, Infinity);
+  const { pairs } = await read(db.iterator({ ...options, ...boundedRange }), count + 1, Infinity);
   if (pairs.length === count) return pairs;
   // The error is transient: a corrupt table would have failed the second iteration.
   throw new LevelKvError('KV_NO_RESOURCES', new Error('a table could not be opened for a moment'));
@@ -306,9 +306,9 @@ async function read(
   let bytes = 0;
   try {
     while (pairs.length < countMax && bytes < bytesMax) {
-      const some = await iterator.nextv(Math.min(ITERATOR_PAIRS, countMax - pairs.length));
-      if (some.length === 0) return { pairs, isEnd: true };
-      for (const [key, value] of some) {
+      const batch = await iterator.nextv(Math.min(ITERATOR_PAIRS, countMax - pairs.length));
+      if (batch.length === 0) return { pairs, isEnd: true };
+      for (const [key, value] of batch) {
         if (bytes >= bytesMax) break;
         pairs.push([key, value]);
         bytes += key.length + value.length;
@@ -324,7 +324,7 @@ function nextTurn(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
 }
 
-async function translated<T>(operation: Promise<T>): Promise<T> {
+async function withKvErrors<T>(operation: Promise<T>): Promise<T> {
   try {
     return await operation;
   } catch (error) {
@@ -336,10 +336,10 @@ async function translated<T>(operation: Promise<T>): Promise<T> {
 export function classify(error: unknown): KvErrorCode {
   const text = describe(error);
   // The patterns are narrow, because the text also contains file paths, which can be anything.
-  const isUsedUp =
+  const isExhausted =
     /too many open files|cannot allocate memory|allocation failed/i.test(text) ||
     /\b(?:EMFILE|ENFILE|ENOMEM)\b/.test(text);
-  if (isUsedUp) return 'KV_NO_RESOURCES';
+  if (isExhausted) return 'KV_NO_RESOURCES';
   if (/no space left|ENOSPC|disk quota/i.test(text)) return 'ENOSPC';
   if (/LEVEL_LOCKED/.test(text)) return 'KV_LOCKED';
   if (/LEVEL_CORRUPTION|LEVEL_INVALID/.test(text)) return 'KV_CORRUPT';

@@ -33,7 +33,7 @@ const MARKER_NAME = 'FENCED';
 /** Exists while the directory is open, and so also after a crash. */
 const OPEN_NAME = 'OPEN';
 const COMPACTED_NAME = 'COMPACTED';
-const SOON_MS = 5 * 60_000;
+const EARLY_CRASH_MS = 5 * 60_000;
 /** More than LevelDB has open at once while it recovers. */
 const SPARE_DESCRIPTORS = 16;
 
@@ -81,9 +81,9 @@ export async function needsRepair(directory: string): Promise<boolean> {
 }
 
 /** Whether the last process ended without closing the directory, shortly after it had opened it. */
-export async function hasCrashedSoon(directory: string): Promise<boolean> {
+export async function hasCrashedEarly(directory: string): Promise<boolean> {
   const opened = await stat(join(directory, OPEN_NAME)).catch(ifAbsent(undefined));
-  return opened !== undefined && Date.now() - opened.mtimeMs < SOON_MS;
+  return opened !== undefined && Date.now() - opened.mtimeMs < EARLY_CRASH_MS;
 }
 
 export function markClosed(directory: string): Promise<void> {

@@ -25,9 +25,9 @@ interface Move {
 const ENTRY_OVERHEAD_BYTES = 160;
 /** Sorting this many at a range read takes some 10 ms. More are sorted in portions during apply. */
 const UNSORTED_MAX = 16_384;
-const SORTED_AT_ONCE = 4_096;
+const SORT_BATCH_MAX = 4_096;
 /** Removing a few keys from the front of a long array costs as much as removing many. */
-const SORTED_AT_LEAST = 512;
+const SORT_BATCH_MIN = 512;
 const NO_VALUE = new Uint8Array(0);
 const TOMBSTONE: OverlayEntry = { value: undefined, absentBelow: false };
 const NEW_INDEX_KEY: OverlayEntry = { value: NO_VALUE, absentBelow: true };
@@ -133,7 +133,7 @@ export class Overlay {
   sortSome(countMax = UNSORTED_MAX): void {
     let count = this.unsortedCount - countMax;
     if (count <= 0) return;
-    count = Math.min(Math.max(count, SORTED_AT_LEAST), SORTED_AT_ONCE);
+    count = Math.min(Math.max(count, SORT_BATCH_MIN), SORT_BATCH_MAX);
     for (const [name, move] of this.#moves) {
       if (count === 0) return;
       count -= 1;

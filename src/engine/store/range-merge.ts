@@ -42,18 +42,18 @@ export async function mergeRange(
     bytesLeft -= key.length + value.length;
   };
   const isWithinLimits = (): boolean => results.length < range.limit && bytesLeft > 0;
-  let above = nextOf(overlay);
-  let below = await disk.next();
-  while (isWithinLimits() && (above !== undefined || below !== undefined)) {
-    const order = compareHeads(above?.[0], below?.key, range.reverse === true);
-    if (order <= 0 && above !== undefined) {
-      const { value } = above[1];
-      if (value !== undefined) add(above[0], value);
-      above = nextOf(overlay);
-      if (order === 0) below = disk.nextInPage() ?? (await disk.next());
-    } else if (below !== undefined) {
-      add(below.key, layers.open(below.pair));
-      if (isWithinLimits()) below = disk.nextInPage() ?? (await disk.next());
+  let overlayHead = nextOf(overlay);
+  let diskHead = await disk.next();
+  while (isWithinLimits() && (overlayHead !== undefined || diskHead !== undefined)) {
+    const order = compareHeads(overlayHead?.[0], diskHead?.key, range.reverse === true);
+    if (order <= 0 && overlayHead !== undefined) {
+      const { value } = overlayHead[1];
+      if (value !== undefined) add(overlayHead[0], value);
+      overlayHead = nextOf(overlay);
+      if (order === 0) diskHead = disk.nextInPage() ?? (await disk.next());
+    } else if (diskHead !== undefined) {
+      add(diskHead.key, layers.open(diskHead.pair));
+      if (isWithinLimits()) diskHead = disk.nextInPage() ?? (await disk.next());
     }
   }
   return results;
@@ -80,7 +80,7 @@ function* mergeOverlays(
   range: KeyRange,
 ): Generator<OverlayPair, undefined> {
   const reverse = range.reverse === true;
-  const iterators = overlays.map((map) => within(map, range));
+  const iterators = overlays.map((map) => entriesInRange(map, range));
   const heads = iterators.map(nextOf);
   for (;;) {
     let first: OverlayPair | undefined;
@@ -97,7 +97,10 @@ function* mergeOverlays(
   }
 }
 
-function* within(map: SortedMap<OverlayEntry>, range: KeyRange): Generator<OverlayPair, undefined> {
+function* entriesInRange(
+  map: SortedMap<OverlayEntry>,
+  range: KeyRange,
+): Generator<OverlayPair, undefined> {
   const reverse = range.reverse === true;
   const entries = reverse ? map.entriesReversed(range.lt, undefined, true) : map.entries(range.gte);
   for (const pair of entries) {

@@ -48,7 +48,7 @@ export class RecordFilter {
   /** The filter in use. Undefined until everything that LevelDB had at the start has been read. */
   #complete: KeySet | undefined;
   /** The key count of `#complete` when its scan ended. */
-  #countAtFirst = 0;
+  #countAfterFill = 0;
   #filling: KeySet | undefined;
   #cancel: (() => void) | undefined;
   #isStopped = false;
@@ -81,7 +81,7 @@ export class RecordFilter {
     if (complete === undefined) return;
     complete.add(key);
     // Many keys may have been deleted since the last fill, so a new filter can be emptier.
-    if (complete.isFull && complete.count > 2 * this.#countAtFirst) this.fill();
+    if (complete.isFull && complete.count > 2 * this.#countAfterFill) this.fill();
   }
 
   /** LevelDB has deleted the key. */
@@ -110,7 +110,7 @@ export class RecordFilter {
         this.#filling = undefined;
         if (!isComplete) return;
         this.#complete = filling;
-        this.#countAtFirst = filling.count;
+        this.#countAfterFill = filling.count;
         // Damage has been reported, and nothing else depends on this scan.
         if (this.#onListed) this.#scan(listingRange(), this.#onListed).catch(() => undefined);
       },

@@ -19,7 +19,7 @@ import type { KvOperation, KvPair, KvSnapshot, OrderedKv } from './ports.ts';
 const SHADOW_PREFIX = '\x00sum/';
 const EPOCH_KEY = toBytes('\x00sums');
 const NUMBER_BYTES = 6;
-const SHADOWS_AT_ONCE = 512;
+const SHADOW_PAGE_SIZE = 512;
 
 export class ShadowSums {
   readonly #epoch: number;
@@ -33,8 +33,8 @@ export class ShadowSums {
     const sealed = await kv.get(EPOCH_KEY);
     const value = sealed && unseal(EPOCH_KEY, sealed);
     const bytes = value?.length === 2 * NUMBER_BYTES ? Buffer.from(value) : undefined;
-    const isKept = bytes?.readUIntBE(NUMBER_BYTES, NUMBER_BYTES) === ledger;
-    return new ShadowSums(isKept ? bytes.readUIntBE(0, NUMBER_BYTES) : ledger + 1);
+    const isSameEpoch = bytes?.readUIntBE(NUMBER_BYTES, NUMBER_BYTES) === ledger;
+    return new ShadowSums(isSameEpoch ? bytes.readUIntBE(0, NUMBER_BYTES) : ledger + 1);
   }
 
   /** The epoch marker that every flush writes (SH2). */
@@ -74,7 +74,7 @@ export class ShadowSums {
     const end = shadowKey(last === undefined ? lt : `${toKey(last[0])}\x00`);
     let values: Map<Key, Uint8Array> | undefined;
     for (let from = gte; ; ) {
-      const range = { gte: shadowKey(from), lt: end, limit: SHADOWS_AT_ONCE };
+      const range = { gte: shadowKey(from), lt: end, limit: SHADOW_PAGE_SIZE };
       const shadows = await snapshot.range(range);
       for (const shadow of shadows) {
         const key = toKey(shadow[0]).slice(SHADOW_PREFIX.length);
@@ -82,7 +82,7 @@ export class ShadowSums {
         if (!this.#agrees(shadow, values.get(key))) return key;
         from = `${key}\x00`;
       }
-      if (shadows.length < SHADOWS_AT_ONCE) return undefined;
+      if (shadows.length < SHADOW_PAGE_SIZE) return undefined;
     }
   }
 

@@ -15,19 +15,19 @@ export class SnapshotFence {
   /** Snapshots opened since the last batch ended, and those opened before that. */
   #current = 0;
   #older = 0;
-  #turnCount = 0;
+  #batchCount = 0;
   #onOlderClosed: (() => void) | undefined;
   #queue: Promise<unknown> = Promise.resolve();
 
   /** Call before taking a snapshot, even an implicit one, and call the result on release. */
   enter(): () => void {
-    const turn = this.#turnCount;
+    const batchCountAtOpen = this.#batchCount;
     let isOpen = true;
     this.#current += 1;
     return () => {
       if (!isOpen) return;
       isOpen = false;
-      if (turn === this.#turnCount) this.#current -= 1;
+      if (batchCountAtOpen === this.#batchCount) this.#current -= 1;
       else this.#older -= 1;
       if (this.#older === 0) this.#onOlderClosed?.();
     };
@@ -39,7 +39,7 @@ export class SnapshotFence {
       try {
         await batch();
       } finally {
-        this.#turnCount += 1;
+        this.#batchCount += 1;
         this.#older += this.#current;
         this.#current = 0;
       }

@@ -75,7 +75,9 @@ export class StateLayers {
 
   /** The index pairs in `range` of the unflushed history records, in no order. */
   indexPairs(range: KeyRange): readonly Pair[] {
-    return [this.#active, this.#frozen].flatMap((one) => indexPairsOf(one?.records ?? [], range));
+    return [this.#active, this.#frozen].flatMap((overlay) =>
+      indexPairsOf(overlay?.records ?? [], range),
+    );
   }
 
   /** Caches a value that was read from LevelDB in this event loop iteration (LY1). */

@@ -42,7 +42,7 @@ export class LayeredReader implements StateReader {
   readonly #history: HistoryReader;
   readonly #config: StoreConfig;
   readonly #clock: Pick<Clock, 'defer'>;
-  #largeTurn: Promise<void> = Promise.resolve();
+  #largeReadQueue: Promise<void> = Promise.resolve();
 
   constructor(
     deps: {
@@ -92,8 +92,10 @@ export class LayeredReader implements StateReader {
   /** One large value per event loop iteration, so that a burst delays no heartbeat. */
   #throttleLarge<T extends Uint8Array | undefined>(value: T): T | Promise<T> {
     if (value === undefined || value.length < LARGE_VALUE_BYTES) return value;
-    this.#largeTurn = this.#largeTurn.then(() => new Promise((done) => this.#clock.defer(done)));
-    return this.#largeTurn.then(() => value);
+    this.#largeReadQueue = this.#largeReadQueue.then(
+      () => new Promise((done) => this.#clock.defer(done)),
+    );
+    return this.#largeReadQueue.then(() => value);
   }
 
   async #read(kv: OrderedKv, key: Key): Promise<Uint8Array | undefined> {

@@ -366,9 +366,11 @@ export async function openAndAudit(
     const { meta, scrubPosition } = audit;
     const sums = await ShadowSums.open(opened, meta?.ledger ?? 0);
     if (expected.verify === true) await verifyLiveState(opened, sums, environment.config);
-    const named = meta?.history ?? EMPTY_MANIFEST;
+    const storedManifest = meta?.history ?? EMPTY_MANIFEST;
     const manifest =
-      named.files.length === 0 ? named : withFileStats(named, await opened.get(HISTORY_STATS_KEY));
+      storedManifest.files.length === 0
+        ? storedManifest
+        : withFileStats(storedManifest, await opened.get(HISTORY_STATS_KEY));
     const folder = new HistoryFolder(
       environment.deps.files,
       generationPath(location.directory, location.generation),

@@ -19,7 +19,7 @@ const FIRST_STEP = 0.03;
 /**
  * The capacity counts as found if a call succeeded at this share of the overloading concurrency.
  */
-const FOUND_WITHIN = 0.75;
+const CAPACITY_FOUND_SHARE = 0.75;
 /** The pause between probes: in successes for each failed call, and after a collapse in timeouts. */
 const HOLD_FACTOR = 25;
 /** The hold time doubles while each probe finds the capacity again. */
@@ -76,7 +76,7 @@ export class AdaptiveLimit {
   #inflightMax = 0;
   #endedMs = 0;
   /** The highest concurrency at which a call has succeeded since the last decrease. */
-  #proven = 0;
+  #successInflightMax = 0;
   /** How many decreases in a row have found the capacity. */
   #foundCount = 0;
   /** The next probe waits for this many successes, and until this time. */
@@ -132,7 +132,7 @@ export class AdaptiveLimit {
   }
 
   #succeeded(permit: Permit, { demand }: CallResult, nowMs: number): void {
-    if (permit.inflight > this.#proven) this.#proven = permit.inflight;
+    if (permit.inflight > this.#successInflightMax) this.#successInflightMax = permit.inflight;
     if (this.#limit < this.#capacity) this.#limit += 1;
     if (2 * demand <= this.#limit) return;
     this.#usedMs = nowMs;
@@ -163,9 +163,9 @@ export class AdaptiveLimit {
 
   #decrease(nowMs: number): void {
     const tried = Math.min(this.#capacity, this.#inflightMax);
-    const proven = Math.min(this.#proven, tried);
+    const proven = Math.min(this.#successInflightMax, tried);
     const wasLimited = this.#capacity !== UNLIMITED;
-    const isFound = wasLimited && proven > 0 && proven + 1 >= FOUND_WITHIN * tried;
+    const isFound = wasLimited && proven > 0 && proven + 1 >= CAPACITY_FOUND_SHARE * tried;
     this.#foundCount = isFound ? this.#foundCount + 1 : 0;
     // Without any success it is an outage, which says nothing about the capacity.
     if (proven > 0 || !wasLimited)
@@ -173,7 +173,7 @@ export class AdaptiveLimit {
     const taken = tried - this.#overloadCount;
     this.#limit = Math.max(LIMIT_MIN, Math.min(this.#limit, this.#capacity, taken));
     this.#successesDue = isFound ? HOLD_FACTOR * this.#overloadCount : this.#capacity;
-    this.#proven = 0;
+    this.#successInflightMax = 0;
     this.#step = 0;
     this.#usedMs = nowMs;
     this.#epoch += 1;

@@ -10,7 +10,7 @@ export interface BacklogConfig {
   readonly unfinishedBytesMax: number;
 }
 
-interface Share {
+interface TargetUsage {
   readonly target: string;
   count: number;
   bytes: number;
@@ -23,10 +23,10 @@ const FULL_TARGETS_MAX = 4;
 
 export class TargetBacklog {
   readonly #config: BacklogConfig;
-  readonly #shares = new Map<string, Share>();
+  readonly #usages = new Map<string, TargetUsage>();
   readonly #byGid = new Map<
     string,
-    { readonly shares: readonly Share[]; readonly bytes: number }
+    { readonly shares: readonly TargetUsage[]; readonly bytes: number }
   >();
   /**
    * The set is replaced, never mutated, because an entry keeps the one that it was executed with.
@@ -40,11 +40,11 @@ export class TargetBacklog {
 
   /** Returns undefined if no target is full. */
   fullTargets(): ReadonlySet<string> | undefined {
-    if (this.#shares.size === 0) return undefined;
+    if (this.#usages.size === 0) return undefined;
     // The settings are live.
     const limits = `${this.#config.unfinishedMax} ${this.#config.unfinishedBytesMax}`;
     if (limits !== this.#appliedLimits)
-      for (const share of this.#shares.values()) this.#updateFull(share);
+      for (const usage of this.#usages.values()) this.#updateFull(usage);
     this.#appliedLimits = limits;
     return this.#full;
   }
@@ -72,38 +72,38 @@ export class TargetBacklog {
     if (this.#byGid.size >= FULL_TARGETS_MAX * this.#config.unfinishedMax) return;
     let bytes = definition.customData.length;
     for (const { length } of definition.payloads) bytes += length;
-    const shares = [...targets].map((target) => this.#shareOf(target));
+    const shares = [...targets].map((target) => this.#usageOf(target));
     this.#byGid.set(gid, { shares, bytes });
-    for (const share of shares) this.#add(share, 1, bytes);
+    for (const usage of shares) this.#add(usage, 1, bytes);
   }
 
   forget(gid: string): void {
     const counted = this.#byGid.size === 0 ? undefined : this.#byGid.get(gid);
     if (counted === undefined) return;
     this.#byGid.delete(gid);
-    for (const share of counted.shares) this.#add(share, -1, -counted.bytes);
+    for (const usage of counted.shares) this.#add(usage, -1, -counted.bytes);
   }
 
   clear(): void {
-    this.#shares.clear();
+    this.#usages.clear();
     this.#byGid.clear();
     this.#full = undefined;
   }
 
-  #shareOf(target: string): Share {
-    const share = this.#shares.get(target) ?? { target, count: 0, bytes: 0 };
-    this.#shares.set(target, share);
-    return share;
+  #usageOf(target: string): TargetUsage {
+    const usage = this.#usages.get(target) ?? { target, count: 0, bytes: 0 };
+    this.#usages.set(target, usage);
+    return usage;
   }
 
-  #add(share: Share, count: number, bytes: number): void {
-    share.count += count;
-    share.bytes += bytes;
-    if (share.count === 0) this.#shares.delete(share.target);
-    this.#updateFull(share);
+  #add(usage: TargetUsage, count: number, bytes: number): void {
+    usage.count += count;
+    usage.bytes += bytes;
+    if (usage.count === 0) this.#usages.delete(usage.target);
+    this.#updateFull(usage);
   }
 
-  #updateFull({ target, count, bytes }: Share): void {
+  #updateFull({ target, count, bytes }: TargetUsage): void {
     const isFull = count >= this.#config.unfinishedMax || bytes >= this.#config.unfinishedBytesMax;
     if (isFull === (this.#full?.has(target) ?? false)) return;
     const full = new Set(this.#full);

@@ -53,7 +53,7 @@ export class TargetQueue {
   lastRespondingUrl: string | undefined;
   readonly #config: TargetQueueConfig;
   /** The routes that hold back transactions, in round-robin order. */
-  readonly #holding = new Set<Route>();
+  readonly #waitingRoutes = new Set<Route>();
   #record: TargetRecord;
   #waitingCount = 0;
   #isDown: boolean;
@@ -131,7 +131,7 @@ export class TargetQueue {
     if (route.held.has(gid)) return;
     route.held.set(gid, nowMs);
     this.#waitingCount += 1;
-    this.#holding.add(route);
+    this.#waitingRoutes.add(route);
   }
 
   /** A transaction has been evaluated, so its invitation is used up. */
@@ -141,7 +141,7 @@ export class TargetQueue {
     route.backlog.delete(gid);
     route.line.delete(gid);
     this.#waitingCount -= 1;
-    if (route.held.size === 0) this.#holding.delete(route);
+    if (route.held.size === 0) this.#waitingRoutes.delete(route);
   }
 
   /** Returns the transactions whose turn has come. */
@@ -150,8 +150,8 @@ export class TargetQueue {
     for (let route = this.#next(nowMs); route !== undefined; route = this.#next(nowMs)) {
       const isFromBacklog = this.#turnInMs(route, route.backlog, nowMs) === 0;
       gids.push(route.invite(isFromBacklog ? route.backlog : route.line));
-      this.#holding.delete(route);
-      this.#holding.add(route);
+      this.#waitingRoutes.delete(route);
+      this.#waitingRoutes.add(route);
     }
     return gids;
   }
@@ -159,7 +159,8 @@ export class TargetQueue {
   /** Returns infinity if no transaction can be invited until something else happens. */
   nextTurnInMs(nowMs: number): number {
     let turnInMs = NEVER;
-    for (const route of this.#holding) turnInMs = Math.min(turnInMs, this.#nextOf(route, nowMs));
+    for (const route of this.#waitingRoutes)
+      turnInMs = Math.min(turnInMs, this.#nextTurnOfRouteInMs(route, nowMs));
     return turnInMs;
   }
 
@@ -183,7 +184,7 @@ export class TargetQueue {
   circuitRefused(url: string, retryAfterMs: number, nowMs: number): void {
     if (!this.#isDown && !this.isUsualSpelling(url)) return;
     if (!this.#isDown && nowMs - this.#upMs >= STEADY_MS) this.#downMs = nowMs;
-    if (!this.#isDown) for (const route of this.#holding) route.moveLineToBacklog();
+    if (!this.#isDown) for (const route of this.#waitingRoutes) route.moveLineToBacklog();
     this.#isDown = true;
     this.#probeAtMs = nowMs + Math.max(retryAfterMs, this.#config.probeGapMs());
   }
@@ -219,7 +220,7 @@ export class TargetQueue {
     );
     const releasing = isPaced ? route.releasingGate : undefined;
     if (shared.length === 0 && releasing === undefined) return false;
-    for (const other of this.#holding) {
+    for (const other of this.#waitingRoutes) {
       if (other.backlog.size > 0 && other.releasingGate === releasing) return true;
       if (other.line.size > 0 && shared.some((gate) => other.gates.includes(gate))) return true;
     }
@@ -229,20 +230,20 @@ export class TargetQueue {
   #next(nowMs: number): Route | undefined {
     let next: Route | undefined;
     let leastLoad = NEVER;
-    for (const route of this.#holding) {
+    for (const route of this.#waitingRoutes) {
       const competes =
         this.#isCrowded ||
         route.gates.some(hasConcurrency) ||
         this.adaptiveLimitOf(route.first) < NEVER;
       const load = competes ? route.inflight + route.invited.size : 0;
-      if (load >= leastLoad || this.#nextOf(route, nowMs) > 0) continue;
+      if (load >= leastLoad || this.#nextTurnOfRouteInMs(route, nowMs) > 0) continue;
       next = route;
       leastLoad = load;
     }
     return next;
   }
 
-  #nextOf(route: Route, nowMs: number): number {
+  #nextTurnOfRouteInMs(route: Route, nowMs: number): number {
     return Math.min(
       this.#turnInMs(route, route.backlog, nowMs),
       this.#turnInMs(route, route.line, nowMs),

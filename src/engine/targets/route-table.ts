@@ -77,8 +77,8 @@ export class RouteTable<Target> {
   }
 
   #gatesOf(route: string): readonly Gate[] {
-    const own = [...this.#pathGates].filter(([prefix]) => hasPrefix(route, prefix));
-    return [this.gate, ...own.map(([, gate]) => gate)];
+    const matching = [...this.#pathGates].filter(([prefix]) => hasPrefix(route, prefix));
+    return [this.gate, ...matching.map(([, gate]) => gate)];
   }
 
   #name(path: string, nowMs: number): string {

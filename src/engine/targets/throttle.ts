@@ -12,7 +12,7 @@
 
 import type { Cancel, Clock } from '../../base/ports.ts';
 import { errorKindOf, isUnreached } from '../descriptions/index.ts';
-import { plainTarget, type TargetRecord } from '../execution/index.ts';
+import { defaultTargetRecord, type TargetRecord } from '../execution/index.ts';
 import type { CallOutcome } from './caller-port.ts';
 import { type TransactionWait, transactionWaitAt } from './live.ts';
 import { type QueueLimits, type Route, TargetQueue } from './queue.ts';
@@ -23,9 +23,9 @@ const QUEUES_MAX = 2_000;
 const EVICTION_SCAN_MAX = 8;
 /** The limits of a target's route names. `min` applies once all targets together have `shared`. */
 const ROUTE_NAMES = { min: 8, max: 128, shared: 8_192, recountMs: 100 };
-const TURN_MS_MIN = 10;
+const TIMER_MS_MIN = 10;
 /** The rate of release can change, and cluster time can run faster than the clock of this node. */
-const TURN_MS_MAX = 1_000;
+const TIMER_MS_MAX = 1_000;
 const PROBE_GAP_MS_MIN = 250;
 /** All targets that are down are together tried no more often than this. */
 const PROBES_PER_SECOND_MAX = 500;
@@ -85,7 +85,7 @@ export class TargetThrottle {
     for (const [target, queue] of this.#queues) {
       if (!this.#records.has(target) && !before.has(target)) continue;
       // One entry can end a pause and also evict its record for another target.
-      const record = this.#records.get(target) ?? plainTarget(target);
+      const record = this.#records.get(target) ?? defaultTargetRecord(target);
       if (rulesOf(record) !== rulesOf(queue.record)) queue.rulesVersion = this.#rulesVersion;
       queue.setRecord(record, this.#deps.nowMs());
       this.#arm(queue);
@@ -192,7 +192,7 @@ export class TargetThrottle {
     let queue = this.#queues.get(target);
     if (queue === undefined) {
       const record = this.#records.get(target);
-      queue = new TargetQueue(record ?? plainTarget(target), {
+      queue = new TargetQueue(record ?? defaultTargetRecord(target), {
         limits: this.#config,
         routeNamesMax: () => this.#routeNamesMax(),
         probeGapMs: () =>
@@ -233,7 +233,7 @@ export class TargetThrottle {
     const { clock, nowMs, wake } = this.#deps;
     const turnInMs = queue.nextTurnInMs(nowMs());
     if (turnInMs === Number.POSITIVE_INFINITY) return;
-    const delayMs = turnInMs === 0 ? 0 : Math.min(Math.max(turnInMs, TURN_MS_MIN), TURN_MS_MAX);
+    const delayMs = turnInMs === 0 ? 0 : Math.min(Math.max(turnInMs, TIMER_MS_MIN), TIMER_MS_MAX);
     const atMs = clock.monotonicMs() + delayMs;
     const armed = this.#timers.get(queue);
     if (armed !== undefined && armed.atMs <= atMs) return;

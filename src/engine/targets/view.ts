@@ -68,13 +68,13 @@ export function viewOfTarget(
   const { target, pause, limits, downSinceMs } = record;
   const live = stats === undefined ? null : (stats.get(target) ?? NEVER_CALLED);
   const alert = alerts.find((one) => one.target === target && one.count > 0);
-  const [health, words] = healthOf(record, live, alert);
+  const [health, statusText] = healthOf(record, live, alert);
   const paths = (record.paths ?? [])
     .filter(isInForce)
     .map((one) => ({ path: one.path, pause: one.pause, limits: one.limits }));
   const paused = paths.filter((one) => one.pause !== null).map(({ path }) => path);
   const clauses = [
-    `${target} ${words}`,
+    `${target} ${statusText}`,
     paused.length > 0 && `${paused.join(', ')} ${paused.length === 1 ? 'is' : 'are'} paused`,
     live !== null && waitText(live, health),
   ];
@@ -121,8 +121,8 @@ function healthOfCalls(live: LiveTarget): Verdict {
   if (errors > 0 && errors >= DEGRADED_SHARE * calls) {
     const [kind = ''] = Object.keys(errorsByKind);
     const isFailing = errors >= FAILING_SHARE * calls && (lastErrorMs ?? 0) >= (lastAnswerMs ?? 0);
-    const words = `failed in ${errors} of ${calls} calls of the last minute, mostly with ${kind}`;
-    return [isFailing ? 'failing' : 'degraded', words];
+    const statusText = `failed in ${errors} of ${calls} calls of the last minute, mostly with ${kind}`;
+    return [isFailing ? 'failing' : 'degraded', statusText];
   }
   const isThrottled = live.waits?.some(
     ({ limit, longestMs }) => AUTOMATIC_LIMITS.includes(limit) && longestMs >= THROTTLED_MS,

@@ -81,6 +81,6 @@ export function isMetadataText(text: string): boolean {
  * The URL without the user, the password, the query and the fragment, in which clients keep
  * secrets.
  */
-export function shownUrl(url: string): string {
+export function redactedUrl(url: string): string {
   return url.replace(/[?#].*/s, '').replace(/^([a-z][\w+.-]*:[/\\]+)?[^/]*@/i, '$1');
 }

@@ -89,11 +89,11 @@ export function outcomeRuleOf(
 /** A step's header replaces the transaction's of the same name. */
 export function sentHeadersOf(definition: TransactionDefinition, row: number): Headers {
   const { sent } = headerOptionsOf(definition.options.branchHeaders);
-  const own = stepOptionsOf(definition, row)?.headers;
-  if (own === undefined) return sent;
-  const replaced = new Set(Object.keys(own).map((name) => name.toLowerCase()));
+  const stepHeaders = stepOptionsOf(definition, row)?.headers;
+  if (stepHeaders === undefined) return sent;
+  const replaced = new Set(Object.keys(stepHeaders).map((name) => name.toLowerCase()));
   const kept = Object.entries(sent).filter(([name]) => !replaced.has(name.toLowerCase()));
-  return Object.fromEntries([...kept, ...Object.entries(own)]);
+  return Object.fromEntries([...kept, ...Object.entries(stepHeaders)]);
 }
 
 export function valuesLength(values: StepValues | undefined): number {

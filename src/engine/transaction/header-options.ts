@@ -61,7 +61,7 @@ function read(headers: Headers): HeaderOptions {
 
 function readParkAfter(value: string, options: HeaderOptions): void {
   if (/^\d{1,6}$/.test(value)) options.parkAfterRetries = Number(value);
-  else options.problem = `${PARK_AFTER} must be an integer from 0 to 999999, got ${shown(value)}`;
+  else options.problem = `${PARK_AFTER} must be an integer from 0 to 999999, got ${quoted(value)}`;
 }
 
 function readTimeouts(value: string, options: HeaderOptions): void {
@@ -70,7 +70,7 @@ function readTimeouts(value: string, options: HeaderOptions): void {
     const [, call, seconds] = STEP_TIMEOUT.exec(item.trim()) ?? [];
     if (call !== undefined) options.timeoutsMs.set(call, 1000 * Number(seconds));
     else
-      options.problem = `${STEP_TIMEOUTS} must be like "01=30,02.compensate=5", with 1 to 999999 seconds, got ${shown(item)}`;
+      options.problem = `${STEP_TIMEOUTS} must be like "01=30,02.compensate=5", with 1 to 999999 seconds, got ${quoted(item)}`;
   }
 }
 
@@ -102,7 +102,7 @@ export function headerOptionsProblem(input: TransactionInput): string | undefine
   const unknown = [...(timeoutsMs?.keys() ?? [])].find((call) => !mayHaveCall(input, call));
   return unknown === undefined
     ? undefined
-    : `${STEP_TIMEOUTS} must name calls of this ${input.type}, whose branches are counted from 01, got ${shown(unknown)}`;
+    : `${STEP_TIMEOUTS} must name calls of this ${input.type}, whose branches are counted from 01, got ${quoted(unknown)}`;
 }
 
 const OPS = {
@@ -121,6 +121,6 @@ function mayHaveCall({ type, steps = [] }: TransactionInput, call: string): bool
   return /^(0[1-9]|[1-9]\d+)$/.test(branchId ?? '') && Number(branchId) <= steps.length;
 }
 
-function shown(text: string): string {
+function quoted(text: string): string {
   return JSON.stringify(text.slice(0, 60));
 }

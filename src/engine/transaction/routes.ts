@@ -33,8 +33,8 @@ export function calledPathOf(protocol: Protocol, url: string): string {
   return path;
 }
 
-function rawPathOf(given: string): string {
-  const url = withoutPlainScheme(given);
+function rawPathOf(rawUrl: string): string {
+  const url = withoutPlainScheme(rawUrl);
   if (/^https?:\/\//i.test(url)) return pathnameOf(url);
   if (!/^\w+:\/\//.test(url)) return pathnameOf(`http://${url}`);
   return pathnameOf(`http://host${parseServiceUrl(url)?.path ?? ''}`);

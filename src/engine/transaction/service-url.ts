@@ -85,7 +85,7 @@ const SCOPE_KEYS = {
   nacos: { namespaceid: 'namespace', groupname: 'group', group: 'group', clusters: 'clusters' },
   spring: { group: 'group', clusters: 'clusters' },
 } as const;
-const USUAL_SCOPE: Scope = { namespace: 'public', group: 'DEFAULT_GROUP' };
+const DEFAULT_SCOPE: Scope = { namespace: 'public', group: 'DEFAULT_GROUP' };
 
 const GRPC = { framework: 'gozero', transport: 'grpc', scope: {} } as const;
 
@@ -201,10 +201,10 @@ export function parseMembers(kind: RegistryKind, authority: string): readonly st
   return parseHosts(authority, REGISTRY_PORTS[kind], MEMBERS_MAX[kind]);
 }
 
-function parseHosts(list: string, usualPort: number, countMax: number): string[] | undefined {
+function parseHosts(list: string, defaultPort: number, countMax: number): string[] | undefined {
   const members = new Set<string>();
   for (const part of list.split(',')) {
-    const [, host, port = usualPort] = MEMBER.exec(part) ?? [];
+    const [, host, port = defaultPort] = MEMBER.exec(part) ?? [];
     if (host === undefined || !URL.canParse(`http://${host}:${port}`)) return undefined;
     members.add(`${new URL(`http://${host}`).hostname}:${port}`);
     if (members.size > countMax) return undefined;
@@ -215,14 +215,14 @@ function parseHosts(list: string, usualPort: number, countMax: number): string[]
 /** Undefined: a value is malformed. To drop it would widen the scope. */
 function scopeOf(query: string, keys: Readonly<Record<string, keyof Scope>>): Scope | undefined {
   const scope: { -readonly [K in keyof Scope]: string } = {};
-  for (const [given, value] of new URLSearchParams(query)) {
-    const key = Object.hasOwn(keys, given.toLowerCase()) ? keys[given.toLowerCase()] : undefined;
+  for (const [param, value] of new URLSearchParams(query)) {
+    const key = Object.hasOwn(keys, param.toLowerCase()) ? keys[param.toLowerCase()] : undefined;
     if (key === undefined || value === '') continue;
     if (!SCOPE_VALUE.test(value)) return undefined;
     if (key === 'clusters') {
       const all = `${scope.clusters ?? ''},${value}`.split(',').filter(Boolean);
       if (all.length > 0) scope.clusters = [...new Set(all)].sort().join();
-    } else if (value !== USUAL_SCOPE[key]) scope[key] ??= value;
+    } else if (value !== DEFAULT_SCOPE[key]) scope[key] ??= value;
   }
   return scope;
 }

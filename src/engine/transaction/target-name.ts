@@ -69,6 +69,6 @@ function readName(url: string): string {
   const { protocol, hostname, port } = parsed;
   const host = hostname.replace(/(?<=[^.])\.$/, '');
   if (host.length > HOST_LENGTH_MAX) return INVALID_TARGET;
-  const usualPort = protocol === 'http:' ? '80' : '443';
-  return `${isHttp ? `${protocol}//` : ''}${host}:${port === '' ? usualPort : port}`;
+  const defaultPort = protocol === 'http:' ? '80' : '443';
+  return `${isHttp ? `${protocol}//` : ''}${host}:${port === '' ? defaultPort : port}`;
 }

@@ -280,8 +280,8 @@ function unpackRequest(fields: readonly unknown[]): OperationRequest {
     case 'submit':
     case 'prepareWorkflow': {
       const [, input, defaults, workflowRun] = fields as InputFields;
-      const given = unpackInput(input);
-      const transaction = workflowRun === undefined ? given : { workflowRun, ...given };
+      const unpacked = unpackInput(input);
+      const transaction = workflowRun === undefined ? unpacked : { workflowRun, ...unpacked };
       return { kind, transaction, defaults: unpackDefaults(defaults) };
     }
     case 'startWorkflow':
@@ -374,7 +374,7 @@ function packResult(result: BranchResult): readonly unknown[] {
     result.detail,
     result.retryAtMs,
     result.intervalMs,
-    ...rareResultFields(result),
+    ...optionalResultFields(result),
   ];
 }
 
@@ -382,7 +382,7 @@ function packResult(result: BranchResult): readonly unknown[] {
  * The first of these fields is reserved: up to 0.5 it meant that an alert was delivered. Do not
  * reuse it.
  */
-function rareResultFields(result: BranchResult): readonly unknown[] {
+function optionalResultFields(result: BranchResult): readonly unknown[] {
   const { repairSeq, generation } = result;
   if (generation !== undefined) return [null, repairSeq ?? 0, ...packResponse(result), generation];
   // An older leader would take nil for a number, and 0 means no repair to every version.

@@ -37,7 +37,7 @@ export function encodeOutcomes(outcomes: Outcomes): Uint8Array {
 }
 
 /** Decoded lazily, because only the node that received an operation reads its result. */
-class ReadOperation implements AppliedOperation {
+class LazyOperation implements AppliedOperation {
   readonly opId: OperationId;
   readonly #result: Uint8Array;
 
@@ -59,7 +59,7 @@ export function decodeOutcomes(bytes: Uint8Array): Outcomes {
       fields as unknown as Fields;
     return {
       operations: operations.map(
-        ([nodeId, bootId, seq, result]) => new ReadOperation({ nodeId, bootId, seq }, result),
+        ([nodeId, bootId, seq, result]) => new LazyOperation({ nodeId, bootId, seq }, result),
       ),
       refusedOperations: refusedOperations.map(([nodeId, bootId, seq]) => ({
         nodeId,

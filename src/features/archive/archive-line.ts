@@ -10,7 +10,7 @@ import type { ExpiredTransaction } from './expired.ts';
 
 const FORMAT = 1;
 const HIDDEN = '[redacted]';
-const PIECE_LENGTH = 64 * 1_024;
+const CHUNK_LENGTH = 64 * 1_024;
 
 /** Takes the setting `archive.keptHeaders`. */
 export function headerRule(keptHeaders: string): (name: string) => boolean {
@@ -21,13 +21,13 @@ export function headerRule(keptHeaders: string): (name: string) => boolean {
 /** Yields the line in chunks, so that a long one is never in memory as a whole. */
 export async function* archiveLine(
   { transaction, payload }: Omit<ExpiredTransaction, 'stateHash'>,
-  isKept: (header: string) => boolean,
+  keepsHeader: (header: string) => boolean,
 ): AsyncGenerator<string, void> {
   const { branches, payloads } = transaction.definition;
-  let text = `${JSON.stringify(headOf(transaction, isKept)).slice(0, -1)},"rows":[`;
+  let text = `${JSON.stringify(summaryOf(transaction, keepsHeader)).slice(0, -1)},"rows":[`;
   for (const row of branches.keys()) {
     text += (row === 0 ? '' : ',') + JSON.stringify(rowOf(transaction, row));
-    if (text.length < PIECE_LENGTH) continue;
+    if (text.length < CHUNK_LENGTH) continue;
     yield text;
     text = '';
   }
@@ -35,18 +35,18 @@ export async function* archiveLine(
   for (const [at, stored] of payloads.entries()) {
     const bytes = stored instanceof Uint8Array ? stored : await payload(stored.part);
     text += (at === 0 ? '' : ',') + JSON.stringify(payloadOf(bytes));
-    if (text.length < PIECE_LENGTH) continue;
+    if (text.length < CHUNK_LENGTH) continue;
     yield text;
     text = '';
   }
   yield `${text}]}\n`;
 }
 
-function headOf({ definition, state }: Transaction, isKept: (header: string) => boolean) {
+function summaryOf({ definition, state }: Transaction, keepsHeader: (header: string) => boolean) {
   const { branchHeaders, extensions } = definition.options;
   const masked = (headers: Readonly<Record<string, string>>) =>
     Object.fromEntries(
-      Object.entries(headers).map(([name, value]) => [name, isKept(name) ? value : HIDDEN]),
+      Object.entries(headers).map(([name, value]) => [name, keepsHeader(name) ? value : HIDDEN]),
     );
   return {
     gid: state.gid,
@@ -59,10 +59,10 @@ function headOf({ definition, state }: Transaction, isKept: (header: string) => 
     createdMs: state.createTimeMs,
     updatedMs: state.updateTimeMs,
     finishedMs: state.finishTimeMs ?? state.rollbackTimeMs,
-    rollbackReason: withoutUsers(state.rollbackReason),
+    rollbackReason: redactUrlsIn(state.rollbackReason),
     result: state.result,
     customData: definition.customData,
-    queryPrepared: withoutUser(definition.queryPrepared),
+    queryPrepared: redactUrl(definition.queryPrepared),
     headers: masked(branchHeaders),
     outcome: extensions?.outcome,
     concurrent: definition.concurrent,
@@ -76,8 +76,8 @@ function headOf({ definition, state }: Transaction, isKept: (header: string) => 
     steps: definition.steps.map(({ action, compensate }, at) => {
       const { headers, ...options } = extensions?.steps?.[at] ?? {};
       return {
-        action: withoutUser(action),
-        compensate: withoutUser(compensate),
+        action: redactUrl(action),
+        compensate: redactUrl(compensate),
         headers: headers && masked(headers),
         ...options,
       };
@@ -93,7 +93,7 @@ function rowOf({ definition, state }: Transaction, row: number) {
   return {
     branchId: branch.branchId,
     op: branch.op,
-    url: withoutUser(branch.url),
+    url: redactUrl(branch.url),
     payload: branch.payload,
     status: progress.status,
     wanted: progress.wanted,
@@ -107,7 +107,7 @@ function rowOf({ definition, state }: Transaction, row: number) {
       atMs: one.atMs,
       durationMs: one.durationMs,
       outcome: one.outcome,
-      answer: withoutUsers(one.detail),
+      answer: redactUrlsIn(one.detail),
       status: one.status,
       values: one.values,
     })),
@@ -121,11 +121,11 @@ function payloadOf(bytes: Uint8Array) {
 }
 
 /** In a text that is a single URL, a password can also have spaces and quotes. */
-function withoutUser(url: string): string {
-  return withoutUsers(url.replace(/^([a-z][\w+.-]*:[/\\]+)(?![/\\])[^/?#]*@/i, `$1${HIDDEN}@`));
+function redactUrl(url: string): string {
+  return redactUrlsIn(url.replace(/^([a-z][\w+.-]*:[/\\]+)(?![/\\])[^/?#]*@/i, `$1${HIDDEN}@`));
 }
 
 /** Reasons and responses can quote a URL, too. */
-function withoutUsers(text: string): string {
+function redactUrlsIn(text: string): string {
   return text.includes('@') ? text.replace(/:\/\/[^/?#\s"]*@/g, `://${HIDDEN}@`) : text;
 }

@@ -24,7 +24,7 @@ const FILE_MAX: Readonly<Size> = { count: 50_000, length: 128 * 1_024 * 1_024 };
  * This much text is compressed at a time, on another thread. A gzip file may consist of any number
  * of such members.
  */
-const MEMBER_LENGTH = 512 * 1_024;
+const GZIP_MEMBER_LENGTH = 512 * 1_024;
 const PURGE_LENGTH_MAX = 1_000;
 
 /** What has been written to the current file. */
@@ -76,16 +76,16 @@ async function* content(
   progress: FileProgress,
 ): AsyncGenerator<Uint8Array> {
   const { config, io } = context.deps;
-  const isKept = headerRule(config.archive.keptHeaders);
+  const keepsHeader = headerRule(config.archive.keptHeaders);
   let text = '';
   for (const source of [fromHistory, fromLiveState]) {
     for await (const expired of source(context, progress)) {
-      for await (const piece of archiveLine(expired, isKept)) {
+      for await (const piece of archiveLine(expired, keepsHeader)) {
         text += piece;
         progress.length += piece.length;
         await context.yieldIfOver();
-        if (text.length < MEMBER_LENGTH) continue;
-        yield await io.compress(text, MEMBER_LENGTH);
+        if (text.length < GZIP_MEMBER_LENGTH) continue;
+        yield await io.compress(text, GZIP_MEMBER_LENGTH);
         text = '';
       }
       progress.count += 1;

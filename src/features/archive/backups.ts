@@ -26,20 +26,21 @@ export async function backUpIfDue(context: ExportContext, needsProbe: boolean): 
   const nowMs = replica.raft.logTimeNowMs();
   const { last, begun, problem } = context.recorded;
   // After a restore or a change of destination, the last backup is elsewhere, and may be lost.
-  const isHere = last?.file.startsWith(context.destination.location) === true;
-  const waitMs = isHere ? backupDueMs(config, last.timeMs) - nowMs : 0;
+  const isAtDestination = last?.file.startsWith(context.destination.location) === true;
+  const waitMs = isAtDestination ? backupDueMs(config, last.timeMs) - nowMs : 0;
   if (waitMs > 0) {
     if (needsProbe) await (problem === null ? context.destination.probe() : deleteOld(context));
     return waitMs;
   }
   // A leader may have died after it completed its file, and before it recorded that.
   const present = await context.destination.list();
-  const whole = present.find(({ name }) => name === begun && NAME.test(name));
+  const unrecorded = present.find(({ name }) => name === begun && NAME.test(name));
   // Without its key the file cannot be verified, so it must never justify deleting an older one.
   const isUnverifiable =
-    whole !== undefined && isEncrypted(whole) && !context.fileKeys.has(whole.name);
-  if (isUnverifiable) await discard(context, whole);
-  const file = whole && !isUnverifiable ? whole : await backUp(context, stampOf(nowMs), present);
+    unrecorded !== undefined && isEncrypted(unrecorded) && !context.fileKeys.has(unrecorded.name);
+  if (isUnverifiable) await discard(context, unrecorded);
+  const file =
+    unrecorded && !isUnverifiable ? unrecorded : await backUp(context, stampOf(nowMs), present);
   await readBack(context, file);
   await context.succeeded(file, Date.parse(file.name.replace(NAME, '$1:$2:$3')));
   await deleteOld(context);
@@ -110,8 +111,8 @@ async function backUp(
 ): Promise<StoredFile> {
   const { signal, config, io } = context.deps;
   const packing = packingOf(context);
-  const isSecret = packing.recipients.length > 0;
-  if (isSecret) context.series ??= stamp + io.randomName();
+  const encrypts = packing.recipients.length > 0;
+  if (encrypts) context.series ??= stamp + io.randomName();
   const write = (name: string, content: AsyncIterable<Uint8Array>): Promise<StoredFile> =>
     context.write(
       name,
@@ -139,7 +140,7 @@ async function backUp(
       await readBack(context, stored ?? (await write(part.name, part.pieces)));
       context.verifiedParts.add(part.name);
     }
-    const mark = isSecret && watermarkMs !== undefined ? `.${Math.floor(watermarkMs)}` : '';
+    const mark = encrypts && watermarkMs !== undefined ? `.${Math.floor(watermarkMs)}` : '';
     return await write(`${stamp}${mark}.backup${suffixOf(packing)}`, pieces);
   } finally {
     listener[Symbol.dispose]();

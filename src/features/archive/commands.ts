@@ -50,7 +50,7 @@ export function exportRecordOf(state: ReadableState, use: ExportUse): ExportReco
   return RECORDS.get(state, use) ?? { last: null, begun: null, problem: null };
 }
 
-interface Recording {
+interface RecordExportInput {
   readonly term: number;
   readonly use: ExportUse;
   readonly change: Partial<ExportRecord>;
@@ -60,7 +60,7 @@ export const recordExport = adminCommand({
   name: 'recordSafekeeping',
   needs: 'cluster:admin',
   since: PLATFORM_VERSION,
-  run(context: AdminContext, { term, use, change }: Recording): AdminOutcome<null> {
+  run(context: AdminContext, { term, use, change }: RecordExportInput): AdminOutcome<null> {
     if (term !== context.term) return OTHER_TERM;
     RECORDS.put(context.state, use, { ...exportRecordOf(context.state, use), ...change });
     return { kind: 'done', result: null };

@@ -53,7 +53,7 @@ export async function* readExpired(
     const pairs = await reader.range({ ...range, limit: PAGE_LENGTH });
     const page = await Promise.all(pairs.map(([key]) => recordsOf(reader, gidOfExpiryKey(key))));
     for (const { gid, state, definition } of page) {
-      const transaction = state && (await wholeOf(reader, gid, state, definition));
+      const transaction = state && (await loadTransaction(reader, gid, state, definition));
       if (state === undefined || transaction === undefined) {
         onDamaged(gid);
         continue;
@@ -95,7 +95,7 @@ async function recordsOf(reader: StateReader, gid: string) {
   return { gid, state, definition: isSmall ? await reader.get(definitionKey(gid)) : undefined };
 }
 
-async function wholeOf(
+async function loadTransaction(
   reader: StateReader,
   gid: string,
   state: Uint8Array,

@@ -11,7 +11,7 @@ import { withHangTimeout } from '../../base/hung-calls.ts';
 import { NodeFiles } from '../../engine/log/index.ts';
 import { type Destination, DestinationError, PROBE_NAME, type StoredFile } from './destination.ts';
 
-const PART = '.part-';
+const TEMP_PREFIX = '.part-';
 /**
  * Flush this often. If the Raft log is on the same disk, its flushes may wait for our unflushed
  * data.
@@ -34,10 +34,10 @@ export class Folder implements Destination {
   }
 
   async put(name: string, content: AsyncIterable<Uint8Array>): Promise<number> {
-    await this.#make(dirname(name));
+    await this.#makeFolder(dirname(name));
     await this.cleanUp();
     const path = this.location + name;
-    const part = this.location + PART + randomUUID();
+    const part = this.location + TEMP_PREFIX + randomUUID();
     try {
       const bytes = await this.#write(part, content);
       this.#signal.throwIfAborted();
@@ -56,10 +56,10 @@ export class Folder implements Destination {
   }
 
   async list(): Promise<readonly StoredFile[]> {
-    await this.#make('.');
+    await this.#makeFolder('.');
     const found: StoredFile[] = [];
     for (const entry of await this.#io(() => readdir(this.location, { withFileTypes: true }))) {
-      if (!entry.isFile() || entry.name.startsWith(PART)) continue;
+      if (!entry.isFile() || entry.name.startsWith(TEMP_PREFIX)) continue;
       found.push({
         name: entry.name,
         bytes: (await this.#io(() => lstat(this.location + entry.name))).size,
@@ -70,7 +70,7 @@ export class Folder implements Destination {
 
   async probe(): Promise<void> {
     await this.list();
-    const name = `${PART}${PROBE_NAME}-${randomUUID()}`;
+    const name = `${TEMP_PREFIX}${PROBE_NAME}-${randomUUID()}`;
     try {
       await this.#write(this.location + name, Readable.from([Buffer.from(PROBE_NAME)]));
     } finally {
@@ -96,7 +96,7 @@ export class Folder implements Destination {
    */
   async cleanUp(): Promise<void> {
     for (const name of await this.#io(() => files.list(this.location))) {
-      if (name.startsWith(PART)) await this.remove(name);
+      if (name.startsWith(TEMP_PREFIX)) await this.remove(name);
     }
   }
 
@@ -104,7 +104,7 @@ export class Folder implements Destination {
     return withHangTimeout(this.#root, CALL_MS_MAX, call);
   }
 
-  async #make(folder: string): Promise<void> {
+  async #makeFolder(folder: string): Promise<void> {
     let parent = this.#root;
     for (const name of join(this.#subpath, folder).split('/')) {
       await this.#io(() => mkdir(join(parent, name), 0o700)).catch((error: unknown) => {

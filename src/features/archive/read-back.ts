@@ -6,7 +6,7 @@ import type { ExportContext } from './context.ts';
 import { DestinationError, type StoredFile } from './destination.ts';
 
 /** This is below the size limit of a store's response. */
-const PIECE_BYTES = 2 * 1_024 * 1_024;
+const CHUNK_BYTES = 2 * 1_024 * 1_024;
 
 /** Verifies a backup or a part, and removes a damaged file. @throws unless it can be restored */
 export async function readBack(context: ExportContext, file: StoredFile): Promise<void> {
@@ -56,7 +56,7 @@ function open(context: ExportContext, { name, bytes }: StoredFile): Promise<Back
       if (at < window.offset || at >= window.offset + window.bytes.length) {
         window = {
           offset: at,
-          bytes: await destination.read(name, at, Math.min(PIECE_BYTES, bytes - at)),
+          bytes: await destination.read(name, at, Math.min(CHUNK_BYTES, bytes - at)),
         };
         if (window.bytes.length === 0) break;
       }

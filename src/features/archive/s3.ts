@@ -22,7 +22,7 @@ const LIST_PAGES_MAX = 100;
 const LIST_LENGTH_MAX = 64 * 1_024 * 1_024;
 const ABORT_TIMEOUT_MS = 2_000;
 /** The statuses which mean that the key exists, or is being written. */
-const TAKEN: readonly unknown[] = [409, 412];
+const CONFLICT_STATUSES: readonly unknown[] = [409, 412];
 
 interface Part {
   readonly body: Uint8Array;
@@ -103,7 +103,8 @@ export class Bucket implements Destination {
     await this.#create({ ...request, body: Buffer.from('Assent can write here.\n') }).catch(
       (error: unknown) => {
         // A store checks the permission before the condition.
-        if (!(error instanceof DestinationError && TAKEN.includes(error.status))) throw error;
+        if (!(error instanceof DestinationError && CONFLICT_STATUSES.includes(error.status)))
+          throw error;
       },
     );
     // The archive's credentials need not have the permission to delete.

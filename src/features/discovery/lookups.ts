@@ -11,10 +11,10 @@ import type { Clock, Logger } from '../../base/ports.ts';
 import type { RegistryKind, ServiceUrl } from '../../engine/transaction/index.ts';
 import {
   type Config,
+  defaultNamespacesOf,
   type OwnRegistry,
   ownHostsOf,
   ownRegistryOf,
-  usualNamespacesOf,
 } from '../../server/config/index.ts';
 import type { Egress } from '../../server/egress/index.ts';
 import type { Instance } from '../../server/participants/discovery/directory.ts';
@@ -71,7 +71,7 @@ export class Lookups {
       clock,
       members: [config.discovery.kubernetesApi],
       accountDirectory: config.discovery.kubernetesAccountDir,
-      namespaces: usualNamespacesOf(config),
+      namespaces: defaultNamespacesOf(config),
     });
   }
 
@@ -114,26 +114,26 @@ export class Lookups {
   }
 
   async #read(url: ServiceUrl, kind: RegistryKind | 'own' | 'k8s'): Promise<readonly Instance[]> {
-    const [share, registry] = this.#registryFor(url, kind);
-    if (this.#running[share] >= RUNNING_MAX) {
+    const [pool, registry] = this.#registryFor(url, kind);
+    if (this.#running[pool] >= RUNNING_MAX) {
       throw new RegistryError(`${RUNNING_MAX} lookups in registries are under way already`);
     }
-    this.#running[share] += 1;
+    this.#running[pool] += 1;
     try {
       return await registry.find(url);
     } finally {
-      this.#running[share] -= 1;
+      this.#running[pool] -= 1;
     }
   }
 
   #registryFor(
     url: ServiceUrl,
-    given: RegistryKind | 'own' | 'k8s',
+    requestedKind: RegistryKind | 'own' | 'k8s',
   ): readonly ['own' | 'k8s' | 'others', Registry] {
     const hosts = this.#hostsOf(url);
-    if (given === 'k8s') return ['k8s', this.#kubernetes];
+    if (requestedKind === 'k8s') return ['k8s', this.#kubernetes];
     const own = this.#settings;
-    const kind = given === 'own' ? (own?.kind ?? 'etcd') : given;
+    const kind = requestedKind === 'own' ? (own?.kind ?? 'etcd') : requestedKind;
     const isNamed =
       url.members.length === 0 || url.members.some((one) => own?.members.includes(one));
     if (this.#own !== undefined && own?.kind === kind && isNamed) return ['own', this.#own];

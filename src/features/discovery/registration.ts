@@ -28,7 +28,7 @@ export class Registration {
   readonly #product: string;
   #step: Promise<void> = Promise.resolve();
   #problem: string | undefined;
-  #cancelTurn: Cancel | undefined;
+  #cancelTick: Cancel | undefined;
   #isStopped = false;
 
   constructor(deps: RegistrationDeps) {
@@ -37,12 +37,12 @@ export class Registration {
   }
 
   start(): void {
-    void this.#turn();
+    void this.#tick();
   }
 
   stop(): Promise<void> {
     this.#isStopped = true;
-    this.#cancelTurn?.();
+    this.#cancelTick?.();
     return new Promise((resolve) => {
       const cancel = this.#deps.clock.after(WITHDRAW_MS_MAX, resolve);
       const again = Promise.all([this.#withdraw(), this.#step]).then(() => this.#withdraw());
@@ -50,13 +50,13 @@ export class Registration {
     });
   }
 
-  async #turn(): Promise<void> {
+  async #tick(): Promise<void> {
     const isReady = this.#deps.isReady();
     this.#step = isReady ? this.#keepListed() : this.#withdraw();
     await this.#step;
     if (this.#isStopped) return;
     const delayMs = isReady ? RENEW_EVERY_MS : UNREADY_POLL_MS;
-    this.#cancelTurn = this.#deps.clock.after(delayMs, () => void this.#turn());
+    this.#cancelTick = this.#deps.clock.after(delayMs, () => void this.#tick());
   }
 
   async #keepListed(): Promise<void> {

@@ -71,10 +71,10 @@ export function textOf(value: unknown): string {
   return typeof value === 'string' ? value : '';
 }
 
-export function instanceAt(address: unknown, given?: unknown): Instance | undefined {
+export function instanceAt(address: unknown, rawWeight?: unknown): Instance | undefined {
   const hostPort = typeof address === 'string' ? parseAddress(address) : undefined;
   if (hostPort === undefined || !URL.canParse(`http://${String(address)}`)) return undefined;
-  const number = typeof given === 'object' ? 0 : Number(given);
+  const number = typeof rawWeight === 'object' ? 0 : Number(rawWeight);
   const weight = number > 0 ? Math.min(Math.max(number, WEIGHT_MIN), WEIGHT_MAX) : DEFAULT_WEIGHT;
   return { ...hostPort, name: hostPort.host, weight, priority: 0 };
 }

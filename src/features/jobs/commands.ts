@@ -107,10 +107,10 @@ export const startJob = adminCommand({
   needs: 'txn:operate',
   run(
     context: AdminContext,
-    { members, ...order }: JobSpec & { readonly members?: JobMembers | undefined },
+    { members, ...spec }: JobSpec & { readonly members?: JobMembers | undefined },
   ): AdminOutcome<Job> {
     const { state, timeMs, index, actor, reason } = context;
-    const { id, action, release, filter, ratePerSecond, total, countMax } = order;
+    const { id, action, release, filter, ratePerSecond, total, countMax } = spec;
     if (action === 'release') {
       const denial = permissionDenial(actor, 'cluster:admin');
       if (denial !== undefined) return refuse('FORBIDDEN', denial);
@@ -132,7 +132,7 @@ export const startJob = adminCommand({
       );
     }
     const job: Job = {
-      ...order,
+      ...spec,
       index,
       by: actor.name,
       reason,

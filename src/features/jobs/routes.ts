@@ -29,7 +29,7 @@ import { JOB_MEMBERS_MAX, type JobMembers } from './members.ts';
 import { type JobPreview, previewJob } from './preview.ts';
 import { checkRelease, inheritedOf, releaseWarning } from './release.ts';
 
-const DONE_TO = {
+const PAST_PARTICIPLES = {
   retry: 'retried',
   abort: 'rolled back',
   'force-stop': 'stopped by force',
@@ -47,10 +47,10 @@ export const jobHandlers = (previews = new Previews<JobPreview>(PREVIEWS_MAX)) =
       call.read((state) => ({
         jobs: [...RUNNING_JOBS.all(state), ...ENDED_JOBS.all(state)]
           .sort((a, b) => b.index - a.index)
-          .map(shown),
+          .map(jobView),
       })),
 
-    'GET /v1/jobs/{id}': ({ id }, call) => call.read((state) => shown(find(state, id))),
+    'GET /v1/jobs/{id}': ({ id }, call) => call.read((state) => jobView(find(state, id))),
 
     'GET /v1/jobs/{id}/failures': ({ id, from, limit }, call) =>
       call.read(async (state) => {
@@ -73,9 +73,9 @@ export const jobHandlers = (previews = new Previews<JobPreview>(PREVIEWS_MAX)) =
       }),
 
     'POST /v1/jobs/{id}/stop': async ({ id, reason, dryRun }, call) => {
-      if (dryRun) return call.read((state) => ({ job: shown(find(state, id)), index: null }));
+      if (dryRun) return call.read((state) => ({ job: jobView(find(state, id)), index: null }));
       const { result, index } = await call.propose(stopJob, { id }, reason);
-      return { job: shown(result), index };
+      return { job: jobView(result), index };
     },
   }) satisfies Partial<Handlers>;
 
@@ -96,17 +96,17 @@ async function start(
     dryRun,
     oldClusterStoppedMs,
     includeWaiting,
-    ...given
+    ...rawFilter
   } = input;
-  checkFilter(given, all);
+  checkFilter(rawFilter, all);
   const restored = await checkRelease({ action, oldClusterStoppedMs, includeWaiting }, call);
   const release = restored?.terms;
-  await checkNamesAreKnown(given, call);
-  if (action !== 'retry') await checkPathIsKnown(given, call);
-  const filter = await withTargetName(given, call);
+  await checkNamesAreKnown(rawFilter, call);
+  if (action !== 'retry') await checkPathIsKnown(rawFilter, call);
+  const filter = await withTargetName(rawFilter, call);
   // An operator who names a path may expect transactions on other paths to be spared, and this is
   // irreversible.
-  if (action !== 'retry' && /[^:/]\/.|[?#]/.test(given.target ?? '')) {
+  if (action !== 'retry' && /[^:/]\/.|[?#]/.test(rawFilter.target ?? '')) {
     throw new ApiError(
       'BAD_REQUEST',
       `target must have no path, because the job would ${action} all that wait for ${filter.target ?? ''}`,
@@ -116,11 +116,11 @@ async function start(
   const preview = await previewOf({ id, action, release, filter: scope }, call);
   const { count, notUndoneCount, refusals, samples, newestMs, hash } = preview;
   const agreed = { countMax, notUndoneMax: notUndoneMax ?? notUndoneCount };
-  const order = { id, action, release, filter, ratePerSecond, ...agreed, total: count, newestMs };
+  const spec = { id, action, release, filter, ratePerSecond, ...agreed, total: count, newestMs };
   const report = {
     count,
     notUndoneCount,
-    summary: summaryOf(order, preview, restored?.origin),
+    summary: summaryOf(spec, preview, restored?.origin),
     refusals,
     samples,
     planHash: hash,
@@ -134,12 +134,12 @@ async function start(
   const isBound = action !== 'retry' && jobOf(call.replica.admin.state, id) === undefined;
   const seen = planHash === hash ? preview : previews.get(planHash ?? key);
   const members = isBound ? agreedMembers({ seen, preview, planHash, filter }, call) : undefined;
-  const { result } = await call.propose(startJob, { ...order, members }, reason);
+  const { result } = await call.propose(startJob, { ...spec, members }, reason);
   previews.delete(key);
-  return { ...report, job: shown(result), index: result.index };
+  return { ...report, job: jobView(result), index: result.index };
 }
 
-interface Binding {
+interface PreviewComparison {
   /** What the operator was shown, if this node knows it. */
   readonly seen: JobPreview | undefined;
   /** What matches now. */
@@ -150,7 +150,7 @@ interface Binding {
 
 /** @throws ApiError */
 function agreedMembers(
-  { seen, preview, planHash, filter }: Binding,
+  { seen, preview, planHash, filter }: PreviewComparison,
   call: Call,
 ): JobMembers | undefined {
   const { members, hash } = seen ?? preview;
@@ -168,7 +168,7 @@ function agreedMembers(
   ) {
     throw new ApiError(
       'NOT_POSSIBLE',
-      `transactions can come to match this filter, so the job takes at most ${grouped(JOB_MEMBERS_MAX)}; divide them by createdFromMs and createdToMs`,
+      `transactions can come to match this filter, so the job takes at most ${formatCount(JOB_MEMBERS_MAX)}; divide them by createdFromMs and createdToMs`,
     );
   }
   return canKeep ? members : undefined;
@@ -207,15 +207,15 @@ async function checkPathIsKnown({ path }: JobSpec['filter'], call: Call): Promis
 }
 
 async function previewOf(
-  order: Pick<JobSpec, 'id' | 'action' | 'release' | 'filter'>,
+  spec: Pick<JobSpec, 'id' | 'action' | 'release' | 'filter'>,
   call: Call,
 ): Promise<JobPreview> {
   const timeSlice = requestSlice();
   const preview = await call.read(() =>
     previewJob(
       () => call.replica.store.reader,
-      order,
-      { ...repairContextOf(call), jobId: order.id },
+      spec,
+      { ...repairContextOf(call), jobId: spec.id },
       timeSlice,
     ),
   );
@@ -226,7 +226,7 @@ async function previewOf(
   );
 }
 
-function grouped(count: number): string {
+function formatCount(count: number): string {
   return String(count).replace(/\B(?=(\d{3})+$)/g, ',');
 }
 
@@ -236,14 +236,15 @@ function summaryOf(
   origin: Origin | undefined,
 ): string {
   if (count === 0) return 'No unfinished transaction matches.';
-  const matching = count === 1 ? '1 transaction matches' : `${grouped(count)} transactions match`;
+  const matching =
+    count === 1 ? '1 transaction matches' : `${formatCount(count)} transactions match`;
   const sentences = [
-    `${matching}, and ${grouped(changedCount)} will be ${DONE_TO[action]}, in about ${Math.ceil(count / ratePerSecond)} s.`,
+    `${matching}, and ${formatCount(changedCount)} will be ${PAST_PARTICIPLES[action]}, in about ${Math.ceil(count / ratePerSecond)} s.`,
   ];
-  if (refusedCount > 0) sentences.push(`For ${grouped(refusedCount)} that is not possible.`);
+  if (refusedCount > 0) sentences.push(`For ${formatCount(refusedCount)} that is not possible.`);
   if (notUndoneCount > 0)
     sentences.push(
-      `In ${grouped(notUndoneCount)}, something ran or may have run that will NOT be undone.`,
+      `In ${formatCount(notUndoneCount)}, something ran or may have run that will NOT be undone.`,
     );
   if (origin !== undefined && changedCount > 0) sentences.push(releaseWarning(origin));
   return sentences.join(' ');
@@ -255,9 +256,9 @@ function find(state: ReadableState, id: string): Job {
   return job;
 }
 
-function shown(job: Job): ResponseOf<'GET /v1/jobs/{id}'> {
+function jobView(job: Job): ResponseOf<'GET /v1/jobs/{id}'> {
   const { id, action, filter, ratePerSecond, by, reason, status, startedMs, endedMs } = job;
   const { stopped, total, done, skipped, failed } = job;
-  const order = { id, action, ...job.release, filter, ratePerSecond, by, reason };
-  return { ...order, status, startedMs, endedMs, stopped, total, done, skipped, failed };
+  const spec = { id, action, ...job.release, filter, ratePerSecond, by, reason };
+  return { ...spec, status, startedMs, endedMs, stopped, total, done, skipped, failed };
 }

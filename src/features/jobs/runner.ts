@@ -19,7 +19,7 @@ const STEP_LENGTH_MAX = 100;
 const AFTER_REFUSAL_MS = 500;
 const PACE = { workMs: 4, restMs: 4 };
 
-interface Work {
+interface ActiveJob {
   readonly id: string;
   cancel?: Cancel;
 }
@@ -27,7 +27,7 @@ interface Work {
 export class JobRunner implements RunningTask {
   readonly #leader: Leader;
   readonly #logger: Logger;
-  readonly #works = new Map<string, Work>();
+  readonly #activeJobs = new Map<string, ActiveJob>();
 
   constructor(leader: Leader) {
     this.#leader = leader;
@@ -36,41 +36,41 @@ export class JobRunner implements RunningTask {
   }
 
   stop(): void {
-    for (const { cancel } of this.#works.values()) cancel?.();
-    this.#works.clear();
+    for (const { cancel } of this.#activeJobs.values()) cancel?.();
+    this.#activeJobs.clear();
   }
 
   #startNewJobs(): void {
     const { admin } = this.#leader;
     if (!admin.isAvailable) return;
     for (const id of RUNNING_JOBS.names(admin.state)) {
-      if (this.#works.has(id)) continue;
-      const work = { id };
-      this.#works.set(id, work);
-      this.#plan(work, 0);
+      if (this.#activeJobs.has(id)) continue;
+      const active = { id };
+      this.#activeJobs.set(id, active);
+      this.#schedule(active, 0);
     }
   }
 
-  #isCurrent(work: Work): boolean {
-    return this.#works.get(work.id) === work;
+  #isCurrent(active: ActiveJob): boolean {
+    return this.#activeJobs.get(active.id) === active;
   }
 
-  #plan(work: Work, delayMs: number): void {
-    if (!this.#isCurrent(work)) return;
-    work.cancel = this.#leader.clock.after(delayMs, () => {
-      this.#step(work).catch((error: unknown) => {
-        if (!this.#isCurrent(work)) return;
-        if (isHistoryDamaged(error)) this.#plan(work, AFTER_REFUSAL_MS);
+  #schedule(active: ActiveJob, delayMs: number): void {
+    if (!this.#isCurrent(active)) return;
+    active.cancel = this.#leader.clock.after(delayMs, () => {
+      this.#step(active).catch((error: unknown) => {
+        if (!this.#isCurrent(active)) return;
+        if (isHistoryDamaged(error)) this.#schedule(active, AFTER_REFUSAL_MS);
         else this.#leader.fatal(asError(error), { component: 'jobs' });
       });
     });
   }
 
-  async #step(work: Work): Promise<void> {
+  async #step(active: ActiveJob): Promise<void> {
     const { admin, reader, clock, nowMs } = this.#leader;
-    const job = RUNNING_JOBS.get(admin.state, work.id);
+    const job = RUNNING_JOBS.get(admin.state, active.id);
     if (job === undefined) {
-      this.#works.delete(work.id);
+      this.#activeJobs.delete(active.id);
       return;
     }
     const { id, index, cursor, ratePerSecond } = job;
@@ -84,7 +84,7 @@ export class JobRunner implements RunningTask {
       this.#logger.error({ id, error }, 'the search of a job has failed, so the job is stopped');
       return undefined;
     });
-    if (!this.#isCurrent(work)) return;
+    if (!this.#isCurrent(active)) return;
     const actor = CLUSTER_ACTOR;
     const gids = page?.transactions.map(({ state }) => state.gid) ?? [];
     const outcome =
@@ -100,7 +100,7 @@ export class JobRunner implements RunningTask {
     );
     if (outcome?.kind === 'done') {
       const nextMs = beganMs + (1000 * outcome.result) / ratePerSecond;
-      this.#plan(work, Math.max(0, nextMs - clock.monotonicMs()));
+      this.#schedule(active, Math.max(0, nextMs - clock.monotonicMs()));
       return;
     }
     if (outcome === undefined || outcome.code === 'INTERNAL') {
@@ -110,6 +110,6 @@ export class JobRunner implements RunningTask {
         { actor, reason: 'internal error on one of the next transactions' },
       );
     }
-    this.#plan(work, AFTER_REFUSAL_MS);
+    this.#schedule(active, AFTER_REFUSAL_MS);
   }
 }

@@ -153,11 +153,13 @@ export const importTopic = adminCommand({
     { topics }: AdminContext,
     input: Pick<Topic, 'name' | 'subscribers'> & { readonly keepOthers: boolean },
   ): AdminOutcome<null> {
-    const { name, subscribers: given, keepOthers } = input;
+    const { name, subscribers: imported, keepOthers } = input;
     const before = topics.load(name);
     const present = before?.subscribers ?? [];
-    const others = present.filter(({ url }) => keepOthers && !given.some((one) => one.url === url));
-    const subscribers = [...given, ...others];
+    const others = present.filter(
+      ({ url }) => keepOthers && !imported.some((one) => one.url === url),
+    );
+    const subscribers = [...imported, ...others];
     if (before !== undefined && JSON.stringify(subscribers) === JSON.stringify(present)) {
       return { kind: 'done', result: null };
     }

@@ -21,13 +21,13 @@ const NO_BYTES = new Uint8Array();
  */
 export function differenceOf(
   stored: Transaction,
-  given: Transaction,
+  candidate: Transaction,
   { createMs, skewMs }: { readonly createMs: number; readonly skewMs: number },
 ): string | undefined {
-  if (stored.state.type !== given.state.type) return 'type';
+  if (stored.state.type !== candidate.state.type) return 'type';
   if (Math.abs(stored.state.createTimeMs - createMs) > skewMs) return 'time of creation';
-  if (!hasWorkOf(stored, given)) return 'work';
-  return canFollow(stored, given) ? undefined : 'outcome';
+  if (!hasSameBranches(stored, candidate)) return 'work';
+  return canFollow(stored, candidate) ? undefined : 'outcome';
 }
 
 function payloadOf({ definition }: Transaction, row: number): Payload {
@@ -35,16 +35,17 @@ function payloadOf({ definition }: Transaction, row: number): Payload {
 }
 
 /** Clients may have registered further branches, and an operator may have corrected one. */
-function hasWorkOf(stored: Transaction, given: Transaction): boolean {
-  const { type, customData } = given.definition;
+function hasSameBranches(stored: Transaction, candidate: Transaction): boolean {
+  const { type, customData } = candidate.definition;
   if (type === 'workflow' && customData !== '' && customData !== stored.definition.customData)
     return false;
   const wasEdited = stored.state.repairs?.some(({ action }) => action === 'edit-branch') === true;
-  return given.definition.branches.every(({ branchId, op, url }, row) => {
-    const own = stored.definition.branches[row];
-    if (own?.branchId !== branchId || own.op !== op) return false;
+  return candidate.definition.branches.every(({ branchId, op, url }, row) => {
+    const storedBranch = stored.definition.branches[row];
+    if (storedBranch?.branchId !== branchId || storedBranch.op !== op) return false;
     return (
-      wasEdited || (own.url === url && samePayload(payloadOf(stored, row), payloadOf(given, row)))
+      wasEdited ||
+      (storedBranch.url === url && samePayload(payloadOf(stored, row), payloadOf(candidate, row)))
     );
   });
 }
@@ -53,14 +54,14 @@ function hasWorkOf(stored: Transaction, given: Transaction): boolean {
  * Whether the stored state can follow from dtm's. Decisions and successes are final, so it must
  * have all of them.
  */
-function canFollow({ state }: Transaction, { state: given }: Transaction): boolean {
-  const lacksSuccess = given.branches.some(
+function canFollow({ state }: Transaction, { state: candidate }: Transaction): boolean {
+  const lacksSuccess = candidate.branches.some(
     ({ status }, row) => status === 'succeed' && state.branches[row]?.status !== 'succeed',
   );
   if (lacksSuccess) return false;
-  if (isFinal(given.status)) return state.status === given.status;
-  if (given.status === 'prepared' || state.forced !== undefined) return true;
+  if (isFinal(candidate.status)) return state.status === candidate.status;
+  if (candidate.status === 'prepared' || state.forced !== undefined) return true;
   if (state.status === 'prepared') return false;
   const goesForward = state.status === 'submitted' || state.status === 'succeed';
-  return given.status === 'aborting' ? !goesForward : goesForward || given.type === 'saga';
+  return candidate.status === 'aborting' ? !goesForward : goesForward || candidate.type === 'saga';
 }

@@ -27,14 +27,14 @@ interface Rules {
 }
 
 /** @throws InvalidRequestError */
-export function checkedRecord(given: DtmRecord, rules: Rules): ImportedRecord {
-  const { queryPrepared, customData, rollbackReason, result, payloads } = given;
-  const type = enumValueOf(TRANSACTION_TYPES, given.type, 'trans_type');
-  const status = enumValueOf(TRANSACTION_STATUSES, given.status, 'status');
-  const protocol = enumValueOf(PROTOCOLS, given.protocol || 'http', 'protocol');
+export function checkedRecord(record: DtmRecord, rules: Rules): ImportedRecord {
+  const { queryPrepared, customData, rollbackReason, result, payloads } = record;
+  const type = enumValueOf(TRANSACTION_TYPES, record.type, 'trans_type');
+  const status = enumValueOf(TRANSACTION_STATUSES, record.status, 'status');
+  const protocol = enumValueOf(PROTOCOLS, record.protocol || 'http', 'protocol');
   if (!payloads.every(isBase64)) throw new InvalidRequestError('a payload is not base64');
   // Early versions of dtm kept a row for the try of a TCC, which only the client calls.
-  const rows = given.rows
+  const rows = record.rows
     .filter(({ op }) => op !== 'try')
     .map((row) => {
       if ((row.payload ?? -1) >= payloads.length) {
@@ -53,15 +53,15 @@ export function checkedRecord(given: DtmRecord, rules: Rules): ImportedRecord {
     if (type === 'msg' || type === 'workflow')
       checkAllowed(rules.egress, unambiguousUrl(protocol, queryPrepared), 'query_prepared');
   }
-  const { createMs, updateMs, nextMs, intervalMs } = given;
+  const { createMs, updateMs, nextMs, intervalMs } = record;
   return {
-    gid: checkGid(given.gid),
+    gid: checkGid(record.gid),
     type,
     status,
     protocol,
     queryPrepared,
     customData,
-    options: optionsOf(given, rules.inputs, isFinal(status)),
+    options: optionsOf(record, rules.inputs, isFinal(status)),
     rollbackReason,
     result,
     createMs,
@@ -86,14 +86,14 @@ function enumValueOf<Word extends string>(
 }
 
 function optionsOf(
-  given: DtmRecord,
+  record: DtmRecord,
   inputs: TransactionInputs,
   isFinished: boolean,
 ): Partial<TransactionOptions> {
-  const { gid, type, protocol, queryPrepared, customData } = given;
+  const { gid, type, protocol, queryPrepared, customData } = record;
   const request = { gid, type, protocol, queryPrepared, customData, rollbackReason: '' };
   try {
-    const options = givenOptions(given);
+    const options = rawOptionsOf(record);
     return inputs.transaction({
       ...request,
       options,
@@ -120,11 +120,11 @@ function parsed(text: string, field: string): Readonly<Record<string, unknown>> 
   }
 }
 
-function givenOptions(given: DtmRecord): RawOptions {
-  const options = parsed(given.options, 'options');
+function rawOptionsOf(record: DtmRecord): RawOptions {
+  const options = parsed(record.options, 'options');
   // Before dtm 1.16.2, ext_data had the headers that were passed through.
   const headers = [
-    ...Object.entries(objectOf(parsed(given.extData, 'ext_data')['headers'])),
+    ...Object.entries(objectOf(parsed(record.extData, 'ext_data')['headers'])),
     ...Object.entries(objectOf(options['branch_headers'])),
   ];
   return {

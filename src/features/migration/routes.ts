@@ -22,7 +22,7 @@ import {
 } from './commands.ts';
 import { checkedRecord } from './records.ts';
 
-type Found = ResponseOf<'POST /v1/migration/lookup'>['found'][number];
+type LookupResult = ResponseOf<'POST /v1/migration/lookup'>['found'][number];
 type ImportResponse = ResponseOf<'POST /v1/migration/transactions'>;
 
 const PATTERNS = createPatterns();
@@ -48,7 +48,7 @@ export const migrationHandlers = {
   },
 
   'POST /v1/migration/lookup': async ({ gids }, call) => ({
-    found: await lookUp(gids, call, foundOf),
+    found: await lookUp(gids, call, lookupResultOf),
   }),
 
   'POST /v1/migration/transactions': importRecords,
@@ -75,7 +75,7 @@ function migrationView({ replica }: Call): ResponseOf<'GET /v1/migration'> {
   };
 }
 
-function foundOf(stored: Transaction | undefined): Found {
+function lookupResultOf(stored: Transaction | undefined): LookupResult {
   if (stored === undefined) return 'absent';
   return stored.definition.options.isImported ? 'imported' : 'own';
 }
@@ -101,7 +101,7 @@ async function lookUp<T>(
 }
 
 async function importRecords(
-  { records: given, settings, dryRun }: CheckedInputOf<'POST /v1/migration/transactions'>,
+  { records: rawRecords, settings, dryRun }: CheckedInputOf<'POST /v1/migration/transactions'>,
   call: Call,
 ): Promise<ImportResponse> {
   const { replica, deps } = call;
@@ -113,7 +113,7 @@ async function importRecords(
   const { hasLateResults, ...ofDtm } = settings;
   const defaults = { ...transactionDefaults(config), ...ofDtm };
   const problems: { gid: string; problem: string }[] = [];
-  let records = given.flatMap((record): ImportedRecord | [] => {
+  let records = rawRecords.flatMap((record): ImportedRecord | [] => {
     try {
       return checkedRecord(record, rules);
     } catch (error) {

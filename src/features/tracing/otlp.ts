@@ -144,11 +144,11 @@ function readable(span: Span, resource: Resource): ReadableSpan {
 }
 
 function definedAttributes(attributes: Attributes): Attributes {
-  const given: Record<string, Attributes[string]> = {};
+  const defined: Record<string, Attributes[string]> = {};
   for (const [name, value] of Object.entries(attributes)) {
-    if (value !== undefined) given[name] = typeof value === 'string' ? bounded(value) : value;
+    if (value !== undefined) defined[name] = typeof value === 'string' ? bounded(value) : value;
   }
-  return given;
+  return defined;
 }
 
 /** Truncates the text. A lone surrogate would make a collector refuse the whole batch. */

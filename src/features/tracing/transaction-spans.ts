@@ -10,8 +10,8 @@ import type { BranchCall } from '../../engine/targets/index.ts';
 import {
   calledTargetOf,
   isFinal,
+  redactedUrl,
   type SpanContext,
-  shownUrl,
   type Transaction,
   transportOf,
 } from '../../engine/transaction/index.ts';
@@ -56,13 +56,15 @@ export class TransactionSpans implements TransactionObserver {
     if (trace === undefined) return call;
     const { context, anchor } = trace;
     const spanId = anchor === undefined ? context.spanId : newSpanId();
-    const own = headerOf(call, 'traceparent');
+    const clientTraceparent = headerOf(call, 'traceparent');
     const traced =
-      own === undefined ? { ...call, headers: headersWith(call, context, spanId) } : call;
+      clientTraceparent === undefined
+        ? { ...call, headers: headersWith(call, context, spanId) }
+        : call;
     if (anchor !== undefined) {
       const term = this.#deps.leadership()?.term;
       this.#repeatAnchor(transaction, term);
-      this.#attempts.set(traced, { context, spanId, link: readContext(own), term });
+      this.#attempts.set(traced, { context, spanId, link: readContext(clientTraceparent), term });
     }
     return traced;
   }
@@ -145,7 +147,7 @@ export class TransactionSpans implements TransactionObserver {
 }
 
 function headerOf({ headers }: BranchCall, name: string): string | undefined {
-  return Object.entries(headers).find(([given]) => given.toLowerCase() === name)?.[1];
+  return Object.entries(headers).find(([key]) => key.toLowerCase() === name)?.[1];
 }
 
 function headersWith(
@@ -163,7 +165,7 @@ const RPC_SYSTEMS = { http: undefined, grpc: 'grpc', 'json-rpc': 'jsonrpc' } as 
 
 function destinationOf({ protocol, url }: BranchCall): Attributes {
   return {
-    'url.full': shownUrl(url),
+    'url.full': redactedUrl(url),
     'assent.target': calledTargetOf(protocol, url),
     'rpc.system.name': RPC_SYSTEMS[transportOf(protocol, url)],
   };

@@ -12,7 +12,7 @@ import {
 } from '../../engine/commands/index.ts';
 import type { AdminContext } from '../../engine/execution/index.ts';
 import { Catalog, type ReadableState } from '../../engine/state/index.ts';
-import { shownUrl } from '../../engine/transaction/index.ts';
+import { redactedUrl } from '../../engine/transaction/index.ts';
 import { DEAD_QUEUE, NEW_QUEUE, Outbox, WEBHOOKS, type Webhook } from './outbox.ts';
 
 /**
@@ -35,13 +35,13 @@ function hookOf(state: ReadableState, { id, name }: WebhookRef): Webhook | undef
 }
 
 /** Returns a hook with the statistics of its outbox, and without its secrets. */
-export function shownWebhook(state: ReadableState, hook: Webhook) {
+export function webhookView(state: ReadableState, hook: Webhook) {
   const { name, statuses, types, gidPrefix, attemptsMax, inflightMax, eventsMax } = hook;
   const outbox = new Outbox(state, hook.id);
   const { deliveredCount, isFailing, lastFailure, notBeforeMs } = outbox.report;
   return {
     name,
-    url: shownUrl(hook.url),
+    url: redactedUrl(hook.url),
     statuses,
     types,
     gidPrefix,
@@ -85,7 +85,7 @@ export const addWebhook = adminCommand({
     const auditEvent = {
       action: 'webhook.add',
       subject: hook.name,
-      after: shownWebhook(state, hook),
+      after: webhookView(state, hook),
     };
     return { kind: 'done', result: null, auditEvent };
   },
@@ -111,7 +111,7 @@ export const rotateWebhook = adminCommand({
   },
 });
 
-type WebhookView = ReturnType<typeof shownWebhook>;
+type WebhookView = ReturnType<typeof webhookView>;
 type Editable =
   | 'url'
   | 'statuses'
@@ -126,7 +126,7 @@ export function edited(state: ReadableState, hook: Webhook, edit: WebhookEdit): 
   const { url = hook.url, statuses = hook.statuses, types = hook.types } = edit;
   const { gidPrefix = hook.gidPrefix, attemptsMax = hook.attemptsMax } = edit;
   const { inflightMax = hook.inflightMax, eventsMax = hook.eventsMax } = edit;
-  const { waiting, deadLetters } = shownWebhook(state, hook);
+  const { waiting, deadLetters } = webhookView(state, hook);
   const heldCount = Math.max(waiting, deadLetters);
   if (eventsMax < hook.eventsMax && eventsMax <= heldCount)
     return `the webhook ${hook.name} holds ${heldCount} events, so a capacity of ${eventsMax} would drop the next ones`;
@@ -146,7 +146,7 @@ function replace(
   hook: Webhook,
   changed: Webhook,
 ): Extract<AdminOutcome<WebhookView>, { kind: 'done' }> {
-  const [before, after] = [shownWebhook(state, hook), shownWebhook(state, changed)];
+  const [before, after] = [webhookView(state, hook), webhookView(state, changed)];
   WEBHOOKS.put(state, hook.name, changed);
   const auditEvent = { action: `webhook.${action}`, subject: hook.name, before, after };
   return { kind: 'done', result: after, auditEvent };
@@ -175,11 +175,11 @@ export const pauseWebhook = adminCommand({
   name: 'pauseWebhook',
   needs: 'txn:operate',
   since: MANAGEMENT_VERSION,
-  run(context: AdminContext, named: WebhookRef): AdminOutcome<WebhookView> {
-    const hook = hookOf(context.state, named);
+  run(context: AdminContext, ref: WebhookRef): AdminOutcome<WebhookView> {
+    const hook = hookOf(context.state, ref);
     if (hook === undefined) return GONE;
     if (hook.paused === undefined) return pause(context, hook, false);
-    return { kind: 'done', result: shownWebhook(context.state, hook) };
+    return { kind: 'done', result: webhookView(context.state, hook) };
   },
 });
 
@@ -187,8 +187,8 @@ export const resumeWebhook = adminCommand({
   name: 'resumeWebhook',
   needs: 'txn:operate',
   since: MANAGEMENT_VERSION,
-  run(context: AdminContext, named: WebhookRef): AdminOutcome<WebhookView> {
-    const hook = hookOf(context.state, named);
+  run(context: AdminContext, ref: WebhookRef): AdminOutcome<WebhookView> {
+    const hook = hookOf(context.state, ref);
     if (hook === undefined) return GONE;
     return replace(context, 'resume', hook, restarted(context, { ...hook, paused: undefined }));
   },
@@ -197,10 +197,10 @@ export const resumeWebhook = adminCommand({
 export const removeWebhook = adminCommand({
   name: 'removeWebhook',
   needs: 'security:admin',
-  run({ state }: AdminContext, named: WebhookRef): AdminOutcome<WebhookView> {
-    const hook = hookOf(state, named);
+  run({ state }: AdminContext, ref: WebhookRef): AdminOutcome<WebhookView> {
+    const hook = hookOf(state, ref);
     if (hook === undefined) return GONE;
-    const before = shownWebhook(state, hook);
+    const before = webhookView(state, hook);
     WEBHOOKS.delete(state, hook.name);
     ABANDONED_OUTBOXES.put(state, hook.id, true);
     const auditEvent = { action: 'webhook.remove', subject: hook.name, before };

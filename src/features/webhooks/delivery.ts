@@ -139,8 +139,11 @@ export class Delivery {
     const warnMs = this.#warnOfLosses(outbox);
     const pauseMs = backoffMs(this.#probeCount, PROBE_MS_MIN, PROBE_MS_MAX);
     const probeMs = this.#isFailing ? this.#failedAtMs + pauseMs - clock.monotonicMs() : 0;
-    const restMs = Math.max(probeMs, this.#notBeforeMs - nowMs());
-    const sleepMs = Math.min(warnMs, restMs > 0 ? restMs : this.#sendDue(outbox, nowMs()));
+    const remainingMs = Math.max(probeMs, this.#notBeforeMs - nowMs());
+    const sleepMs = Math.min(
+      warnMs,
+      remainingMs > 0 ? remainingMs : this.#sendDue(outbox, nowMs()),
+    );
     this.#cancelSleep?.();
     this.#cancelSleep = Number.isFinite(sleepMs)
       ? clock.after(Math.min(Math.max(1, sleepMs), SLEEP_MS_MAX), () => this.wake())
@@ -150,7 +153,7 @@ export class Delivery {
   /** Returns how soon more can be sent if nothing happens meanwhile. */
   #sendDue(outbox: Outbox, nowMs: number): number {
     while (this.#hasCapacity) {
-      const readers = this.#readersInTurn();
+      const readers = this.#readersByPriority();
       // The oldest events may be the very ones that the receiver cannot take.
       const triesNewest = this.#isFailing && this.#probeCount % 2 === 0;
       let taken = triesNewest ? this.#new.takeNewest(outbox) : undefined;
@@ -162,7 +165,7 @@ export class Delivery {
   }
 
   /** Retries go first, but take only half of the slots, because each may hang until its timeout. */
-  #readersInTurn(): readonly QueueReader[] {
+  #readersByPriority(): readonly QueueReader[] {
     if (this.#isFailing) return [this.#new, ...this.#retries];
     return 2 * this.#retryingCount < this.hook.inflightMax
       ? [...this.#retries, this.#new]
@@ -267,8 +270,8 @@ export class Delivery {
     ];
     if (dead === before.dead && dropped === before.dropped) return Number.POSITIVE_INFINITY;
     const atMs = clock.monotonicMs();
-    const restMs = before.atMs + WARN_EVERY_MS - atMs;
-    if (restMs > 0) return restMs;
+    const remainingMs = before.atMs + WARN_EVERY_MS - atMs;
+    if (remainingMs > 0) return remainingMs;
     this.#warned = { atMs, dead, dropped };
     const hook = this.hook.name;
     if (dead > before.dead)

@@ -3,10 +3,10 @@
 
 import { Counter, Gauge, type Registry } from 'prom-client';
 import type { LocalReplica } from '../../engine/replica/index.ts';
-import { shownWebhook } from './commands.ts';
+import { webhookView } from './commands.ts';
 import { WEBHOOKS } from './outbox.ts';
 
-type WebhookView = ReturnType<typeof shownWebhook>;
+type WebhookView = ReturnType<typeof webhookView>;
 
 const GAUGES: readonly (readonly [
   name: string,
@@ -69,9 +69,7 @@ export class WebhookMetrics {
   #hooks(): readonly WebhookView[] {
     try {
       const state = this.#replica()?.admin.state;
-      return state === undefined
-        ? []
-        : WEBHOOKS.all(state).map((hook) => shownWebhook(state, hook));
+      return state === undefined ? [] : WEBHOOKS.all(state).map((hook) => webhookView(state, hook));
     } catch {
       // The store is closed or damaged, and the other metrics must still be able to say so.
       return [];

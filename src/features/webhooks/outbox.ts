@@ -99,7 +99,7 @@ export interface DeliveryReport {
  * order.
  */
 type Queue = [first: number, last: number, count: number];
-type Head = [droppedCount: number, droppedAtMs: number | null, queues: Queue[]];
+type OutboxMetadata = [droppedCount: number, droppedAtMs: number | null, queues: Queue[]];
 
 export const DEAD_QUEUE = 0;
 /** The queue of first attempts. The events of queue N wait for their Nth attempt. */
@@ -126,16 +126,20 @@ function packed(value: object): Uint8Array {
 export class Outbox<State extends ReadableState = ReadableState> {
   readonly #state: State;
   readonly #id: string;
-  readonly #head: Head;
+  readonly #metadata: OutboxMetadata;
 
   constructor(state: State, id: string) {
     this.#state = state;
     this.#id = id;
-    this.#head = (unpacked(state.get(outboxKey(id, 'head'))) ?? [0, null, []]) as Head;
+    this.#metadata = (unpacked(state.get(outboxKey(id, 'head'))) ?? [
+      0,
+      null,
+      [],
+    ]) as OutboxMetadata;
   }
 
   get dropped(): { readonly count: number; readonly lastMs: number | null } {
-    return { count: this.#head[0], lastMs: this.#head[1] };
+    return { count: this.#metadata[0], lastMs: this.#metadata[1] };
   }
 
   get report(): DeliveryReport {
@@ -144,16 +148,19 @@ export class Outbox<State extends ReadableState = ReadableState> {
 
   /** Queues that were never used do not count. */
   get queueCount(): number {
-    return this.#head[2].length;
+    return this.#metadata[2].length;
   }
 
   get waitingCount(): number {
-    return this.#head[2].reduce((sum, queue, at) => (at === DEAD_QUEUE ? sum : sum + queue[2]), 0);
+    return this.#metadata[2].reduce(
+      (sum, queue, at) => (at === DEAD_QUEUE ? sum : sum + queue[2]),
+      0,
+    );
   }
 
   /** The time of the oldest of the events that are next in their queues. */
   get oldestMs(): number | null {
-    const times = this.#head[2].flatMap((_, queue) => {
+    const times = this.#metadata[2].flatMap((_, queue) => {
       if (queue === DEAD_QUEUE) return [];
       return this.page(queue, 0, 1, GAP_MAX).letters.map(({ event }) => event.timeMs);
     });
@@ -178,17 +185,17 @@ export class Outbox<State extends ReadableState = ReadableState> {
     let next = Math.max(from, first);
     const end = Math.min(last + 1, next + scannedMax);
     for (; next < end && letters.length < limit; next += 1) {
-      const letter = this.get(queue, next);
-      if (letter !== undefined) letters.push({ ...letter, number: next });
+      const entry = this.get(queue, next);
+      if (entry !== undefined) letters.push({ ...entry, number: next });
     }
     return { letters, next };
   }
 
-  append(this: Outbox<MutableState>, queue: number, letter: OutboxEntry): void {
+  append(this: Outbox<MutableState>, queue: number, entry: OutboxEntry): void {
     const bounds = this.#queue(queue);
     bounds[1] += 1;
     bounds[2] += 1;
-    this.#state.put(outboxEventKey(this.#id, queue, bounds[1]), packed(letter), true);
+    this.#state.put(outboxEventKey(this.#id, queue, bounds[1]), packed(entry), true);
   }
 
   /** Returns false if the event was already deleted. */
@@ -209,12 +216,12 @@ export class Outbox<State extends ReadableState = ReadableState> {
   }
 
   countDrop(timeMs: number): void {
-    this.#head[0] += 1;
-    this.#head[1] = Math.floor(timeMs);
+    this.#metadata[0] += 1;
+    this.#metadata[1] = Math.floor(timeMs);
   }
 
   save(this: Outbox<MutableState>, report?: DeliveryReport): void {
-    this.#state.put(outboxKey(this.#id, 'head'), packVersioned(OUTBOX_VERSION, this.#head));
+    this.#state.put(outboxKey(this.#id, 'head'), packVersioned(OUTBOX_VERSION, this.#metadata));
     if (report !== undefined) this.#state.put(outboxKey(this.#id, 'report'), packed(report));
   }
 
@@ -222,7 +229,7 @@ export class Outbox<State extends ReadableState = ReadableState> {
    * Deletes at most `countMax` events, and saves. Returns true when nothing is left of the outbox.
    */
   sweep(this: Outbox<MutableState>, countMax: number): boolean {
-    const queue = this.#head[2].findIndex(([, , count]) => count > 0);
+    const queue = this.#metadata[2].findIndex(([, , count]) => count > 0);
     if (queue < 0) {
       this.#state.delete(outboxKey(this.#id, 'head'));
       this.#state.delete(outboxKey(this.#id, 'report'));
@@ -237,7 +244,7 @@ export class Outbox<State extends ReadableState = ReadableState> {
   }
 
   #queue(queue: number): Queue {
-    const queues = this.#head[2];
+    const queues = this.#metadata[2];
     while (queues.length < queue) queues.push([1, 0, 0]);
     queues[queue] ??= [1, 0, 0];
     return queues[queue];

@@ -57,13 +57,13 @@ export class QueueReader {
     const end = Math.min(last + 1, this.#next + SCANNED_MAX);
     for (; this.#next < end; this.#next += 1) {
       const number = this.#next;
-      const letter = this.#ahead.delete(number) ? undefined : outbox.get(this.queue, number);
-      if (letter === undefined) continue;
-      const failedMs = letter.failure?.atMs ?? 0;
+      const entry = this.#ahead.delete(number) ? undefined : outbox.get(this.queue, number);
+      if (entry === undefined) continue;
+      const failedMs = entry.failure?.atMs ?? 0;
       this.#dueMs = failedMs < this.#restartedMs ? 0 : failedMs + this.#pauseMs;
       if (nowMs < this.#dueMs) return undefined;
       this.#next += 1;
-      return this.#opened(number, letter.event);
+      return this.#opened(number, entry.event);
     }
     return undefined;
   }
@@ -71,10 +71,10 @@ export class QueueReader {
   takeNewest(outbox: Outbox): TakenEvent | undefined {
     const { last } = outbox.bounds(this.queue);
     const isTaken = last < this.#next || this.#ahead.has(last);
-    const letter = isTaken ? undefined : outbox.get(this.queue, last);
-    if (letter === undefined) return undefined;
+    const entry = isTaken ? undefined : outbox.get(this.queue, last);
+    if (entry === undefined) return undefined;
     this.#ahead.add(last);
-    return this.#opened(last, letter.event);
+    return this.#opened(last, entry.event);
   }
 
   /**

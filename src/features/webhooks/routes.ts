@@ -21,7 +21,7 @@ import {
   resumeWebhook,
   rotateWebhook,
   settleDeadLetters,
-  shownWebhook,
+  webhookView,
 } from './commands.ts';
 import { eventIdOf, sendTest } from './events.ts';
 import { DEAD_QUEUE, Outbox, WEBHOOKS, type Webhook } from './outbox.ts';
@@ -31,18 +31,18 @@ const URL_LENGTH_MAX = 2_048;
 export const webhookHandlers = {
   'GET /v1/webhooks': (_input, call) =>
     call.read((state) => ({
-      webhooks: WEBHOOKS.all(state).map((hook) => shownWebhook(state, hook)),
+      webhooks: WEBHOOKS.all(state).map((hook) => webhookView(state, hook)),
     })),
 
-  'POST /v1/webhooks': async ({ reason, dryRun, ...given }, call) => {
-    const { name, url, statuses = null, types = null, gidPrefix = null } = given;
+  'POST /v1/webhooks': async ({ reason, dryRun, ...fields }, call) => {
+    const { name, url, statuses = null, types = null, gidPrefix = null } = fields;
     checkUrl(url, call);
     const refusal = await call.read((state) => refusalToAddWebhook(state, name));
     requireVersion('webhooks need', PLATFORM_VERSION, call);
     if (refusal !== undefined) throw new ApiError('NOT_POSSIBLE', refusal);
     const [id, secret] = [randomBytes(9).toString('base64url'), newSigningSecret()];
-    const hook = { ...given, statuses, types, gidPrefix, id, secret, previous: null };
-    const webhook = shown(hook, call);
+    const hook = { ...fields, statuses, types, gidPrefix, id, secret, previous: null };
+    const webhook = viewOf(hook, call);
     if (dryRun) return { webhook, secret: null, index: null };
     const { index } = await call.propose(addWebhook, hook, reason);
     return { webhook, secret, index };
@@ -52,10 +52,10 @@ export const webhookHandlers = {
     if (Object.values<unknown>(edit).every((value) => value === undefined))
       throw new ApiError('BAD_REQUEST', 'an edit needs at least one field to change');
     if (edit.url !== undefined) checkUrl(edit.url, call);
-    const hook = await changeable(name, call);
+    const hook = await requireEditableWebhook(name, call);
     const changed = edited(call.replica.admin.state, hook, edit);
     if (typeof changed === 'string') throw new ApiError('NOT_POSSIBLE', changed);
-    if (dryRun) return { webhook: shown(changed, call), index: null };
+    if (dryRun) return { webhook: viewOf(changed, call), index: null };
     const { result, index } = await call.propose(
       editWebhook,
       { ...edit, id: hook.id, name },
@@ -68,9 +68,9 @@ export const webhookHandlers = {
   'POST /v1/webhooks/{name}/resume': (input, call) => pauseOrResume(resumeWebhook, input, call),
 
   'POST /v1/webhooks/{name}/rotate': async ({ name, graceMs, reason, dryRun }, call) => {
-    const hook = await existing(name, call);
+    const hook = await requireWebhook(name, call);
     const previousExpiresAtMs = graceMs === 0 ? null : Date.now() + graceMs;
-    const webhook = { ...shown(hook, call), previousExpiresAtMs };
+    const webhook = { ...viewOf(hook, call), previousExpiresAtMs };
     if (dryRun) return { webhook, secret: null, index: null };
     const rotation = { id: hook.id, name, secret: newSigningSecret(), previousExpiresAtMs };
     const { index } = await call.propose(rotateWebhook, rotation, reason);
@@ -78,7 +78,7 @@ export const webhookHandlers = {
   },
 
   'POST /v1/webhooks/{name}/test': async ({ name, reason }, call) => {
-    const hook = await existing(name, call);
+    const hook = await requireWebhook(name, call);
     if (call.replica.quarantine.isActive)
       throw new ApiError('NOT_POSSIBLE', 'the cluster is in quarantine, and sends nothing');
     return withAudit(call, { action: 'webhook.test', subject: name }, reason, async () => {
@@ -88,14 +88,14 @@ export const webhookHandlers = {
   },
 
   'DELETE /v1/webhooks/{name}': async ({ name, reason, dryRun }, call) => {
-    const hook = await existing(name, call);
-    if (dryRun) return { webhook: shown(hook, call), index: null };
+    const hook = await requireWebhook(name, call);
+    if (dryRun) return { webhook: viewOf(hook, call), index: null };
     const { result, index } = await call.propose(removeWebhook, { id: hook.id, name }, reason);
     return { webhook: result, index };
   },
 
   'GET /v1/webhooks/{name}/dead-letters': async ({ name, from, limit }, call) => {
-    const outbox = outboxOf(await existing(name, call), call);
+    const outbox = outboxOf(await requireWebhook(name, call), call);
     const { letters, next } = outbox.page(DEAD_QUEUE, from, limit, EVENTS_AT_ONCE_MAX);
     const deadLetters = letters.map(({ number, event, failure = null }) => {
       const { gid, type, status, timeMs } = event;
@@ -118,7 +118,7 @@ function checkUrl(url: string, call: Call): void {
   if (validationError !== undefined) throw new ApiError('BAD_REQUEST', `url ${validationError}`);
 }
 
-async function existing(name: string, call: Call): Promise<Webhook> {
+async function requireWebhook(name: string, call: Call): Promise<Webhook> {
   const hook = await call.read((state) => WEBHOOKS.get(state, name));
   if (hook === undefined) throw new ApiError('NO_SUCH_THING', `there is no webhook ${name}`);
   return hook;
@@ -133,8 +133,8 @@ function requireVersion(what: string, version: number, { replica }: Call): void 
   );
 }
 
-async function changeable(name: string, call: Call): Promise<Webhook> {
-  const hook = await existing(name, call);
+async function requireEditableWebhook(name: string, call: Call): Promise<Webhook> {
+  const hook = await requireWebhook(name, call);
   requireVersion('editing and pausing webhooks need', MANAGEMENT_VERSION, call);
   return hook;
 }
@@ -144,14 +144,14 @@ async function pauseOrResume(
   { name, reason, dryRun }: CheckedInputOf<'POST /v1/webhooks/{name}/pause'>,
   call: Call,
 ) {
-  const hook = await changeable(name, call);
-  if (dryRun) return { webhook: shown(hook, call), index: null };
+  const hook = await requireEditableWebhook(name, call);
+  if (dryRun) return { webhook: viewOf(hook, call), index: null };
   const { result, index } = await call.propose(command, { id: hook.id, name }, reason);
   return { webhook: result, index };
 }
 
-function shown(hook: Webhook, call: Call) {
-  return shownWebhook(call.replica.admin.state, hook);
+function viewOf(hook: Webhook, call: Call) {
+  return webhookView(call.replica.admin.state, hook);
 }
 
 function outboxOf({ id }: Webhook, call: Call): Outbox {
@@ -163,7 +163,7 @@ async function settle(
   { reason, dryRun, ...chosen }: CheckedInputOf<'POST /v1/webhooks/{name}/discard'>,
   call: Call,
 ) {
-  const hook = await existing(chosen.name, call);
+  const hook = await requireWebhook(chosen.name, call);
   const outbox = outboxOf(hook, call);
   const absent = chosen.numbers?.find((number) => outbox.get(DEAD_QUEUE, number) === undefined);
   if (absent !== undefined) {

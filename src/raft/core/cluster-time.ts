@@ -47,7 +47,7 @@ const JUMP_HOLD_MS = 15 * 60_000;
 /** What a new leader knows of the time since the last entry. */
 export type Continuity = 'measured' | 'outage' | 'newCluster';
 
-const AT_ONCE_MS_MAX: Readonly<Record<Continuity, number>> = {
+const IMMEDIATE_JUMP_MS_MAX: Readonly<Record<Continuity, number>> = {
   measured: STEP_MS_MAX,
   outage: 7 * 24 * 3_600_000,
   newCluster: Number.POSITIVE_INFINITY,
@@ -79,7 +79,7 @@ export class ClusterClock {
   #behindMs = 0;
   #steadySinceMs: LogTimeMs;
   /** Since when a majority of the clocks has been more than `STEP_MS_MAX` ahead. */
-  #heldSinceMs: MonotonicMs | undefined;
+  #jumpPendingSinceMs: MonotonicMs | undefined;
   /** A jump that no entry has recorded yet. */
   #jump: ClockJump | undefined;
   readonly #startMs: LogTimeMs;
@@ -110,7 +110,7 @@ export class ClusterClock {
    * then follows the monotonic clock alone.
    */
   get isAdrift(): boolean {
-    const isFar = this.#heldSinceMs !== undefined || this.#aheadMs > STEP_MS_MAX;
+    const isFar = this.#jumpPendingSinceMs !== undefined || this.#aheadMs > STEP_MS_MAX;
     return isFar || this.#atMs - this.#agreedAtMs > SAMPLE_AGE_MS_MAX;
   }
 
@@ -164,15 +164,15 @@ export class ClusterClock {
 
   /** How far a peer's wall clock is ahead of ours; undefined when not known. */
   offsetOf(peer: NodeId, now: Instant): number | undefined {
-    const wallMs = this.#wallOf(peer, now);
+    const wallMs = this.#wallTimeOf(peer, now);
     return wallMs === undefined ? undefined : Math.round(wallMs - now.wallMs);
   }
 
   /** Whether a peer's clock is known to be near `medianMs` now. */
   agrees(peer: NodeId, now: Instant, configuration: Configuration, self: NodeId): boolean {
-    const walls = this.#walls(configuration, self, now);
-    const medianMs = lowerMedian(walls.values());
-    const wallMs = walls.get(peer);
+    const wallTimes = this.#wallTimes(configuration, self, now);
+    const medianMs = lowerMedian(wallTimes.values());
+    const wallMs = wallTimes.get(peer);
     if (medianMs === undefined || wallMs === undefined) return false;
     return Math.abs(wallMs - medianMs) <= CLOCK_AGREEMENT_MS;
   }
@@ -186,13 +186,15 @@ export class ClusterClock {
     this.#errorMs = 0;
     this.#suspect = false;
     if (this.#aheadMs > SMALL_STEP_BACK_MS) this.#aheadUntilMs = this.read(now);
-    const walls = this.#walls(configuration, self, now);
-    const medianMs = lowerMedian(walls.values());
+    const wallTimes = this.#wallTimes(configuration, self, now);
+    const medianMs = lowerMedian(wallTimes.values());
     if (medianMs === undefined) return;
     const near = (id: NodeId): boolean =>
-      Math.abs((walls.get(id) ?? Number.POSITIVE_INFINITY) - medianMs) <= CLOCK_AGREEMENT_MS;
+      Math.abs((wallTimes.get(id) ?? Number.POSITIVE_INFINITY) - medianMs) <= CLOCK_AGREEMENT_MS;
     const isAgreed = hasQuorum(configuration, near);
-    const aheadMs = Math.floor(this.#timeMs - (isAgreed ? medianMs : Math.max(...walls.values())));
+    const aheadMs = Math.floor(
+      this.#timeMs - (isAgreed ? medianMs : Math.max(...wallTimes.values())),
+    );
     this.#aheadMs = aheadMs > CLOCK_AGREEMENT_MS ? aheadMs : 0;
     this.#wasAhead ||= aheadMs > STEP_MS_MAX;
     this.#behindMs = Math.max(0, -aheadMs);
@@ -206,22 +208,23 @@ export class ClusterClock {
       this.#behindMs = 0;
     }
     this.#tookOver = true;
-    if (!this.#suspect && this.#heldSinceMs === undefined) this.#errorMs = medianMs - this.#timeMs;
+    if (!this.#suspect && this.#jumpPendingSinceMs === undefined)
+      this.#errorMs = medianMs - this.#timeMs;
   }
 
   #follow(medianMs: WallMs, nowMs: MonotonicMs): void {
     const byMs = Math.floor(medianMs - this.#timeMs);
     if (byMs <= STEP_MS_MAX) {
-      this.#heldSinceMs = undefined;
+      this.#jumpPendingSinceMs = undefined;
       if (!this.#tookOver) this.#timeMs = Math.max(this.#timeMs, medianMs);
       return;
     }
-    this.#heldSinceMs ??= nowMs;
-    const isAtOnce = !this.#tookOver && byMs <= AT_ONCE_MS_MAX[this.#continuity];
-    if (!isAtOnce && nowMs - this.#heldSinceMs < JUMP_HOLD_MS) return;
-    this.#heldSinceMs = undefined;
+    this.#jumpPendingSinceMs ??= nowMs;
+    const isImmediate = !this.#tookOver && byMs <= IMMEDIATE_JUMP_MS_MAX[this.#continuity];
+    if (!isImmediate && nowMs - this.#jumpPendingSinceMs < JUMP_HOLD_MS) return;
+    this.#jumpPendingSinceMs = undefined;
     this.#timeMs += byMs;
-    const isOutage = isAtOnce && byMs <= AT_ONCE_MS_MAX.outage;
+    const isOutage = isImmediate && byMs <= IMMEDIATE_JUMP_MS_MAX.outage;
     this.#jump = {
       byMs: byMs + (this.#jump?.byMs ?? 0),
       outageSinceMs: isOutage ? this.#startMs : undefined,
@@ -234,19 +237,23 @@ export class ClusterClock {
     return this.#timeMs + elapsedMs + Math.sign(this.#errorMs) * slewMs;
   }
 
-  #wallOf(peer: NodeId, now: Instant): WallMs | undefined {
+  #wallTimeOf(peer: NodeId, now: Instant): WallMs | undefined {
     const sample = this.#samples.get(peer);
     if (sample === undefined || now.monotonicMs - sample.atMs > SAMPLE_AGE_MS_MAX) return undefined;
     return sample.offsetMs + now.monotonicMs;
   }
 
-  #walls(configuration: Configuration, self: NodeId, now: Instant): ReadonlyMap<NodeId, WallMs> {
-    const walls = new Map<NodeId, WallMs>();
+  #wallTimes(
+    configuration: Configuration,
+    self: NodeId,
+    now: Instant,
+  ): ReadonlyMap<NodeId, WallMs> {
+    const wallTimes = new Map<NodeId, WallMs>();
     for (const id of voterIds(configuration)) {
-      const wallMs = id === self ? now.wallMs : this.#wallOf(id, now);
-      if (wallMs !== undefined) walls.set(id, wallMs);
+      const wallMs = id === self ? now.wallMs : this.#wallTimeOf(id, now);
+      if (wallMs !== undefined) wallTimes.set(id, wallMs);
     }
-    return walls;
+    return wallTimes;
   }
 }
 
@@ -254,7 +261,7 @@ export class ClusterClock {
  * The median, or the lower one of the two in the middle: at least half of the clocks show this time
  * or a later one.
  */
-export function lowerMedian(walls: Iterable<WallMs>): WallMs | undefined {
-  const ascending = [...walls].sort((left, right) => left - right);
+export function lowerMedian(wallTimes: Iterable<WallMs>): WallMs | undefined {
+  const ascending = [...wallTimes].sort((left, right) => left - right);
   return ascending[ascending.length - majorityOf(ascending.length)];
 }

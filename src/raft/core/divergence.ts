@@ -16,9 +16,9 @@ export class DivergedLogError extends Error {
 export function checkAgainstCommitted(state: CoreState, index: LogIndex, term: Term): void {
   if (index === 0 || index > state.commitIndex) return;
   const { termIndex } = state;
-  const own = termIndex.termAt(index);
+  const localTerm = termIndex.termAt(index);
   // The term of a compacted entry is unknown, but terms never decrease.
-  if (own === undefined ? term <= termIndex.baseTerm : term === own) return;
+  if (localTerm === undefined ? term <= termIndex.baseTerm : term === localTerm) return;
   throw new DivergedLogError(`the leader has another entry at the committed index ${index}`);
 }
 

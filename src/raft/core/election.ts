@@ -33,7 +33,7 @@ import type {
 } from './types.ts';
 
 /** Called on the first event after a start. The node waits one timeout before campaigning. */
-export function openElections(state: CoreState): void {
+export function initElectionTimer(state: CoreState): void {
   state.drawElectionTimeout();
   state.armElectionTimer();
   if (isSoleVoter(state.configuration, state.nodeId) && !mayHaveFollowed(state)) {

@@ -109,9 +109,9 @@ export function onAppendEntries(state: CoreState, message: AppendEntries): void 
 function appendMissing(state: CoreState, entries: readonly Entry[]): void {
   let position = 0;
   for (const entry of entries) {
-    const isHere = state.termIndex.termAt(entry.index) === entry.term;
+    const isInLog = state.termIndex.termAt(entry.index) === entry.term;
     const isCommitted = entry.index <= state.commitIndex;
-    if (!isCommitted && !isHere) break;
+    if (!isCommitted && !isInLog) break;
     position += 1;
   }
   const first = entries[position];
@@ -140,8 +140,8 @@ function acknowledge(state: CoreState, message: AppendEntries, matchIndex: LogIn
 function rejectAppend(state: CoreState, message: AppendEntries): void {
   // Up to the commit index the logs are the same, so the search never goes below it.
   const from = Math.min(message.prevLogIndex, state.lastIndex);
-  const agree = state.termIndex.lastWithTermAtMost(from, message.prevLogTerm) ?? 0;
-  const hintIndex = Math.max(agree, state.commitIndex);
+  const lastMatchIndex = state.termIndex.lastWithTermAtMost(from, message.prevLogTerm) ?? 0;
+  const hintIndex = Math.max(lastMatchIndex, state.commitIndex);
   sendRejection(state, message, hintIndex);
 }
 

@@ -218,8 +218,8 @@ export function onAppendResponse(
   } else {
     // Backtracks in one step to the last index at which the two logs can agree (paper §5.3, end).
     const { rejectedIndex, hintIndex, hintTerm } = result;
-    const agree = state.termIndex.lastWithTermAtMost(hintIndex, hintTerm);
-    peer.reject(rejectedIndex, agree ?? state.termIndex.baseIndex - 1);
+    const lastMatchIndex = state.termIndex.lastWithTermAtMost(hintIndex, hintTerm);
+    peer.reject(rejectedIndex, lastMatchIndex ?? state.termIndex.baseIndex - 1);
   }
   replicateTo(state, peer);
   pushCommit(state, leader);

@@ -84,16 +84,16 @@ export function ascending(ids: readonly NodeId[]): readonly NodeId[] {
   return [...new Set(ids)].sort((left, right) => left - right);
 }
 
-interface Item {
+interface IndexedConfiguration {
   readonly index: LogIndex;
   readonly configuration: Configuration;
 }
 
 export class ConfigurationHistory {
-  #items: Item[];
+  #items: IndexedConfiguration[];
   #current: Configuration;
 
-  constructor(base: Item, later: readonly Item[]) {
+  constructor(base: IndexedConfiguration, later: readonly IndexedConfiguration[]) {
     this.#items = [base];
     this.#current = base.configuration;
     for (const item of later) this.append(item.index, item.configuration);
@@ -149,7 +149,7 @@ export class ConfigurationHistory {
     this.#current = configuration;
   }
 
-  #last(): Item {
+  #last(): IndexedConfiguration {
     return defined(this.#items.at(-1), 'the configuration of the base');
   }
 }

@@ -15,7 +15,7 @@ export function majorityOf(count: number): number {
 
 /** Whether the nodes for which `has` holds are a quorum. */
 export function hasQuorum(configuration: Configuration, has: (id: NodeId) => boolean): boolean {
-  return halfHas(configuration.voters, has) && halfHas(configuration.outgoing, has);
+  return hasMajority(configuration.voters, has) && hasMajority(configuration.outgoing, has);
 }
 
 /** How many of the healthy voters may fail, so that a majority is left. */
@@ -41,19 +41,19 @@ export function quorumValue(
   configuration: Configuration,
   reachedBy: (id: NodeId) => number,
 ): number {
-  const incoming = halfValue(configuration.voters, reachedBy);
+  const incoming = majorityValue(configuration.voters, reachedBy);
   if (configuration.outgoing.length === 0) return incoming;
-  return Math.min(incoming, halfValue(configuration.outgoing, reachedBy));
+  return Math.min(incoming, majorityValue(configuration.outgoing, reachedBy));
 }
 
-function halfHas(ids: readonly NodeId[], has: (id: NodeId) => boolean): boolean {
+function hasMajority(ids: readonly NodeId[], has: (id: NodeId) => boolean): boolean {
   if (ids.length === 0) return true;
   let count = 0;
   for (const id of ids) if (has(id)) count += 1;
   return count >= majorityOf(ids.length);
 }
 
-function halfValue(ids: readonly NodeId[], reachedBy: (id: NodeId) => number): number {
+function majorityValue(ids: readonly NodeId[], reachedBy: (id: NodeId) => number): number {
   if (ids.length === 0) return Number.POSITIVE_INFINITY;
   const values = ids.map((id) => reachedBy(id));
   let largest = Number.NEGATIVE_INFINITY;

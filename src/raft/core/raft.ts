@@ -14,6 +14,7 @@
 
 import { assertThat } from './assert.ts';
 import {
+  initElectionTimer,
   onElectionTimeout,
   onOwnVoteDurable,
   onPreVote,
@@ -22,7 +23,6 @@ import {
   onRequestVote,
   onRequestVoteResponse,
   onTimeoutNow,
-  openElections,
 } from './election.ts';
 import {
   continueRecovery,
@@ -229,7 +229,7 @@ export class RaftCore {
     state.now = now;
     if (this.#isOpen) return;
     this.#isOpen = true;
-    openElections(state);
+    initElectionTimer(state);
   }
 
   #end(): void {

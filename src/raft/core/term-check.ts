@@ -16,7 +16,7 @@ import { respondToStaleLeader } from './follower.ts';
 import { onPeerReboot } from './leader.ts';
 import { refuseReadRequest } from './read-index.ts';
 import type { CoreState } from './state.ts';
-import { isElectionReleased } from './transfer.ts';
+import { isTransferElectionAllowed } from './transfer.ts';
 import type { Message } from './types.ts';
 
 /** Whether the message is to be handled as one of the current term. */
@@ -49,7 +49,7 @@ function adoptNewer(state: CoreState, message: Message): boolean {
       retryLater(state, message.term);
       return false;
     case 'requestVote': {
-      if (isSticky(state, message.from) && !isElectionReleased(state, message)) return false;
+      if (isSticky(state, message.from) && !isTransferElectionAllowed(state, message)) return false;
       // Only a vote for another node may reset the election timer.
       const dueMs = state.role === 'leader' ? Number.POSITIVE_INFINITY : state.electionDeadlineMs;
       becomeFollower(state, message.term, undefined);

@@ -53,7 +53,7 @@ export function noteEndedTransfers(state: CoreState, { endedTransferId }: Heartb
 }
 
 /** Whether the leader has allowed its followers to elect this candidate (T2). */
-export function isElectionReleased(state: CoreState, request: RequestVote): boolean {
+export function isTransferElectionAllowed(state: CoreState, request: RequestVote): boolean {
   const { endedTransfers } = state;
   // After a restart, this node does not know which heartbeats it has acknowledged.
   if (request.transferId === 0 || endedTransfers === undefined) return false;

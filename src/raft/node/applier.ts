@@ -98,9 +98,9 @@ export class Applier {
   #fetch(): void {
     const from = this.#appliedIndex + 1;
     const to = Math.min(this.#commitIndex + 1, from + this.#deps.entriesMax);
-    const held = this.#deps.window(from, to);
-    if (held !== undefined && held.length > 0) {
-      this.#apply(this.#cut(held));
+    const cached = this.#deps.window(from, to);
+    if (cached !== undefined && cached.length > 0) {
+      this.#apply(this.#limitBytes(cached));
       return;
     }
     // Only entries that are certainly durable are read from disk. At later indexes the disk may
@@ -112,7 +112,7 @@ export class Applier {
     );
   }
 
-  #cut(entries: readonly Entry[]): readonly Entry[] {
+  #limitBytes(entries: readonly Entry[]): readonly Entry[] {
     let bytes = 0;
     let count = 0;
     for (const entry of entries) {

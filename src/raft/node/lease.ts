@@ -16,7 +16,7 @@ export class DispatchLease {
   /** The longest lease that a round can give, counted from when it was sent. */
   readonly #leaseMsMax: number;
   #anchor: ClockReading;
-  #voidUntilMs: MonotonicMs = Number.NEGATIVE_INFINITY;
+  #invalidUntilMs: MonotonicMs = Number.NEGATIVE_INFINITY;
 
   constructor(start: ClockReading, limits: { divergenceMsMax: number; leaseMsMax: number }) {
     this.#anchor = start;
@@ -32,14 +32,14 @@ export class DispatchLease {
 
   valid(now: ClockReading, leaseUntilMs: MonotonicMs): boolean {
     this.#check(now);
-    return now.monotonicMs < leaseUntilMs && leaseUntilMs > this.#voidUntilMs;
+    return now.monotonicMs < leaseUntilMs && leaseUntilMs > this.#invalidUntilMs;
   }
 
   #check(now: ClockReading): void {
     const wallAdvanceMs = now.wallMs - this.#anchor.wallMs;
     const advanceMs = now.monotonicMs - this.#anchor.monotonicMs;
     if (Math.abs(wallAdvanceMs - advanceMs) <= this.#divergenceMsMax) return;
-    this.#voidUntilMs = now.monotonicMs + this.#leaseMsMax;
+    this.#invalidUntilMs = now.monotonicMs + this.#leaseMsMax;
     this.#anchor = now;
   }
 }

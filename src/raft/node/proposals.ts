@@ -257,10 +257,10 @@ export class Proposals<Command> {
   /** Returns proposals to the front of their queues. */
   #putBack(proposals: readonly Proposal<Command>[]): void {
     for (const queue of [this.#queues.progress, this.#queues.admission, this.#large]) {
-      const own = proposals.filter((proposal) => this.#queueOf(proposal) === queue);
-      if (own.length === 0) continue;
-      for (const { bytes } of own) queue.bytes += bytes;
-      queue.proposals = [...own, ...queue.proposals];
+      const queued = proposals.filter((proposal) => this.#queueOf(proposal) === queue);
+      if (queued.length === 0) continue;
+      for (const { bytes } of queued) queue.bytes += bytes;
+      queue.proposals = [...queued, ...queue.proposals];
     }
   }
 
@@ -303,10 +303,10 @@ export class Proposals<Command> {
   /** Refuses the proposals that have waited too long. They must be in arrival order. */
   #dropExpired(proposals: readonly Proposal<Command>[]): readonly Proposal<Command>[] {
     const { clock, limits } = this.#deps;
-    const lateMs = clock.monotonicMs() - limits.admissionWaitMsMax;
-    const inTime = proposals.findIndex(({ sinceMs }) => sinceMs >= lateMs);
-    if (inTime === 0) return proposals;
-    const count = inTime === -1 ? proposals.length : inTime;
+    const cutoffMs = clock.monotonicMs() - limits.admissionWaitMsMax;
+    const firstUnexpired = proposals.findIndex(({ sinceMs }) => sinceMs >= cutoffMs);
+    if (firstUnexpired === 0) return proposals;
+    const count = firstUnexpired === -1 ? proposals.length : firstUnexpired;
     this.#refuse(proposals.slice(0, count), 'overloaded');
     return proposals.slice(count);
   }

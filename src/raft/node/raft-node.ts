@@ -405,9 +405,9 @@ export class RaftNode<Command = Uint8Array> {
   #committed(index: LogIndex): void {
     const now = this.#deps.clock.monotonicMs();
     let count = 0;
-    for (const own of this.#uncommitted) {
-      if (own.index > index) break;
-      this.#observer.committed(now - own.atMs);
+    for (const entry of this.#uncommitted) {
+      if (entry.index > index) break;
+      this.#observer.committed(now - entry.atMs);
       count += 1;
     }
     if (count > 0) this.#uncommitted.splice(0, count);
@@ -561,7 +561,7 @@ export class RaftNode<Command = Uint8Array> {
       isPreallocating: () => this.#role.role === 'leader' && log.isPreallocating(),
       admissionCapacityBytes: () =>
         config.uncommittedBytesMax - config.progressReserveBytes - this.#core.uncommittedBytes(),
-      isUncommitted: (index) => this.#uncommitted.some((own) => own.index === index),
+      isUncommitted: (index) => this.#uncommitted.some((entry) => entry.index === index),
       roundTripMs: () => this.#core.quorumRoundTripMs(),
       limits: config,
     });

@@ -90,8 +90,8 @@ export class Snapshots {
     let index = Number.MAX_SAFE_INTEGER;
     for (const [to, pin] of this.#pins) {
       const peer = peers.find(({ nodeId }) => nodeId === to);
-      const isKept = peer !== undefined && pin.follow(peer.matchIndex, this.#logReading());
-      if (isKept) index = Math.min(index, pin.index);
+      const isPinned = peer !== undefined && pin.follow(peer.matchIndex, this.#logReading());
+      if (isPinned) index = Math.min(index, pin.index);
       else this.#pins.delete(to);
     }
     return index;
@@ -281,13 +281,13 @@ export class Snapshots {
   }
 }
 
-function watchChunks(source: SnapshotSource, taken: (bytes: number) => void): SnapshotSource {
+function watchChunks(source: SnapshotSource, onChunk: (bytes: number) => void): SnapshotSource {
   return {
     meta: source.meta,
     close: () => source.close(),
     async *chunks() {
       for await (const chunk of source.chunks()) {
-        taken(chunk.length);
+        onChunk(chunk.length);
         yield chunk;
       }
     },

@@ -77,12 +77,12 @@ export function isFromBrowser({ headers }: Arrival): boolean {
  * GETs change state. For those, `requiresReferer` treats a request as cross-site unless its
  * `Referer` shows otherwise.
  */
-export function isCrossSite({ headers }: Arrival, mustProve: boolean): boolean {
+export function isCrossSite({ headers }: Arrival, requiresReferer: boolean): boolean {
   const { host, origin, referer = '', 'sec-fetch-site': site } = headers;
   // This also holds behind a proxy that changes the host.
   if (site === 'same-origin') return false;
   if (site !== undefined && site !== 'none') return true;
-  const page = origin ?? (mustProve && site === undefined ? referer : undefined);
+  const page = origin ?? (requiresReferer && site === undefined ? referer : undefined);
   return page !== undefined && !(URL.canParse(page) && new URL(page).host === host);
 }
 
@@ -92,8 +92,9 @@ export function nonLocalReasonOf(arrival: Arrival): string | undefined {
   if (!isLoopback(peerOf(arrival))) return `it came from ${peerOf(arrival)}`;
   if (mayHideHeaders(arrival)) return 'it has too many headers to check them';
   if (!isLoopback(hostOf(arrival))) return 'its header Host is not localhost or a loopback address';
-  const passedOn = PROXY_HEADERS.find((name) => headers[name] !== undefined);
-  if (passedOn !== undefined) return `its header ${passedOn} shows that a proxy has passed it on`;
+  const proxyHeader = PROXY_HEADERS.find((name) => headers[name] !== undefined);
+  if (proxyHeader !== undefined)
+    return `its header ${proxyHeader} shows that a proxy has passed it on`;
   if (arrival.httpVersion === '1.0')
     return 'it uses HTTP/1.0, as nginx does when it passes a request on';
   if (headers.origin !== undefined && headers.origin.replace(/^https?:\/\//, '') !== headers.host) {

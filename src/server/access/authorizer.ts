@@ -92,7 +92,7 @@ export class Authorizer {
       this.#refusalOfSource(rule, arrival, address) ?? this.#identify(rule, arrival, address);
     if (!(found instanceof Promise)) return this.#authorize(rule, arrival, address, found);
     return found
-      .then((late) => this.#authorize(rule, arrival, address, late))
+      .then((authentication) => this.#authorize(rule, arrival, address, authentication))
       .catch((error: unknown): Refusal => {
         this.#deps.logger.error({ err: error }, 'an error occurred while credentials were checked');
         return { code: 'INTERNAL', message: 'internal error' };
@@ -170,8 +170,8 @@ export class Authorizer {
       return forbidden(`the address ${address} is not served`);
     }
     // dtm accepts an absolute URL instead of a path.
-    const isWholeUrl = (rule.isV1 || this.#isStrict) && arrival.url?.startsWith('/') === false;
-    if (isWholeUrl || hasTwoHosts(arrival)) {
+    const isAbsoluteUrl = (rule.isV1 || this.#isStrict) && arrival.url?.startsWith('/') === false;
+    if (isAbsoluteUrl || hasTwoHosts(arrival)) {
       return {
         code: 'MALFORMED_HTTP',
         message: 'a request must name its host once, in the header Host',
@@ -233,11 +233,12 @@ export class Authorizer {
       return undefined;
     const nowMs = this.#deps.clock.monotonicMs();
     // An actor that is over its own rate limit does not consume the limit of its address.
-    const ownMs = isAnonymous ? 0 : rates.actors.take(`${method} ${name}`, nowMs);
-    const retryAfterMs = ownMs > 0 ? ownMs : rates.addresses.take(networkOf(address), nowMs);
+    const actorWaitMs = isAnonymous ? 0 : rates.actors.take(`${method} ${name}`, nowMs);
+    const retryAfterMs =
+      actorWaitMs > 0 ? actorWaitMs : rates.addresses.take(networkOf(address), nowMs);
     if (retryAfterMs === 0) return undefined;
     const [who, setting] =
-      ownMs > 0 ? [name, 'actorRequestsPerSecond'] : [address, 'addressRequestsPerSecond'];
+      actorWaitMs > 0 ? [name, 'actorRequestsPerSecond'] : [address, 'addressRequestsPerSecond'];
     return {
       code: 'RATE_LIMITED',
       message: `${who} sends more than security.${setting} allows`,
@@ -259,9 +260,10 @@ export class Authorizer {
       );
     }
     if (actor.loginHash === undefined) return undefined;
-    const { 'assent-csrf': given, 'content-type': type = 'application/json' } = arrival.headers;
+    const { 'assent-csrf': csrfHeader, 'content-type': type = 'application/json' } =
+      arrival.headers;
     const expected = derived(secretOfCookie(arrival, 'login') ?? '', 'csrf');
-    if (hashOf(String(given)) === hashOf(expected) && /^application\/json *(;|$)/i.test(type))
+    if (hashOf(String(csrfHeader)) === hashOf(expected) && /^application\/json *(;|$)/i.test(type))
       return undefined;
     return forbidden(
       'a change with a cookie must be JSON, and have the csrf of /v1/whoami in the header Assent-Csrf',

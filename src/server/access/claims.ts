@@ -55,9 +55,9 @@ export function claimsPresent(
 
 /** The ID token wins. An address and its verification always come from the same source. */
 export function mergedClaims(token: Claims, userInfo: Claims): Claims {
-  const isOfToken =
+  const usesTokenEmail =
     userInfo['email'] === undefined ||
     (token['email'] !== undefined && isVerified(token) !== undefined);
-  const { email, email_verified } = isOfToken ? token : userInfo;
+  const { email, email_verified } = usesTokenEmail ? token : userInfo;
   return { ...userInfo, ...token, email, email_verified };
 }

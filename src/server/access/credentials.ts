@@ -22,7 +22,7 @@ export class Credentials {
   readonly #security: Config['security'];
   readonly #grants: readonly Grant[];
   readonly #jwtGrants: readonly Grant[];
-  readonly #certified = new WeakMap<Socket, Identity | undefined>();
+  readonly #identityBySocket = new WeakMap<Socket, Identity | undefined>();
   /** These three maps are keyed by the hash of the secret. */
   readonly #adminTokens = new Map<string, Identity>();
   readonly #tokens = new Map<string, Identity>();
@@ -76,8 +76,8 @@ export class Credentials {
       return roles.filter((role) => this.#jwtGrants.some((grant) => grant.role === role));
     }
     const { jwtIssuer, jwtRolesClaim } = this.#security;
-    const holds = grounds.issuer === jwtIssuer && grounds.claim === jwtRolesClaim;
-    return holds ? rolesOf(this.#jwtGrants, grounds.values) : [];
+    const isCurrent = grounds.issuer === jwtIssuer && grounds.claim === jwtRolesClaim;
+    return isCurrent ? rolesOf(this.#jwtGrants, grounds.values) : [];
   }
 
   token(hash: string): Identity | undefined {
@@ -99,16 +99,16 @@ export class Credentials {
       socket.destroyed
     )
       return undefined;
-    if (!this.#certified.has(socket)) {
+    if (!this.#identityBySocket.has(socket)) {
       const names = namesOf(socket.getPeerCertificate());
       const name = this.#grants.find((grant) => names.includes(grant.name))?.name;
       const roles = rolesOf(this.#grants, names);
-      this.#certified.set(
+      this.#identityBySocket.set(
         socket,
         name === undefined ? undefined : { method: 'certificate', name, roles },
       );
     }
-    return this.#certified.get(socket);
+    return this.#identityBySocket.get(socket);
   }
 
   isValid(identity: Identity): boolean {

@@ -33,7 +33,7 @@ export class Identities {
   readonly #noLocalAdmins: string | undefined;
   readonly #clock: ProviderDeps['clock'];
   readonly #logger: ProviderDeps['logger'];
-  readonly #logged = new TokenBuckets(LOGGED_PER_MINUTE_MAX, 60_000);
+  readonly #logRate = new TokenBuckets(LOGGED_PER_MINUTE_MAX, 60_000);
   readonly #replica: () => LocalReplica | undefined;
   readonly #failures: () => TokenBuckets;
   readonly #waiting = new Map<string, number>();
@@ -74,16 +74,15 @@ export class Identities {
    */
   optional(arrival: Arrival, address: string): Authentication | Promise<Authentication> {
     const { authorization } = arrival.headers;
-    const otherwise = this.#certified(arrival) ?? ANONYMOUS;
-    if (authorization === undefined) return otherwise;
+    const fallback = this.#byCertificate(arrival) ?? ANONYMOUS;
+    if (authorization === undefined) return fallback;
     const secret = secretOfAuthorization(authorization);
     if (secret.startsWith(TOKEN_PREFIX)) return this.#bySecret(secret, address);
-    const orOtherwise = (found: Authentication): Identity =>
-      'code' in found || found.roles.length === 0 ? otherwise : found;
+    const orFallback = (found: Authentication): Identity =>
+      'code' in found || found.roles.length === 0 ? fallback : found;
     const known = this.#known(hashOf(secret));
-    if (known !== undefined || !this.jwts.isPlausible(secret))
-      return orOtherwise(known ?? otherwise);
-    return this.attempt(address, () => this.jwts.verify(secret)).then(orOtherwise);
+    if (known !== undefined || !this.jwts.isPlausible(secret)) return orFallback(known ?? fallback);
+    return this.attempt(address, () => this.jwts.verify(secret)).then(orFallback);
   }
 
   required(
@@ -97,7 +96,7 @@ export class Identities {
     const cookie = takesCookie ? secretOfCookie(arrival, 'login') : undefined;
     const login = () => (cookie === undefined ? undefined : this.credentials.login(hashOf(cookie)));
     const found =
-      login() ?? this.#certified(arrival) ?? (this.isLocal(arrival) ? LOCAL : undefined);
+      login() ?? this.#byCertificate(arrival) ?? (this.isLocal(arrival) ? LOCAL : undefined);
     if (found !== undefined) return found;
     if (cookie !== undefined) return this.attempt(address, () => this.#findAfterCatchUp(login));
     const because = this.#noLocalAdmins ?? this.#locals.denialOf(arrival) ?? '';
@@ -140,7 +139,7 @@ export class Identities {
   }
 
   logRefusal(address: string, reason: string): void {
-    if (this.#logged.take('', this.#clock.monotonicMs()) > 0) return;
+    if (this.#logRate.take('', this.#clock.monotonicMs()) > 0) return;
     this.#logger.warn({ address, reason }, 'a login or a credential was refused');
   }
 
@@ -167,7 +166,7 @@ export class Identities {
   /**
    * Ignores the certificate on a node's branch calls, because any client can make a node send one.
    */
-  #certified({ socket, headers }: Arrival): Identity | undefined {
+  #byCertificate({ socket, headers }: Arrival): Identity | undefined {
     const identity = this.credentials.certificate(socket);
     return identity === undefined || isCallOfNode(headers) ? undefined : identity;
   }

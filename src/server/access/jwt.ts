@@ -13,7 +13,7 @@ import { messageOf } from '../../base/errors.ts';
 import { RecentCache } from '../../base/token-buckets.ts';
 import { type Grant, grantsOf } from '../config/access-lists.ts';
 import type { Config } from '../config/index.ts';
-import { shown } from '../config/values.ts';
+import { valueExcerpt } from '../config/values.ts';
 import { RESPONSE_BYTES_MAX } from '../egress/index.ts';
 import type { Refusal } from '../listener/access-control.ts';
 import { wellFormed } from '../listener/text.ts';
@@ -43,16 +43,17 @@ const ALGORITHMS = 'RS256 RS384 RS512 PS256 PS384 PS512 ES256 ES384 ES512 EdDSA 
 const BEARER_LENGTH_MAX = 64 * 1_024;
 const TOLERANCE_S = 30;
 /** Verifying a signature costs more than running a saga, so the result is cached this long. */
-const CHECKED_MS = 60_000;
+const CACHE_MS = 60_000;
 
 export class Jwts {
   readonly #security: Config['security'];
   readonly #deps: ProviderDeps;
   readonly #provider: Provider;
   readonly #grants: readonly Grant[];
-  readonly #checked = new RecentCache<{ readonly identity: Identity; readonly untilMs: number }>(
-    2_000,
-  );
+  readonly #verifiedCache = new RecentCache<{
+    readonly identity: Identity;
+    readonly untilMs: number;
+  }>(2_000);
 
   constructor(config: Config, deps: ProviderDeps) {
     this.#security = config.security;
@@ -63,7 +64,7 @@ export class Jwts {
 
   /** Looks up a JWT that `verify` has recently accepted. */
   known(jwtHash: string): Identity | undefined {
-    const found = this.#checked.get(jwtHash);
+    const found = this.#verifiedCache.get(jwtHash);
     return found !== undefined && this.#deps.clock.wallMs() < found.untilMs
       ? found.identity
       : undefined;
@@ -80,15 +81,15 @@ export class Jwts {
     try {
       const { alg = '', typ = 'JWT', kid = '', ...others } = decodeProtectedHeader(jwt);
       const { iss, aud, exp = 0 } = decodeJwt(jwt);
-      if (!ALGORITHMS.includes(alg)) return `its algorithm ${shown(alg)} is not accepted`;
-      if (!/^(application\/)?(at\+)?jwt$/i.test(typ)) return `its type is ${shown(typ)}`;
+      if (!ALGORITHMS.includes(alg)) return `its algorithm ${valueExcerpt(alg)} is not accepted`;
+      if (!/^(application\/)?(at\+)?jwt$/i.test(typ)) return `its type is ${valueExcerpt(typ)}`;
       if (!/^(?!.*\.\.)[ -~]{0,256}$/.test(kid)) return 'the id of its key is malformed';
       if (['jku', 'x5u', 'jwk'].some((name) => name in others)) return 'it brings its own key';
       if (iss !== this.#security.jwtIssuer)
-        return `its issuer ${shown(iss)} is not security.jwtIssuer`;
+        return `its issuer ${valueExcerpt(iss)} is not security.jwtIssuer`;
       if (![aud].flat().includes(audience))
-        return `its audience is ${shown(aud)}, and not ${shown(audience)}`;
-      return endOf(exp) > this.#deps.clock.wallMs() ? undefined : 'it has expired';
+        return `its audience is ${valueExcerpt(aud)}, and not ${valueExcerpt(audience)}`;
+      return expiryMsOf(exp) > this.#deps.clock.wallMs() ? undefined : 'it has expired';
     } catch {
       return 'it is neither a known token nor a JWT';
     }
@@ -97,10 +98,10 @@ export class Jwts {
   async verify(jwt: string): Promise<Identity | Refusal> {
     const found = await this.#claimsOf(jwt, this.#security.jwtAudience, BEARER_LENGTH_MAX);
     if ('code' in found) return found;
-    const expiresAtMs = endOf(found.claims.exp ?? 0);
+    const expiresAtMs = expiryMsOf(found.claims.exp ?? 0);
     const identity = { expiresAtMs, ...this.#identityOf(found.claims) };
-    const untilMs = Math.min(expiresAtMs, this.#deps.clock.wallMs() + CHECKED_MS);
-    this.#checked.set(hashOf(jwt), { identity, untilMs });
+    const untilMs = Math.min(expiresAtMs, this.#deps.clock.wallMs() + CACHE_MS);
+    this.#verifiedCache.set(hashOf(jwt), { identity, untilMs });
     return identity;
   }
 
@@ -138,7 +139,7 @@ export class Jwts {
     if ('code' in found) return found;
     const { nonce, azp = oidcClientId } = found.claims;
     if (nonce !== derived(secret, 'nonce')) return invalid('its nonce belongs to another login');
-    if (azp !== oidcClientId) return invalid(`its ID token was issued to ${shown(azp)}`);
+    if (azp !== oidcClientId) return invalid(`its ID token was issued to ${valueExcerpt(azp)}`);
     return this.#withUserInfo(found.claims, tokens.accessToken);
   }
 
@@ -234,6 +235,6 @@ export class Jwts {
   }
 }
 
-function endOf(expS: number): number {
+function expiryMsOf(expS: number): number {
   return Math.min(Number.MAX_SAFE_INTEGER, Math.floor((expS + TOLERANCE_S) * 1_000));
 }

@@ -8,20 +8,20 @@ import { nonLocalReasonOf } from './arrival.ts';
 import type { OwnerCheck } from './socket-owners.ts';
 
 export class LocalAdmins {
-  readonly #isEverybody: boolean;
+  readonly #trustsAllUsers: boolean;
   readonly #check: OwnerCheck;
   /** Why each connection's owner is not trusted, or null if it is. */
   readonly #denials = new WeakMap<Socket, Promise<void> | string | null>();
 
   constructor({ security }: Config, check: OwnerCheck) {
-    this.#isEverybody = security.localAdmins === 'all';
+    this.#trustsAllUsers = security.localAdmins === 'all';
     this.#check = check;
   }
 
   /** Returns undefined if the result of `denialOf` is already final. */
   lookUp(arrival: Arrival): Promise<void> | undefined {
     const { socket } = arrival;
-    if (this.#isEverybody || nonLocalReasonOf(arrival) !== undefined) return undefined;
+    if (this.#trustsAllUsers || nonLocalReasonOf(arrival) !== undefined) return undefined;
     const known = this.#denials.get(socket);
     if (known !== undefined) return known instanceof Promise ? known : undefined;
     const lookup = this.#check(socket).then((denial) => {
@@ -34,7 +34,7 @@ export class LocalAdmins {
   /** Says why the client is not local, or undefined if it is. */
   denialOf(arrival: Arrival): string | undefined {
     const nonLocalReason = nonLocalReasonOf(arrival);
-    if (nonLocalReason !== undefined || this.#isEverybody) return nonLocalReason;
+    if (nonLocalReason !== undefined || this.#trustsAllUsers) return nonLocalReason;
     const known = this.#denials.get(arrival.socket);
     if (known === null) return undefined;
     return typeof known === 'string' ? known : 'the owner of its connection is not known';

@@ -19,7 +19,7 @@ export interface ProviderDeps {
   readonly logger: Logger;
 }
 
-const PAUSE_MS = 30_000;
+const REFETCH_INTERVAL_MS = 30_000;
 const FRESH_MS = 5 * 60_000;
 /** While the provider is down, a cached document is used up to this age. */
 const STALE_MS_MAX = 3_600_000;
@@ -28,7 +28,7 @@ export const PROVIDER_DOWN: Refusal = {
   code: 'PROVIDER_DOWN',
   message:
     'the identity provider cannot be asked, and the log of this node says why; tokens still work',
-  retryAfterMs: PAUSE_MS,
+  retryAfterMs: REFETCH_INTERVAL_MS,
 };
 
 class CachedFetch<T> {
@@ -37,7 +37,7 @@ class CachedFetch<T> {
   #value: T | undefined;
   #fetchedMs = Number.NEGATIVE_INFINITY;
   #triedMs = Number.NEGATIVE_INFINITY;
-  #trying: Promise<void> | undefined;
+  #pendingFetch: Promise<void> | undefined;
 
   constructor(deps: ProviderDeps, fetch: () => Promise<T>) {
     this.#deps = deps;
@@ -50,9 +50,9 @@ class CachedFetch<T> {
     const ageMs = nowMs - this.#fetchedMs;
     if (ageMs > STALE_MS_MAX) this.#value = undefined;
     const isNeeded = this.#value === undefined || !suffices(this.#value);
-    if ((isNeeded || ageMs > FRESH_MS) && nowMs - this.#triedMs >= PAUSE_MS)
-      this.#trying = this.#try(nowMs);
-    if (isNeeded) await this.#trying;
+    if ((isNeeded || ageMs > FRESH_MS) && nowMs - this.#triedMs >= REFETCH_INTERVAL_MS)
+      this.#pendingFetch = this.#try(nowMs);
+    if (isNeeded) await this.#pendingFetch;
     return this.#value;
   }
 
@@ -82,12 +82,12 @@ export function documentOf(body: Uint8Array): Document {
 
 export class Provider {
   readonly #deps: ProviderDeps;
-  readonly #description: CachedFetch<Document>;
+  readonly #discovery: CachedFetch<Document>;
   readonly #keys: CachedFetch<{ readonly ids: readonly unknown[]; readonly set: KeySet }>;
 
   constructor({ security: { jwtIssuer, jwksUrl } }: Config, deps: ProviderDeps) {
     this.#deps = deps;
-    this.#description = new CachedFetch(deps, async () => {
+    this.#discovery = new CachedFetch(deps, async () => {
       const found = await this.#get(
         `${jwtIssuer.replace(/\/$/, '')}/.well-known/openid-configuration`,
       );
@@ -107,7 +107,7 @@ export class Provider {
   async urlOf(
     name: 'jwks_uri' | 'authorization_endpoint' | 'token_endpoint' | 'userinfo_endpoint',
   ): Promise<string | undefined> {
-    const url = (await this.#description.get())?.[name];
+    const url = (await this.#discovery.get())?.[name];
     return typeof url === 'string' && isSafeUrl(url) ? url : undefined;
   }
 

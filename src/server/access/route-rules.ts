@@ -4,7 +4,10 @@ import type { RouteRule } from '../listener/access-control.ts';
 import { DEV_RULES, RULES, type Rule } from './table.ts';
 
 /** dtm's routes with these permissions change state, even with GET. */
-const CHANGING: readonly unknown[] = ['txn:operate', 'topic:write'] satisfies Rule['needs'][];
+const MUTATING_PERMISSIONS: readonly unknown[] = [
+  'txn:operate',
+  'topic:write',
+] satisfies Rule['needs'][];
 
 /** For a request that gets "not found" in any case. */
 export const NO_ROUTE: RouteRule = {
@@ -20,7 +23,7 @@ const keyOf = (name: string): string => name.replace(/\{\w+\}|:\w+/g, '{}');
 const BY_KEY: ReadonlyMap<string, RouteRule> = new Map(
   Object.entries({ ...RULES, ...DEV_RULES }).map(([name, { needs, isOpen }]) => {
     const isV1 = name.includes(' /v1/');
-    const isChange = !name.startsWith('GET ') || (!isV1 && CHANGING.includes(needs));
+    const isChange = !name.startsWith('GET ') || (!isV1 && MUTATING_PERMISSIONS.includes(needs));
     return [keyOf(name), { name, needs, isOpen, isV1, isChange }];
   }),
 );

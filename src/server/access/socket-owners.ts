@@ -7,7 +7,7 @@ import { createReadStream } from 'node:fs';
 import { readdir, readlink } from 'node:fs/promises';
 import type { Socket } from 'node:net';
 import { createInterface } from 'node:readline';
-import { endOf, rowOf, SocketTable } from './socket-table.ts';
+import { rowOf, SocketTable, socketAddressOf } from './socket-table.ts';
 
 /** Why the connection's owner is not trusted, or undefined if it is. Never rejects. */
 export type OwnerCheck = (socket: Socket) => Promise<string | undefined>;
@@ -132,5 +132,8 @@ function clientOf(socket: Socket, table: SocketTable): ReturnType<SocketTable['f
   // Once this end is closed, another program can get the same port.
   if (socket.destroyed || remoteAddress === undefined || localAddress === undefined)
     return undefined;
-  return table.find(endOf(remoteAddress, remotePort), endOf(localAddress, localPort));
+  return table.find(
+    socketAddressOf(remoteAddress, remotePort),
+    socketAddressOf(localAddress, localPort),
+  );
 }

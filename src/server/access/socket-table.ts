@@ -35,13 +35,13 @@ export function rowOf(line: string): SocketRow | undefined {
   };
 }
 
-export function endOf(address: string, port: number): string {
+export function socketAddressOf(address: string, port: number): string {
   const bytes = Buffer.from(ipaddr.process(address).toByteArray());
   if (IS_LITTLE_ENDIAN) bytes.swap32();
   return `${bytes.toString('hex')}:${port.toString(16).padStart(4, '0')}`.toUpperCase();
 }
 
-function isLoopbackEnd(end: string): boolean {
+function isLoopbackSocketAddress(end: string): boolean {
   const bytes = Buffer.from(end.slice(0, end.indexOf(':')), 'hex');
   if (IS_LITTLE_ENDIAN) bytes.swap32();
   return ipaddr.fromByteArray([...bytes]).range() === 'loopback';
@@ -69,7 +69,8 @@ export class SocketTable {
     for (const { local, remote, inode } of this.#connected.values()) {
       if (!this.#listeningPorts.has(portOf(local))) continue;
       const client = this.find(remote, local);
-      if (client === undefined ? !isLoopbackEnd(remote) : !isTrusted(client.uid)) inodes.add(inode);
+      if (client === undefined ? !isLoopbackSocketAddress(remote) : !isTrusted(client.uid))
+        inodes.add(inode);
     }
     return inodes;
   }

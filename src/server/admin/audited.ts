@@ -14,7 +14,7 @@ export async function auditAction(
   reason: string | undefined,
 ): Promise<void> {
   const { actor, replica, deps } = call;
-  const given = replica.admin
+  const recording = replica.admin
     .propose(recordNote, auditEvent, { actor, reason })
     .then((proposed) => {
       if (proposed.kind === 'done' || !replica.admin.isAvailable) return;
@@ -33,7 +33,7 @@ export async function auditAction(
   const timeUp = new Promise((resolve) => {
     timer = setTimeout(resolve, WAIT_MS_MAX);
   });
-  await Promise.race([given, timeUp]).finally(() => clearTimeout(timer));
+  await Promise.race([recording, timeUp]).finally(() => clearTimeout(timer));
 }
 
 /** `auditEvent.after` is the intent. The second record has the result of `work` instead. */

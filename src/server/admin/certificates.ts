@@ -56,22 +56,22 @@ function warningsOf({ settings: { started }, status }: V1Deps): readonly string[
 }
 
 function usesOf({ keyrings, others }: Certificates): Uses {
-  const ofCalls = others.map(({ use, certificates, loadedAtMs, problem }) => ({
+  const callCertificates = others.map(({ use, certificates, loadedAtMs, problem }) => ({
     use,
     material: { certificates, authorities: [] },
     loadedAtMs,
     problem,
   }));
-  return [...keyrings, ...ofCalls].map(({ use, material, loadedAtMs, problem }) => ({
+  return [...keyrings, ...callCertificates].map(({ use, material, loadedAtMs, problem }) => ({
     use,
-    certificates: material.certificates.map(shown),
-    authorities: material.authorities.map(shown),
+    certificates: material.certificates.map(certificateView),
+    authorities: material.authorities.map(certificateView),
     loadedAtMs: Math.floor(loadedAtMs),
     problem: problem ?? null,
   }));
 }
 
-function shown(certificate: X509Certificate): Uses[number]['certificates'][number] {
+function certificateView(certificate: X509Certificate): Uses[number]['certificates'][number] {
   // A certificate that has alternative names may lack a subject.
   const line = (name = ''): string => name.replaceAll('\n', ', ');
   return {

@@ -39,10 +39,10 @@ export function clusterHandlers() {
     'GET /v1/node': (_input, { deps }) => nodeView(deps),
     'GET /v1/members': withRequestLimit((_input, call) => membersView(call)),
     'POST /v1/members': membershipChange('member.add', ({ address, learner }, call) =>
-      admission(call, peerAddress(address), { asLearner: learner }),
+      addRequest(call, peerAddress(address), { asLearner: learner }),
     ),
     'POST /v1/members/{id}/replace': membershipChange('member.replace', ({ id, address }, call) =>
-      replacement(call, id, address === undefined ? undefined : peerAddress(address)),
+      replaceRequest(call, id, address === undefined ? undefined : peerAddress(address)),
     ),
     'POST /v1/members/{id}/promote': membershipChange('member.promote', ({ id }) => ({
       kind: 'promote',
@@ -67,7 +67,7 @@ export function clusterHandlers() {
       return { kind: 'move', id: input.id, address: addressText(at) };
     }),
     'POST /v1/raft/transfer-leader': membershipChange('raft.transfer-leader', ({ to }, call) =>
-      to === undefined ? resignation(call) : { kind: 'lead', id: to },
+      to === undefined ? resignRequest(call) : { kind: 'lead', id: to },
     ),
     'POST /v1/upgrade/finalize': membershipChange('upgrade.finalize', ({ acceptUnreachable }) => ({
       kind: 'finalize',
@@ -206,34 +206,34 @@ async function checkMove({ replica, deps }: Call, id: NodeId, at: HostPort): Pro
   throw new ApiError('CHANGE_REFUSED', message);
 }
 
-async function resignation({ replica, deps }: Call): Promise<MembershipRequest> {
+async function resignRequest({ replica, deps }: Call): Promise<MembershipRequest> {
   await replica.members.configuration(deps.settings.current.api.operationTimeoutMs);
   const id = replica.raft.leadership().leaderId;
   if (id === undefined) throw new ApiError('NO_LEADER', NO_LEADER);
   return { kind: 'resign', id };
 }
 
-async function replacement(
+async function replaceRequest(
   call: Call,
   replaces: NodeId,
   named: HostPort | undefined,
 ): Promise<MembershipRequest> {
   const configuration = await confirmedConfiguration(call);
   const placement = { asLearner: configuration.learners.includes(replaces), replaces };
-  if (named !== undefined) return admission(call, named, placement);
+  if (named !== undefined) return addRequest(call, named, placement);
   const old = membersOf(configuration).find(({ nodeId }) => nodeId === replaces);
   if (old === undefined) {
     const { code, message } = noSuchMember(configuration, replaces);
     throw new ApiError(code, message);
   }
   const address = parseAddress(old.address ?? '');
-  if (address !== undefined) return admission(call, address, placement);
+  if (address !== undefined) return addRequest(call, address, placement);
   const message = `the cluster has not recorded the address of node ${old.nodeId}; it does so when its upgrade is finalized (POST /v1/upgrade/finalize)`;
   throw new ApiError('CHANGE_REFUSED', message);
 }
 
 /** Probes the address for a waiting node, or the one that an earlier attempt added. */
-async function admission(
+async function addRequest(
   call: Call,
   at: HostPort,
   placement: { readonly asLearner: boolean; readonly replaces?: NodeId },

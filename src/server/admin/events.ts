@@ -45,8 +45,8 @@ export function eventHandlers() {
       if (clients.size >= CLIENTS_MAX) {
         throw new ApiError('OVERLOADED', `a node sends events to at most ${CLIENTS_MAX} clients`);
       }
-      const own = [...clients].filter(({ actor }) => actor.name === call.actor.name);
-      if (own.length >= CLIENTS_PER_ACTOR_MAX && !call.may('cluster:admin')) {
+      const actorStreams = [...clients].filter(({ actor }) => actor.name === call.actor.name);
+      if (actorStreams.length >= CLIENTS_PER_ACTOR_MAX && !call.may('cluster:admin')) {
         throw new ApiError(
           'OVERLOADED',
           `a node sends at most ${CLIENTS_PER_ACTOR_MAX} streams of events to one actor`,
@@ -81,7 +81,7 @@ async function* events(rounds: Rounds, call: Call, after: number): AsyncGenerato
   const isActive = (): boolean => !health.draining && !request.isGone() && call.isStillAllowed();
   let index = after;
   let sentCluster = '';
-  let beatMs = performance.now();
+  let lastHeartbeatMs = performance.now();
   while (isActive()) {
     const { leaderId = null, term } = replica.raft.leadership();
     const { voters, learners } = replica.store.apply.configuration;
@@ -96,8 +96,8 @@ async function* events(rounds: Rounds, call: Call, after: number): AsyncGenerato
       index = encoded.index;
       if (encoded.text !== '') yield encoded.text;
     }
-    if (performance.now() - beatMs < HEARTBEAT_MS) continue;
-    beatMs = performance.now();
+    if (performance.now() - lastHeartbeatMs < HEARTBEAT_MS) continue;
+    lastHeartbeatMs = performance.now();
     yield encodeEvent({ kind: 'heartbeat', index }).text;
   }
 }

@@ -26,20 +26,20 @@ export function checkedInput(
       `a POST takes its input as JSON in the body, but the query has ${shownValue(stray)}`,
     );
   }
-  if (!takesQuery) refuseUnread(request, isPost);
+  if (!takesQuery) rejectIgnoredInput(request, isPost);
   const texts = new Map(parameters.names().map((key) => [key, parameters.text(key)]));
   const body = isPost ? bodyOf(request, valuesMax) : {};
   for (const [key, value] of takesQuery ? Object.entries(body) : []) {
     if (typeof value === 'string') texts.set(key, value);
     else texts.delete(key);
   }
-  const named = /\{(\w+)\}/.exec(name)?.[1];
-  if (named !== undefined) texts.set(named, segment);
-  const given = {
+  const pathParameter = /\{(\w+)\}/.exec(name)?.[1];
+  if (pathParameter !== undefined) texts.set(pathParameter, segment);
+  const rawInput = {
     ...body,
-    ...Object.fromEntries([...texts].map(([key, text]) => [key, typed(text, input.shape[key])])),
+    ...Object.fromEntries([...texts].map(([key, text]) => [key, coerce(text, input.shape[key])])),
   };
-  const { data, error } = input.safeParse(given, { reportInput: true });
+  const { data, error } = input.safeParse(rawInput, { reportInput: true });
   const issue = error?.issues[0];
   if (issue !== undefined) throw new ApiError('BAD_REQUEST', validationError(issue, input));
   return data;
@@ -49,7 +49,10 @@ export function checkedInput(
  * Rejects input that would be ignored, because it could be a `dryRun` or part of a filter. The
  * endpoints from 0.5 (`takesQuery`) have neither.
  */
-function refuseUnread({ parameters, arrival: { headers } }: ApiRequest, isPost: boolean): void {
+function rejectIgnoredInput(
+  { parameters, arrival: { headers } }: ApiRequest,
+  isPost: boolean,
+): void {
   const hasBody = Number(headers['content-length']) > 0 || 'transfer-encoding' in headers;
   if (hasBody && !isPost) {
     throw new ApiError('BAD_REQUEST', 'only a POST has a body; give these fields in the query');
@@ -70,23 +73,23 @@ function bodyOf(request: ApiRequest, valuesMax: number): object {
   } catch (error) {
     throw error instanceof InvalidRequestError ? new ApiError('BAD_REQUEST', error.message) : error;
   }
-  if (namesPrototype(body)) throw new ApiError('BAD_REQUEST', 'no key may be __proto__');
+  if (hasProtoKey(body)) throw new ApiError('BAD_REQUEST', 'no key may be __proto__');
   if (typeof body === 'object' && body !== null && !Array.isArray(body)) return body;
   throw new ApiError('BAD_REQUEST', `the body must be a JSON object, got ${shownValue(body)}`);
 }
 
 /** A schema would silently drop `__proto__`, and the request would seem to have succeeded. */
-function namesPrototype(value: unknown): boolean {
+function hasProtoKey(value: unknown): boolean {
   if (typeof value !== 'object' || value === null) return false;
-  return Object.hasOwn(value, '__proto__') || Object.values(value).some(namesPrototype);
+  return Object.hasOwn(value, '__proto__') || Object.values(value).some(hasProtoKey);
 }
 
 /** Converts query strings and comma-separated lists. The schema rejects what does not fit. */
-function typed(text: string, schema: unknown): unknown {
+function coerce(text: string, schema: unknown): unknown {
   if (schema instanceof z.ZodOptional || schema instanceof z.ZodDefault)
-    return typed(text, schema.unwrap());
+    return coerce(text, schema.unwrap());
   if (schema instanceof z.ZodArray)
-    return text.split(',').map((item) => typed(item, schema.element));
+    return text.split(',').map((item) => coerce(item, schema.element));
   if (schema instanceof z.ZodNumber && /^-?\d{1,15}(\.\d+)?$/.test(text)) return Number(text);
   if (schema instanceof z.ZodBoolean && /^(true|false)$/.test(text)) return text === 'true';
   return text;

@@ -16,7 +16,7 @@ import type { Refusal } from '../listener/access-control.ts';
 import { ApiError, type Call, type Handlers } from './call.ts';
 
 /** How long a person may take at the identity provider. */
-const OIDC_MS = 10 * 60_000;
+const OIDC_TIMEOUT_MS = 10 * 60_000;
 /**
  * The limit is per actor, because a login is a replicated write. For OIDC it is also per address,
  * because a login calls the provider.
@@ -27,7 +27,7 @@ export function loginHandlers() {
   const rate = new TokenBuckets(LOGINS_PER_MINUTE, 60_000);
   return {
     'GET /v1/whoami': (_input, { actor, request }) =>
-      shown(
+      identityView(
         actor,
         actor.loginHash === undefined ? undefined : secretOfCookie(request.arrival, 'login'),
       ),
@@ -55,16 +55,16 @@ export function loginHandlers() {
 
     'POST /v1/login/oidc': async (_input, call) => {
       const secret = newSecret();
-      const url = await withOidc(call).jwts.loginUrl(secret);
+      const url = await requireOidc(call).jwts.loginUrl(secret);
       if (typeof url !== 'string') throw errorOf(url);
-      call.headers['set-cookie'] = cookieOf(call.request.arrival, 'oidc', secret, OIDC_MS);
+      call.headers['set-cookie'] = cookieOf(call.request.arrival, 'oidc', secret, OIDC_TIMEOUT_MS);
       return { url };
     },
 
     'POST /v1/login/oidc/finish': async (input, call) => {
-      const identities = withOidc(call);
+      const identities = requireOidc(call);
       const { address } = call.actor;
-      count(rate, networkOf(address));
+      takeLoginQuota(rate, networkOf(address));
       const secret = secretOfCookie(call.request.arrival, 'oidc');
       const found = await identities.attempt(address, () =>
         identities.jwts.finishLogin(secret, input),
@@ -90,13 +90,13 @@ export function loginHandlers() {
     'GET /v1/logins': async (_input, call) => {
       const logins = await call.read((state) => LOGINS.all(state));
       const current = logins.filter(({ expiresAtMs }) => expiresAtMs > Date.now());
-      return { logins: current.map((login) => shownLogin(login, call)) };
+      return { logins: current.map((login) => loginView(login, call)) };
     },
 
     'POST /v1/logins/{id}/revoke': async ({ id, reason, dryRun }, call) => {
       const found = await call.read((state) => LOGINS.all(state).find((one) => idOf(one) === id));
       if (found === undefined) throw new ApiError('NO_SUCH_THING', `there is no login ${id}`);
-      const login = shownLogin(found, call);
+      const login = loginView(found, call);
       if (dryRun) return { login, index: null };
       const { index } = await call.propose(revokeLogin, { loginHash: found.loginHash }, reason);
       return { login, index };
@@ -118,7 +118,7 @@ function idOf({ loginHash }: Login): string {
   return hashOf(loginHash).slice(0, 16);
 }
 
-function shownLogin(login: Login, { deps }: Call): ResponseOf<'GET /v1/logins'>['logins'][number] {
+function loginView(login: Login, { deps }: Call): ResponseOf<'GET /v1/logins'>['logins'][number] {
   const { method, name, address, expiresAtMs } = login;
   const roles = deps.authorizer.identities.credentials.rolesOfLogin(login);
   return { id: idOf(login), method, name, roles, address, expiresAtMs };
@@ -128,7 +128,7 @@ function errorOf({ code, message, retryAfterMs }: Refusal): ApiError {
   return new ApiError(code, message, {}, retryAfterMs);
 }
 
-function count(rate: TokenBuckets, client: string): void {
+function takeLoginQuota(rate: TokenBuckets, client: string): void {
   const waitMs = rate.take(client, performance.now());
   if (waitMs > 0)
     throw new ApiError(
@@ -139,7 +139,7 @@ function count(rate: TokenBuckets, client: string): void {
     );
 }
 
-function withOidc({ deps }: Call) {
+function requireOidc({ deps }: Call) {
   if (deps.settings.current.security.oidcClientId !== '') return deps.authorizer.identities;
   throw new ApiError(
     'NOT_POSSIBLE',
@@ -160,22 +160,22 @@ async function startLogin(
     call.deps.authorizer.identities.logRefusal(actor.address, reason);
     throw new ApiError('FORBIDDEN', message);
   }
-  count(rate, `${method} ${name}`);
+  takeLoginQuota(rate, `${method} ${name}`);
   const secret = newSecret();
   const nowMs = Date.now();
   const expiresAtMs = Math.min(endMs, nowMs + call.deps.settings.current.security.loginMs);
-  const given = await call.replica.admin.propose(
+  const proposed = await call.replica.admin.propose(
     logIn,
     { loginHash: hashOf(secret), expiresAtMs, grounds },
     { actor },
   );
-  if (given.kind === 'failed') throw errorOf(given);
+  if (proposed.kind === 'failed') throw errorOf(proposed);
   call.deps.authorizer.auditThrottle.audit(actor, { action: 'login.begin', subject: name });
   call.headers['set-cookie'] = cookieOf(call.request.arrival, 'login', secret, expiresAtMs - nowMs);
-  return shown({ ...actor, expiresAtMs }, secret);
+  return identityView({ ...actor, expiresAtMs }, secret);
 }
 
-function shown(actor: Actor, cookie: string | undefined): ResponseOf<'GET /v1/whoami'> {
+function identityView(actor: Actor, cookie: string | undefined): ResponseOf<'GET /v1/whoami'> {
   const { method, name, roles, address, gidPrefix = null, expiresAtMs = null } = actor;
   const permissions = PERMISSIONS.filter((permission) => hasPermission(actor, permission));
   const csrf = cookie === undefined ? null : derived(cookie, 'csrf');

@@ -12,8 +12,8 @@ type Membership = ResponseOf<'GET /v1/membership'>;
 export const membershipHandlers = {
   'GET /v1/membership': (_input, call) => membershipOf(call),
 
-  'POST /v1/membership': async ({ addresses: given, generation, reason }, call) => {
-    const addresses = given.map((address) => addressText(peerAddress(address)));
+  'POST /v1/membership': async ({ addresses: rawAddresses, generation, reason }, call) => {
+    const addresses = rawAddresses.map((address) => addressText(peerAddress(address)));
     const problem = problemOfList(addresses);
     if (problem !== undefined) throw new ApiError('BAD_REQUEST', problem);
     const { clusterId } = call.replica.identity;

@@ -34,10 +34,10 @@ const SECURITY_SCHEMES = {
 /** INVALID_REQUEST is omitted, because only dtm's routes respond with it. */
 const ERRORS = Object.entries(ERROR_CODES).filter(([code]) => code !== 'INVALID_REQUEST');
 
-const OPENNESS = 'It needs no credentials unless security.profile is strict.';
+const OPEN_ROUTE_NOTE = 'It needs no credentials unless security.profile is strict.';
 
 /** Any error of a workflow route. */
-const NOT_DONE = {
+const WORKFLOW_ERROR_RESPONSE = {
   description:
     'A refusal has the status 409, and an invalid request 500 with the header Assent-Code: INVALID_REQUEST. Other errors are those of /v1.',
   content: {
@@ -56,12 +56,12 @@ const NOT_DONE = {
   },
 };
 
-let made: Json | undefined;
+let cachedDocument: Json | undefined;
 
 export const openApiHandlers = {
   'GET /v1/openapi.json': () => {
-    made ??= openApiDocument();
-    return made;
+    cachedDocument ??= openApiDocument();
+    return cachedDocument;
   },
 } satisfies Partial<Handlers>;
 
@@ -89,7 +89,11 @@ export function openApiDocument(): Json {
     components: {
       securitySchemes: SECURITY_SCHEMES,
       schemas: workflowSchemas(),
-      responses: { Refused: errorResponse(4), Failed: errorResponse(5), NotDone: NOT_DONE },
+      responses: {
+        Refused: errorResponse(4),
+        Failed: errorResponse(5),
+        NotDone: WORKFLOW_ERROR_RESPONSE,
+      },
     },
   };
 }
@@ -105,7 +109,7 @@ function operation(name: string, { summary, input, response, stream }: Endpoint)
       .replace('{', 'by-')
       .replace(/\W+(\w?)/g, (_all, first: string) => first.toUpperCase()),
     summary,
-    ...(rule?.isOpen === true ? { description: OPENNESS } : {}),
+    ...(rule?.isOpen === true ? { description: OPEN_ROUTE_NOTE } : {}),
     tags: [name.split('/')[2]],
     'x-permission': rule?.needs,
     ...(rule?.needs === 'nothing' ? { security: [] } : {}),
@@ -128,7 +132,7 @@ function workflowOperation(
   return {
     operationId: name.split('/').at(-1),
     summary,
-    description: `See docs/workflow-protocol.md. ${OPENNESS}`,
+    description: `See docs/workflow-protocol.md. ${OPEN_ROUTE_NOTE}`,
     tags: ['workflows'],
     'x-permission': RULES[name]?.needs,
     ...(name.startsWith('GET')

@@ -4,7 +4,7 @@
 import { createHash } from 'node:crypto';
 import type { Actor } from '../../engine/commands/index.ts';
 
-const KEPT_MS = 15 * 60_000;
+const TTL_MS = 15 * 60_000;
 
 /** The key is the same for an operator's dry run and the real request. */
 export function previewKey({ method, name }: Actor, request: object): string {
@@ -16,25 +16,25 @@ export function previewKey({ method, name }: Actor, request: object): string {
 export class Previews<T> {
   readonly #countMax: number;
   /** The previews, oldest first. */
-  readonly #kept = new Map<string, { readonly preview: T; readonly untilMs: number }>();
+  readonly #entries = new Map<string, { readonly preview: T; readonly untilMs: number }>();
 
   constructor(countMax: number) {
     this.#countMax = countMax;
   }
 
   get(key: string): T | undefined {
-    const kept = this.#kept.get(key);
-    return kept !== undefined && performance.now() < kept.untilMs ? kept.preview : undefined;
+    const entry = this.#entries.get(key);
+    return entry !== undefined && performance.now() < entry.untilMs ? entry.preview : undefined;
   }
 
   set(key: string, preview: T): void {
-    this.#kept.delete(key);
-    this.#kept.set(key, { preview, untilMs: performance.now() + KEPT_MS });
-    const [oldest = key] = this.#kept.keys();
-    if (this.#kept.size > this.#countMax) this.#kept.delete(oldest);
+    this.#entries.delete(key);
+    this.#entries.set(key, { preview, untilMs: performance.now() + TTL_MS });
+    const [oldest = key] = this.#entries.keys();
+    if (this.#entries.size > this.#countMax) this.#entries.delete(oldest);
   }
 
   delete(key: string): void {
-    this.#kept.delete(key);
+    this.#entries.delete(key);
   }
 }

@@ -11,7 +11,7 @@ import { auditAction } from './audited.ts';
 import { ApiError, type Call, type Handlers, opened } from './call.ts';
 
 const PROGRESS_MS = 5_000;
-const SAVING = { action: 'backup.save', subject: 'cluster' };
+const BACKUP_AUDIT_EVENT = { action: 'backup.save', subject: 'cluster' };
 
 export const recoveryHandlers = {
   'GET /v1/backup': async ({ reason, plain }, call) => {
@@ -23,7 +23,7 @@ export const recoveryHandlers = {
       // space for a newer one.
       await auditAction(
         call,
-        { ...SAVING, outcome: 'begun', after: { index: backup.index } },
+        { ...BACKUP_AUDIT_EVENT, outcome: 'begun', after: { index: backup.index } },
         reason,
       );
     } catch (error) {
@@ -138,7 +138,9 @@ function backupStream(
       else logger.warn(after, 'a backup was aborted');
       await auditAction(
         call,
-        wasSent ? { ...SAVING, after } : { ...SAVING, after, outcome: 'failed' },
+        wasSent
+          ? { ...BACKUP_AUDIT_EVENT, after }
+          : { ...BACKUP_AUDIT_EVENT, after, outcome: 'failed' },
         reason,
       );
     },

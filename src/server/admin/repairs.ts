@@ -14,7 +14,7 @@ import {
   type RepairContext,
   type RepairRequest,
 } from '../../engine/commands/index.ts';
-import { findRemains } from '../../engine/queries/index.ts';
+import { findLeftoverKeys } from '../../engine/queries/index.ts';
 import {
   planMismatch,
   planRepair,
@@ -22,7 +22,7 @@ import {
   repairReport,
 } from '../../engine/repairs/index.ts';
 import { readTransaction } from '../../engine/store/index.ts';
-import { shownUrl, type Transaction } from '../../engine/transaction/index.ts';
+import { redactedUrl, type Transaction } from '../../engine/transaction/index.ts';
 import { checkCorrection, checkHeaderChanges, lostRegistration, shownValue } from '../dtm/index.ts';
 import { inputLimits } from '../dtm/input-defaults.ts';
 import { InvalidRequestError } from '../listener/errors.ts';
@@ -41,7 +41,7 @@ export const repairHandlers = (repair = repairHandler(new Previews<string>(PREVI
         actions: possibleRepairs(stored, repairContextOf(call)).filter(
           ({ action }) => editsHeaders || action !== 'edit-headers',
         ),
-        repairs: shownRepairs(stored),
+        repairs: repairViews(stored),
       };
     },
     'POST /v1/transactions/{gid}/discard': discard,
@@ -93,7 +93,7 @@ export const repairHandlers = (repair = repairHandler(new Previews<string>(PREVI
           ({ branchId, op }) => branchId === input.branchId && op === input.op,
         )?.url ?? '';
       // The admin command's report has no URL. An actor who may correct one may also read it.
-      const [from, to] = [shownUrl(old), shownUrl(input.url ?? old)];
+      const [from, to] = [redactedUrl(old), redactedUrl(input.url ?? old)];
       if (!result.changed || from === to) return result;
       return { ...result, summary: `${result.summary} It calls ${to} in the place of ${from}.` };
     },
@@ -118,7 +118,7 @@ const RESTORE_ACTIONS: ReadonlySet<string> = new Set(['add-branch', 'reverse', '
 
 function repairHandler(previews: Previews<string>) {
   return async (
-    { reason, dryRun, planHash: given, ...request }: RepairInput,
+    { reason, dryRun, planHash: requestedHash, ...request }: RepairInput,
     call: Call,
   ): Promise<ResponseOf<'POST /v1/transactions/{gid}/retry'>> => {
     const { gid, action } = request;
@@ -142,7 +142,7 @@ function repairHandler(previews: Previews<string>) {
       if (action !== 'retry') previews.set(key, report.planHash);
       return { gid, action, ...report, index: null };
     }
-    const planHash = given ?? previews.get(key);
+    const planHash = requestedHash ?? previews.get(key);
     // An older leader ignores the hash, so this node compares it first.
     const mismatch =
       isUpgraded || planHash === undefined
@@ -174,7 +174,7 @@ async function discard(
   call: Call,
 ): Promise<ResponseOf<'POST /v1/transactions/{gid}/discard'>> {
   const { store, admin } = call.replica;
-  const remains = { gid, keys: await call.read(() => findRemains(store.reader, gid)) };
+  const remains = { gid, keys: await call.read(() => findLeftoverKeys(store.reader, gid)) };
   const refusal = refusalOfDiscard(admin.state, remains);
   if (refusal?.kind === 'refused') throw new ApiError(refusal.code, refusal.message);
   const index = dryRun ? null : (await call.propose(discardTransaction, remains, reason)).index;
@@ -202,7 +202,7 @@ export function repairContextOf({ replica, actor }: Call): RepairContext {
   };
 }
 
-function shownRepairs({ definition, state }: Transaction) {
+function repairViews({ definition, state }: Transaction) {
   return (state.repairs ?? []).map(({ seq, action, atMs, by, reason, jobId = null, row = -1 }) => {
     const { branchId = null, op = null } = definition.branches[row] ?? {};
     return { seq, action, atMs, by, reason, jobId, branchId, op };

@@ -9,7 +9,7 @@ import {
   type SettingValues,
   settingChanges,
 } from '../../engine/admin/index.ts';
-import { isWrongRecipient } from '../../engine/backup/index.ts';
+import { isInvalidRecipient } from '../../engine/backup/index.ts';
 import {
   MANAGEMENT_VERSION,
   PLATFORM_VERSION,
@@ -25,7 +25,7 @@ import { parseSetting, type Setting, type SettingValue } from '../config/values.
 import { shownValue } from '../dtm/index.ts';
 import { ApiError, type Call, type Handlers } from './call.ts';
 
-const NOTHING_SET: { readonly version: number; readonly values: SettingValues } = {
+const NO_OVERRIDES: { readonly version: number; readonly values: SettingValues } = {
   version: 0,
   values: {},
 };
@@ -36,13 +36,13 @@ export const settingsHandlers = {
   'POST /v1/settings': (input, call) =>
     change(input, call, (_state, before) => {
       const values = new Map(Object.entries(before));
-      for (const [name, given] of Object.entries(input.values)) {
+      for (const [name, rawValue] of Object.entries(input.values)) {
         const setting = liveSetting(name);
-        if (given === null) {
+        if (rawValue === null) {
           values.delete(name);
           continue;
         }
-        const parsed = parseSetting(given, setting);
+        const parsed = parseSetting(rawValue, setting);
         if (!parsed.ok) throw new ApiError('BAD_REQUEST', `${name} ${parsed.problem}`);
         values.set(name, plain(parsed.value));
       }
@@ -71,7 +71,7 @@ export const settingsHandlers = {
     call,
   ) =>
     change({ ...rest, reason }, call, (state) => {
-      const earlier = version === 0 ? NOTHING_SET : SETTINGS_HISTORY.get(state, version);
+      const earlier = version === 0 ? NO_OVERRIDES : SETTINGS_HISTORY.get(state, version);
       if (earlier !== undefined) return earlier.values;
       const { first, last } = SETTINGS_HISTORY.bounds(state);
       const kept = last === 0 ? '0' : `0, or from ${first} to ${last}`;
@@ -83,12 +83,12 @@ export function settingsView(
   replica: LocalReplica,
   config: Config,
 ): ResponseOf<'GET /v1/settings'> {
-  const { version, values } = SETTINGS_HISTORY.newest(replica.admin.state) ?? NOTHING_SET;
+  const { version, values } = SETTINGS_HISTORY.newest(replica.admin.state) ?? NO_OVERRIDES;
   const settings = [...SETTINGS].map(([name, setting]) => {
-    const value = shown(valueAt(config, name), setting);
-    const fallback = shown(setting.default, setting);
-    const own = value === fallback ? 'default' : 'node';
-    const source = name in values ? 'cluster' : own;
+    const value = displayValue(valueAt(config, name), setting);
+    const fallback = displayValue(setting.default, setting);
+    const localSource = value === fallback ? 'default' : 'node';
+    const source = name in values ? 'cluster' : localSource;
     const { isLive = false, description } = setting;
     return { name, value, default: fallback, source, live: isLive, description } as const;
   });
@@ -101,7 +101,7 @@ async function change(
   wanted: (state: ReadableState, before: SettingValues) => SettingValues,
 ): Promise<ResponseOf<'POST /v1/settings'>> {
   const { before, values } = await call.read((state) => {
-    const newest = SETTINGS_HISTORY.newest(state) ?? NOTHING_SET;
+    const newest = SETTINGS_HISTORY.newest(state) ?? NO_OVERRIDES;
     return { before: newest, values: wanted(state, newest.values) };
   });
   const { version } = before;
@@ -116,9 +116,9 @@ async function change(
   const changes = settingChanges(before.values, values);
   const denial = settingsDenial(call.actor, changes);
   if (denial !== undefined) throw new ApiError('FORBIDDEN', denial);
-  requireKnownToAll(call.replica, changes);
+  requireClusterVersion(call.replica, changes);
   for (const recipient of itemsOf(String(values['backup.recipients'] ?? ''))) {
-    if (await isWrongRecipient(recipient))
+    if (await isInvalidRecipient(recipient))
       throw new ApiError('BAD_REQUEST', `backup.recipients: ${recipient} has a typo`);
   }
   const lockOut = await call.deps.authorizer.lockOutBy(
@@ -139,22 +139,23 @@ async function change(
  * The cluster version that a setting needs. An older leader would ignore it, and for example write
  * plaintext or delete what is not archived.
  */
-const SINCE = [
+const MIN_CLUSTER_VERSIONS = [
   [/^backup\.(compression|recipients)$/, MANAGEMENT_VERSION],
   [/^(archive|backup)\./, PLATFORM_VERSION],
   [/^(cluster\.preferredLeaderZone|targets\.adaptiveConcurrency)$/, ROUTES_VERSION],
 ] as const;
 
-function requireKnownToAll(
+function requireClusterVersion(
   { store }: LocalReplica,
   changes: readonly { readonly name: string }[],
 ): void {
-  for (const [names, version] of SINCE) {
-    const early = changes.find(({ name }) => names.test(name));
-    if (early === undefined || clusterVersionOf(store.apply.configuration) >= version) continue;
+  for (const [names, version] of MIN_CLUSTER_VERSIONS) {
+    const unsupported = changes.find(({ name }) => names.test(name));
+    if (unsupported === undefined || clusterVersionOf(store.apply.configuration) >= version)
+      continue;
     throw new ApiError(
       'NOT_POSSIBLE',
-      `${early.name} needs cluster version ${version}; upgrade all nodes, and then run "assent upgrade finalize"`,
+      `${unsupported.name} needs cluster version ${version}; upgrade all nodes, and then run "assent upgrade finalize"`,
     );
   }
 }
@@ -188,6 +189,6 @@ function plain(value: SettingValue): SettingValues[string] {
     : value;
 }
 
-function shown(value: SettingValue, { isSecret }: Setting): SettingValues[string] {
+function displayValue(value: SettingValue, { isSecret }: Setting): SettingValues[string] {
   return isSecret === true && value !== '' ? '[redacted]' : plain(value);
 }

@@ -7,9 +7,9 @@ import type { Handlers } from './call.ts';
 import { checked } from './repairs.ts';
 
 export const signalHandlers = {
-  'POST /v1/transactions/{gid}/signal': async ({ gid, reason, ...given }, call) => {
+  'POST /v1/transactions/{gid}/signal': async ({ gid, reason, ...signal }, call) => {
     const limits = inputLimits(call.deps.settings.current);
-    const { name, data } = checked(() => signalOf(given.name, given.data, limits));
+    const { name, data } = checked(() => signalOf(signal.name, signal.data, limits));
     const input = { gid, name, data, rowsMax: limits.rowsMax };
     const { result, index } = await call.propose(signalWorkflow, input, reason);
     return { gid, name, ...result, index };

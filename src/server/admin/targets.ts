@@ -12,7 +12,11 @@ import {
   targetHistory,
 } from '../../engine/admin/index.ts';
 import type { TransactionFilter } from '../../engine/descriptions/index.ts';
-import { PermitLedger, plainTarget, type TargetRecord } from '../../engine/execution/index.ts';
+import {
+  defaultTargetRecord,
+  PermitLedger,
+  type TargetRecord,
+} from '../../engine/execution/index.ts';
 import { findTarget, HEALTHS, type LiveTarget, viewOfTarget } from '../../engine/targets/index.ts';
 import { INVALID_TARGET, PREFIX_FORM, prefixOf } from '../../engine/transaction/index.ts';
 import { shownValue } from '../dtm/index.ts';
@@ -20,7 +24,7 @@ import { ApiError, type Call, type Handlers } from './call.ts';
 
 const NAMES_SHOWN_MAX = 5;
 
-interface Survey {
+interface TargetsSnapshot {
   readonly names: readonly string[];
   readonly stats: ReadonlyMap<string, LiveTarget> | undefined;
   /** The open alerts. */
@@ -37,24 +41,24 @@ interface TargetChangeInput {
 
 export const targetHandlers = {
   'GET /v1/targets': async ({ limit }, call) => {
-    const { names, stats, alerts } = await survey(call);
+    const { names, stats, alerts } = await readTargets(call);
     const targets = names
       .map((name) => viewOfTarget(recordOf(call, name), stats, alerts))
       .sort((one, other) => HEALTHS.indexOf(one.health) - HEALTHS.indexOf(other.health));
     return { targets: targets.slice(0, limit), total: targets.length };
   },
   'GET /v1/targets/{target}': async ({ target }, call) => {
-    const { names, stats, alerts } = await survey(call);
+    const { names, stats, alerts } = await readTargets(call);
     const isKnown = findTarget(target, names).found.length > 0;
     const name = nameOf(target, isKnown ? names : await withStuckTargets(names, call));
     const { admin, raft, targets } = call.replica;
     const found = stats?.has(name) === true ? await targets.addresses(name) : undefined;
-    const own = stats?.has(name) === true ? await targets.live(name) : undefined;
+    const targetStats = stats?.has(name) === true ? await targets.live(name) : undefined;
     return {
-      ...viewOfTarget(recordOf(call, name), own ?? stats, alerts),
+      ...viewOfTarget(recordOf(call, name), targetStats ?? stats, alerts),
       ...found,
       steps: new PermitLedger(admin.state, name, { timeMs: raft.logTimeNowMs(), term: 0 }).counts,
-      alerts: alerts.filter((alert) => alert.target === name).map(shownAlert),
+      alerts: alerts.filter((alert) => alert.target === name).map(alertView),
       history: targetHistory(admin.state, name, raft.logTimeNowMs()),
     };
   },
@@ -80,26 +84,26 @@ export const targetHandlers = {
         'until the upgrade is finalized only the leader has the alerts, and it has an older version or does not answer',
       );
     }
-    const shown = all.map(shownAlert).reverse();
+    const views = all.map(alertView).reverse();
     const states = state === undefined ? ['open', 'ended'] : [state];
-    const alerts = states.flatMap((wanted) => shown.filter((alert) => alert.state === wanted));
+    const alerts = states.flatMap((wanted) => views.filter((alert) => alert.state === wanted));
     return { alerts: alerts.slice(0, limit) };
   },
 } satisfies Partial<Handlers>;
 
 /** Normalizes the filter's target name and path, as for a pause. @throws ApiError */
 export async function withTargetName<F extends Pick<TransactionFilter, 'target' | 'path'>>(
-  given: F,
+  rawFilter: F,
   call: Call,
 ): Promise<F> {
-  const { target: text, path } = given;
+  const { target: text, path } = rawFilter;
   if (path !== undefined && text === undefined)
     throw new ApiError('BAD_REQUEST', 'path needs a target');
-  const filter = path === undefined ? given : { ...given, path: checkedPrefix(path) };
+  const filter = path === undefined ? rawFilter : { ...rawFilter, path: checkedPrefix(path) };
   if (text === undefined || text === INVALID_TARGET) return filter;
   const { name } = findTarget(text, []);
   if (name?.includes('://') === true) return { ...filter, target: name };
-  const { names } = await survey(call);
+  const { names } = await readTargets(call);
   const known = await withStuckTargets(names, call);
   // A complete name need not be known, because finished transactions can have it.
   return { ...filter, target: nameOf(text, known, name === undefined ? undefined : true) };
@@ -120,7 +124,7 @@ async function withStuckTargets(names: readonly string[], call: Call): Promise<s
   return [...new Set([...names, ...groups.map(({ target }) => target).filter(Boolean)])];
 }
 
-function survey(call: Call): Promise<Survey> {
+function readTargets(call: Call): Promise<TargetsSnapshot> {
   const { targets, alerts: manager } = call.replica;
   return call.read(async () => {
     const [stats, all = []] = await Promise.all([targets.live(), manager?.list()]);
@@ -130,7 +134,7 @@ function survey(call: Call): Promise<Survey> {
 }
 
 function recordOf(call: Call, name: string): TargetRecord {
-  return call.replica.targets.conditionOf(name) ?? plainTarget(name);
+  return call.replica.targets.conditionOf(name) ?? defaultTargetRecord(name);
 }
 
 /** `force` is undefined where the endpoint has no such field. @throws ApiError */
@@ -167,7 +171,7 @@ async function change(
   wanted: TargetChange,
 ): Promise<ResponseOf<'POST /v1/targets/{target}/pause'>> {
   const path = prefix === undefined ? undefined : checkedPrefix(prefix);
-  const { names, stats, alerts } = await survey(call);
+  const { names, stats, alerts } = await readTargets(call);
   const { targets, raft } = call.replica;
   const target = nameOf(text, names, force);
   if (dryRun) {
@@ -191,7 +195,7 @@ async function change(
 }
 
 /** Omits the alert's example, whose URL and error not every reader may see. */
-function shownAlert(alert: Alert): ResponseOf<'GET /v1/alerts'>['alerts'][number] {
+function alertView(alert: Alert): ResponseOf<'GET /v1/alerts'>['alerts'][number] {
   const { id, target, errorKind, summary, count, countMax, oldestMs, gids } = alert;
   const { openedMs, updatedMs, endedMs, delivery } = alert;
   const state = endedMs === null ? 'open' : 'ended';

@@ -6,7 +6,7 @@ import type { ResponseOf } from '../../contract/index.ts';
 import {
   BOOTSTRAP_NAME,
   changeToken,
-  shownToken,
+  redactedToken,
   TOKENS,
   type Token,
 } from '../../engine/authorization/index.ts';
@@ -19,9 +19,9 @@ const RESERVED_NAMES = [BOOTSTRAP_NAME, 'anonymous', 'local', 'cluster'];
 
 export const tokenHandlers = {
   'GET /v1/tokens': (_input, call) =>
-    call.read((state) => ({ tokens: TOKENS.all(state).map(shownToken) })),
+    call.read((state) => ({ tokens: TOKENS.all(state).map(redactedToken) })),
 
-  'POST /v1/tokens': async ({ name, role, gidPrefix = null, expiresInMs, ...how }, call) => {
+  'POST /v1/tokens': async ({ name, role, gidPrefix = null, expiresInMs, ...options }, call) => {
     if (RESERVED_NAMES.includes(name)) {
       throw new ApiError(
         'BAD_REQUEST',
@@ -56,10 +56,10 @@ export const tokenHandlers = {
       createdBy: call.actor.name,
       rotatedAtMs: null,
     };
-    return issue(call, how, (hash) => ({ ...fields, secrets: [{ hash, expiresAtMs }] }));
+    return issue(call, options, (hash) => ({ ...fields, secrets: [{ hash, expiresAtMs }] }));
   },
 
-  'POST /v1/tokens/{name}/rotate': async ({ name, graceMs, expiresInMs, ...how }, call) => {
+  'POST /v1/tokens/{name}/rotate': async ({ name, graceMs, expiresInMs, ...options }, call) => {
     const before = await existing(name, call);
     const [{ hash: basedOn, expiresAtMs: endMs }] = before.secrets;
     const nowMs = Date.now();
@@ -67,7 +67,7 @@ export const tokenHandlers = {
       expiresInMs ?? (endMs === null ? null : endMs - (before.rotatedAtMs ?? before.createdAtMs));
     const graceEndMs = Math.min(nowMs + graceMs, endMs ?? Number.POSITIVE_INFINITY);
     const previous = graceEndMs > nowMs ? [{ hash: basedOn, expiresAtMs: graceEndMs }] : [];
-    return issue(call, { ...how, basedOn }, (hash) => ({
+    return issue(call, { ...options, basedOn }, (hash) => ({
       ...before,
       rotatedAtMs: nowMs,
       secrets: [{ hash, expiresAtMs: lifeMs === null ? null : nowMs + lifeMs }, ...previous],
@@ -75,7 +75,7 @@ export const tokenHandlers = {
   },
 
   'POST /v1/tokens/{name}/revoke': async ({ name, reason, dryRun }, call) => {
-    const token = shownToken(await existing(name, call));
+    const token = redactedToken(await existing(name, call));
     if (dryRun) return { token, index: null };
     const { index } = await call.propose(changeToken, { name, basedOn: null, token: null }, reason);
     return { token, index };
@@ -94,7 +94,7 @@ async function existing(name: string, call: Call): Promise<Token> {
 
 async function issue(
   call: Call,
-  how: {
+  options: {
     readonly basedOn?: string;
     readonly reason?: string | undefined;
     readonly dryRun: boolean;
@@ -103,8 +103,8 @@ async function issue(
 ): Promise<ResponseOf<'POST /v1/tokens'>> {
   const secret = TOKEN_PREFIX + newSecret();
   const token = make(hashOf(secret));
-  if (how.dryRun) return { token: shownToken(token), secret: null, index: null };
-  const change = { name: token.name, basedOn: how.basedOn ?? null, token };
-  const { index } = await call.propose(changeToken, change, how.reason);
-  return { token: shownToken(token), secret, index };
+  if (options.dryRun) return { token: redactedToken(token), secret: null, index: null };
+  const change = { name: token.name, basedOn: options.basedOn ?? null, token };
+  const { index } = await call.propose(changeToken, change, options.reason);
+  return { token: redactedToken(token), secret, index };
 }

@@ -4,7 +4,7 @@
 import type { ResponseOf } from '../../contract/index.ts';
 import type { Coordinator } from '../../engine/operations/index.ts';
 import type { Topic } from '../../engine/state/index.ts';
-import { shownUrl } from '../../engine/transaction/index.ts';
+import { redactedUrl } from '../../engine/transaction/index.ts';
 import { shownValue, type TopicRequests } from '../dtm/index.ts';
 import type { Reply } from '../listener/reply.ts';
 import { ApiError, type Call, type Handlers } from './call.ts';
@@ -43,21 +43,23 @@ export function topicHandlers(topics: TopicRequests) {
 
     'POST /v1/topics/{name}/subscribe': async (input, call) => {
       const { name, url, remark } = input;
-      const given = { topic: name, url, remark };
-      topics.checkSubscription(given);
+      const subscription = { topic: name, url, remark };
+      topics.checkSubscription(subscription);
       const { subscribers = [] } = (await find(call, name)) ?? {};
       if (subscribers.some((one) => one.url === url)) {
         throw new ApiError('NOT_POSSIBLE', `this url subscribes to ${shownValue(name)} already`);
       }
       const { length } = subscribers;
-      return change(input, call, [length, length + 1], (to) => topics.subscribe(to, given));
+      return change(input, call, [length, length + 1], (to) => topics.subscribe(to, subscription));
     },
 
     'POST /v1/topics/{name}/unsubscribe': async (input, call) => {
       const topic = await existing(call, input.name);
-      const given = { topic: topic.name, url: subscriberOf(topic, input.url, call) };
+      const subscription = { topic: topic.name, url: subscriberOf(topic, input.url, call) };
       const { length } = topic.subscribers;
-      return change(input, call, [length, length - 1], (to) => topics.unsubscribe(to, given));
+      return change(input, call, [length, length - 1], (to) =>
+        topics.unsubscribe(to, subscription),
+      );
     },
 
     'DELETE /v1/topics/{name}': async (input, call) => {
@@ -100,7 +102,7 @@ function subscriberOf({ name, subscribers }: Topic, url: string, call: Call): st
 }
 
 function urlFor(call: Call, url: string): string {
-  return call.may('payload:read') ? url : shownUrl(url);
+  return call.may('payload:read') ? url : redactedUrl(url);
 }
 
 function view(topic: Topic, call: Call): ResponseOf<'GET /v1/topics/{name}'> {

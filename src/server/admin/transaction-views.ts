@@ -35,7 +35,7 @@ import {
   lastAttempt,
   nameOfTransaction,
   payloadBytes,
-  shownUrl,
+  redactedUrl,
   stepNameOf,
   stepOptionsOf,
   type Transaction,
@@ -102,8 +102,8 @@ function blockerView(
   if (obstacle === undefined) return null;
   const { row = null, target, errorKind, attemptCount, nextTryMs = null } = obstacle;
   const { branchId = null, op = null } = transaction.definition.branches[row ?? -1] ?? {};
-  const ofTarget = holdOn(transaction, obstacle, holdOf);
-  const hold = awaitsRelease(transaction) ? 'quarantine' : (ofTarget?.kind ?? null);
+  const targetHold = holdOn(transaction, obstacle, holdOf);
+  const hold = awaitsRelease(transaction) ? 'quarantine' : (targetHold?.kind ?? null);
   return {
     row,
     branchId,
@@ -114,8 +114,8 @@ function blockerView(
     attemptCount,
     nextTryMs: hold === null ? nextTryMs : null,
     hold,
-    ...(ofTarget?.kind === 'paused' &&
-      ofTarget.path !== undefined && { pausedPath: ofTarget.path }),
+    ...(targetHold?.kind === 'paused' &&
+      targetHold.path !== undefined && { pausedPath: targetHold.path }),
   };
 }
 
@@ -171,14 +171,14 @@ export function explanationView(
 export function detailView(
   transaction: Transaction,
   queryContext: QueryContext,
-  shown: Visibility,
+  visibility: Visibility,
 ): Omit<Detail, 'index'> {
   const { definition, state } = transaction;
   const { options, customData } = definition;
   const { rollbackReason, forced, result } = state;
   const { nowMs } = queryContext;
   const reasonOf = (text: string): string =>
-    shown.texts || text === '' ? text : (rollbackText(text) ?? HIDDEN);
+    visibility.texts || text === '' ? text : (rollbackText(text) ?? HIDDEN);
   return {
     ...summaryView(transaction, queryContext),
     explanation: explanationView(transaction, queryContext),
@@ -197,10 +197,10 @@ export function detailView(
             reason: reasonOf(forced.reason),
             notUndone: describeTransaction(transaction, nowMs).notUndone,
           },
-    redacted: !shown.texts,
-    data: shown.payloads ? { headers: options.branchHeaders, customData, result } : null,
+    redacted: !visibility.texts,
+    data: visibility.payloads ? { headers: options.branchHeaders, customData, result } : null,
     earlierRuns: earlierRunsView(transaction),
-    ...rowsView(transaction, nowMs, shown),
+    ...rowsView(transaction, nowMs, visibility),
     nowMs,
   };
 }
@@ -208,14 +208,14 @@ export function detailView(
 function rowsView(
   transaction: Transaction,
   nowMs: number,
-  shown: Visibility,
+  visibility: Visibility,
 ): Pick<Detail, 'rows' | 'nextRow'> {
   const { definition, state } = transaction;
   const orderOf = rowOrderOf(definition);
   const awaited = new Set([...awaitedRows(transaction, nowMs), ...openSteps(transaction)]);
   const rows: Row[] = [];
   let length = 0;
-  for (let row = shown.fromRow; ; row += 1) {
+  for (let row = visibility.fromRow; ; row += 1) {
     const branch = definition.branches[row];
     const progress = state.branches[row];
     if (branch === undefined || progress === undefined) return { rows, nextRow: null };
@@ -228,18 +228,19 @@ function rowsView(
     const view = {
       row,
       branchId: branch.branchId,
-      ...stepView(transaction, row, shown),
+      ...stepView(transaction, row, visibility),
       op: branch.op,
-      url: shown.texts ? branch.url : shownUrl(branch.url),
+      url: visibility.texts ? branch.url : redactedUrl(branch.url),
       target: targetOfRow(transaction, row) || null,
       after,
       compensates,
-      ...progressView(progress, awaited.has(row), shown),
+      ...progressView(progress, awaited.has(row), visibility),
       ...rowDetailsView(progress),
       ...(awaitsOperator(state) ? { nextTryMs: null } : {}),
       untilMs: isTimer(branch.op) ? timerEndMs(progress) : undefined,
       payloadBytes: payload?.length ?? 0,
-      payload: shown.payloads && payload !== undefined ? payloadView(payloadBytes(payload)) : null,
+      payload:
+        visibility.payloads && payload !== undefined ? payloadView(payloadBytes(payload)) : null,
     };
     rows.push(view);
     length += JSON.stringify(view).length;
@@ -260,7 +261,7 @@ function openSteps(transaction: Transaction): readonly number[] {
 function stepView(
   { definition, state }: Transaction,
   row: number,
-  shown: Visibility,
+  visibility: Visibility,
 ): Pick<Row, 'stepName' | 'headers' | 'inputs' | 'idempotencyKey' | 'needsResponse' | 'values'> {
   const { headers, inputs, compensateInputs } = stepOptionsOf(definition, row) ?? {};
   const more = definition.branches[row]?.op === 'compensate' ? compensateInputs : undefined;
@@ -274,11 +275,11 @@ function stepView(
     idempotencyKey: isKeyed ? keyTextOf({ definition, state }, row) : undefined,
     inputs: more === undefined ? inputs : { ...inputs, ...more },
     needsResponse: isResult || valuesIn(definition, row, '') !== undefined ? true : undefined,
-    ...(shown.payloads ? { headers, values: progress && lastAttempt(progress)?.values } : {}),
+    ...(visibility.payloads ? { headers, values: progress && lastAttempt(progress)?.values } : {}),
   };
 }
 
-function progressView(progress: Progress, awaited: boolean, shown: Visibility) {
+function progressView(progress: Progress, awaited: boolean, visibility: Visibility) {
   return {
     status: progress.status,
     awaited,
@@ -297,8 +298,8 @@ function progressView(progress: Progress, awaited: boolean, shown: Visibility) {
       // A transaction with many rows keeps only the text of its last attempt, and the error kind is
       // derived from the text.
       errorKind: one.outcome === 'unknown' && one.detail === '' ? null : (errorKindOf(one) ?? null),
-      answer: shown.texts ? one.detail : null,
-      stack: shown.texts ? stackOf(progress, one.attempt) : undefined,
+      answer: visibility.texts ? one.detail : null,
+      stack: visibility.texts ? stackOf(progress, one.attempt) : undefined,
       nextTryMs: one.retryAtMs ?? null,
     })),
   };

@@ -7,7 +7,7 @@ import {
   searchTransactions,
 } from '../../engine/queries/index.ts';
 import { readTransaction } from '../../engine/store/index.ts';
-import { shownUrl, type Transaction } from '../../engine/transaction/index.ts';
+import { redactedUrl, type Transaction } from '../../engine/transaction/index.ts';
 import { shownValue } from '../dtm/index.ts';
 import { ConcurrencyLimit, requestSlice } from '../http/pacing.ts';
 import { ApiError, type Call, type Handlers } from './call.ts';
@@ -24,8 +24,8 @@ export function transactionHandlers() {
   const enqueue = <T>(queue: ConcurrencyLimit, call: Call, work: () => Promise<T>): Promise<T> =>
     call.read(() => queue.serve(call.request, work));
   return {
-    'GET /v1/transactions': async ({ cursor, limit, ...given }, call) => {
-      const filter = await withTargetName(given, call);
+    'GET /v1/transactions': async ({ cursor, limit, ...rawFilter }, call) => {
+      const filter = await withTargetName(rawFilter, call);
       return enqueue(lists, call, async () => {
         const { store, monitor } = call.replica;
         const index = store.appliedIndex;
@@ -55,8 +55,8 @@ export function transactionHandlers() {
       });
     },
 
-    'GET /v1/count': async (given, call) => {
-      const filter = await withTargetName(given, call);
+    'GET /v1/count': async (rawFilter, call) => {
+      const filter = await withTargetName(rawFilter, call);
       return enqueue(counts, call, async () => {
         const { store, monitor } = call.replica;
         const { nowMs, isHeld } = monitor.queryContext();
@@ -98,7 +98,7 @@ async function explained(call: Call, gid: string) {
   );
   const branch = transaction.definition.branches[obstacle?.row ?? -1];
   const children = await childrenOf(call, transaction, [...transaction.state.branches.keys()], now);
-  const url = branch === undefined ? null : shownUrl(branch.url);
+  const url = branch === undefined ? null : redactedUrl(branch.url);
   return {
     gid,
     name,

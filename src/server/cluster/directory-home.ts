@@ -58,7 +58,7 @@ export class DirectoryHome {
     const isSameInode = before.startsWith(`${birthId} ${ino} `);
     const home = isSameInode && !hasBirthTimes ? before : `${birthId} ${ino} ${birthtimeNs}\n`;
     const self = new DirectoryHome(directory, home, hasBirthTimes);
-    const isCopy = before === home ? await self.#wasPutBack() : before.startsWith(`${birthId} `);
+    const isCopy = before === home ? await self.#wasRestored() : before.startsWith(`${birthId} `);
     if (isCopy) await setMark(files, directory, COPY_MARK);
     // The directory was reformatted, so a mark from the earlier node no longer applies.
     else if (before !== home && before !== '') await clearMark(files, directory, COPY_MARK);
@@ -89,7 +89,7 @@ export class DirectoryHome {
     await this.#renew();
   }
 
-  async #wasPutBack(): Promise<boolean> {
+  async #wasRestored(): Promise<boolean> {
     const stamp = parseStamp(await textOf(this.#directory, STAMP_NAME));
     // A stamp for another `identity.home` predates a copy or reset that an older release handled.
     if (stamp?.home === crc32(this.#home)) {

@@ -14,7 +14,7 @@ export async function format(config: Config, { clusterId, voters }: FormatIdenti
     throw new ConfigError([`--voters does not name this node, node.id ${nodeId}`]);
   }
   const ids = voters.map((voter) => voter.nodeId);
-  if (!areTheNodesOf(config, ids)) {
+  if (!matchesConfiguredNodes(config, ids)) {
     throw new ConfigError([
       `--voters (${ids.join(', ')}) and cluster.peers (${nodesOf(config).join(', ')}) must name the same nodes`,
     ]);
@@ -33,7 +33,7 @@ export async function format(config: Config, { clusterId, voters }: FormatIdenti
 }
 
 /** Nodes that disagree on the members could form separate clusters and repeat transactions. */
-export function areTheNodesOf(config: Config, ids: readonly number[]): boolean {
+export function matchesConfiguredNodes(config: Config, ids: readonly number[]): boolean {
   const nodes = new Set(nodesOf(config));
   return ids.length === nodes.size && ids.every((id) => nodes.has(id));
 }
@@ -44,8 +44,8 @@ export function nodesOf(config: Config): readonly NodeId[] {
 
 /** Without `cluster.peers`, a node is alone. */
 export function addressesOf({ cluster, node, listen }: Config): ReadonlyMap<NodeId, string> {
-  const own = parseAddress(listen.advertisedAddress);
-  const alone = { id: node.id, host: listen.peerHost, port: listen.peerPort, ...own };
+  const advertised = parseAddress(listen.advertisedAddress);
+  const alone = { id: node.id, host: listen.peerHost, port: listen.peerPort, ...advertised };
   const peers = cluster.peers.length === 0 ? [alone] : cluster.peers;
   return new Map(peers.map((peer) => [peer.id, addressText(peer)]));
 }

@@ -81,7 +81,7 @@ export class Joining {
     const { dataDir } = config.node;
     const birthId = await (former === undefined
       ? birthIdOf(dataDir, config.cluster.bootstrapFile)
-      : keptBirthId(dataDir));
+      : loadOrCreateBirthId(dataDir));
     if (former !== undefined || (await hasMetCluster(dataDir)))
       this.#metCluster = Promise.resolve();
     const canBootstrap = this.#metCluster === undefined && (await mayBootstrap(config.cluster));
@@ -93,11 +93,11 @@ export class Joining {
       formerClusterId: former?.clusterId,
     };
     const identity = await new Promise<Identity>((resolve, reject) => {
-      const take = (given: Identity): void => {
-        if (!this.#isOver) resolve(given);
+      const adopt = (assigned: Identity): void => {
+        if (!this.#isOver) resolve(assigned);
         this.stop();
       };
-      this.#wait(self, take, reject).catch(reject);
+      this.#wait(self, adopt, reject).catch(reject);
     });
     await this.#metCluster;
     if (former !== undefined) await moveAside(dataDir, former);
@@ -115,21 +115,21 @@ export class Joining {
 
   async #wait(
     self: JoiningNode,
-    take: (identity: Identity) => void,
+    adopt: (identity: Identity) => void,
     fail: (error: unknown) => void,
   ): Promise<void> {
     const { config, logger, dialing } = this.#deps;
     const trust = trustOf(config);
     const listener = new JoinListener(dialing, self, {
-      secretsFor: (address) => waitingSecrets(trust, self.birthId, this.#isNear(address)),
-      admitted: take,
+      secretsFor: (address) => waitingSecrets(trust, self.birthId, this.#isLocalOrSeed(address)),
+      admitted: adopt,
       metCluster: () => void this.#giveUpBootstrap().catch(fail),
     });
     const { peerHost: host, peerPort: port } = config.listen;
     await listening({ host, port, keys: PEER_KEYS }, (address) => listener.listen(address), logger);
     this.#listener = listener;
     if (this.#isOver) listener.close();
-    else if (self.expect > 0) await this.#bootstrap(self, take);
+    else if (self.expect > 0) await this.#bootstrap(self, adopt);
     else {
       this.#report(this.#howToAdd());
       if (config.cluster.expect > 0 && this.#metCluster !== undefined) await this.#followSeeds();
@@ -159,7 +159,7 @@ export class Joining {
       : `${how}; ${HAS_MET_CLUSTER}`;
   }
 
-  async #bootstrap(self: JoiningNode, take: (identity: Identity) => void): Promise<void> {
+  async #bootstrap(self: JoiningNode, adopt: (identity: Identity) => void): Promise<void> {
     const { config, dialing } = this.#deps;
     const seeds = seedsOf(config);
     const secrets = probeSecrets(trustOf(config));
@@ -182,7 +182,7 @@ export class Joining {
         const { voters, version } = round;
         const { birthId } = self;
         const nodeId = 1 + voters.findIndex((voter) => voter.birthId === birthId);
-        take({ clusterId: randomId(), nodeId, birthId, voters, version, isIdAssigned: true });
+        adopt({ clusterId: randomId(), nodeId, birthId, voters, version, isIdAssigned: true });
         return;
       }
       const hasChanged = round.reason !== lastReason;
@@ -216,7 +216,7 @@ export class Joining {
     return addresses;
   }
 
-  #isNear(remoteAddress: string): boolean {
+  #isLocalOrSeed(remoteAddress: string): boolean {
     // Admitting a removed node makes it give up its data, so a source address is not enough proof.
     if (this.#deps.former !== undefined) return false;
     const address = remoteAddress.replace(/^::ffff:/, '');
@@ -259,10 +259,10 @@ export async function birthIdOf(directory: string, bootstrapFile = ''): Promise<
       `${directory} holds what an interrupted "data restore", "data recover" or "data migrate" has left; run that command again, or empty the directory with "data reset"`,
     );
   }
-  return keptBirthId(directory);
+  return loadOrCreateBirthId(directory);
 }
 
-async function keptBirthId(directory: string): Promise<string> {
+async function loadOrCreateBirthId(directory: string): Promise<string> {
   const kept = (await readdir(directory)).includes(BIRTH_NAME)
     ? await readFile(join(directory, BIRTH_NAME), 'utf8')
     : '';

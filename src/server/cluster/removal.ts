@@ -8,7 +8,7 @@
 
 import { mkdir, readdir, rename, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { isOwnName } from '../../engine/backup/index.ts';
+import { isNodeFileName } from '../../engine/backup/index.ts';
 import { IDENTITY_NAME, type Identity, NodeFiles } from '../../engine/log/index.ts';
 import { LOCK_NAME } from './data-directory-claim.ts';
 import { BIRTH_NAME, ForeignDataError, writeDurably } from './directory-files.ts';
@@ -59,7 +59,7 @@ export async function moveAside(directory: string, { nodeId }: Identity): Promis
   await mkdir(aside, { recursive: true });
   const staying = [name, REMOVED_NAME, IDENTITY_NAME, BIRTH_NAME, LOCK_NAME];
   const first = (await readdir(directory)).filter(
-    (one) => isOwnName(one) && !staying.includes(one),
+    (one) => isNodeFileName(one) && !staying.includes(one),
   );
   for (const names of [first, [IDENTITY_NAME]]) {
     for (const one of names) await rename(join(directory, one), join(aside, one));

@@ -37,8 +37,10 @@ export function grantsOf(list: string): readonly Grant[] {
 export function isSafeUrl(text: string): boolean {
   if (!URL.canParse(text)) return false;
   const { protocol, hostname, username, password } = new URL(text);
-  const isHere = /^(localhost|127(\.\d+){3}|\[::1\])$/.test(hostname);
-  return username + password === '' && (protocol === 'https:' || (protocol === 'http:' && isHere));
+  const isLocalhost = /^(localhost|127(\.\d+){3}|\[::1\])$/.test(hostname);
+  return (
+    username + password === '' && (protocol === 'https:' || (protocol === 'http:' && isLocalhost))
+  );
 }
 
 function listProblems(security: Security): readonly string[] {
@@ -59,7 +61,7 @@ function listProblems(security: Security): readonly string[] {
   ];
 }
 
-const NEEDS = [
+const DEPENDENCIES = [
   ['jwtAudience', 'jwtIssuer'],
   ['jwksUrl', 'jwtIssuer'],
   ['jwtIssuer', 'jwtRoles'],
@@ -81,9 +83,9 @@ export function accessProblems({ security }: Config): readonly string[] {
       `security.${key} must be an https URL without a user or password; http is only taken for this machine`,
     );
   }
-  for (const [given, needed] of NEEDS) {
-    if (security[given] !== '' && security[needed] === '')
-      problems.push(`security.${given} needs security.${needed}`);
+  for (const [dependent, needed] of DEPENDENCIES) {
+    if (security[dependent] !== '' && security[needed] === '')
+      problems.push(`security.${dependent} needs security.${needed}`);
   }
   if (security.jwtIssuer !== '' && security.jwtAudience + security.oidcClientId === '') {
     problems.push('security.jwtIssuer needs security.jwtAudience or security.oidcClientId');

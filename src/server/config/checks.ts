@@ -84,9 +84,9 @@ function joiningProblems({ cluster, listen }: Config): readonly string[] {
   } else if (expect > 0 && seeds.length > expect) {
     problems.push(`cluster.seeds names ${seeds.length} nodes, but cluster.expect is ${expect}`);
   }
-  const { advertisedAddress: own } = listen;
-  if (own !== '' && parseAddress(own) === undefined) {
-    problems.push(`listen.advertisedAddress must be host:port, not "${own.slice(0, 80)}"`);
+  const { advertisedAddress: advertised } = listen;
+  if (advertised !== '' && parseAddress(advertised) === undefined) {
+    problems.push(`listen.advertisedAddress must be host:port, not "${advertised.slice(0, 80)}"`);
   }
   const secrets = itemsOf(cluster.secret);
   if (secrets.length > 2 || secrets.some((secret) => !/^[\w+/=-]{32,256}$/.test(secret))) {

@@ -25,17 +25,17 @@ const NAMESPACES_MAX = 7;
 
 /** Undefined: this node has no registry of its own. */
 export function ownRegistryOf(config: Config): OwnRegistry | undefined {
-  const own = read(config);
-  return typeof own === 'string' ? undefined : own;
+  const registry = read(config);
+  return typeof registry === 'string' ? undefined : registry;
 }
 
 export function discoveryProblems(config: Config): readonly string[] {
-  const own = read(config);
+  const registry = read(config);
   const malformed = (['kubernetesApi', 'daprHttp', 'daprGrpc'] as const)
     .map((key) => [key, config.discovery[key]] as const)
     .filter(([, address]) => address !== '' && parseAddress(address) === undefined)
     .map(([key, address]) => `discovery.${key} must be host:port, not "${address.slice(0, 80)}"`);
-  return typeof own === 'string' ? [own, ...malformed] : malformed;
+  return typeof registry === 'string' ? [registry, ...malformed] : malformed;
 }
 
 /** Names a driver of dtm that has no counterpart here. */
@@ -93,7 +93,7 @@ export function discoveryDefaults(
 /**
  * The namespaces in which `k8s:///name` is looked up. dtm's ego driver lists them in its target.
  */
-export function usualNamespacesOf({ discovery: { target } }: Config): readonly string[] {
+export function defaultNamespacesOf({ discovery: { target } }: Config): readonly string[] {
   const query = new URLSearchParams(/^k8s:[^?]*\?(.*)/.exec(target)?.[1]);
   const named = itemsOf(query.get('namespaces') ?? '').slice(0, NAMESPACES_MAX);
   return named.length === 0 ? ['default'] : named;
@@ -116,9 +116,9 @@ export function ownHostsOf(url: ServiceUrl, config: Config): readonly string[] |
       ? `it is called through the Dapr sidecar, and this node has no DAPR_${url.transport.toUpperCase()}_PORT`
       : [sidecar];
   }
-  const own = ownRegistryOf(config);
-  if (own !== undefined && (url.registry === 'own' || url.registry === own.kind))
-    return own.members;
+  const registry = ownRegistryOf(config);
+  if (registry !== undefined && (url.registry === 'own' || url.registry === registry.kind))
+    return registry.members;
   const kind = { etcd: 'etcd', nacos: 'Nacos' }[url.registry as string] ?? 'registry';
   return `it is looked up in the ${kind} of discovery.target, and this node has none`;
 }
@@ -130,20 +130,21 @@ function read(config: Config): OwnRegistry | string | undefined {
   const target = config.discovery.target.replace(/[\r\n]/g, '').trim();
   if (framework === undefined || target === '' || target.startsWith('k8s:')) return undefined;
   const isSpring = framework === 'springcloud';
-  const given = isSpring ? readSpringTarget(target) : readTarget(target, config.discovery);
-  if (typeof given === 'string') return given;
-  const service = given.service || (driver === SPONGE ? 'dtmservice' : '');
+  const parsedTarget = isSpring ? readSpringTarget(target) : readTarget(target, config.discovery);
+  if (typeof parsedTarget === 'string') return parsedTarget;
+  const service = parsedTarget.service || (driver === SPONGE ? 'dtmservice' : '');
   const port = isSpring ? config.listen.httpPort : config.listen.grpcPort;
   const endpoint = config.discovery.endpoint || ownEndpoint(config, port);
   if (service !== '' && endpoint === '') {
     return `discovery.endpoint must be set, because neither listen.advertisedAddress nor cluster.peers names the host of this node; for clients on this machine, that is 127.0.0.1:${port}`;
   }
   // go-zero substitutes one of the machine's addresses for a missing host.
-  const whole = framework === 'gozero' && given.kind !== 'etcd' ? withAnyHost(endpoint) : endpoint;
-  if (service !== '' && !isEndpoint(whole, framework)) {
+  const fullEndpoint =
+    framework === 'gozero' && parsedTarget.kind !== 'etcd' ? withAnyHost(endpoint) : endpoint;
+  if (service !== '' && !isEndpoint(fullEndpoint, framework)) {
     return `discovery.endpoint must be the host:port at which clients reach the ${isSpring ? 'HTTP' : 'gRPC'} API of this node, not "${endpoint.slice(0, 80)}"`;
   }
-  return { ...given, service, framework, endpoint: whole };
+  return { ...parsedTarget, service, framework, endpoint: fullEndpoint };
 }
 
 function withAnyHost(endpoint: string): string {
@@ -151,9 +152,9 @@ function withAnyHost(endpoint: string): string {
 }
 
 function ownEndpoint({ listen, cluster, node }: Config, port: number): string {
-  const own =
+  const registry =
     parseAddress(listen.advertisedAddress) ?? cluster.peers.find(({ id }) => id === node.id);
-  return own === undefined ? '' : addressText({ host: own.host, port });
+  return registry === undefined ? '' : addressText({ host: registry.host, port });
 }
 
 /** kratos takes a list of URLs, one for each protocol. */

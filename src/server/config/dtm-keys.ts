@@ -40,7 +40,7 @@ function ignored(because: string, ...keys: readonly string[]): readonly DtmKey[]
 }
 
 /** Keys that tutorials on dtm show in their `conf.yml`, though dtm itself does not know them. */
-function fromArticles(because: string, ...keys: readonly string[]): readonly DtmKey[] {
+function fromTutorials(because: string, ...keys: readonly string[]): readonly DtmKey[] {
   return keys.map((key): DtmKey => ({ kind: 'ignored', key, because, isFileOnly: true }));
 }
 
@@ -79,8 +79,8 @@ export const DTM_KEYS: readonly DtmKey[] = [
     'Store.TransGlobalTable',
     'Store.TransBranchOpTable',
   ),
-  ...fromArticles(builtIn, 'Store.Type', 'Store.Dsn'),
-  ...fromArticles('unknown to dtm as well; listen.host is the address that is bound', 'Host'),
+  ...fromTutorials(builtIn, 'Store.Type', 'Store.Dsn'),
+  ...fromTutorials('unknown to dtm as well; listen.host is the address that is bound', 'Host'),
   ...ignored(
     'unfinished transactions are never deleted; finished ones are, see retention.finishedMs',
     'Store.DataExpire',

@@ -3,7 +3,7 @@
 
 import type { DtmKey } from './dtm-keys.ts';
 import { SETTINGS } from './schema.ts';
-import { shown } from './values.ts';
+import { valueExcerpt } from './values.ts';
 
 export type Conversion =
   | { readonly value: unknown; readonly warning?: string }
@@ -17,20 +17,23 @@ const LOG_LEVELS: ReadonlyMap<string, string> = new Map([
   ['fatal', 'error'],
 ]);
 
-export function convertDtmValue(given: unknown, key: DtmKey & { kind: 'sets' }): Conversion {
+export function convertDtmValue(rawValue: unknown, key: DtmKey & { kind: 'sets' }): Conversion {
   const { form, path } = key;
-  if (form === 'same') return { value: given };
+  if (form === 'same') return { value: rawValue };
   if (form === 'logLevel') {
-    const level = typeof given === 'string' ? given.trim().toLowerCase() : undefined;
-    return { value: level === undefined ? given : (LOG_LEVELS.get(level) ?? level) };
+    const level = typeof rawValue === 'string' ? rawValue.trim().toLowerCase() : undefined;
+    return { value: level === undefined ? rawValue : (LOG_LEVELS.get(level) ?? level) };
   }
-  const number = typeof given === 'string' && /^\s*[+-]?\d+\s*$/.test(given) ? +given : given;
+  const number =
+    typeof rawValue === 'string' && /^\s*[+-]?\d+\s*$/.test(rawValue) ? +rawValue : rawValue;
   // Go reads "+08" as 8.
   if (form === 'hours')
-    return { value: typeof given === 'string' ? given.replace(/^([+-]?)0+(?=\d)/, '$1') : given };
+    return {
+      value: typeof rawValue === 'string' ? rawValue.replace(/^([+-]?)0+(?=\d)/, '$1') : rawValue,
+    };
   if (typeof number !== 'number' || !Number.isInteger(number)) {
     const unit = form === 'count' || form === 'switch' ? '' : ' (seconds)';
-    return { problem: `must be an integer${unit}, not ${shown(given)}` };
+    return { problem: `must be an integer${unit}, not ${valueExcerpt(rawValue)}` };
   }
   if (form === 'switch') return { value: number !== 0 };
   if (form === 'secondsFromTen' && number < 10) {
@@ -41,13 +44,13 @@ export function convertDtmValue(given: unknown, key: DtmKey & { kind: 'sets' }):
   return clamped(number, form, path);
 }
 
-function clamped(given: number, form: string, path: string): Conversion {
+function clamped(rawValue: number, form: string, path: string): Conversion {
   const [factor, unit] = form === 'count' ? [1, ''] : [1_000, ' s'];
-  const wanted = form === 'secondsOrNever' && given <= 0 ? Infinity : given * factor;
+  const wanted = form === 'secondsOrNever' && rawValue <= 0 ? Infinity : rawValue * factor;
   const setting = SETTINGS.get(path);
   if (setting?.kind !== 'integer') return { value: wanted };
   const value = Math.min(Math.max(wanted, setting.min), setting.max);
   if (value === wanted) return { value };
   const change = value > wanted ? 'is raised to the minimum' : 'is limited to the maximum';
-  return { value, warning: `(${given}${unit}) ${change} of ${path}, ${value / factor}${unit}` };
+  return { value, warning: `(${rawValue}${unit}) ${change} of ${path}, ${value / factor}${unit}` };
 }

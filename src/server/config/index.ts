@@ -18,7 +18,7 @@ import { parseSetting, type SettingValue } from './values.ts';
 import { lookalikesIn, readYaml } from './yaml-file.ts';
 
 export { isPostableUrl } from './checks.ts';
-export { type OwnRegistry, ownHostsOf, ownRegistryOf, usualNamespacesOf } from './discovery.ts';
+export { defaultNamespacesOf, type OwnRegistry, ownHostsOf, ownRegistryOf } from './discovery.ts';
 export { exposureWarnings } from './exposure.ts';
 export { LiveSettings } from './live-settings.ts';
 export { type ProxyChoice, proxyChoiceOf } from './proxies.ts';
@@ -67,8 +67,8 @@ function winner(earlier: Assignment, later: Assignment, findings: Findings): Ass
       `${earlier.origin}: ${earlier.name} and ${later.origin}: ${later.name} disagree`,
     );
   }
-  const isDtms = earlier.name === later.name && DTM_NAMES.has(later.name);
-  if (!isSame && isDtms && earlier.rank === 'file' && later.rank === 'environment') {
+  const isDtmKey = earlier.name === later.name && DTM_NAMES.has(later.name);
+  if (!isSame && isDtmKey && earlier.rank === 'file' && later.rank === 'environment') {
     findings.warnings.push(`${later.origin} is overridden by ${earlier.origin}, as in dtm`);
     return earlier;
   }
@@ -85,7 +85,7 @@ function winners(findings: Findings): ReadonlyMap<string, Assignment> {
 }
 
 /** Defaults that depend on other settings. */
-function imply(
+function applyDerivedDefaults(
   values: Map<string, SettingValue>,
   chosen: ReadonlyMap<string, Assignment>,
   all: readonly Assignment[],
@@ -134,7 +134,7 @@ export function loadConfig(sources: ConfigSources): LoadedConfig {
   readGoEnvironment(sources.environment, findings);
   const chosen = winners(findings);
   const inherited = discoveryDefaults(sources.environment);
-  const unread: string[] = [];
+  const invalidPaths: string[] = [];
   const values = new Map<string, SettingValue>();
   const origins = new Map<string, string>();
   for (const [path, setting] of SETTINGS) {
@@ -147,19 +147,22 @@ export function loadConfig(sources: ConfigSources): LoadedConfig {
       values.set(path, parsed.value);
       origins.set(path, assignment.origin);
     } else {
-      unread.push(path);
+      invalidPaths.push(path);
       findings.problems.push(`${assignment.origin}: ${assignment.name} ${parsed.problem}`);
     }
   }
-  imply(values, chosen, findings.assignments);
+  applyDerivedDefaults(values, chosen, findings.assignments);
   // With a shared store, dtm may have replicas, and each would become a cluster of its own.
-  const isOwn = [...chosen.keys()].some((path) => /^(node\.|cluster\.|compat\.formatW)/.test(path));
-  if (findings.dtmStore === 'boltdb' && !isOwn) values.set('compat.formatWhenEmpty', true);
+  const hasClusterSettings = [...chosen.keys()].some((path) =>
+    /^(node\.|cluster\.|compat\.formatW)/.test(path),
+  );
+  if (findings.dtmStore === 'boltdb' && !hasClusterSettings)
+    values.set('compat.formatWhenEmpty', true);
   const config = assemble(values);
   // A cross-check that involves an invalid setting would report its default value, so it is
   // dropped.
   const isKnown = (problem: string): boolean =>
-    !unread.some((path) => problem.includes(path)) && !hasUnreadSources;
+    !invalidPaths.some((path) => problem.includes(path)) && !hasUnreadSources;
   findings.problems.push(...configProblems(config).filter(isKnown), ...ownArchiveProblems(config));
   const { file } = sources;
   const hints = file === undefined ? [] : lookalikesIn(file.name, file.text);

@@ -25,18 +25,18 @@ export class LiveSettings {
 
   /** Returns a cheap getter for the result of `make` on the current settings. */
   derive<T>(make: (config: Config) => T): () => T {
-    let made = make(this.#current);
+    let derived = make(this.#current);
     this.#listeners.push((config) => {
-      made = make(config);
+      derived = make(config);
     });
-    return () => made;
+    return () => derived;
   }
 
   /** Like `derive`, for components that read an object on each use: its fields are kept current. */
   track<T extends object>(make: (config: Config) => T): T {
-    const made = make(this.#current);
-    this.#listeners.push((config) => Object.assign(made, make(config)));
-    return made;
+    const derived = make(this.#current);
+    this.#listeners.push((config) => Object.assign(derived, make(config)));
+    return derived;
   }
 
   /** Applies the cluster's current overrides, given by setting path. */

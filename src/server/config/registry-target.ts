@@ -93,8 +93,8 @@ function isStrict(
 /** Adds the options that are not blank, by their names in lower case. Returns the unknown keys. */
 function readQuery(query: string, known: readonly string[], into: Map<string, string>): string[] {
   const unknown: string[] = [];
-  for (const [given, value] of new URLSearchParams(query)) {
-    const key = SYNONYMS.get(given.toLowerCase()) ?? given.toLowerCase();
+  for (const [queryValue, value] of new URLSearchParams(query)) {
+    const key = SYNONYMS.get(queryValue.toLowerCase()) ?? queryValue.toLowerCase();
     if (!known.some((one) => one.toLowerCase() === key)) unknown.push(key);
     else if (value !== '' && !into.has(key)) into.set(key, value);
   }
@@ -139,12 +139,12 @@ const SPRING_WEIGHT = 10;
 
 /** Returns a validation error as a string. */
 export function readSpringTarget(target: string): RegistryTarget | string {
-  const whole = jsonOrUndefined(target);
-  const members = parseMembers('nacos', textField(whole, 'Addr')?.replaceAll(' ', '') ?? '');
-  if (members === undefined || textField(whole, 'Type') !== 'nacos') {
+  const json = jsonOrUndefined(target);
+  const members = parseMembers('nacos', textField(json, 'Addr')?.replaceAll(' ', '') ?? '');
+  if (members === undefined || textField(json, 'Type') !== 'nacos') {
     return 'discovery.target must be JSON like {"Type":"nacos","Addr":"host1:8848,host2:8848","InstanceConfig":{"ServiceName":"dtmService"}} for dtm-driver-springcloud, with at most seven hosts; it is not shown here, because it may have a secret';
   }
-  const [client, instance] = [field(whole, 'ClientConfig'), field(whole, 'InstanceConfig')];
+  const [client, instance] = [field(json, 'ClientConfig'), field(json, 'InstanceConfig')];
   const name = textField(client, 'Username');
   const weight = Number(field(instance, 'Weight'));
   return {
@@ -173,10 +173,10 @@ interface ConsulSettings {
 /** `queryValue` is the token from the target's query. */
 function tokenOf(
   kind: RegistryTarget['kind'],
-  given: string | undefined,
+  queryValue: string | undefined,
   { consulToken, consulTokenFile }: ConsulSettings,
 ): Pick<RegistryTarget, 'token' | 'tokenFile'> {
   if (kind !== 'consul') return {};
-  const token = given ?? consulToken;
+  const token = queryValue ?? consulToken;
   return token === '' ? { tokenFile: consulTokenFile || undefined } : { token };
 }

@@ -46,16 +46,21 @@ export function record(findings: Findings, at: SourceLocation, value: unknown): 
   return true;
 }
 
-function recordDtmKey(findings: Findings, at: SourceLocation, key: DtmKey, given: unknown): void {
+function recordDtmKey(
+  findings: Findings,
+  at: SourceLocation,
+  key: DtmKey,
+  rawValue: unknown,
+): void {
   // A blank key leaves the default.
-  if (given === null || given === '') return;
+  if (rawValue === null || rawValue === '') return;
   const subject = `${at.origin}: ${at.name}`;
   if (key.kind === 'ignored') {
-    if (at.name === 'Store.Driver') findings.dtmStore ??= given;
+    if (at.name === 'Store.Driver') findings.dtmStore ??= rawValue;
     findings.warnings.push(`${subject} has no effect: ${key.because}`);
     return;
   }
-  const converted = convertDtmValue(given, key);
+  const converted = convertDtmValue(rawValue, key);
   if ('problem' in converted) {
     findings.problems.push(`${subject} ${converted.problem}`);
     return;

@@ -4,7 +4,7 @@
 import { itemsOf } from '../../base/parse.ts';
 import { type Config, SCHEMA } from './schema.ts';
 import type { Findings } from './sources.ts';
-import { parseSetting, shown } from './values.ts';
+import { parseSetting, valueExcerpt } from './values.ts';
 
 type Key = keyof Config['tracing'];
 type Environment = Readonly<Record<string, string | undefined>>;
@@ -71,11 +71,11 @@ export function readOtelEnvironment(environment: Environment, findings: Findings
     resourceAttributes: attributesOf(variables),
     ...samplingOf(variables),
   };
-  for (const [key, given] of Object.entries(all)) {
+  for (const [key, variable] of Object.entries(all)) {
     const path = `tracing.${key}`;
-    if (given === undefined || findings.assignments.some((one) => one.path === path)) continue;
-    const origin = `environment ${given.name}`;
-    findings.assignments.push({ path, origin, rank: 'environment', ...given });
+    if (variable === undefined || findings.assignments.some((one) => one.path === path)) continue;
+    const origin = `environment ${variable.name}`;
+    findings.assignments.push({ path, origin, rank: 'environment', ...variable });
   }
 }
 
@@ -93,8 +93,8 @@ class Variables {
     return this.#environment[name]?.trim() ?? '';
   }
 
-  warn(name: string, words: string): void {
-    this.#findings.warnings.push(`environment ${name} ${words}`);
+  warn(name: string, message: string): void {
+    this.#findings.warnings.push(`environment ${name} ${message}`);
   }
 
   setting(
@@ -129,16 +129,19 @@ class Variables {
     if (disabled !== '' && disabled !== 'false')
       this.warn(
         'OTEL_SDK_DISABLED',
-        `is ignored: it must be true or false, not ${shown(disabled)}`,
+        `is ignored: it must be true or false, not ${valueExcerpt(disabled)}`,
       );
     const name = 'OTEL_TRACES_EXPORTER';
     const exporters = itemsOf(this.text(name).toLowerCase());
     if (exporters.length === 0 || exporters.includes('otlp')) return false;
     if (exporters.includes('none')) return true;
-    const isMeant = exporters.some((one) => OTHER_EXPORTERS.includes(one));
-    const effect = isMeant ? 'turns the OTEL_ variables off' : 'is ignored';
-    this.warn(name, `${effect}: only otlp and none are supported, not ${shown(this.text(name))}`);
-    return isMeant;
+    const isOtherExporter = exporters.some((one) => OTHER_EXPORTERS.includes(one));
+    const effect = isOtherExporter ? 'turns the OTEL_ variables off' : 'is ignored';
+    this.warn(
+      name,
+      `${effect}: only otlp and none are supported, not ${valueExcerpt(this.text(name))}`,
+    );
+    return isOtherExporter;
   }
 }
 
@@ -149,22 +152,24 @@ function originOf(url: unknown): string | undefined {
 function collectorOf(variables: Variables, { assignments }: Findings): EnvironmentValues {
   const withPath: Convert = (base) => `${base.replace(/\/$/, '')}/v1/traces`;
   const endpoint = variables.ofExporter('endpoint', 'ENDPOINT', undefined, withPath);
-  const own = (key: Key) => assignments.findLast(({ path }) => path === `tracing.${key}`);
-  const ownEndpoint = own('endpoint');
+  const explicit = (key: Key) => assignments.findLast(({ path }) => path === `tracing.${key}`);
+  const explicitEndpoint = explicit('endpoint');
   // The headers hold credentials for the platform's collector, which no other collector may see.
-  if (ownEndpoint && endpoint && originOf(ownEndpoint.value) !== originOf(endpoint.value))
+  if (explicitEndpoint && endpoint && originOf(explicitEndpoint.value) !== originOf(endpoint.value))
     return {};
   const named = ['TRACES_PROTOCOL', 'PROTOCOL']
     .map((end) => `OTEL_EXPORTER_OTLP_${end}`)
     .find((name) => variables.text(name) !== '');
   // The endpoint is then the port for gRPC, where HTTP would fail for ever.
-  if (named && own('protocol') === undefined && lower(variables.text(named)) === 'grpc') {
+  if (named && explicit('protocol') === undefined && lower(variables.text(named)) === 'grpc') {
     variables.warn(named, 'is grpc, which is not supported, so its collector is not used');
     return {};
   }
   return {
     endpoint,
-    protocol: own('protocol') ? undefined : variables.ofExporter('protocol', 'PROTOCOL', lower),
+    protocol: explicit('protocol')
+      ? undefined
+      : variables.ofExporter('protocol', 'PROTOCOL', lower),
     headers: variables.ofExporter('headers', 'HEADERS'),
     compression: variables.ofExporter('compression', 'COMPRESSION', lower),
     timeoutMs: variables.ofExporter('timeoutMs', 'TIMEOUT'),

@@ -148,7 +148,7 @@ const UNITS = {
   count: new Map<string, number>(),
 } as const;
 
-export function shown(value: unknown): string {
+export function valueExcerpt(value: unknown): string {
   const text = JSON.stringify(value) as string | undefined;
   return text === undefined ? typeof value : text.slice(0, 80);
 }
@@ -177,21 +177,21 @@ function parseInteger(value: unknown, setting: IntegerSetting): Parsed<number> {
   const units = [...UNITS[unit].keys()].join(', ');
   const withUnit =
     units === '' ? '' : ` ${unit === 'ms' ? 'milliseconds' : unit} (or with ${units})`;
-  return bad(`must be an integer from ${min} to ${max}${withUnit}, not ${shown(value)}`);
+  return bad(`must be an integer from ${min} to ${max}${withUnit}, not ${valueExcerpt(value)}`);
 }
 
 function parseFraction(value: unknown): Parsed<number> {
   const number = toNumber(value, 'count');
   return number >= 0 && number <= 1
     ? ok(number)
-    : bad(`must be a number from 0 to 1, such as 0.01, not ${shown(value)}`);
+    : bad(`must be a number from 0 to 1, such as 0.01, not ${valueExcerpt(value)}`);
 }
 
 function parseBoolean(value: unknown): Parsed<boolean> {
   if (typeof value === 'boolean') return ok(value);
   if (value === 'true' || value === '1' || value === 1) return ok(true);
   if (value === 'false' || value === '0' || value === 0) return ok(false);
-  return bad(`must be true or false, not ${shown(value)}`);
+  return bad(`must be true or false, not ${valueExcerpt(value)}`);
 }
 
 function isPort(value: unknown): value is number {
@@ -215,12 +215,13 @@ function toPeer(value: unknown): PeerAddress | undefined {
 function parsePeers(value: unknown): Parsed<readonly PeerAddress[]> {
   const items: unknown =
     typeof value === 'string' ? value.split(',').filter((item) => item.trim() !== '') : value;
-  if (!Array.isArray(items)) return bad(`must be a list of {id, host, port}, not ${shown(value)}`);
+  if (!Array.isArray(items))
+    return bad(`must be a list of {id, host, port}, not ${valueExcerpt(value)}`);
   const peers: PeerAddress[] = [];
   for (const item of items) {
     const peer = toPeer(item);
     if (peer === undefined) {
-      return bad(`each must be {id, host, port} or "id=host:port", not ${shown(item)}`);
+      return bad(`each must be {id, host, port} or "id=host:port", not ${valueExcerpt(item)}`);
     }
     peers.push(peer);
   }
@@ -242,7 +243,7 @@ export function parseSetting(value: unknown, setting: Setting): Parsed<SettingVa
       return (typeof value === 'string' || typeof value === 'number') &&
         setting.allowed.includes(String(value))
         ? ok(String(value))
-        : bad(`must be one of ${setting.allowed.join(', ')}, not ${shown(value)}`);
+        : bad(`must be one of ${setting.allowed.join(', ')}, not ${valueExcerpt(value)}`);
     case 'text':
       if (typeof value === 'string') return ok(value);
       return typeof value === 'number'
@@ -250,7 +251,7 @@ export function parseSetting(value: unknown, setting: Setting): Parsed<SettingVa
         : bad(
             setting.isSecret === true
               ? 'must be a string'
-              : `must be a string, not ${shown(value)}`,
+              : `must be a string, not ${valueExcerpt(value)}`,
           );
   }
 }

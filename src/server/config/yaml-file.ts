@@ -85,7 +85,7 @@ class YamlReader {
     }
     const root = this.#document.contents;
     if (this.#document.errors.length > 0 || root === null) return;
-    const isOnlyDtms = isMap(root) && !OUR_SECTIONS.some((section) => root.has(section));
+    const isDtmFile = isMap(root) && !OUR_SECTIONS.some((section) => root.has(section));
     this.#eachPair(root, (name, value, origin) => {
       if (OUR_SECTIONS.includes(name) || DTM_SECTIONS.includes(name)) {
         this.#section(name, value);
@@ -95,7 +95,7 @@ class YamlReader {
       if (record(this.#findings, { rank: 'file', name, origin }, plain)) return;
       const hint = suggestion(name, TOP_LEVEL_NAMES) || (withSection(name, SETTINGS.keys()) ?? '');
       const isOurs = seemsOurs(name) || holdsOurSection(name, plain);
-      this.#unknown(origin, `"${name}"${hint}`, isOnlyDtms && !isOurs);
+      this.#unknown(origin, `"${name}"${hint}`, isDtmFile && !isOurs);
     });
   }
 

@@ -28,15 +28,15 @@ export function forbiddenUrlOf(
   const refusalOf = (url: string) => egress.refusalOfText(unambiguousUrl(protocol, url));
   const { branchHeaders } = input.options;
   for (const name in branchHeaders) {
-    const ofHost = name.toLowerCase() === 'host' ? egress.refusalOfHost() : undefined;
-    if (ofHost !== undefined) return `branch_headers.${name} ${ofHost}`;
+    const hostRefusal = name.toLowerCase() === 'host' ? egress.refusalOfHost() : undefined;
+    if (hostRefusal !== undefined) return `branch_headers.${name} ${hostRefusal}`;
   }
   let at = 0;
   for (const { action, compensate } of steps) {
-    const ofAction = refusalOf(action);
-    if (ofAction !== undefined) return `steps[${at}].action ${ofAction}`;
-    const ofCompensation = refusalOf(compensate);
-    if (ofCompensation !== undefined) return `steps[${at}].compensate ${ofCompensation}`;
+    const actionRefusal = refusalOf(action);
+    if (actionRefusal !== undefined) return `steps[${at}].action ${actionRefusal}`;
+    const compensationRefusal = refusalOf(compensate);
+    if (compensationRefusal !== undefined) return `steps[${at}].compensate ${compensationRefusal}`;
     at += 1;
   }
   const refusal = type === 'msg' || type === 'workflow' ? refusalOf(queryPrepared) : undefined;
@@ -57,14 +57,14 @@ export async function refusalIfNew(
   if (found.kind !== 'success') return found;
   if (found.value === undefined) return invalidReply(forbidden);
   // Such a URL cannot have been accepted before, and the submit after a prepare would record it.
-  const early = forbiddenUrlOf(
+  const upgradeRefusal = forbiddenUrlOf(
     {
       refusalOfText: (url) => egress.refusalUntilUpgrade(url),
       refusalOfHost: () => egress.refusalOfHost(),
     },
     input,
   );
-  return early === undefined ? undefined : invalidReply(early);
+  return upgradeRefusal === undefined ? undefined : invalidReply(upgradeRefusal);
 }
 
 /** @throws InvalidRequestError */

@@ -72,7 +72,7 @@ export function extensionsOf(
     throw new InvalidRequestError('outcome is not for a workflow, whose client calls the steps');
   }
   const steps = stepsOf(raw, inHeader['steps'] ?? [], context);
-  const extensions = present<Extensions>({
+  const extensions = withoutUndefined<Extensions>({
     name: nameOf(field('name'), 'name', NAME_LENGTH_MAX),
     labels: labelsOf(textsIn(field('labels'), 'labels', limits)),
     outcome: outcome && outcomeRuleOf(outcome, 'outcome'),
@@ -97,7 +97,9 @@ function optionsHeaderIn(headers: ReadonlyMap<string, string>): string | undefin
   throw new InvalidRequestError(`branch_headers must have ${OPTIONS_HEADER} only once`);
 }
 
-function present<T extends object>(fields: { readonly [K in keyof T]-?: T[K] | undefined }): T {
+function withoutUndefined<T extends object>(
+  fields: { readonly [K in keyof T]-?: T[K] | undefined },
+): T {
   return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined)) as T;
 }
 
@@ -163,10 +165,10 @@ function stepsOf(
   const all = steps.map(({ options, ...urls }, at) => {
     const more = objectIn(inHeader[at], `${field}[${at}]`, context.limits, STEP_FIELDS);
     const [raw, path] = [mergedOptions(more, options), `steps[${at}]`];
-    const own = stepOf(raw, path, context);
+    const stepOptions = stepOf(raw, path, context);
     const fields = withProviderFieldsParsed(raw, path, context.limits);
-    const step = { ...urls, fields, options: own, isOfSaga: context.type === 'saga' };
-    return { ...own, ...providerOptionsOf(step, path) };
+    const step = { ...urls, fields, options: stepOptions, isOfSaga: context.type === 'saga' };
+    return { ...stepOptions, ...providerOptionsOf(step, path) };
   });
   if (all.every((step) => Object.keys(step).length === 0)) return undefined;
   if (hasSteps) return all;
@@ -188,7 +190,7 @@ function withProviderFieldsParsed(raw: JsonObject, step: string, limits: JsonLim
   const isWord = typeof idempotency === 'string' && !idempotency.includes('{');
   if (isWord && idempotency !== 'key')
     throw wrongType(`${step}.idempotency`, '"key" or an object', idempotency);
-  return present<JsonObject>({
+  return withoutUndefined<JsonObject>({
     ...raw,
     idempotency: idempotency === 'key' ? {} : objectIn(idempotency, `${step}.idempotency`, limits),
     refused_by:
@@ -206,7 +208,7 @@ function stepOf(
     return object && outcomeRuleOf(object, `${step}.${name}`);
   };
   const texts = (name: string) => textsIn(raw[name], `${step}.${name}`, limits);
-  const options = present<
+  const options = withoutUndefined<
     Omit<StepOptions, 'provider' | 'compensateProvider' | 'compensatePayload'>
   >({
     name: nameOf(raw['name'] ?? undefined, `${step}.name`, STEP_NAME_LENGTH_MAX),

@@ -14,21 +14,21 @@ const TEXT_LENGTH_MAX = 256;
 type Verdict = (typeof VERDICTS)[number];
 type Lists<T> = Partial<Record<Verdict, readonly T[]>>;
 
-interface Item<T> {
+interface ItemRule<T> {
   readonly wanted: (verdict: Verdict) => string;
   readonly fits: (value: unknown, verdict: Verdict) => value is T;
 }
 
 const FAMILIES: Partial<Record<Verdict, string>> = { success: '2xx', failure: '4xx' };
 
-const STATUS: Item<number | string> = {
+const STATUS: ItemRule<number | string> = {
   wanted: (verdict) =>
     `statuses from 200 to 599 other than 3xx${verdict in FAMILIES ? `, or "${FAMILIES[verdict]}"` : ''}`,
   fits: (value, verdict): value is number | string =>
     typeof value === 'number' ? /^[245]\d\d$/.test(String(value)) : value === FAMILIES[verdict],
 };
 
-const VALUE: Item<FieldValue> = {
+const VALUE: ItemRule<FieldValue> = {
   wanted: () => `strings of up to ${TEXT_LENGTH_MAX} characters, integers, booleans or null`,
   fits: (value): value is FieldValue =>
     value === null ||
@@ -74,7 +74,7 @@ export function fieldValuesOf(raw: unknown, name: string): readonly FieldValue[]
   throw wrongType(name, `an array of 1 to ${LISTED_MAX} ${VALUE.wanted('failure')}`, raw);
 }
 
-function listsOf<T>(raw: JsonObject, name: string, { wanted, fits }: Item<T>): Lists<T> {
+function listsOf<T>(raw: JsonObject, name: string, { wanted, fits }: ItemRule<T>): Lists<T> {
   const lists: Lists<T> = {};
   const seen = new Set<T>();
   for (const verdict of VERDICTS) {

@@ -152,12 +152,12 @@ export function providerOptionsOf(step: RawProviderStep, path: string): StepOpti
     throw new InvalidRequestError(`${path}.${stray} is only for a step with idempotency`);
   }
   const undoes = isOfSaga && compensate !== '';
-  const idle = PROVIDER_FIELDS.filter(has).find((name) =>
+  const ineffectiveField = PROVIDER_FIELDS.filter(has).find((name) =>
     name === 'refused_by' ? !isOfSaga : name.startsWith('compensate_') && !undoes,
   );
-  if (idle !== undefined) {
+  if (ineffectiveField !== undefined) {
     const why = isOfSaga ? 'the step has no compensation' : 'a message cannot be rolled back';
-    throw new InvalidRequestError(`${path}.${idle} has no effect, because ${why}`);
+    throw new InvalidRequestError(`${path}.${ineffectiveField} has no effect, because ${why}`);
   }
   const { outcome, compensateOutcome, inputs = {}, compensateInputs = {} } = options;
   checkOnlyField(outcome, `${path}.outcome`);
@@ -207,7 +207,7 @@ export function workflowActionOf(event: JsonObject, path: string, url: string): 
     holder: event,
     path,
   };
-  if (url === '') return codeOf(raw);
+  if (url === '') return codeCallOf(raw);
   checkProviderUrl(url, [], `${path}.url`);
   const own = { headers: headersOf(event, path), field: fieldRuleOf(event, path) };
   return bounded({ ...providerActionOf(raw, url), ...own }, path);
@@ -220,7 +220,7 @@ export function workflowCompensationOf(undo: JsonObject, path: string, url: stri
     holder: undo,
     path,
   };
-  if (url === '') return codeOf(raw);
+  if (url === '') return codeCallOf(raw);
   const inputs = textsOf(undo, 'inputs', path);
   for (const [name, pointer] of inputs) {
     if (!isJsonPointer(pointer))
@@ -236,7 +236,7 @@ export function workflowCompensationOf(undo: JsonObject, path: string, url: stri
   return bounded(call, path);
 }
 
-function codeOf({ idempotency, path }: RawProviderOptions): ProviderCall {
+function codeCallOf({ idempotency, path }: RawProviderOptions): ProviderCall {
   const field = `${path}.idempotency`;
   const { lifetime_ms: lifetimeMs } = objectOf(idempotency, field, ['lifetime_ms']);
   return { isCode: true, lifetimeMs: durationOf(lifetimeMs, `${field}.lifetime_ms`) };

@@ -8,8 +8,8 @@ import { fieldValuesOf, pointerOf } from './outcome-input.ts';
 
 const REFUSALS_MAX = 32;
 /** A provider can send these statuses before it has checked the key. */
-const NO_REFUSALS: readonly unknown[] = [401, 407, 408, 409, 425, 429];
-const RULE = `a list of at most ${REFUSALS_MAX} statuses from 400 to 499, except ${NO_REFUSALS.join(', ')}, which say nothing about an earlier attempt`;
+const INCONCLUSIVE_STATUSES: readonly unknown[] = [401, 407, 408, 409, 425, 429];
+const RULE = `a list of at most ${REFUSALS_MAX} statuses from 400 to 499, except ${INCONCLUSIVE_STATUSES.join(', ')}, which say nothing about an earlier attempt`;
 
 /** @throws InvalidRequestError */
 export function refusalsOf(raw: unknown, field: string): readonly ProviderRefusal[] {
@@ -24,7 +24,9 @@ export function refusalsOf(raw: unknown, field: string): readonly ProviderRefusa
 
 function isRefusing(status: unknown): status is number {
   return (
-    typeof status === 'number' && /^4\d\d$/.test(String(status)) && !NO_REFUSALS.includes(status)
+    typeof status === 'number' &&
+    /^4\d\d$/.test(String(status)) &&
+    !INCONCLUSIVE_STATUSES.includes(status)
   );
 }
 

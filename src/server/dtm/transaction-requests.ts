@@ -34,7 +34,7 @@ export interface RequestsOptions {
 }
 
 /** Each woken transaction is read in full, and may have some megabytes. */
-const WOKEN_AT_ONCE = 20;
+const WAKE_BATCH_SIZE = 20;
 
 /** The result of resetCronTime. */
 export interface WakeResult {
@@ -187,8 +187,8 @@ export class TransactionRequests {
     if (found.kind !== 'success') return found;
     const hasRemaining = found.value.length > limit;
     let count = 0;
-    for (let at = 0; at < limit && at < found.value.length; at += WOKEN_AT_ONCE) {
-      const gids = found.value.slice(at, Math.min(limit, at + WOKEN_AT_ONCE));
+    for (let at = 0; at < limit && at < found.value.length; at += WAKE_BATCH_SIZE) {
+      const gids = found.value.slice(at, Math.min(limit, at + WAKE_BATCH_SIZE));
       const outcomes = await Promise.all(gids.map((gid) => this.#wake(coordinator, gid)));
       for (const outcome of outcomes) {
         if (outcome.kind !== 'applied' || outcome.result.kind !== 'success') {

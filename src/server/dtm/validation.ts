@@ -195,8 +195,8 @@ export function checkBranchHeaders(
   }
   for (const [name, value] of headers) checkHeader(name, value, protocol, field);
   // Clients pass on the headers of their own request, with those of its connection.
-  const isKept = (name: string): boolean => !isConnectionHeader(name) || /^host$/i.test(name);
-  return Object.fromEntries([...headers].filter(([name]) => isKept(name)));
+  const isForwarded = (name: string): boolean => !isConnectionHeader(name) || /^host$/i.test(name);
+  return Object.fromEntries([...headers].filter(([name]) => isForwarded(name)));
 }
 
 // ------------------------------------------------------------------------------------------------

@@ -125,11 +125,13 @@ export function checkpointOf(body: Members, reader: WorkflowReader, gid: string)
     .map((event, at) => eventOf(new Members(event, `events[${at}]`), reader, parent));
   if (events.filter(({ type }) => type === 'child').length > CHILDREN_MAX)
     throw new InvalidRequestError(`a checkpoint starts at most ${CHILDREN_MAX} children`);
-  const early = events.findIndex(({ type }) =>
+  const firstEndingAt = events.findIndex(({ type }) =>
     ['complete', 'continue', 'error', 'suspend'].includes(type),
   );
-  if (early >= 0 && early < events.length - 1)
-    throw new InvalidRequestError(`events[${early}] must be the last event, as it ends the run`);
+  if (firstEndingAt >= 0 && firstEndingAt < events.length - 1)
+    throw new InvalidRequestError(
+      `events[${firstEndingAt}] must be the last event, as it ends the run`,
+    );
   return {
     run: checkRun(body.text('run'), 'run'),
     seq: body.count('seq', Number.MAX_SAFE_INTEGER),

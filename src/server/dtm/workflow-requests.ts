@@ -133,8 +133,8 @@ export class WorkflowRequests {
       const refusal = this.#egress.refusalOfText(event.compensation.url);
       if (refusal !== undefined) return `the compensation of step ${event.name} ${refusal}`;
       const isRepeated = event.type === 'step' && event.provider !== undefined;
-      const ofAction = isRepeated ? this.#egress.refusalOfText(event.url) : undefined;
-      if (ofAction !== undefined) return `step ${event.name} ${ofAction}`;
+      const actionRefusal = isRepeated ? this.#egress.refusalOfText(event.url) : undefined;
+      if (actionRefusal !== undefined) return `step ${event.name} ${actionRefusal}`;
     }
     return undefined;
   }

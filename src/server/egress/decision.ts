@@ -52,39 +52,39 @@ export interface Step {
 
 /** A check's result. Its text continues a sentence that begins with the destination. */
 type Finding = readonly [passes: boolean, words: string];
-type Check = (policy: Policy, destination: Destination, meanings: readonly Address[]) => Finding;
+type Check = (policy: Policy, destination: Destination, equivalents: readonly Address[]) => Finding;
 
-function isLoopback({ host }: Destination, meanings: readonly Address[]): boolean {
-  return isLoopbackName(host) || meanings.some(isLoopbackAddress);
+function isLoopback({ host }: Destination, equivalents: readonly Address[]): boolean {
+  return isLoopbackName(host) || equivalents.some(isLoopbackAddress);
 }
 
-const cluster: Check = ({ members }, destination, meanings) => {
+const cluster: Check = ({ members }, destination, equivalents) => {
   const { host, port, isPing } = destination;
-  const there = members
+  const matchingMembers = members
     .filter(({ httpPort, otherPorts }) => httpPort === port || otherPorts.includes(port))
     .filter(
       ({ hosts, isHere }) =>
-        (isHere && isLoopback(destination, meanings)) ||
-        [host, ...meanings].some((one) => hosts.has(one.toString())),
+        (isHere && isLoopback(destination, equivalents)) ||
+        [host, ...equivalents].some((one) => hosts.has(one.toString())),
     );
-  const isHttp = there.some(({ httpPort }) => httpPort === port);
+  const isHttp = matchingMembers.some(({ httpPort }) => httpPort === port);
   if (isHttp && isPing) return [true, 'is a port of this cluster, but /api/ping may be called'];
-  return there.length > 0
+  return matchingMembers.length > 0
     ? [false, 'is a port of this cluster, of which only /api/ping may be called']
     : [true, 'is no port of this cluster'];
 };
 
-const dangerous: Check = ({ dangerousAllow }, destination, meanings) => {
-  const danger = meanings.map(dangerOf).find((what) => what !== undefined);
+const dangerous: Check = ({ dangerousAllow }, destination, equivalents) => {
+  const danger = equivalents.map(dangerOf).find((what) => what !== undefined);
   if (danger === undefined) return [true, 'is in no dangerous range'];
-  const rule = findRule(dangerousAllow, destination, meanings.slice(0, 1));
+  const rule = findRule(dangerousAllow, destination, equivalents.slice(0, 1));
   return rule === undefined
     ? [false, `is ${danger}; only egress.dangerousAllow can open it`]
     : [true, `is ${danger}, but matches ${rule.text} in egress.dangerousAllow`];
 };
 
-const deny: Check = (policy, destination, meanings) => {
-  const rule = findRule(policy.deny, destination, meanings);
+const deny: Check = (policy, destination, equivalents) => {
+  const rule = findRule(policy.deny, destination, equivalents);
   return rule === undefined
     ? [true, 'matches nothing in egress.deny']
     : [false, `matches ${rule.text} in egress.deny`];
@@ -95,11 +95,11 @@ function namesLoopback({ host }: Rule): boolean {
   return typeof host === 'string' ? isLoopbackName(host) : host[0].range() === 'loopback';
 }
 
-const loopback: Check = ({ isStrict, allow }, destination, meanings) => {
-  if (!isLoopback(destination, meanings)) return [true, 'is not loopback'];
+const loopback: Check = ({ isStrict, allow }, destination, equivalents) => {
+  if (!isLoopback(destination, equivalents)) return [true, 'is not loopback'];
   if (!isStrict) return [true, 'is loopback, which is open unless security.profile is strict'];
   return (
-    listed(allow.filter(namesLoopback), destination) ?? [
+    allowlistFinding(allow.filter(namesLoopback), destination) ?? [
       false,
       'is loopback, which security.profile strict closes unless egress.allow names it',
     ]
@@ -109,10 +109,10 @@ const loopback: Check = ({ isStrict, allow }, destination, meanings) => {
 const allow: Check = (policy, destination) =>
   policy.allow.length === 0
     ? [true, 'needs no entry, because egress.allow is empty']
-    : (listed(policy.allow, destination) ?? [false, 'matches nothing in egress.allow']);
+    : (allowlistFinding(policy.allow, destination) ?? [false, 'matches nothing in egress.allow']);
 
 /** Only the dialled address counts: anyone can embed an allowed one in an IPv6 address. */
-function listed(rules: readonly Rule[], destination: Destination): Finding | undefined {
+function allowlistFinding(rules: readonly Rule[], destination: Destination): Finding | undefined {
   const { address, port } = destination;
   const rule = findRule(rules, destination, address === undefined ? [] : [address]);
   if (rule !== undefined) return [true, `matches ${rule.text} in egress.allow`];
@@ -135,20 +135,20 @@ function forAnyPort(policy: Policy, port: number): Policy {
 }
 
 /** Runs the checks in order, and stops at the first denial. */
-export function stepsFor(whole: Policy, destination: Destination): readonly Step[] {
+export function stepsFor(fullPolicy: Policy, destination: Destination): readonly Step[] {
   const { host, port, address, hasAnyPort = false } = destination;
-  const policy = hasAnyPort ? forAnyPort(whole, port) : whole;
-  const meanings = address === undefined ? [] : equivalentAddresses(address);
+  const policy = hasAnyPort ? forAnyPort(fullPolicy, port) : fullPolicy;
+  const equivalents = address === undefined ? [] : equivalentAddresses(address);
   const dialled = address?.toString() ?? host;
   const subject = hasAnyPort ? host : addressText({ host: dialled, port });
   const named = dialled === host ? subject : `${host} at ${subject}`;
   const steps: Step[] = [];
   for (const check of Object.keys(CHECKS) as (keyof typeof CHECKS)[]) {
-    const [passes, words] = CHECKS[check](policy, destination, meanings);
+    const [passes, text] = CHECKS[check](policy, destination, equivalents);
     const isAudited = policy.isAudit && check !== 'cluster' && check !== 'dangerous';
     const otherwise = isAudited ? 'audited' : 'denied';
     const result = passes ? 'passed' : otherwise;
-    steps.push({ check, subject, result, message: `${named} ${words}` });
+    steps.push({ check, subject, result, message: `${named} ${text}` });
     if (result === 'denied') break;
   }
   return steps;

@@ -95,7 +95,7 @@ export class Egress implements EgressPolicy {
   readonly #byText = new Map<string, Violation>();
   readonly #byDestination = new Map<string, Violation>();
   /** The address with which a URL has last passed. Callers keep their parsed URLs. */
-  #passed = new WeakMap<URL, string>();
+  #allowedAddresses = new WeakMap<URL, string>();
   #warnedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(deps: EgressDeps) {
@@ -156,12 +156,12 @@ export class Egress implements EgressPolicy {
   }
 
   refusal(url: URL, address = ''): string | undefined {
-    const passed = this.#passed.get(url);
+    const passed = this.#allowedAddresses.get(url);
     if (passed === address || (passed !== undefined && address === '')) return undefined;
     // Such a URL has no host. The registry and each instance are checked when they are dialled.
     if (address === '' && url.protocol === DISCOVERY_PROTOCOL) return undefined;
     const violation = this.#violationOf(url, address);
-    if (violation === null) this.#passed.set(url, address);
+    if (violation === null) this.#allowedAddresses.set(url, address);
     // An audited call is checked again with its address, and is counted then.
     return address === '' && violation?.result === 'audited'
       ? undefined
@@ -275,7 +275,7 @@ export class Egress implements EgressPolicy {
     if (!isDeepStrictEqual(before, this.#policy)) this.#deps.changed?.();
     this.#byText.clear();
     this.#byDestination.clear();
-    this.#passed = new WeakMap();
+    this.#allowedAddresses = new WeakMap();
   }
 
   #currentPolicy(): Policy {

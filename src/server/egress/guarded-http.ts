@@ -175,9 +175,9 @@ export function guardedConnections(
   const proxy = egress.services.proxyFor(url);
   const dialProxy = proxy && proxiedConnector({ egress, url, proxy, timeoutMs, dial }, remember);
   const connect: buildConnector.connector = (options, done) => {
-    const early = egress.refusal(url);
-    if (early !== undefined) {
-      queueMicrotask(() => done(new Error(early), null));
+    const urlRefusal = egress.refusal(url);
+    if (urlRefusal !== undefined) {
+      queueMicrotask(() => done(new Error(urlRefusal), null));
       return;
     }
     if (dialProxy !== undefined) {

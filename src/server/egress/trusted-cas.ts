@@ -14,21 +14,26 @@ const CERTIFICATE = /-----BEGIN CERTIFICATE-----[A-Za-z0-9+/=\s]+-----END CERTIF
 /** Node's CAs and the configured ones, as PEM. Undefined: none is configured. */
 export function readTrustedCas(egress: Config['egress'], logger: Logger): string | undefined {
   const { authoritiesFile, authoritiesDirs } = egress;
-  const own = [authoritiesFile, ...authoritiesDirs.split(':')].filter(Boolean).flatMap((file) => {
-    // As in Go, this does not stop the start: the variables may be meant for other programs.
-    try {
-      const found = certificatesAt(file);
-      if (found.length === 0) throw new Error('it holds no certificate in PEM form');
-      return found;
-    } catch (error) {
-      logger.warn({ file, reason: asError(error).message }, 'CAs for outgoing TLS cannot be read');
-      return [];
-    }
-  });
-  if (own.length === 0) return undefined;
+  const configured = [authoritiesFile, ...authoritiesDirs.split(':')]
+    .filter(Boolean)
+    .flatMap((file) => {
+      // As in Go, this does not stop the start: the variables may be meant for other programs.
+      try {
+        const found = certificatesAt(file);
+        if (found.length === 0) throw new Error('it holds no certificate in PEM form');
+        return found;
+      } catch (error) {
+        logger.warn(
+          { file, reason: asError(error).message },
+          'CAs for outgoing TLS cannot be read',
+        );
+        return [];
+      }
+    });
+  if (configured.length === 0) return undefined;
   // An explicit list of CAs would replace these too, so they are added.
   const extra = certificatesIn(process.env['NODE_EXTRA_CA_CERTS'] ?? '');
-  return [...new Set([...rootCertificates, ...extra, ...own])].join('\n');
+  return [...new Set([...rootCertificates, ...extra, ...configured])].join('\n');
 }
 
 function certificatesAt(path: string): readonly string[] {

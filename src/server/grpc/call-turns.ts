@@ -15,9 +15,9 @@ export interface Connection {
 
 export class CallTurns {
   readonly #clock: Clock;
-  readonly #read = new Set<Connection>();
+  readonly #reading = new Set<Connection>();
   /** The paused connections, the longest waiting first. */
-  readonly #unread = new Set<Connection>();
+  readonly #paused = new Set<Connection>();
   /** Queued calls by connection, in round-robin order. */
   readonly #waiting = new Map<Connection, (() => void)[]>();
   /** The time spent on calls in this event loop iteration. Undefined: there was none so far. */
@@ -30,17 +30,17 @@ export class CallTurns {
   }
 
   watch(connection: Connection): void {
-    this.#read.add(connection);
+    this.#reading.add(connection);
   }
 
   forget(connection: Connection): void {
-    this.#read.delete(connection);
-    this.#unread.delete(connection);
+    this.#reading.delete(connection);
+    this.#paused.delete(connection);
   }
 
   /** Runs `begin` now or in a later event loop iteration, in order per connection. */
   take(connection: Connection, begin: () => void): void {
-    if (this.#waiting.size === 0 && !this.#isOver()) {
+    if (this.#waiting.size === 0 && !this.#isBudgetSpent()) {
       this.#begin(begin);
       return;
     }
@@ -57,7 +57,7 @@ export class CallTurns {
     this.#spentMs = (this.#spentMs ?? 0) + this.#clock.monotonicMs() - startedAtMs;
   }
 
-  #isOver(): boolean {
+  #isBudgetSpent(): boolean {
     if (this.#spentMs === undefined) {
       this.#spentMs = 0;
       this.#clock.defer(() => this.#nextTurn());
@@ -67,11 +67,11 @@ export class CallTurns {
 
   #nextTurn(): void {
     this.#spentMs = undefined;
-    while (this.#waiting.size > 0 && !this.#isOver()) this.#beginNext();
-    if (this.#unread.size === 0) return;
+    while (this.#waiting.size > 0 && !this.#isBudgetSpent()) this.#beginNext();
+    if (this.#paused.size === 0) return;
     this.#readNext();
     // Schedules another turn, even if no call waits.
-    this.#isOver();
+    this.#isBudgetSpent();
   }
 
   #beginNext(): void {
@@ -86,23 +86,23 @@ export class CallTurns {
 
   #stopReading(): void {
     this.#nextCount = 1;
-    for (const connection of this.#read) {
+    for (const connection of this.#reading) {
       connection.pause();
-      this.#unread.add(connection);
+      this.#paused.add(connection);
     }
-    this.#read.clear();
+    this.#reading.clear();
   }
 
   /** Resumes twice as many connections each time, unless calls had to wait again. */
   #readNext(): void {
     let left = this.#nextCount;
     this.#nextCount *= 2;
-    for (const connection of this.#unread) {
+    for (const connection of this.#paused) {
       if (left === 0) return;
       if (this.#waiting.has(connection)) continue;
       left -= 1;
-      this.#unread.delete(connection);
-      this.#read.add(connection);
+      this.#paused.delete(connection);
+      this.#reading.add(connection);
       connection.resume();
     }
   }

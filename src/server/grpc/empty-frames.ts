@@ -15,7 +15,7 @@ const EMPTY_BYTES_MAX = 256 * 1024;
 /** The limits of one address and of the port, as multiples of the two above. */
 const ADDRESS_FACTOR = 8;
 const PORT_FACTOR = 32;
-const SUSPECT_CHECKS = 100;
+const THROTTLE_CHECKS = 100;
 /** What a client may have sent of a call before it learns that the call was refused. */
 const WINDOW_BYTES = 64 * 1024;
 
@@ -48,7 +48,7 @@ export class EmptyFrames {
   /** Like `emptyBytes`, by address. The key undefined stands for the whole port. */
   #shared = new Map<string | undefined, number>();
   /** Throttled addresses, with the number of checks that their penalty still lasts. */
-  readonly #suspects = new Map<string, number>();
+  readonly #throttled = new Map<string, number>();
   readonly #delayed = new FairShare<() => void>();
   #timer: NodeJS.Timeout | undefined;
 
@@ -59,7 +59,7 @@ export class EmptyFrames {
   /** Calls `begin` when a new connection may be read. */
   admit(socket: WatchedSocket, begin: () => void): void {
     const client = clientOf(socket);
-    if (!this.#suspects.has(client)) {
+    if (!this.#throttled.has(client)) {
       begin();
       return;
     }
@@ -122,7 +122,7 @@ export class EmptyFrames {
       }
     }
     this.#checkGroups(groups);
-    if (this.#all.size + this.#suspects.size > 0) return;
+    if (this.#all.size + this.#throttled.size > 0) return;
     clearInterval(this.#timer);
     this.#timer = undefined;
   }
@@ -146,18 +146,18 @@ export class EmptyFrames {
 
   #close(socket: WatchedSocket): void {
     const client = this.#all.get(socket)?.client;
-    if (client !== undefined) this.#suspects.set(client, SUSPECT_CHECKS);
+    if (client !== undefined) this.#throttled.set(client, THROTTLE_CHECKS);
     socket.destroy();
   }
 
   #admitDelayed(): void {
-    for (const [client, checks] of this.#suspects) {
+    for (const [client, checks] of this.#throttled) {
       const [begin] = this.#delayed.of(client);
       if (begin !== undefined) {
         this.#delayed.delete(begin);
         begin();
-      } else if (checks > 1) this.#suspects.set(client, checks - 1);
-      else this.#suspects.delete(client);
+      } else if (checks > 1) this.#throttled.set(client, checks - 1);
+      else this.#throttled.delete(client);
     }
   }
 }

@@ -106,7 +106,7 @@ export class GrpcServer {
         explain: () => undefined,
         secured: (socket, wire) => {
           this.#connections.forget(wire);
-          if (this.#keep(socket)) {
+          if (this.#track(socket)) {
             this.#sockets.delete(wire);
             this.#begin(socket, wire);
           }
@@ -161,7 +161,7 @@ export class GrpcServer {
   }
 
   #accept(socket: Socket, timeoutMs: number): void {
-    if (!this.#keep(socket)) return;
+    if (!this.#track(socket)) return;
     const { httpPort } = this.#deps;
     const accept = () => this.#begin(socket, socket);
     this.#emptyFrames.admit(socket, () => {
@@ -173,7 +173,7 @@ export class GrpcServer {
   }
 
   /** Tracks a socket. False: the port is full, and the socket was closed. */
-  #keep(socket: Socket): boolean {
+  #track(socket: Socket): boolean {
     if (!this.#connections.accept(socket)) return false;
     this.#sockets.set(socket, undefined);
     socket.once('close', () => {

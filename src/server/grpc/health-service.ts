@@ -79,9 +79,9 @@ export class HealthService {
     const status = this.#statusOf(call.request.service);
     const client = call.getPeer();
     this.#watchers.set(call, { client, lastStatus: status });
-    const ofClient = this.#byClient.get(client);
-    if (ofClient === undefined) this.#byClient.set(client, new Set([call]));
-    else ofClient.add(call);
+    const clientWatches = this.#byClient.get(client);
+    if (clientWatches === undefined) this.#byClient.set(client, new Set([call]));
+    else clientWatches.add(call);
     call.write({ status });
     call.on('cancelled', () => {
       this.#forget(call);
@@ -106,9 +106,9 @@ export class HealthService {
     const client = this.#watchers.get(call)?.client;
     if (client === undefined) return;
     this.#watchers.delete(call);
-    const ofClient = this.#byClient.get(client);
-    ofClient?.delete(call);
-    if (ofClient?.size === 0) this.#byClient.delete(client);
+    const clientWatches = this.#byClient.get(client);
+    clientWatches?.delete(call);
+    if (clientWatches?.size === 0) this.#byClient.delete(client);
     if (this.#watchers.size === 0) this.#stopPolling();
   }
 

@@ -157,7 +157,7 @@ export class NodeStream implements CallStream {
 class Relay extends Duplex {
   readonly #socket: Socket;
   readonly #clock: Clock;
-  #isHeld = false;
+  #isPaused = false;
   #isFull = false;
   #cancelLinger: Cancel | undefined;
 
@@ -167,7 +167,7 @@ class Relay extends Duplex {
     this.#clock = clock;
     socket.on('data', (bytes: Buffer) => {
       this.#isFull = !this.push(bytes);
-      this.#readOrWait();
+      this.#pauseOrResume();
     });
     socket.on('end', () => this.destroy()).on('close', () => this.destroy());
     // The session learns of the close.
@@ -175,8 +175,8 @@ class Relay extends Duplex {
   }
 
   hold(isHeld: boolean): void {
-    this.#isHeld = isHeld;
-    this.#readOrWait();
+    this.#isPaused = isHeld;
+    this.#pauseOrResume();
   }
 
   /**
@@ -188,7 +188,7 @@ class Relay extends Duplex {
 
   override _read(): void {
     this.#isFull = false;
-    this.#readOrWait();
+    this.#pauseOrResume();
   }
 
   override _writev(pieces: { readonly chunk: Buffer }[], written: () => void): void {
@@ -210,8 +210,8 @@ class Relay extends Duplex {
     done();
   }
 
-  #readOrWait(): void {
-    if (this.#isHeld || this.#isFull) this.#socket.pause();
+  #pauseOrResume(): void {
+    if (this.#isPaused || this.#isFull) this.#socket.pause();
     else this.#socket.resume();
   }
 }

@@ -52,8 +52,8 @@ function countFields(
       case LENGTH_DELIMITED: {
         const length = varint();
         if (messages.has(Math.floor(key / 8))) {
-          const within = { start: at, end: Math.min(end, at + length) };
-          count += countFields(bytes, { fieldsMax, messages: NONE }, within);
+          const nestedRange = { start: at, end: Math.min(end, at + length) };
+          count += countFields(bytes, { fieldsMax, messages: NONE }, nestedRange);
         }
         at += length;
         break;

@@ -102,14 +102,14 @@ export function protoFiles(all: PackageDefinition, name: string): readonly Proto
   const dependencies = files.has(EMPTY_PACKAGE) ? [EMPTY_FILE] : [];
   return [...files.values()].map((file) => {
     const isEmpty = file.package === EMPTY_PACKAGE;
-    const own = isEmpty ? [] : dependencies;
+    const imports = isEmpty ? [] : dependencies;
     const fixed = {
       ...file,
       name: isEmpty ? EMPTY_FILE : name,
-      dependency: own,
+      dependency: imports,
       messageType: file.messageType?.map(fixedMessage) ?? [],
     };
-    return { name: fixed.name, descriptor: codec.encode(fixed), dependencies: own };
+    return { name: fixed.name, descriptor: codec.encode(fixed), dependencies: imports };
   });
 }
 

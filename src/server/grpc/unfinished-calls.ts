@@ -44,23 +44,23 @@ export class UnfinishedCalls {
 
   /** Returns what is to be called when the message has arrived, or never will. */
   began(connection: Connection): () => void {
-    const own = this.#connections.get(connection) ?? {
+    const calls = this.#connections.get(connection) ?? {
       connection,
       count: 0,
       movedAtMs: this.#clock.monotonicMs(),
     };
-    this.#connections.set(connection, own);
-    own.count += 1;
+    this.#connections.set(connection, calls);
+    calls.count += 1;
     this.#total += 1;
     if (this.#total > UNFINISHED_MAX + Math.min(this.#extraCount, this.#extraMax)) this.#endWorst();
     let isFinished = false;
     return () => {
-      if (isFinished || this.#connections.get(connection) !== own) return;
+      if (isFinished || this.#connections.get(connection) !== calls) return;
       isFinished = true;
-      own.count -= 1;
-      own.movedAtMs = this.#clock.monotonicMs();
+      calls.count -= 1;
+      calls.movedAtMs = this.#clock.monotonicMs();
       this.#total -= 1;
-      if (own.count === 0) this.#connections.delete(connection);
+      if (calls.count === 0) this.#connections.delete(connection);
     };
   }
 

@@ -365,7 +365,7 @@ export class ApiServer {
     const finish = (apiResponse: ApiResponse | undefined, closes = false): void => {
       this.#pipeline.leave(ticket, bytes);
       if (apiResponse === undefined) return;
-      const sent = this.#holdUntilTaken(exchange.request, apiResponse, route.priority);
+      const sent = this.#reserveUntilSent(exchange.request, apiResponse, route.priority);
       this.#send(exchange, sent, closes);
       this.#count(route, startedMs, sent.status, sent.code);
     };
@@ -412,7 +412,7 @@ export class ApiServer {
   }
 
   /** A long response counts as in flight until its client has read it or disconnected. */
-  #holdUntilTaken(request: Incoming, apiResponse: ApiResponse, priority: Priority): ApiResponse {
+  #reserveUntilSent(request: Incoming, apiResponse: ApiResponse, priority: Priority): ApiResponse {
     if (typeof apiResponse.body === 'string') return apiResponse;
     const { length } = apiResponse.body;
     if (!this.#admission.takeBytes(length, priority)) {

@@ -2,7 +2,7 @@
 // parser refuses bodies by content type, and does not bound the bytes of all requests together.
 
 import type { IncomingMessage } from 'node:http';
-import { addPiece } from '../../base/pieces.ts';
+import { addChunk } from '../../base/pieces.ts';
 import type { Priority } from '../../base/priority.ts';
 import type { Admission } from '../listener/admission.ts';
 import { InvalidRequestError } from '../listener/errors.ts';
@@ -77,7 +77,7 @@ export function readRequestBody(
     else if (!admission.takeBytes(chunk.length, priority, taken)) end({ kind: 'overloaded' });
     else {
       taken += chunk.length;
-      addPiece(chunks, chunk);
+      addChunk(chunks, chunk);
       if (taken >= pauseAt) {
         pauseAt = taken + TURN_BYTES;
         pauseUntilTurn(request);

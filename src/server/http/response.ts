@@ -114,19 +114,19 @@ export function overloadedResponse(message: string): ApiResponse {
 export function replyResponse<T>(
   reply: Reply<T>,
   view?: (value: T) => ApiResponse,
-  caseOf: SubcodeOf = subcodeOfTransaction,
+  subcodeOf: SubcodeOf = subcodeOfTransaction,
 ): ApiResponse {
   switch (reply.kind) {
     case 'success':
       return view === undefined ? SUCCESS : view(reply.value);
     case 'failure':
-      return outcomeResponse(409, 'FAILURE', reply, caseOf(reply));
+      return outcomeResponse(409, 'FAILURE', reply, subcodeOf(reply));
     case 'ongoing':
       return outcomeResponse(425, 'ONGOING', reply);
     case 'error': {
       const { code, message, detail } = reply;
       if (code === undefined || code === 'INVALID_REQUEST') {
-        return plainErrorResponse(message, code, { detail, code: caseOf(reply) });
+        return plainErrorResponse(message, code, { detail, code: subcodeOf(reply) });
       }
       return errorResponse(code, message, reply);
     }

@@ -7,9 +7,9 @@ import { type Headers, sizeOf } from './fields.ts';
 import { STATIC_TABLE, TABLE_BYTES_MAX } from './hpack-table.ts';
 
 const INDEXED = 0x80;
-const KEPT = 0x40;
+const INCREMENTAL_INDEXING = 0x40;
 const TABLE_SIZE = 0x20;
-const NEVER_KEPT = 0x10;
+const NEVER_INDEXED = 0x10;
 const INTEGER_BYTES_MAX = 6;
 const COLON = 58;
 
@@ -61,7 +61,7 @@ export class HpackEncoder {
     const size = sizeOf(name, value);
     const isIndexed = size <= this.#freeBytes && this.#repeated.has(name);
     // The index 0: the name follows.
-    writeInteger(out, isIndexed ? KEPT : NEVER_KEPT, 0x0f, 0);
+    writeInteger(out, isIndexed ? INCREMENTAL_INDEXING : NEVER_INDEXED, 0x0f, 0);
     writeText(out, name);
     writeText(out, value);
     if (!isIndexed) return;

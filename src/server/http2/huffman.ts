@@ -28,8 +28,8 @@ function codeTree(): readonly number[] {
   const tree = [0, 0];
   let code = 0;
   for (let length = CODE_BITS_MIN; length <= CODE_BITS_MAX; length += 1) {
-    for (const [symbol, own] of lengths.entries()) {
-      if (own !== length) continue;
+    for (const [symbol, codeLength] of lengths.entries()) {
+      if (codeLength !== length) continue;
       let node = 0;
       for (let shift = length - 1; shift > 0; shift -= 1) {
         const at = 2 * node + ((code >>> shift) & 1);

@@ -65,7 +65,7 @@ export abstract class Http2Session {
   readonly #decoder: HpackDecoder;
   #receivedBytes = 0;
   #ackCount = 0;
-  #isHeld = false;
+  #isPaused = false;
   #isYielding = false;
   #isReading = true;
   /**
@@ -119,13 +119,13 @@ export abstract class Http2Session {
 
   /** Reads no more until `resume`. */
   pause(): void {
-    this.#isHeld = true;
-    this.#readOrWait();
+    this.#isPaused = true;
+    this.#pauseOrResume();
   }
 
   resume(): void {
-    this.#isHeld = false;
-    this.#readOrWait();
+    this.#isPaused = false;
+    this.#pauseOrResume();
   }
 
   /** Closes the connection at once. What has not been written is dropped. */
@@ -148,7 +148,7 @@ export abstract class Http2Session {
     this.#socket.end();
     this.#cancelLinger = this.#deps.clock.after(LINGER_MS, () => this.#socket.destroy());
     this.#closeStreams(why);
-    this.#readOrWait();
+    this.#pauseOrResume();
   }
 
   /** Undefined: the stream has been reset. */
@@ -208,18 +208,18 @@ export abstract class Http2Session {
     this.#isYielding = true;
     this.#deps.clock.defer(() => {
       this.#isYielding = false;
-      this.#readOrWait();
+      this.#pauseOrResume();
     });
   }
 
   #sendAndRead(): void {
     this.host.flow.send();
-    this.#readOrWait();
+    this.#pauseOrResume();
   }
 
-  #readOrWait(): void {
+  #pauseOrResume(): void {
     const isBackedUp = this.host.writer.backlogBytes > BACKLOG_BYTES_MAX;
-    const shouldRead = !(this.#isHeld || this.#isYielding || isBackedUp);
+    const shouldRead = !(this.#isPaused || this.#isYielding || isBackedUp);
     if (shouldRead === this.#isReading) return;
     this.#isReading = shouldRead;
     if (shouldRead) this.#socket.resume();

@@ -189,7 +189,7 @@ export class Connections<Request> {
   accept(socket: Socket): boolean {
     const client = clientOf(socket);
     if (this.#all.size >= this.#limits.connectionsMax) {
-      const displaced = this.#displacedBy(client);
+      const displaced = this.#victimFor(client);
       if (displaced === undefined) {
         socket.destroy();
         return false;
@@ -330,7 +330,7 @@ export class Connections<Request> {
    * Chooses the connection to evict: idle ones first, from the address with the most. A client that
    * is over its share loses one of its own.
    */
-  #displacedBy(client: string): Socket | undefined {
+  #victimFor(client: string): Socket | undefined {
     const own = this.#shares.of(client);
     const evictable = this.#shares.evictableFor(client);
     const idle = this.#longestIdleOf(evictable) ?? this.#longestIdleOf(own);
@@ -351,14 +351,14 @@ export class Connections<Request> {
     this.#timer ??= setTimeout(
       () => {
         this.#timer = undefined;
-        this.#closeThoseThatDoNotRead();
+        this.#closeStalledReaders();
         if (this.#all.size > 0) this.#checkLater();
       },
       Math.min(CHECK_MS_MAX, sendTimeoutMs / 4),
     ).unref();
   }
 
-  #closeThoseThatDoNotRead(): void {
+  #closeStalledReaders(): void {
     const nowMs = performance.now();
     for (const [socket, connection] of this.#all) {
       if (socket.writableLength === 0) connection.unreadSinceMs = undefined;

@@ -76,12 +76,17 @@ export class RequestPipeline<Head, Request extends PermittedRequest, Response> {
     const verdict = this.#deps.authorizer.decide(rule, this.#protocol.arrivalOf(head));
     if (verdict instanceof Promise) {
       void verdict.then((late) => {
-        if (!this.#protocol.isAbandoned(head)) this.#follow(late, rule, head, serve);
+        if (!this.#protocol.isAbandoned(head)) this.#applyVerdict(late, rule, head, serve);
       });
-    } else this.#follow(verdict, rule, head, serve);
+    } else this.#applyVerdict(verdict, rule, head, serve);
   }
 
-  #follow(verdict: Verdict, rule: RouteRule, head: Head, serve: (permit: Permit) => void): void {
+  #applyVerdict(
+    verdict: Verdict,
+    rule: RouteRule,
+    head: Head,
+    serve: (permit: Permit) => void,
+  ): void {
     if ('code' in verdict) {
       this.#protocol.refuse(head, verdict);
       this.#deps.metrics.requestRejected(verdict.code);

@@ -70,7 +70,7 @@ export class AdmissionTicket implements Ticket {
 
   tryWait(): void {
     if (this.#holds === 'waiting' || !this.#admission.enterWaiting()) return;
-    this.#giveBack();
+    this.#releaseSlot();
     this.#holds = 'waiting';
     this.#observer?.waitBegan();
   }
@@ -89,10 +89,10 @@ export class AdmissionTicket implements Ticket {
   /** To be called once, at the request's end. `bytes`: what it has taken. */
   leave(bytes: number): void {
     this.#admission.giveBytes(bytes);
-    this.#giveBack();
+    this.#releaseSlot();
   }
 
-  #giveBack(): void {
+  #releaseSlot(): void {
     if (this.#holds === 'slot') this.#admission.leave();
     else if (this.#holds === 'overflow') this.#admission.leaveOverflow(this.#overflowBytes);
     else {

@@ -46,7 +46,7 @@ export function logDestination(outputs: string, dataDir?: string): LogOutput {
 export function standardOutput(descriptor: 1 | 2, dataDir?: string): LogOutput {
   const known = standardOutputs.get(descriptor);
   if (known instanceof ThreadOutput) return known;
-  const output = isForeignFile(descriptor, dataDir)
+  const output = isOnOtherFileSystem(descriptor, dataDir)
     ? new ThreadOutput(descriptor)
     : (known ?? directOutput(withoutBlocking(descriptor)));
   standardOutputs.set(descriptor, output);
@@ -80,7 +80,7 @@ function fileOutput(path: string, dataDir: string | undefined): LogOutput {
       return writeSync(descriptor, bytes);
     });
   }
-  return isForeignFile(descriptor, dataDir)
+  return isOnOtherFileSystem(descriptor, dataDir)
     ? new ThreadOutput(descriptor)
     : directOutput(descriptor);
 }
@@ -118,7 +118,7 @@ function withoutBlocking(descriptor: 1 | 2): number {
   }
 }
 
-function isForeignFile(descriptor: number, dataDir: string | undefined): boolean {
+function isOnOtherFileSystem(descriptor: number, dataDir: string | undefined): boolean {
   const stats = fstatSync(descriptor);
   if (dataDir === undefined || !stats.isFile()) return false;
   let existing = resolve(dataDir);

@@ -9,7 +9,7 @@ import { backoffMs } from '../../base/backoff.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import type { AppliedEntry } from '../../engine/commands/index.ts';
 import type { EndedCall, TransactionObserver } from '../../engine/scheduler/index.ts';
-import { shownUrl, type Transaction } from '../../engine/transaction/index.ts';
+import { redactedUrl, type Transaction } from '../../engine/transaction/index.ts';
 
 const MINUTE_MS = 60_000;
 const DAY_MS = 24 * 60 * MINUTE_MS;
@@ -23,7 +23,7 @@ const TRANSACTIONS_MAX = 4_096;
 const REASONS_MAX = 5;
 const ADDRESS_LENGTH_MAX = 256;
 
-class Repeats {
+class LogBackoff {
   #count = 0;
   #nextAtMs = Number.NEGATIVE_INFINITY;
 
@@ -41,7 +41,7 @@ interface StuckEntry {
   /** The branch that the last line named. */
   branch: string;
   readonly reasons: Set<string>;
-  readonly repeats: Repeats;
+  readonly repeats: LogBackoff;
   failedAtMs: number;
 }
 
@@ -50,7 +50,7 @@ export class StuckTransactions implements TransactionObserver {
   readonly #logger: Logger;
   /** The transactions that were logged as stuck, by gid, the least recently failing first. */
   readonly #stuck = new Map<string, StuckEntry>();
-  readonly #overflow = new Repeats();
+  readonly #overflow = new LogBackoff();
   #minuteStartMs = Number.NEGATIVE_INFINITY;
   #lineCount = 0;
 
@@ -95,7 +95,7 @@ export class StuckTransactions implements TransactionObserver {
     const stuck = known ?? {
       branch: '',
       reasons: new Set<string>(),
-      repeats: new Repeats(),
+      repeats: new LogBackoff(),
       failedAtMs: nowMs,
     };
     if (stuck.reasons.size < REASONS_MAX) stuck.reasons.add(reason);
@@ -171,6 +171,6 @@ export function opOf({ type, op }: EndedCall['call']): string {
 
 /** Where a call goes, without its query, its fragment and its user information. */
 export function shownAddress(url: string): string {
-  const bare = shownUrl(url);
+  const bare = redactedUrl(url);
   return bare.length <= ADDRESS_LENGTH_MAX ? bare : `${bare.slice(0, ADDRESS_LENGTH_MAX)}…`;
 }

@@ -13,7 +13,7 @@ const IS_WRITING = 2;
 const DRAIN_MS_MAX = 5_000;
 
 /** The thread's code is a string, so that it needs no bundle of its own. */
-const PROGRAM = `
+const THREAD_SOURCE = `
 const { parentPort, workerData: { descriptor, counters } } = require('node:worker_threads');
 const { writeSync } = require('node:fs');
 let isTorn = false;
@@ -37,7 +37,7 @@ export class ThreadOutput implements LogOutput {
 
   constructor(descriptor: number) {
     const workerData = { descriptor, counters: this.#counters };
-    this.#worker = new Worker(PROGRAM, { eval: true, workerData, name: 'log' });
+    this.#worker = new Worker(THREAD_SOURCE, { eval: true, workerData, name: 'log' });
     // Without the thread, the backlog fills, and lines are counted as dropped.
     this.#worker.on('error', () => undefined).unref();
     // This handler runs after those of the direct outputs, because it may kill the process.

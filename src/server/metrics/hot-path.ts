@@ -11,16 +11,16 @@ import {
 } from 'prom-client';
 
 /** Looks up by label values. Joining them into one key would cost more than all the rest. */
-class ByLabels<T> {
-  readonly #next = new Map<string, ByLabels<T>>();
+class LabelTrie<T> {
+  readonly #next = new Map<string, LabelTrie<T>>();
   found: T | undefined;
 
-  of(values: readonly string[], from = 0): ByLabels<T> {
+  of(values: readonly string[], from = 0): LabelTrie<T> {
     const value = values[from];
     if (value === undefined) return this;
     let next = this.#next.get(value);
     if (next === undefined) {
-      next = new ByLabels();
+      next = new LabelTrie();
       this.#next.set(value, next);
     }
     return next.of(values, from + 1);
@@ -48,7 +48,7 @@ interface Series<L extends string> {
   count: number;
 }
 
-export class Timing<L extends string = never> extends Histogram<L> {
+export class FastHistogram<L extends string = never> extends Histogram<L> {
   readonly #name: string;
   /**
    * An empty histogram that supplies the metadata, because the inherited `get` calls
@@ -58,7 +58,7 @@ export class Timing<L extends string = never> extends Histogram<L> {
   readonly #labelNames: readonly L[];
   readonly #bounds: readonly number[];
   readonly #series: Series<L>[] = [];
-  readonly #byLabels = new ByLabels<Series<L>>();
+  readonly #byLabels = new LabelTrie<Series<L>>();
 
   constructor(
     metric: HistogramConfiguration<L> & {
@@ -98,7 +98,7 @@ export class Timing<L extends string = never> extends Histogram<L> {
   }
 
   /** The registry prefers this method, which prom-client's types lack. */
-  getForPromString(): ReturnType<Timing<L>['get']> {
+  getForPromString(): ReturnType<FastHistogram<L>['get']> {
     return this.get();
   }
 
@@ -135,10 +135,10 @@ interface Count<L extends string> {
   value: number;
 }
 
-export class Tally<L extends string> {
+export class FastCounter<L extends string> {
   readonly #labelNames: readonly L[];
   readonly #counts: Count<L>[] = [];
-  readonly #byLabels = new ByLabels<Count<L>>();
+  readonly #byLabels = new LabelTrie<Count<L>>();
 
   constructor(
     registry: Registry,

@@ -12,9 +12,9 @@ import {
   API_SECONDS,
   CALL_SECONDS,
   DTM_SECONDS,
+  FastCounter,
+  FastHistogram,
   FSYNC_SECONDS,
-  Tally,
-  Timing,
 } from './hot-path.ts';
 import { LogMetrics } from './log-metrics.ts';
 import { registerNodeMetrics } from './node-metrics.ts';
@@ -77,82 +77,82 @@ export class Metrics {
   readonly targets = new TargetMetrics(this.registry);
   readonly transactions = new TransactionMetrics(this.registry);
   readonly #branchIds = new Set<string>();
-  readonly #processed: Tally<'type' | 'api' | 'status'>;
-  readonly #requests: Tally<'api' | 'status'>;
-  readonly #rejected: Tally<'code'>;
-  readonly #apiDuration: Timing<'api'>;
-  readonly #dtmResponse: Timing<'type' | 'api'>;
-  readonly #dtmTransactions: Tally<'model' | 'status'>;
-  readonly #dtmHandled: Timing<'model'>;
-  readonly #dtmBranches: Tally<'model' | 'branchid' | 'branchtype' | 'status'>;
-  readonly #branchCall: Timing<'model' | 'op'>;
-  readonly #branchCalls: Tally<'model' | 'protocol' | 'outcome'>;
-  readonly #fsync = this.#timing(
+  readonly #processed: FastCounter<'type' | 'api' | 'status'>;
+  readonly #requests: FastCounter<'api' | 'status'>;
+  readonly #rejected: FastCounter<'code'>;
+  readonly #apiDuration: FastHistogram<'api'>;
+  readonly #dtmResponse: FastHistogram<'type' | 'api'>;
+  readonly #dtmTransactions: FastCounter<'model' | 'status'>;
+  readonly #dtmHandled: FastHistogram<'model'>;
+  readonly #dtmBranches: FastCounter<'model' | 'branchid' | 'branchtype' | 'status'>;
+  readonly #branchCall: FastHistogram<'model' | 'op'>;
+  readonly #branchCalls: FastCounter<'model' | 'protocol' | 'outcome'>;
+  readonly #fsync = this.#histogram(
     'assent_log_fsync_duration_seconds',
     'Latency of a write-ahead log write, including fsync.',
     { labelNames: [], buckets: FSYNC_SECONDS },
   );
-  readonly #commit = this.#timing(
+  readonly #commit = this.#histogram(
     'assent_raft_commit_duration_seconds',
     'Commit latency of an entry, on the leader.',
     { labelNames: [], buckets: FSYNC_SECONDS },
   );
-  readonly #apply = this.#timing(
+  readonly #apply = this.#histogram(
     'assent_raft_apply_duration_seconds',
     'Time to apply a batch of entries.',
     { labelNames: [], buckets: FSYNC_SECONDS },
   );
-  readonly #entries = this.#tally(
+  readonly #entries = this.#counter(
     'assent_raft_entries_total',
     'Entries that this node appended as leader.',
     [],
   );
-  readonly #commands = this.#tally(
+  readonly #commands = this.#counter(
     'assent_raft_commands_total',
     'Commands in the entries that this node appended as the leader.',
     [],
   );
-  readonly #timersLate = this.#tally(
+  readonly #timersLate = this.#counter(
     'assent_raft_late_timers_total',
     'Timers delayed by event loop stalls.',
     [],
   );
-  readonly #timersLateSeconds = this.#tally(
+  readonly #timersLateSeconds = this.#counter(
     'assent_raft_late_timers_seconds_total',
     'Total delay of late timers.',
     [],
   );
-  readonly #parked = this.#tally(
+  readonly #parked = this.#counter(
     'assent_scheduler_parked_total',
     'Transactions parked after an internal error.',
     ['model'],
   );
-  readonly #discoveryEvents = this.#tally(
+  readonly #discoveryEvents = this.#counter(
     'assent_discovery_events_total',
     'Addresses ejected (unreachable, failing), and failed lookups that left old addresses in use (stale).',
     ['event'],
   );
-  readonly #secondResponses = this.#tally(
+  readonly #secondResponses = this.#counter(
     'assent_second_responses_total',
     'HTTP responses that a service sent without a request. The log names the target and the last gid.',
     [],
   );
-  readonly #egressRefusals = this.#tally(
+  readonly #egressRefusals = this.#counter(
     'assent_egress_refusals_total',
     'URLs and calls that the egress policy denied, or would deny outside audit mode.',
     ['stage', 'check', 'result'],
   );
-  readonly #handshakesRefused = this.#tally(
+  readonly #handshakesRefused = this.#counter(
     'assent_peer_handshakes_refused_total',
     "Rejected peer handshakes. A wrong cluster.secret counts as foreignCluster, and another node's certificate as tls.",
     ['code'],
   );
-  readonly #peerDrops = this.#tally(
+  readonly #peerDrops = this.#counter(
     'assent_peer_dropped_total',
     'Peer messages dropped because the connection was down or the queue was full.',
     ['lane'],
   );
-  readonly #peerErrors = this.#tally(
+  readonly #peerErrors = this.#counter(
     'assent_peer_protocol_errors_total',
     'Peer connections closed for a protocol error. checksum means that a frame was corrupted in transit.',
     ['code'],
@@ -164,50 +164,50 @@ export class Metrics {
       eventLoopMonitoringPrecision: EVENT_LOOP_SAMPLE_MS,
     });
     this.#registerInfo(version);
-    this.#processed = this.#tally(
+    this.#processed = this.#counter(
       'dtm_server_process_total',
       'Completed requests. HTTP statuses from 400, and gRPC statuses other than OK, count as fail.',
       ['type', 'api', 'status'],
     );
-    this.#requests = this.#tally(
+    this.#requests = this.#counter(
       'assent_api_requests_total',
       'Completed requests, by HTTP status or gRPC status name.',
       ['api', 'status'],
     );
-    this.#rejected = this.#tally('assent_api_rejected_total', 'Error responses, by error code.', [
+    this.#rejected = this.#counter('assent_api_rejected_total', 'Error responses, by error code.', [
       'code',
     ]);
-    this.#apiDuration = this.#timing('assent_api_request_duration_seconds', 'Request latency.', {
+    this.#apiDuration = this.#histogram('assent_api_request_duration_seconds', 'Request latency.', {
       labelNames: ['api'],
       buckets: API_SECONDS,
     });
-    this.#dtmResponse = this.#timing(
+    this.#dtmResponse = this.#histogram(
       'dtm_server_response_duration',
       'Request latency in seconds.',
       { labelNames: ['type', 'api'], buckets: DTM_SECONDS },
     );
-    this.#dtmTransactions = this.#tally(
+    this.#dtmTransactions = this.#counter(
       'dtm_transaction_process_total',
       'Times a transaction was processed.',
       ['model', 'status'],
     );
-    this.#dtmHandled = this.#timing(
+    this.#dtmHandled = this.#histogram(
       'dtm_transaction_handled_duration',
       'Age of a transaction when it was processed, in seconds.',
       { labelNames: ['model'], buckets: DTM_SECONDS },
     );
-    this.#dtmBranches = this.#tally('dtm_branch_process_total', 'Completed branch calls.', [
+    this.#dtmBranches = this.#counter('dtm_branch_process_total', 'Completed branch calls.', [
       'model',
       'branchid',
       'branchtype',
       'status',
     ]);
-    this.#branchCall = this.#timing(
+    this.#branchCall = this.#histogram(
       'assent_scheduler_branch_call_duration_seconds',
       'Branch call latency.',
       { labelNames: ['model', 'op'], buckets: CALL_SECONDS },
     );
-    this.#branchCalls = this.#tally(
+    this.#branchCalls = this.#counter(
       'assent_scheduler_branch_calls_total',
       'Completed branch calls.',
       ['model', 'protocol', 'outcome'],
@@ -359,16 +359,16 @@ export class Metrics {
     return branchId;
   }
 
-  #tally<L extends string>(name: string, help: string, labelNames: readonly L[]): Tally<L> {
-    return new Tally(this.registry, { name, help, labelNames });
+  #counter<L extends string>(name: string, help: string, labelNames: readonly L[]): FastCounter<L> {
+    return new FastCounter(this.registry, { name, help, labelNames });
   }
 
-  #timing<L extends string = never>(
+  #histogram<L extends string = never>(
     name: string,
     help: string,
     shape: { readonly labelNames: L[]; readonly buckets: number[] },
-  ): Timing<L> {
-    return new Timing({ name, help, ...shape, registers: [this.registry] });
+  ): FastHistogram<L> {
+    return new FastHistogram({ name, help, ...shape, registers: [this.registry] });
   }
 
   #gauge(name: string, help: string, read: () => number): void {

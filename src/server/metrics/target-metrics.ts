@@ -7,7 +7,7 @@ import type { Registry } from 'prom-client';
 import { errorKindOf, isUnreached } from '../../engine/descriptions/index.ts';
 import type { CallOutcome } from '../../engine/targets/index.ts';
 import { targetNameOf } from '../../engine/transaction/index.ts';
-import { Tally, Timing } from './hot-path.ts';
+import { FastCounter, FastHistogram } from './hot-path.ts';
 
 type SentCallOutcome = Exclude<CallOutcome, { kind: 'notSent' }>;
 
@@ -25,21 +25,21 @@ const RESULTS = [
 ] as const;
 
 export class TargetMetrics {
-  readonly #calls: Tally<'target' | 'result'>;
-  readonly #duration: Timing<'target'>;
+  readonly #calls: FastCounter<'target' | 'result'>;
+  readonly #duration: FastHistogram<'target'>;
   /**
    * The targets with their own series. A call only clears `idleSinceMs` and the next scrape sets
    * it, so that calls read no clock.
    */
-  readonly #named = new Map<string, { idleSinceMs: number | undefined }>();
+  readonly #tracked = new Map<string, { idleSinceMs: number | undefined }>();
 
   constructor(registry: Registry) {
-    this.#calls = new Tally(registry, {
+    this.#calls = new FastCounter(registry, {
       name: 'assent_target_calls_total',
       help: 'Completed calls to a target, by result.',
       labelNames: ['target', 'result'],
     });
-    this.#duration = new Timing({
+    this.#duration = new FastHistogram({
       name: 'assent_target_call_duration_seconds',
       help: 'Call latency of a target.',
       labelNames: ['target'],
@@ -56,23 +56,23 @@ export class TargetMetrics {
   }
 
   forgetIdle(nowMs: number): void {
-    for (const [target, use] of this.#named) {
+    for (const [target, use] of this.#tracked) {
       use.idleSinceMs ??= nowMs;
       if (nowMs - use.idleSinceMs < IDLE_MS) continue;
-      this.#named.delete(target);
+      this.#tracked.delete(target);
       this.#calls.forget(target);
       this.#duration.forget(target);
     }
   }
 
   #labelOf(target: string): string {
-    const use = this.#named.get(target);
+    const use = this.#tracked.get(target);
     if (use !== undefined) {
       use.idleSinceMs = undefined;
       return target;
     }
-    if (this.#named.size >= TARGETS_MAX) return 'other';
-    this.#named.set(target, { idleSinceMs: undefined });
+    if (this.#tracked.size >= TARGETS_MAX) return 'other';
+    this.#tracked.set(target, { idleSinceMs: undefined });
     this.#startAtZero(target);
     return target;
   }

@@ -2,12 +2,12 @@
 // rejected.
 
 import { Gauge, type Registry } from 'prom-client';
-import { Tally } from './hot-path.ts';
+import { FastCounter } from './hot-path.ts';
 
 export class TlsMetrics {
   readonly #expiry: Gauge<'use' | 'kind'>;
   readonly #usable: Gauge<'use'>;
-  readonly #rejected: Tally<'port' | 'reason'>;
+  readonly #rejected: FastCounter<'port' | 'reason'>;
 
   constructor(registry: Registry) {
     this.#expiry = new Gauge({
@@ -22,7 +22,7 @@ export class TlsMetrics {
       labelNames: ['use'],
       registers: [registry],
     });
-    this.#rejected = new Tally(registry, {
+    this.#rejected = new FastCounter(registry, {
       name: 'assent_tls_rejected_total',
       help: 'Connections rejected before or during the TLS handshake, by reason. port is http, grpc or peer.',
       labelNames: ['port', 'reason'],

@@ -122,7 +122,7 @@ function parseVoters(text: string): readonly Member[] {
   return voters.sort((left, right) => left.nodeId - right.nodeId);
 }
 
-interface Words {
+interface ParsedArguments {
   readonly switches: ReadonlySet<string>;
   readonly values: Map<string, string>;
 }
@@ -134,7 +134,7 @@ function isOn(name: string, value: string | undefined, isGoFlag: boolean): boole
   throw new ConfigError([`${name} takes no value; see --help`]);
 }
 
-function readWords(words: readonly string[]): Words {
+function parseArguments(words: readonly string[]): ParsedArguments {
   const switches = new Set<string>();
   const values = new Map<string, string>();
   const left = words.at(-1) === '--' ? words.slice(0, -1) : [...words];
@@ -204,7 +204,7 @@ function parseData(words: readonly string[]): CommandLine {
 /** @throws ConfigError */
 export function parseCommandLine(words: readonly string[]): CommandLine {
   if (words[0] === 'data') return parseData(words.slice(1));
-  const { switches, values } = readWords(words);
+  const { switches, values } = parseArguments(words);
   if (switches.has('--help')) return { kind: 'help' };
   if (switches.has('--version')) return { kind: 'version' };
   // As in dtm, `-c ''` names no file.

@@ -122,17 +122,19 @@ export function withAdvice(error: unknown): never {
   throw new ListenError(error.code, `${error.message}\n${advice}`, error);
 }
 
-function greeting(config: Config, node: Node, isTemporary: boolean): string {
+function startupBanner(config: Config, node: Node, isTemporary: boolean): string {
   const { host } = config.listen;
   const scheme = node.certificates.http === undefined ? 'http' : 'https';
   const url = `${scheme}://${addressText({ host, port: node.ports.http })}`;
-  const fate = isTemporary ? 'deleted at the end; to keep data, use --node.dataDir' : 'kept';
+  const retentionNote = isTemporary
+    ? 'deleted at the end; to keep data, use --node.dataDir'
+    : 'kept';
   return `Assent ${VERSION} is ready. This is a single node for development, and only this machine can reach it.
 
   Console   ${url}/
   HTTP API  ${url}/api/dtmsvr
   gRPC API  ${addressText({ host, port: node.ports.grpc })}
-  Data      ${resolve(config.node.dataDir)} (${fate})
+  Data      ${resolve(config.node.dataDir)} (${retentionNote})
 
 In another terminal, run a saga and look at it:
 
@@ -160,5 +162,5 @@ export async function runDevNode(loaded: LoadedConfig, options: DevOptions): Pro
   for (const signal of STOP_SIGNALS) process.off(signal, leave);
   const node = await starting.catch(withAdvice);
   while (!node.isReady) await pause(READY_POLL_MS);
-  standardOutput(1).write(greeting(loaded.config, node, isTemporary));
+  standardOutput(1).write(startupBanner(loaded.config, node, isTemporary));
 }

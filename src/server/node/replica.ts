@@ -26,7 +26,7 @@ import { DataDirectoryClaim } from '../cluster/data-directory-claim.ts';
 import { ForeignDataError } from '../cluster/directory-files.ts';
 import { DirectoryHome } from '../cluster/directory-home.ts';
 import { findAt } from '../cluster/finding.ts';
-import { addressesOf, areTheNodesOf, nodesOf } from '../cluster/format.ts';
+import { addressesOf, matchesConfiguredNodes, nodesOf } from '../cluster/format.ts';
 import { forgetBirth, Joining, PEER_KEYS } from '../cluster/joining.ts';
 import { deleteAside, isMarkedRemoved, markRemoved, removedError } from '../cluster/removal.ts';
 import { configProblems, waitsWhenEmpty } from '../config/checks.ts';
@@ -102,7 +102,7 @@ class ProcessReplica implements Replica {
     const { config, logger, wasRemoved } = this.#deps;
     const { dataDir } = config.node;
     const identity = await ownIdentity(config);
-    if (identity !== undefined) this.#checkTime(identity);
+    if (identity !== undefined) this.#requireRealTime(identity);
     const isRemoved =
       identity !== undefined && (wasRemoved === true || (await isMarkedRemoved(dataDir)));
     if (isRemoved && !config.cluster.manage) throw removedError(dataDir, identity);
@@ -166,7 +166,7 @@ class ProcessReplica implements Replica {
     if (network === undefined) throw new Error('the replica opened without a network');
     this.#followMembers(replica, network);
     this.#followSettings(replica);
-    this.#deleteAsideAsVoter(replica);
+    this.#deleteOldDataOnceVoter(replica);
     this.status.opened(replica, network, config.raft.electionTimeoutMs);
     metrics.transactions.opened(replica, systemClock, logger);
     const { peerHost, peerPort } = config.listen;
@@ -186,13 +186,13 @@ class ProcessReplica implements Replica {
   async handOverLeadership(timeoutMs: number): Promise<void> {
     if (this.#replica === undefined) return;
     // Half of the timeout is for the calls in flight, and half for the transfer.
-    await within(timeoutMs, this.#replica.handOverLeadership(timeoutMs / 2));
+    await waitAtMost(timeoutMs, this.#replica.handOverLeadership(timeoutMs / 2));
   }
 
   async stop(timeoutMs: number): Promise<void> {
     this.#joining?.stop();
     this.#stopHistory?.();
-    await within(
+    await waitAtMost(
       timeoutMs,
       (async () => {
         await this.#replica?.stop();
@@ -207,7 +207,7 @@ class ProcessReplica implements Replica {
     );
   }
 
-  #checkTime({ clusterId }: Pick<Identity, 'clusterId'>): void {
+  #requireRealTime({ clusterId }: Pick<Identity, 'clusterId'>): void {
     const { skipper, config } = this.#deps;
     if (skipper === undefined) requireRealTime(clusterId, config.node.dataDir);
   }
@@ -219,7 +219,7 @@ class ProcessReplica implements Replica {
 
   async #join(joining: Joining): Promise<void> {
     const { nodeId, clusterId } = await joining.run();
-    this.#checkTime({ clusterId });
+    this.#requireRealTime({ clusterId });
     this.status.nodeId = nodeId;
     this.#deps.logger.info({ clusterId }, 'this node has become a member of a cluster');
   }
@@ -270,7 +270,7 @@ class ProcessReplica implements Replica {
   /**
    * Deletes the data set aside from an earlier membership, once this node has caught up as a voter.
    */
-  #deleteAsideAsVoter({ identity, raft }: LocalReplica): void {
+  #deleteOldDataOnceVoter({ identity, raft }: LocalReplica): void {
     const { config, logger } = this.#deps;
     let isDone = false;
     const onView = ({ committed }: MembersView): void => {
@@ -374,7 +374,7 @@ function checkPeersSetting(
   // An operator who adds a node to the setting would wrongly assume that the cluster has it.
   const fits =
     clusterVersionOf(current) === 1
-      ? areTheNodesOf(config, current.voters)
+      ? matchesConfiguredNodes(config, current.voters)
       : nodesOf(config).every((id) => id <= highestId(current));
   if (!fits) {
     const initialVoters = identity.voters.map(({ nodeId }) => nodeId).join(', ');
@@ -484,7 +484,7 @@ function peerObserver(metrics: Metrics): PeerObserver {
   };
 }
 
-async function within(timeoutMs: number, work: Promise<unknown>): Promise<void> {
+async function waitAtMost(timeoutMs: number, work: Promise<unknown>): Promise<void> {
   await new Promise<void>((resolve, reject) => {
     const cancel = systemClock.after(timeoutMs, resolve);
     work.then(() => resolve(), reject).finally(cancel);

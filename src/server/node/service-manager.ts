@@ -31,8 +31,8 @@ const PROGRESS_CHECKS: ReadonlySet<string> = new Set(['applied_lag', 'log_whole'
 
 /** Node cannot write to a datagram socket in the file system, so systemd's own program does. */
 export function systemdNotify(isStarted: boolean, status: string): Promise<unknown> {
-  const words = [...(isStarted ? ['--ready'] : []), `--status=${status.replace(/\p{Cc}/gu, ' ')}`];
-  return promisify(execFile)('systemd-notify', words, { timeout: NOTIFY_MS_MAX });
+  const args = [...(isStarted ? ['--ready'] : []), `--status=${status.replace(/\p{Cc}/gu, ' ')}`];
+  return promisify(execFile)('systemd-notify', args, { timeout: NOTIFY_MS_MAX });
 }
 
 /**

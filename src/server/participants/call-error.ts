@@ -71,7 +71,7 @@ export function unreadableResponse(status: number): string {
 
 /** `text`: the error text of the network or of a library. */
 export function networkFailure(text: string, status = 0): string {
-  const words = NETWORK_ERRORS.find(([pattern]) => pattern.test(text))?.[1];
+  const description = NETWORK_ERRORS.find(([pattern]) => pattern.test(text))?.[1];
   const what = status === 0 ? 'got no answer' : `sent an answer (${status}) that is not complete`;
-  return `${what}: ${words ?? 'the call broke off'}`;
+  return `${what}: ${description ?? 'the call broke off'}`;
 }

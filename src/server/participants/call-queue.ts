@@ -1,7 +1,7 @@
 // The calls of one target that wait for a connection. Its routes take turns, so that a burst on one
 // does not delay the others. Each route is FIFO.
 
-interface Lane<Call> {
+interface RouteQueue<Call> {
   calls: Call[];
   head: number;
 }
@@ -12,7 +12,7 @@ export class CallQueue<Call> {
   /** Most calls find the queue empty and leave it at once. They need no lane. */
   #first: Call | undefined;
   /** The non-empty lanes by route, in round-robin order. */
-  readonly #lanes = new Map<string | undefined, Lane<Call>>();
+  readonly #lanes = new Map<string | undefined, RouteQueue<Call>>();
   #size = 0;
 
   get size(): number {

@@ -30,8 +30,8 @@ export class Deadlines {
   #cancelTimer: Cancel | undefined;
   /** Expired deadlines that have not run yet, in order. */
   // eslint-disable-next-line no-restricted-syntax -- Few calls reach their deadline.
-  readonly #passed = new Set<Deadline>();
-  #cancelRest: Cancel | undefined;
+  readonly #expired = new Set<Deadline>();
+  #cancelPause: Cancel | undefined;
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -62,7 +62,7 @@ export class Deadlines {
   remove(deadline: Deadline): void {
     deadline.run = undefined;
     if (deadline.position === -1) {
-      this.#passed.delete(deadline);
+      this.#expired.delete(deadline);
       return;
     }
     this.#leaveSlot(deadline);
@@ -85,8 +85,8 @@ export class Deadlines {
 
   close(): void {
     this.#disarm();
-    this.#cancelRest?.();
-    this.#passed.clear();
+    this.#cancelPause?.();
+    this.#expired.clear();
     for (const slot of this.#slots) {
       for (const deadline of slot.splice(0)) deadline.position = -1;
     }
@@ -111,7 +111,7 @@ export class Deadlines {
     this.#cancelTimer = this.#clock.after(delayMs, () => {
       this.#cancelTimer = undefined;
       this.#armedForTick = Infinity;
-      this.#turn();
+      this.#advance();
     });
   }
 
@@ -121,39 +121,39 @@ export class Deadlines {
     this.#armedForTick = Infinity;
   }
 
-  #turn(): void {
+  #advance(): void {
     const nowMs = this.#clock.monotonicMs();
     const last = tickOf(nowMs);
     const first = Math.max(this.#tick, last - SLOT_COUNT + 1);
     for (let tick = first; tick <= last; tick += 1) {
       for (const deadline of this.#slotAt(tick).filter(({ atMs }) => atMs <= nowMs)) {
         this.#leaveSlot(deadline);
-        this.#passed.add(deadline);
+        this.#expired.add(deadline);
       }
     }
     this.#tick = last + 1;
     this.#armNext();
     // If this process was stalled, responses may have arrived in time and be unread. They go first.
-    if (this.#passed.size > 0 && this.#cancelRest === undefined)
-      this.#clock.defer(() => this.#runPassed());
+    if (this.#expired.size > 0 && this.#cancelPause === undefined)
+      this.#clock.defer(() => this.#runExpired());
   }
 
-  #runPassed(): void {
+  #runExpired(): void {
     const startedMs = this.#clock.monotonicMs();
-    const [first] = this.#passed;
+    const [first] = this.#expired;
     const isLate = startedMs - (first?.atMs ?? startedMs) >= CATCH_UP.lateMs;
     const { workMs, restMs } = isLate ? CATCH_UP : PACE;
-    for (const deadline of this.#passed) {
-      this.#passed.delete(deadline);
+    for (const deadline of this.#expired) {
+      this.#expired.delete(deadline);
       const { run } = deadline;
       deadline.run = undefined;
       run?.();
       if (this.#clock.monotonicMs() - startedMs >= workMs) break;
     }
-    if (this.#passed.size === 0) return;
-    this.#cancelRest ??= this.#clock.after(restMs, () => {
-      this.#cancelRest = undefined;
-      this.#runPassed();
+    if (this.#expired.size === 0) return;
+    this.#cancelPause ??= this.#clock.after(restMs, () => {
+      this.#cancelPause = undefined;
+      this.#runExpired();
     });
   }
 

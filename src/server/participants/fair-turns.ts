@@ -31,7 +31,7 @@ export class FairTurns {
       this.#chosen = undefined;
       return true;
     }
-    if (this.#waiting.size === 0 && !this.#isOver()) {
+    if (this.#waiting.size === 0 && !this.#isBudgetSpent()) {
       return true;
     }
     if (!worker.isWaiting) {
@@ -50,7 +50,7 @@ export class FairTurns {
     }
   }
 
-  #isOver(): boolean {
+  #isBudgetSpent(): boolean {
     const nowMs = this.#clock.monotonicMs();
     if (this.#startedAtMs === undefined) {
       this.#startedAtMs = nowMs;
@@ -61,7 +61,7 @@ export class FairTurns {
 
   #nextTurn(): void {
     this.#startedAtMs = undefined;
-    while (this.#waiting.size > 0 && !this.#isOver()) {
+    while (this.#waiting.size > 0 && !this.#isBudgetSpent()) {
       const worker = this.#takeFirst();
       if (worker === undefined) {
         return;

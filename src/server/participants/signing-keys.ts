@@ -61,11 +61,11 @@ export class SigningKeys implements Reloadable {
 
   /** `issuer` is a function, because a node that waits to join has no cluster id yet. */
   signAs(issuer: () => string): Sign {
-    let made: { readonly keys: KeySet; readonly signer: Signer } | undefined;
+    let cached: { readonly keys: KeySet; readonly signer: Signer } | undefined;
     return (call) => {
       const keys = this.#keys;
-      if (made?.keys !== keys) made = { keys, signer: signerOf(keys.first, issuer()) };
-      return made.signer(call, this.#deps.clock.wallMs());
+      if (cached?.keys !== keys) cached = { keys, signer: signerOf(keys.first, issuer()) };
+      return cached.signer(call, this.#deps.clock.wallMs());
     };
   }
 

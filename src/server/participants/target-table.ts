@@ -77,10 +77,10 @@ export class TargetTable<T extends Connections, C extends QueuedCall> {
       if (this.#targets.size >= config.targetsMax && !this.#evictOne()) {
         return undefined;
       }
-      const made: Target<T, C> = new Target(name, config, connect(name, identity), () =>
-        this.#pump(made),
+      const created: Target<T, C> = new Target(name, config, connect(name, identity), () =>
+        this.#pump(created),
       );
-      target = made;
+      target = created;
       target.key = key;
       this.#targets.set(key, target);
     }

@@ -39,7 +39,7 @@ export interface InboundDeps {
  * resets that connection, which is no proof of its death (peer.ts). With different intervals, the
  * lanes are hardly ever pinged all at once.
  */
-const KEEPALIVE_SHARES = { control: 1, append: 0.83, forward: 0.71, snapshot: 1 } as const;
+const KEEPALIVE_FACTORS = { control: 1, append: 0.83, forward: 0.71, snapshot: 1 } as const;
 
 const AUTH_REFUSALS = {
   wrongSecret: {
@@ -141,7 +141,7 @@ export class InboundConnection {
     let handle: FrameHandler = () => undefined;
     const link = new Link(this.#socket, this.#parser, {
       clock,
-      limits: { ...limits, keepaliveMs: KEEPALIVE_SHARES[hello.lane] * limits.keepaliveMs },
+      limits: { ...limits, keepaliveMs: KEEPALIVE_FACTORS[hello.lane] * limits.keepaliveMs },
       queueBytesMax: limits.forwardQueueBytesMax,
       frame: (type, payload) => handle(type, payload),
       closed: (error) => this.#end(error),

@@ -75,7 +75,10 @@ export interface PeerConnectivity {
 
 const WARN_EVERY_MS = 1_000;
 /** The normal response to a probe (join-listener.ts), so it is neither logged nor counted. */
-const PROBED: Refusal = { code: 'foreignCluster', message: 'this node belongs to a cluster' };
+const PROBE_REFUSAL: Refusal = {
+  code: 'foreignCluster',
+  message: 'this node belongs to a cluster',
+};
 
 export class PeerNetwork implements Transport, ForwardTransport {
   readonly #deps: PeerNetworkDeps;
@@ -275,7 +278,7 @@ export class PeerNetwork implements Transport, ForwardTransport {
     const peer = new Peer(contact, {
       self: () => this.#self(),
       secrets: (emptyBirthId) => this.secrets(emptyBirthId),
-      bound: (validated, socket) => this.#bound(validated, socket),
+      bound: (validated, socket) => this.#checkBinding(validated, socket),
       removed,
       outdated,
       hasRun,
@@ -317,9 +320,9 @@ export class PeerNetwork implements Transport, ForwardTransport {
       limits: this.#limits,
       selfNodeId: this.#deps.self.nodeId,
       secrets: () => this.secrets(),
-      validate: (hello) => this.#bound(this.#validateHello(hello), socket),
+      validate: (hello) => this.#checkBinding(this.#validateHello(hello), socket),
       refused: (refusal) => {
-        if (refusal === PROBED) return;
+        if (refusal === PROBE_REFUSAL) return;
         this.#observer.handshakeRefused(refusal.code);
         this.#warn(
           refusal.code,
@@ -341,7 +344,7 @@ export class PeerNetwork implements Transport, ForwardTransport {
     });
   }
 
-  #bound<T extends SelfIdentity>(validated: Validated<T>, socket: Socket): Validated<T> {
+  #checkBinding<T extends SelfIdentity>(validated: Validated<T>, socket: Socket): Validated<T> {
     if (!validated.ok) return validated;
     const hosts = this.#roster.hostsOf(validated.value);
     const message = this.#bindings.denialOf(socket, validated.value.nodeId, hosts);
@@ -357,7 +360,7 @@ export class PeerNetwork implements Transport, ForwardTransport {
     const { self } = this.#deps;
     const hello = read.value;
     const { nodeId, clusterId } = hello;
-    if (clusterId === '') return { ok: false, refusal: PROBED };
+    if (clusterId === '') return { ok: false, refusal: PROBE_REFUSAL };
     const refusal = clusterId === self.clusterId ? this.#roster.exclusionOf(hello) : undefined;
     if (refusal !== undefined) return { ok: false, refusal };
     const birthId = this.#roster.birthIdFor(hello);

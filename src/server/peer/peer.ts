@@ -58,9 +58,9 @@ export interface PeerDeps {
   readonly hasRun?: ((peer: NodeId) => boolean) | undefined;
 }
 
-type KeptLane = Exclude<Lane, 'snapshot'>;
+type PersistentLane = Exclude<Lane, 'snapshot'>;
 
-function laneOf(message: Message): KeptLane {
+function laneOf(message: Message): PersistentLane {
   return message.kind === 'appendEntries' || message.kind === 'appendEntriesResponse'
     ? 'append'
     : 'control';
@@ -72,7 +72,7 @@ export class Peer {
   /** The last dial found an empty node at the peer's address. Only for display. */
   isEmpty = false;
   readonly #deps: PeerDeps;
-  readonly #lanes: Readonly<Record<KeptLane, OutboundLane>>;
+  readonly #lanes: Readonly<Record<PersistentLane, OutboundLane>>;
   readonly #forwarding: ForwardClient;
   readonly #reportedAtMs = {
     unreachable: Number.NEGATIVE_INFINITY,
@@ -115,7 +115,7 @@ export class Peer {
     return { nodeId, birthId, bootId: this.#bootId };
   }
 
-  get connectedLanes(): readonly KeptLane[] {
+  get connectedLanes(): readonly PersistentLane[] {
     return (['control', 'append', 'forward'] as const).filter((lane) => this.#lanes[lane].isOpen);
   }
 
@@ -144,7 +144,7 @@ export class Peer {
     const lane = laneOf(message);
     const frame = sealFrame(
       FRAME.message,
-      encodeMessage(this.#readable(message), FRAME_HEADER_BYTES),
+      encodeMessage(this.#downgraded(message), FRAME_HEADER_BYTES),
     );
     if (frame.length > this.#deps.limits.frameBytesMax) {
       throw new PeerError('frameTooLarge', `a ${message.kind} of ${frame.length} bytes`);
@@ -205,13 +205,13 @@ export class Peer {
   }
 
   /** Strips the fields that the peer's version does not know. */
-  #readable(message: Message): Message {
+  #downgraded(message: Message): Message {
     if (message.kind !== 'heartbeatResponse' || this.#versionMax.control > 1) return message;
     const { kind, from, to, term, fromBoot, round, wallMs } = message;
     return { kind, from, to, term, fromBoot, round, wallMs };
   }
 
-  #lane(name: KeptLane, queueBytesMax: number): OutboundLane {
+  #lane(name: PersistentLane, queueBytesMax: number): OutboundLane {
     const { nodeId } = this.contact;
     const { observer } = this.#deps;
     let failureCount = 0;
@@ -247,7 +247,7 @@ export class Peer {
     });
   }
 
-  #frame(lane: KeptLane, type: number, payload: Buffer): void {
+  #frame(lane: PersistentLane, type: number, payload: Buffer): void {
     if (lane !== 'forward' || type !== FRAME.forwardReply) {
       throw new PeerError('unexpectedFrame', `frame ${type} in the lane ${lane}`);
     }

@@ -67,9 +67,9 @@ export function probeSecrets({ secrets, isSecretOptional }: PeerTrust): Secrets 
   return { keys, allowsUnsealed: isSecretOptional };
 }
 
-/** `isNear`: the connection is from this machine, or from one of `cluster.seeds`. */
-export function waitingSecrets(trust: PeerTrust, birthId: string, isNear: boolean): Secrets {
-  const isOpen = trust.isSecretOptional && (isNear || trust.isCertified);
+/** `isLocalOrSeed`: the connection is from this machine, or from one of `cluster.seeds`. */
+export function waitingSecrets(trust: PeerTrust, birthId: string, isLocalOrSeed: boolean): Secrets {
+  const isOpen = trust.isSecretOptional && (isLocalOrSeed || trust.isCertified);
   const keys = isOpen ? [...trust.secrets, NO_SECRET, `birth ${birthId}`] : trust.secrets;
   return { keys, allowsUnsealed: isOpen };
 }

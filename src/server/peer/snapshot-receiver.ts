@@ -76,15 +76,15 @@ export class SnapshotReceiver {
     }
     this.#sendKeepalives();
     this.#take(meta, { [Symbol.asyncIterator]: () => this.#iterate() }).then(
-      () => this.#verdict(makeFrame(FRAME.snapshotDone)),
+      () => this.#sendVerdict(makeFrame(FRAME.snapshotDone)),
       (cause: unknown) => {
         const reason = Buffer.from(String(cause), 'utf8').subarray(0, REASON_BYTES_MAX);
-        this.#verdict(makeFrame(FRAME.snapshotFailed, reason));
+        this.#sendVerdict(makeFrame(FRAME.snapshotFailed, reason));
       },
     );
   }
 
-  #verdict(frame: Buffer): void {
+  #sendVerdict(frame: Buffer): void {
     this.#cancelProgress?.();
     this.#complete = true;
     this.#chunks = [];
@@ -144,12 +144,12 @@ export class SnapshotReceiver {
       } else if (this.#complete) {
         return;
       } else {
-        await this.#more();
+        await this.#waitForChunk();
       }
     }
   }
 
-  #more(): Promise<void> {
+  #waitForChunk(): Promise<void> {
     return new Promise((resolve) => {
       const cancel = this.#clock.after(this.#limits.snapshotStallMs, () => {
         this.#fail(new PeerError('snapshotStalled', 'the sender makes no progress'));

@@ -179,9 +179,9 @@ function dialTls(
   tunnel: Tunnel | undefined,
 ): Socket {
   const service = `${hostname}:${port}`;
-  const own = http2 ?? tls;
+  const credentials = http2 ?? tls;
   // A resumed session would outlast certificates that were replaced, and lend them to other calls.
-  const session = own === undefined ? sessions.get(service) : undefined;
+  const session = credentials === undefined ? sessions.get(service) : undefined;
   const socket = connectTls({
     host: hostname,
     port,
@@ -190,23 +190,23 @@ function dialTls(
     ...(servername === undefined ? {} : { servername }),
     ...(session === undefined ? {} : { session }),
     ...(tunnel === undefined ? {} : { socket: tunnel }),
-    secureContext: contextOf(own),
+    secureContext: contextOf(credentials),
   });
   timeHandshake(id, socket, target, tunnel ?? socket);
-  if (own === undefined) socket.on('session', (next) => cacheSession(service, next));
+  if (credentials === undefined) socket.on('session', (next) => cacheSession(service, next));
   return socket.on('secureConnect', () => send({ kind: 'opened', id }));
 }
 
 /**
  * A context takes memory, and tens of milliseconds if it has CAs to parse. So connections share it.
  */
-function contextOf(own: Credentials = {}): SecureContext {
-  const key = JSON.stringify(own);
+function contextOf(credentials: Credentials = {}): SecureContext {
+  const key = JSON.stringify(credentials);
   const known = contexts.get(key);
   if (known !== undefined) return known;
   const context = createSecureContext({
     ...(authorities === undefined ? {} : { ca: authorities }),
-    ...own,
+    ...credentials,
   });
   if (contexts.size >= CONTEXTS_MAX) contexts.clear();
   contexts.set(key, context);

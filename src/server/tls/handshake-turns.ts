@@ -40,7 +40,7 @@ export class HandshakeTurns<T> {
   add(client: string, handshake: T): void {
     this.#waiting.add(client, handshake);
     this.#clients.add(client);
-    this.#turn();
+    this.#startWaiting();
   }
 
   /** Removes a handshake that has succeeded or failed. */
@@ -58,11 +58,11 @@ export class HandshakeTurns<T> {
     this.#deps.clock.defer(() => {
       this.#isScheduled = false;
       this.#starts = 0;
-      this.#turn();
+      this.#startWaiting();
     });
   }
 
-  #turn(): void {
+  #startWaiting(): void {
     // An address that has had its turn is added again, and so is visited again.
     for (const client of this.#clients) {
       if (this.#starts === STARTS_PER_TURN) break;

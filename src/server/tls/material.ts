@@ -58,7 +58,9 @@ export function materialOf(files: Files, pem: Pem): Material {
     const problem = `is not the key of the first certificate in ${files.certificates[1]} (mismatch)`;
     throw unusable(files.privateKey, problem);
   }
-  trying(files.certificates, 'is refused by OpenSSL', () => createSecureContext(optionsOf(pem)));
+  orUnusable(files.certificates, 'is refused by OpenSSL', () =>
+    createSecureContext(optionsOf(pem)),
+  );
   return { pem, certificates, authorities };
 }
 
@@ -68,12 +70,16 @@ export function optionsOf(pem: Pem): Record<'ca' | 'cert' | 'key', Buffer | unde
 }
 
 /** @throws UnusableFilesError */
-export function requireValid(files: Files, { certificates: [own] }: Material, nowMs: number): void {
-  if (own === undefined) return;
-  if (nowMs < Date.parse(own.validFrom)) {
-    throw unusable(files.certificates, `is not valid before ${own.validFrom}`);
+export function requireValid(
+  files: Files,
+  { certificates: [leaf] }: Material,
+  nowMs: number,
+): void {
+  if (leaf === undefined) return;
+  if (nowMs < Date.parse(leaf.validFrom)) {
+    throw unusable(files.certificates, `is not valid before ${leaf.validFrom}`);
   }
-  if (nowMs > expiryMsOf(own)) throw unusable(files.certificates, `expired on ${own.validTo}`);
+  if (nowMs > expiryMsOf(leaf)) throw unusable(files.certificates, `expired on ${leaf.validTo}`);
 }
 
 export function expiryMsOf(certificate: X509Certificate): number {
@@ -94,14 +100,14 @@ function read(file: NamedFile, mustBePrivate: boolean): Buffer | undefined {
 /** @throws UnusableFilesError */
 export function readBounded(file: NamedFile, mustBePrivate: boolean): Buffer {
   const [, path] = file;
-  const found = trying(file, 'cannot be read', () => statSync(path));
+  const found = orUnusable(file, 'cannot be read', () => statSync(path));
   if (!found.isFile() || found.size > FILE_BYTES_MAX) {
     throw unusable(file, `must be an ordinary file of at most ${FILE_BYTES_MAX} bytes`);
   }
   if (mustBePrivate && (found.mode & READABLE_BY_ALL) !== 0) {
     throw unusable(file, 'can be read by every user, and security.profile is strict: chmod o-r');
   }
-  return trying(file, 'cannot be read', () => readFileSync(path));
+  return orUnusable(file, 'cannot be read', () => readFileSync(path));
 }
 
 function certificatesIn(file: NamedFile, bytes: Buffer | undefined): readonly X509Certificate[] {
@@ -113,17 +119,17 @@ function certificatesIn(file: NamedFile, bytes: Buffer | undefined): readonly X5
   const blocks = [...text.matchAll(BLOCK)].filter(([, kind = '']) => kind.endsWith('CERTIFICATE'));
   if (blocks.length === 0) throw unusable(file, 'holds no certificate in PEM form');
   return blocks.map(([block]) =>
-    trying(file, 'holds a damaged certificate', () => new X509Certificate(block)),
+    orUnusable(file, 'holds a damaged certificate', () => new X509Certificate(block)),
   );
 }
 
 function keyIn(file: NamedFile, bytes: Buffer | undefined): KeyObject | undefined {
   if (bytes === undefined) return undefined;
   const problem = 'must hold a private key in PEM form, without a password';
-  return trying(file, problem, () => createPrivateKey(bytes));
+  return orUnusable(file, problem, () => createPrivateKey(bytes));
 }
 
-function trying<T>(file: NamedFile, problem: string, run: () => T): T {
+function orUnusable<T>(file: NamedFile, problem: string, run: () => T): T {
   try {
     return run();
   } catch (error) {

@@ -55,17 +55,17 @@ export function rejectionOf(
  * @throws UnusableFilesError
  */
 export function requireOwnPeer(files: Files, material: Material, names: readonly string[]): void {
-  const [own] = material.certificates;
-  if (own === undefined) return;
-  if (!leadsToRoot(own, material)) {
+  const [leaf] = material.certificates;
+  if (leaf === undefined) return;
+  if (!leadsToRoot(leaf, material)) {
     throw unusable(files.certificates, `is not signed by a root CA in ${files.authorities[1]}`);
   }
-  const rejection = rejectionAsPeer(own, names);
+  const rejection = rejectionAsPeer(leaf, names);
   if (rejection === undefined) return;
   throw unusable(
     files.certificates,
     rejection === 'wrong_name'
-      ? `is for "${namesOf(own).join()}", but peerTls.allowedNames is "${names.join()}"`
+      ? `is for "${namesOf(leaf).join()}", but peerTls.allowedNames is "${names.join()}"`
       : 'must have both serverAuth and clientAuth as its extended key usage',
   );
 }
@@ -82,8 +82,8 @@ function rejectionAsPeer(
   return namesOf(certificate).some(isAllowed) ? undefined : 'wrong_name';
 }
 
-function leadsToRoot(own: X509Certificate, { certificates, authorities }: Material): boolean {
-  const reached = new Set([own]);
+function leadsToRoot(leaf: X509Certificate, { certificates, authorities }: Material): boolean {
+  const reached = new Set([leaf]);
   for (const one of reached) {
     for (const issuer of [...authorities, ...certificates]) {
       if (one.issuer === issuer.subject && one.verify(issuer.publicKey)) reached.add(issuer);

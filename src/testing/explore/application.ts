@@ -11,7 +11,7 @@ import type { TestClientOptions } from '../types.ts';
 import { VirtualProcess } from '../virtual-process.ts';
 import { never } from '../work.ts';
 
-type Method = (...given: unknown[]) => unknown;
+type Method = (...args: unknown[]) => unknown;
 
 const NO_GID = 'The caller repeats `worker.start`. It gives no gid, so that is another workflow.';
 
@@ -46,14 +46,14 @@ export class Application {
     this.#deps.crash();
     this.#deps = new VirtualProcess(this.#cluster);
     for (const restart of this.#restarts) restart();
-    for (const tell of [...this.#onCrash]) tell();
+    for (const listener of [...this.#onCrash]) listener();
   }
 
-  #client(given: TestClientOptions = {}): DtmClient {
+  #client(args: TestClientOptions = {}): DtmClient {
     const onHiddenError = (error: unknown): void => {
       this.lastHiddenError = error;
     };
-    const options = { onHiddenError, ...given };
+    const options = { onHiddenError, ...args };
     const client = this.#newClient(options);
     const inProgram = (): DtmClient => this.#newClient(options, this.#deps);
     // Skip the check of the callback, which would add a second transaction to every run.
@@ -65,7 +65,7 @@ export class Application {
 
   /** A worker's handles belong to the application's user, so they outlive a crash. */
   #worker(outside: DtmClient, make: () => Worker): Worker {
-    return this.#restarting(make, (current) => ({
+    return this.#restartingProxy(make, (current) => ({
       handle: (workflow, gid) => {
         current().handle(workflow, gid);
         return outside.workflow(workflow, gid);
@@ -85,18 +85,18 @@ export class Application {
   #engine(makeEmpty: () => WorkflowEngine): WorkflowEngine {
     const registered: Parameters<WorkflowEngine['register']>[] = [];
     const make = (): WorkflowEngine =>
-      registered.reduce((engine, given) => engine.register(...given), makeEmpty());
-    const proxy: WorkflowEngine = this.#restarting(make, (current) => ({
-      register: (...given) => {
-        current().register(...given);
-        registered.push(given);
+      registered.reduce((engine, args) => engine.register(...args), makeEmpty());
+    const proxy: WorkflowEngine = this.#restartingProxy(make, (current) => ({
+      register: (...args) => {
+        current().register(...args);
+        registered.push(args);
         return proxy;
       },
     }));
     return proxy;
   }
 
-  #restarting<T extends object>(make: () => T, special: (current: () => T) => Partial<T>): T {
+  #restartingProxy<T extends object>(make: () => T, special: (current: () => T) => Partial<T>): T {
     let current = make();
     this.#restarts.push(() => {
       current = make();
@@ -107,13 +107,13 @@ export class Application {
         if (Object.hasOwn(own, name)) return Reflect.get(own, name);
         const member: unknown = Reflect.get(current, name);
         if (typeof member !== 'function' || name === 'constructor') return member;
-        return (...given: unknown[]) =>
-          this.#endingItsCaller((member as Method).apply(current, given));
+        return (...args: unknown[]) =>
+          this.#killCallerOnCrash((member as Method).apply(current, args));
       },
     });
   }
 
-  #endingItsCaller(result: unknown): unknown {
+  #killCallerOnCrash(result: unknown): unknown {
     const { work } = this.#cluster.time;
     const caller = work.current;
     if (!isPromise(result)) return result;

@@ -28,7 +28,7 @@ import {
 } from './point.ts';
 import type { Plan, PlannedFailure } from './seed.ts';
 import type { Line } from './timeline.ts';
-import { failureText, happening, nameOf, sentence } from './words.ts';
+import { failureText, nameOf, operationText, sentence } from './words.ts';
 
 const OUTAGE_MS = 3_600_000;
 const OUTAGE_ATTEMPTS = 20;
@@ -122,7 +122,7 @@ export class Injector {
 
   #next(): boolean {
     if (this.stopped !== undefined) return false;
-    this.#waiting.sort(inTurn);
+    this.#waiting.sort(comparePoints);
     const point = this.#waiting.shift();
     if (point === undefined) return false;
     if (point.sender?.isGone() === true) return true;
@@ -305,7 +305,7 @@ export class Injector {
 
   #deliver(point: PendingPoint): Promise<ServedResponse> {
     const { key, operation } = point;
-    const served = this.#serve(point, happening(operation, this.#seen.has(key)));
+    const served = this.#serve(point, operationText(operation, this.#seen.has(key)));
     this.#seen.add(key);
     const isConcurrent = ({ operation: { gid, branchId } }: PendingPoint): boolean =>
       gid === operation.gid && branchId === operation.branchId;
@@ -334,7 +334,7 @@ export class Injector {
  * Orders the waiting points. Signals go last, as they usually come when their workflow waits. A
  * signal is early if it overtakes a step.
  */
-function inTurn(one: PendingPoint, other: PendingPoint): number {
+function comparePoints(one: PendingPoint, other: PendingPoint): number {
   return (
     Number(one.isOvertaken) - Number(other.isOvertaken) ||
     Number(isFromOutside(one.operation)) - Number(isFromOutside(other.operation)) ||

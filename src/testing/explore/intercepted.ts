@@ -9,10 +9,10 @@ import {
   type ReceivedResponse,
   type Sender,
   type SentRequest,
-  textReceived,
+  textResponse,
 } from '../messages.ts';
 import { type Operation, operationOfStep } from './point.ts';
-import { shown } from './words.ts';
+import { oneLine } from './words.ts';
 
 export interface ServedResponse {
   /** Describes the response for the report. It is empty if there is nothing to report. */
@@ -38,7 +38,7 @@ export interface Caller<T> {
 }
 
 const REFUSED = 'refused by the test';
-const REFUSAL = textReceived(409, JSON.stringify({ dtm_result: 'FAILURE', message: REFUSED }));
+const REFUSAL = textResponse(409, JSON.stringify({ dtm_result: 'FAILURE', message: REFUSED }));
 
 export function interceptRequest(
   { network }: MemoryCluster,
@@ -47,9 +47,9 @@ export function interceptRequest(
   { resolve, reject }: Caller<ReceivedResponse>,
 ): InterceptedOperation {
   const textOf = ({ status, body, thrown }: ReceivedResponse): string => {
-    if (thrown !== undefined) return `the handler throws ${shown(String(thrown))}`;
+    if (thrown !== undefined) return `the handler throws ${oneLine(String(thrown))}`;
     if (status === 200 && operation.kind !== 'call') return '';
-    return shown(`${status} ${body.toString()}`);
+    return oneLine(`${status} ${body.toString()}`);
   };
   return {
     operation,
@@ -57,11 +57,11 @@ export function interceptRequest(
     serve: (fault) =>
       network.deliver({ ...sent, fault }).then(
         (received) => ({ text: textOf(received), respond: () => resolve(received) }),
-        (error: unknown) => ({ text: shown(messageOf(error)), respond: () => reject(error) }),
+        (error: unknown) => ({ text: oneLine(messageOf(error)), respond: () => reject(error) }),
       ),
     disconnect: () => reject(connectionReset()),
     refuse: () => resolve(REFUSAL),
-    failAtGateway: () => resolve(textReceived(502, 'Bad Gateway')),
+    failAtGateway: () => resolve(textResponse(502, 'Bad Gateway')),
   };
 }
 
@@ -90,7 +90,7 @@ export function interceptCode<T>(
       step.work().then(
         (value) => ({ text: '', respond: () => resolve(value) }),
         (error: unknown) => ({
-          text: `it throws ${shown(String(error))}`,
+          text: `it throws ${oneLine(String(error))}`,
           respond: () => reject(error),
         }),
       ),

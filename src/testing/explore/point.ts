@@ -38,7 +38,7 @@ export interface RunState {
 }
 
 /** The branch of a workflow's callback, and of its lease. */
-const OWN_BRANCH = '00';
+const CALLBACK_BRANCH = '00';
 
 export function operationOfStep({ gid, branchId, op }: CodeStep): Operation {
   const transactionType = 'workflow';
@@ -56,7 +56,7 @@ export function operationOf(
   if (url.origin !== CLUSTER_URL || from === 'cluster') {
     const { gid, transactionType, branchId, op } = branchRefOf(sent);
     const isCallback =
-      from === 'cluster' && transactionType === 'workflow' && branchId === OWN_BRANCH;
+      from === 'cluster' && transactionType === 'workflow' && branchId === CALLBACK_BRANCH;
     const kind = isCallback ? 'callback' : 'call';
     const changed = method === 'GET' || isCallback ? undefined : provider;
     return { ...shared, kind, gid, transactionType, branchId, op, provider: changed };
@@ -67,7 +67,7 @@ export function operationOf(
   const { events } = fields;
   const isHeartbeat =
     (op === 'checkpointWorkflow' && Array.isArray(events) && events.length === 0) ||
-    (op === 'registerBranch' && text('branch_id') === OWN_BRANCH);
+    (op === 'registerBranch' && text('branch_id') === CALLBACK_BRANCH);
   if (method !== 'POST' || isHeartbeat) return undefined;
   const transactionType = text('trans_type');
   return { ...shared, kind: 'request', gid: text('gid'), transactionType, branchId: '', op };
@@ -102,13 +102,13 @@ function recordsWhatHasRun(operation: Operation): boolean {
 }
 
 function failuresOfProvider(
-  isProvided: boolean,
+  isProviderCall: boolean,
   { wasServed, canPause }: RunState,
 ): Record<'slow' | 'server-error' | 'key-expiry', boolean> {
   return {
-    slow: isProvided && !wasServed,
-    'server-error': isProvided,
-    'key-expiry': isProvided && canPause,
+    slow: isProviderCall && !wasServed,
+    'server-error': isProviderCall,
+    'key-expiry': isProviderCall && canPause,
   };
 }
 
@@ -117,7 +117,7 @@ export function failuresAt(operation: Operation, now: RunState): readonly Failur
   const { kind, from, transactionType, op } = operation;
   const isForward = op === 'action' || op === 'try';
   const isCall = kind === 'call';
-  const isProvided = operation.provider !== undefined;
+  const isProviderCall = operation.provider !== undefined;
   const isWork = isCall || kind === 'step';
   // The initiator makes a try only once.
   const isRetried = from === 'cluster' || transactionType === 'workflow';
@@ -134,8 +134,8 @@ export function failuresAt(operation: Operation, now: RunState): readonly Failur
     'leader-crash': from === 'cluster' || kind === 'request',
     late: isCall,
     // At a provider, the idempotency key makes this the same as `slow`.
-    concurrent: isCall && !isProvided,
-    ...failuresOfProvider(isProvided, now),
+    concurrent: isCall && !isProviderCall,
+    ...failuresOfProvider(isProviderCall, now),
     arrival: isWork && now.hasLateCall,
     overtaken: now.hasConcurrentCall,
     outage: kind === 'callback' || (isWork && isForward && isRetried),

@@ -8,7 +8,7 @@ import type { Exploration, OutcomeCounts, Scenario } from '../types.ts';
 import { POINTS_MAX } from './injector.ts';
 import { type Plan, planOf, seedOf } from './seed.ts';
 import { type Problem, runTrial, type Trial } from './trial.ts';
-import { counted } from './words.ts';
+import { pluralize } from './words.ts';
 
 const DEPTH = 2;
 const RUNS_MAX = 5_000;
@@ -45,11 +45,11 @@ function check(scenario: Scenario<unknown>): void {
   }
 }
 
-function isSecret(given: unknown): boolean {
-  return typeof given === 'string' && given.length >= SECRET_LENGTH_MIN;
+function isSecret(value: unknown): boolean {
+  return typeof value === 'string' && value.length >= SECRET_LENGTH_MIN;
 }
 
-interface Gap {
+interface CoverageGap {
   /** The number of failures up to which all sequences were tried. */
   readonly depth: number;
   readonly why: string;
@@ -82,30 +82,30 @@ export async function search(scenario: Scenario<unknown>): Promise<Exploration> 
   const summary =
     depth === 0
       ? `No failure was tried, because depth is 0. The invariant holds without one (${tally}).`
-      : `The invariant holds under every sequence of up to ${counted(depth, 'failure')} (${tally}). Longer ones were not tried.`;
+      : `The invariant holds under every sequence of up to ${pluralize(depth, 'failure')} (${tally}). Longer ones were not tried.`;
   return { runs, outcomes, depth, isComplete: true, summary };
 }
 
 /** Throws at the first problem. `onPassed` gets every run without one. */
 async function tryAll(
   scenario: Scenario<unknown>,
-  passed: (trial: Trial) => void,
-): Promise<Gap | undefined> {
+  onPassed: (trial: Trial) => void,
+): Promise<CoverageGap | undefined> {
   const { depth = DEPTH, runsMax = RUNS_MAX } = scenario;
   let plans: Plan[] = [[]];
   let runs = 0;
-  let gap: Gap | undefined;
+  let gap: CoverageGap | undefined;
   for (let length = 0; length <= depth; length += 1) {
     const longer: Plan[] = [];
     for (const plan of plans) {
       if (runs === runsMax) {
-        const why = `it was stopped by runsMax, among those of ${counted(length, 'failure')}`;
+        const why = `it was stopped by runsMax, among those of ${pluralize(length, 'failure')}`;
         return gap ?? { depth: length - 1, why };
       }
       runs += 1;
       const trial = await runTrial(scenario, plan, length < depth);
-      await judge(scenario, plan, trial);
-      passed(trial);
+      await throwIfFailed(scenario, plan, trial);
+      onPassed(trial);
       const why = GAPS[trial.course];
       if (why !== undefined) gap ??= { depth: length - 1, why: `${why} (seed '${seedOf(plan)}')` };
       // Keep one plan more than can run, so that reaching `runsMax` is noticed.
@@ -124,7 +124,7 @@ function tallyText(runs: number, { succeeded, rolledBack, other }: OutcomeCounts
   const parts = Object.entries(counts).map(
     ([how, count]) => `${count.toLocaleString('en')} ${how}`,
   );
-  return `${counted(runs, 'run')}: ${parts.join(', ')}`;
+  return `${pluralize(runs, 'run')}: ${parts.join(', ')}`;
 }
 
 function refusalsIn(plan: Plan): number {
@@ -134,17 +134,17 @@ function refusalsIn(plan: Plan): number {
 const GAPS: Readonly<Record<Trial['course'], string | undefined>> = {
   followed: undefined,
   strayed: 'the scenario does not make the same calls in every run',
-  long: `a run was given up after ${counted(POINTS_MAX, 'call')}`,
+  long: `a run was given up after ${pluralize(POINTS_MAX, 'call')}`,
 };
 
-function incomplete(tally: string, gap: Gap): Omit<Exploration, 'runs' | 'outcomes'> {
+function incomplete(tally: string, gap: CoverageGap): Omit<Exploration, 'runs' | 'outcomes'> {
   const depth = Math.max(0, gap.depth);
-  const summary = `The search is incomplete (${tally}): ${gap.why}. Only sequences of up to ${counted(depth, 'failure')} were all tried.`;
+  const summary = `The search is incomplete (${tally}): ${gap.why}. Only sequences of up to ${pluralize(depth, 'failure')} were all tried.`;
   process.emitWarning(summary, 'ExplorationWarning');
   return { depth, isComplete: false, summary };
 }
 
-async function judge(scenario: Scenario<unknown>, plan: Plan, trial: Trial): Promise<void> {
+async function throwIfFailed(scenario: Scenario<unknown>, plan: Plan, trial: Trial): Promise<void> {
   const { problem, failures } = trial;
   if (problem === undefined) {
     if (plan.length > 0 || trial.transactionCount > 0) return;
@@ -181,7 +181,7 @@ function timelineText(story: readonly string[]): string {
   const lines = story.map((line, at) => `  ${String(at + 1).padStart(2)}. ${line}`);
   const omitted = lines.length - TIMELINE_LINES_MAX;
   if (omitted > 1)
-    lines.splice(TIMELINE_LINES_MAX - 5, omitted, `      (${counted(omitted, 'line')} more)`);
+    lines.splice(TIMELINE_LINES_MAX - 5, omitted, `      (${pluralize(omitted, 'line')} more)`);
   return lines.join('\n');
 }
 
@@ -189,7 +189,7 @@ function reportOf(problem: Problem, plan: Plan, trial: Trial, repeats: boolean):
   const { failures, story } = trial;
   const seed = seedOf(plan);
   const when =
-    plan.length === 0 ? 'Without any failure' : `After ${counted(plan.length, 'failure')}`;
+    plan.length === 0 ? 'Without any failure' : `After ${pluralize(plan.length, 'failure')}`;
   const flakinessNote = repeats
     ? ''
     : '. A second run passed, so it depends on a race or on chance';

@@ -1,6 +1,6 @@
 // Finds a secret in what the cluster stores of a transaction. Pure.
 
-import { spellingsOf } from '../../client/credentials/shared/redaction.ts';
+import { encodingsOf } from '../../client/credentials/shared/redaction.ts';
 import { isUint8Array } from '../../client/realms.ts';
 import { workflowDataOf } from '../../engine/patterns/index.ts';
 import type { Transaction } from '../../engine/transaction/index.ts';
@@ -19,7 +19,7 @@ export function storedSecretIn(
     ([name, value]) => [name, textsIn(value).join('\n')] as const,
   );
   for (const [at, secret] of secrets.entries()) {
-    const spellings = spellingsOf([secret]);
+    const spellings = encodingsOf([secret]);
     const [name] = parts.find(([, text]) => spellings.some((one) => text.includes(one))) ?? [];
     if (name !== undefined)
       return `secrets[${at}] is stored in ${name} of the transaction ${transaction.definition.gid}`;

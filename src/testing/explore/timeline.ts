@@ -1,7 +1,7 @@
 // The timeline of one run, line by line. Pure.
 
 import { durationText } from '../durations.ts';
-import { counted } from './words.ts';
+import { pluralize } from './words.ts';
 
 /** A shorter pause is not worth mentioning. */
 const PAUSE_MS_MIN = 60_000;
@@ -24,7 +24,7 @@ export function timelineOf(lines: readonly Line[], startMs: number): readonly st
   return groups.map(({ first, last, count }, at) => {
     const pauseMs = first.atMs - (groups[at - 1]?.last.atMs ?? startMs);
     const pause = pauseMs < PAUSE_MS_MIN ? '' : `${durationText(pauseMs)} later: `;
-    const repeats = ` (${counted(count, 'time')} in ${durationText(last.atMs - first.atMs)})`;
+    const repeats = ` (${pluralize(count, 'time')} in ${durationText(last.atMs - first.atMs)})`;
     return pause + first.text + (count === 1 ? '' : repeats);
   });
 }

@@ -4,7 +4,7 @@ import { durationMs } from '../../client/duration.ts';
 import { messageOf } from '../../client/errors.ts';
 import type { TransactionRecord } from '../../client/index.ts';
 import { isError } from '../../client/realms.ts';
-import { MemoryCluster, WITHIN } from '../cluster.ts';
+import { DEFAULT_TIME_LIMIT, MemoryCluster } from '../cluster.ts';
 import { durationText } from '../durations.ts';
 import type { TrackedTransaction } from '../records.ts';
 import { StandstillError } from '../time.ts';
@@ -14,7 +14,7 @@ import { Injector } from './injector.ts';
 import { storedSecretIn } from './secrets.ts';
 import type { Plan, PlannedFailure } from './seed.ts';
 import { timelineOf } from './timeline.ts';
-import { nameOf, shown } from './words.ts';
+import { nameOf, oneLine } from './words.ts';
 
 const ATTEMPTS_MAX = 100;
 /** The cluster's error text for a call whose key has expired. */
@@ -57,7 +57,8 @@ export async function runTrial(
     const state = await cluster.runAs('the setup', async () => await scenario.setup(cluster));
     try {
       const { allow = () => true, attemptsMax = ATTEMPTS_MAX } = scenario;
-      const untilMs = cluster.time.nowMs + durationMs(scenario.within ?? WITHIN, 'within');
+      const untilMs =
+        cluster.time.nowMs + durationMs(scenario.within ?? DEFAULT_TIME_LIMIT, 'within');
       const bounds = { attemptsMax, untilMs };
       const injector = new Injector(cluster, application, { plan, allow, looksFurther, ...bounds });
       const trial = await new Run({
@@ -279,6 +280,6 @@ function outcomeOf(records: readonly TransactionRecord[]): Trial['outcome'] {
 function endText({ status, rollbackReason }: TransactionRecord, number: number): readonly string[] {
   const name = number === 0 ? 'The transaction' : `Transaction ${number}`;
   if (status === 'succeed') return [`${name} has succeeded.`];
-  const reason = rollbackReason === '' ? '.' : `: ${shown(rollbackReason)}`;
+  const reason = rollbackReason === '' ? '.' : `: ${oneLine(rollbackReason)}`;
   return status === 'failed' ? [`${name} is rolled back${reason}`] : [];
 }

@@ -25,7 +25,7 @@ const REQUESTS: Readonly<Record<string, string>> = {
 };
 
 /** Formats a text on one line. */
-export function shown(text: string): string {
+export function oneLine(text: string): string {
   const line = text.trim().replaceAll(/[\s\p{Cc}]+/gu, ' ');
   return line.length > SHOWN_CHARS_MAX ? `${line.slice(0, SHOWN_CHARS_MAX)}…` : line;
 }
@@ -53,12 +53,12 @@ export function nameOf(operation: Operation): string {
   return `the ${role} ${url}${op === 'msg' || branchId === '' ? '' : ` (step ${branchId})`}`;
 }
 
-export function happening(operation: Operation, isRepeat: boolean): string {
+export function operationText(operation: Operation, isRepeat: boolean): string {
   const { kind, from, body } = operation;
   const again = isRepeat ? ' again' : '';
   if (kind === 'request') return `The program asks the cluster to ${purposeOf(operation)}`;
   if (kind === 'step') return `The program runs ${nameOf(operation)}${again}`;
-  const payload = body === '' || kind === 'callback' ? '' : ` with ${shown(body)}`;
+  const payload = body === '' || kind === 'callback' ? '' : ` with ${oneLine(body)}`;
   return `The ${from} calls ${nameOf(operation)}${again}${payload}`;
 }
 
@@ -100,6 +100,6 @@ export function sentence(text: string): string {
   return `${text.charAt(0).toUpperCase()}${text.slice(1)}.`;
 }
 
-export function counted(count: number, noun: string): string {
+export function pluralize(count: number, noun: string): string {
   return `${count.toLocaleString('en')} ${noun}${count === 1 ? '' : 's'}`;
 }

@@ -3,7 +3,7 @@
 import { validateHeaderName } from 'node:http';
 import { durationMs } from '../../client/duration.ts';
 import { messageOf } from '../../client/errors.ts';
-import { jsonReceived, type ReceivedResponse, type SentRequest } from '../messages.ts';
+import { jsonResponse, type ReceivedResponse, type SentRequest } from '../messages.ts';
 import type { Network } from '../network.ts';
 import { checkOptions } from '../options.ts';
 import { prefixOf, receivedOf, responseOf } from '../services.ts';
@@ -27,7 +27,7 @@ const DELAY_MS_MAX = 600_000;
 const DECLINED = { error: { code: 'declined', message: 'declined by the test' } };
 
 const errorOf = (status: number, code: string, message: string): ReceivedResponse =>
-  jsonReceived(status, { error: { code, message } });
+  jsonResponse(status, { error: { code, message } });
 
 /** A call that an exploration has made slow. */
 interface SlowCall {
@@ -110,7 +110,7 @@ export class MemoryProvider implements Provider {
     const { route, request } = found;
     const execute = (): Promise<ReceivedResponse> => this.#execute(route, request, sent);
     const { key, text } = request;
-    if (key === undefined) return await this.#inTime(sent, undefined, execute);
+    if (key === undefined) return await this.#runOrDelay(sent, undefined, execute);
 
     const slow = this.#slow.get(key);
     if (slow?.hasBeenRepeated === true) await this.#time.work.waitFor(slow.finish());
@@ -118,7 +118,7 @@ export class MemoryProvider implements Provider {
     const fingerprint = `${sent.method} ${sent.url.href} ${text}`;
     const known = responseTo(this.#keys.claim(key, fingerprint, this.#time.nowMs));
     if (known !== undefined) return known;
-    return await this.#inTime(sent, key, async () => {
+    return await this.#runOrDelay(sent, key, async () => {
       let response = errorOf(500, 'internal', 'the route has thrown an error');
       try {
         response = await execute();
@@ -160,36 +160,36 @@ export class MemoryProvider implements Provider {
     request: ProviderRequest,
     sent: SentRequest,
   ): Promise<ReceivedResponse> {
-    if (sent.fault === 'decline') return jsonReceived(this.declineStatus, this.#declineBody);
+    if (sent.fault === 'decline') return jsonResponse(this.declineStatus, this.#declineBody);
     const value = await handle(request);
-    return value instanceof Response ? await receivedOf(value) : jsonReceived(200, value ?? {});
+    return value instanceof Response ? await receivedOf(value) : jsonResponse(200, value ?? {});
   }
 
   /**
    * Runs `work`. A slow call is held until the second retry, after the first has found its key in
    * use, or for `delayMsMax`.
    */
-  #inTime(
+  #runOrDelay(
     sent: SentRequest,
     key: string | undefined,
     work: () => Promise<ReceivedResponse>,
   ): Promise<ReceivedResponse> {
     if (sent.fault !== 'slow') return work();
-    let goOn = (): void => undefined;
+    let resume = (): void => undefined;
     const waiting = new Promise<void>((resolve) => {
-      goOn = resolve;
+      resume = resolve;
     });
-    const cancel = this.#time.after(this.delayMsMax, goOn, true);
+    const cancel = this.#time.after(this.delayMsMax, resume, true);
     const done = this.#time.work.waitFor(waiting).then(() => {
       cancel();
       if (key !== undefined) this.#slow.delete(key);
       return work();
     });
-    const hurry = (): Promise<unknown> => {
-      goOn();
+    const finishNow = (): Promise<unknown> => {
+      resume();
       return Promise.allSettled([done]);
     };
-    if (key !== undefined) this.#slow.set(key, { hasBeenRepeated: false, finish: hurry });
+    if (key !== undefined) this.#slow.set(key, { hasBeenRepeated: false, finish: finishNow });
     return done;
   }
 }

@@ -15,8 +15,8 @@ const PARAMETER = /^\{(\w+)\}$/;
 const FORM_LIMITS = { depth: 32, arrayLimit: 10_000, parameterLimit: 10_000 };
 
 /** @throws TypeError */
-export function routesOf(given: ProviderOptions['routes']): readonly Route[] {
-  const entries = Object.entries((given as typeof given | undefined) ?? {});
+export function routesOf(input: ProviderOptions['routes']): readonly Route[] {
+  const entries = Object.entries((input as typeof input | undefined) ?? {});
   if (entries.length === 0) throw new TypeError("a provider needs routes, such as 'POST /charges'");
   return entries.map(([name, handle]) => {
     const [, method, path] = ROUTE.exec(name) ?? [];
@@ -34,12 +34,12 @@ export function parametersOf(
   method: string,
   path: string,
 ): ProviderRequest['params'] | undefined {
-  const given = path.split('/');
-  if (method !== route.method || given.length !== route.segments.length) return undefined;
+  const input = path.split('/');
+  if (method !== route.method || input.length !== route.segments.length) return undefined;
   const params: Record<string, string> = {};
   for (const [at, segment] of route.segments.entries()) {
     const [, name] = PARAMETER.exec(segment) ?? [];
-    const value = given[at] ?? '';
+    const value = input[at] ?? '';
     if (name === undefined ? value !== segment : value === '') return undefined;
     if (name !== undefined) params[name] = decodeURIComponent(value);
   }

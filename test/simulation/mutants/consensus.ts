@@ -97,12 +97,12 @@ export const CONSENSUS_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'raft/core/follower.ts',
-        replace: 'if (!isCommitted && !isHere) break;',
+        replace: 'if (!isCommitted && !isInLog) break;',
         by: 'if (!isCommitted) break;',
       },
       {
         file: 'raft/core/follower.ts',
-        replace: '    const isHere = state.termIndex.termAt(entry.index) === entry.term;\n',
+        replace: '    const isInLog = state.termIndex.termAt(entry.index) === entry.term;\n',
         by: '',
       },
     ],

@@ -63,7 +63,7 @@ export const FAMILY_MUTANTS: readonly Mutant[] = [
   ]),
   mutant('committedChildUnnamed', 2, "a parent's error hides what a child has committed", [
     REPORTS,
-    "status === 'failed' && leavesSteps(child)",
+    "status === 'failed' && leavesEffects(child)",
     'false',
   ]),
   mutant('orphanRunsOn', 5, 'the children of a parent that was stopped by force never end', [

@@ -104,7 +104,7 @@ export const GUARD_MUTANTS: readonly GuardMutant[] = [
     edits: [
       {
         file: 'server/peer/secrets.ts',
-        replace: 'trust.isSecretOptional && (isNear || trust.isCertified)',
+        replace: 'trust.isSecretOptional && (isLocalOrSeed || trust.isCertified)',
         by: 'true',
       },
     ],

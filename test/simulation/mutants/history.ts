@@ -211,8 +211,8 @@ export const HISTORY_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'engine/history/history.ts',
-        replace: 'this.#damaged.length === 0 ? undefined :',
-        by: 'this.#damaged.length >= 0 ? undefined :',
+        replace: 'this.#damaged.length === 0\n      ? undefined',
+        by: 'this.#damaged.length >= 0\n      ? undefined',
       },
     ],
   },

@@ -25,8 +25,8 @@ export const MEMBER_MUTANTS: readonly Mutant[] = [
       {
         file: 'raft/core/quorum.ts',
         replace:
-          'return halfHas(configuration.voters, has) && halfHas(configuration.outgoing, has);',
-        by: 'return halfHas(configuration.voters, has);',
+          'return hasMajority(configuration.voters, has) && hasMajority(configuration.outgoing, has);',
+        by: 'return hasMajority(configuration.voters, has);',
       },
     ],
   },

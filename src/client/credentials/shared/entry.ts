@@ -68,11 +68,11 @@ const CONNECTION_HEADER =
 
 /** Validates the entry, and normalizes its `target` and `pathPrefix`. @throws InvalidEntryError */
 export function checkedEntry(
-  given: unknown,
+  value: unknown,
   path: string,
   { moreFields, targetOf }: Dialect,
 ): TargetCredentials & { readonly pathPrefix: string } {
-  const fields = fieldsOf(given, path, [...ENTRY_FIELDS, ...moreFields]);
+  const fields = fieldsOf(value, path, [...ENTRY_FIELDS, ...moreFields]);
   const { target: text, pathPrefix = '', headers = {}, oauth2, clientCertificate } = fields;
   const target = isText(text) ? targetOf(text) : undefined;
   ensure(
@@ -105,23 +105,23 @@ export function isText(value: unknown): value is string {
   return typeof value === 'string' && value !== '' && value.length <= TEXT_LENGTH_MAX;
 }
 
-function isObject(given: unknown): given is Fields {
-  return typeof given === 'object' && given !== null && !Array.isArray(given);
+function isObject(value: unknown): value is Fields {
+  return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
-export function fieldsOf(given: unknown, path: string, known: readonly string[]): Fields {
-  ensure(isObject(given), path, `must be an object with fields of ${known.join(', ')}`);
-  const unknown = Object.keys(given).find((name) => !known.includes(name));
+export function fieldsOf(value: unknown, path: string, known: readonly string[]): Fields {
+  ensure(isObject(value), path, `must be an object with fields of ${known.join(', ')}`);
+  const unknown = Object.keys(value).find((name) => !known.includes(name));
   ensure(
     unknown === undefined,
     `${path}:`,
     `unknown field "${unknown ?? ''}"; there are ${known.join(', ')}`,
   );
-  return given;
+  return value;
 }
 
-function isPathPrefix(given: unknown): given is string {
-  return given === '' || (isText(given) && PREFIX.test(given) && lenientPath(given) !== undefined);
+function isPathPrefix(value: unknown): value is string {
+  return value === '' || (isText(value) && PREFIX.test(value) && lenientPath(value) !== undefined);
 }
 
 /** Returns the header names in lower case. */
@@ -130,11 +130,11 @@ function checkHeaders(headers: unknown, path: string): ReadonlySet<string> {
   const names = new Set<string>();
   for (const [name, source] of Object.entries(headers)) {
     ensure(HEADER_NAME.test(name), path, 'has a name that cannot be sent');
-    const own = `${path}.${name}`;
-    ensure(!RESERVED_HEADER.test(name) && !CONNECTION_HEADER.test(name), own, 'is reserved');
-    ensure(!names.has(name.toLowerCase()), own, 'is given twice');
+    const fieldPath = `${path}.${name}`;
+    ensure(!RESERVED_HEADER.test(name) && !CONNECTION_HEADER.test(name), fieldPath, 'is reserved');
+    ensure(!names.has(name.toLowerCase()), fieldPath, 'is given twice');
     names.add(name.toLowerCase());
-    checkHeader(source, own);
+    checkHeader(source, fieldPath);
   }
   ensure(names.size <= HEADERS_MAX, path, `must be at most ${HEADERS_MAX}`);
   return names;
@@ -170,10 +170,10 @@ function checkOAuth2(oauth2: unknown, path: string): void {
     'must be an http:// or https:// URL without a user',
   );
   checkTexts(fields, path, ['clientId'], OAUTH2_TEXTS);
-  const own = `${path}.clientSecret`;
-  ensure(isObject(clientSecret), own, SOURCE_FORM);
-  const { file, env } = fieldsOf(clientSecret, own, ['file', 'env']);
-  ensure(isSource(file, env), own, SOURCE_FORM);
+  const fieldPath = `${path}.clientSecret`;
+  ensure(isObject(clientSecret), fieldPath, SOURCE_FORM);
+  const { file, env } = fieldsOf(clientSecret, fieldPath, ['file', 'env']);
+  ensure(isSource(file, env), fieldPath, SOURCE_FORM);
   ensure(
     authMethod === 'client_secret_basic' || authMethod === 'client_secret_post',
     `${path}.authMethod`,

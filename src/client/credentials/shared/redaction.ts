@@ -5,7 +5,7 @@ const REDACTED = '[redacted]';
 export const SECRET_LENGTH_MIN = 8;
 
 /** The forms in which a service may echo these secrets, the longest first. */
-export function spellingsOf(secrets: readonly string[]): readonly string[] {
+export function encodingsOf(secrets: readonly string[]): readonly string[] {
   const spellings = secrets
     .flatMap(partsOf)
     .filter((part) => part.length >= SECRET_LENGTH_MIN)

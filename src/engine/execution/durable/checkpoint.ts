@@ -80,7 +80,7 @@ export function recordCheckpoint(
   const excess = draft.excess(rowsMax);
   if (excess !== undefined) return { result: error(excess) };
   const isResolved = applyResolutions(draft, events);
-  const hasGivenUp = giveUp(draft, events);
+  const hasGivenUp = endExhaustedSteps(draft, events);
   const { length } = stored.definition.branches;
   // A wait may have moved a signal into its slot.
   const isBehind =
@@ -120,8 +120,10 @@ function mismatchOf(
     return `this is not a workflow named ${workflow}`;
   if (callbacks === undefined) return undefined;
   // An operator may have corrected the row. A query may hold a secret that is rotated.
-  const own = [definition.queryPrepared, definition.branches[OWN_CALL_ROW]?.url].map(withoutQuery);
-  return callbacks.some((url) => own.includes(withoutQuery(url)))
+  const storedUrls = [definition.queryPrepared, definition.branches[OWN_CALL_ROW]?.url].map(
+    withoutQuery,
+  );
+  return callbacks.some((url) => storedUrls.includes(withoutQuery(url)))
     ? undefined
     : 'this workflow has another callback URL. If the program has moved, list the old URL in formerCallbacks';
 }
@@ -283,7 +285,7 @@ function prepareToContinue(draft: WorkflowDraft): string | undefined {
  * key may have reached a provider is repeated instead, because no compensation can be sure to undo
  * it.
  */
-function giveUp(draft: WorkflowDraft, events: readonly WorkflowEvent[]): boolean {
+function endExhaustedSteps(draft: WorkflowDraft, events: readonly WorkflowEvent[]): boolean {
   let hasGivenUp = false;
   for (const event of events) {
     const row = event.type === 'exhausted' ? draft.find(event.name, 'action') : -1;
@@ -352,7 +354,7 @@ function recordStepResult(draft: WorkflowDraft, event: Event<'result'>): string 
     return draft.state.status === 'prepared' ? `step ${name} is not open` : undefined;
   if (draft.rows[row]?.op === 'wait' && !draft.hasSignal(name))
     return `the signal ${name} has not arrived`;
-  if (status === 'succeed' || !mayBeOvertaken(draft, row)) draft.end(row, status, data, nowMs);
+  if (status === 'succeed' || !mayFollowRetry(draft, row)) draft.end(row, status, data, nowMs);
   return undefined;
 }
 
@@ -360,7 +362,7 @@ function recordStepResult(draft: WorkflowDraft, event: Event<'result'>): string 
  * Whether the rollback's repeat of the call may have reached the provider before the run's first
  * attempt. Then only the repeat shows the outcome (keyed-steps.ts IK6).
  */
-function mayBeOvertaken(draft: WorkflowDraft, row: number): boolean {
+function mayFollowRetry(draft: WorkflowDraft, row: number): boolean {
   const { key } = draft.progressOf(row) ?? {};
   if (key?.closedMs === undefined || draft.at.timeMs < key.closedMs) return false;
   return firstOnlyRefusalsOf(key.call).length > 0;

@@ -71,7 +71,7 @@ function withReport(parent: Transaction, child: Transaction, timeMs: number): Tr
   const step = rowOf('child');
   if (isFinal(status)) draft.close(rowOf('join'), 'succeed');
   // What the child leaves behind also outlasts a rollback of its parent.
-  if (status === 'failed' && leavesSteps(child)) draft.change(step, { isCommitted: true });
+  if (status === 'failed' && leavesEffects(child)) draft.change(step, { isCommitted: true });
   if (draft.isOpen(step) && draft.progressOf(step)?.details?.report === undefined) {
     const isFailed = status === 'failed';
     const data = isFailed ? failureOf(child) : bounded(draft, bytesOfBase64(result));
@@ -83,7 +83,7 @@ function withReport(parent: Transaction, child: Transaction, timeMs: number): Tr
   return draft.transaction;
 }
 
-function leavesSteps(child: Transaction): boolean {
+function leavesEffects(child: Transaction): boolean {
   const { forced, lineage } = child.state;
   return (
     forced !== undefined || lineage?.generation !== undefined || committedSteps(child).length > 0

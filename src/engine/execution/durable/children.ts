@@ -161,7 +161,7 @@ export function notifyChildren(context: Context, stored: Transaction): void {
   }
   // The parent is saved first, because a child that ends changes its parent again.
   table.save(stored, draft.transaction);
-  for (const [child, after] of changes) table.save(child, stillHeld(child, after, timeMs));
+  for (const [child, after] of changes) table.save(child, withHoldKept(child, after, timeMs));
 }
 
 function cancelled(context: Context, child: Transaction, parent: Transaction): Transaction {
@@ -186,7 +186,7 @@ function withoutParent(context: Context, child: Transaction): Transaction {
  * A held child stays held (uncertain.ts U2), unless it had returned: then it can only follow its
  * parent, for which an operator has decided.
  */
-function stillHeld(before: Transaction, after: Transaction, timeMs: number): Transaction {
+function withHoldKept(before: Transaction, after: Transaction, timeMs: number): Transaction {
   if (!isHeld(before) || before.state.lineage?.hasReturned === true) return after;
   if (isFinal(after.state.status)) return after;
   return withHold(after, mayBeUncommitted(undefined, before), timeMs);

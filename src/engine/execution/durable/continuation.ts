@@ -13,7 +13,7 @@ import {
   OWN_CALL_ROW,
   pendingSignals,
 } from '../../patterns/index.ts';
-import { gidProblem, NEAR_BYTES_MAX } from '../../state/index.ts';
+import { gidProblem, INLINE_BYTES_MAX } from '../../state/index.ts';
 import {
   type BranchDefinition,
   type BranchProgress,
@@ -60,12 +60,15 @@ function nextRun(context: OperationContext, ended: Transaction, input: string): 
   const callback: BranchDefinition[] = definition.branches
     .slice(OWN_CALL_ROW, OWN_CALL_ROW + 1)
     .map((row) => ({ ...row, payload: input === '' ? undefined : 0 }));
-  const inherited = [...openWork(ended, generation), ...openSignals(ended)];
+  const inherited = [...inheritedRows(ended, generation), ...openSignals(ended)];
   const rows = inherited.map(([row]): BranchDefinition => {
     const payload = definition.payloads[row.payload ?? -1];
     return { ...row, payload: payload && payloads.push(payload) - 1 };
   });
-  const own = { ...freshProgress(timeMs, definition.baseIntervalMs), retryAtMs: timeMs };
+  const callbackProgress = {
+    ...freshProgress(timeMs, definition.baseIntervalMs),
+    retryAtMs: timeMs,
+  };
   const continuation = { generation, takenSignals: takenSignalsOf(ended) };
   const extensions = { ...definition.options.extensions, continuation };
   return {
@@ -85,13 +88,13 @@ function nextRun(context: OperationContext, ended: Transaction, input: string): 
         startMs: timeMs - aheadMs,
         restored: restoredStartOf(context.state, ended, state.branches.length),
       },
-      branches: [own, ...inherited.map(([, progress]) => progress)],
+      branches: [callbackProgress, ...inherited.map(([, progress]) => progress)],
     },
   };
 }
 
 /** The open rows that the next run inherits (CN2). */
-function openWork({ definition, state }: Transaction, generation: number): readonly Row[] {
+function inheritedRows({ definition, state }: Transaction, generation: number): readonly Row[] {
   return definition.branches.flatMap((row, at): readonly Row[] => {
     const progress = state.branches[at];
     if (progress?.status !== 'prepared') return [];
@@ -123,7 +126,7 @@ function recordOfRun({ definition, state }: Transaction, timeMs: number): Transa
   const gid = gidOfRun(definition.gid, generation ?? 1);
   let bytes = 0;
   const payloads = definition.payloads.map((payload) => {
-    if (payload.length <= NEAR_BYTES_MAX) return payload;
+    if (payload.length <= INLINE_BYTES_MAX) return payload;
     bytes += payload.length;
     return bytes <= RECORD_BYTES_MAX ? payload : new Uint8Array();
   });

@@ -55,7 +55,7 @@ interface NewRow {
 
 type FailedAttempt = Pick<BranchResult, 'outcome' | 'detail' | 'durationMs' | 'intervalMs'>;
 
-const OPS_OF_CLUSTER: readonly BranchOp[] = ['sleep', 'wait', 'signal', 'result'];
+const INTERNAL_OPS: readonly BranchOp[] = ['sleep', 'wait', 'signal', 'result'];
 
 const encoder = new TextEncoder();
 
@@ -95,7 +95,7 @@ export class WorkflowDraft {
       ({ branchId, op }) =>
         branchId.startsWith(name) &&
         ops.includes(op) &&
-        branchId === (OPS_OF_CLUSTER.includes(op) ? name : id),
+        branchId === (INTERNAL_OPS.includes(op) ? name : id),
     );
   }
 
@@ -131,7 +131,7 @@ export class WorkflowDraft {
     details,
   }: NewRow): void {
     const { timeMs } = this.at;
-    const branchId = OPS_OF_CLUSTER.includes(op) ? name : this.#branchIdOf(name);
+    const branchId = INTERNAL_OPS.includes(op) ? name : this.#branchIdOf(name);
     const payload = typeof data === 'string' ? this.addPayload(data) : data;
     const row = this.rows.push({ branchId, op, url, payload }) - 1;
     this.#isRedefined = true;

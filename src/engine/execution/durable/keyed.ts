@@ -26,12 +26,12 @@ import { type LogTime, WorkflowDraft } from './draft.ts';
  */
 export function withKeysHandedOut(
   stored: ReadableState,
-  given: Transaction,
+  original: Transaction,
   at: LogTime,
   behindMs: number,
 ): Transaction {
-  if (leaseHolder(given) === undefined || !hasKeys(given)) return given;
-  const transaction = withCompensationsAligned(withRestoredKeys(stored, given), at.timeMs);
+  if (leaseHolder(original) === undefined || !hasKeys(original)) return original;
+  const transaction = withCompensationsAligned(withRestoredKeys(stored, original), at.timeMs);
   const draft = new WorkflowDraft(transaction, at);
   const { term, timeMs: nowMs } = at;
   const moment = { term, nowMs, wallMs: nowMs + behindMs, aheadUntilMs: aheadUntilMsOf(stored) };

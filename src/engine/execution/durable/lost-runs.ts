@@ -18,7 +18,7 @@ import { lacksPermit, lastAttempt } from '../../transaction/index.ts';
 import type { WorkflowDraft } from './draft.ts';
 
 /** error-kind.ts matches the beginning of this text. */
-const LOST =
+const LOST_LEASE_DETAIL =
   'lost its lease: the worker crashed, blocked its thread, or could not reach the cluster';
 /** Longer than after an error, because each run may take a worker down. */
 const BACKOFF_MS_MAX = 60 * 60_000;
@@ -30,16 +30,21 @@ const BACKOFF_MS_MAX = 60 * 60_000;
 export function recordLostRun(draft: WorkflowDraft, untilMs: number): void {
   const { transaction } = draft;
   const { definition, state } = transaction;
-  const lost = { outcome: 'unknown', detail: LOST, durationMs: 0, intervalMs: 0 } as const;
+  const lost = {
+    outcome: 'unknown',
+    detail: LOST_LEASE_DETAIL,
+    durationMs: 0,
+    intervalMs: 0,
+  } as const;
   const lastCheckpointMs = untilMs - leaseMsOf(definition);
   const next = isWorkersTurn(transaction) ? nextCompensation(transaction) : undefined;
   const compensation = next === undefined ? undefined : calledInsteadOf(transaction, next);
   for (const [row, { op }] of draft.rows.entries()) {
-    const isItsWork = state.status === 'prepared' ? op === 'action' : row === compensation;
+    const mayHaveBegun = state.status === 'prepared' ? op === 'action' : row === compensation;
     const wasDue = (draft.progressOf(row)?.retryAtMs ?? 0) <= lastCheckpointMs;
     const progress = draft.progressOf(row);
     if (progress !== undefined && lacksPermit(progress)) continue;
-    if (isItsWork && wasDue && draft.isOpen(row)) draft.recordAttempt(row, lost);
+    if (mayHaveBegun && wasDue && draft.isOpen(row)) draft.recordAttempt(row, lost);
   }
   const { baseIntervalMs } = definition;
   const errors = draft.progressOf(OWN_CALL_ROW)?.unknownCount ?? 0;
@@ -53,7 +58,7 @@ export function recordLostRun(draft: WorkflowDraft, untilMs: number): void {
  */
 export function planForLoss(draft: WorkflowDraft): void {
   const progress = draft.progressOf(OWN_CALL_ROW);
-  if (progress === undefined || lastAttempt(progress)?.detail !== LOST) return;
+  if (progress === undefined || lastAttempt(progress)?.detail !== LOST_LEASE_DETAIL) return;
   const retryAtMs = (draft.state.lease?.untilMs ?? 0) + progress.intervalMs;
   draft.change(OWN_CALL_ROW, { retryAtMs });
 }

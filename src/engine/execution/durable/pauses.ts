@@ -3,7 +3,7 @@
 
 import { pathOfRow } from '../../descriptions/index.ts';
 import type { Transaction } from '../../transaction/index.ts';
-import type { RuledRow } from '../permits/admission.ts';
+import type { RowWithRules } from '../permits/admission.ts';
 import { setThrottle, throttleOf } from '../permits/rows.ts';
 import { pauseOf } from '../target-records.ts';
 import { type LogTime, WorkflowDraft } from './draft.ts';
@@ -17,7 +17,7 @@ const DUE_SOON_MS = 1_000;
 
 export function withPausesApplied(
   transaction: Transaction,
-  rows: readonly RuledRow[],
+  rows: readonly RowWithRules[],
   at: LogTime,
 ): Transaction {
   const { definition, state } = transaction;

@@ -67,7 +67,9 @@ export function recordSignal(
     return { result: isRepeat ? success(stored) : failure(other) };
   }
   const wait = draft.find(name, 'wait');
-  const refusal = isRepeat ? rejectionOf(draft, earlier) : latenessOf(draft, wait, name, isRescue);
+  const refusal = isRepeat
+    ? rejectionOf(draft, earlier)
+    : refusalIfTooLate(draft, wait, name, isRescue);
   if (refusal !== undefined) return { result: failure(refusal) };
   const details = isRepeatable ? { signalId: identity } : undefined;
   draft.add({ op: 'signal', name, data, status: 'succeed', details });
@@ -98,15 +100,15 @@ function woken(draft: WorkflowDraft, stored: Transaction, signal: Signal): Trans
  */
 function slotOf(
   draft: WorkflowDraft,
-  { name: given, id }: Signal,
+  { name: requestedName, id }: Signal,
   isRescue: boolean,
 ): {
   readonly name: string;
   readonly identity?: string | undefined;
   readonly isRepeatable: boolean;
 } {
-  const name = repeatableNameOf(given) ?? given;
-  if (name === given && !hasSlots(draft, name)) return { name, isRepeatable: false };
+  const name = repeatableNameOf(requestedName) ?? requestedName;
+  if (name === requestedName && !hasSlots(draft, name)) return { name, isRepeatable: false };
   queueEarlySignal(draft, name);
   const identity = id === undefined ? undefined : identityOf(name, id);
   const first = draft.rows.find((_, row) => {
@@ -122,7 +124,7 @@ function rejectionOf(draft: WorkflowDraft, row: number): string {
 }
 
 /** A signal that can no longer be delivered is refused (SG2). */
-function latenessOf(
+function refusalIfTooLate(
   draft: WorkflowDraft,
   wait: number,
   name: string,

@@ -8,7 +8,7 @@
 import type { StackTrace } from '../../transaction/index.ts';
 import type { WorkflowDraft } from './draft.ts';
 
-const WHOLE_TRACES_MAX = 16;
+const FULL_TRACES_MAX = 16;
 
 /** Stores the trace of the attempt that was just recorded on the row. */
 export function recordTrace(
@@ -30,7 +30,7 @@ function hasCapacity(draft: WorkflowDraft, row: number): boolean {
   const others = draft.state.branches.flatMap(({ details }, at) =>
     at !== row && details?.exception?.stack !== undefined ? [at] : [],
   );
-  if (others.length < WHOLE_TRACES_MAX) return true;
+  if (others.length < FULL_TRACES_MAX) return true;
   const ended = others.find((at) => !draft.isOpen(at)) ?? -1;
   const { details } = draft.progressOf(ended) ?? {};
   if (details?.exception === undefined) return false;

@@ -5,7 +5,7 @@ import { targetOfRow } from '../../descriptions/index.ts';
 import { leaseHolder } from '../../patterns/index.ts';
 import { LONG_WORKFLOWS_VERSION, type Transaction } from '../../transaction/index.ts';
 import type { OperationContext } from '../creation.ts';
-import { type RuledRow, withLimitsApplied } from '../permits/admission.ts';
+import { type RowWithRules, withLimitsApplied } from '../permits/admission.ts';
 import { TARGETS, type TargetRecord, targetAsOf } from '../target-records.ts';
 import { rowsOfWorker } from './keyed.ts';
 import { withPausesApplied } from './pauses.ts';
@@ -19,12 +19,12 @@ export function withTargetRulesApplied(
   const { state, clusterVersion = 0 } = context;
   const hasLimits = clusterVersion >= LONG_WORKFLOWS_VERSION;
   const holder = leaseHolder(transaction);
-  const isRuled = holder !== undefined && (hasLimits || transaction.state.status === 'prepared');
+  const rulesApply = holder !== undefined && (hasLimits || transaction.state.status === 'prepared');
   // A step that an operator has resolved does not start again.
-  const runnable = (isRuled ? rowsOfWorker(transaction) : []).filter(
+  const runnable = (rulesApply ? rowsOfWorker(transaction) : []).filter(
     (row) => transaction.state.branches[row]?.details?.resolution === undefined,
   );
-  const ruled = ruledRows(context, transaction, runnable);
+  const ruled = rowsWithRules(context, transaction, runnable);
   if (ruled.length === 0 && transaction.state.branches.every(({ details }) => !details?.throttle))
     return transaction;
   const limited =
@@ -35,12 +35,12 @@ export function withTargetRulesApplied(
 }
 
 /** The rows of a fan-out share a target, whose record is read once. */
-function ruledRows(
+function rowsWithRules(
   { state, timeMs }: OperationContext,
   transaction: Transaction,
   rows: readonly number[],
-): readonly RuledRow[] {
-  const ruled: RuledRow[] = [];
+): readonly RowWithRules[] {
+  const ruled: RowWithRules[] = [];
   let lastTarget: string | undefined;
   let record: TargetRecord | undefined;
   for (const row of rows) {

@@ -20,7 +20,7 @@ import { gidAt, lengthOf, push, type Queue, shift } from './queue.ts';
 import { callsService, setThrottle, throttleOf } from './rows.ts';
 
 /** A row that the holder of the lease may run, at a target that has a record. */
-export interface RuledRow {
+export interface RowWithRules {
   readonly row: number;
   readonly record: TargetRecord;
 }
@@ -37,9 +37,9 @@ interface AdmissionContext {
 /** A run cannot be called back while it is live, so near the front of a queue it polls briefly. */
 const POLL = { placesMax: 4, msMin: 25, msMax: 500 };
 /** The retry time of a queued row. It is a fallback, in case the queue has lost the workflow. */
-const QUEUED_MS = 3_600_000;
+const QUEUED_RETRY_MS = 3_600_000;
 /** The poll interval of a workflow that has found all queues full: a share of its wait so far. */
-const UNQUEUED = { share: 0.25, msMin: 2_000, msMax: 5 * 60_000 };
+const UNQUEUED_POLL = { share: 0.25, msMin: 2_000, msMax: 5 * 60_000 };
 
 /** After a request of the run that holds the lease, or has just given it up (PA2). */
 export function withLimitsApplied(
@@ -48,7 +48,7 @@ export function withLimitsApplied(
   {
     runnable,
     ruled,
-  }: { readonly runnable: readonly number[]; readonly ruled: readonly RuledRow[] },
+  }: { readonly runnable: readonly number[]; readonly ruled: readonly RowWithRules[] },
   at: LogTime,
 ): Transaction {
   const rows = new Set<number>();
@@ -77,7 +77,7 @@ export function withLimitsApplied(
     admit(context, idle);
     context.ledger.save(state);
   }
-  if (run === '') planTurn(draft, rows);
+  if (run === '') planPermitCallback(draft, rows);
   return draft.transaction;
 }
 
@@ -127,14 +127,14 @@ function admit(context: AdmissionContext, rows: readonly number[]): void {
   due.sort((a, b) => sinceMs(a) - sinceMs(b));
   const worker = targetOfRow(transaction, OWN_CALL_ROW) + pathOfRow(transaction, OWN_CALL_ROW);
   for (const [key, same] of groupedBy(due, (row) => JSON.stringify(prefixesOf(context, row))))
-    takeTurn(context, ledger.queueOf(worker, JSON.parse(key) as readonly string[]), same);
+    grantOrEnqueue(context, ledger.queueOf(worker, JSON.parse(key) as readonly string[]), same);
 }
 
 /**
  * Grants permits to as many rows as may start, and queues the rest (PA3). `rows` are due, and have
  * the limits of this queue.
  */
-function takeTurn(context: AdmissionContext, queue: Queue, rows: readonly number[]): void {
+function grantOrEnqueue(context: AdmissionContext, queue: Queue, rows: readonly number[]): void {
   const { state, draft, ledger, gid, run, untilMs } = context;
   const { prefixes } = queue;
   const throttles = rows.map((row) => throttleOf(draft, row) ?? {});
@@ -177,7 +177,7 @@ function wait(
   ): void => {
     const { sinceMs = timeMs } = throttleOf(draft, row) ?? {};
     const { retryAtMs = 0 } = draft.progressOf(row) ?? {};
-    const lateMs = retryAtMs > timeMs + QUEUED_MS / 2 ? retryAtMs : timeMs + QUEUED_MS;
+    const lateMs = retryAtMs > timeMs + QUEUED_RETRY_MS / 2 ? retryAtMs : timeMs + QUEUED_RETRY_MS;
     const pollAtMs = inMs === undefined ? lateMs : timeMs + Math.ceil(inMs);
     setThrottle(draft, row, { sinceMs, queue: id, ...position }, pollAtMs);
   };
@@ -195,8 +195,8 @@ function wait(
   const seq =
     ticket?.seq ?? (ledger.mayGrow(state, queue) ? push(state, queue, gid, end) : undefined);
   if (seq === undefined) {
-    const shareMs = UNQUEUED.share * (timeMs - (throttleOf(draft, first)?.sinceMs ?? timeMs));
-    set(first, {}, Math.min(UNQUEUED.msMax, Math.max(UNQUEUED.msMin, shareMs)));
+    const shareMs = UNQUEUED_POLL.share * (timeMs - (throttleOf(draft, first)?.sinceMs ?? timeMs));
+    set(first, {}, Math.min(UNQUEUED_POLL.msMax, Math.max(UNQUEUED_POLL.msMin, shareMs)));
     return;
   }
   const { atMs = timeMs } = ticket ?? {};
@@ -206,7 +206,7 @@ function wait(
 }
 
 /** A run that suspends may not have seen its invitation. */
-function planTurn(draft: WorkflowDraft, rows: ReadonlySet<number>): void {
+function planPermitCallback(draft: WorkflowDraft, rows: ReadonlySet<number>): void {
   if (draft.state.status !== 'prepared' || isWorkerFailing(draft.transaction)) return;
   for (const row of rows) {
     const progress = draft.progressOf(row);

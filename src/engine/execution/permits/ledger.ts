@@ -17,8 +17,8 @@ import type { LogTime } from '../durable/draft.ts';
 import {
   allRulesOf,
   type CallRules,
+  defaultTargetRecord,
   pauseOf,
-  plainTarget,
   TARGETS,
   type TargetLimits,
   type TargetRecord,
@@ -63,7 +63,7 @@ const QUEUES_MAX = 64;
 /** The allowed burst, which is the same as for the leader's own calls (targets/gate.ts). */
 const BURST_MS = 50;
 /** An invitation comes this much ahead of its rate, because the callback takes time. */
-const LEAD_MS = 200;
+const INVITE_AHEAD_MS = 200;
 const INVITATION_MS = 2_000;
 const LONGEST_LEASE_MS = 15_000;
 const NEVER = Number.POSITIVE_INFINITY;
@@ -96,7 +96,7 @@ export class PermitLedger {
     const { permits = [], invitations = [], paces = [] } = stored ?? {};
     const isLive = ({ untilMs }: Claim): boolean => untilMs > timeMs;
     const extended = (claim: Claim): Claim => ({ ...claim, untilMs: timeMs + LONGEST_LEASE_MS });
-    this.record = targetAsOf(TARGETS.get(state, target) ?? plainTarget(target), timeMs);
+    this.record = targetAsOf(TARGETS.get(state, target) ?? defaultTargetRecord(target), timeMs);
     this.isOfEarlierTerm = stored !== undefined && stored.term < term;
     this.#at = at;
     this.#permits = this.isOfEarlierTerm ? permits.map(extended) : permits.filter(isLive);
@@ -121,7 +121,7 @@ export class PermitLedger {
 
   /** How many more calls these limits allow now. */
   capacity(prefixes: readonly string[], claimant: Claimant): number {
-    const aheadMs = BURST_MS + (claimant === 'inviter' ? LEAD_MS : 0);
+    const aheadMs = BURST_MS + (claimant === 'inviter' ? INVITE_AHEAD_MS : 0);
     let capacity = this.slots(prefixes, claimant);
     for (const prefix of prefixes) {
       const intervalMs = this.#intervalMs(prefix);
@@ -237,7 +237,9 @@ export class PermitLedger {
     const { timeMs } = this.#at;
     const times = [
       ...[...this.#permits, ...this.#invitations].map(({ untilMs }) => untilMs),
-      ...this.#nonEmptyQueues().map(({ prefixes }) => timeMs + this.paceMs(prefixes) - LEAD_MS),
+      ...this.#nonEmptyQueues().map(
+        ({ prefixes }) => timeMs + this.paceMs(prefixes) - INVITE_AHEAD_MS,
+      ),
       ...this.#nonEmptyQueues().map(({ probeAtMs = NEVER }) => probeAtMs),
       ...allRulesOf(this.record).map(({ pause }) => pause?.untilMs ?? NEVER),
     ];
@@ -264,7 +266,8 @@ export class PermitLedger {
       return;
     // There are no more targets than accounts, so one that needs its own can evict an unused one.
     const evicted = PERMIT_ACCOUNTS.names(state).find(
-      (name) => limitedPrefixesOf(TARGETS.get(state, name) ?? plainTarget(name)).length === 0,
+      (name) =>
+        limitedPrefixesOf(TARGETS.get(state, name) ?? defaultTargetRecord(name)).length === 0,
     );
     if (evicted !== undefined) PERMIT_ACCOUNTS.delete(state, evicted);
     PERMIT_ACCOUNTS.put(state, target, account);

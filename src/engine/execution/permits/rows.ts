@@ -21,12 +21,12 @@ export function throttleOf(draft: WorkflowDraft, row: number): Throttle | undefi
 export function setThrottle(
   draft: WorkflowDraft,
   row: number,
-  given: Omit<Throttle, 'attemptCount'> | undefined,
+  fields: Omit<Throttle, 'attemptCount'> | undefined,
   retryAtMs: number | undefined,
 ): void {
   const progress = draft.progressOf(row);
   if (progress === undefined) return;
-  const throttle = given && { ...given, attemptCount: progress.attemptCount };
+  const throttle = fields && { ...fields, attemptCount: progress.attemptCount };
   const isSame = JSON.stringify(throttle) === JSON.stringify(progress.details?.throttle);
   if (isSame && retryAtMs === progress.retryAtMs) return;
   const details = { ...progress.details, throttle };

@@ -26,27 +26,27 @@ export class Etcd implements Registry {
 
   listing(own: OwnRegistry): Listing {
     const client = this.#client;
-    let held: string | undefined;
+    let leaseId: string | undefined;
     /** The lease with which the entry was last written. */
     let writtenWith: string | undefined;
     return {
       keep: async (isWanted) => {
-        let lease = held;
+        let lease = leaseId;
         if (lease === undefined || !(await client.renew(lease)))
           lease = await client.grant(LEASE_S);
         const entry = entryOf(own, lease);
         const isListed =
           writtenWith === lease && (await client.get(entry.key))?.value === entry.value;
         if (isListed || !isWanted()) return false;
-        held = lease;
+        leaseId = lease;
         await client.put(entry);
         writtenWith = lease;
         return true;
       },
       withdraw: async () => {
-        const lease = held;
+        const lease = leaseId;
         if (lease === undefined) return false;
-        held = undefined;
+        leaseId = undefined;
         await client.revoke(lease);
         return true;
       },

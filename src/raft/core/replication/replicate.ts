@@ -112,7 +112,7 @@ export function onFetched(
     return;
   }
   if (first.index === peer.nextIndex && state.termIndex.termAt(first.index - 1) !== undefined) {
-    const fitting = fittingOf(state, peer, entries);
+    const fitting = sendablePrefix(state, peer, entries);
     // Other appends must be acknowledged first. Then the entries are read again.
     if (fitting.length === 0) return;
     sendEntries(state, peer, fitting);
@@ -121,7 +121,11 @@ export function onFetched(
 }
 
 /** The prefix of `entries` that may be sent now, by the same limits as for cached entries. */
-function fittingOf(state: CoreState, peer: Progress, entries: readonly Entry[]): readonly Entry[] {
+function sendablePrefix(
+  state: CoreState,
+  peer: Progress,
+  entries: readonly Entry[],
+): readonly Entry[] {
   const bytesMax = appendBudgetBytes(state, peer);
   const firstEntryBytesMax =
     peer.inflights.count === 0

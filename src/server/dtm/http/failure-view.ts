@@ -15,17 +15,20 @@ export interface FailureView {
   readonly outcome: 'none' | 'unknown';
 }
 
-const STATED = /^(failed|refused|exhausted|cancelled)(?:: |$)/;
+const KIND_PREFIX = /^(failed|refused|exhausted|cancelled)(?:: |$)/;
 const STEP = /^step ([\w.:-]+) /;
 
 export function failureView(stored: StoredFailure): FailureView {
   const { forced, committed = [], generation = 1 } = stored;
-  const [prefix = '', stated] = STATED.exec(stored.reason) ?? [];
+  const [prefix = '', explicitKind] = KIND_PREFIX.exec(stored.reason) ?? [];
   const reason = stored.reason.slice(prefix.length);
-  const unstated = reason.startsWith('Timeout after') ? 'timeout' : 'cancelled';
+  const defaultKind = reason.startsWith('Timeout after') ? 'timeout' : 'cancelled';
   return {
-    kind: forced === true ? 'stopped' : (stated ?? unstated),
-    step: stated === 'refused' || stated === 'exhausted' ? STEP.exec(reason)?.[1] : undefined,
+    kind: forced === true ? 'stopped' : (explicitKind ?? defaultKind),
+    step:
+      explicitKind === 'refused' || explicitKind === 'exhausted'
+        ? STEP.exec(reason)?.[1]
+        : undefined,
     reason,
     outcome: forced === true || committed.length > 0 || generation > 1 ? 'unknown' : 'none',
   };

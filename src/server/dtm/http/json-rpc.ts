@@ -51,7 +51,7 @@ const ID_LENGTH_MAX = 1_024;
 const NO_ID = '""';
 
 /** These methods have the same priority under overload as the routes of the same names. */
-const PROGRESS: ReadonlySet<string> = new Set(['abort', 'registerBranch']);
+const PROGRESS_METHODS: ReadonlySet<string> = new Set(['abort', 'registerBranch']);
 
 /** `params`: JSON text, read by the readers of the routes' bodies. */
 type Procedure = (
@@ -67,27 +67,27 @@ interface Call {
   readonly method: string;
   readonly params: string;
 }
-interface NoCall {
+interface InvalidCall {
   readonly kind: 'noCall';
   readonly id: string;
   readonly code: number;
   readonly message: string;
 }
 
-function noCall(id: string, code: number, message: string): NoCall {
+function invalidCall(id: string, code: number, message: string): InvalidCall {
   return { kind: 'noCall', id, code, message };
 }
 
 /** A request that dtm's decoder cannot represent is a parse error, and its id is lost. */
-function readCall(text: string, limits: JsonLimits): Call | NoCall {
+function readCall(text: string, limits: JsonLimits): Call | InvalidCall {
   const parsed = parseJson(text, limits);
   if (typeof parsed !== 'object' || parsed === null || Array.isArray(parsed)) {
-    return noCall(NO_ID, PARSE_ERROR, 'the body must be one JSON object');
+    return invalidCall(NO_ID, PARSE_ERROR, 'the body must be one JSON object');
   }
   // Keys are case-insensitive, and the last duplicate wins (docs/protocol.md §1.1).
   const texts = new Map(topLevelMembers(text).map(({ key, value }) => [key.toLowerCase(), value]));
   if ((texts.get('id') ?? '').trim().length > ID_LENGTH_MAX) {
-    return noCall(NO_ID, PARSE_ERROR, `id must be at most ${ID_LENGTH_MAX} characters`);
+    return invalidCall(NO_ID, PARSE_ERROR, `id must be at most ${ID_LENGTH_MAX} characters`);
   }
   const valueOfKey = (name: string): unknown => JSON.parse(texts.get(name) ?? 'null');
   const [id, version, method] = [
@@ -96,16 +96,16 @@ function readCall(text: string, limits: JsonLimits): Call | NoCall {
     valueOfKey('method') ?? '',
   ];
   if (typeof id !== 'string' && typeof id !== 'number' && id !== null) {
-    return noCall(NO_ID, PARSE_ERROR, 'id must be a string, a number or null');
+    return invalidCall(NO_ID, PARSE_ERROR, 'id must be a string, a number or null');
   }
   if (typeof version !== 'string' || typeof method !== 'string') {
-    return noCall(NO_ID, PARSE_ERROR, 'jsonrpc and method must be strings');
+    return invalidCall(NO_ID, PARSE_ERROR, 'jsonrpc and method must be strings');
   }
   // A number is echoed as it was written: it may have more digits than ours.
   const echo =
     typeof id === 'string' ? jsonTextWithoutReservedWords(id) : (texts.get('id') ?? NO_ID).trim();
   if (id === '' || !texts.has('id') || version !== '2.0') {
-    return noCall(echo, INVALID_REQUEST, 'jsonrpc must be "2.0", and id must be given');
+    return invalidCall(echo, INVALID_REQUEST, 'jsonrpc must be "2.0", and id must be given');
   }
   return { kind: 'call', id: echo, method, params: texts.get('params') ?? 'null' };
 }
@@ -141,7 +141,7 @@ function responseText(id: string, error: string, result: string): string {
   return `{"error":${error},"id":${id},"jsonrpc":"2.0","result":${result}}`;
 }
 
-function noCallResponse({ id, code, message }: NoCall): ApiResponse {
+function invalidCallResponse({ id, code, message }: InvalidCall): ApiResponse {
   const error = jsonTextWithoutReservedWords({ code, message });
   return jsonResponse(responseText(id, error, 'null'), 'INVALID_REQUEST');
 }
@@ -195,10 +195,10 @@ export function jsonRpcRoute(options: JsonRpcOptions): Route {
     const { coordinator, text, isCrowded, actor, ticket } = request;
     const call = orInvalid(
       () => readCall(text(), options.limits),
-      (message) => noCall(NO_ID, PARSE_ERROR, message),
+      (message) => invalidCall(NO_ID, PARSE_ERROR, message),
     );
-    if (call.kind === 'noCall') return noCallResponse(call);
-    if (PROGRESS.has(call.method)) ticket.work('progress');
+    if (call.kind === 'noCall') return invalidCallResponse(call);
+    if (PROGRESS_METHODS.has(call.method)) ticket.work('progress');
     // What a submit needs depends on whether it waits.
     else if (call.method !== 'submit') {
       if (isCrowded) throw new CrowdedError(TOO_MANY_REQUESTS);
@@ -207,7 +207,9 @@ export function jsonRpcRoute(options: JsonRpcOptions): Route {
     const procedure = byName.get(call.method);
     if (procedure === undefined) {
       const shown = call.method.slice(0, SHOWN_LENGTH_MAX);
-      return noCallResponse(noCall(call.id, METHOD_NOT_FOUND, `there is no method ${shown}`));
+      return invalidCallResponse(
+        invalidCall(call.id, METHOD_NOT_FOUND, `there is no method ${shown}`),
+      );
     }
     const refusal = options.authorizer.refusalByRole(ruleOf('JSON-RPC', call.method), actor);
     if (refusal !== undefined)

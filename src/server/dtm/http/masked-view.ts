@@ -2,7 +2,7 @@
 // are an allowlist, so a new key is hidden by default.
 
 import { type Actor, hasPermission } from '../../../engine/commands/index.ts';
-import { shownUrl } from '../../../engine/transaction/index.ts';
+import { redactedUrl } from '../../../engine/transaction/index.ts';
 import { jsonText } from '../../http/json-text.ts';
 import { LongValue, type View } from '../../http/long-json.ts';
 
@@ -15,14 +15,14 @@ const OPTIONS = [
   'retry_limit',
   'retry_count',
 ];
-const PLAIN: ReadonlySet<string> = new Set([
+const VISIBLE_KEYS: ReadonlySet<string> = new Set([
   ...OPTIONS,
   ...['id', 'gid', 'trans_type', 'status', 'protocol', 'branch_id', 'op', 'attempt_count'],
   ...['create_time', 'update_time', 'finish_time', 'rollback_time'],
   ...['next_cron_interval', 'next_cron_time', 'next_attempt_time'],
   ...['name', 'labels', 'inputs', 'compensate_inputs', 'response_status'],
 ]);
-const URLS: ReadonlySet<string> = new Set(['url', 'query_prepared', 'action', 'compensate']);
+const URL_KEYS: ReadonlySet<string> = new Set(['url', 'query_prepared', 'action', 'compensate']);
 
 /** Anonymous clients reach this only if the routes need no authentication, as in dtm. */
 export function seesPayloads(actor: Actor): boolean {
@@ -31,16 +31,16 @@ export function seesPayloads(actor: Actor): boolean {
 
 /** `hidden` lists the omitted keys. `steps` is passed in, as the view has them only as text. */
 export function maskedView(view: View, steps: readonly View[] = []): View {
-  const shown: View = {};
+  const masked: View = {};
   const hidden: string[] = [];
   for (const [key, value] of Object.entries(view)) {
-    if (PLAIN.has(key)) shown[key] = value;
-    else if (URLS.has(key) && typeof value === 'string') shown[key] = shownUrl(value);
-    else if (key === 'steps') shown[key] = LongValue.list(steps.map((step) => maskedView(step)));
+    if (VISIBLE_KEYS.has(key)) masked[key] = value;
+    else if (URL_KEYS.has(key) && typeof value === 'string') masked[key] = redactedUrl(value);
+    else if (key === 'steps') masked[key] = LongValue.list(steps.map((step) => maskedView(step)));
     else if (key === 'options')
-      shown[key] = jsonText(Object.fromEntries(OPTIONS.map((name) => [name, view[name]])));
+      masked[key] = jsonText(Object.fromEntries(OPTIONS.map((name) => [name, view[name]])));
     else hidden.push(key);
   }
-  if (hidden.length > 0) shown['hidden'] = hidden;
-  return shown;
+  if (hidden.length > 0) masked['hidden'] = hidden;
+  return masked;
 }

@@ -5,7 +5,7 @@
 
 import type { Actor } from '../../../engine/commands/index.ts';
 import { positionAfterTopic, type Topic, type TopicPage } from '../../../engine/state/index.ts';
-import { shownUrl } from '../../../engine/transaction/index.ts';
+import { redactedUrl } from '../../../engine/transaction/index.ts';
 import { jsonText } from '../../http/json-text.ts';
 import { ChunkedText, LongValue, type View, viewText } from '../../http/long-json.ts';
 import { requestSlice } from '../../http/pacing.ts';
@@ -32,7 +32,7 @@ const CATEGORY = 'topics';
 
 /** Every key is always present. `v` is a JSON array as text (docs/protocol.md §1.5, §1.6). */
 function topicView(topic: Topic, time: TimeFormat, actor: Actor): View {
-  const shown = seesPayloads(actor) ? String : shownUrl;
+  const shown = seesPayloads(actor) ? String : redactedUrl;
   return {
     id: 0,
     create_time: time(topic.createTimeMs),

@@ -87,13 +87,13 @@ export async function queryText(
   lengthMax: number,
 ): Promise<ChunkedText> {
   const timeSlice = requestSlice();
-  const shown = await viewText(transactionView(transaction, times), lengthMax / 3, timeSlice);
+  const viewJson = await viewText(transactionView(transaction, times), lengthMax / 3, timeSlice);
   const text = new ChunkedText();
   text.add('{"branches":[');
-  const lengthLeft = lengthMax - shown.length;
+  const lengthLeft = lengthMax - viewJson.length;
   const omittedCount = await addBranches(text, transaction, times, lengthLeft, timeSlice);
   text.add('],"transaction":');
-  text.addAll(shown);
+  text.addAll(viewJson);
   text.add(omittedCount === 0 ? '}' : `,"omitted_branch_count":${omittedCount}}`);
   return text;
 }
@@ -140,14 +140,18 @@ export async function listText(
   const list = new ChunkedText();
   let { nextPosition } = page;
   for (const [at, transaction] of page.transactions.entries()) {
-    const shown = await viewText(transactionView(transaction, times), LISTED_LENGTH_MAX, timeSlice);
+    const viewJson = await viewText(
+      transactionView(transaction, times),
+      LISTED_LENGTH_MAX,
+      timeSlice,
+    );
     const last = page.transactions[at - 1];
-    if (last !== undefined && list.length + shown.length > lengthMax) {
+    if (last !== undefined && list.length + viewJson.length > lengthMax) {
       nextPosition = positionAfter(last.state);
       break;
     }
     if (at > 0) list.add(',');
-    list.addAll(shown);
+    list.addAll(viewJson);
     await timeSlice.yieldIfOver();
   }
   const text = new ChunkedText();

@@ -189,8 +189,8 @@ export function runView(
   const openView = (row: number): View => {
     const { attemptCount, retryAtMs, key, details } = state.branches[row] ?? {};
     const { waitMs, queued } = turnView(state.branches[row], inMs(retryAtMs) ?? 0);
-    const isItsTurn = waitMs === 0 && (state.status === 'prepared' || key?.call.isCode === true);
-    const idempotency = key && isItsTurn ? keyView(transaction, row) : undefined;
+    const mayStart = waitMs === 0 && (state.status === 'prepared' || key?.call.isCode === true);
+    const idempotency = key && mayStart ? keyView(transaction, row) : undefined;
     const branchId = definition.branches[row]?.branchId ?? '';
     const name = stepNameOf(branchId);
     return {
@@ -198,7 +198,7 @@ export function runView(
       branch_id: branchId === name ? undefined : branchId,
       attempts: attemptCount,
       // The step's key comes with the next checkpoint.
-      retry_in_ms: key && isItsTurn && idempotency === undefined ? 1 : waitMs,
+      retry_in_ms: key && mayStart && idempotency === undefined ? 1 : waitMs,
       idempotency,
       queued,
       exhausted: details?.isExhausted,

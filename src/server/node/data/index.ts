@@ -49,19 +49,19 @@ export async function runDataCommand(
   config: Config,
   output: DataOutput,
 ): Promise<void> {
-  const work = new DataWork(config, output);
+  const work = new DataCommandRunner(config, output);
   const timer = setInterval(() => output.progress(work.progress), PROGRESS_MS);
   try {
     await work.run(command);
   } catch (error) {
-    throw explained(error, command);
+    throw asDataError(error, command);
   } finally {
     clearInterval(timer);
     await work.close();
   }
 }
 
-class DataWork {
+class DataCommandRunner {
   readonly #config: Config;
   readonly #output: DataOutput;
   readonly #deps: DataDeps;
@@ -124,9 +124,9 @@ class DataWork {
       );
     }
     if (!command.isAgreed)
-      throw notAgreed('If the old cluster is stopped for good, add --accept-data-loss');
+      throw confirmationError('If the old cluster is stopped for good, add --accept-data-loss');
     await this.#prepare(target);
-    const watched = this.#watched(source, (count) =>
+    const watched = this.#withProgress(source, (count) =>
       count < census.keyCount
         ? `written ${count} of ${census.keyCount} records`
         : 'checking what was written',
@@ -178,7 +178,7 @@ class DataWork {
     await isDirectory(command);
     await this.#claim(path);
     if (!command.isAgreed)
-      throw notAgreed(`To delete the log and the state in ${path}, add --accept-data-loss`);
+      throw confirmationError(`To delete the log and the state in ${path}, add --accept-data-loss`);
     this.#describe = () => 'deleting';
     const count = await resetDirectory(this.#deps, path);
     this.#print([`Deleted ${count} files and folders. ${path} holds no node now.`]);
@@ -198,12 +198,14 @@ class DataWork {
   }
 
   async #count(source: Source) {
-    const census = await takeCensus(this.#watched(source, (count) => `checked ${count} records`));
+    const census = await takeCensus(
+      this.#withProgress(source, (count) => `checked ${count} records`),
+    );
     this.#print([...censusLines(census), ...census.problems]);
     return census;
   }
 
-  #watched<S extends Source>(source: S, describe: (count: number) => string): S {
+  #withProgress<S extends Source>(source: S, describe: (count: number) => string): S {
     let count = 0;
     this.#describe = () => describe(count);
     return {
@@ -230,7 +232,7 @@ class DataWork {
  * In a running node these errors would be defects. Here they are findings about the data or the
  * disk.
  */
-function explained(error: unknown, { action, path, morePaths = [] }: DataCommand): unknown {
+function asDataError(error: unknown, { action, path, morePaths = [] }: DataCommand): unknown {
   if (!(error instanceof Error && 'code' in error) || error instanceof ConfigError) return error;
   if (exitCodeOf(error) !== EXIT.brokenInvariant) return error;
   const paths = [path, ...morePaths].join(' ');
@@ -245,7 +247,7 @@ function isDamaged(source: Source, census: Census): boolean {
   return problemsOf(source).length + census.problems.length > 0;
 }
 
-function notAgreed(advice: string): BackupError {
+function confirmationError(advice: string): BackupError {
   return new BackupError('NOT_AGREED', `nothing was changed. ${advice}.`);
 }
 

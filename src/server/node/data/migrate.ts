@@ -49,11 +49,11 @@ export async function migrate(
     const isComplete = source.missingCount === 0 && problems.length === 0;
     if (!isComplete) {
       deps.say(possibleLossLines(source, count));
-      requireAgreement(source, command);
+      requireConfirmation(source, command);
     }
     await deps.prepareTarget();
     const total = count.transactionCount + count.topicCount;
-    const records = watched(source.records(), (done) =>
+    const records = withProgress(source.records(), (done) =>
       deps.describe(done < total ? `converted ${done} of ${total} records` : 'writing the state'),
     );
     const quarantine = isComplete ? undefined : source;
@@ -73,7 +73,7 @@ export async function migrate(
 async function countRecords(deps: MigrationDeps, source: LegacyCluster) {
   const count = { transactionCount: 0, unfinishedCount: 0, lastMinuteCount: 0, topicCount: 0 };
   const report = (done: number): void => deps.describe(`checked ${done} records`);
-  for await (const record of watched(source.records(), report)) {
+  for await (const record of withProgress(source.records(), report)) {
     if ('topic' in record) {
       count.topicCount += 1;
       continue;
@@ -86,7 +86,7 @@ async function countRecords(deps: MigrationDeps, source: LegacyCluster) {
   return count;
 }
 
-async function* watched(
+async function* withProgress(
   records: AsyncIterable<ImportRecord>,
   report: (done: number) => void,
 ): AsyncGenerator<ImportRecord, void> {
@@ -98,7 +98,10 @@ async function* watched(
   }
 }
 
-function requireAgreement({ problems, missingCount }: LegacyCluster, command: DataCommand): void {
+function requireConfirmation(
+  { problems, missingCount }: LegacyCluster,
+  command: DataCommand,
+): void {
   if (problems.length > 0 && !command.acceptsDamage) {
     throw new BackupError(
       'DATA_REFUSED',

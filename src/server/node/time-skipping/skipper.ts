@@ -35,14 +35,14 @@ export interface Skip {
 export class TimeSkipper {
   readonly clock = new LeapingClock(systemClock);
   readonly activity = new Activity();
-  #lastTurn: Promise<unknown> = Promise.resolve();
+  #queueTail: Promise<unknown> = Promise.resolve();
 
   /** Skips run one at a time. @throws ApiError */
   skip(replica: LocalReplica, skip: Skip): Promise<void> {
     const endMs = systemClock.monotonicMs() + skip.timeoutMs;
-    const turn = this.#lastTurn.then(() => this.#skip(replica, skip, endMs));
-    this.#lastTurn = turn.catch(() => undefined);
-    return turn;
+    const queued = this.#queueTail.then(() => this.#skip(replica, skip, endMs));
+    this.#queueTail = queued.catch(() => undefined);
+    return queued;
   }
 
   async #skip(replica: LocalReplica, skip: Skip, endMs: number): Promise<void> {

@@ -6,7 +6,7 @@
 
 import type { Clock } from '../../../base/ports.ts';
 import type { TokenResult } from '../../../client/credentials/shared/access-tokens.ts';
-import { redacted, spellingsOf } from '../../../client/credentials/shared/redaction.ts';
+import { encodingsOf, redacted } from '../../../client/credentials/shared/redaction.ts';
 import { type Choice, chooseScope } from '../../../client/credentials/shared/scope.ts';
 import type {
   BranchCall,
@@ -148,7 +148,7 @@ export class CredentialCaller implements ParticipantCaller {
   #spellingsWith(credential: Credential, access: { readonly token: string }): readonly string[] {
     const known = this.#tokenSpellings.get(access);
     if (known !== undefined) return known;
-    const spellings = [...spellingsOf([access.token]), ...credential.spellings];
+    const spellings = [...encodingsOf([access.token]), ...credential.spellings];
     this.#tokenSpellings.set(access, spellings);
     return spellings;
   }

@@ -4,7 +4,7 @@ import { hash, type X509Certificate } from 'node:crypto';
 import { resolve } from 'node:path';
 import type { Clock, Logger } from '../../../base/ports.ts';
 import { AccessTokens, type TokenDeps } from '../../../client/credentials/shared/access-tokens.ts';
-import { spellingsOf } from '../../../client/credentials/shared/redaction.ts';
+import { encodingsOf } from '../../../client/credentials/shared/redaction.ts';
 import {
   prefixed,
   secretProblem,
@@ -80,7 +80,7 @@ export function readCredential(
     tokens,
     digest,
     headers,
-    spellings: spellingsOf(secrets),
+    spellings: encodingsOf(secrets),
     accessTokens: oauth2 && new AccessTokens(oauth2, clientSecret ?? '', withoutCas(tls), sources),
     identity: tls && { id: hash('sha256', JSON.stringify(tls)), tls },
     certificates,
@@ -108,13 +108,13 @@ interface Certificate {
 }
 
 function readCertificate(
-  { clientCertificate: given }: Entry,
+  { clientCertificate: configured }: Entry,
   nameOf: (what: string) => string,
   sources: Sources,
 ): Certificate | undefined {
-  if (given === undefined) return undefined;
-  const named = (key: keyof typeof given): Files['privateKey'] => {
-    const path = given[key];
+  if (configured === undefined) return undefined;
+  const named = (key: keyof typeof configured): Files['privateKey'] => {
+    const path = configured[key];
     return [nameOf(key), path === undefined ? '' : resolve(sources.directory, path)];
   };
   const files = {
@@ -124,7 +124,7 @@ function readCertificate(
   };
   const cert = sources.files.text(files.certificates, false);
   const key = sources.files.text(files.privateKey, true);
-  if (given.authoritiesFile === undefined) return { files, tls: { cert, key } };
+  if (configured.authoritiesFile === undefined) return { files, tls: { cert, key } };
   return { files, tls: { cert, key, ca: sources.files.text(files.authorities, false) } };
 }
 

@@ -39,8 +39,8 @@ const NODE_DIALECT: Dialect = {
 };
 
 /** @throws InvalidEntryError */
-function entryOf(given: unknown, path: string): Entry {
-  const entry = checkedEntry(given, path, NODE_DIALECT);
+function entryOf(raw: unknown, path: string): Entry {
+  const entry = checkedEntry(raw, path, NODE_DIALECT);
   ensure(!entry.target.startsWith('dapr'), `${path}.target`, 'must not be an app behind Dapr');
   const tokens = 'tokens' in entry ? entry.tokens : undefined;
   ensure(

@@ -95,7 +95,9 @@ export class Endpoints {
       this.#cancelLookupTimeout = clock.after(FALLBACK_DELAY_MS, () => this.#settle());
     }
     const known = this.list.map(({ resolved }) => resolved);
-    void resolveTarget(this.#deps, this.#target, known).then((found) => this.#take(found));
+    void resolveTarget(this.#deps, this.#target, known).then((found) =>
+      this.#applyResolution(found),
+    );
   }
 
   /** The service may have moved, so the next call starts a lookup. */
@@ -141,7 +143,7 @@ export class Endpoints {
     endpoint.eject(health, this.#deps.clock.monotonicMs());
   }
 
-  #take({ resolvedAddresses, error }: Resolution): void {
+  #applyResolution({ resolvedAddresses, error }: Resolution): void {
     this.#isLookingUp = false;
     this.#dueAtMs = this.#deps.clock.monotonicMs() + this.#refreshMs;
     this.#error = error;

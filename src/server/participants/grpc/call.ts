@@ -242,7 +242,7 @@ export class GrpcCall implements QueuedCall, ChannelCall {
     const durationMs = this.#durationMs();
     const kind = readGrpcStatus(code, message);
     if (kind === 'success') return { kind, detail: '', durationMs };
-    if (kind !== 'unknown') return { kind, detail: this.#cut(message), durationMs };
+    if (kind !== 'unknown') return { kind, detail: this.#truncate(message), durationMs };
     // Services end calls themselves at the deadline in `grpc-timeout`.
     const { timeoutMs } = this.#request;
     return code === DEADLINE_EXCEEDED && durationMs >= timeoutMs - 1
@@ -269,10 +269,10 @@ export class GrpcCall implements QueuedCall, ChannelCall {
   /** `what` went wrong. The text continues the sentence that begins with the name of the method. */
   #unknown(what: string, cause = ''): CallOutcome {
     const reason = `${requestName('', this.#request.method.slice(1))} ${what}`;
-    return unknownOutcome(reason, this.#cut(cause), this.#durationMs());
+    return unknownOutcome(reason, this.#truncate(cause), this.#durationMs());
   }
 
-  #cut(text: string): string {
+  #truncate(text: string): string {
     const { detailBytesMax } = this.#owner;
     return text.length * 3 <= detailBytesMax
       ? text

@@ -46,7 +46,7 @@ export class GrpcConnection implements BudgetedConnection, ExchangeOwner {
   readonly #socket: Socket | ThreadStream;
   readonly #scheme: Headers;
   readonly #origin: Headers;
-  #explainedBytes = 0;
+  #accountedBytes = 0;
   hasFlooded = false;
   /** The server's SETTINGS have arrived. */
   isConnected = false;
@@ -98,7 +98,7 @@ export class GrpcConnection implements BudgetedConnection, ExchangeOwner {
   }
 
   get unexplainedBytes(): number {
-    return this.#socket.bytesRead - this.#explainedBytes;
+    return this.#socket.bytesRead - this.#accountedBytes;
   }
 
   flooded(): void {
@@ -147,15 +147,15 @@ export class GrpcConnection implements BudgetedConnection, ExchangeOwner {
 
   headArrived(): void {
     this.responseCount += 1;
-    this.#explainedBytes += HEADER_BYTES;
+    this.#accountedBytes += HEADER_BYTES;
   }
 
   contentArrived(bytes: number): void {
-    this.#explainedBytes += bytes;
+    this.#accountedBytes += bytes;
   }
 
   #streamClosed(): void {
-    this.#explainedBytes += END_BYTES;
+    this.#accountedBytes += END_BYTES;
     if (this.#session.streamCount === 0) this.#idleSinceMs = this.#deps.clock.monotonicMs();
     this.#closeWhenIdle();
     if (this.#isFreeDue) return;

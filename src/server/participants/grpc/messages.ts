@@ -25,9 +25,9 @@ export function withInvocation(
 ): Uint8Array | undefined {
   const fields = fieldsIn(payload);
   if (fields === undefined) return undefined;
-  const given = fields.filter(([number]) => number === 3).map(([, bytes]) => bytes);
+  const nestedMessages = fields.filter(([number]) => number === 3).map(([, bytes]) => bytes);
   // If a field occurs twice, the last one wins.
-  const message = Buffer.concat([...given, bytesField(1, Buffer.from(method))]);
+  const message = Buffer.concat([...nestedMessages, bytesField(1, Buffer.from(method))]);
   return Buffer.concat([bytesField(1, Buffer.from(app)), bytesField(3, message)]);
 }
 

@@ -38,8 +38,8 @@ const AUTHORITY = /^(?:[A-Za-z0-9](?:[A-Za-z0-9._-]*)|\[[0-9A-Fa-f:.]+\])(?::\d{
 const METHOD = /^\/[!-~]+$/;
 
 /** Returns the URL, or why it is invalid. */
-export function parseGrpcUrl(given: string, dockerHost: boolean): GrpcUrl | string {
-  const text = withoutPlainScheme(given);
+export function parseGrpcUrl(raw: string, dockerHost: boolean): GrpcUrl | string {
+  const text = withoutPlainScheme(raw);
   const listed = parseGrpcServiceUrl(text);
   if (listed !== undefined && METHOD.test(listed.path)) return serviceGrpcUrl(listed);
   if (text.includes('://')) {

@@ -80,9 +80,9 @@ export class CallHeaders {
       }
     }
     if (this.#clusterId) headers.set(CLUSTER_ID_KEY, ['Assent-Cluster-Id', this.#clusterId()]);
-    const isDisguised = headers.get('user-agent')?.[1] !== this.#userAgent;
+    const hasCustomUserAgent = headers.get('user-agent')?.[1] !== this.#userAgent;
     // The mark is the first, because servers ignore the last headers when there are too many.
-    return [...(isDisguised ? [CALL_MARK, '1'] : []), ...[...headers.values()].flat()];
+    return [...(hasCustomUserAgent ? [CALL_MARK, '1'] : []), ...[...headers.values()].flat()];
   }
 }
 

@@ -380,7 +380,7 @@ export class HttpCall implements RoutedCall, QueuedCall {
     } else if (this.#response === undefined || PLAIN_ENCODING.test(this.#encoding)) {
       this.settle(this.#outcomeOf(this.#response ?? ''));
     } else {
-      void this.#readCoded(this.#response.bytes());
+      void this.#readEncoded(this.#response.bytes());
     }
   }
 
@@ -430,7 +430,7 @@ export class HttpCall implements RoutedCall, QueuedCall {
     return egress.refusal(named) ?? egress.refusal(asDialled, resolved.address);
   }
 
-  async #readCoded(coded: Buffer): Promise<void> {
+  async #readEncoded(coded: Buffer): Promise<void> {
     const bytes = await this.#owner.decoder.decode(coded, this.#encoding, () => !this.isSettled);
     this.settle(
       bytes === undefined

@@ -196,8 +196,8 @@ export class HttpCaller implements ParticipantCaller {
     }
     const { method, path, body } = request;
     const at = { target, url: url.url, method, path, body, headers: this.#headersFor(call, url) };
-    const made = new HttpCall({ call, mayWrite, done, form }, this.#owner, at);
-    this.#targets.enqueue(target, made);
+    const httpCall = new HttpCall({ call, mayWrite, done, form }, this.#owner, at);
+    this.#targets.enqueue(target, httpCall);
   }
 
   #refuse(done: Done, detail: string): void {

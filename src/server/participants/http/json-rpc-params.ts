@@ -12,29 +12,29 @@ const CLOSING_BRACE = 0x7d;
 const encoder = new TextEncoder();
 
 /** The object of the params without its closing brace; undefined: the payload is not JSON. */
-type Opening = Uint8Array | undefined;
+type ParamsPrefix = Uint8Array | undefined;
 
-const openings = new WeakMap<Uint8Array, { readonly opening: Opening }>();
+const openings = new WeakMap<Uint8Array, { readonly opening: ParamsPrefix }>();
 
 /** The text of the params in parts; undefined: the payload is not JSON. */
 export function jsonRpcParams(call: BranchCall): readonly [Uint8Array, string] | undefined {
   const { gid, type, branchId, op, payload } = call;
-  const opening = openingOf(payload);
+  const opening = paramsPrefixOf(payload);
   if (opening === undefined) return undefined;
   const ids = JSON.stringify({ gid, trans_type: type, branch_id: branchId, op }).slice(1);
   return [opening, opening.length > 1 ? `,${ids}` : ids];
 }
 
-function openingOf(payload: Uint8Array): Opening {
+function paramsPrefixOf(payload: Uint8Array): ParamsPrefix {
   const known = openings.get(payload);
   if (known !== undefined) return known.opening;
-  const opening = readOpening(payload);
+  const opening = readParamsPrefix(payload);
   openings.set(payload, { opening });
   return opening;
 }
 
 /** An empty or null payload, or one that is no object, has no members (docs/protocol.md §12.4). */
-function readOpening(payload: Uint8Array): Opening {
+function readParamsPrefix(payload: Uint8Array): ParamsPrefix {
   const text = new TextDecoder().decode(payload).trim();
   const value = text === '' ? null : jsonOrUndefined(text);
   if (value === undefined) return undefined;

@@ -102,7 +102,7 @@ export class PlainHttpConnection implements RequestController {
   /** Bytes that were read before it was this connection's turn. Until then nothing more is read. */
   #held: Buffer | undefined;
   /** An error that waits for this connection's turn to be reported to the call. */
-  #broken: Error | undefined;
+  #pendingError: Error | undefined;
   #cancelConnectTimeout: Cancel | undefined;
   #request: WrittenRequest | undefined;
   #isWritten = false;
@@ -123,7 +123,7 @@ export class PlainHttpConnection implements RequestController {
     this.#socket.on('close', () => {
       this.#fail(new errors.SocketError('closed'));
       // The pool keeps the connection until its call has been notified.
-      if (this.#broken === undefined) deps.closed(this);
+      if (this.#pendingError === undefined) deps.closed(this);
     });
   }
 
@@ -298,24 +298,24 @@ export class PlainHttpConnection implements RequestController {
 
   /** Queued fairly, because a thousand calls may end at once when a service dies. */
   #fail(error: Error): void {
-    if (this.#broken !== undefined) return;
+    if (this.#pendingError !== undefined) return;
     if (!this.#isBusy || this.#deps.turns.mayContinue(this.#worker)) this.close(error);
-    else this.#broken = error;
+    else this.#pendingError = error;
   }
 
   #proceed(): void {
     const held = this.#held;
     this.#held = undefined;
-    const broken = this.#broken;
+    const pendingError = this.#pendingError;
     // What arrived before the error may be a complete response.
-    if (held !== undefined && (broken !== undefined || !this.isClosed)) {
+    if (held !== undefined && (pendingError !== undefined || !this.isClosed)) {
       this.#take(held, held.length);
       if (this.#hasEnded) this.#ended();
       else this.#socket.resume();
     }
-    if (broken === undefined) return;
-    this.close(broken);
-    this.#broken = undefined;
+    if (pendingError === undefined) return;
+    this.close(pendingError);
+    this.#pendingError = undefined;
     if (this.#socket.closed) this.#deps.closed(this);
   }
 

@@ -57,7 +57,7 @@ export class PlainHttpPool implements HttpConnections, IdleHolder {
   #waiting: DispatchedCall[] = [];
   /** Calls that wait for a just-freed connection. Each waits once, so that it cannot starve. */
   #postponed: DispatchedCall[] = [];
-  #isTurnAwaited = false;
+  #isDispatchScheduled = false;
   /** Connections have closed since the last turn. */
   #needsPruning = false;
   #cancelIdleTimer: Cancel | undefined;
@@ -98,7 +98,7 @@ export class PlainHttpPool implements HttpConnections, IdleHolder {
 
   dispatch(call: DispatchedCall): void {
     this.#waiting.push(call);
-    this.#awaitTurn();
+    this.#scheduleDispatch();
   }
 
   closeOldestIdle(): boolean {
@@ -120,14 +120,14 @@ export class PlainHttpPool implements HttpConnections, IdleHolder {
     if (this.#all.size > 0) await done;
   }
 
-  #awaitTurn(): void {
-    if (this.#isTurnAwaited) return;
-    this.#isTurnAwaited = true;
-    this.#clock.defer(() => this.#turn());
+  #scheduleDispatch(): void {
+    if (this.#isDispatchScheduled) return;
+    this.#isDispatchScheduled = true;
+    this.#clock.defer(() => this.#dispatchQueued());
   }
 
-  #turn(): void {
-    this.#isTurnAwaited = false;
+  #dispatchQueued(): void {
+    this.#isDispatchScheduled = false;
     const nowMs = this.#clock.monotonicMs();
     if (this.#needsPruning) this.#prune(nowMs);
     const calls = this.#waiting;
@@ -143,7 +143,7 @@ export class PlainHttpPool implements HttpConnections, IdleHolder {
       if (connection === undefined && soonIdleCount > 0) {
         soonIdleCount -= 1;
         this.#postponed.push(call);
-        this.#awaitTurn();
+        this.#scheduleDispatch();
       } else {
         this.#send(call, connection);
       }
@@ -185,7 +185,7 @@ export class PlainHttpPool implements HttpConnections, IdleHolder {
 
   #freed(connection: PlainHttpConnection): void {
     this.#justFreed.push(connection);
-    this.#awaitTurn();
+    this.#scheduleDispatch();
   }
 
   #onDuplicateResponse(gid: string | undefined): void {
@@ -207,7 +207,7 @@ export class PlainHttpPool implements HttpConnections, IdleHolder {
   #pruneLater(): void {
     if (this.#idle.length === 0 || this.#isClosed) return;
     this.#needsPruning = true;
-    this.#awaitTurn();
+    this.#scheduleDispatch();
   }
 
   #prune(nowMs: number): void {
@@ -237,7 +237,7 @@ export class PlainHttpPool implements HttpConnections, IdleHolder {
       // before.
       connection.idleUntilMs = Math.min(connection.idleUntilMs, nowMs + idleMs);
       this.#addIdle(connection);
-      this.#awaitIdleEnd(nowMs);
+      this.#scheduleIdleExpiry(nowMs);
     }
   }
 
@@ -246,7 +246,7 @@ export class PlainHttpPool implements HttpConnections, IdleHolder {
   }
 
   /** One timer serves all idle connections. It fires when the first may have expired. */
-  #awaitIdleEnd(nowMs: number): void {
+  #scheduleIdleExpiry(nowMs: number): void {
     if (this.#cancelIdleTimer !== undefined || this.#idle.length === 0) return;
     const firstMs = this.#idle.reduce((first, one) => Math.min(first, one.idleUntilMs), Infinity);
     const delayMs = Math.max(firstMs - nowMs, Math.floor(this.#idle.length / SCANNED_PER_MS));
@@ -258,7 +258,7 @@ export class PlainHttpPool implements HttpConnections, IdleHolder {
         if (one.idleUntilMs <= endMs) one.close(idleTooLong());
       }
       this.#idle = kept;
-      this.#awaitIdleEnd(endMs);
+      this.#scheduleIdleExpiry(endMs);
     });
   }
 

@@ -110,8 +110,8 @@ export class ResponseReader {
   #leftBytes = 0;
   #linesBytes = 0;
   /** The chunks of an incomplete line. */
-  #begun: Buffer[] = [];
-  #begunBytes = 0;
+  #partialLine: Buffer[] = [];
+  #partialLineBytes = 0;
   /** The offset of the next unparsed byte during `read`. */
   #at = 0;
   readonly #lastHead: LastHead;
@@ -222,16 +222,16 @@ export class ResponseReader {
     this.#at = Math.min(length, end + 1);
     this.#linesBytes += this.#at - from;
     if (this.#linesBytes > (this.status === 0 ? HEAD_BYTES_MAX : LINES_BYTES_MAX)) throw tooLong();
-    const keptEnd = Math.min(end, from + LINES_BYTES_MAX + 1 - this.#begunBytes);
+    const keptEnd = Math.min(end, from + LINES_BYTES_MAX + 1 - this.#partialLineBytes);
     if (end === length) {
-      if (keptEnd > from) this.#begun.push(Buffer.from(bytes.subarray(from, keptEnd)));
-      this.#begunBytes += keptEnd - from;
-    } else if (this.#begun.length === 0) {
+      if (keptEnd > from) this.#partialLine.push(Buffer.from(bytes.subarray(from, keptEnd)));
+      this.#partialLineBytes += keptEnd - from;
+    } else if (this.#partialLine.length === 0) {
       this.#takeLine(bytes, from, keptEnd);
     } else {
-      const line = Buffer.concat([...this.#begun, bytes.subarray(from, keptEnd)]);
-      this.#begun = [];
-      this.#begunBytes = 0;
+      const line = Buffer.concat([...this.#partialLine, bytes.subarray(from, keptEnd)]);
+      this.#partialLine = [];
+      this.#partialLineBytes = 0;
       this.#takeLine(line, 0, line.length);
     }
   }

@@ -28,7 +28,8 @@ const BROTLI = compression(16, zlib.brotliDecompressSync, promisify(zlib.brotliD
 
 const CODINGS_MAX = 4;
 /** Compressions and ciphers that Node cannot undo. */
-const FOREIGN = /zstd|compress|lz|snappy|xz|zip|zlib|brotli|sdch|^dc[bz]$|^aes|^exi$|^transfer-/;
+const UNSUPPORTED_CODINGS =
+  /zstd|compress|lz|snappy|xz|zip|zlib|brotli|sdch|^dc[bz]$|^aes|^exi$|^transfer-/;
 // biome-ignore lint/suspicious/noControlCharactersInRegex: they tell binary data from text.
 const CONTROL = /[\0-\x08\x0e-\x1f]/;
 const CHUNKED_HEAD = Buffer.from('HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n');
@@ -73,7 +74,7 @@ export class ResponseDecoder {
       case 'chunked':
         return dechunked(bytes) ?? bytes;
       default:
-        return FOREIGN.test(label) ? ifText(bytes) : bytes;
+        return UNSUPPORTED_CODINGS.test(label) ? ifText(bytes) : bytes;
     }
   }
 

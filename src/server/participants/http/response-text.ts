@@ -3,7 +3,7 @@
 // against a shared budget (P8), so that long responses cannot starve short ones.
 
 import { Buffer } from 'node:buffer';
-import { addPiece } from '../../../base/pieces.ts';
+import { addChunk } from '../../../base/pieces.ts';
 
 /** dtm's reserved words (docs/protocol.md §4.4). */
 const WORDS = ['ONGOING', 'FAILURE'] as const;
@@ -17,7 +17,7 @@ export interface ResponseBody {
 }
 
 /** A word may begin in one piece and end in the next one. */
-const SEAM_BYTES = 'ONGOING'.length - 1;
+const OVERLAP_BYTES = 'ONGOING'.length - 1;
 
 /** The memory that the long responses of all calls share. */
 export class ResponseMemory {
@@ -49,7 +49,7 @@ export class ResponseText implements ResponseBody {
   /** Words found in a response that is longer than what is kept of it. */
   #found: Set<ReservedWord> | undefined;
   /** The last bytes that were searched. */
-  #seam = '';
+  #overlap = '';
 
   constructor(memory: ResponseMemory, beginningBytesMax: number, isNeededWhole: boolean) {
     this.#memory = memory;
@@ -66,7 +66,7 @@ export class ResponseText implements ResponseBody {
     const keptBytes = this.#keptBytes + bytes.length;
     if (!this.#memory.take(this.#countedOf(keptBytes) - this.#counted)) return false;
     this.#keptBytes = keptBytes;
-    addPiece(this.#pieces, Buffer.from(bytes));
+    addChunk(this.#pieces, Buffer.from(bytes));
     if (!this.#isNeededWhole && this.#keptBytes > this.#beginningBytesMax) this.#keepBeginning();
     return true;
   }
@@ -113,13 +113,13 @@ export class ResponseText implements ResponseBody {
 
   #search(bytes: Buffer, found: Set<ReservedWord>): void {
     const { length } = bytes;
-    const joined = this.#seam + bytes.toString('latin1', 0, SEAM_BYTES);
+    const joined = this.#overlap + bytes.toString('latin1', 0, OVERLAP_BYTES);
     for (const word of WORDS) {
       if (!found.has(word) && (joined.includes(word) || bytes.includes(word))) found.add(word);
     }
-    this.#seam =
-      length < SEAM_BYTES
-        ? joined.slice(-SEAM_BYTES)
-        : bytes.toString('latin1', length - SEAM_BYTES);
+    this.#overlap =
+      length < OVERLAP_BYTES
+        ? joined.slice(-OVERLAP_BYTES)
+        : bytes.toString('latin1', length - OVERLAP_BYTES);
   }
 }

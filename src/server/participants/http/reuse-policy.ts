@@ -25,7 +25,7 @@ const IDLE_MS_MIN = 250;
 
 export class ReusePolicy {
   readonly #watchMs: number;
-  readonly #caught: (gid: string | undefined) => void;
+  readonly #onDuplicate: (gid: string | undefined) => void;
   /** For each path and status: how many connections were watched, and when the first watch ends. */
   readonly #routes = new Map<string, { count: number; readonly untilMs: number }>();
   /** When each of the present watches ends, in order. */
@@ -34,9 +34,9 @@ export class ReusePolicy {
   #idleMsMax = Infinity;
   #shortenedUntilMs = -Infinity;
 
-  constructor(watchMs: number, caught: (gid: string | undefined) => void) {
+  constructor(watchMs: number, onDuplicate: (gid: string | undefined) => void) {
     this.#watchMs = watchMs;
-    this.#caught = caught;
+    this.#onDuplicate = onDuplicate;
   }
 
   isDistrusted(nowMs: number): boolean {
@@ -77,6 +77,6 @@ export class ReusePolicy {
   onDuplicateResponse(gid: string | undefined, nowMs: number): void {
     this.#distrustedUntilMs = nowMs + DISTRUST_MS;
     this.#routes.clear();
-    this.#caught(gid);
+    this.#onDuplicate(gid);
   }
 }

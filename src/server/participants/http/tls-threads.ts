@@ -89,7 +89,7 @@ class TlsThread {
   readonly #deps: ThreadDeps;
   readonly #isShared: boolean;
   readonly #classify: (target: string, verdict: Verdict | undefined) => void;
-  readonly #served = new Map<number, TrackedConnection>();
+  readonly #tracked = new Map<number, TrackedConnection>();
   /** For each target: the number of connections, and those that are still connecting. */
   readonly #counts = new Map<string, number>();
   readonly #opening = new Map<string, Set<TrackedConnection>>();
@@ -114,20 +114,20 @@ class TlsThread {
   }
 
   watch(id: number, target: string, stream: ThreadEnd): void {
-    const served = { target, overlapped: this.#hasOtherOpening(target) };
-    if (served.overlapped && !this.#opening.has(target)) {
+    const tracked = { target, overlapped: this.#hasOtherOpening(target) };
+    if (tracked.overlapped && !this.#opening.has(target)) {
       for (const others of this.#opening.values())
         for (const other of others) other.overlapped = true;
     }
-    this.#served.set(id, served);
+    this.#tracked.set(id, tracked);
     this.#counts.set(target, (this.#counts.get(target) ?? 0) + 1);
     this.#opening.set(
       target,
-      (this.#opening.get(target) ?? new Set<TrackedConnection>()).add(served),
+      (this.#opening.get(target) ?? new Set<TrackedConnection>()).add(tracked),
     );
     stream.once('close', () => {
-      this.#served.delete(id);
-      this.#opened(served);
+      this.#tracked.delete(id);
+      this.#opened(tracked);
       const count = (this.#counts.get(target) ?? 0) - 1;
       if (count > 0) this.#counts.set(target, count);
       else this.#counts.delete(target);
@@ -160,19 +160,19 @@ class TlsThread {
     return this.#opening.size > (this.#opening.has(target) ? 1 : 0);
   }
 
-  #opened(served: TrackedConnection): void {
-    const opening = this.#opening.get(served.target);
-    opening?.delete(served);
-    if (opening?.size === 0) this.#opening.delete(served.target);
+  #opened(tracked: TrackedConnection): void {
+    const opening = this.#opening.get(tracked.target);
+    opening?.delete(tracked);
+    if (opening?.size === 0) this.#opening.delete(tracked.target);
   }
 
   #onMessage(message: FromThread): void {
-    const served = 'id' in message ? this.#served.get(message.id) : undefined;
-    if (message.kind === 'opened' && served !== undefined) this.#opened(served);
+    const tracked = 'id' in message ? this.#tracked.get(message.id) : undefined;
+    if (message.kind === 'opened' && tracked !== undefined) this.#opened(tracked);
     if (message.kind === 'checked') {
       const { target, wasSlow } = message;
       if (wasSlow) this.#lastStall = { target, atMs: this.#deps.clock.monotonicMs() };
-      const isToBlame = !this.#isShared && served?.overlapped !== true;
+      const isToBlame = !this.#isShared && tracked?.overlapped !== true;
       if (wasSlow) this.#classify(target, isToBlame ? 'slow' : undefined);
       else this.#classify(target, 'quick');
     }

@@ -10,7 +10,7 @@ import {
   pauseWebhook,
   resumeWebhook,
   settleDeadLetters,
-  shownWebhook,
+  webhookView,
 } from '../../../../src/features/webhooks/commands.ts';
 import type { WebhookReceiver } from '../../../../src/features/webhooks/delivery.ts';
 import { webhooksEngine } from '../../../../src/features/webhooks/engine.ts';
@@ -107,7 +107,7 @@ export class WebhookWatch implements Scenario {
   missingAtEnd(): string | undefined {
     const replica = this.#world.hosts[0]?.replica;
     if (replica === undefined) return 'the first node is down';
-    const { waiting, deadLetters } = shownWebhook(replica.admin.state, this.#hook);
+    const { waiting, deadLetters } = webhookView(replica.admin.state, this.#hook);
     if (deadLetters > 0) this.#operate(replica);
     const hook = WEBHOOKS.get(replica.admin.state, this.#hook.name);
     if (hook?.paused !== undefined) void replica.admin.propose(resumeWebhook, hook, BY);

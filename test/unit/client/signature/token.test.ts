@@ -10,9 +10,9 @@ import {
   serviceKeys,
 } from '../../../../src/client/signature/keys.ts';
 import {
-  type Expected,
   type SignedCall,
   signerOf,
+  type VerifyOptions,
   verifySignature,
 } from '../../../../src/client/signature/token.ts';
 import { targetNameOf } from '../../../../src/engine/transaction/index.ts';
@@ -37,7 +37,7 @@ function signed(jwk: Jwk, call: Partial<SignedCall> = {}): string {
 const exported = (jwk: Jwk, ...origins: string[]) =>
   serviceKeys(parseKeys({ keys: [jwk] }), origins).keys;
 
-function problem(token: string | undefined, jwk: Jwk, expected: Partial<Expected> = {}) {
+function problem(token: string | undefined, jwk: Jwk, expected: Partial<VerifyOptions> = {}) {
   const { method, path, body } = CALL;
   const keys = parseVerifyingKeys({
     keys: [generateKey(), jwk].flatMap((one) => exported(one, CALL.origin)),
@@ -61,7 +61,7 @@ describe.each(['EdDSA', 'HS256'] as const)('a signature with %s', (alg) => {
     expect(problem(signed(jwk), jwk)).toBeUndefined();
   });
 
-  it.each<[Partial<Expected>, RegExp]>([
+  it.each<[Partial<VerifyOptions>, RegExp]>([
     [{ audience: ['https://shop'] }, /signed for https:\/\/bank/],
     [{ method: 'GET' }, /another method/],
     [{ path: '/refund?gid=h' }, /another path/],

@@ -7,7 +7,7 @@ import { CLUSTER_ACTOR } from '../../../../src/engine/commands/index.ts';
 import { matches, type TransactionFilter } from '../../../../src/engine/descriptions/index.ts';
 import { byKey, indexPairsOf, type Pair } from '../../../../src/engine/history/index.ts';
 import { searchTransactions } from '../../../../src/engine/queries/index.ts';
-import { findRemains } from '../../../../src/engine/queries/remains.ts';
+import { findLeftoverKeys } from '../../../../src/engine/queries/remains.ts';
 import { getUnexpired } from '../../../../src/engine/state/history.ts';
 import {
   expiryOfValue,
@@ -207,7 +207,7 @@ it('leaves no live key of a transaction that has ended, expired or was discarded
   node.state.delete(stateKey('broken'));
   node.give('discardTransaction', {
     gid: 'broken',
-    keys: await findRemains(node.reader, 'broken'),
+    keys: await findLeftoverKeys(node.reader, 'broken'),
   });
   node.nowMs += 4 * DAY_MS;
   node.expire(node.nowMs).apply({ kind: 'purge', gids: ['late'] });

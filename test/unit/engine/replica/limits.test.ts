@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { changeTarget, discardTransaction } from '../../../../src/engine/admin/index.ts';
 import { takeCensus } from '../../../../src/engine/backup/index.ts';
 import { CLUSTER_ACTOR } from '../../../../src/engine/commands/index.ts';
-import { findRemains } from '../../../../src/engine/queries/index.ts';
+import { findLeftoverKeys } from '../../../../src/engine/queries/index.ts';
 import { definitionKey, payloadKey, stateKey } from '../../../../src/engine/state/index.ts';
 import { progressKey } from '../../../../src/engine/state/keyspace.ts';
 import { DEFAULT_STORE_CONFIG } from '../../../../src/engine/store/index.ts';
@@ -77,7 +77,7 @@ describe.each([
     };
     expect(await problems()).not.toEqual([]);
     const discard = async (gid: string) => {
-      const keys = await cluster.settled(findRemains(store.reader, gid));
+      const keys = await cluster.settled(findLeftoverKeys(store.reader, gid));
       return cluster.settled(
         admin.propose(discardTransaction, { gid, keys }, { actor: CLUSTER_ACTOR }),
       );

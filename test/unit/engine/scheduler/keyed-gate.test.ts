@@ -1,7 +1,11 @@
 // Which key a call gets, and when a leader may use it.
 
 import { expect, it } from 'vitest';
-import { gated, verdictOf, withKeyChanges } from '../../../../src/engine/scheduler/keyed-calls.ts';
+import {
+  gateKeyedCalls,
+  verdictOf,
+  withKeyChanges,
+} from '../../../../src/engine/scheduler/keyed-calls.ts';
 import type { Run } from '../../../../src/engine/scheduler/run.ts';
 import { keyExpiresMs, keyTextOf } from '../../../../src/engine/transaction/index.ts';
 import { SMALL_STEP_BACK_MS } from '../../../../src/raft/index.ts';
@@ -50,7 +54,7 @@ it('does not call while its proposal says that nothing was sent', async () => {
     const advance = { kind: 'advance', results: [] } as never;
     const command = withKeyChanges(advance, { announced: [], unsent });
     const run = { transaction, inflight: new Set(), outstanding: { command } } as unknown as Run;
-    return gated(run, [ACTION], at, 8).call;
+    return gateKeyedCalls(run, [ACTION], at, 8).call;
   };
   expect([callsWith([]), callsWith([ACTION])]).toEqual([[ACTION], []]);
 });

@@ -1,12 +1,12 @@
 // The counts of a target's queue between an invitation and the look at its transaction.
 
 import { expect, it } from 'vitest';
-import { plainTarget } from '../../../../src/engine/execution/index.ts';
+import { defaultTargetRecord } from '../../../../src/engine/execution/index.ts';
 import { TargetQueue } from '../../../../src/engine/targets/queue.ts';
 
 /** `a` and `b` wait for a path that allows one call, and `a` is invited. */
 function inviting() {
-  const plain = plainTarget('http://s1:80');
+  const plain = defaultTargetRecord('http://s1:80');
   const rules = {
     path: '/pay',
     pause: null,

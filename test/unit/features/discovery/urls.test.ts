@@ -13,9 +13,9 @@ import {
 } from '../../../../src/engine/transaction/index.ts';
 import { readCredentials } from '../../../../src/server/config/credentials.ts';
 import {
+  defaultNamespacesOf,
   loadConfig,
   ownRegistryOf,
-  usualNamespacesOf,
 } from '../../../../src/server/config/index.ts';
 import { checkBranchUrl } from '../../../../src/server/dtm/validation.ts';
 import { parseGrpcUrl } from '../../../../src/server/participants/grpc/request.ts';
@@ -217,7 +217,7 @@ describe('the settings', () => {
     const discovery = { kubernetesApi: '[fd00::1]:443', daprHttp: '', daprGrpc: '127.0.0.1:50001' };
     expect([config, warnings]).toMatchObject([{ discovery }, []]);
     const ofEgo = ofDtm('ego', 'k8s://api:6443/?namespaces=a,b').config;
-    expect([config, ofEgo].map(usualNamespacesOf)).toEqual([['default'], ['a', 'b']]);
+    expect([config, ofEgo].map(defaultNamespacesOf)).toEqual([['default'], ['a', 'b']]);
   });
 
   it('keep their names under etcd, in a file, the environment and a credential', () => {

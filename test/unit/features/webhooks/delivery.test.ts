@@ -14,7 +14,7 @@ import {
   removeWebhook,
   resumeWebhook,
   settleDeadLetters,
-  shownWebhook,
+  webhookView,
 } from '../../../../src/features/webhooks/commands.ts';
 import { WEBHOOKS_MACHINE, webhooksEngine } from '../../../../src/features/webhooks/engine.ts';
 import {
@@ -103,7 +103,7 @@ class Leader extends Replica {
 
   async after(durationMs: number) {
     await this.clock.advance(durationMs);
-    return shownWebhook(this.state, WEBHOOKS.get(this.state, WEBHOOK.name) ?? WEBHOOK);
+    return webhookView(this.state, WEBHOOKS.get(this.state, WEBHOOK.name) ?? WEBHOOK);
   }
 }
 
@@ -146,7 +146,7 @@ describe('an outbox', () => {
     leader.propose(addWebhook, other);
     leader.machine = former;
     leader.sagas('b', 1);
-    expect(shownWebhook(leader.state, other).waiting).toBe(1);
+    expect(webhookView(leader.state, other).waiting).toBe(1);
   });
 
   it('OB3: counts what it has no room for, and refuses no transaction', async () => {

@@ -4,7 +4,7 @@ import { Socket } from 'node:net';
 import { describe, expect, it } from 'vitest';
 import { RecentCache } from '../../../../src/base/token-buckets.ts';
 import type { Actor, AuditEvent } from '../../../../src/engine/commands/index.ts';
-import { shownUrl } from '../../../../src/engine/transaction/index.ts';
+import { redactedUrl } from '../../../../src/engine/transaction/index.ts';
 import { AuditThrottle } from '../../../../src/server/access/audit-throttle.ts';
 import { ruleOf } from '../../../../src/server/access/index.ts';
 import { configWith, FakeCoordinator, RecordingLog } from '../fakes.ts';
@@ -138,7 +138,7 @@ it.each([
   ['host:1/bank.Bank/Out?k=v', 'host:1/bank.Bank/Out'],
   ['http:///a:b@host/', 'http:///host/'],
 ])('the URL %s is shown as %s', (url, shown) => {
-  expect(shownUrl(url)).toBe(shown);
+  expect(redactedUrl(url)).toBe(shown);
 });
 
 it.each([

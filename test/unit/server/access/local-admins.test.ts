@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { ruleOf, SocketOwners } from '../../../../src/server/access/index.ts';
 import { LocalAdmins } from '../../../../src/server/access/local-admins.ts';
-import { endOf } from '../../../../src/server/access/socket-table.ts';
+import { socketAddressOf } from '../../../../src/server/access/socket-table.ts';
 import { configWith, testApi } from '../fakes.ts';
 import { authorizerWith } from './authorizers.ts';
 
@@ -79,7 +79,7 @@ describe('a table of sockets', () => {
   const row = (local: string, remote: string, state: string, uid: number, inode: number) =>
     `0: ${local} ${remote} ${state} 0:0 0:0 0 ${uid} 0 ${inode} 1\n`;
   const client = (uid: number, inode: number) =>
-    row(endOf('127.0.0.1', 5_000), endOf('127.0.0.1', 80), '01', uid, inode);
+    row(socketAddressOf('127.0.0.1', 5_000), socketAddressOf('127.0.0.1', 80), '01', uid, inode);
 
   function procWith(table: string | undefined, inodes: readonly number[] = []): SocketOwners {
     const proc = mkdtempSync(join(tmpdir(), 'assent-proc-'));
@@ -103,8 +103,8 @@ describe('a table of sockets', () => {
   it('refuses only the process that serves another machine', async () => {
     const table =
       client(0, 7) +
-      row(endOf('0.0.0.0', 443), endOf('0.0.0.0', 0), '0A', 0, 8) +
-      row(endOf('192.0.2.1', 443), endOf('192.0.2.2', 6_000), '01', 0, 9);
+      row(socketAddressOf('0.0.0.0', 443), socketAddressOf('0.0.0.0', 0), '0A', 0, 8) +
+      row(socketAddressOf('192.0.2.1', 443), socketAddressOf('192.0.2.2', 6_000), '01', 0, 9);
     expect(await procWith(table, [7, 8, 9]).check(socket)).toContain('as a proxy does');
     expect(await procWith(table, [7]).check(socket)).toBeUndefined();
   });
