@@ -161,11 +161,15 @@ export async function openStorage(
   const { store } = result;
   if (opened.opened.recovering === undefined) await dropStateAside(files, directory);
   await alignLogWithState(opened, store, logger);
+  assertLogContinuesState(opened, store);
+  return { ...opened, opened: opened.log.opened(), store, wasStateDamaged, isCopy };
+}
+
+function assertLogContinuesState({ log }: OpenedSegmentedLog, store: Store): void {
   assertThat(
-    opened.log.termAt(store.appliedIndex) === store.apply.appliedTerm,
+    log.termAt(store.appliedIndex) === store.apply.appliedTerm,
     'the log continues the state',
   );
-  return { ...opened, opened: opened.log.opened(), store, wasStateDamaged, isCopy };
 }
 
 /** `reopen` restarts the log. It is undefined if the log has every entry, and stays. */
