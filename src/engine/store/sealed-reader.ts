@@ -90,7 +90,7 @@ export class SealedReader {
 // ------------------------------------------------------------------------------------------------
 // A bounded two-generation cache. A hit in the old half moves to the young one, which replaces the
 // old one when full. Writes go to the young half, which is read first, so the cache is never stale.
-// A moved value is copied, because it shares its buffer with values about to be evicted.
+// A small view is copied, because it would keep a whole shared block alive, which is not counted.
 
 /** The approximate size of a map slot plus the headers of a string and a byte view. */
 const ENTRY_OVERHEAD_BYTES = 224;
@@ -114,15 +114,13 @@ export class ReadCache {
     const young = this.#young.get(key);
     if (young !== undefined) return young;
     const old = this.#old.get(key);
-    if (old === undefined) return undefined;
-    const value = copyIfSmallView(old);
-    this.set(key, value);
-    return value;
+    if (old !== undefined) this.set(key, old);
+    return old;
   }
 
   set(key: Key, value: Uint8Array): void {
     const before = this.#young.get(key);
-    this.#young.set(key, value);
+    this.#young.set(key, copyIfSmallView(value));
     this.#youngBytes += before === undefined ? sizeOf(key, value) : value.length - before.length;
     if (this.#youngBytes <= this.#halfBytesMax) return;
     this.#old = this.#young;

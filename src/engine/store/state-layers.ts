@@ -128,7 +128,7 @@ export class StateLayers {
     if (absentBelow) return;
     // Keys without a value are index keys, which are read only as ranges.
     if (value === undefined || value.length === 0) this.#cache.delete(key);
-    else this.#cache.set(key, detachFromEntry(value));
+    else this.#cache.set(key, value);
   }
 
   /** Call after each entry, so that the next range read does not have to sort everything. */
@@ -158,7 +158,7 @@ export class StateLayers {
   }
 }
 
-/** Values that were made together are also cached together, so they may go on sharing a block. */
+/** Values that were made together are also flushed together, so they may go on sharing a block. */
 function detachFromEntry(value: Uint8Array): Uint8Array {
   return value.buffer.byteLength <= SHARED_BLOCK_BYTES ? value : copyIfSmallView(value);
 }

@@ -119,14 +119,12 @@ it('a value in the cache does not keep the entry that it came with', () => {
   expect(layers.lookup('a')?.value?.buffer.byteLength).toBe(100);
 });
 
-it('a value that stays in the cache does not keep the block that it shared', () => {
+it('a value in the cache does not keep the block that it shared with deleted values', () => {
   const layers = new StateLayers(2_000, NO_FILTER);
-  written(layers, 'a', new Uint8Array(16 * 1024).subarray(0, 100));
-  for (let at = 0; at < 10; at += 1) {
-    layers.remember(`k${at}`, new Uint8Array(100));
-    expect(layers.lookup('a')?.value).toHaveLength(100);
-  }
-  expect(layers.lookup('a')?.value?.buffer.byteLength).toBe(100);
+  const block = new Uint8Array(16 * 1024);
+  written(layers, 'a', block.subarray(0, 100));
+  layers.remember('b', block.subarray(100, 200));
+  expect(['a', 'b'].map((key) => layers.lookup(key)?.value?.buffer.byteLength)).toEqual([100, 100]);
 });
 
 it('LY1: a new value takes no place in the cache, and a deleted one leaves it', () => {
