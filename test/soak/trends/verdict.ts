@@ -7,8 +7,7 @@ import type { NodeSample, Recording, Sample } from './samples.ts';
 import { QUARTER_SAMPLES_MIN, type Tolerance, type Trend, trendOf } from './trend.ts';
 
 const TOLERANCES = {
-  // The buckets of engine/store/fingerprint-set.ts are allocated over hours, and take up to 4 MiB of this.
-  heapMiB: { absolute: 6, share: 0 },
+  heapMiB: { absolute: 4, share: 0 },
   // The allocator keeps what a backlog or a snapshot once needed.
   residentMiB: { absolute: 0, share: 0.2 },
   descriptors: { absolute: 15, share: 0 },
