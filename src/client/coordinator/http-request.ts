@@ -42,7 +42,10 @@ const RESPONSE_BYTES_MAX = 256 * 1024 * 1024;
 /** The cluster accepts folded headers, bare LF and long heads from a service (docs/protocol.md §4.4). */
 const LENIENT_PARSING = { insecureHTTPParser: true, maxHeaderSize: 10 * 1024 * 1024 };
 
-/** Rejects unless a complete response arrives. */
+/**
+ * Rejects unless a complete response arrives. With `avoidsFetch` it must then leave no listener on
+ * the signal, which is reused.
+ */
 export type Transport = (request: HttpRequest) => Promise<HttpResponse>;
 
 /** Errors that prove the request was never sent. */

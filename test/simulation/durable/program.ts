@@ -144,14 +144,17 @@ export class Program<Input> {
 
   #send(request: HttpRequest): Promise<HttpResponse> {
     return new Promise((resolve, reject) => {
-      request.signal?.addEventListener('abort', () => reject(request.signal?.reason as Error), {
-        once: true,
-      });
+      const { signal } = request;
+      const abort = (): void => reject(signal?.reason as Error);
+      signal?.addEventListener('abort', abort, { once: true });
       const isOfService = request.url.startsWith(this.#application.serviceUrl);
       const sent = isOfService ? this.#application.send(request) : this.#toNode(request);
       sent.then(
         ({ status, text, code }) =>
-          this.#enter(() => resolve({ status, text, assentCode: code, bytes: Buffer.from(text) })),
+          this.#enter(() => {
+            signal?.removeEventListener('abort', abort);
+            resolve({ status, text, assentCode: code, bytes: Buffer.from(text) });
+          }),
         (error: unknown) =>
           isOfService && error instanceof Error && 'syscall' in error
             ? this.#enter(() => reject(error))
