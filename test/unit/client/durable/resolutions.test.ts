@@ -47,9 +47,10 @@ describe('of a suspended workflow', () => {
     [{ response: '1', planHash: 'other' }, 'make a new dry run'],
   ])('%j changes nothing', async (how, message) => {
     const at = await stuck(charge);
-    const before = await at.read();
+    // A clone, because the same bytes are a Buffer or a Uint8Array, depending on the cache.
+    const before = structuredClone(await at.read());
     await expect(at.resolve('charge', how)).rejects.toThrow(message);
-    expect(await at.read()).toEqual(before);
+    expect(structuredClone(await at.read())).toEqual(before);
   });
 
   it('a compensation in code gets a result that is recorded in the rollback', async () => {
