@@ -65,6 +65,8 @@ function conformance(name: string, seconds: number, files: string, more: More = 
     vitest: projects('conformance'),
     files: files.split(' ').map((file) => `test/conformance/${file}.test.ts`),
     needs: ['build', 'debian'],
+    // Its cases run at once, and beside another suite they exceed the SDKs' timeouts.
+    load: 'alone',
     ...more,
   };
 }
