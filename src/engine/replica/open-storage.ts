@@ -161,15 +161,7 @@ export async function openStorage(
   const { store } = result;
   if (opened.opened.recovering === undefined) await dropStateAside(files, directory);
   await alignLogWithState(opened, store, logger);
-  assertLogContinuesState(opened, store);
   return { ...opened, opened: opened.log.opened(), store, wasStateDamaged, isCopy };
-}
-
-function assertLogContinuesState({ log }: OpenedSegmentedLog, store: Store): void {
-  assertThat(
-    log.termAt(store.appliedIndex) === store.apply.appliedTerm,
-    'the log continues the state',
-  );
 }
 
 /** `reopen` restarts the log. It is undefined if the log has every entry, and stays. */
@@ -253,6 +245,7 @@ async function alignLogWithState(
     { index, term, timeMs, configuration: store.apply.configuration },
     store.generation,
   );
+  assertThat(log.termAt(index) === term, 'the log continues the state');
 }
 
 function storeDeps(
