@@ -364,7 +364,7 @@ export function packProgress(progress: BranchProgress, baseMs: number): unknown 
     progress.firstAttempts.map((attempt) => packAttempt(attempt, baseMs)),
     progress.lastAttempts.map((attempt) => packAttempt(attempt, baseMs)),
   ];
-  const keyText = key === undefined ? null : JSON.stringify(key);
+  const keyText = key === undefined ? null : withSortedFields(key);
   const { isCommitted = null, details } = progress;
   if (details !== undefined)
     return [...fields, null, keyText, isCommitted, JSON.stringify(details)];
@@ -455,4 +455,13 @@ function unpackAttempt(fields: readonly unknown[], baseMs: number): Attempt {
     retryAtMs: retryAt === null ? undefined : baseMs + retryAt,
   };
   return withResponse(bare, fields, ATTEMPT_FIELDS);
+}
+
+/**
+ * A cached object keeps the position of a field that is undefined, and a decoded one does not.
+ * Sorting keeps the bytes independent of the cache.
+ */
+function withSortedFields(value: object): string {
+  const fields = Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1));
+  return JSON.stringify(Object.fromEntries(fields));
 }
