@@ -205,7 +205,7 @@ export function stateFields(state: TransactionState, rows: readonly unknown[]): 
   if (hasMore) fields.push(parked && packParked(parked, createTimeMs));
   if (repairs !== undefined || isWorkflow) fields.push(repairs?.map(packRepair));
   if (isWorkflow) fields.push(lease && packLease(lease));
-  if (lineage !== undefined) fields.push(JSON.stringify(lineage));
+  if (lineage !== undefined) fields.push(sortedJson(lineage));
   return fields;
 }
 
@@ -364,10 +364,9 @@ export function packProgress(progress: BranchProgress, baseMs: number): unknown 
     progress.firstAttempts.map((attempt) => packAttempt(attempt, baseMs)),
     progress.lastAttempts.map((attempt) => packAttempt(attempt, baseMs)),
   ];
-  const keyText = key === undefined ? null : withSortedFields(key);
+  const keyText = key === undefined ? null : sortedJson(key);
   const { isCommitted = null, details } = progress;
-  if (details !== undefined)
-    return [...fields, null, keyText, isCommitted, JSON.stringify(details)];
+  if (details !== undefined) return [...fields, null, keyText, isCommitted, sortedJson(details)];
   if (isCommitted === true) return [...fields, null, keyText, true];
   return keyText === null ? fields : [...fields, null, keyText];
 }
@@ -461,7 +460,8 @@ function unpackAttempt(fields: readonly unknown[], baseMs: number): Attempt {
  * A cached object keeps the position of a field that is undefined, and a decoded one does not.
  * Sorting keeps the bytes independent of the cache.
  */
-function withSortedFields(value: object): string {
+function sortedJson(value: object): string {
+  if (Object.keys(value).length < 2) return JSON.stringify(value);
   const fields = Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1));
   return JSON.stringify(Object.fromEntries(fields));
 }

@@ -52,6 +52,22 @@ it('a row keeps every field of its key', () => {
   expect(read.state.branches).toStrictEqual(branches);
 });
 
+it('a state has the same bytes whatever the order of its JSON fields', () => {
+  const node = new Replica();
+  node.submit(keyedInput([{}]));
+  const { state } = node.get('g');
+  const encodedWith = (order: <T extends object>(value: T) => T) => {
+    const row = state.branches[1]!;
+    const details = order({ child: 'c', nowMs: 1 });
+    const key = order({ call: { header: 'K' }, generation: 0, sender: 1 });
+    const branches = state.branches.with(1, { ...row, key, details });
+    return encodeState({ ...state, branches, lineage: order({ generation: 2, startMs: 1 }) });
+  };
+  const reversed = <T extends object>(value: T) =>
+    Object.fromEntries(Object.entries(value).reverse()) as T;
+  expect(encodedWith(reversed)).toEqual(encodedWith((value) => value));
+});
+
 it.each([1, 300])('a saga of %i steps keeps its keys, also in the history', (count) => {
   const node = Object.assign(new WithHistory(), { clusterVersion: 12 }).expire(0);
   node.submit(keyedInput(Array.from({ length: count }, () => KEYED)));
