@@ -1,4 +1,5 @@
-// Verifies one copy of the audit log. It shares no code with the nodes, which it must not trust.
+// Verifies the hash chain of one copy of the audit log. It shares no code with the nodes, which it
+// must not trust.
 
 import { createHash } from 'node:crypto';
 
@@ -7,7 +8,7 @@ export interface Bounds {
   readonly last: number;
 }
 
-/** A record that the copy must have. */
+/** A record hash that is known from another source, and that this copy must contain. */
 export interface Anchor {
   readonly seq: number;
   readonly hash: string;

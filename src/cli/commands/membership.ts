@@ -29,7 +29,7 @@ const UNMANAGED: Membership = {
   pending: [],
 };
 
-/** A node of 0.11 or before lacks the endpoint. */
+/** A node of version 0.11 or earlier lacks the endpoint, and counts as unmanaged. */
 async function membershipOf({ cluster }: Session): Promise<Membership> {
   try {
     return await cluster.call('GET /v1/membership', {});
@@ -57,7 +57,7 @@ function waitFor<T>(
         if (missing === '') return value;
       } catch (error) {
         if (!(error instanceof Failure) || !error.isTransient) throw error;
-        // The endpoints are probably wrong.
+        // If even the first poll reaches no node, the endpoints are probably wrong.
         if (isFirst && error.exit === 'unreachable') throw error;
         missing = error.message;
       }
@@ -96,8 +96,9 @@ function without(addresses: readonly string[], others: readonly string[]): reado
 }
 
 /**
- * Nodes validate the list too, but the preview of an invalid list would announce removals. @throws
- * Failure
+ * Nodes validate the list too, but the preview of an invalid list would announce removals.
+ *
+ * @throws Failure
  */
 function checkList(addresses: readonly string[]): void {
   for (const [at, address] of addresses.entries()) {

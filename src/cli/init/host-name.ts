@@ -1,4 +1,5 @@
-// Hosts as people write them. A host also names a folder, and appears in YAML and certificates.
+// Validates hosts that users type. A host also names a folder, and appears in YAML and
+// certificates.
 
 const LABEL = '[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?';
 const NAME = new RegExp(`^(?=.{1,253}$)${LABEL}(?:\\.${LABEL})*$`);

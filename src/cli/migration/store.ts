@@ -1,7 +1,7 @@
-// The port for dtm's store, and the statuses by which it is fenced.
+// The interface to dtm's database during a migration, and the statuses that fence dtm off from it.
 //
-// An unfinished transaction gets the status `moving-…` before it is imported, and `moved-…` when the
-// whole import is verified. dtm knows neither, so it leaves such a transaction alone.
+// An unfinished transaction gets the status `moving-…` before it is imported, and `moved-…` when
+// the whole import is verified. dtm knows neither, so it leaves such a fenced transaction alone.
 
 import type { InputOf } from '../../contract/index.ts';
 
@@ -39,15 +39,15 @@ export type MarkWrite = 'ifAbsent' | 'replace';
 
 export interface DtmStore {
   mark(): Promise<StoreMark | undefined>;
-  /** Writes the mark atomically and durably. */
+  /** Writes the marker atomically and durably. */
   putMark(mark: StoreMark, how: MarkWrite): Promise<void>;
-  /** Yields pages of at most `PAGE`. `unfinished` means neither finished nor moved. */
+  /** Yields summaries in pages of at most `PAGE`. `unfinished` means neither finished nor moved. */
   heads(which: 'unfinished' | 'all'): AsyncIterable<readonly TransactionSummary[]>;
   /** Reads at most `PAGE` gids, and omits those that do not exist. */
   read(gids: readonly string[]): Promise<readonly StoredTransaction[]>;
   statusOf(gid: string): Promise<string | undefined>;
   topics(): Promise<readonly DtmTopic[]>;
-  /** Makes every unfinished transaction `moving`. @throws Failure if dtm is seen to run */
+  /** Makes every unfinished transaction `moving`. @throws Failure if dtm is still running */
   fence(): Promise<void>;
   /** Makes every `moving` transaction `moved`. */
   seal(): Promise<void>;
@@ -56,10 +56,10 @@ export interface DtmStore {
 
 export const PAGE = 200;
 
-/** MySQL has 12 characters for a status. */
+/** Abbreviated, because dtm's status column in MySQL holds only 12 characters. */
 const STATUS_ABBREVIATIONS = { prepared: 'prep', submitted: 'sub', aborting: 'abort' } as const;
 
-/** An unfinished status, as it is at each stage. */
+/** Each of dtm's unfinished statuses (`open`), with its two fenced forms. */
 export const FENCES = Object.entries(STATUS_ABBREVIATIONS).map(([open, short]) => ({
   open,
   moving: `moving-${short}`,
@@ -79,7 +79,7 @@ export function unfenced(status: string): string {
   return FENCES.find(({ moving, moved }) => status === moving || status === moved)?.open ?? status;
 }
 
-/** An unreadable mark belongs to no cluster, and is never taken for an absent one. */
+/** An unreadable marker yields one that matches no cluster, so it is never taken for absent. */
 export function markOf(json: string): StoreMark {
   const { id, clusterId, isConfirmed, isAdopted } = fieldsOf(json);
   if (typeof id !== 'string' || typeof clusterId !== 'string')
@@ -87,7 +87,7 @@ export function markOf(json: string): StoreMark {
   return { id, clusterId, isConfirmed: isConfirmed === true, isAdopted: isAdopted === true };
 }
 
-/** A value that is not JSON has no fields, and is then reported for its missing status. */
+/** Invalid JSON yields no fields, so the transaction is later reported for its missing status. */
 export function fieldsOf(json: string): Fields {
   try {
     return (JSON.parse(json) ?? {}) as Fields;
@@ -96,7 +96,10 @@ export function fieldsOf(json: string): Fields {
   }
 }
 
-/** Both rows of a branch have the same payload, which is sent once. */
+/**
+ * Adds the branch rows (one per op of a branch) to a transaction's header. Both rows of a branch
+ * have the same payload, so it is included once.
+ */
 export function withRows(
   head: Omit<DtmRecord, 'payloads' | 'rows'>,
   sourceRows: readonly DtmRow[],

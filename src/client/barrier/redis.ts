@@ -1,12 +1,15 @@
-// The barrier on Redis, with `ioredis`: one script adjusts an amount and records the call. On a
-// single server, keys and values are compatible with dtm's clients.
+// The branch barrier on Redis, with `ioredis`: one script adjusts an amount and records the call.
+// Each row of the barrier table (rules.ts) is one key. On a single server, keys and values are
+// compatible with dtm's clients.
 //
-// On Redis Cluster a call's key must be in the amount's hash slot, which a check-back does not
-// know. So dtm's key becomes a pointer to that slot. It is written first and never changes, so all
-// requests for one row meet at one key.
+// On Redis Cluster a call's key must be in the amount's hash slot, which a check-back (the
+// coordinator asking whether a message's sender committed) does not know. So dtm's key holds a
+// pointer to that slot. It is written first and never changes, so all requests for one row resolve
+// to the same key.
 //
-// Unlike dtm's script, this detects duplicates and empty compensations before it checks the amount,
-// so the retry of a withdrawal that emptied the account is not a failure.
+// Unlike dtm's script, this detects duplicates and empty compensations (whose action never ran)
+// before it checks the amount, so the retry of a withdrawal that emptied the account is not a
+// failure.
 //
 // Source: docs/protocol.md §10.2.
 
@@ -53,14 +56,18 @@ interface Adjustment extends BarrierRows {
   readonly storesResult: boolean;
 }
 
-/** A step's name may have hyphens: step `b-c` of `a` must not get the key of step `c` of `a-b`. */
+/**
+ * Escapes hyphens in a workflow's step name. Otherwise step `b-c` of gid `a` would get the key of
+ * step `c` of gid `a-b`.
+ */
 function keyOf({ transactionType, gid, branchId, op, barrierId }: BarrierRow): string {
   const step = transactionType === 'workflow' ? branchId.replaceAll('-', '%2D') : branchId;
   return `${gid}-${step}-${op}-${barrierId}`;
 }
 
 /**
- * dtm's clients write `rollback` for any call that never ran, so a separate key marks a refusal.
+ * The key that records a refusal (the call threw a FailureError). It is separate from the call's
+ * key, where dtm's clients write `rollback` for any call that never ran.
  */
 function refusalKeyOf(row: BarrierRow): string {
   return `${keyOf(row)}-${REFUSED}`;

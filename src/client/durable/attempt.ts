@@ -1,4 +1,5 @@
-// One attempt of a step, or of its compensation in code. It never throws: the outcome is an event.
+// Runs one attempt of a workflow step, or of a compensation that is a function. It never throws:
+// the outcome is returned as an event for the cluster.
 
 import { createHash } from 'node:crypto';
 import { Branch } from '../branch.ts';
@@ -23,7 +24,7 @@ export type AttemptEnd =
 export interface Task {
   readonly gid: string;
   readonly name: string;
-  /** The step's name. After a continue-as-new, the generation is appended. */
+  /** The step's name. After a continue-as-new, the generation (the run's number) is appended. */
   readonly branchId: string;
   readonly op: 'action' | 'rollback';
   /** Set for a cleanup step. Its `op` is rollback, but a barrier sees it as an action. */
@@ -34,9 +35,9 @@ export interface Task {
   readonly work: Work;
   readonly keepsBody: boolean;
   readonly key: IssuedKey | undefined;
-  /** The time since the request that fetched `key` was sent. */
+  /** The time since the request that fetched the idempotency key `key` was sent. */
   readonly waitedMs: number;
-  /** The step is listed in `changedSteps`, so its route may differ from the recorded one. */
+  /** The step is in `changedSteps`, so its method and URL may differ from the recorded ones. */
   readonly isWaived?: boolean;
 }
 
@@ -55,8 +56,8 @@ const REFUSAL_CHARS_MAX = 4_096;
 const DETAIL_CHARS_MAX = 1_024;
 const JITTER = 0.1;
 /**
- * Statuses that refuse only a first attempt. The cluster leaves them out of a repeat's
- * `refused_by`.
+ * Statuses that count as a refusal only on a first attempt, because the retry of a successful call
+ * can get them too. The cluster omits them from `refused_by` for a retry.
  */
 const FIRST_ATTEMPT_ONLY_STATUSES = [400, 403, 422];
 const ONLY_FIRST_ATTEMPT =
@@ -65,7 +66,10 @@ const KEY_EXPIRED = "was not sent, because its idempotency key has expired by th
 const OTHER_ROUTE =
   'was not sent, because its idempotency key is on record with another method, origin or path than the code has. Deploy the earlier code, or list the step in changedSteps to repeat the recorded call';
 
-/** The prefixes of the cluster's own call errors, by which it groups stuck transactions. */
+/**
+ * Maps errors to the prefixes that the cluster uses for its own failed calls, because it groups
+ * stuck transactions by them.
+ */
 const NETWORK_ERRORS: readonly (readonly [RegExp, string])[] = [
   [/ECONNREFUSED/, 'connection refused: '],
   [/ENOTFOUND|EAI_AGAIN/, 'host name not found: '],
@@ -161,14 +165,14 @@ export function thrownText(error: unknown): string {
   return `threw ${isError(error) ? `${error.name}: ` : ''}${messageOf(error)}`;
 }
 
-/** Why a call with a key must not be made, or undefined. */
+/** Why a call with an idempotency key must not be sent, or undefined. */
 function whyNotSent({ key, action, isWaived, waitedMs }: Task): string | undefined {
   if (key === undefined) return undefined;
   if (waitedMs >= key.expires_in_ms) return KEY_EXPIRED;
   if (key.request === undefined || typeof action === 'function' || isWaived === true)
     return undefined;
-  // Any client of the cluster can write a record, but only the code decides where this worker's
-  // credentials and signature go.
+  // Refuses a recorded request whose route differs from the code's. Any client of the cluster can
+  // record one, but only the code may decide where this worker's credentials and signature go.
   return routeOf(key.request) === routeOf(action) ? undefined : OTHER_ROUTE;
 }
 
@@ -181,8 +185,8 @@ function originOf(url: string): string {
 }
 
 /**
- * The request is the recorded one. Only headers come from the current code, as credentials rotate,
- * unless they are meant for another origin.
+ * Returns the request that was recorded with the idempotency key. Only headers come from the
+ * current code, because credentials rotate, and only if the code's URL has the same origin.
  */
 function withKey(http: HttpCall, key: IssuedKey | undefined): HttpCall {
   if (key?.request === undefined) return http;
@@ -231,7 +235,7 @@ async function call(
     } as const;
     return outcomeOf(await exchange(send, request), http, task.keepsBody);
   } catch (error) {
-    // Without the URL, whose query may hold a secret.
+    // Strips the URL from the message, because its query may hold a secret.
     const reason = messageOf(error).replace(/^[A-Z]+ \S+: /, '');
     const [, kind = ''] = NETWORK_ERRORS.find(([pattern]) => pattern.test(reason)) ?? [];
     const isUnsent = responses === 0 && error instanceof AttemptError && error.outcome === 'none';

@@ -1,5 +1,6 @@
-// `flow.now()` and `flow.random()`. Both follow from the result that the function got last, which is
-// the same in every replay (execution.ts EX1). So they take no row, and a deploy can add them.
+// `flow.now()` and `flow.random()`. Both derive from the last step result delivered to the workflow
+// function, which is the same in every replay (execution.ts EX1). So they record no step of their
+// own, and a deploy can add calls to them.
 
 import { createHash } from 'node:crypto';
 import { UsageError } from '../errors.ts';
@@ -15,8 +16,8 @@ export class ReplayClock {
   readonly #wallMs: () => number;
   #lastName: string | undefined;
   /**
-   * The last result, if this run has produced it. It can get a timestamp until its checkpoint is
-   * sent.
+   * The last result, if it is new and not replayed. It can get a timestamp until the checkpoint
+   * (the request that records it in the cluster) is sent.
    */
   #freshResult: { readonly event: ResultEvent; isSent: boolean } | undefined;
   #started: (WorkflowEvent & { readonly type: 'started' }) | undefined;
@@ -35,7 +36,10 @@ export class ReplayClock {
     this.#drawCount = 0;
   }
 
-  /** Call it when the batch is complete. Returns the `started` event, if the batch needs one. */
+  /**
+   * Call when a checkpoint's batch of events is complete. Returns the `started` event, if the batch
+   * needs one.
+   */
   seal(): WorkflowEvent | undefined {
     if (this.#freshResult !== undefined) this.#freshResult.isSent = true;
     const event = this.#isStartRecorded ? undefined : this.#started;
@@ -65,7 +69,8 @@ export class ReplayClock {
 
   #resultMs(name: string): number | undefined {
     const { event, isSent } = this.#freshResult ?? {};
-    // This worker's clock may lag the cluster's, which may have timed the end of an earlier sleep.
+    // Never goes below a recorded time: this worker's clock may lag the cluster's, which may have
+    // timestamped the end of an earlier sleep.
     if (event !== undefined && isSent === false && event.isUntimed !== true)
       event.now_ms ??= Math.max(this.#latestMs, this.#journal.latestMs, Math.floor(this.#wallMs()));
     return event?.now_ms ?? this.#journal.times.get(name);

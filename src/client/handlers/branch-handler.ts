@@ -5,7 +5,7 @@ import { type BranchHttpAnswer, httpAnswerOf, serveBranch } from '../branch-resp
 import { failureIn, OngoingError, UsageError } from '../errors.ts';
 import { isSchema, type OutputOf, type Schema, typed, validate } from '../schema.ts';
 
-/** Receives what a handler threw, unless that is a refusal or "ongoing". */
+/** Receives what a handler threw, unless that is a FailureError or an OngoingError. */
 export type ErrorListener = (error: unknown) => void;
 
 export interface BranchHandler {
@@ -14,14 +14,14 @@ export interface BranchHandler {
 }
 
 /**
- * A request that cannot be served. That is no refusal: it usually means that the two sides are of
- * different versions, and the coordinator's retry succeeds once that is fixed.
+ * The response to a malformed request. It causes a retry and not a rollback: usually the two sides
+ * are of different versions, and the coordinator's retry succeeds once that is fixed.
  */
 export function badRequest(status: number, message: string): BranchHttpAnswer {
   return { ...httpAnswerOf(new UsageError(message)), status };
 }
 
-/** The function's result is sent as JSON. It refuses by throwing a FailureError. */
+/** The result of `execute` is sent as JSON. It rejects the step by throwing a FailureError. */
 export function branchHandler<Payload extends Schema>(
   payload: Payload,
   execute: (branch: Branch, payload: OutputOf<Payload>) => unknown,

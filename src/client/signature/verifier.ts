@@ -12,13 +12,16 @@ import { audienceOf, isOrigin, type Key } from './keys.ts';
 import { type Claims, type VerifyOptions, verifySignature } from './token.ts';
 
 export interface SignatureOptions {
-  /** The cluster's keys, which vouch for any caller. */
+  /** The cluster's keys, which may sign on behalf of any caller. */
   readonly keys?: KeySource;
-  /** The keys of workers, by the one caller that each vouches for. */
+  /** The keys of workflow workers, by caller name. Each may sign only for that caller. */
   readonly workerKeys?: Readonly<Record<string, KeySource>>;
   /** The origin in the URLs of this service, such as `https://bank.internal`, or several. */
   readonly audience: string | readonly string[];
-  /** The names of the tokens that may have this service called. `any`: all users of the cluster. */
+  /**
+   * The allowed callers: names of the API tokens whose transactions may call this service. `any`
+   * allows all users of the cluster.
+   */
   readonly callers: readonly string[] | 'any';
   /** What a proxy removes from the start of the path, such as `/bank`. */
   readonly strippedPrefix?: string;
@@ -97,8 +100,9 @@ export class SignatureVerifier {
   }
 
   /**
-   * Verifies a request, for a handler without an adapter. @throws SignatureError, which
-   * `httpAnswerOf` makes a 401.
+   * Verifies a request, for a handler without a framework adapter.
+   *
+   * @throws SignatureError, which `httpAnswerOf` turns into a 401.
    */
   async verify(request: SignedRequest): Promise<VerifiedCall> {
     const { body } = request as { readonly body: unknown };
@@ -144,7 +148,7 @@ export class SignatureVerifier {
     const sets = await Promise.all(
       this.#rings.map(async ({ ring, sub }) => {
         const keys = await ring.keys(isMissing);
-        // A worker's keys are valid for that worker alone, whatever its file says.
+        // A worker's keys are valid for that worker alone, whatever `sub` its key file claims.
         return sub === undefined ? keys : keys.map((key) => ({ ...key, sub }));
       }),
     );
@@ -156,7 +160,12 @@ function isNames(value: unknown): boolean {
   return Array.isArray(value) && value.length > 0 && value.every((one) => typeof one === 'string');
 }
 
-/** The query with the signed branch. A step with an idempotency key has none of its own. @internal */
+/**
+ * Returns the URL's query with the branch parameters set from the signed claims. The URL of a step
+ * with an idempotency key has no such parameters.
+ *
+ * @internal
+ */
 export function signedQuery(url: string, claims: Claims): URLSearchParams {
   const query = new URLSearchParams(/\?.*/s.exec(url)?.[0]);
   for (const name of BRANCH_CLAIMS) {

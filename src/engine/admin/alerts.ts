@@ -1,4 +1,5 @@
-// The replicated alerts, open and recently resolved. engine/alerts decides what is recorded.
+// The replicated alerts, open and recently resolved. An alert reports that calls to a target
+// service keep failing. engine/alerts decides what is recorded.
 
 import type { AdminOutcome } from '../commands/index.ts';
 import type { AdminContext } from '../execution/index.ts';
@@ -23,9 +24,12 @@ export interface Alert {
   readonly target: string;
   readonly errorKind: string;
   readonly summary: string;
+  /** The number of failing transactions, and its peak. */
   readonly count: number;
   readonly countMax: number;
+  /** When the oldest of them was created. */
   readonly oldestMs: number;
+  /** A sample of them. */
   readonly gids: readonly string[];
   readonly example: AlertExample;
   readonly openedMs: number;

@@ -1,5 +1,5 @@
-// Types of alerts. An alert notifies an operator that calls to one target keep failing in the same
-// way.
+// Types of alerts. An alert notifies an operator that calls to one target service keep failing in
+// the same way.
 
 import type { Alert } from '../admin/index.ts';
 
@@ -14,9 +14,9 @@ export type AlertOutcome =
   | { readonly delivered: false; readonly reason: string };
 
 export interface AlertsConfig {
-  /** dtm's `AlertRetryLimit`: a call keeps failing from this many consecutive errors on. */
+  /** dtm's `AlertRetryLimit`: the consecutive errors of a call that open an alert. */
   readonly retryLimit: number;
-  /** Upper limit of the backoff of rows. */
+  /** Upper limit of the retry backoff of calls to services. */
   readonly intervalMsMax: number;
   /** The minimum interval between two messages about an open alert. */
   readonly updateIntervalMs: number;
@@ -25,7 +25,7 @@ export interface AlertsConfig {
   readonly inflightMax: number;
   /** Attempts to deliver one message. */
   readonly attemptsMax: number;
-  /** Initial interval of the exponential backoff. */
+  /** Initial interval of the exponential backoff between delivery attempts. */
   readonly retryDelayMs: number;
 }
 

@@ -1,4 +1,5 @@
-// The types of commands and outcomes, the plan of a repair, and the permissions that commands need.
+// The types of commands and outcomes, the plan of a repair (an operator's change to a transaction),
+// and the permissions that commands need.
 
 export {
   type Actor,

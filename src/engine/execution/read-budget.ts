@@ -1,5 +1,5 @@
 // Bounds what one command reads. The leader does nothing else meanwhile, so a command that goes
-// through many transactions ends early, and its next run goes on (P8).
+// through many transactions ends early, and continues when it is next run (architecture.md P8).
 
 /** About 5 ms of decoding. One transaction is always read, however large it is. */
 const COMMAND_BYTES_MAX = 2 * 1024 * 1024;

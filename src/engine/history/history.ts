@@ -1,13 +1,15 @@
-// The history files of one state. Each flush adds the records that it has, merges keep the files
-// few, and the watermark drops whole files. The files differ from node to node: only the records
-// are the same on all nodes.
+// The history: immutable files of finished transactions, kept beside the live state in LevelDB. A
+// manifest lists the files. Each flush of the store adds its finished transactions, merges keep the
+// files few, and files are dropped whole once the watermark (the time up to which records have
+// expired) passes them. The files differ from node to node: only the records are the same on all.
 //
 // Invariants
-//   HF1. A file and its name are durable before a manifest names it. The manifest is written in the
-//        batch of a flush, so the files always fit the live state and the applied index.
+//   HF1. A file and its directory entry are durable before a manifest lists it. The manifest is
+//        written in a flush's LevelDB batch, so the files always match the live state and the
+//        applied index.
 //   HF2. A file is deleted only when a durable manifest no longer names it.
-//   HF3. Only a watermark that is flushed removes anything. After a crash, the entries after the
-//        flush are applied again, and until then their records exist.
+//   HF3. Only a flushed watermark removes anything. After a crash, the log entries since the flush
+//        are applied again, and the records that they expire must exist until then.
 //   HF4. Readers keep the files that they began with.
 //   HF5. A damaged or lost file stays in the manifest until it is repaired or has expired. Reading
 //        what it may hold fails, and never reports it as absent.
@@ -79,7 +81,7 @@ interface RetiredFile {
 
 export class History {
   readonly folder: HistoryFolder;
-  /** Called once for each file, when its damage is found after the opening. */
+  /** Called once for each file whose damage is found after `open`. */
   onDamage: (damaged: DamagedFile) => void = () => undefined;
   readonly #gids: GidFilter;
   readonly #lookup: Lookup;
@@ -170,7 +172,7 @@ export class History {
     return this.#gids.candidates(this.#files, key).length > 0;
   }
 
-  /** @throws {HistoryDamage} if it is not found, and may be in a damaged block or file. */
+  /** @throws {HistoryDamage} if the key is not found, but may be in a damaged block or file. */
   getSync(key: Key, watermarkMs: number): Uint8Array | undefined {
     let damage = this.#lossReason(watermarkMs);
     for (const file of this.#gids.candidates(this.#files, key)) {
@@ -211,7 +213,7 @@ export class History {
     return (await this.#scan(this.#files, page, watermarkMs)).pairs;
   }
 
-  /** Like `range`, for keys by expiry, but skips damage. `except` counts as an empty file. */
+  /** Like `range`, for the expiry index, but skips damage. `except` counts as an empty file. */
   async readable(
     page: PageBounds,
     watermarkMs: number,
@@ -330,7 +332,7 @@ export class History {
 
   // -------------------------------------------------------------------------- merges and repairs
 
-  /** See `GidFilter.extend`. */
+  /** Adds more files to the combined filter of gids. See `GidFilter.extend`. */
   async extendGidFilter(isStopped: () => boolean): Promise<boolean> {
     const view = this.view(this.healthyFiles);
     try {
@@ -355,7 +357,8 @@ export class History {
   }
 
   /**
-   * Replaces `damaged` by the durable files with its records, which may be the lost file, restored.
+   * Replaces `damaged` by `outputs`: durable files with its records. An output can have the number
+   * of the lost file, if that file itself was restored.
    */
   repaired(damaged: DamagedFile, outputs: readonly HistoryFile[]): void {
     if (damaged.file !== undefined) this.#retire([damaged.file]);

@@ -1,4 +1,5 @@
-// Branches and workflow steps that clients registered, as in 0.2.
+// Registers branches and workflow steps as version 0.2 did, to migrate its data. Each is stored as
+// branch rows, one for each op.
 
 import { OWN_CALL_ROW } from '../patterns/index.ts';
 import {
@@ -52,7 +53,8 @@ export function registerBranch(tables: Tables, request: Register): void {
 }
 
 /**
- * Postpones the callback after activity of a workflow's client. `progress` also resets the backoff.
+ * Postpones the callback that resumes a workflow, because its client is active. `progress` also
+ * resets the backoff.
  */
 export function postponeCallback(
   workflow: Transaction,

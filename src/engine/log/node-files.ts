@@ -10,7 +10,7 @@ const OPEN_FLAGS = { create: 'wx+', write: 'r+', read: 'r' } as const;
 
 /**
  * Writes up to this size are synchronous: copying into the page cache is faster than a thread
- * handoff. Fsyncs never are.
+ * handoff. An fsync always goes to the thread pool.
  */
 const SYNC_WRITE_BYTES_MAX = 64 * 1024;
 /**

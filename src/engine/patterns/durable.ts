@@ -1,19 +1,22 @@
-// The durable workflow. Its worker runs the steps and sends checkpoints (execution/durable). The
-// cluster keeps the timers, calls the worker back when it is needed, and rolls back.
+// The durable (typed) workflow. Its worker runs the steps under a lease, and records their results
+// in checkpoint requests (execution/durable). The cluster keeps the timers, calls the worker back
+// when it is needed, and rolls back. Each step and compensation is a branch row, and `OWN_CALL_ROW`
+// is the callback to the worker.
 //
 // Invariants
 //   DW1. A suspended workflow is called back at its first timer, at the time of a retry, or after a
 //        signal that it waits for. Until then nothing is called or written.
 //   DW2. While a lease is live, the cluster calls nothing. So a compensation does not overtake a
 //        running step, unless that outlasts the lease.
-//   DW3. A rollback compensates every step that was recorded, whatever its result, the last first.
-//        The exception is a step that has succeeded and was made final by a commit point.
-//   DW4. A refused step is compensated also if the workflow succeeds. An earlier attempt of it may
-//        still arrive, and only the compensation closes its barrier.
+//   DW3. A rollback compensates every recorded step, whatever its result, in reverse order. The
+//        exception is a successful step before a commit point, past which no rollback goes.
+//   DW4. A step that its service refused is compensated even if the workflow succeeds. An earlier
+//        attempt may still arrive, and only the compensation makes the barrier block it.
 //   DW5. The workflow ends only when all these compensations have succeeded.
-//   DW6. A deploy may have added a compensation to a step that has none on record. So a rollback
-//        with such a step ends only after a replay. That comes first, to keep the order of DW3, but
-//        the recorded compensations do not wait for a worker that is down.
+//   DW6. A deploy may have added a compensation to a step that was recorded without one. So a
+//        rollback with such a step ends only after a worker has replayed the workflow's function.
+//        The replay comes first, to keep the order of DW3, but the recorded compensations do not
+//        wait for a worker that is down.
 //   DW7. An optional step that was given up is compensated at once, while the workflow goes on.
 //        That is the exception to DW1 and DW2: none of its attempts is running.
 
@@ -58,13 +61,14 @@ import { leasedUntilMs } from './workflow-lease.ts';
 
 /** The due time of a wait without a timeout. */
 const NEVER_MS = UNTIL_RETRIED_MS - 1;
-/** Frameworks reject an empty JSON body. The worker reads the input from the cluster instead. */
+/** Not the input, which the worker reads from the cluster. Frameworks reject an empty body. */
 const CALLBACK_BODY = new TextEncoder().encode('{}');
 const COMPENSATION = { outcomeRule: { success: ['2xx'], isOfTypedWorkflow: true } } as const;
-/** A barrier would skip a compensation that has had no action. */
+/** A cleanup step is sent as an action, because a barrier skips a compensation without one. */
 const CLEANUP = { op: 'action', ...COMPENSATION } as const;
 /**
- * A callback that hangs, or that a pause or a breaker holds back, delays compensations this long.
+ * The longest that compensations wait for the replay (DW6) while the callback hangs, or is held
+ * back by a pause or a circuit breaker.
  */
 const REPLAY_WAIT_MS = 5_000;
 const NOT_RESUMED = 'answered 200, but did not resume the workflow. Is this the callback URL?';
@@ -145,7 +149,7 @@ function isJoin({ definition }: Transaction, row: number | undefined): boolean {
   return definition.branches[row ?? -1]?.op === 'join';
 }
 
-/** The joins whose children the next `advance` notifies. */
+/** The join rows (one for each child workflow) whose children the next `advance` notifies. */
 export function dueJoins(transaction: Transaction, nowMs: number): readonly number[] {
   const { state } = transaction;
   if (isFinal(state.status) || !hasOpenJoins(transaction)) return [];
@@ -155,7 +159,10 @@ export function dueJoins(transaction: Transaction, nowMs: number): readonly numb
   );
 }
 
-/** Whether an orphan must stop or children must be notified (execution/durable/children.ts). */
+/**
+ * Whether this child must stop as an orphan, or this parent must notify its children
+ * (execution/durable/children.ts).
+ */
 function hasParentOrChildWork(transaction: Transaction, nowMs: number): boolean {
   const { status, lineage } = transaction.state;
   if (lineage?.isOrphan === true && status === 'prepared') return true;
@@ -168,7 +175,10 @@ function nextRow(transaction: Transaction, nowMs: number): number | undefined {
   return isCompensating(transaction.state) ? nextCompensation(transaction) : undefined;
 }
 
-/** When a compensation that is a call stops waiting for the replay (DW6). Undefined: none waits. */
+/**
+ * When the next compensation, if the cluster calls it itself, stops waiting for the replay (DW6).
+ * Undefined if no such compensation waits.
+ */
 function replayWaitEndMs(transaction: Transaction): number | undefined {
   if (!awaitsReplay(transaction) || isWorkersTurn(transaction)) return undefined;
   if (nextCompensation(transaction) === undefined) return undefined;
@@ -178,8 +188,8 @@ function replayWaitEndMs(transaction: Transaction): number | undefined {
 }
 
 /**
- * Turns a callback's success into an error. Had it resumed the workflow, its result would have been
- * superseded.
+ * Turns a callback's success into an error. A callback that resumes the workflow has its result
+ * superseded, so a success that gets here has resumed nothing.
  */
 function asRecorded(result: BranchResult): BranchResult {
   return result.row === OWN_CALL_ROW && result.outcome === 'success'
@@ -217,7 +227,8 @@ function callAtMs(transaction: Transaction): number | undefined {
       turn === undefined ? hasOpenJoins(transaction) : isJoin(transaction, turn);
     if (awaitsChildren && !needsWorker(transaction)) return undefined;
     const retryMs = branches[turn ?? -1]?.retryAtMs ?? 0;
-    // Otherwise the plan is the retry of a step, which no longer runs.
+    // `plannedMs` counts only as the backoff of a failing worker. Otherwise it is the retry time of
+    // a step, which no longer runs.
     const isCalledBack = needsWorker(transaction) && replayWaitEndMs(transaction) === undefined;
     const backsOff = isCalledBack && isWorkerFailing(transaction);
     return Math.max(retryMs, leasedMs, (backsOff && plannedMs) || 0);
@@ -244,7 +255,10 @@ function decisionOf(transaction: Transaction, nowMs: number): Decision | undefin
   return state.status === 'aborting' ? { to: 'failed', reason: '' } : { to: 'succeed' };
 }
 
-/** Derived anew, because a checkpoint may have added a step since the proposal (DW3). */
+/**
+ * Derives the decision again, because a checkpoint may have added a step since the decision was
+ * proposed (DW3).
+ */
 function checkDecision(
   transaction: Transaction,
   proposed: Decision,
@@ -308,8 +322,8 @@ export function rollingBack(
 }
 
 /**
- * Plans a replay if the change begins a durable workflow's rollback that may lack a compensation
- * (DW6). The worker's backoff ends, so that it is called first.
+ * Schedules a replay if the change begins a durable workflow's rollback that may lack a
+ * compensation (DW6). It resets the callback's backoff, so that the worker is called first.
  */
 export function withReplayPlanned(
   before: Transaction,

@@ -7,12 +7,12 @@
 //   TQ2. If the same branch is registered again, this is a success, so that a client may repeat a
 //        request whose response was lost (docs/protocol.md §12.11). Other content under the same id
 //        is refused and changes nothing.
-//   TQ3. The type that an abort states must be the stored one. dtm looks only at the request, and
-//        so brings running workflows into a state that they cannot leave (docs/protocol.md §12.12).
-//        A repeated abort is a success while the transaction is rolled back and afterwards
-//        (P6, §12.24).
-//   TQ4. No branch is added that the protocol of the transaction cannot call. What was tried could
-//       neither be confirmed nor cancelled (docs/protocol.md §12.13).
+//   TQ3. The transaction type in an abort must match the stored one. dtm looks only at the request,
+//        and so puts running workflows into a state that they cannot leave (docs/protocol.md
+//        §12.12). A repeated abort succeeds during the rollback and afterwards (architecture.md P6,
+//        docs/protocol.md §12.24).
+//   TQ4. A branch that the transaction's protocol cannot call is refused, because its try could be
+//        neither confirmed nor cancelled (docs/protocol.md §12.13).
 
 import {
   type AbortRequest,
@@ -33,7 +33,7 @@ import { addRows, findRow, hasPayload, type NewRow } from './registered-rows.ts'
 import type { TwoPhase } from './two-phase-rows.ts';
 import type { RequestOutcome } from './types.ts';
 
-/** Undefined: the transaction takes no branches (any more). */
+/** Returns undefined if the transaction no longer accepts branches. */
 export function registerTwoPhase(
   phases: TwoPhase,
   stored: Transaction,
@@ -82,7 +82,10 @@ function problemOf(
     : undefined;
 }
 
-/** The row that undoes comes first, because `query` shows the order (docs/protocol.md §11.12). */
+/**
+ * The branch rows, one for each op. The cancel or rollback row comes first, because dtm's `query`
+ * shows them in this order (docs/protocol.md §11.12).
+ */
 function rowsOf(phases: TwoPhase, { registration }: RegisterRequest): readonly NewRow[] {
   const urls = ((): readonly [string, string] => {
     switch (registration.kind) {
@@ -100,7 +103,7 @@ function rowsOf(phases: TwoPhase, { registration }: RegisterRequest): readonly N
   ];
 }
 
-/** Undefined: the transaction cannot be aborted (any more). */
+/** Returns undefined if the transaction cannot be aborted. */
 export function abortTwoPhase(
   phases: TwoPhase,
   stored: Transaction,
@@ -122,7 +125,8 @@ export function abortTwoPhase(
         : { result, after: updated };
     }
     case 'failed':
-      // A forced stop leaves the transaction half done. That is not what an abort asks for.
+      // A force-stopped transaction is half done and not rolled back, so its abort does not
+      // succeed.
       return request.strict === true || state.forced !== undefined
         ? undefined
         : { result: success(stored) };
@@ -148,7 +152,7 @@ function rolledBack(
   };
 }
 
-/** The last reason that the client gives counts, as with dtm. */
+/** The client's latest rollback reason wins, as in dtm. */
 function withReason(stored: Transaction, reason: string, timeMs: number): Transaction {
   const rollbackReason = bounded(reason);
   if (reason === '' || rollbackReason === stored.state.rollbackReason) return stored;

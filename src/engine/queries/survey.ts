@@ -10,8 +10,8 @@
 //   SU3. Transactions that only wait, such as sleeping workflows, have a bound of their own. So
 //        however many there are, they hide no stuck one.
 //   SU4. If there are many workflows, those that have no failed call and are due beyond the horizon
-//        are only counted (open-workflows.ts). Each count moves the horizon, and reads what it has
-//        passed.
+//        (`HORIZON_MS` from now) are counted without being read (open-workflows.ts). Each count
+//        advances the horizon, and reads the workflows that are now due before it.
 
 import type { Clock } from '../../base/ports.ts';
 import { TimeSlice } from '../../base/time-slice.ts';
@@ -51,14 +51,17 @@ export interface Count extends Tally {
   readonly index: number;
 }
 
+/** The bound on the total `weightOf` of the summaries kept in memory. */
 const WEIGHT_MAX = 100_000;
 /**
- * The bound on transactions that wait for over `ASLEEP_MS_MIN`, as a multiple of the main bound.
+ * The bound on sleeping transactions (those that wait for over `ASLEEP_MS_MIN`), as a multiple of
+ * `WEIGHT_MAX`.
  */
 const ASLEEP_FACTOR = 5;
 const ASLEEP_MS_MIN = 60_000;
 /**
- * The horizon exceeds the longest parking time, because parking leaves no key in the stuck index.
+ * How far ahead the scans look (SU4). It exceeds the longest time for which a transaction is parked
+ * (suspended after an error), because the stuck index does not list parked ones.
  */
 const HORIZON_MS = 25 * 3_600_000;
 const COUNT_MS_MAX = 4_000;
@@ -156,7 +159,7 @@ export class Survey {
     };
   }
 
-  /** Plans the index scans, which skip distant sleepers (SU4). */
+  /** Plans the index scans, which skip workflows that sleep beyond the horizon (SU4). */
   #planScans(horizonMs: number): IndexScan[] {
     if (this.#scans === undefined) {
       const areMany = this.#deps.workflows.count >= MANY_WORKFLOWS;
@@ -237,12 +240,12 @@ export class Survey {
   }
 }
 
-/** A transaction that waits for many targets counts as that many transactions. */
+/** A transaction that waits for several target services counts as that many transactions. */
 function weightOf({ blockers, ifHeld }: Summary): number {
   return Math.max(1, blockers.length + ifHeld.length);
 }
 
-/** Returns undefined for a transaction that lacks records. */
+/** Returns undefined for a transaction of which some stored records are missing. */
 function readSync(state: ReadableState, gid: string): Transaction | undefined {
   try {
     return readNow(state, gid, 'withoutPayloads');

@@ -1,7 +1,10 @@
-// Computes how far the history's expiry watermark may be raised. No command can check that for
-// millions of records, so it is computed here, from the applied state alone. That state's time is
-// consistent with its recorded time jumps, and what has expired by then is final (state/history.ts
-// HR3).
+// Computes the horizon: how far the watermark may be raised. The watermark is the time up to which
+// the history (immutable files of finished transactions) has expired.
+//
+// No command can check millions of records, so the horizon is computed here, from the applied state
+// alone. That is safe because the state records every forward jump of cluster time (the timestamps
+// in the log) up to its own time, and what has expired by then is final (state/history.ts HR3). A
+// jump postpones expiry (execution/time-jumps.ts).
 
 import { type Now, retentionTimeMs, timeJumpsOf } from '../execution/index.ts';
 import { decodeHistoryRecord, historyExpiryRange, watermarkOf } from '../state/index.ts';
@@ -9,13 +12,16 @@ import { isHistoryDamaged, type Store } from '../store/index.ts';
 
 const PAGE = { limit: 512, bytesMax: 256 * 1024 };
 /**
- * The most records examined for one step of the watermark. Those of one millisecond may exceed it.
+ * The most records examined for one raise of the watermark. It is exceeded only to finish the
+ * records that expire in the same millisecond.
  */
 const RECORDS_MAX = 50_000;
 const BYTES_MAX = 64 * 1024 * 1024;
 
 /**
- * `aheadMs` is how far cluster time is ahead of the clocks. @throws what reading the state throws.
+ * `aheadMs` is how far cluster time is ahead of wall-clock time.
+ *
+ * @throws what reading the state throws.
  */
 export async function historyHorizonMs({ apply, reader }: Store, aheadMs: number): Promise<number> {
   const now = { timeMs: apply.appliedTimeMs, aheadMs };
@@ -47,7 +53,8 @@ export async function firstExpiredMs({ apply, reader }: Store, now: Now): Promis
   const page = await unlessDamaged(reader.range({ ...historyExpiryRange(now.timeMs), limit: 1 }));
   if (page === undefined) {
     const untilMs = safeHorizonMs(jumps, now);
-    // A time that is not applied yet would make the task poll at its fastest rate forever.
+    // Capped at the applied time. A later time would make the retention task poll at its fastest
+    // rate forever.
     return untilMs > (watermarkOf(apply) ?? 0) ? Math.min(untilMs, apply.appliedTimeMs) : null;
   }
   const [first] = page;

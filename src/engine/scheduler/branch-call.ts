@@ -1,4 +1,5 @@
-// Builds the call of a row from the transaction's definition and its pattern.
+// Builds the call for a branch row (one op of one branch, identified by its index `row`) from the
+// transaction's definition and its pattern.
 
 import { retryAfterMsOf } from '../../base/retry-after.ts';
 import { errorKindOf } from '../descriptions/index.ts';
@@ -69,7 +70,10 @@ export function branchCall(
     : withExtensions(plain, transaction, row);
 }
 
-/** Returns the principals that authorize the call (execution/principals.ts PR5). */
+/**
+ * Returns the principals: the identities on whose behalf the call is made. They include whoever
+ * subscribed the row's URL to a topic (execution/principals.ts PR5).
+ */
 function principalsOf({ definition }: Transaction, row: number): BranchCall['principals'] {
   const { principals, subscribedBy } = definition.options;
   const by = subscribedBy?.find(([, rows]) => rows.includes(row))?.[0];
@@ -109,8 +113,8 @@ export type CallEnd = Exclude<CallOutcome, { kind: 'notSent' }> & {
 };
 
 /**
- * Adds the values that other calls need to a success. Without them, the outcome is unknown
- * (patterns/saga-results.ts RV1).
+ * Adds to a success the values that other calls need from its response. If the response lacks them,
+ * the outcome becomes unknown (patterns/saga-results.ts RV1).
  */
 export function withValues(transaction: Transaction, row: number, end: CallEnd): CallEnd {
   if (end.kind !== 'success') return end;
@@ -134,15 +138,18 @@ export interface StartedCall {
   readonly row: number;
   readonly attempt: number;
   readonly term: number;
+  /** The last repair (an operator's change) of the transaction when the call started. */
   readonly repairSeq: number | undefined;
+  /** The number of the workflow's run, which continue-as-new raises. */
   readonly generation?: number | undefined;
-  /** Cluster time at which the request was written or, until then, requested. */
+  /** When the request was written or, until then, queued, in cluster time (the log's clock). */
   atMs: number;
   /** Set once the transport was allowed to write the request. */
   mayBeSent?: true;
   /**
-   * A lookup needs these as of `atMs`: whether the key may have expired, and since when cluster
-   * time has been steady (`ClockEvidence`).
+   * For a lookup (a call that asks a provider for an action's outcome), as of `atMs`: whether the
+   * idempotency key may have expired, and since when cluster time has been steady
+   * (`ClockEvidence`).
    */
   mayBeForgotten?: boolean;
   steadySinceMs?: number | undefined;
@@ -166,7 +173,10 @@ export function isFromEarlierRun({ state }: Transaction, call: StartedCall): boo
   return call.generation !== state.lineage?.generation;
 }
 
-/** Whether the row was edited or resolved, or the retry limit reached, since the call started. */
+/**
+ * Whether, since the call started, an operator has edited or resolved the row, or the retry limit
+ * was reached.
+ */
 export function isWithdrawn({ state }: Transaction, call: StartedCall): boolean {
   return (
     awaitsOperator(state) ||

@@ -1,12 +1,17 @@
-// The history: finished transactions, each as one immutable record outside the live state.
+// The history: finished transactions, each as one immutable record outside the live state (the
+// mutable data in LevelDB). The watermark is the time up to which records have expired. A term is a
+// search term: the hash of a name or label (terms.ts).
 //
 // Invariants
-//   HR1. A record is written once. A later change, such as a late result, makes a live copy, which
-//        shadows it. That copy is not deleted before the record has expired.
-//   HR2. A record whose expiry is at or below the watermark does not exist, wherever its bytes
-//        still lie. The watermark never goes back, and is never ahead of cluster time.
-//   HR3. A record enters with an expiry after the time of its entry. So what has expired by an
-//        applied time is final, and can be examined outside of a command.
+//   HR1. A record is written once. A later change, such as a late result, copies the transaction to
+//        the live state, where it shadows the record. That copy is not deleted before the record
+//        has expired.
+//   HR2. A record whose expiry is at or below the watermark counts as deleted, even if it is still
+//        on disk. The watermark never decreases, and is never ahead of cluster time (the timestamps
+//        in the log).
+//   HR3. A record's expiry is later than the time of the log entry that adds it. So the set of
+//        records that have expired by an applied time is final, and can be examined outside of a
+//        command.
 //
 //   0x11                                  the watermark. Absent: the cluster keeps no history yet
 //   0xfa gid                              a record; for `put` and `get`
@@ -45,10 +50,10 @@ const RECORD = '\xfa';
 const BY_EXPIRY = '\xfb';
 const BY_GID = '\xfc';
 const BY_LISTING = '\xfd';
-/** Sorts after the listing of every status. The next first byte is taken (history/pieces.ts). */
+/** Sorts after the listing keys of every status. The prefix 0xfe is taken (history/pieces.ts). */
 const BY_TERM = '\xfd\x80';
 
-/** All keys of these indexes. Those of the live state are below them. */
+/** All keys of these indexes. The keys of the live state sort before them. */
 export const HISTORY_INDEXES: KeyRange = { gte: BY_EXPIRY, lt: '\xfe' };
 export const GIDS_IN_HISTORY: KeyRange = { gte: BY_GID, lt: BY_LISTING };
 
@@ -93,7 +98,10 @@ export function historyKeyOfRecordKey(key: Key): Key {
   return RECORD + key.slice(1);
 }
 
-/** Every change of a transaction writes its state or its record. Undefined: another kind of key. */
+/**
+ * The gid of a live state key or a history key, one of which every change of a transaction writes.
+ * Undefined for other keys.
+ */
 export function gidOfChangedKey(key: Key): string | undefined {
   return isHistoryKey(key) ? gidOfHistoryKey(key) : gidOfStateKey(key);
 }
@@ -156,8 +164,8 @@ export function expiryOfValue(bytes: Uint8Array, at = 0): number {
 }
 
 /**
- * Reads a key for a command. A store hides what has expired, but a leader's watermark may be ahead
- * of it (HR2).
+ * Reads a key for a command, and hides an expired record. The store hides those too, but the
+ * watermark that a leader's command sees may be ahead of the store's (HR2).
  */
 export function getUnexpired(state: Reader, key: Key): Uint8Array | undefined {
   const bytes = state.get(key);
@@ -185,10 +193,7 @@ export function encodeWatermark(untilMs: number): Uint8Array {
 
 // ------------------------------------------------------------------------------------- indexes
 
-/**
- * The indexes with one key for each record, in the order of their keys. `name`: the bytes of the
- * gid.
- */
+/** The indexes with one key for each record, in key order. `encodedGid` is `gidBytes(gid)`. */
 export const HISTORY_ORDERS: readonly HistoryOrder[] = [
   {
     groupOf: () => BY_EXPIRY,
@@ -205,7 +210,7 @@ export const HISTORY_ORDERS: readonly HistoryOrder[] = [
 ];
 
 export interface HistoryOrder {
-  /** The first `groupBytesOf` bytes of its key, which are cheaper to make. */
+  /** The key's prefix of `groupBytesOf` bytes, which is cheaper to build than the whole key. */
   readonly groupOf: (record: Uint8Array) => string;
   /** Whether the values are whole records. Otherwise they are their first `EXPIRY_BYTES`. */
   readonly hasRecords: boolean;
@@ -216,10 +221,10 @@ function listingGroup(record: Uint8Array): string {
   return String.fromCharCode(0xfd, record[STATUS_AT] ?? 0, record[TYPE_AT] ?? 0);
 }
 
-/** The keys of the search index. They follow those of `HISTORY_ORDERS`. */
+/** The keys of the search index. They follow those of `HISTORY_SORT_ORDERS`. */
 export const TERMS_IN_HISTORY: KeyRange = { gte: BY_TERM, lt: HISTORY_INDEXES.lt };
 
-/** Makes the keys that a record has in `range` of the search index, and skips the others. */
+/** Returns a function that lists those of a record's search index keys that are in the range. */
 export function termKeysIn({
   gte,
   lt,
@@ -241,7 +246,7 @@ export function termKeysIn({
   };
 }
 
-/** The creation time and the gid in a key of a listing or of a term, live or in the history. */
+/** The sort key (creation time and gid) of a listing or search key, live or in the history. */
 export function orderOfKey(key: Key): string {
   return key.startsWith(BY_TERM) ? key.slice(BY_TERM.length + TERM_BYTES + 1) : listingOrder(key);
 }
@@ -259,7 +264,7 @@ export function expiryOfKey(key: Key): number {
   return expiresMs;
 }
 
-/** The key under which the record of a key by expiry is put. */
+/** Maps a key of the expiry index to the record's primary key. */
 export function historyKeyOfExpiryKey(key: Key): Key {
   return RECORD + key.slice(1 + TIME_BYTES);
 }
@@ -276,12 +281,12 @@ export function isKeyByGid(key: Key): boolean {
   return key.charCodeAt(0) === 0xfc;
 }
 
-/** Undefined: it is another kind of key. */
+/** The creation time in a key of the history's listing index. Undefined for other keys. */
 export function createTimeOfHistoryKey(key: Key): number | undefined {
   return key >= BY_LISTING && key < BY_TERM ? createTimeInListing(key) : undefined;
 }
 
-/** How many leading bytes the keys have in common that one range read can cover. */
+/** The length of the prefix that all keys of one range read must share. */
 export function groupBytesOf(key: Key): number {
   if (key.startsWith(BY_TERM)) return BY_TERM.length;
   return key.startsWith(BY_LISTING) ? 3 : 1;
@@ -294,21 +299,21 @@ export function historyExpiryRange(untilMs: number): KeyRange {
 
 const COUNTERPARTS = { gid: BY_GID, listing: BY_LISTING, term: BY_TERM };
 
-/** The history's counterpart of a range of live keys of states, of the listing or of a term. */
+/** Maps a key range of a live index (by gid, listing or search term) to the history's index. */
 export function inHistory({ gte, lt }: KeyRange, index: keyof typeof COUNTERPARTS): KeyRange {
   const prefix = COUNTERPARTS[index];
   return { gte: prefix + gte.slice(1), lt: prefix + lt.slice(1) };
 }
 
 /**
- * A prefix for `reindex` that carries the status of a transaction that is in the history. It makes
- * no key, because the store derives that from the record.
+ * The index prefix that `MutableState.reindex` is given for a transaction in the history. It only
+ * carries the status: no key is written for it, because the store derives that from the record.
  */
 export function historyListingIndex(listingIndex: string): string {
   return BY_LISTING + listingIndex.slice(1);
 }
 
-/** The prefixes of a `reindex` that make keys. */
+/** The prefixes for which `reindex` writes keys: none for a transaction in the history. */
 export function liveIndexes(prefixes: readonly string[]): readonly string[] {
   return prefixes[0]?.charCodeAt(0) === 0xfd ? NONE : prefixes;
 }

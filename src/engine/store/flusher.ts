@@ -1,12 +1,14 @@
-// Flushes the in-memory overlay in the background, and never ahead of the durable log: finished
-// transactions to a new history file, and then the rest to LevelDB as one synced batch.
+// Flushes the overlay (applied changes that are only in memory) in the background, and never ahead
+// of the durable Raft log: finished transactions to a new immutable history file, and then the rest
+// to LevelDB as one synced batch.
 //
 // Invariants
 //   FL1. The applied index is written in the same batch as the changes up to it. Otherwise, after a
 //        crash between the two, entries would be applied twice or not at all.
 //   FL2. No batch contains an entry that the node's own log does not have durably. Otherwise the
 //        state could contain an entry that a new leader replaces.
-//   FL3. A flush mark is written only after its batch is on disk, and before the next batch.
+//   FL3. A flush mark (a record in the Raft log that proves the flush at the next start) is written
+//        only after its batch is on disk, and before the next batch.
 //   FL4. After the first write that fails, nothing more is written. LevelDB may have written half a
 //        record to its log. It would acknowledge later writes, and lose them at the next start.
 //
@@ -46,12 +48,15 @@ export interface FlusherDeps {
 export interface FlusherComponents {
   readonly layers: StateLayers;
   readonly apply: ApplyState;
+  /** A reference-counted handle on LevelDB. */
   readonly lease: KvLease;
+  /** Numbers the flushes, so that a lost batch is detected. */
   readonly ledger: Ledger;
+  /** Checksums under separate keys, which reveal a stale value. */
   readonly sums: ShadowSums;
   readonly history: History;
   readonly onFlushed: () => void;
-  /** The scrub's position, if it has moved since the last call. */
+  /** The position of the scrub (the background corruption check), if it has moved. */
   readonly takeScrubPosition: () => Uint8Array | undefined;
 }
 
@@ -107,7 +112,7 @@ export class Flusher {
   get flushed(): AppliedPosition {
     return this.#flushed;
   }
-  /** The configuration as of `flushed`. */
+  /** The Raft membership configuration as of `flushed`. */
   get flushedConfiguration(): Configuration {
     return this.#flushedConfiguration;
   }
@@ -118,7 +123,10 @@ export class Flusher {
     return this.#status === 'failed';
   }
 
-  /** True once the applied state and its mark are durable. False on low space or closing. */
+  /**
+   * Resolves to true once the applied state and its flush mark are durable, and to false if disk
+   * space is low or the store is closing.
+   */
   flush(): Promise<boolean> {
     const { appliedIndex } = this.#components.apply;
     if (!this.#isDirty() && this.#running === undefined) return Promise.resolve(true);
@@ -338,7 +346,7 @@ export class Flusher {
   }
 
   #fail(error: Error): void {
-    // A closing log may refuse the mark while the store stops. Nothing depends on it then.
+    // A closing log may refuse the flush mark while the store stops. Nothing depends on it then.
     if (this.#status === 'stopping') return;
     this.#status = 'failed';
     this.#settleWaiters({ postponed: true });

@@ -2,14 +2,14 @@
 // versions of a key.
 //
 // A compaction keeps an old version only for an open snapshot that predates the new one. It may
-// then end a table between the two and move the newer one down alone, after which `Get` finds the
-// older one. A batch reaches a table only when a later batch begins, so it is enough that no
-// snapshot outlives two batches.
+// then split the two across SSTables and move the newer one down a level alone, after which `Get`
+// finds the older one. A batch reaches an SSTable only when a later batch begins, so it is enough
+// that no snapshot outlives two batches.
 //
 // Invariants
 //   SF1. A batch begins only when every open snapshot contains all earlier batches. Readers never
 //        wait.
-//   SF2. Batches and checkpoints run one at a time, in the order of their calls.
+//   SF2. Batches and database checkpoints run one at a time, in the order of their calls.
 
 export class SnapshotFence {
   /** Snapshots opened since the last batch ended, and those opened before that. */
@@ -19,7 +19,7 @@ export class SnapshotFence {
   #onOlderClosed: (() => void) | undefined;
   #queue: Promise<unknown> = Promise.resolve();
 
-  /** Call before taking a snapshot, even an implicit one, and call the result on release. */
+  /** Call before taking a snapshot, even an implicit one. Call the result to release it. */
   enter(): () => void {
     const batchCountAtOpen = this.#batchCount;
     let isOpen = true;

@@ -1,14 +1,17 @@
-// The throttle through which the scheduler starts every call, whatever its protocol.
+// The throttle through which the scheduler starts every call, whatever its protocol. It holds calls
+// back while their target (a service's scheme, host and port) is paused, down, or at a rate or
+// concurrency limit. A target's record is its replicated pause and limits. A route is one of its
+// paths.
 //
 // Invariants
-//   TH1. From the moment in which the leader has applied a pause or new limits, no request is
-//       written that was admitted before. Such a call comes to the throttle again.
+//   TH1. Once the leader has applied a pause or new limits, no call that was admitted earlier is
+//        sent. Such a call passes through the throttle again.
 //   TH2. A transaction that is held back costs neither a command nor a read. It is woken when its
-//       turn has come.
-//   TH3. A target may hold back one more transaction only while it holds fewer than there are free
-//       slots.
-//   TH4. A target with a record always has a queue. When there is no capacity for other targets,
-//       they have no statistics, and nothing is held back for them.
+//        turn has come.
+//   TH3. A target may queue another transaction only while its queue is shorter than the unused
+//        part of `heldBackMax`, which all targets share.
+//   TH4. A target with a record always has a queue. Other targets get none beyond `QUEUES_MAX`:
+//        they then have no statistics, and nothing is held back for them.
 
 import type { Cancel, Clock } from '../../base/ports.ts';
 import { errorKindOf, isUnreached } from '../descriptions/index.ts';
@@ -21,17 +24,23 @@ import type { Permits } from './route-queue.ts';
 const QUEUES_MAX = 2_000;
 /** At most this many queues are examined to find one that can be evicted. */
 const EVICTION_SCAN_MAX = 8;
-/** The limits of a target's route names. `min` applies once all targets together have `shared`. */
+/**
+ * How many distinct route names one target may have: `max`, or `min` once all targets together have
+ * `shared`.
+ */
 const ROUTE_NAMES = { min: 8, max: 128, shared: 8_192, recountMs: 100 };
 const TIMER_MS_MIN = 10;
-/** The rate of release can change, and cluster time can run faster than the clock of this node. */
+/**
+ * Timers are capped, because the rate at which held calls are released can change, and cluster time
+ * (the log's clock) can run faster than this node's clock.
+ */
 const TIMER_MS_MAX = 1_000;
 const PROBE_GAP_MS_MIN = 250;
-/** All targets that are down are together tried no more often than this. */
+/** The total rate of probe calls to all targets that are down. */
 const PROBES_PER_SECOND_MAX = 500;
 
 export interface ThrottleConfig extends QueueLimits {
-  /** Maximum number of held transactions (TH3). */
+  /** Maximum number of held-back transactions, over all targets (TH3). */
   readonly heldBackMax: number;
 }
 
@@ -74,7 +83,7 @@ export class TargetThrottle {
     return this.#rulesVersion;
   }
 
-  /** To be called before the first call of a leader, and whenever the records have changed. */
+  /** Call before a leader's first call to a service, and whenever the target records change. */
   readRecords(): void {
     const before = this.#records;
     this.#records = this.#deps.records();
@@ -84,7 +93,8 @@ export class TargetThrottle {
     }
     for (const [target, queue] of this.#queues) {
       if (!this.#records.has(target) && !before.has(target)) continue;
-      // One entry can end a pause and also evict its record for another target.
+      // Defaults apply without a record: one log entry can end a pause and also evict its record to
+      // make room for another target's.
       const record = this.#records.get(target) ?? defaultTargetRecord(target);
       if (rulesOf(record) !== rulesOf(queue.record)) queue.rulesVersion = this.#rulesVersion;
       queue.setRecord(record, this.#deps.nowMs());
@@ -106,7 +116,7 @@ export class TargetThrottle {
     return this.#queueOf(target).routes.find(path, isRetry, nowMs);
   }
 
-  /** `noPlace` means that the call must not start, and the transaction will not be woken. */
+  /** `noPlace`: the call must not start and cannot be queued, so the throttle will not wake it. */
   admit(
     route: Route,
     gid: string,
@@ -132,7 +142,7 @@ export class TargetThrottle {
     route.deferred.set(gid, nowMs);
   }
 
-  /** Call this after each evaluation of a transaction, with what held it back in it. */
+  /** Call after each evaluation of a transaction, with the routes that held it back this time. */
   evaluated(gid: string, heldBackAt?: ReadonlySet<Route>, isDeferred = false): void {
     if (!isDeferred && this.#deferredAt.size > 0) {
       this.#deferredAt.get(gid)?.deferred.delete(gid);
@@ -160,13 +170,13 @@ export class TargetThrottle {
     return routes.flatMap((route) => transactionWaitAt(route, gid, nowMs) ?? []);
   }
 
-  /** `rulesVersion` is the version at which the call was admitted (TH1). */
+  /** Whether a call that was admitted at `rulesVersion` may still be sent (TH1). */
   mayWrite(target: string, rulesVersion: number): boolean {
     if (rulesVersion === this.#rulesVersion) return true;
     return (this.#queues.get(target)?.rulesVersion ?? 0) <= rulesVersion;
   }
 
-  /** To be called once for each `began` of the route. */
+  /** Call once for each call of `route.began`. */
   ended(route: Route, permits: Permits, url: string, outcome: CallOutcome | undefined): void {
     const queue = route.target;
     const nowMs = this.#deps.nowMs();
@@ -214,7 +224,10 @@ export class TargetThrottle {
     return this.#names.count < shared ? max : min;
   }
 
-  /** Queues that are in use go to the end, so that the next search begins with others. */
+  /**
+   * Evicts an idle queue if necessary, and returns whether another fits. Queues in use move to the
+   * end of the map, so that the next search begins with others.
+   */
   #evict(): boolean {
     let scannedCount = 0;
     for (const [target, queue] of this.#queues) {
@@ -228,7 +241,7 @@ export class TargetThrottle {
   }
 
   #arm(queue: TargetQueue): void {
-    // The queue of a call can be one of an earlier leadership.
+    // Ignores a stale queue: a call may have started while this node led an earlier term.
     if (queue.waitingCount === 0 || this.#queues.get(queue.record.target) !== queue) return;
     const { clock, nowMs, wake } = this.#deps;
     const turnInMs = queue.nextTurnInMs(nowMs());

@@ -35,7 +35,7 @@ const COMMAND_KINDS = [
   'operation',
   'advance',
   'purge',
-  // `compare` never leaves the leader. In notifications, its number marks the responses
+  // `compare` is never forwarded. Its code instead tags the nodes' responses to a state comparison
   // (comparison-codec.ts).
   'compare',
   'park',
@@ -379,18 +379,19 @@ function packResult(result: BranchResult): readonly unknown[] {
 }
 
 /**
- * The first of these fields is reserved: up to 0.5 it meant that an alert was delivered. Do not
- * reuse it.
+ * The first of these fields is reserved: up to version 0.5 it meant that an alert was delivered. Do
+ * not reuse it.
  */
 function optionalResultFields(result: BranchResult): readonly unknown[] {
   const { repairSeq, generation } = result;
   if (generation !== undefined) return [null, repairSeq ?? 0, ...packResponse(result), generation];
-  // An older leader would take nil for a number, and 0 means no repair to every version.
+  // Sends 0 for a missing `repairSeq`: an older leader would mistake nil for a number, while every
+  // version reads 0 as "no operator has repaired the transaction".
   if (hasResponseFields(result)) return [null, repairSeq ?? 0, ...packResponse(result)];
   return repairSeq === undefined ? [] : [null, repairSeq];
 }
 
-/** The number of fields before those of the response. */
+/** The number of fields that precede those of the service's response (`packResponse`). */
 const RESULT_FIELDS = 11;
 
 type ResultFields = readonly [

@@ -1,4 +1,4 @@
-// A destination in an S3 bucket. Large files use multipart upload, one part at a time.
+// An archive destination in an S3 bucket. Large files use multipart upload, one part at a time.
 
 import type { Config } from '../../server/config/index.ts';
 import type { Egress } from '../../server/egress/index.ts';
@@ -102,7 +102,7 @@ export class Bucket implements Destination {
     const request = { method: 'PUT', key: this.#prefix + PROBE_NAME } as const;
     await this.#create({ ...request, body: Buffer.from('Assent can write here.\n') }).catch(
       (error: unknown) => {
-        // A store checks the permission before the condition.
+        // A conflict proves write access too, because S3 checks permissions before `If-None-Match`.
         if (!(error instanceof DestinationError && CONFLICT_STATUSES.includes(error.status)))
           throw error;
       },
@@ -123,7 +123,10 @@ export class Bucket implements Destination {
     await this.#send({ method: 'DELETE', key: this.#prefix + name }, this.#signal);
   }
 
-  /** Queries one key, because MinIO does not list the uploads below a prefix. */
+  /**
+   * Aborts a file's unfinished multipart uploads. It queries the exact key, because MinIO does not
+   * list the uploads below a prefix.
+   */
   async cleanUp(name: string): Promise<void> {
     const key = this.#prefix + name;
     const query = { uploads: '', prefix: key };
@@ -136,7 +139,10 @@ export class Bucket implements Destination {
     }
   }
 
-  /** Some stores ignore the condition of `#create`, and others refuse it. */
+  /**
+   * Throws if the key exists. `#create` is not enough, because some S3-compatible stores ignore
+   * `If-None-Match`, and others reject it.
+   */
   async #refuseToReplace(key: string): Promise<void> {
     const query = { 'list-type': '2', prefix: key, 'max-keys': '1' };
     const request = { method: 'GET', key: '', query, result: 'ListBucketResult' } as const;
@@ -186,8 +192,8 @@ export class Bucket implements Destination {
 }
 
 /**
- * All parts but the last have the same size, as some stores demand. Each is overwritten by the
- * next.
+ * All parts but the last have the same size, as some stores demand. They share one buffer, so each
+ * is overwritten by the next.
  */
 async function* partsOf(content: AsyncIterable<Uint8Array>): AsyncGenerator<Part, void> {
   const body = Buffer.allocUnsafe(PART_BYTES);

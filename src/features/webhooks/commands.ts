@@ -1,4 +1,5 @@
-// The admin commands for webhooks and their outboxes.
+// The admin commands for webhooks and their outboxes. An outbox has one queue of numbered events
+// for each delivery attempt, and one for dead letters (events that have used up their attempts).
 //
 // Does not own: how events get into an outbox (webhooks/outbox.ts), and when they are sent
 // (delivery.ts).
@@ -68,7 +69,7 @@ export function refusalToAddWebhook(state: ReadableState, name: string): string 
   if (names.includes(name)) return `there is a webhook ${name} already`;
   if (names.length >= WEBHOOKS.countMax)
     return `there can be at most ${WEBHOOKS.countMax} webhooks; remove one first`;
-  // This reserves the capacity to remove every hook.
+  // Keeps room in `ABANDONED_OUTBOXES` for every hook, so that a removal never fails.
   if (names.length + ABANDONED_OUTBOXES.names(state).length >= ABANDONED_OUTBOXES.countMax)
     return 'the events of removed webhooks are still being deleted; try again later';
   return undefined;
@@ -121,7 +122,7 @@ type Editable =
 /** Omitted fields stay unchanged. */
 export type WebhookEdit = { readonly [Field in Editable]?: Webhook[Field] | undefined };
 
-/** The hook after an edit. A string says why it cannot be made. */
+/** Returns the edited hook, or a string that says why the edit is refused. */
 export function edited(state: ReadableState, hook: Webhook, edit: WebhookEdit): Webhook | string {
   const { url = hook.url, statuses = hook.statuses, types = hook.types } = edit;
   const { gidPrefix = hook.gidPrefix, attemptsMax = hook.attemptsMax } = edit;
@@ -219,7 +220,7 @@ export const sweepOutbox = adminCommand({
   },
 });
 
-/** Without a reason, the event was delivered. */
+/** `number` is the event's number in its queue. `reason` says why delivery failed, if it did. */
 export type DeliveryResult = readonly [queue: number, number: number, reason?: string];
 
 interface Progress extends WebhookRef {

@@ -1,5 +1,7 @@
 // The leader: appends entries, tracks their replication, commits them, and maintains its
-// leadership.
+// leadership. It stamps entries with cluster time (cluster-time.ts). Followers that the commit
+// quorum does not need ("spares", chosen by a periodic race) get entries in batches
+// (replication/spares.ts).
 //
 // Invariants
 //   L1. Only entries of the current term are committed by counting replicas. Earlier ones are
@@ -50,7 +52,10 @@ import type {
   ReadIndexRequest,
 } from './types.ts';
 
-/** The part of the election timeout for which a confirmed round allows calls to services. */
+/**
+ * The dispatch lease, as a share of the election timeout: how long a heartbeat round that a quorum
+ * has confirmed allows calls to services.
+ */
 export const LEASE_SHARE = 0.8;
 
 /** Becomes the leader of the current term, and appends the no-op (paper §8). */
@@ -106,7 +111,8 @@ function newClock(state: CoreState): ClusterClock {
   const { lastTimeMs, lastCommands, now } = state;
   if (lastTimeMs === 0) return new ClusterClock(firstTimeMs(state), now, 'newCluster');
   if (lastCommands.atMs === undefined) {
-    // In its first boot, the node was restored from a backup, and an operator is present.
+    // A log with entries in the node's first boot was restored from a backup. An operator is
+    // present, so it counts as a new cluster.
     return new ClusterClock(lastTimeMs, now, state.bootId === 1 ? 'newCluster' : 'outage');
   }
   // This process has measured the time without a leader, so no wall clock has to be trusted for it.
@@ -124,8 +130,8 @@ function firstTimeMs({ ballot, now }: CoreState): LogTimeMs {
 }
 
 /**
- * Uses the wall clocks in the votes to make up for the leaderless time before the first command,
- * which would otherwise look old on commit.
+ * Samples the voters' wall clocks from their votes, so that cluster time makes up for the
+ * leaderless period before the first command. That command would otherwise look old on commit.
  */
 function sampleVoterClocks(state: CoreState, leader: LeaderState): void {
   const { ballot } = state;
@@ -135,7 +141,7 @@ function sampleVoterClocks(state: CoreState, leader: LeaderState): void {
   }
 }
 
-/** Appends the entry that the offer builds, or returns a refusal without building it. */
+/** Appends the entry that `offer.build` returns, or returns a refusal without calling it. */
 export function propose(state: CoreState, offer: EntryOffer): ProposeResult {
   const { leader, leaderId, term } = state;
   if (leader === undefined) return { accepted: false, reason: 'notLeader', leaderId, term };
@@ -195,7 +201,7 @@ export function quorumRoundTripMs(state: CoreState, leader: LeaderState): number
   return Number.isFinite(ms) ? ms : 0;
 }
 
-/** A write of this node completed: it may count itself for more (L2). */
+/** A local write is durable, so the leader may count itself for more entries (L2). */
 export function onOwnWriteDurable(state: CoreState, leader: LeaderState): void {
   advanceCommit(state, leader);
   pushCommit(state, leader);
@@ -231,7 +237,7 @@ function onAccepted(
   peer: Progress,
   matchIndex: LogIndex,
 ): void {
-  // The node has committed entries that this log lacks, and stops when it sees that
+  // The follower has committed entries that this log lacks. It stops itself once it detects that
   // (divergence.ts).
   if (matchIndex > state.lastIndex) return;
   const hasAdvanced = peer.acknowledge(matchIndex);
@@ -291,6 +297,7 @@ export function onPeerUnreachable(leader: LeaderState, peerId: NodeId): void {
   peer.paused = true;
 }
 
+/** A peer's clients wait for `index`, so the peer is notified as soon as that is committed. */
 export function onCommitInterest(
   state: CoreState,
   leader: LeaderState,
@@ -355,7 +362,8 @@ function hasQuorumContact(state: CoreState, leader: LeaderState): boolean {
 
 /** When the dispatch lease ends. Services may be called only before then; 0 means no lease. */
 export function leaseUntilMs(state: CoreState): number {
-  // This leader may leave a single voter behind, which can elect itself at once after a restart.
+  // A leader that is no longer a voter has no lease: it may leave a single voter behind, which can
+  // elect itself at once after a restart.
   if (!isVoter(state.configuration, state.nodeId)) return 0;
   const startMs = state.leader?.leaseStartMs;
   return startMs === undefined ? 0 : startMs + LEASE_SHARE * state.config.electionTimeoutMs;

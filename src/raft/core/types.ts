@@ -13,7 +13,10 @@ export type LogIndex = number;
 export type MonotonicMs = number;
 /** Milliseconds since the epoch by some wall clock. */
 export type WallMs = number;
-/** Cluster time in milliseconds since the epoch, from the log. Commands know no other time. */
+/**
+ * Cluster time: the leader's timestamp in log entries, in milliseconds since the epoch. Commands
+ * use no other clock.
+ */
 export type LogTimeMs = number;
 /** How often a node's data directory has been opened: durable and increasing, so newer wins. */
 export type BootId = number;
@@ -26,7 +29,7 @@ export interface Instant {
 
 export interface Member {
   readonly nodeId: NodeId;
-  /** Random text made when the data directory was formatted. A wiped directory has another one. */
+  /** A random id from when the data directory was formatted, which reveals a wiped directory. */
   readonly birthId: string;
   /** The peer address, `host:port`. Under cluster version 1 it is only in the settings. */
   readonly address?: string;
@@ -40,12 +43,14 @@ export interface Configuration {
   /** Voters of `outgoing` that become learners when the joint phase ends. */
   readonly learnersNext: readonly NodeId[];
   /**
-   * Everyone named above, with birth ids; sorted by node id. The last one stays here after its
-   * removal, until a node with a higher id joins. So to be listed here does not make a node a
-   * member.
+   * Every node named above, sorted by node id. The node with the highest id stays listed after its
+   * removal, until a higher id joins. So being listed here does not make a node a member.
    */
   readonly members: readonly Member[];
-  /** The cluster version, which decides what may be written (membership.ts). Absent means 1. */
+  /**
+   * The cluster version, which selects the formats that may be written (membership.ts). Absent
+   * means 1.
+   */
   readonly version?: number;
 }
 
@@ -166,7 +171,7 @@ export interface Heartbeat extends MessageBase {
   /** min(matchIndex, commitIndex): never more than the follower is known to have. */
   readonly commitIndex: LogIndex;
   readonly commitTerm: Term;
-  /** This leader's transfers up to this one have ended, and must not elect a node. */
+  /** This leader's leadership transfers up to this id have ended, and must not elect a node. */
   readonly endedTransferId: number;
 }
 export interface HeartbeatResponse extends MessageBase {
@@ -176,12 +181,15 @@ export interface HeartbeatResponse extends MessageBase {
   readonly wallMs: WallMs;
   /** The responder's log has no space for new work, so it would be a poor leader. */
   readonly lacksRoom?: true;
-  /** The responder is recovering and does not vote. Sent from cluster version 5 on. */
+  /**
+   * The responder may have lost acknowledged entries, and does not vote until it has caught up.
+   * Sent from cluster version 5 on.
+   */
   readonly recovering?: true;
 }
 export interface TimeoutNow extends MessageBase {
   readonly kind: 'timeoutNow';
-  /** Increases from transfer to transfer of a leader's boot. */
+  /** Increases with each leadership transfer since the leader's boot. */
   readonly transferId: number;
 }
 export interface ReadIndexRequest extends MessageBase {
@@ -221,7 +229,7 @@ export type RaftEvent =
   | { readonly kind: 'applied'; readonly index: LogIndex }
   /** The log no longer holds entries at or below `index`. */
   | { readonly kind: 'compacted'; readonly index: LogIndex; readonly term: Term }
-  /** A snapshot has been received whole and is durable in a new generation, not yet in use. */
+  /** A whole snapshot has been received, and is durable in a new state directory not yet in use. */
   | { readonly kind: 'snapshotReceived'; readonly from: NodeId; readonly meta: SnapshotMeta }
   /** The `installSnapshot` effect has been carried out and its record is durable. */
   | { readonly kind: 'snapshotInstalled'; readonly meta: SnapshotMeta }
@@ -260,13 +268,13 @@ export interface EntryPosition extends EntryBase {
   readonly evidence?: ClockEvidence;
 }
 
-/** Why a difference of two cluster times may not be the time that has passed. */
+/** What shows that a difference of two cluster times may not equal the real elapsed time. */
 export interface ClockEvidence {
   /** How far cluster time is behind the voters' wall clocks, or behind the leader's own. */
   readonly behindMs: number;
   /**
-   * When cluster time was last ahead of the clocks by more than a small step; 0 if never in this
-   * term.
+   * When cluster time was last ahead of wall-clock time by more than a small correction; 0 if never
+   * in this term.
    */
   readonly aheadUntilMs: LogTimeMs;
   /**
@@ -291,7 +299,7 @@ export interface EntryOffer {
 
 // ------------------------------------------------------------------------------ membership changes
 
-/** First `add` takes effect, and then all the rest at once. */
+/** `add` takes effect first, and then all the rest at once. */
 export interface MembersChange {
   /** Nodes that join as learners. Their ids must be higher than any that the cluster has had. */
   readonly add: readonly Member[];
@@ -326,7 +334,7 @@ export type ChangeRefusal =
   | 'leaderNotReady'
   | 'changeUnderWay'
   | 'empty'
-  /** A node is named twice, or an id or the time is not a positive integer. */
+  /** A node is named twice, or an id or `catchUpMsMax` is not a positive integer. */
   | 'malformed'
   /** The id or the birth id of a new node is in use. */
   | 'alreadyMember'
@@ -405,7 +413,7 @@ export type RaftEffect =
   | { readonly kind: 'sendSnapshot'; readonly to: NodeId; readonly toBoot: BootId }
   /** Install the accepted snapshot, and then report the event `snapshotInstalled`. */
   | { readonly kind: 'installSnapshot'; readonly meta: SnapshotMeta }
-  /** A received snapshot is stale or wrong: delete its generation. */
+  /** A received snapshot is stale or wrong: delete its state directory. */
   | { readonly kind: 'discardSnapshot'; readonly meta: SnapshotMeta }
   /** The membership change that this node accepted has ended. */
   | { readonly kind: 'changeEnded'; readonly outcome: ChangeOutcome }
@@ -450,7 +458,10 @@ export interface RaftConfig {
   /** A lost or split round is retried after a delay drawn from this half-open range. */
   readonly electionRetryMsMin: number;
   readonly electionRetryMsMax: number;
-  /** The longest pre-vote delay after the leader refuses a connection. None with three voters. */
+  /**
+   * The longest pre-vote delay after the leader's port refuses a connection. With three voters
+   * there is no delay.
+   */
   readonly refusedDelayMsMax: number;
   /** The longest batching delay for followers that a commit does not need. 0 disables it. */
   readonly spareDelayMsMax: number;
@@ -458,7 +469,9 @@ export interface RaftConfig {
   readonly appendBytesMax: number;
   /** Appends in flight per peer. */
   readonly inflightAppendsMax: number;
-  /** Further appends that fill the round trip to a distant peer (replication/pipeline.ts). */
+  /**
+   * Extra appends in flight, paced over the round trip to a distant peer (replication/pipeline.ts).
+   */
   readonly pacedAppendsMax: number;
   /** Bytes in flight per peer; one append is always allowed. */
   readonly inflightBytesMax: number;
@@ -529,7 +542,7 @@ export interface RaftStatus {
   readonly uncommittedBytes: number;
   /** This leader's wall clock differs from those of a majority by more than is allowed. */
   readonly clockSuspect: boolean;
-  /** Leader only: no quorum of clocks agrees with cluster time, so it may be far off. */
+  /** Leader only: no quorum of wall clocks agrees with cluster time, so it may be far off. */
   readonly timeAdrift: boolean;
   readonly transferTo: NodeId | undefined;
   /** Last time anything of the current leader arrived; undefined when there is no leader. */

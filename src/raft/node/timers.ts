@@ -1,8 +1,8 @@
-// One timer for the core's next deadline. After an event loop stall, timers run before pending data
-// is read, so an election could start although a heartbeat has arrived. A late timer therefore
+// One timer for the Raft core's next deadline. After an event loop stall, timers run before pending
+// data is read, so an election could start although a heartbeat has arrived. A late timer therefore
 // yields to I/O first (measured on Node 20, libuv 1.46).
 //
-// Invariant: `due` runs only when the deadline that counts at that moment has passed.
+// Invariant: `due` runs only when the deadline that was set last has passed.
 
 import type { Cancel, Clock } from '../../base/ports.ts';
 import type { MonotonicMs } from '../core/index.ts';

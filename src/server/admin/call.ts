@@ -1,4 +1,5 @@
-// One call of an endpoint of /v1, as its handler sees it.
+// One call of an endpoint of the admin API (/v1), as its handler sees it. Its actor is the
+// authenticated identity behind the request.
 
 import type { HostPort } from '../../base/addresses.ts';
 import type { Logger } from '../../base/ports.ts';
@@ -113,9 +114,7 @@ export class Call {
     await this.propose(recordNote, { action: 'payload.read', subject: gid }, reason);
   }
 
-  /**
-   * False once the actor's credentials have ended, or its address is refused. The check is cheap.
-   */
+  /** False once the actor's credentials are no longer valid, or its address is refused. Cheap. */
   isStillAllowed(): boolean {
     return this.deps.authorizer.isStillAllowed(this.actor, this.request.arrival);
   }
@@ -127,7 +126,9 @@ export class Call {
 
   /**
    * The coordinator for dtm's operations. The leader authorizes them, and audits those of
-   * operators. @throws ApiError
+   * operators.
+   *
+   * @throws ApiError
    */
   coordinator(reason = ''): Coordinator {
     const { replica, actor } = this;
@@ -135,8 +136,9 @@ export class Call {
   }
 
   /**
-   * A linearizable read: runs `load` once this node has applied all earlier commits. @throws
-   * ApiError
+   * A linearizable read: runs `load` once this node has applied all earlier commits.
+   *
+   * @throws ApiError
    */
   async read<T>(load: (state: ReadableState) => T | Promise<T>): Promise<T> {
     const { coordinator, admin } = this.replica;

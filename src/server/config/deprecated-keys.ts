@@ -13,7 +13,10 @@ export interface DeprecatedKey {
 /** Unlike its successor, it leaves the HTTP API in plaintext. */
 export const GRPC_CERTIFICATES_KEY = 'api.grpcTlsCertificatesFile';
 
-/** A step of a saga has two rows. */
+/**
+ * Converts a limit on steps to one on branch rows. A saga's step has two: its action and its
+ * compensation.
+ */
 function rowsOfSteps(steps: unknown): number | undefined {
   const { min, max } = SCHEMA.transactions.rowsMax;
   if (!/^[1-9]\d*$/.test(String(steps))) return undefined;

@@ -1,5 +1,6 @@
-// The response to `wait_result` (docs/protocol.md §5.4). Unlike in dtm, a delayed message is a
-// success (§12.21), a timeout is unknown (§12.42), and `detail` has the last error.
+// The response to `wait_result` (docs/protocol.md §5.4). Unlike in dtm, a message with a delay is
+// reported as a success (§12.21), a timeout as an unknown outcome (§12.42), and `detail` has the
+// last error.
 
 import { errorKindOf, lastError } from '../../engine/descriptions/index.ts';
 import { unfinishedBecause, type WaitOutcome } from '../../engine/operations/index.ts';
@@ -44,7 +45,9 @@ function explained(reply: Reply, detail: string | undefined): Reply {
   return reply.kind === 'success' || detail === undefined ? reply : { ...reply, detail };
 }
 
-/** The errors so far, and that the transaction continues although the status sounds final. */
+/**
+ * Reports the last error, and that the transaction continues although the HTTP status sounds final.
+ */
 function progressDetail(transaction: Transaction): string | undefined {
   const isAborting = transaction.state.status === 'aborting';
   const progress = isAborting
@@ -62,9 +65,11 @@ function progressDetail(transaction: Transaction): string | undefined {
 }
 
 /**
- * The reply for a transaction that continues, so a 409 does not mean rolled back. Undefined: the
- * wait did not end with a service's response. No node can tell from its state whether a call is
- * slow or held back by a pause, a limit or a backlog, so neither FAILURE nor ONGOING fits (P7).
+ * The reply for a transaction that continues, so a 409 does not mean rolled back.
+ *
+ * Returns undefined if the wait did not end with a service's response. No node can tell from its
+ * state whether a call is slow or held back by a pause, a rate or concurrency limit or a backlog,
+ * so neither FAILURE nor ONGOING would be true of the transaction (architecture.md P7).
  */
 function unfinishedReply(
   { kind, transaction }: Extract<WaitOutcome, { readonly kind: 'notFinished' | 'timedOut' }>,

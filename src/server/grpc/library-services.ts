@@ -1,5 +1,5 @@
-// The gRPC library's server. It always serves health, reflection and unknown methods. With
-// `api.stack: libraries` it also gets the connections, and serves dtm's methods.
+// The server of the gRPC library, grpc-js. It always serves health, reflection and unknown methods.
+// With `api.stack: libraries` it also replaces our own HTTP/2 stack, and serves dtm's methods.
 
 import assert from 'node:assert';
 import type { ServerHttp2Session } from 'node:http2';
@@ -31,16 +31,21 @@ export interface LibraryService {
   readonly implementation: UntypedServiceImplementation;
 }
 
-/** Health and reflection requests contain only a name. */
+/** The size limit of health and reflection requests, which contain only a name. */
 const SHORT_BYTES_MAX = 4_096;
-/** Beyond these, Node resets a stream. Up to them, headers over our limits get a status. */
+/**
+ * Node's own header limits, beyond which it resets a stream. They are above ours, so that a request
+ * over our limits gets a gRPC status instead.
+ */
 const NODE_HEADERS_MAX = 2_048;
 const NODE_HEADER_BYTES_MIN = 128 * 1024;
 
 export class LibraryServices {
   readonly #server: Server;
   readonly #dtm: DtmService;
-  /** A handler knows its call only by the metadata. */
+  /**
+   * Maps metadata to its call, because the library gives a handler nothing else to identify it by.
+   */
   readonly #calls = new WeakMap<Metadata, LibraryCall>();
   #inject: ((connection: Duplex) => ServerHttp2Session) | undefined;
 
@@ -107,9 +112,9 @@ export class LibraryServices {
 }
 
 /**
- * Passes only the headers that control a call. The library would split all metadata, of which HPACK
- * makes kilobytes from a few bytes, and print what it finds invalid, tokens included. Without an
- * encoding it inflates nothing.
+ * Passes only the headers that control a call. The library would parse all metadata, which HPACK
+ * can expand from a few bytes to kilobytes, and would log invalid values, tokens included. Without
+ * `grpc-encoding` it decompresses nothing.
  */
 function headersForLibrary(headers: Headers): Headers {
   // The library's own arithmetic overflows with long timeouts.

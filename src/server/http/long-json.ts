@@ -1,12 +1,16 @@
 // Builds JSON of any length in pieces of about 64 KiB, without blocking the event loop or copying
-// it into one string (P8). A view's `LongValue` that does not fit is listed under `omitted`.
+// it into one string (architecture.md P8). A view is the object to serialize. Its `LongValue`s that
+// exceed the length limit are left out, and their keys are listed under `omitted`.
+//
+// The reserved words, FAILURE and ONGOING, are escaped, because dtm's clients search the raw
+// response for them (json-text.ts).
 
 import type { TimeSlice } from '../../base/time-slice.ts';
 import { jsonTextWithoutReservedWords, withoutReservedWords } from './json-text.ts';
 
 const PIECE_LENGTH = 64 * 1024;
 const SHORT_LENGTH_MAX = 1024;
-/** A multiple of three: nothing is padded before the end. */
+/** A multiple of three, so that only the last piece has base64 padding. */
 const BASE64_PIECE_BYTES = (PIECE_LENGTH / 4) * 3;
 
 /** A long text, held as a list of chunks. */
@@ -48,7 +52,7 @@ export class LongValue {
     return new LongValue(value.length, () => textPieces(value), shortText);
   }
 
-  /** Each item is one piece of work, so none should be long. */
+  /** Each item is serialized without yielding, so none should be long. */
   static list(items: readonly unknown[], lengthMin = items.length): LongValue {
     return new LongValue(lengthMin, () => listPieces(items));
   }
@@ -57,7 +61,7 @@ export class LongValue {
     return new LongValue(lengthMin, () => textsPieces(count, textAt));
   }
 
-  /** Made once, however often the value is shown; undefined when it is longer than `lengthMax`. */
+  /** The JSON text, cached for reuse. Undefined if it is longer than `lengthMax`. */
   async encoded(lengthMax: number, timeSlice: TimeSlice): Promise<ChunkedText | undefined> {
     if ((this.#text?.length ?? this.lengthMin) > lengthMax) return undefined;
     if (this.#text !== undefined) return this.#text;

@@ -1,5 +1,6 @@
-// Decodes header blocks (RFC 7541).
-// Invariant: time and memory are linear in the bytes of a block, however much they stand for.
+// Decodes HPACK header blocks (RFC 7541).
+//
+// Invariant: time and memory are linear in the encoded size of a block, however far it expands.
 
 import { type Field, fieldOf, sizeOf } from './fields.ts';
 import { ConnectionError, ERROR } from './frames.ts';
@@ -32,7 +33,9 @@ export class HpackDecoder {
   }
 
   /**
-   * Undefined: beyond the limits. The block is still read to its end, since it changes the table.
+   * Returns undefined if the block exceeds the limits. It is still read to its end, because it
+   * changes the dynamic table.
+   *
    * @throws ConnectionError
    */
   decode(block: Buffer): readonly Field[] | undefined {

@@ -1,6 +1,10 @@
-// The slot that an admitted request holds until its response (admission.ts), which its handler may
-// exchange. Invariants: a request holds exactly one of a slot, an overflow slot and a waiting slot.
-// A refusal here comes before the engine has seen the request.
+// A ticket tracks the concurrency slot that an admitted request holds until its response
+// (admission.ts). The handler may exchange one kind of slot for another: a regular slot to do work,
+// a waiting slot to wait for a transaction, or an overflow slot, in which a request that found no
+// regular slot is read to see whether it will only wait.
+//
+// Invariants: a request holds exactly one slot. A refusal here comes before the engine has seen the
+// request.
 
 import type { Priority } from '../../base/priority.ts';
 import { type Admission, CrowdedError } from './admission.ts';
@@ -11,21 +15,27 @@ const TOO_MANY_WAITING =
 
 /** The handler of a route that `mayWait` calls `work` or `wait` before it uses the engine. */
 export interface Ticket {
-  /** The request needs a slot. @throws CrowdedError */
+  /** Ensures that the request holds a regular slot. @throws CrowdedError */
   work(priority: Priority): void;
-  /** The request will wait for a transaction, and gives up its slot. @throws CrowdedError */
+  /** Exchanges the request's slot for a waiting slot. @throws CrowdedError */
   wait(): void;
   /**
-   * Like `wait`, when it is too late to refuse: without a waiting slot, the request keeps its own.
+   * Like `wait`, but for when it is too late to refuse: if no waiting slot is free, the request
+   * keeps its current slot.
    */
   tryWait(): void;
-  /** After `wait`: `run` uses the engine, for what is left of `timeoutMs`. @throws CrowdedError */
+  /**
+   * After `wait`: runs `run` under the semaphore that limits waiting requests' use of the engine
+   * (engine-turns.ts), with what is left of `timeoutMs`.
+   *
+   * @throws CrowdedError
+   */
   inTurn<T>(timeoutMs: number, run: (leftMs: number) => Promise<T>): Promise<T>;
 }
 
 const ignore = (): void => undefined;
 
-/** For a request that passes no admission. */
+/** For a request that bypasses admission control. */
 export const UNLIMITED: Ticket = {
   work: ignore,
   wait: ignore,
@@ -86,7 +96,7 @@ export class AdmissionTicket implements Ticket {
     }
   }
 
-  /** To be called once, at the request's end. `bytes`: what it has taken. */
+  /** Call once, at the request's end. `bytes`: its share of the budget of bytes in flight. */
   leave(bytes: number): void {
     this.#admission.giveBytes(bytes);
     this.#releaseSlot();

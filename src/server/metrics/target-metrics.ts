@@ -1,4 +1,4 @@
-// Call outcomes and latency for each target.
+// Call outcomes and latency for each target service.
 //
 // Invariant: clients choose the targets, so only a limited number of them have series of their own.
 // A target that is no longer called is evicted.

@@ -1,4 +1,6 @@
-// One attempt to reach a peer on one lane (connect, hello, welcome), and why it failed.
+// One attempt to open a connection to a peer, and why it failed. The dialer connects and sends a
+// hello, and the peer responds with a welcome or a refusal. With a shared secret, both messages are
+// sealed (encrypted) after a challenge (sealing.ts).
 //
 // Invariants: exactly one of `opened` and `failed` runs, once, and not from inside `dial`; only a
 // refused connect is reported as refused: a reset or a timeout may come from a living process.
@@ -177,7 +179,10 @@ class Attempt {
   }
 }
 
-/** This is unauthenticated, so it may be shown to an operator but must not be acted on. */
+/**
+ * The refusal to report for a peer that has not proven the secret. It may be shown to an operator,
+ * but must not be acted on.
+ */
 function unproven(refusal: Refusal | undefined): Refusal {
   const tooOld = 'the node at this address proves no secret; upgrade it first';
   if (refusal?.code === 'waiting' && refusal.newcomer !== undefined)
@@ -187,13 +192,14 @@ function unproven(refusal: Refusal | undefined): Refusal {
   return { code: 'unknownVersion', message: tooOld };
 }
 
-/** Operators easily name the wrong one of the ports of a node. */
+/** Recognizes an HTTP response, because operators often confuse a node's API and peer ports. */
 function whyUnreadable(chunk: Buffer, cause: PeerError): string {
   return chunk.toString('latin1', 0, 5) === 'HTTP/' ? 'this is a port for HTTP' : cause.message;
 }
 
 // ------------------------------------------------------------------------------------------------
-// Where connections come from. They begin as plain TCP, so that a port that refuses is seen as such with TLS, too.
+// Socket factories. Connections begin as plain TCP, so that a refused connect is recognized with
+// TLS too.
 
 /** Starts TLS. `done` runs after the handshake, with the reason if the peer is rejected. */
 export type Secure = (wire: Socket, done: (rejection: string | undefined) => void) => Socket;

@@ -1,6 +1,7 @@
-// A connection that a socket thread has accepted, with as much of a socket as Node's HTTP server
-// and our own code use. The thread buffers little in either direction, so a client that does not
-// read shows in `writableLength`, as on a socket.
+// The main thread's proxy for a connection that a socket thread (a worker thread for network I/O)
+// has accepted. It implements as much of `net.Socket` as Node's HTTP server and our own code use.
+// The thread buffers little in either direction, so a client that does not read shows in
+// `writableLength`, as on a socket.
 
 import {
   type ConnectionMessage,

@@ -20,7 +20,7 @@ export type Rejection = keyof typeof REJECTIONS;
 export interface Trust {
   /** Whether the other side must present a certificate. If it presents one, that must be valid. */
   readonly isCertificateRequired: boolean;
-  /** Present where only nodes are accepted. */
+  /** The allowed certificate names. Set only for the peer port, which accepts only nodes. */
   readonly peerNames?: readonly string[];
 }
 
@@ -49,8 +49,8 @@ export function rejectionOf(
 }
 
 /**
- * All nodes eventually have the same CAs and names. So a node that would refuse its own certificate
- * is about to be cut off, or to cut off the others.
+ * Checks that this node would accept its own certificate from a peer. All nodes eventually have the
+ * same CAs and allowed names, so otherwise it is about to be cut off, or to cut off the others.
  *
  * @throws UnusableFilesError
  */

@@ -1,4 +1,5 @@
-// What a provider remembers under its idempotency keys, as in the IETF's draft. Pure.
+// The idempotency keys of a simulated payment provider, and the responses stored under them, as in
+// the IETF draft on the Idempotency-Key header. Does no I/O.
 
 import type { ReceivedResponse } from '../messages.ts';
 
@@ -9,6 +10,7 @@ export interface KeyRules {
   readonly comparesRequests: boolean;
 }
 
+/** `reused`: the key was first used with a different request. */
 export type KeyState =
   | { readonly kind: 'new' | 'in-use' | 'reused' }
   | { readonly kind: 'stored'; readonly response: ReceivedResponse };

@@ -1,4 +1,7 @@
-// The operations on durable workflows. A cancellation is dtm's abort (patterns/durable.ts).
+// The operations on durable (typed) workflows. A cancellation is dtm's abort (patterns/durable.ts).
+//
+// A run is one execution of the workflow's function by a worker. It holds a lease on the workflow,
+// and reports its events in checkpoint requests. Steps are stored as branch rows.
 
 import type { ChangeWorkflow, StartWorkflow } from '../../commands/index.ts';
 import {
@@ -40,8 +43,9 @@ import { checkpointAsOf } from './versions.ts';
 export const NOT_DURABLE = 'this transaction is not a durable workflow';
 
 /**
- * Creates the workflow, with the first checkpoint of the run. If it exists nothing changes, because
- * those events were made without its journal, and the cluster resumes it anyway.
+ * Creates the workflow, with the run's first checkpoint. If the workflow exists, the events are
+ * ignored: the run produced them without seeing the recorded steps, and the cluster resumes the
+ * workflow anyway.
  */
 export function startDurable(context: OperationContext, request: StartWorkflow): OperationResult {
   const { transaction: input, defaults, run, events } = request;
@@ -83,11 +87,13 @@ export function changeDurable(context: OperationContext, request: ChangeWorkflow
         )
       : recordSignal(stored, change.signal, at);
   const events = recordedEvents(change, outcome);
-  // A run that starts the rollback is its replay, unless it says otherwise.
+  // A rollback needs a replay to find compensations that a deploy has added. The run that starts
+  // the rollback counts as that replay, unless it reports `unchecked` (patterns/durable.ts DW6).
   const last = 'checkpoint' in change ? change.checkpoint.events.at(-1) : undefined;
   if (last?.type === 'suspend' && last.unchecked === true && outcome.after !== undefined)
     outcome = { ...outcome, after: withReplayPlanned(stored, outcome.after, context) };
-  // A repeat records nothing, but its response hands out keys as well (keyed-steps.ts IK4).
+  // A retried request records nothing, but its response also issues idempotency keys, so their
+  // expiry must be checked again (patterns/keyed-steps.ts IK4).
   const { run } = 'checkpoint' in change ? change.checkpoint : change.signal;
   const isHolder =
     run !== undefined && run === leaseHolder(stored) && !isFinal(stored.state.status);
@@ -119,7 +125,7 @@ function logTimeOf(
   return { timeMs, term, rowsMax, aheadMs: clusterVersion >= LONG_WORKFLOWS_VERSION ? aheadMs : 0 };
 }
 
-/** Also starts the children and the next run that the recorded `events` ask for. */
+/** Also starts the child workflows and the continue-as-new that the recorded `events` ask for. */
 function applyWithRelatives(
   context: OperationContext,
   stored: Transaction | undefined,
@@ -127,17 +133,20 @@ function applyWithRelatives(
   { run, events }: { readonly run: string | undefined; readonly events: readonly WorkflowEvent[] },
 ): OperationResult {
   if (recorded.after === undefined) return recorded.result;
-  // This must precede `withRunnableRows`, which writes permits.
+  // A child can be refused, so this must precede `withRunnableRows`, which already writes permits
+  // under the rate and concurrency limits.
   const children = newChildren(context, recorded.after, stored?.state.branches.length ?? 0, events);
   if ('kind' in children) return children;
   const outcome = withRunnableRows(context, recorded, run);
   const { after = recorded.after } = outcome;
   const last = events.at(-1);
-  // Only this run's code can make such a compensation, so it repeats its request afterwards.
+  // Continue-as-new waits for due compensations that are functions, because only this run's code
+  // can execute them. The run then repeats its request.
   const mayContinue = (): boolean =>
     isRunning(after.state) && standaloneCompensations(after, 'rollback').length === 0;
   if (last?.type === 'continue' && mayContinue()) {
-    // The next run's calls derive from this input, which adds no row.
+    // Records the requester as an author of calls although no row is added, because the calls after
+    // the continue-as-new derive from this input.
     const { after: ended = after } = withAuthorRecorded(context, undefined, { ...outcome, after });
     return success(continueAsNew(context, stored, ended, last.input));
   }
@@ -146,7 +155,10 @@ function applyWithRelatives(
   return result;
 }
 
-/** What the holder of the lease may run now depends on pauses, limits and idempotency keys. */
+/**
+ * Decides which rows the lease holder may run now. That depends on paused services, rate and
+ * concurrency limits, and idempotency keys.
+ */
 function withRunnableRows(
   context: OperationContext,
   outcome: RequestOutcome,

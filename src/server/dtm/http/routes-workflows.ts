@@ -1,4 +1,6 @@
-// The routes of durable workflows, which dtm does not have (docs/workflow-protocol.md).
+// The routes of durable (typed) workflows, which dtm does not have (docs/workflow-protocol.md). A
+// run is one execution of a workflow's function by a worker, which reports its events in
+// checkpoints.
 
 import { randomUUID } from 'node:crypto';
 import type { Checkpoint, Transaction } from '../../../engine/transaction/index.ts';
@@ -31,12 +33,13 @@ export function workflowRoutes(
       body.has('run') || body.has('events')
         ? checkpointOf(body, reader, transaction.gid)
         : undefined;
-    // After a skip, a function that has read its worker's clock would set dates in the past. None
-    // of its steps has run, so it can start again, with the node's time.
+    // Once a test has skipped time on this node, a function that has read its worker's clock would
+    // compute dates in the past. None of its steps has run yet, so its checkpoint is dropped, and
+    // it starts again with the node's time.
     const isOutdated = hasSkippedTime() && raw?.events.some(({ type }) => type === 'started');
     const first = raw === undefined || isOutdated === true ? handOver() : raw;
     const reply = await requests.start(request.coordinator, transaction, first);
-    // The worker already has the input and the first row, which is the callback.
+    // The response omits the input and the first branch row (the callback), which the worker has.
     return responseOf(request, reply, viewFor(raw?.run, 1));
   }
 
@@ -84,7 +87,10 @@ export function workflowRoutes(
   ];
 }
 
-/** A first run that gives up its lease. With nothing to wait for, a worker is called back at once. */
+/**
+ * A first checkpoint that only gives up the run's lease. The workflow then has nothing to wait for,
+ * so the cluster calls a worker back at once.
+ */
 function handOver(): Checkpoint {
   const events = [{ type: 'suspend', force: false, retries: [] }] as const;
   return { run: randomUUID(), seq: 1, known: 0, events };

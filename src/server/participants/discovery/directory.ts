@@ -16,9 +16,9 @@ export interface Instance {
 }
 
 export interface Directory {
-  /** The refresh interval of a target in use. Shorter if no instance works. */
+  /** How often a service in use is looked up again. Sooner if no instance works. */
   readonly refreshMs: number;
-  /** `target`: `CallUrl.origin` or `GrpcUrl.target`. */
+  /** Whether this directory resolves `target`, a `CallUrl.origin` or `GrpcUrl.target`. */
   lists(target: string): boolean;
   /**
    * Must end in bounded time. An empty list means no instances. On a rejection the last result

@@ -1,6 +1,8 @@
-// Keeps the connections of all pools within the node's limit of calls, and so of descriptors. Idle
-// ones count, because a backlog that moves from service to service leaves thousands at each.
+// Keeps the connections of all pools within the node's limit on concurrent calls, and so within its
+// file descriptors. Idle connections count, because a backlog that moves from service to service
+// leaves thousands at each.
 
+/** A connection pool. */
 export interface IdleHolder {
   /** False: there is no idle connection. */
   closeOldestIdle(): boolean;
