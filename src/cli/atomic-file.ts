@@ -14,7 +14,8 @@ export async function writeFileAtomically(
   const temporaryPath = `${path}.part-${randomBytes(4).toString('hex')}`;
   try {
     await writeFile(temporaryPath, content, { flag: 'wx', mode: 0o600, flush: true });
-    // A link fails if the name was taken meanwhile. But some file systems have no links.
+    // Unlike a rename, a hard link fails if the file was created meanwhile. The rename is the
+    // fallback for file systems without hard links.
     await link(temporaryPath, path).catch(async () => {
       await refuseToReplace(path);
       await rename(temporaryPath, path);

@@ -9,7 +9,7 @@ export interface ClientDeps {
   readonly transport: Transport;
   /** Uniform in [0, 1), for jitter. */
   readonly random: () => number;
-  /** Returns an id that is unique among all workers. */
+  /** Returns an id for one execution of a workflow, unique among all worker processes. */
   readonly newRunId: () => string;
   /** gRPC does not pass through `transport`. */
   readonly hasGrpc: boolean;

@@ -1,10 +1,14 @@
-// The routes of durable workflows, for the OpenAPI file (docs/workflow-protocol.md). A node
-// validates their requests in server/dtm/workflow-input.ts, and a test validates real traffic
+// The routes of typed ("durable") workflows, for the OpenAPI file (docs/workflow-protocol.md). A
+// node validates their requests in server/dtm/workflow-input.ts, and a test validates real traffic
 // against these schemas.
+//
+// A run is one execution of the workflow function by a worker (the application's process). It holds
+// the workflow's lease, and reports its progress as events in checkpoint requests. The journal is
+// the recorded steps and results that it replays. Continue-as-new starts the next generation.
 
 import { z } from 'zod';
 
-/** The schemas that have a name in the file. */
+/** The schemas that become named components of the OpenAPI file. */
 export const WORKFLOW_SCHEMAS = z.registry<{ id: string }>();
 
 function named<Type extends z.ZodType>(id: string, type: Type): Type {
@@ -21,6 +25,7 @@ const run = z
   .regex(/^[\w-]{1,64}$/)
   .describe('A random id, new for each run.');
 const name = z.string().regex(/^[A-Za-z][\w.:-]{0,99}$/);
+/** A step or signal name. `name#3`, a "slot", is the third occurrence of a repeatable signal. */
 const nameOrSlot = z.string().regex(/^[A-Za-z][\w.:-]{0,99}(?:#[1-9]\d{0,5})?$/);
 const names = z.array(name);
 const json = z.string().describe('JSON text, or empty for no value.');
@@ -34,6 +39,9 @@ const flag = z.boolean().optional();
 const yes = z.literal(true).optional();
 
 const fieldValues = z.array(z.union([z.string(), z.int(), z.boolean(), z.null()])).max(32);
+/**
+ * The responses by which an external provider, such as a payment API, definitely rejects a call.
+ */
 const refusedBy = z.array(
   named(
     'ProviderRefusal',
@@ -67,6 +75,7 @@ const idempotency = named(
     lookup: object({ url: z.string(), settle_ms: durationMs.min(1_000).optional() }).optional(),
   }),
 );
+/** The request fields of a call with an idempotency key. */
 const keyedCall = {
   payload: json.optional(),
   headers: texts.optional(),
@@ -74,6 +83,7 @@ const keyedCall = {
   encoding: z.enum(['json', 'form']).optional(),
   outcome: outcome.optional(),
 };
+/** Without a URL, the step or compensation is a function that the worker runs ("code"). */
 const url = z.string().optional().describe('Empty or absent: it is code.');
 const compensation = named(
   'Compensation',

@@ -30,6 +30,7 @@ export function changeOptions(wait: string) {
   return { wait: orElse(wait, period('How long to wait for the change.')), ...CHANGE_OPTIONS };
 }
 
+/** `tolerance`: how many more voters can fail before the quorum is lost. */
 export function toleranceText(tolerance: number): string {
   if (tolerance < 0) return 'The cluster has no quorum.';
   return tolerance === 0
@@ -47,7 +48,10 @@ function preferenceText({ zone, reason }: NonNullable<Members['leaderPreference'
     : `The zone ${zone} is preferred for the leader, but ${reason}.`;
 }
 
-/** Builds the confirmation text. Only the leader can tell whether the change is safe. */
+/**
+ * Builds the confirmation prompt. It only describes the change, because only the leader can tell
+ * whether it is safe.
+ */
 export async function planOf(sentence: string, { cluster }: Session, id?: number): Promise<string> {
   const { clusterId, members, leaderId, tolerance } = await cluster.call('GET /v1/members', {});
   const member = members.find((one) => one.id === id);

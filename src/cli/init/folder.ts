@@ -30,7 +30,7 @@ export type HostFolder = OutputOf<'hostFolders'>['hosts'][number];
 const CA_LIFE_MS = 3_650 * 86_400_000;
 // This relative path holds from both src/cli/init and dist/cli/init.
 const SYSTEMD = fileURLToPath(new URL('../../../deploy/systemd', import.meta.url));
-/** While a host's folder has this file, install.sh lets an empty machine bootstrap. */
+/** While a host's folder has this file, install.sh lets an empty node form a new cluster. */
 const BOOTSTRAP_MARKER = 'bootstrap';
 
 async function withFileErrors<T>(path: string, work: () => T | Promise<T>): Promise<T> {
@@ -54,7 +54,7 @@ function pairFiles(name: string, { certificate, key }: IssuedCertificate): Files
   return { [`${name}-key.pem`]: key, [`${name}.pem`]: certificate };
 }
 
-/** `names`: further names by which clients reach the host. */
+/** Issues a host's API and peer certificates. `names`: further names that clients use for it. */
 async function certificatesOf(
   ca: Ca,
   host: string,
@@ -126,7 +126,7 @@ export async function initialize(
 
 /** @throws Failure */
 async function hostsIn(folder: string): Promise<readonly [string, ...string[]]> {
-  // Called for its error, which explains that the folder is not a cluster's.
+  // Called only because it throws a clear error if this is not a cluster's folder.
   endpointsIn(folder);
   const path = join(folder, 'hosts');
   const entries = await withFileErrors(path, () => readdir(path, { withFileTypes: true }));
@@ -223,7 +223,10 @@ export async function renew(
   return renewed;
 }
 
-/** Writes the file for the cluster and for each host, and returns the hosts. @throws Failure */
+/**
+ * Writes the signing keys to the cluster's and each host's folder, and returns the hosts.
+ * @throws Failure
+ */
 export async function putSigningKeys(
   folder: string,
   text: string,
@@ -235,7 +238,7 @@ export async function putSigningKeys(
   if (how === 'replace') all[FILES.signingKeys] = text;
   else {
     await writeFileAtomically(join(folder, FILES.signingKeys), text);
-    // The script of an older release would not install the keys.
+    // Updates install.sh too, because that of an older release would not install the keys.
     for (const host of hosts)
       await replaceInPlace(
         join(folder, 'hosts', host, 'install.sh'),

@@ -1,5 +1,8 @@
-// dtm's tables on MySQL and PostgreSQL. The pairing mark (pairing.ts) is a row of `kv`. Before dtm
-// 1.17, which added that table, the mark gets a table of its own.
+// Reads and fences dtm's tables on MySQL and PostgreSQL, for a migration (store.ts).
+//
+// The "mark" is a marker record that says which Assent cluster the store is migrating to
+// (pairing.ts). It is a row of dtm's table `kv`. Before dtm 1.17, which added that table, it gets a
+// table of its own.
 
 import type { StoreSettings } from './dtm-config.ts';
 import type { Database, Row } from './sql-dialects.ts';
@@ -38,7 +41,7 @@ export class SqlStore implements DtmStore {
   readonly #db: Database;
   readonly #globals: string;
   readonly #branches: string;
-  /** Several dtm deployments can share `kv`. */
+  /** The name of dtm's transaction table, because several dtm deployments can share `kv`. */
   readonly #markKey: string;
 
   constructor(db: Database, { globalTable, branchTable }: StoreSettings) {
@@ -99,6 +102,7 @@ export class SqlStore implements DtmStore {
     return this.#db.timeOf(finish_time ?? rollback_time ?? update_time ?? create_time) ?? 0;
   }
 
+  /** Yields pages of transaction summaries, without their branches. */
   async *heads(which: 'unfinished' | 'all'): AsyncGenerator<readonly TransactionSummary[]> {
     const statuses = which === 'all' ? [] : FENCES.flatMap(({ open, moving }) => [open, moving]);
     const sql = `SELECT id, gid, status, create_time, update_time, finish_time, rollback_time FROM ${this.#globals}
@@ -116,12 +120,14 @@ export class SqlStore implements DtmStore {
   }
 
   async read(gids: readonly string[]): Promise<readonly StoredTransaction[]> {
-    // The status is read before the rows, because rows can still be added while it is `prepared`.
+    // Reads the status before the branches, because branches can still be added while it is
+    // `prepared`.
     const globals = await this.#db.query(
       `SELECT * FROM ${this.#globals} WHERE gid IN (${placeholders(gids)})`,
       gids,
     );
-    // The join lets the collation decide, as for dtm, whether ORDER1 is a row of order1.
+    // Matches gids in SQL, so that the collation decides, as it does for dtm, whether a branch with
+    // the gid ORDER1 belongs to the transaction order1.
     const branches = await this.#db.query(
       `SELECT g.id AS global_id, b.* FROM ${this.#globals} g JOIN ${this.#branches} b ON b.gid = g.gid
         WHERE g.gid IN (${placeholders(gids)}) ORDER BY b.id`,
@@ -189,10 +195,12 @@ export class SqlStore implements DtmStore {
     }
   }
 
+  /** Gives unfinished transactions a `moving-…` status, which dtm does not know and so ignores. */
   fence(): Promise<void> {
     return this.#change('open', 'moving');
   }
 
+  /** Changes `moving-…` to `moved-…`, once the import is verified. */
   seal(): Promise<void> {
     return this.#change('moving', 'moved');
   }

@@ -1,4 +1,4 @@
-// Redis Cluster hash slots. A script can use only keys of one slot. Pure.
+// Redis Cluster hash slots. A Lua script can use only keys of one slot. Pure.
 //
 // Source: Redis cluster specification, "Key distribution model" and "Hash tags".
 
@@ -18,7 +18,10 @@ export function slotOf(key: string): number {
   return crc % SLOT_COUNT;
 }
 
-/** The smallest number that hashes to each slot, filled lazily. Stored keys depend on it. */
+/**
+ * For each slot, the smallest number that hashes to it, used as its hash tag. Filled lazily. The
+ * mapping must not change, because keys stored in Redis contain these tags.
+ */
 const tags = new Map<number, number>();
 let nextTag = 0;
 

@@ -1,4 +1,5 @@
-// The messages of dtmgimp.Dtm and of workflow.Workflow. Pure.
+// Encodes and decodes the protobuf messages of dtm's gRPC services, dtmgimp.Dtm and
+// workflow.Workflow. Pure.
 //
 // Source: docs/protocol.md §3.2 (field numbers), §3.5.
 
@@ -12,7 +13,10 @@ import {
 import type { Subscription, WorkflowProgress, WorkflowRecord } from './coordinator.ts';
 import { ProtoWriter, readFields } from './protobuf.ts';
 
-/** dtm's messages have no fields for names, labels and rules (docs/protocol.md §13.5). */
+/**
+ * Adds Assent's own options (name, labels, outcome rules) as a header, because dtm's messages have
+ * no fields for them (docs/protocol.md §13.5).
+ */
 function headersOf(options: TransactionOptions): TransactionOptions['branchHeaders'] {
   const fields = extensionFields(options);
   if (fields === undefined) return options.branchHeaders;

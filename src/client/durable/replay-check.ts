@@ -55,7 +55,8 @@ export async function replayWorkflows(
 
   async function check(gid: string): Promise<ReplayFinding | undefined> {
     const view = await wire.history(gid, { signal }).catch((error: unknown) => {
-      // The list also has dtm's kind of workflow, and what has been deleted since.
+      // Skips dtm-style workflows, which the list also contains, and those deleted since the
+      // listing.
       const isOther = error instanceof RefusedError || error instanceof WorkflowNotFoundError;
       if (gids !== undefined || !isOther) throw error;
     });
@@ -85,7 +86,8 @@ async function findingOf(
 ): Promise<ReplayFinding | undefined> {
   const execution = new Execution(workflow, gid);
   const batch = new Batch(EVENTS_MAX);
-  // What follows a signal that has not been taken yet is progress, not a change.
+  // Leaves out the signals that have not been consumed yet: the steps that follow them are normal
+  // progress, and must not be reported as a change of the code.
   const taken = new Set(journal.flatMap(({ op, name }) => (op === 'result' ? [name] : [])));
   const rows = journal.filter(({ op, name }) => op !== 'signal' || taken.has(name));
   try {
@@ -95,7 +97,7 @@ async function findingOf(
     });
     await execution.advance(batch);
     const newSteps = batch.events.flatMap((event) => (isNewStep(event) ? [event.name] : []));
-    // Before it began a new step, `advance` has looked ahead.
+    // If `advance` began a new step, it has already checked for nondeterminism.
     const isChecked = newSteps.length > 0 && execution.ending === undefined;
     const ending = isChecked ? undefined : await execution.foreseenEnding();
     const error = execution.awaitsNoStep() ? BLOCKED : errorOf(ending);
@@ -113,6 +115,7 @@ function errorOf(ending: Ending | undefined): string | undefined {
 }
 
 function isNewStep(event: WorkflowEvent): event is BeginEvent {
+  // A patch (a versioning marker in the workflow's code) is recorded as a step, but does no work.
   if (event.type === 'step') return event.fingerprint !== PATCH;
   return event.type === 'sleep' || event.type === 'wait' || event.type === 'child';
 }

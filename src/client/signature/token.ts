@@ -3,10 +3,11 @@
 // dependencies.
 //
 // Invariants
-//   TK1. The key decides the algorithm; the token's header only has to agree.
-//   TK2. A key with a `sub` vouches for that caller alone.
-//   TK3. Every principal of a call must be an allowed caller.
-//   TK4. An HS256 key vouches only for calls to its own audience.
+//   TK1. The key determines the algorithm. The token's `alg` header must match it.
+//   TK2. A key with a `sub` is valid only for tokens that name that caller.
+//   TK3. Every principal of a call (each identity that created or changed its transaction's calls)
+//        must be an allowed caller.
+//   TK4. An HS256 key is valid only for calls to its own audience.
 
 import { createHmac, hash, type KeyObject, sign, timingSafeEqual, verify } from 'node:crypto';
 import { hmacSigner } from './hmac.ts';
@@ -26,14 +27,18 @@ const TOKEN = /^([\w-]+)\.([\w-]+)\.([\w-]+)$/;
 /** The `code` in the body of a verifier's 401. */
 export const SIGNATURE_REJECTED = 'SIGNATURE_REJECTED';
 
-/** The service has not looked at the call, so no rule may read this as its refusal. */
+/**
+ * Whether the response says that the signature was rejected. The service has then not processed the
+ * call, so no response rule may treat this 401 as a business failure of the step.
+ */
 export function isSignatureRejection(status: number, body: string): boolean {
   return status === 401 && body.includes(`"${SIGNATURE_REJECTED}"`);
 }
 
 /**
- * Whether a redirect within one origin is signed anew. Behind a gateway another path may be another
- * service, which the first must not be able to call in the caller's name.
+ * Whether two URLs have the same path. Only then is a redirect within one origin signed again:
+ * behind a gateway another path may be another service, which the redirecting service must not be
+ * able to call in the caller's name.
  */
 export function isSameRoute(from: URL, to: URL): boolean {
   return from.pathname.replace(/\/$/, '') === to.pathname.replace(/\/$/, '');
@@ -55,7 +60,8 @@ export interface SignedCall {
   /** The body as it is sent. For gRPC it is the message without its frame. */
   readonly body: Uint8Array | string;
   /**
-   * `dtm` and `phase2Url` are only for a worker's call over gRPC, whose path does not have them.
+   * The query parameters `dtm` and `phase2_url`. Set only for a gRPC call that a workflow worker
+   * makes itself, because a gRPC path has no query that would cover them.
    */
   readonly dtm?: string | undefined;
   readonly phase2Url?: string | undefined;
@@ -175,7 +181,8 @@ export function verifySignature(token: string | undefined, expected: VerifyOptio
   const [, head = '', payload = '', signature = ''] = parts ?? [];
   const header = decode(head);
   if (header['typ'] !== TYPE || 'crit' in header) return { problem: 'the signature is malformed' };
-  // Workers choose their own kids, and one must not hide the key of another.
+  // Several keys can match: workflow workers choose their own key ids, and one worker's key must
+  // not shadow another's.
   const named = expected.keys.filter(({ kid }) => kid === header['kid']);
   if (named.length === 0) {
     const hint = header['alg'] === 'HS256' ? exportHint(decode(payload)) : '';
@@ -195,7 +202,10 @@ export function verifySignature(token: string | undefined, expected: VerifyOptio
   return problem === undefined ? { claims } : { problem };
 }
 
-/** The claim is not verified, so it is shown only if it is a plain origin, and never as a command. */
+/**
+ * The hint for an unknown HS256 key. `aud` is unverified, so it is shown only if it is a plain
+ * origin, and never as part of the suggested command.
+ */
 function exportHint({ aud }: Readonly<Record<string, unknown>>): string {
   const isShown = typeof aud === 'string' && SHOWN_ORIGIN.test(aud) && isOrigin(aud);
   const named = isShown ? ` (the call names ${aud})` : '';

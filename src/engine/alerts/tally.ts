@@ -1,7 +1,8 @@
-// Counts stuck transactions on the leader, by target and error kind. Pure.
+// Counts stuck transactions on the leader, grouped by target service and error kind. Pure.
 //
-// Branch calls, check-backs and workflow callbacks all count; dtm alerts on branches only
-// (docs/protocol.md §12.36). It sees only what changes or the scheduler reads, so it adds no reads.
+// Failed branch calls, check-backs (which ask a message's sender whether it committed) and workflow
+// callbacks all count; dtm alerts on branches only (docs/protocol.md §12.36). The tally receives
+// only the transactions that change or that the scheduler loads anyway, so it causes no reads.
 
 import type { AlertExample } from '../admin/index.ts';
 import { errorKindOf, isFailing } from '../descriptions/index.ts';
@@ -18,10 +19,13 @@ import type { AlertsConfig } from './types.ts';
 /** Beyond this many groups, all further targets and error kinds share one overflow group. */
 const GROUPS_MAX = 250;
 export const OVERFLOW_KIND = 'many';
-/** Beyond this, a group takes only the few members that it needs for its alert. */
+/**
+ * Once this many transactions are tracked, a group grows only to `MEMBERS_MIN`, which is enough for
+ * its alert.
+ */
 const TRANSACTIONS_MAX = 200_000;
 const MEMBERS_MIN = 100;
-/** The rows and groups that are counted for one transaction are bounded. */
+/** Limits on the branch rows (one op of one branch) and groups counted for one transaction. */
 const ROWS_MAX = 32;
 const GROUPS_PER_TRANSACTION_MAX = 4;
 const URL_BYTES_MAX = 2_048;
@@ -29,9 +33,12 @@ const URL_BYTES_MAX = 2_048;
 export interface Group {
   readonly target: string;
   readonly errorKind: string;
-  /** The creation time of each transaction, by gid. */
+  /** The group's transactions: the creation time of each, by gid. */
   readonly members: Map<string, number>;
-  /** The members that have reached the error limit. */
+  /**
+   * The members that have failed at least `retryLimit` times, or are parked (suspended after their
+   * own retry limit or an internal error).
+   */
   readonly persistent: Set<string>;
   example: AlertExample;
   /** The id of the group's open alert. */
@@ -121,7 +128,10 @@ function hasHadError({ unknownCount }: BranchProgress): boolean {
   return unknownCount > 0;
 }
 
-/** Returns the blockers that are errors. It runs during apply, so it calls no pattern. */
+/**
+ * Returns the errors that block the transaction. It runs while a log entry is applied, so it does
+ * not run the logic of the transaction's pattern (saga, TCC and so on).
+ */
 function causesOf(transaction: Transaction, rule: Rule): readonly Cause[] {
   const { definition, state } = transaction;
   const { gid, status, parked } = state;
@@ -156,8 +166,9 @@ function causesOf(transaction: Transaction, rule: Rule): readonly Cause[] {
 }
 
 /**
- * Errors since the workflow's last step. Each doubled the interval, unless the retry was early or
- * the interval capped (docs/protocol.md §12.16).
+ * Estimates the failed callbacks since the workflow's last step. Not all attempts are stored, so it
+ * also uses the backoff interval: each error doubled it, unless the retry was early or the interval
+ * capped (docs/protocol.md §12.16).
  */
 function callbackErrorsOf(
   { definition, state }: Transaction,

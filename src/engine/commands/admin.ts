@@ -1,24 +1,27 @@
-// The types that admin commands share (command.ts).
+// The types that admin commands share (command.ts), and the cluster versions that features need.
+//
+// The cluster version is a replicated number that selects which formats may be stored and
+// replicated. Finalizing an upgrade raises it. docs/formats.md lists what each version enables.
 
-/** The first cluster version with admin commands, documents and actors in requests. */
+/** Enables admin commands, replicated JSON documents, and an `Actor` in requests. */
 export const ADMIN_VERSION = 3;
-/** The first cluster version that may store the additions of 0.8, such as traces. */
+/** Enables the additions of release 0.8, such as tracing, webhooks and the archive. */
 export const PLATFORM_VERSION = 4;
-/** From this cluster version on, what 0.9 has added may be stored and replicated. */
+/** Enables the additions of 0.9, such as mandatory peer authentication and workflow leases. */
 export const INTEGRITY_VERSION = 5;
-/** Finished transactions go to history files. */
+/** Enables the history: immutable files of finished transactions. */
 export const HISTORY_VERSION = 6;
-/** From this cluster version on, what 0.12 has added may be stored and replicated. */
+/** Enables the additions of 0.12, such as managed membership. */
 export const MANAGEMENT_VERSION = 7;
-/** From this cluster version on, what 0.13 has added may be stored and replicated. */
+/** Enables the additions of 0.13, such as the import from dtm. */
 export const IMPORT_VERSION = 8;
-/** From this cluster version on, what 0.14 has added may be stored and replicated. */
+/** Enables the additions of 0.14, such as typed workflows, names and labels. */
 export const AUTHORING_VERSION = 9;
-/** From this cluster version on, what 0.16 has added may be stored and replicated. */
+/** Enables the additions of 0.16, such as pauses and limits for single URL paths. */
 export const ROUTES_VERSION = 11;
-/** From this cluster version on, what 0.17 has added may be stored and replicated. */
+/** Enables the additions of 0.17, such as idempotency keys for payment providers. */
 export const PROVIDERS_VERSION = 12;
-/** Transactions that are stored in parts go to history files too. */
+/** Large transactions, which are stored in several chunks, go to history files too. */
 export const LARGE_HISTORY_VERSION = 11;
 
 export type Role = 'viewer' | 'service' | 'operator' | 'admin';
@@ -34,7 +37,10 @@ export interface Actor {
   readonly gidPrefix?: string | undefined;
   /** When the actor's credentials expire. */
   readonly expiresAtMs?: number | undefined;
-  /** The leader checks by these hashes that the token and login are valid. Never shown. */
+  /**
+   * Hashes of the token and login secrets, by which the leader checks that they are still valid.
+   * Never shown.
+   */
   readonly secretHash?: string | undefined;
   readonly loginHash?: string | undefined;
 }
@@ -43,7 +49,10 @@ export interface Actor {
 export interface Requester {
   readonly actor: Actor;
   readonly reason: string;
-  /** An operator decides on behalf of a service, during a quarantine. */
+  /**
+   * An operator submits or aborts on behalf of a service, during the post-restore quarantine (in
+   * which the cluster calls no service).
+   */
   readonly isRescue?: true;
 }
 

@@ -1,14 +1,16 @@
-// Records who has written the calls of a transaction. Signatures name them all, and credentials are
-// used only if all may use them.
+// Records a transaction's principals: the identities that have defined its calls to services. A
+// call's signature names them all, and a service's configured credentials are sent only if all of
+// them may use those.
 //
 // Invariants
-//   PR1. Principals come from the actor that the leader has checked, never from a request's fields.
+//   PR1. Principals come from the actor (the authenticated identity) that the leader has checked,
+//        never from a request's fields.
 //   PR2. Whoever adds or changes a call, or submits a prepared one, becomes a principal.
 //   PR3. A transaction whose creator is not known never gets a principal, so nobody can adopt it.
-//   PR4. A repair adds no principal. Only an admin can change a call, or record a response that
-//        calls take inputs from, and an admin can issue any token.
+//   PR4. An operator's repair adds no principal. Only an admin can change a call, or record a
+//        response that calls take inputs from, and an admin could issue itself any token anyway.
 //   PR5. Whoever has subscribed a URL to a topic is a principal of the calls to it, and of no
-//        others. An admin is none, as in PR4.
+//        others. An admin who subscribes does not become one, for the reason in PR4.
 
 import { type Actor, PROVIDERS_VERSION } from '../commands/index.ts';
 import type { RequestOutcome } from '../patterns/index.ts';
@@ -44,15 +46,15 @@ export function firstPrincipals({
   return principal === ANONYMOUS ? undefined : [principal];
 }
 
-/** What a topic records with a new subscriber. Undefined: not known. */
+/** The principal that a topic stores with a new subscription. Undefined if it is not known. */
 export function subscribingPrincipal(context: AuthorContext): string | undefined {
   const [principal] = firstPrincipals(context) ?? [];
   return principal !== undefined && context.actor?.roles.includes('admin') ? ADMIN : principal;
 }
 
 /**
- * Groups the rows by the principal that has subscribed their URL (PR5). `authors` has each row with
- * its `subscribingPrincipal`.
+ * Groups a message's branch rows (its calls, by index) by the principal that has subscribed their
+ * URL (PR5). `authors` has each row with its `subscribingPrincipal`.
  */
 export function subscribedRows(
   authors: readonly (readonly [row: number, by: string | undefined])[],
@@ -78,7 +80,10 @@ export function joinedPrincipals(
   return [...principals, principals.length === PRINCIPALS_MAX ? TOO_MANY : principal];
 }
 
-/** Makes the actor a principal if the outcome changes the definition, which a repeat does not. */
+/**
+ * Makes the actor a principal if the request changes the transaction's definition. A duplicate
+ * request does not.
+ */
 export function withAuthorRecorded(
   context: AuthorContext,
   stored: Transaction | undefined,

@@ -1,5 +1,6 @@
-// One open, immutable history file. Every block that is read is verified against its own checksum
-// and against the one in the index, which also catches a block in the wrong place.
+// One open file of the history (immutable files of finished transactions). Every block that is read
+// is verified against its own checksum and against the one in the index, which also catches a block
+// in the wrong place.
 
 import type { Buffer } from 'node:buffer';
 import type { FileHandle, Files } from '../log/index.ts';
@@ -37,12 +38,15 @@ export class HistoryFile {
     this.index = index;
   }
 
-  /** @throws {HistoryDamage}, and what reading throws */
+  /** @throws {HistoryDamage} if the file is corrupt, or the I/O error. */
   static open(files: HistoryFiles, directory: string, entry: FileEntry): Promise<HistoryFile> {
     return openWith(files, directory, entry, readIndex);
   }
 
-  /** For a file that `open` rejects: slow, but it needs only the blocks. Throws like `open`. */
+  /**
+   * For a file that `open` rejects: rebuilds the index from the data blocks, which is slow. Throws
+   * like `open`.
+   */
   static openWithoutIndex(
     files: HistoryFiles,
     directory: string,

@@ -1,4 +1,5 @@
-// Replays clients' requests by the rules of 0.2. A request that 0.2 rejected changes nothing.
+// Replays the client requests in a log of Assent 0.2 by that release's rules, to migrate its data
+// directory. A request that 0.2 rejected changes nothing.
 
 import { twoPhaseOf } from '../patterns/index.ts';
 import { isFinal, type Transaction, type WorkflowEnd } from '../transaction/index.ts';
@@ -113,6 +114,7 @@ function abort(tables: Tables, request: Abort): void {
   if (backward === undefined || request.type !== state.type) return;
   const rollbackReason = reason || state.rollbackReason;
   if (state.status === 'prepared') {
+    // `wanted` flags the cancel or rollback calls that must now be made.
     const branches = state.branches.map((progress, row) =>
       definition.branches[row]?.op === backward ? { ...progress, wanted: true } : progress,
     );

@@ -1,9 +1,11 @@
-// Appends records with one write and one fsync per batch, and rolls over full segments.
+// Appends records to the write-ahead log with one write and one fsync per batch, and rolls over
+// full segments. `slots` is the log's small metadata file (slots.ts), which records the first and
+// the active segment.
 //
 // Invariants
 //   LW1. A record is applied to `state` only when it is durable.
-//   LW2. Before a batch is written to a segment, the header of the segment is on disk, and the
-//        slots name the segment.
+//   LW2. Before a batch is written to a segment, the header of the segment is on disk, and the slot
+//        file names the segment as active.
 //   LW3. Calls do not overlap, because `SegmentedLog` queues them.
 
 import type { Logger } from '../../base/ports.ts';
@@ -35,7 +37,11 @@ export interface WriterContext {
   readonly logger: Logger;
 }
 
-/** Marks the segments whose base the record is about to invalidate. Call before applying it. */
+/**
+ * Flags the segments at which the log can no longer start, because the record (a truncation or an
+ * installed snapshot) invalidates their base: the last entry before the segment. Call before
+ * applying the record.
+ */
 export function invalidateBases(
   segments: readonly Segment[],
   record: LogRecord,
@@ -54,6 +60,7 @@ export class LogWriter {
   readonly #context: WriterContext;
   readonly #encoder: BatchEncoder;
   readonly #segments: Segment[];
+  /** The last checksum written. The next record includes it, which chains them (batch.ts LB2). */
   #chain: number;
   #supply: SegmentSupply | undefined;
   /** Stays set after a failed write, so that nothing is written after a partial batch. */
@@ -104,7 +111,8 @@ export class LogWriter {
   }
 
   /**
-   * Continues the log in `blank`: writes and syncs its header, and then records it in the slots.
+   * Continues the log in the preallocated file `blank`: writes and syncs its header, and then
+   * records it in the slot file.
    */
   async startSegment(
     blank: BlankSegment,
@@ -132,7 +140,7 @@ export class LogWriter {
     this.#chain = parsed.chain;
   }
 
-  /** Deletes the segments before `first`, once the slots durably record the new start. */
+  /** Deletes the segments before `first`, once the slot file durably records the new start. */
   async dropBefore(first: Segment): Promise<void> {
     const { files, directory, slots, logger } = this.#context;
     assertThat(
@@ -153,7 +161,7 @@ export class LogWriter {
       }
       await files.syncDirectory(directory);
     } catch (error) {
-      // The slots no longer name these files, so the next opening removes them.
+      // The slot file no longer names these files, so they are removed when the log is next opened.
       logger.warn({ code: errorCode(error), err: error }, 'old log files cannot be deleted');
     }
   }
@@ -165,7 +173,10 @@ export class LogWriter {
     return this.#fits(active, SECTOR_BYTES) || this.#supply?.available === true;
   }
 
-  /** Whether the active segment has space for new transactions and for all their later entries. */
+  /**
+   * Whether a quarter of the active segment is free: enough to admit new transactions and to write
+   * all their later entries.
+   */
   get hasAmpleSpace(): boolean {
     const active = this.#segments.at(-1);
     return active !== undefined && this.#fits(active, this.#context.config.segmentBytes / 4);

@@ -1,4 +1,5 @@
-// Compares the declared addresses with a configuration. Pure.
+// For managed membership: compares the declared addresses, at which the operator wants voters, with
+// the current Raft configuration. Pure.
 
 import {
   type Configuration,
@@ -67,7 +68,8 @@ export function hasVoter({ current }: AddressSlot, voters: readonly NodeId[]): b
 }
 
 /**
- * Returns the differences that the configuration alone shows. The leader's plan has the reasons.
+ * Returns the differences that the Raft configuration alone shows. Why they remain is known only to
+ * the leader's plan (plan.ts).
  */
 export function differencesOf(
   addresses: readonly string[],
@@ -103,7 +105,10 @@ export function problemOfList(addresses: readonly string[]): string | undefined 
     : `${duplicate} is named twice`;
 }
 
-/** Returns why the reconciler would undo an operator's request, if it would. */
+/**
+ * Returns why the reconciler (the leader's loop that enforces the declared addresses) would undo an
+ * operator's request, if it would.
+ */
 export function conflictOf(
   request: MembershipRequest,
   addresses: readonly string[],

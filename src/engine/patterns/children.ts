@@ -1,9 +1,12 @@
-// Which children a durable workflow has to notify. execution/durable/children.ts notifies them.
+// Which child workflows a typed workflow has to notify of its outcome.
+// execution/durable/children.ts notifies them. A "join" is the branch row that ties a child to its
+// parent, and is open until the child has ended for good.
 //
 // Invariants
-//   CH1. A child whose function has returned stays `prepared` until its parent commits the step,
-//        succeeds or rolls back. So a rollback can still undo it.
-//   CH2. A rollback cancels the running children at once, and the others in their steps' turn.
+//   CH1. A child whose function has returned stays `prepared` until its parent makes the step final
+//        (a commit point), succeeds or rolls back. So a rollback can still undo it.
+//   CH2. A rollback cancels the running children at once, and the others when the compensations, in
+//        reverse order, reach their steps.
 //   CH3. A parent ends only when all its children have. The exception is a force stop.
 
 import type { BranchProgress, Transaction, TransactionState } from '../transaction/index.ts';
@@ -17,8 +20,9 @@ export function hasOpenJoins({ definition, state }: Transaction): boolean {
 }
 
 /**
- * The joins whose children must be cancelled, if they are `wanted`, or else be made final. `turn`:
- * the compensation that may run now.
+ * Returns the joins whose children must now be notified: to roll back if the join is `wanted`
+ * (flagged for compensation), or else that their steps are final. `turn` is the row of the
+ * compensation that may run now.
  */
 export function joinsToNotify(
   transaction: Transaction,
@@ -35,12 +39,13 @@ export function joinsToNotify(
     if (definition.branches[row]?.op !== 'join') continue;
     const isDue = isJoinDue(state, join, step, slots > 0);
     if (join.wanted) slots -= 1;
+    // `isTold`: the child has been notified already.
     if (isDue && join.details?.isTold !== true) rows.push(row);
   }
   return rows;
 }
 
-/** A join from an earlier run is its own `step`. */
+/** `step` is the join itself if the child was started before a continue-as-new. */
 function isJoinDue(
   { status }: TransactionState,
   join: BranchProgress,

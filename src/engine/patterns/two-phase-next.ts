@@ -1,12 +1,15 @@
 // What a TCC or an XA transaction does next (docs/protocol.md §5.9).
 //
+// A row is one op of one branch, such as its confirm. "Committed" means committed to the Raft log.
+// A "held" result has arrived at the leader, and is not committed yet.
+//
 // Invariants
 //   TN3. A row is called only when all rows before it have succeeded, and at most one of these
 //       successes is not committed yet (with `commitEachResult`: none). Rows without a URL need no
 //       call and are not counted.
-//   TN4. After a change of leader, the rows without a committed success are called again (P5).
-//        Every row of the direction is called anyway, so it does not matter what an earlier leader
-//        has started.
+//   TN4. After a change of leader, the rows without a committed success are called again
+//        (at-least-once, architecture.md P5). Once the transaction is decided, every branch gets
+//        its second-phase call anyway, so it does not matter what an earlier leader has started.
 
 import type { BranchResult, Decision, Transaction } from '../transaction/index.ts';
 import { earliest, heldResults, proposeHeldMs, recordedResults } from './attempts.ts';
@@ -48,7 +51,7 @@ export function nextTwoPhase(view: TwoPhaseView, nowMs: number): NextActions {
   }
 }
 
-/** Calls the row whose turn it is; decides when none is left. */
+/** Calls the next row in order. When none is left, ends the transaction. */
 function drive(view: TwoPhaseView, held: readonly BranchResult[], nowMs: number): NextActions {
   const { pending, transaction } = view;
   const { state } = transaction;
@@ -57,7 +60,8 @@ function drive(view: TwoPhaseView, held: readonly BranchResult[], nowMs: number)
     const forward = state.status === 'submitted';
     return decide(held, forward ? { to: 'succeed' } : { to: 'failed', reason: '' });
   }
-  // One call at a time. A call may still run here although another leader's result ended it.
+  // One call at a time. This leader's call may still be in flight although a result from another
+  // leader has already ended its row.
   const [running] = pending.inflight;
   const blocked = uncommitted > (pending.commitEachResult ? 0 : 1);
   const free = running === undefined && !blocked && !pending.held.has(turn);

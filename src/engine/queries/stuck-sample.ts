@@ -1,10 +1,10 @@
-// Counts the stuck transactions for the history. It runs even if nobody views the history, so
-// unlike survey.ts it follows no changes, and unlike backlog.ts it does not read all that are
-// unfinished.
+// Counts the stuck transactions for the last day's statistics (queries/history.ts). It runs even if
+// nobody views them, so it must be cheap: unlike survey.ts it tracks no changes, and unlike
+// backlog.ts it does not read all unfinished transactions.
 //
 // Invariants
-//   SQ1. A sample reads only the transactions in the stuck index, those that are due, and a few
-//        that are due next. So the number of sleeping workflows does not affect its cost.
+//   SQ1. A sample reads only the transactions in the stuck index, those whose next action is due,
+//        and a few that are due next. So the number of sleeping workflows does not affect its cost.
 //   SQ2. A sample's reads are bounded. If it reaches a bound, the count is marked as incomplete.
 
 import { TimeSlice } from '../../base/time-slice.ts';
@@ -21,11 +21,16 @@ export interface StuckSample {
 const BOUNDS = {
   keysMax: 200_000,
   /**
-   * The stuck index can list a workflow that has moved on. Entries beyond this are not verified.
+   * How many entries of the stuck index are verified, because it can list a workflow that is no
+   * longer stuck. The rest are counted unverified.
    */
   checkedMax: 1_000,
   dueMax: 20_000,
-  /** A first call that is held back has no failed attempt, and is due only after a retry interval. */
+  /**
+   * How many transactions that are due soon are also read. A first call that waits for a paused,
+   * down or limited service is stuck too, but has no failed attempt, and is due only after a retry
+   * interval.
+   */
   soonMax: 200,
 };
 const SOON_MS = 3_600_000;

@@ -18,7 +18,10 @@ export class HandOver {
     this.#deps = deps;
   }
 
-  /** True once another node leads. `isStillWanted` is called when the calls have settled. */
+  /**
+   * Returns true once another node leads. `isStillWanted` is called after the running calls have
+   * been drained, for which it waits at most `settleTimeoutMs`.
+   */
   async run(
     settleTimeoutMs: number,
     to?: NodeId,

@@ -1,12 +1,13 @@
-// Decides from the nodes' checksums which states have diverged. Pure.
+// Decides from the checksums of the nodes' states which node has diverged, and must rebuild its
+// state from another node. Pure.
 //
 // Invariants
 //   VD1. A node is wrong only if a majority of all voters agrees on another checksum. The leader
 //       counts like any other.
-//   VD2. A silent node blocks no verdict. A node that responds is not rebuilding, so the majority
-//        that agrees keeps the cluster available meanwhile.
-//   VD3. Only one node is named. If the leader is wrong it goes first, because the others would
-//        copy its state.
+//   VD2. A node that does not respond blocks no verdict. A node that responds is not rebuilding, so
+//        the majority that agrees keeps the cluster available during the rebuild.
+//   VD3. A verdict names only one node. If the leader is wrong it is named first, because the
+//        others would rebuild from its state.
 
 import { type Configuration, memberIds, type NodeId } from '../../raft/index.ts';
 

@@ -1,6 +1,6 @@
 // Stored values: a version byte, then positional msgpack arrays, so the encoding is self-contained
-// and deterministic (P3). A node stops on undecodable bytes, because guessing would make replicas
-// diverge.
+// and every node stores the same bytes (architecture.md P3). A node stops on undecodable bytes,
+// because guessing would make replicas diverge.
 
 import { Packr, RESET_BUFFER_MODE } from 'msgpackr';
 import { packPlain } from './plain-packer.ts';
@@ -35,7 +35,10 @@ export class IncompleteTransactionError extends Error {
   }
 }
 
-/** The gid may belong to a finished transaction in a damaged history file, so it is not "new". */
+/**
+ * The gid was not found, but may belong to a finished transaction in a corrupt history file. So it
+ * must not be treated as unused.
+ */
 export class DamagedRecordError extends IncompleteTransactionError {
   override readonly name = 'DamagedRecordError';
   override readonly message =
@@ -46,9 +49,10 @@ export class DamagedRecordError extends IncompleteTransactionError {
   }
 }
 
-// Small values are cut from shared blocks, because an allocation costs more than encoding. A value
-// keeps its block alive, but neighbours are flushed together; code that keeps one longer must count
-// the block. Larger values and the packer's buffer are never shared.
+// Small values are slices of shared blocks, as in Node's Buffer pool, because an allocation costs
+// more than encoding. A value keeps its whole block in memory. That is brief, because its
+// neighbours are flushed to disk with it; code that keeps a value longer must count the whole block
+// in its memory budget. Larger values and the packer's buffer are never shared.
 export const SHARED_BLOCK_BYTES = 16_384;
 const SHARED_BYTES_MAX = 1024;
 let block = new ArrayBuffer(SHARED_BLOCK_BYTES);

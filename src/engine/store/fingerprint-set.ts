@@ -1,6 +1,7 @@
 // A set of keys that stores a 61-bit hash of each, in about seven bytes. Unlike a Bloom filter it
-// supports deletion. A false positive rejects a valid gid, hence the long hash: when the set is
-// full, it takes one new key in 10^11 for a member.
+// supports deletion. record-filter.ts uses it to remember which transactions LevelDB must have. A
+// false positive there rejects a valid gid, hence the long hash: a full set has a false positive
+// rate of one in 10^11.
 
 import { KeyHash } from '../../base/key-hash.ts';
 import type { Key } from '../state/index.ts';
@@ -11,7 +12,7 @@ const BUCKETS = 2 ** 13;
 const BUCKET_KEYS_MAX = 2_048;
 const GROWTH = 1.25;
 
-/** Parallel arrays: the first hash, and the upper half of the second. */
+/** A bucket's entries as parallel arrays: `KeyHash.first`, and the upper half of `second`. */
 interface Slots {
   readonly firsts: Int32Array;
   readonly seconds: Uint16Array;
@@ -55,7 +56,8 @@ export class FingerprintSet {
     firsts.copyWithin(at, last, last + 1);
     seconds.copyWithin(at, last, last + 1);
     this.#sizes[bucket] = last;
-    // Otherwise the memory of a backlog would stay allocated.
+    // Frees an empty bucket, so that memory is returned after a backlog of transactions has
+    // drained.
     if (last === 0) this.#buckets.delete(bucket);
   }
 

@@ -4,7 +4,7 @@
 //   chunk  = magic u32 · format u16 · kind u8 · 0 u8 · sequence u32 · length u32 · payload ·
 //            crc u32
 //   header = JSON: index, term, timeMs, digest, configuration
-//   data   = a stretch of the stream of records, cut anywhere:
+//   data   = a slice of the stream of records, split at any offset. Each record is:
 //            keyLength u16 · valueLength u32 · key · value with its own checksum
 //   end    = keys u64 · bytes of records u64 · crc u32 over all records
 //
@@ -25,6 +25,7 @@ type ChunkKind = (typeof KINDS)[number];
 
 export interface SnapshotHeader {
   readonly meta: SnapshotMeta;
+  /** The 64-bit checksum of the whole state. */
   readonly digest: bigint;
 }
 
@@ -168,7 +169,9 @@ export function encodeRecord(key: Uint8Array, sealed: Uint8Array): Uint8Array {
 
 export interface SnapshotRecord {
   readonly key: Uint8Array;
+  /** The value together with its own checksum. */
   readonly sealed: Uint8Array;
+  /** The whole encoded record. */
   readonly record: Uint8Array;
 }
 

@@ -1,5 +1,6 @@
-// The targets API of any node: the replicated records, and the leader's statistics. The leader also
-// records which targets are down.
+// The API for target services (the scheme, host and port of a participant), on any node. It serves
+// their replicated records, with pauses and rate or concurrency limits, and the leader's live
+// statistics. The leader also records which targets are down.
 
 import type { Cancel, Clock } from '../../base/ports.ts';
 import { recordReaches } from '../admin/index.ts';
@@ -39,6 +40,7 @@ interface TargetsDeps {
 export interface TargetStats {
   readonly pausedCount: number;
   readonly limitedCount: number;
+  /** Transactions whose calls wait because their target is paused, down or at a limit. */
   readonly heldBackCount: number;
 }
 
@@ -82,15 +84,15 @@ export class Targets {
     return this.#records;
   }
 
-  /** Reads this node's cache. Returns undefined if the target has no record. */
+  /** Returns the target's record as of now, from this node's cache, or undefined if it has none. */
   conditionOf(target: string): TargetRecord | undefined {
     const record = this.records().get(target);
     return record === undefined ? undefined : targetAsOf(record, this.#deps.nowMs());
   }
 
   /**
-   * A response also proves that the leader obeys all earlier commits. Without one, returns
-   * undefined.
+   * Fetches the leader's statistics, or undefined if it does not respond. A response also proves
+   * that the leader already enforces all pauses and limits that were committed before.
    */
   async live(target?: string): Promise<ReadonlyMap<string, LiveTarget> | undefined> {
     const pairs = await this.#deps.rpc.callLeader({ kind: 'targets', target });
@@ -98,8 +100,8 @@ export class Targets {
   }
 
   /**
-   * Queries the leader. Returns undefined if it does not respond, runs version 0.7, or has not
-   * called the target.
+   * Asks the leader for the target's addresses. Returns undefined if the leader does not respond,
+   * runs version 0.7, or has not called the target.
    */
   async addresses(target: string): Promise<TargetAddresses | undefined> {
     const rows = await this.#deps.rpc.callLeader({ kind: 'targets', target });
@@ -107,14 +109,14 @@ export class Targets {
     return row?.[2] ?? undefined;
   }
 
-  /** Returns where a transaction's calls wait on the leader, or nothing if it does not respond. */
+  /** Asks the leader where a transaction's calls are queued. Empty if it does not respond. */
   async waitsOf(gid: string, all: readonly string[]): Promise<readonly TransactionWait[]> {
     const targets = [...new Set(all)].slice(0, TARGETS_QUERIED_MAX);
     const waits = await this.#deps.rpc.callLeader({ kind: 'waits', gid, targets });
     return (waits ?? []) as readonly TransactionWait[];
   }
 
-  /** Returns the waits on this node, so there are none on a follower. */
+  /** Returns how many calls wait for which limit on this node. A follower has none. */
   waits(): readonly (CallWait & { readonly target: string })[] {
     const { throttle, nowMs } = this.#deps;
     return [...throttle().queues].flatMap(([target, queue]) =>
@@ -147,7 +149,10 @@ export class Targets {
     this.#cancelRecording = undefined;
   }
 
-  /** However many targets go down and come back, this costs at most one command in a second. */
+  /**
+   * Schedules the replication of which targets are down. However many go down and come back, this
+   * costs at most one Raft command a second.
+   */
   reachabilityChanged(): void {
     const term = this.#term;
     if (term === undefined) return;

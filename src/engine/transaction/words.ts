@@ -80,12 +80,12 @@ export function isFinal(status: TransactionStatus): boolean {
   return status === 'succeed' || status === 'failed';
 }
 
-/** Only the first attempts of a row and the last ones are kept. */
+/** A branch row (one op of one branch) stores only its first few attempts and its last few. */
 export function lastAttempt(progress: BranchProgress): Attempt | undefined {
   return progress.lastAttempts.at(-1) ?? progress.firstAttempts.at(-1);
 }
 
-/** A transaction's next state under construction. Immutable once published. */
+/** A mutable copy of a transaction's state, to build the next one. Do not change it once shared. */
 export type StateDraft = { -readonly [Field in keyof TransactionState]: TransactionState[Field] };
 
 /** Names every field, because spread copies get new hidden classes, which slows V8 down. */
@@ -113,7 +113,7 @@ export function draftOf(state: TransactionState): StateDraft {
   };
 }
 
-/** The definition with other rows. Names every field, as `draftOf` does. */
+/** Copies the definition with other branch rows and payloads. Names every field, like `draftOf`. */
 export function withRows(
   definition: TransactionDefinition,
   branches: TransactionDefinition['branches'],

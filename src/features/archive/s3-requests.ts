@@ -1,7 +1,7 @@
 // Signed requests to an S3-compatible object store.
 //
-// A library signs them. They are sent by our own client, so that they obey the egress policy and
-// end at a stop.
+// A library signs them. They are sent by our own HTTP client, so that they obey the egress policy
+// and can be aborted on shutdown.
 
 import { createHash } from 'node:crypto';
 import { setTimeout as delay, setImmediate as nextTurn } from 'node:timers/promises';
@@ -161,14 +161,14 @@ function failureOf(
   status: number,
   { xml, etag }: S3Response,
 ): DestinationError | undefined {
-  // Transactions are deleted because of this response, so a 200 from some other server is not
-  // enough.
+  // Requires a response that looks like S3's: transactions are deleted once they are archived, so a
+  // 200 from some other server is not enough.
   const isConfirmed =
     method === 'PUT'
       ? etag !== '' && xml.trim() === ''
       : result === undefined || xml.includes(`<${result}`);
   if (status < 300 && isConfirmed) return undefined;
-  // The rest of the response can quote the credentials.
+  // Reports only the error code, because the rest of the response can quote the credentials.
   const code = /<Code>(\w{1,64})</.exec(xml)?.[1] ?? 'not as S3 does';
   const isTransient = [408, 429, 500, 502, 503, 504].includes(status) || code === 'InternalError';
   return new DestinationError(

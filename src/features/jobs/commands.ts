@@ -1,17 +1,18 @@
-// Jobs: one repair for all unfinished transactions that match a filter. The leader finds them
-// (jobs/runner.ts), and these admin commands change them.
+// Jobs: one operator repair, such as a retry or an abort, applied to all unfinished transactions
+// that match a filter. The leader finds them (jobs/runner.ts), and these admin commands change
+// them.
 //
 // Invariants
-//   J1. A job goes through the transactions by their time of creation and their gid, which nothing
-//       changes.
-//   J2. One command changes some transactions, the counters and the cursor. It counts only if it
-//       begins at the cursor. So no transaction is touched twice, whichever leaders give such
+//   J1. A job visits the transactions in the order of creation time and gid, which never change.
+//   J2. One command changes some transactions, the counters and the cursor. It takes effect only if
+//       it begins at the cursor. So no transaction is touched twice, whichever leaders propose such
 //       commands, and however late these arrive.
 //   J3. A transaction is changed only if it matches at that moment, and was created before the job.
-//   J4. A command ends early when it has written much (P8).
-//   J5. A saga can reach a step without a compensation while it waits for its turn. A job aborts no
-//       more of those than its operator was warned of.
-//   J6. A job that was started with the members of its preview changes no others.
+//   J4. A command ends early when it has written too many bytes (architecture.md P8).
+//   J5. Before the job gets to a saga, the saga can reach a step without a compensation, which an
+//       abort cannot undo. A job aborts no more such sagas than its operator was warned of.
+//   J6. A job that was started with `members`, the transactions that the operator saw in its
+//       preview, changes no others.
 
 import {
   adminCommand,
@@ -53,7 +54,10 @@ export interface JobSpec extends JobWork {
 }
 
 export interface Job extends JobSpec {
-  /** The index of the entry that started the job. An id can be reused once its job is forgotten. */
+  /**
+   * The Raft index of the entry that started the job. It tells jobs apart, because an id can be
+   * reused once its job has been evicted from `ENDED_JOBS`.
+   */
   readonly index: number;
   readonly by: string;
   readonly reason: string;
@@ -111,6 +115,7 @@ export const startJob = adminCommand({
   ): AdminOutcome<Job> {
     const { state, timeMs, index, actor, reason } = context;
     const { id, action, release, filter, ratePerSecond, total, countMax } = spec;
+    // Releases transactions from the post-restore quarantine, so that their calls resume.
     if (action === 'release') {
       const denial = permissionDenial(actor, 'cluster:admin');
       if (denial !== undefined) return refuse('FORBIDDEN', denial);
@@ -240,8 +245,8 @@ function repairOne(
   }
   const left = action === 'abort' ? (plan.notUndone ?? []) : [];
   const notUndone = job.notUndone + (left.length > 0 ? 1 : 0);
-  // A transaction without a warning in the preview must not use the allowance of one that had a
-  // warning and has ended meanwhile.
+  // Ties the `notUndoneMax` allowance to the transactions that the preview warned of: if one of
+  // those has ended meanwhile, another must not use its share.
   const isUnwarned =
     left.length > 0 && membership === 'member' && job.notUndoneMax <= (members?.warnedCount ?? 0);
   if (notUndone > job.notUndoneMax || isUnwarned) {
@@ -249,8 +254,8 @@ function repairOne(
       `what may have run in ${branchesText(left)} cannot be undone, and that was agreed to for ${job.notUndoneMax} transactions; look at it, and abort it on its own`,
     );
   }
-  // A sleeping workflow keeps the due time of its timer, so that the scheduler need not load it
-  // now.
+  // A sleeping workflow that is released from quarantine keeps the due time of its timer, so that
+  // the scheduler need not load it now.
   if (action === 'release') context.table.save(stored, plan.after, { opId: context.opId });
   else saveRepaired(context, stored, plan.after);
   return { ...job, done: job.done + 1, notUndone };

@@ -1,4 +1,5 @@
-// The spans that a leader makes of a transaction: its anchor, one for each attempt, and its end.
+// The spans that a leader emits for a transaction: an anchor, one for each call attempt, and one
+// for its end.
 //
 // A transaction can last for days, so no span stays open. The anchor is a zero-length span, built
 // from stored data alone, which is the parent of all others. A leader that is killed loses its
@@ -38,7 +39,8 @@ export class TransactionSpans implements TransactionObserver {
   }
 
   /**
-   * Only the node that has executed an entry sees its changes, so no two nodes report the same end.
+   * Emits the anchor and end spans. Only the leader that executed a log entry gets its `changes`,
+   * so no two nodes report the same end.
    */
   applied({ changes, term }: AppliedEntry): void {
     for (const { before, after } of changes) {
@@ -50,7 +52,7 @@ export class TransactionSpans implements TransactionObserver {
     }
   }
 
-  /** Adds the context to the headers of a call, unless the client has put its own there. */
+  /** Adds the trace context to the headers of a call, unless the client has put its own there. */
   withContext(call: BranchCall, transaction: Transaction): BranchCall {
     const { trace } = transaction.definition;
     if (trace === undefined) return call;
@@ -76,7 +78,7 @@ export class TransactionSpans implements TransactionObserver {
     // A failure that leads to a rollback is a normal result. One that must be retried is an error.
     const isError = end.kind === 'unknown' || (end.kind === 'failure' && retryInMs !== undefined);
     this.#deps.emit({
-      // The op of a callback is a name that the client has chosen.
+      // A workflow callback's op is chosen by the client, so a fixed span name is used instead.
       name: `assent.branch ${call.type === 'workflow' ? 'callback' : call.op}`,
       kind: 'CLIENT',
       traceId: context.traceId,

@@ -1,4 +1,7 @@
 // The leader's volatile state. Dropped on stepping down, so that nothing reaches a later term.
+//
+// A round is one numbered broadcast of heartbeats. A round that a quorum acknowledges renews the
+// lease: the time for which this leader may call services.
 
 import { assertThat } from './assert.ts';
 import type { ClusterClock } from './cluster-time.ts';
@@ -59,7 +62,8 @@ export interface LeaderState {
   /** Removed nodes that still get the log, and until when (members/peers.ts). */
   readonly removedPeers: Map<NodeId, MonotonicMs>;
   /**
-   * When this leader steps down. Set once the loss of its vote is committed (members/departure.ts).
+   * When this leader steps down. Set once a configuration in which it is no longer a voter is
+   * committed (members/departure.ts).
    */
   resignsAtMs: MonotonicMs | undefined;
   /** Index of the first entry of this leader (the no-op). Reads wait until it is committed. */
@@ -76,7 +80,8 @@ export interface LeaderState {
   /** Only this round and later ones grant a lease. During a transfer, none does. */
   leaseFromRound: number;
   /**
-   * Set while the commit index is past this node's durable index and no write ends (fitness.ts).
+   * Set while the commit index is past this node's durable index and no disk write completes
+   * (fitness.ts).
    */
   diskStall: { readonly durableIndex: LogIndex; readonly sinceMs: MonotonicMs } | undefined;
   /** The commit index at the last heartbeat. A follower below it is lagging. */
@@ -84,6 +89,7 @@ export interface LeaderState {
   race: Race | undefined;
   readonly reads: PendingReads;
   readonly uncommitted: UncommittedBytes;
+  /** The source of cluster time: the timestamps in log entries. */
   readonly clock: ClusterClock;
   /** Since when the wall clock of this node differs from those of a majority. */
   suspectSinceMs: MonotonicMs | undefined;

@@ -2,11 +2,11 @@
 //
 // Invariants
 //   T1. There is one transfer at a time. A second one to another node replaces the first.
-//   T2. The dispatch lease ends before TimeoutNow is sent, because from then on another leader can
-//       be elected at any time. TimeoutNow may also arrive very late. So if a transfer has failed,
-//       every later heartbeat announces its end, and a node that has acknowledged such a heartbeat
-//       does not vote in that transfer's election. When a majority has acknowledged one, the lease
-//       is valid again.
+//   T2. The dispatch lease (the leader's right to call services) ends before TimeoutNow is sent,
+//       because from then on another leader can be elected at any time. TimeoutNow may also arrive
+//       very late. So if a transfer has failed, every later heartbeat announces its end, and a node
+//       that has acknowledged such a heartbeat does not vote in that transfer's election. When a
+//       majority has acknowledged one, the lease is valid again.
 //   T3. Every transfer ends with exactly one `transferEnded`.
 
 import type { LeaderState } from './leader-state.ts';
@@ -73,7 +73,7 @@ export function endTransfer(state: CoreState, ok: boolean): void {
   state.outbox.emit({ kind: 'transferEnded', ok });
 }
 
-/** Gives up when an election timeout has passed, or when the target lost its vote. */
+/** Gives up when an election timeout has passed, or when the target is no longer a voter. */
 export function expireTransfer(state: CoreState): void {
   const { transfer } = state;
   if (transfer === undefined) return;

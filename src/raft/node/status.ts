@@ -22,10 +22,13 @@ export interface RaftNodeStatus extends RaftStatus {
   readonly writePendingMs: number;
   readonly appliedIndex: LogIndex;
   readonly queues: {
+    /** Queued proposals that start new work. These are refused first under load. */
     readonly admission: { readonly commands: number; readonly bytes: number };
+    /** Queued proposals that finish or repair running work. */
     readonly progress: { readonly commands: number; readonly bytes: number };
     readonly persistBytes: number;
     readonly reads: number;
+    /** Callers that wait for an index to be applied. */
     readonly waits: number;
   };
   readonly snapshot: { readonly sendingTo: readonly NodeId[]; readonly receiving: boolean };
@@ -52,7 +55,8 @@ export interface RaftObserver {
   /** How late the deadline timer fired: what stalls of the event loop cost. */
   timerLate(latenessMs: number): void;
   /**
-   * The dispatch lease now ends at this time. This is called before any message that depends on it.
+   * The dispatch lease (the leader's right to call services) now ends at this time. This is called
+   * before any message that depends on it.
    */
   leaseChanged?(untilMs: number): void;
 }

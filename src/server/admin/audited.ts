@@ -1,5 +1,6 @@
-// Audits the start and the outcome of actions that are not admin commands. They are needed to
-// recover a broken cluster, so they proceed if auditing fails, and go to the node's log instead.
+// Audits the start and the outcome of admin actions that are not replicated commands. Such actions
+// are needed to recover a broken cluster, so they proceed even if the audit record cannot be
+// committed. It then goes to the node's own log instead.
 
 import { recordNote } from '../../engine/admin/index.ts';
 import type { AuditEvent } from '../../engine/commands/index.ts';
@@ -7,7 +8,9 @@ import { ApiError, type Call } from './call.ts';
 
 const WAIT_MS_MAX = 2_000;
 
-/** @throws ApiError if the leader does not let the actor begin. */
+/**
+ * Proposes one audit record. @throws ApiError if the leader denies the actor permission to begin.
+ */
 export async function auditAction(
   call: Call,
   auditEvent: AuditEvent,
@@ -36,7 +39,10 @@ export async function auditAction(
   await Promise.race([recording, timeUp]).finally(() => clearTimeout(timer));
 }
 
-/** `auditEvent.after` is the intent. The second record has the result of `work` instead. */
+/**
+ * Runs `work` between two audit records. In the first, `after` is the intended change from
+ * `auditEvent`; in the second, it is the result of `work`.
+ */
 export async function withAudit<T>(
   call: Call,
   auditEvent: AuditEvent,

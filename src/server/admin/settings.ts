@@ -136,8 +136,9 @@ async function change(
 }
 
 /**
- * The cluster version that a setting needs. An older leader would ignore it, and for example write
- * plaintext or delete what is not archived.
+ * The cluster version (raised by finalizing an upgrade) that a setting needs. A leader of an older
+ * release would ignore the setting, and for example write unencrypted backups or delete
+ * transactions that are not archived.
  */
 const MIN_CLUSTER_VERSIONS = [
   [/^backup\.(compression|recipients)$/, MANAGEMENT_VERSION],
@@ -160,6 +161,7 @@ function requireClusterVersion(
   }
 }
 
+/** Returns the setting if it can be changed at runtime ("live"), or else throws. */
 function liveSetting(name: string): Setting {
   const setting = SETTINGS.get(name);
   if (setting?.isLive === true) return setting;

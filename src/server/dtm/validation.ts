@@ -1,5 +1,5 @@
-// What a gid, a URL and the headers of a transaction may be. What can never be carried out is
-// refused here, before anything is recorded (docs/protocol.md §12.13, §12.33).
+// Validates the gid, URLs and headers of a transaction. A request that could never be carried out
+// is refused here, before anything is recorded (docs/protocol.md §12.13, §12.33).
 
 import {
   isCallableByHttp,
@@ -12,7 +12,10 @@ import { InvalidRequestError } from '../listener/errors.ts';
 import { parseGrpcUrl } from '../participants/grpc/request.ts';
 import { isConnectionHeader } from '../participants/http/call-headers.ts';
 
-/** No barrier stores a longer id (docs/protocol.md §10.1), so every call would be refused. */
+/**
+ * No branch barrier table stores a longer id (docs/protocol.md §10.1), so the service would refuse
+ * every call.
+ */
 const ID_CHARS_MAX = 128;
 const CLEANED_LENGTH_MAX = 1_024;
 const URL_LENGTH_MAX = 4_096;
@@ -25,7 +28,10 @@ const NOT_IN_A_GID = /[\p{Cc}\p{Cs}\u200e\u200f\u2028-\u202e\u2066-\u2069\ufeff]
 const REPLACEMENT = '\ufffd';
 const DROPPED_FROM_A_GID = /[\n\r;]/g;
 
-/** dtm deletes these from a gid in the body of a POST, and nowhere else (docs/protocol.md §1.1). */
+/**
+ * Strips line breaks and semicolons. dtm does so for a gid in the body of a POST, and nowhere else
+ * (docs/protocol.md §1.1).
+ */
 export function cleanGid(gid: string): string {
   // A longer gid is refused, whatever is deleted from it.
   return gid.length > CLEANED_LENGTH_MAX ? gid : gid.replace(DROPPED_FROM_A_GID, '');
@@ -62,7 +68,7 @@ export function checkBranchId(branchId: string): string {
   return branchId;
 }
 
-/** A name or a label, which lists and terminals show. */
+/** Checks a name or a label, which must be safe to show in lists and terminals. */
 export function checkShownText(text: string, field: string, lengthMax: number): string {
   const problem = validateId(text, field, lengthMax);
   if (problem !== undefined) throw new InvalidRequestError(problem);
@@ -108,8 +114,8 @@ const knownGrpcUrls = new Set<string>();
 const KNOWN_URLS_MAX = 1_024;
 
 /**
- * `protocol`: of the transaction; undefined where it is not known, so that either form will do.
- * With `http` every URL is called by HTTP; with the others what has no scheme is gRPC
+ * `protocol` is the transaction's, or undefined if it is not known, which allows both HTTP and gRPC
+ * URLs. With `http` every URL is called by HTTP; with the others a URL without a scheme is gRPC
  * (docs/protocol.md §4.1).
  */
 export function checkBranchUrl(url: string, protocol: Protocol | undefined, field: string): void {
@@ -131,7 +137,8 @@ export function checkBranchUrl(url: string, protocol: Protocol | undefined, fiel
     refuse('must be like daprhttp://DAPR_ENV/app-id/path, without ".."');
   if (protocol === 'http')
     refuse('must be empty or an http:// or https:// URL (a gRPC service needs "protocol": "grpc")');
-  // Uses the caller's parser, because a URL that it cannot read would be retried forever.
+  // Uses the same parser as the gRPC call will, because a call to a URL that it cannot read would
+  // be retried forever.
   if (typeof parseGrpcUrl(url, false) === 'string') {
     const example = SERVICE_FORMS.get(/^\w+(?=:\/\/)/.exec(url)?.[0] ?? '');
     if (example !== undefined) refuse(`must be like ${example}`);
@@ -194,7 +201,7 @@ export function checkBranchHeaders(
     );
   }
   for (const [name, value] of headers) checkHeader(name, value, protocol, field);
-  // Clients pass on the headers of their own request, with those of its connection.
+  // Drops hop-by-hop headers, because clients pass on all headers of their own incoming request.
   const isForwarded = (name: string): boolean => !isConnectionHeader(name) || /^host$/i.test(name);
   return Object.fromEntries([...headers].filter(([name]) => isForwarded(name)));
 }

@@ -28,8 +28,8 @@ export function handToLibrary(
 }
 
 /**
- * Gives connections to the library's HTTP/2 server. It starts no call by itself, so that each is
- * authorized before `handToLibrary`.
+ * Returns a function that gives a connection to the library's HTTP/2 server. That server's stream
+ * listener is removed, so that a call starts only by `handToLibrary`, after it is authorized.
  */
 export function connectionInjector(
   server: Server,

@@ -9,14 +9,14 @@ import { InvalidRequestError } from './errors.ts';
 export function bodyText(body: Buffer | undefined): string {
   if (body === undefined) return '';
   const text = body.toString();
-  // Whatever is not UTF-8 has become this character.
+  // Decoding turns invalid bytes into U+FFFD, so the full check is needed only if that appears.
   if (text.includes('\ufffd') && !isUtf8(body)) {
     throw new InvalidRequestError('the body is not valid UTF-8');
   }
   return text;
 }
 
-/** A surrogate without its partner has no UTF-8 form: nodes could store it differently. */
+/** Replaces lone surrogates, which have no UTF-8 form, so that all nodes store the same bytes. */
 export function wellFormed(text: string): string {
   return text.toWellFormed();
 }

@@ -33,6 +33,7 @@ export interface LogStatus {
   readonly admissionOpen: boolean;
   /** How long the write that is in progress has taken so far. */
   readonly writePendingMs: number;
+  /** Set while the log may have lost acknowledged entries, so that the node does not vote. */
   readonly recovering: RecoveringInfo | undefined;
 }
 
@@ -40,36 +41,44 @@ export interface StoreStatus {
   readonly appliedIndex: number;
   /** The last index that is durably flushed. */
   readonly flushedIndex: number;
+  /** The size of the changes that are applied, but not yet flushed to disk. */
   readonly overlayBytes: number;
+  /** The immutable files of finished transactions. */
   readonly history: {
     readonly fileCount: number;
     readonly bytes: number;
     readonly transactionCount: number;
     readonly damagedFileCount: number;
   };
-  /** A function, because it sorts all files. */
+  /** The number of history files that wait for a merge. A function, because it sorts all files. */
   readonly mergeBacklog: () => number;
+  /** Whether finished transactions are still being moved to history files, as after an upgrade. */
   readonly isMigrating: boolean;
+  /** The number of the database directory in use. */
   readonly generation: number;
+  /** The post-restore quarantine: the cluster calls no service until an operator releases it. */
   readonly isQuarantined: boolean;
   readonly flushesTotal: number;
   readonly flushedBytesTotal: number;
   readonly diskReadsTotal: number;
+  /** Completed passes of the background check for corruption. */
   readonly scrubPassesTotal: number;
   readonly damagedValuesTotal: number;
   readonly wasDamagedAtStart: boolean;
+  /** Comparisons of the nodes' state checksums. A difference is a divergence that one found. */
   readonly comparisonsTotal: number;
   readonly differencesTotal: number;
+  /** Divergences for which no node could be chosen to rebuild its state. */
   readonly undecidedDifferencesTotal: number;
 }
 
 export interface SchedulerStatus {
-  /** Transactions being driven now. */
+  /** Transactions that the scheduler is executing now. */
   readonly running: number;
   /** The number of due times held in memory. */
   readonly due: number;
   readonly callsInflight: number;
-  /** Transactions whose calls wait for the dispatch lease. */
+  /** Transactions whose calls wait for the dispatch lease (the leader's right to call services). */
   readonly leaseWaiting: number;
   /** Transactions that a new leader has yet to resume. */
   readonly resuming: number;
@@ -80,12 +89,16 @@ export interface PeerLinkStatus {
   readonly nodeId: number;
   readonly connected: boolean;
   readonly queuedBytes: number;
+  /** Requests forwarded to this peer that have no response yet. */
   readonly forwardsInflight: number;
 }
 
 export interface OperationsStatus {
+  /** Client requests that wait to be committed. */
   readonly operations: number;
+  /** Client requests that wait for a transaction to finish. */
   readonly waits: number;
+  /** Whether the cluster accepts requests from this node. */
   readonly sessionOpen: boolean;
 }
 
@@ -96,11 +109,12 @@ export interface NodeStatusSource {
   raft(): RaftStatus | undefined;
   /** How long no leader has been known; 0 while one is. */
   leaderMissingMs(): number;
-  /** Undefined: this node does not lead. */
+  /** How many more voters can fail without losing the quorum. Undefined on a follower. */
   failureTolerance(): number | undefined;
   log(): LogStatus | undefined;
   store(): StoreStatus | undefined;
   scheduler(): SchedulerStatus | undefined;
+  /** A target is a participant service: the scheme, host and port of its URL. */
   targetStats(): TargetStats | undefined;
   targetWaits(): readonly (CallWait & { readonly target: string })[];
   alerts(): AlertStats | undefined;

@@ -1,12 +1,15 @@
-// A timer wheel for all call deadlines: a timer or AbortSignal per call would double its CPU time,
-// and few deadlines ever pass. A deadline is never early. It is at most one slot late, unless
-// thousands pass together.
+// A timer wheel for the deadlines of all calls to services: a timer or AbortSignal per call would
+// double a call's CPU time, and few deadlines ever expire. A deadline never fires early. It is at
+// most one slot of the wheel late, unless thousands expire together.
 
 import type { Cancel, Clock } from '../../base/ports.ts';
 
 const SLOT_MS = 10;
 const SLOT_COUNT = 1024;
-/** Each timeout closes a connection and records a result, so a wave of them would delay healthy calls. */
+/**
+ * Expired deadlines run for `workMs`, and then pause for `restMs`. Each timeout closes a connection
+ * and records a result, so a wave of them would otherwise delay healthy calls.
+ */
 const PACE = { workMs: 1, restMs: 4 };
 /** A faster pace for deadlines that are `lateMs` overdue. */
 const CATCH_UP = { lateMs: 2_000, workMs: 5, restMs: 0 };
@@ -16,7 +19,7 @@ export interface Deadline {
   readonly slot: number;
   /** The index in the slot, or -1 after removal. */
   position: number;
-  /** Cleared at the end, because the object may linger and would keep the closure alive. */
+  /** Cleared on expiry or removal, because the object may linger and keep the closure alive. */
   run: (() => void) | undefined;
 }
 
@@ -133,7 +136,8 @@ export class Deadlines {
     }
     this.#tick = last + 1;
     this.#armNext();
-    // If this process was stalled, responses may have arrived in time and be unread. They go first.
+    // Deferred, so that responses that arrived in time while this process was stalled are read
+    // first.
     if (this.#expired.size > 0 && this.#cancelPause === undefined)
       this.#clock.defer(() => this.#runExpired());
   }

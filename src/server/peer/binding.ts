@@ -14,6 +14,7 @@ type CertificateNames = Partial<Pick<PeerCertificate, 'subject' | 'subjectaltnam
 
 const SCHEME = 'URI:assent://';
 
+/** Identifies a certificate's holder by its subject and alternative names. */
 function holderOf({ subject, subjectaltname }: CertificateNames): string {
   return JSON.stringify([subject, subjectaltname]);
 }
@@ -21,7 +22,10 @@ function holderOf({ subject, subjectaltname }: CertificateNames): string {
 export class Bindings {
   readonly #ownId: NodeId;
   readonly #isRequired: boolean;
-  /** The names in each node's first certificate. Later ones may be part of a rotation. */
+  /**
+   * The names in the first certificate seen from each node. Later certificates are not recorded,
+   * because they may be part of a rotation.
+   */
   readonly #firstHolders = new Map<NodeId, string>();
 
   constructor(ownId: NodeId, isRequired: boolean) {
@@ -29,7 +33,7 @@ export class Bindings {
     this.#isRequired = isRequired;
   }
 
-  /** Why the other end cannot be this node, or undefined. `hosts`: its known addresses. */
+  /** Returns why the peer cannot be node `nodeId`, or undefined. `hosts`: that node's addresses. */
   denialOf(socket: Socket, nodeId: NodeId, hosts: readonly string[]): string | undefined {
     if (!(socket instanceof TLSSocket)) return undefined;
     const presented = (socket.getPeerCertificate() as CertificateNames | null) ?? {};

@@ -1,6 +1,9 @@
-// A byte-bounded write queue. Frames of one event loop iteration share a write, unless `writeNow`.
-// Invariant: frames are written in the order of `push`; a frame's `written` runs when it is handed
-// to the socket, so that what never was can be told apart from what may have arrived.
+// A byte-bounded write queue. Frames of one event loop iteration share a write, except with
+// `writeNow`.
+//
+// Invariant: frames are written in the order of `push`. A frame's `written` callback runs when it
+// is handed to the socket, so that a frame that was never sent can be told from one that may have
+// arrived.
 
 import { Buffer } from 'node:buffer';
 import type { Socket } from 'node:net';
@@ -11,7 +14,7 @@ interface QueuedFrame {
   readonly written: (() => void) | undefined;
 }
 
-/** Up to here copying into one buffer is cheaper than a vector of small ones. */
+/** Up to this size, copying the frames into one buffer is cheaper than a vectored write. */
 const COPY_BYTES_MAX = 64 * 1024;
 
 export class WriteQueue {
@@ -45,7 +48,10 @@ export class WriteQueue {
     return true;
   }
 
-  /** Like `push`, for a latency-sensitive frame that another seldom follows at once. */
+  /**
+   * Like `push`, but writes at once if the queue is empty. For a latency-sensitive frame that could
+   * seldom be batched with another.
+   */
   writeNow(frame: Buffer): boolean {
     if (this.bytes > 0 || !this.#socket.writable) return this.push(frame);
     this.#socket.write(frame);

@@ -1,7 +1,7 @@
 // Reads files of secrets that are replaced while the node runs.
 //
-// Invariant: a file counts as settled only if the previous round read the same bytes, because a
-// half-written secret looks like a whole one.
+// Invariant: a file counts as settled only if the previous round of reloading read the same bytes,
+// because a half-written secret looks like a whole one.
 
 import type { X509Certificate } from 'node:crypto';
 import { decodeTextFile } from '../../base/text-file.ts';
@@ -35,7 +35,10 @@ export class SecretFiles {
     return text;
   }
 
-  /** Undefined: `read` met a file that has not settled. Its error then means nothing yet. */
+  /**
+   * Runs `read`. Returns undefined if it read a file that has not settled, and then ignores its
+   * error too, because the file may be half written.
+   */
   settled<T>(read: () => T): T | undefined {
     this.#hasChanged = false;
     try {

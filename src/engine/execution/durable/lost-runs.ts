@@ -1,9 +1,11 @@
-// Counts the runs of a durable workflow that end without a last checkpoint: by a crash, a blocked
-// thread or a lost connection.
+// Accounts for lost runs of a typed workflow. A run is one execution by a worker, under a lease. It
+// is lost if it ends without a final checkpoint request: by a crash, a blocked thread or a lost
+// connection.
 //
 // Invariants
-//   LR1. When a run takes over an expired lease, whatever the lost run may have begun has had an
-//        attempt. So `maxAttempts` bounds it, and the workflow shows as stuck.
+//   LR1. When a run takes over an expired lease, a failed attempt is counted for every step that
+//        the lost run may have begun. So `maxAttempts` bounds such a step, and the workflow shows
+//        as stuck.
 //   LR2. The first lost run is replaced at once. Without progress, further ones back off.
 
 import { backoffMs } from '../../../base/backoff.ts';
@@ -17,15 +19,15 @@ import {
 import { lacksPermit, lastAttempt } from '../../transaction/index.ts';
 import type { WorkflowDraft } from './draft.ts';
 
-/** error-kind.ts matches the beginning of this text. */
+/** descriptions/error-kind.ts matches a prefix of this text. */
 const LOST_LEASE_DETAIL =
   'lost its lease: the worker crashed, blocked its thread, or could not reach the cluster';
-/** Longer than after an error, because each run may take a worker down. */
+/** Longer than the backoff after an error, because each run may crash a worker. */
 const BACKOFF_MS_MAX = 60 * 60_000;
 
 /**
- * Counts an attempt for all that the lost run may have begun (LR1). `untilMs` is when its lease
- * expired.
+ * Counts an attempt for every step or compensation that the lost run may have begun (LR1).
+ * `untilMs` is when its lease expired.
  */
 export function recordLostRun(draft: WorkflowDraft, untilMs: number): void {
   const { transaction } = draft;
@@ -43,9 +45,11 @@ export function recordLostRun(draft: WorkflowDraft, untilMs: number): void {
     const mayHaveBegun = state.status === 'prepared' ? op === 'action' : row === compensation;
     const wasDue = (draft.progressOf(row)?.retryAtMs ?? 0) <= lastCheckpointMs;
     const progress = draft.progressOf(row);
+    // A step that waits for its target service's limits has not begun.
     if (progress !== undefined && lacksPermit(progress)) continue;
     if (mayHaveBegun && wasDue && draft.isOpen(row)) draft.recordAttempt(row, lost);
   }
+  // `OWN_CALL_ROW` tracks the callbacks that start a run, so it holds the backoff (LR2).
   const { baseIntervalMs } = definition;
   const errors = draft.progressOf(OWN_CALL_ROW)?.unknownCount ?? 0;
   const intervalMs = backoffMs(errors, baseIntervalMs, Math.max(baseIntervalMs, BACKOFF_MS_MAX));
@@ -53,8 +57,8 @@ export function recordLostRun(draft: WorkflowDraft, untilMs: number): void {
 }
 
 /**
- * Plans the backoff in case this run is lost too (LR2). A lost run sends nothing more, so this is
- * done whenever its lease is renewed.
+ * If the previous run was lost, schedules the backoff in case this one is lost too (LR2). A lost
+ * run sends nothing more, so this is done whenever its lease is renewed.
  */
 export function planForLoss(draft: WorkflowDraft): void {
   const progress = draft.progressOf(OWN_CALL_ROW);

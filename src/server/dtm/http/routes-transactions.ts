@@ -29,6 +29,7 @@ export interface TransactionRoutesOptions {
   readonly requests: TransactionRequests;
   readonly times: ViewTimes;
   readonly version: string;
+  /** Whether a test has moved this node's clock forward. */
   readonly hasSkippedTime?: (() => boolean) | undefined;
 }
 
@@ -39,6 +40,7 @@ export function transactionRoutes(options: TransactionRoutesOptions): readonly R
     return replyResponse(await requests.prepare(coordinator, reader.readTransaction(text())));
   }
 
+  /** `ticket` is the request's place under the node's concurrency limits (listener/ticket.ts). */
   async function submit({ coordinator, text, ticket }: ApiRequest): Promise<ApiResponse> {
     return replyResponse(
       await requests.submit(coordinator, reader.readTransaction(text()), ticket),
@@ -63,6 +65,7 @@ export function transactionRoutes(options: TransactionRoutesOptions): readonly R
     const transaction = reader.readTransaction(text());
     const reply = await requests.prepareWorkflow(coordinator, transaction);
     if (reply.kind !== 'success') return replyResponse(reply);
+    // Counts the response's memory against the node's limit while it is built.
     hold(heldBytes(reply.value));
     return textResponse(await workflowText(reply.value, times));
   }
@@ -78,6 +81,7 @@ export function transactionRoutes(options: TransactionRoutesOptions): readonly R
     return replyResponse(await requests.resetNextCronTime(coordinator, gid));
   }
 
+  // Under load, `admission` routes (new work) are refused before `progress` routes (running work).
   return [
     standaloneRoute('newGid', ({ actor }) =>
       valueResponse({ dtm_result: 'SUCCESS', gid: newGidFor(actor) }),
@@ -86,7 +90,8 @@ export function transactionRoutes(options: TransactionRoutesOptions): readonly R
     route('POST', 'prepare', 'admission', prepare),
     waitingRoute('POST', 'submit', submit),
     route('POST', 'abort', 'progress', abort),
-    // Old Node and PHP clients use the aliases. A refused branch makes its client abort.
+    // Old Node and PHP clients use the aliases. The priority is `progress`, because a client aborts
+    // its transaction if a registration is refused.
     ...['registerBranch', 'registerXaBranch', 'registerTccBranch'].map((name) =>
       route('POST', name, 'progress', registerBranch),
     ),

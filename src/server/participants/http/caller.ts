@@ -1,4 +1,5 @@
-// Calls branches over HTTP: finds the target, and follows redirects.
+// Calls branches over HTTP: queues each call for its target service (scheme, host and port), and
+// follows redirects.
 // Invariant: `done` runs once per call and never inside `call`.
 
 import type { LookupFunction } from 'node:net';
@@ -54,6 +55,7 @@ export interface HttpCallerDeps extends EndpointDeps {
   readonly onDuplicateResponse?: (target: string, gid: string | undefined) => void;
   /** Overrides the built worker script. */
   readonly tlsThreadFile?: URL;
+  /** Lets writes pass only while this node holds the leader's lease to call services. */
   readonly gate?: WriteGate;
   /** PEM text. Undefined: Node's default CAs. */
   readonly authorities?: string | undefined;
@@ -65,6 +67,7 @@ export interface HttpCallerDeps extends EndpointDeps {
 interface Hop {
   readonly target: HttpTarget;
   readonly url: URL;
+  /** The configured credentials, if they may be sent to this URL. */
   readonly grant: Grant | undefined;
 }
 
@@ -74,7 +77,10 @@ export class HttpCaller implements ParticipantCaller {
   readonly #egress: EgressPolicy;
   readonly #reporter: OutcomeReporter;
   readonly #deadlines: Deadlines;
-  /** A separate wheel, so that failover to another address does not wait for a wave of timeouts. */
+  /**
+   * A separate timer wheel, so that failover to another address does not wait for a wave of
+   * timeouts.
+   */
   readonly #raceDeadlines: Deadlines;
   readonly #urls: CallUrlCache;
   readonly #headers: CallHeaders;
@@ -147,6 +153,7 @@ export class HttpCaller implements ParticipantCaller {
     };
   }
 
+  /** `mayWrite` is asked just before the request is sent: may this node still call services? */
   call(call: BranchCall, mayWrite: () => boolean, done: Done): void {
     this.callAs(branchForm, call, mayWrite, done);
   }
@@ -241,7 +248,10 @@ export class HttpCaller implements ParticipantCaller {
     this.#targets.enqueue(target, call);
   }
 
-  /** If this process was frozen, so were its I/O threads. They read what has arrived first. */
+  /**
+   * Lets the I/O threads read what has arrived before the call times out: if this process was
+   * frozen, so were they.
+   */
   #due(call: HttpCall): void {
     const threads = this.#threads.ioThreadsOf(call.target.name);
     if (threads === undefined) this.#timedOut(call);
@@ -251,7 +261,9 @@ export class HttpCaller implements ParticipantCaller {
   }
 
   /**
-   * After a stall of this process, many responses wait to be read. Those that came in time count.
+   * Times the call out, unless its response arrived in time and is still unread, as after a stall
+   * of this process. While its TLS thread is busy with other targets ("held up"), the deadline is
+   * extended a limited number of times.
    */
   #timedOut(call: HttpCall, extensionCount = 0): void {
     const isHeldUp = this.#threads.isHeldUp(call.target.name);
